@@ -37,6 +37,7 @@ export const COUNTER_DESCRIPTIONS = {
     netLinksTimedOut: 'Connections to peers that this node has closed because they were silent.',
     netPeersSuspected:
       'Silent gossip neighbors that this node has reported, in a cluster of eight or more nodes.',
+    clockGapMs: "Time by which the cluster's clock is ahead of the median wall clock of the nodes.",
     clockRounds:
       'Rounds of the quorum clock that this node started. Concurrent requests share a round.',
   },

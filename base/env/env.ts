@@ -21,6 +21,8 @@ export interface Clock {
    * (LEASE-4).
    */
   bootMs(): number;
+  /** Grows by the duration of each suspension, to within a second. Setting the wall clock never changes it. */
+  suspendedMs?(): number;
 }
 
 export interface Random {

@@ -10,8 +10,9 @@ import type { NodeId } from '../ids.ts';
 import type { PackedRows } from '../packed-rows.ts';
 import type { Span } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
+import type { ClockMark } from './clock-history.ts';
 
-/** A restore raises the cluster's clock to the end of the backup, but by no more than this. */
+/** A restore raises the cluster's clock to the end of the backup, but by no more than this without `advance_clock`. */
 export const CLOCK_AHEAD_MAX_MS = 3_600_000;
 
 export type BackupErrorCode =
@@ -109,6 +110,12 @@ export interface BackupSnapshot {
   close(): void;
 }
 
+export interface BackupClock {
+  readonly marks: readonly ClockMark[];
+  /** The newest restorable point of that cluster. */
+  readonly endTs: Timestamp;
+}
+
 export interface BackupCursor {
   /** Returns the next rows in key order, or undefined at the end. They are never empty, and lie within one span. */
   next(): Promise<PackedRows | undefined>;
@@ -186,6 +193,12 @@ export interface Backups {
   onRetry?(location: string, listener: (reason: string) => void): () => void;
   /** Lists the backup jobs and the running restores of the whole cluster. */
   jobs(signal: AbortSignal): Promise<readonly BackupJobStatus[]>;
+  /** Reads the clock marks of the cluster that wrote the backups at or near a time. Undefined if it is this cluster. */
+  clockOf(
+    location: string,
+    near: Timestamp,
+    options: Omit<OpenOptions, 'asOf'>,
+  ): Promise<BackupClock | undefined>;
   /** Checks the location, the key, the format and that no segment up to the time is missing. */
   open(location: string, options: OpenOptions): Promise<BackupSnapshot>;
 }

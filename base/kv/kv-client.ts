@@ -35,6 +35,7 @@ import type { ClusterAdmin } from './cluster-admin.ts';
 import type { KvPeers } from './peer-question.ts';
 import type { Protections } from './protections.ts';
 import type { BoundProgram, ProgramCommit, ProgramRunner } from './row-programs.ts';
+import type { ClockHistory } from './clock-history.ts';
 
 export type SchemaListener = (table: TableFence | 'in doubt' | undefined) => Promise<void>;
 
@@ -214,6 +215,8 @@ export interface KvClient {
 
   /** Returns the current reading of this node's hybrid logical clock. */
   now(): Timestamp;
+  /** Relates timestamps to wall times. Use it for every time or age that a user gives or sees. */
+  clockHistory(): ClockHistory;
   /** Returns the time of day for SQL. It is `wallMs`, unless this node's wall clock is behind those of the others. */
   timeOfDay(wallMs: number): number;
   /**

@@ -83,6 +83,17 @@ export class ClockGuard {
     return cap === undefined ? 0 : this.#clock.wallMs() - this.#clock.monotonicMs() - cap;
   }
 
+  get isAcceptor(): boolean {
+    return this.#acceptors.includes(this.#self);
+  }
+
+  /** Returns the median of the acceptors' wall clocks, or undefined until a majority has been heard from. */
+  medianWallMs(): number | undefined {
+    const monotonic = this.#clock.monotonicMs();
+    const median = this.#medianOffset(this.#clock.wallMs() - monotonic);
+    return median === undefined ? undefined : monotonic + median;
+  }
+
   /** Returns whether the peer's wall clock is known to be above the cap. */
   isTooFarAhead(peer: NodeId): boolean {
     const offset = this.#offsets.get(peer);
@@ -95,17 +106,21 @@ export class ClockGuard {
    * determine the median.
    */
   #cap(): number | undefined {
+    const median = this.#medianOffset(this.#offsets.get(this.#self));
+    return median === undefined ? undefined : median + this.#maxAheadMs;
+  }
+
+  #medianOffset(own: number | undefined): number | undefined {
     const count = this.#acceptors.length;
     const sorted: number[] = [];
     for (const id of this.#acceptors) {
-      const offset = this.#offsets.get(id);
+      const offset = id === this.#self ? own : this.#offsets.get(id);
       if (offset === undefined) continue;
       // Under load, most frames change an offset. An insertion sort of a few values is cheaper than `sort`.
       let at = sorted.length;
       for (; at > 0 && must(sorted[at - 1]) > offset; at--) sorted[at] = must(sorted[at - 1]);
       sorted[at] = offset;
     }
-    const median = sorted[Math.floor((count - 1) / 2) - (count - sorted.length)];
-    return median === undefined ? undefined : median + this.#maxAheadMs;
+    return sorted[Math.floor((count - 1) / 2) - (count - sorted.length)];
   }
 }

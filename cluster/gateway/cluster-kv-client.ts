@@ -59,6 +59,7 @@ import type {
 } from '../../base/kv/row-programs.ts';
 import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
+import type { ClockHistory } from '../../base/kv/clock-history.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -69,6 +70,7 @@ const ASSUMED_CLOSED_LAG_MS = 5000;
 
 /** Cluster-wide services. They depend on this client, so the client obtains them lazily. */
 interface WholeCluster {
+  readonly clocks: { history(): ClockHistory };
   readonly placement: ClusterAdmin & Pick<KvClient, 'sizeOf'>;
   readonly space: SpaceAdmin;
 }
@@ -325,6 +327,10 @@ export class ClusterKvClient implements KvClient {
 
   now(): Timestamp {
     return this.#services.hlc.read();
+  }
+
+  clockHistory(): ClockHistory {
+    return this.#whole().clocks.history();
   }
 
   timeOfDay(wallMs: number): number {

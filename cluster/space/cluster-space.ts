@@ -17,7 +17,7 @@ import { ProtectionMonitor } from './protections/protection-monitor.ts';
 import type { KeptHistory } from '../../base/kv/feed-status.ts';
 
 export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
-  readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'now'>;
+  readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'clockHistory' | 'now'>;
   readonly gossip: FollowerPorts['gossip'];
   readonly feedRetentionMs: number;
   readonly self: NodeId;
@@ -48,6 +48,7 @@ export class ClusterSpace implements SpaceAdmin {
       follower: this.follower,
       protections: ports.kv.protections,
       now: () => ports.kv.now(),
+      ageMsOf: (ts) => ports.kv.clockHistory().ageMsOf(ts),
       leadsRows: () => store.groupAt(PROTECTIONS_SPAN.start)?.raft.isLeader === true,
       isDiskNearlyFull: () => ports.disk.isNearlyFull,
       hasGarbageAbove: (ts) => this.reclaimer.hasGarbageAbove(ts),

@@ -10,7 +10,6 @@ import type { ShowBackupTables } from '../parser/ast/ast-backup.ts';
 import type { BackupSource } from '../restore/backup-catalog.ts';
 import { readCluster, readDatabases } from '../restore/backup-catalog.ts';
 import { TEXT } from '../types/sql-type.ts';
-import { asOfTimestamp } from '../session/run/as-of-time.ts';
 import { execPorts } from '../session/run/execution.ts';
 import type { Job } from '../session/run/job.ts';
 import type { ResultSink } from '../session/session-api.ts';
@@ -21,6 +20,7 @@ import { columnsOf, warn } from './backup-statements.ts';
 import { requireNoTransactionBlock } from '../session/statements/block-checks.ts';
 import { ROWS_PER_OBJECT } from '../session/statements/session-editor.ts';
 import { isLargeObjectTable } from '../catalog/tables/large-object-tables.ts';
+import { backupTimestamp } from './backup-time.ts';
 
 const NAME = 'SHOW BACKUP TABLES';
 
@@ -33,21 +33,19 @@ export const BACKUP_TABLE_COLUMNS = columnsOf({
 
 export function* showBackupTables(
   ctx: SessionContext,
-  { location, asOf: clause, options }: ShowBackupTables,
+  statement: ShowBackupTables,
   job: Job,
   sink: ResultSink,
 ): Steps<string> {
   const backups = requireBackups(ctx, NAME);
   requireNoTransactionBlock(ctx, NAME);
-  const key = new BackupOptions(NAME, options, ['key']).text('key');
-  const { values: parameters, types: parameterTypes } = job.parameters;
-  const asOf = clause && asOfTimestamp(ctx, clause, { text: job.text, parameters, parameterTypes });
+  const key = new BackupOptions(NAME, statement.options, ['key']).text('key');
   const onWarning = (message: string): void => warn(ctx, sink, message);
   return yield* withBackupMemory(ctx, function* (reserve) {
     reserve(BUFFER_BYTES);
-    const snapshot = yield* wait(
-      backups.open(location, { asOf, key, onWarning, signal: ctx.signal, reserve }),
-    );
+    const opening = { key, onWarning, signal: ctx.signal, reserve };
+    const asOf = yield* backupTimestamp(ctx, job, statement, backups, opening);
+    const snapshot = yield* wait(backups.open(statement.location, { ...opening, asOf }));
     try {
       const yielder = new Yielder(execPorts(ctx));
       const rows = yield* tableRows({

@@ -12,7 +12,6 @@ import { restoreFrom } from '../restore/restore.ts';
 import type { ResultColumn } from '../types/result-column.ts';
 import { INT8, TEXT, TIMESTAMPTZ } from '../types/sql-type.ts';
 import { encodeText } from '../types/text-format.ts';
-import { asOfTimestamp } from '../session/run/as-of-time.ts';
 import { execPorts } from '../session/run/execution.ts';
 import type { Job, RunMode } from '../session/run/job.ts';
 import type { PreparedStatement } from '../session/run/prepared-statement.ts';
@@ -26,6 +25,7 @@ import { warn } from './backup-statements.ts';
 import { insideTransactionBlock } from '../session/statements/block-checks.ts';
 import { runInOwnTransaction } from '../session/statements/schema-changes.ts';
 import { ROWS_PER_OBJECT } from '../session/statements/session-editor.ts';
+import { backupTimestamp } from './backup-time.ts';
 
 const TAG = 'RESTORE';
 
@@ -57,31 +57,31 @@ export function runRestore(
 function* restore(
   ctx: SessionContext,
   job: Job,
-  { target, location, asOf: clause, options: given }: RestoreStatement,
+  statement: RestoreStatement,
   mode: RunMode,
   reserve: RestorePorts['reserve'],
 ): Steps<string> {
+  const { target, location, options: given } = statement;
   const backups = requireBackups(ctx, TAG);
   // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
   if (ctx.block !== undefined || (!mode.isAlone && job.portal === undefined))
     throw insideTransactionBlock(TAG);
   const names =
     target.kind === 'tables'
-      ? (['key', 'database', 'drop_foreign_keys'] as const)
-      : (['key'] as const);
+      ? (['key', 'database', 'drop_foreign_keys', 'advance_clock'] as const)
+      : (['key', 'advance_clock'] as const);
   const options = new BackupOptions<(typeof names)[number]>(TAG, given, names);
   const { shared, signal } = ctx;
   const database =
     options.text('database') ?? must(databaseWithOid(ctx.roles, shared.catalogCache.database)).name;
   const dropsForeignKeys = options.flag('drop_foreign_keys');
-  const { values: parameters, types: parameterTypes } = job.parameters;
-  const asOf = clause && asOfTimestamp(ctx, clause, { text: job.text, parameters, parameterTypes });
+  const advancesClock = options.flag('advance_clock');
 
   const onWarning = (message: string): void => warn(ctx, mode.sink, message);
   reserve(BUFFER_BYTES);
-  const snapshot = yield* wait(
-    backups.open(location, { asOf, key: options.text('key'), onWarning, signal, reserve }),
-  );
+  const opening = { key: options.text('key'), onWarning, signal, reserve };
+  const asOf = yield* backupTimestamp(ctx, job, statement, backups, opening);
+  const snapshot = yield* wait(backups.open(location, { ...opening, asOf }));
   try {
     ctx.effects.noteLasting('it ran RESTORE');
     const micros = microsOfTimestamp(snapshot.ts);
@@ -102,7 +102,8 @@ function* restore(
       },
       inTransaction: (work) => inTransaction(ctx, job, mode, work),
     };
-    const restored = yield* restoreFrom(ports, { target, database, dropsForeignKeys, time });
+    const request = { target, database, dropsForeignKeys, advancesClock, time };
+    const restored = yield* restoreFrom(ports, request);
     for (const message of restored.notices)
       ctx.notice(mode.sink, { severity: 'NOTICE', sqlState: '00000', message });
     for (const [message, hint] of restored.warnings)

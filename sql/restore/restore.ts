@@ -52,6 +52,8 @@ export interface RestoreRequest {
   /** The database of the backup in which RESTORE TABLE looks for its tables. */
   readonly database: string;
   readonly dropsForeignKeys: boolean;
+  /** Allows the restore to raise the cluster's clock by more than `CLOCK_AHEAD_MAX_MS`. */
+  readonly advancesClock: boolean;
   /** The restored time, for messages. */
   readonly time: string;
 }
@@ -64,7 +66,7 @@ export interface Restored extends Loaded {
 
 export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Steps<Restored> {
   const { kv, snapshot } = ports;
-  const clockTarget = clockTargetOf(kv.now(), snapshot.endTs);
+  const clockTarget = clockTargetOf(kv.now(), snapshot.endTs, request.advancesClock);
   const ids = new NewIds(ports.objectIds, ports.reserve);
   const notices = new Set<string>();
   const warnings = new Map<string, string>();
@@ -146,15 +148,19 @@ function requireSameForm({ before, after }: TableLoad, final: TableLoad): void {
 }
 
 /** Returns the time to which the clock must rise so that timestamps and hidden row ids do not repeat, if it must. */
-function clockTargetOf(now: Timestamp, endTs: Timestamp): Timestamp | undefined {
+function clockTargetOf(
+  now: Timestamp,
+  endTs: Timestamp,
+  isUnlimited: boolean,
+): Timestamp | undefined {
   if (endTs <= now) return undefined;
-  if (endTs <= addMs(now, CLOCK_AHEAD_MAX_MS)) return addMs(endTs, CLOCK_MARGIN_MS);
+  if (isUnlimited || endTs <= addMs(now, CLOCK_AHEAD_MAX_MS)) return addMs(endTs, CLOCK_MARGIN_MS);
   const minutes = Math.round((endTs - now) / TICKS_PER_MS / 60_000);
   throw new SqlError(
     SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE,
     `the backup ends ${minutes} minutes after the current time of this cluster`,
     {
-      hint: 'A backup may be at most one hour ahead. Correct the clocks of the nodes, or choose an earlier backup with AS OF SYSTEM TIME.',
+      hint: "A backup may be at most one hour ahead. If the clocks of these nodes are behind, correct them. Otherwise add the option advance_clock, which raises this cluster's clock to the end of the backup, or choose an earlier backup with AS OF SYSTEM TIME.",
     },
   );
 }

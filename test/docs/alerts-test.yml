@@ -355,3 +355,19 @@ tests:
             value: 1
           - labels: '{condition="feed-behind",severity="warning",location="x"}'
             value: 1
+
+  - name: the wall clocks of one cluster were set back, and another cluster has only restarted
+    interval: 30s
+    input_series:
+      - series: quorate_clock_gap_seconds{job="q",instance="a"}
+        values: 7200-30x40
+      - series: quorate_clock_gap_seconds{job="q",instance="b"}
+        values: 7200-30x40
+      - series: quorate_clock_gap_seconds{job="r",instance="c"}
+        values: 4+0x40
+    promql_expr_test:
+      - expr: count by (condition, severity, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{condition="clock-gap",severity="warning",job="q"}'
+            value: 1

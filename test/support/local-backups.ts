@@ -30,6 +30,7 @@ export function restoringHarness(history: HistoryOptions = {}, options?: LocalKv
 /** Returns a backup service that can only open the history of `source`. */
 export function backupsOf(source: LocalKv, history: HistoryOptions): Backups {
   const backups = {
+    clockOf: () => Promise.resolve(undefined),
     open(_location, { asOf }) {
       const endTs = source.now();
       const ts = asOf ?? endTs;
@@ -41,7 +42,7 @@ export function backupsOf(source: LocalKv, history: HistoryOptions): Backups {
         close: () => undefined,
       });
     },
-  } satisfies Pick<Backups, 'open'>;
+  } satisfies Pick<Backups, 'clockOf' | 'open'>;
   return backups as unknown as Backups;
 }
 

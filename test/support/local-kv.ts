@@ -18,7 +18,7 @@ import type { Key, Span } from '../../base/span.ts';
 import { fenceKey, tablePrefix } from '../../base/kv/keyspace.ts';
 import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_MAX, addMs, timestampOfUnixMs } from '../../base/timestamp.ts';
+import { TS_MAX, addMs, timestampOfUnixMs, unixMsOf } from '../../base/timestamp.ts';
 import type {
   KvClient,
   LatestGet,
@@ -57,6 +57,7 @@ import { NO_PEERS } from './no-peers.ts';
 import { RELEASE_VERSION } from '../../base/version.ts';
 import type { BoundProgram, ProgramCommit } from '../../base/kv/row-programs.ts';
 import { shortcutsWithout } from '../../base/shortcuts.ts';
+import { ClockHistory } from '../../base/kv/clock-history.ts';
 
 export interface Version {
   readonly ts: Timestamp;
@@ -350,6 +351,11 @@ export class LocalKv implements KvClient, LocalStore {
     const { wallMs } = this.#options;
     if (wallMs !== undefined) this.#clock = Math.max(this.#clock, timestampOfUnixMs(wallMs()));
     return this.#clock as Timestamp;
+  }
+
+  clockHistory(): ClockHistory {
+    const ts = this.now();
+    return new ClockHistory([], { ts, wallMs: unixMsOf(ts) });
   }
 
   timeOfDay(wallMs: number): number {

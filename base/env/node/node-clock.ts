@@ -54,6 +54,11 @@ export const nodeClock: Clock = {
     () => performance.now(),
   ),
   monotonicMs: () => performance.now(),
+  suspendedMs: bootClock(
+    () => 0,
+    () => os.uptime() * 1000,
+    () => performance.now(),
+  ),
   bootMs: bootClock(
     () => Date.now(),
     () => os.uptime() * 1000,

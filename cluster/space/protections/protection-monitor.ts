@@ -18,7 +18,7 @@ import type {
   ProtectionRow,
   ProtectionRows,
 } from '../../../base/kv/protection-rows.ts';
-import { TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { AgeMarks } from '../../replica/age-marks.ts';
 import type { ProtectionFollower } from './protection-follower.ts';
 import { isSlotProtection } from '../../../base/kv/protections.ts';
@@ -29,6 +29,7 @@ export interface MonitorPorts {
   readonly follower: Pick<ProtectionFollower, 'rows' | 'stalledMs'>;
   readonly protections: Pick<ProtectionRows, 'changeIdle'>;
   readonly now: () => Timestamp;
+  readonly ageMsOf: (ts: Timestamp) => number;
   /** Whether this node leads the range of the protection rows. */
   readonly leadsRows: () => boolean;
   readonly isDiskNearlyFull: () => boolean;
@@ -110,7 +111,7 @@ export class ProtectionMonitor {
 
   /** Returns the protections of all keys, oldest first. */
   list(): readonly KeptHistory[] {
-    const { env, now } = this.#ports;
+    const { env, ageMsOf } = this.#ports;
     const nowMs = env.clock.monotonicMs();
     return [...this.#tracked.values()]
       .filter(({ row }) => row.span === undefined)
@@ -121,7 +122,7 @@ export class ProtectionMonitor {
         const leftMs = Math.max(0, Math.round(each.idleSinceMs + this.#expiryMs - nowMs));
         return {
           owner,
-          ageMs: Math.max(0, Math.round((now() - ts) / TICKS_PER_MS)),
+          ageMs: ageMsOf(ts),
           leftMs: lost === undefined ? leftMs : undefined,
           warning: problem && `the history kept for "${owner}" ${problem}`,
         };

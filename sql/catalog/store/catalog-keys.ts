@@ -27,6 +27,7 @@
  *   0x02 'S' <subscription> ...         the state of a subscription (subscription-rows.ts)
  *   0x02 'J' <subscription> <table> ... the keys that an unfinished initial copy has written (copy-journal.ts)
  *   0x02 'r'                            the reads that take reservations (learned-reads-store.ts)
+ *   0x02 'C' <number>                   a clock mark (clock-history.ts)
  *   0x02 'T' <database> <roles>         never stored, and only locked (turn-keys.ts)
  *
  * Descriptor ids are unique across databases, except for the types of extensions (`isFixedOid`). Roles and comments on

@@ -1,8 +1,5 @@
-/**
- * Converts an AS OF SYSTEM TIME clause to a cluster timestamp. An interval is relative to the cluster's clock, not to
- * the session's `now()`.
- */
-import { type Timestamp, TICKS_PER_MS, maxTimestamp } from '../../../base/timestamp.ts';
+/** Evaluates an AS OF SYSTEM TIME clause. */
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AsOf } from '../../parser/ast/ast.ts';
@@ -11,8 +8,9 @@ import { type SqlType, INTERVAL, TIMESTAMPTZ } from '../../types/sql-type.ts';
 import { addToTimestamptz } from '../../types/datetime/temporal.ts';
 import { decodeText } from '../../types/text-format.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { microsOfTimestamp, timestampOfMicros } from '../../exec/session-env.ts';
+import { microsOfTimestamp } from '../../exec/session-env.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import { type PastTime, timestampOfTime } from './past-time.ts';
 
 /** The statement text that contains the clauses, and the parameters that they may refer to. */
 export interface AsOfSource {
@@ -26,44 +24,40 @@ interface TypedValue {
   readonly value: Datum;
 }
 
-/** The earliest usable timestamp. A read at timestamp 0 would return the newest rows. */
-const FIRST = 1 as Timestamp;
+/** Marks a time as a reading of the cluster's clock. */
+const CLUSTER_PREFIX = /^\s*cluster\s/i;
 
 export function asOfTimestamp(ctx: SessionContext, clause: AsOf, source: AsOfSource): Timestamp {
+  return timestampOfTime(ctx, evaluateAsOf(ctx, clause, source), ctx.shared.kv.clockHistory());
+}
+
+export function evaluateAsOf(ctx: SessionContext, clause: AsOf, source: AsOfSource): PastTime {
   const { planner, kv } = ctx.shared;
   const evalContext = new SessionEvalContext(ctx);
   const { text, parameters, parameterTypes } = source;
-  const now = kv.now();
+  const place = { text, position: clause.time.position };
   try {
     const { type, value } = planner.time(clause, text, { parameters, parameterTypes, evalContext });
     if (value === null) {
       throw new SqlError(SQLSTATE.NULL_VALUE_NOT_ALLOWED, 'AS OF SYSTEM TIME must not be null');
     }
+    if (type.name === 'text' && CLUSTER_PREFIX.test(value as string)) {
+      const rest = (value as string).replace(CLUSTER_PREFIX, '');
+      return {
+        kind: 'cluster',
+        micros: decodeText(TIMESTAMPTZ, rest, evalContext) as bigint,
+        place,
+      };
+    }
     const given = type.name === 'text' ? readText(value as string, evalContext) : { type, value };
-    const isInterval = given.type.name === 'interval';
-    const micros = isInterval
-      ? addToTimestamptz(microsOfTimestamp(now), given.value as Interval, evalContext.timeZone)
-      : (given.value as bigint);
-    const ts = timestampIfPast(micros, now);
-    if (ts === undefined) throw inTheFuture(isInterval);
-    return ts;
+    if (given.type.name !== 'interval')
+      return { kind: 'absolute', micros: given.value as bigint, place };
+    const now = microsOfTimestamp(kv.now());
+    const micros = addToTimestamptz(now, given.value as Interval, evalContext.timeZone) - now;
+    return { kind: 'relative', micros, place };
   } catch (error) {
-    throw error instanceof SqlError ? error.at(text, clause.time.position) : error;
+    throw error instanceof SqlError ? error.at(text, place.position) : error;
   }
-}
-
-/**
- * Converts a time in microseconds to a timestamp, or returns undefined if it is in the future. The same time always
- * gives the same timestamp.
- *
- * The cluster's clock may stay at the start of a millisecond while `now()` advances in microseconds, so the whole
- * current millisecond counts as past. A node that serves such a read advances its clock to it, by at most one
- * millisecond.
- */
-export function timestampIfPast(micros: bigint, now: Timestamp): Timestamp | undefined {
-  const ts = timestampOfMicros(micros);
-  const hasCome = Math.floor(ts / TICKS_PER_MS) <= Math.floor(now / TICKS_PER_MS);
-  return hasCome ? maxTimestamp(FIRST, ts) : undefined;
 }
 
 /**
@@ -93,16 +87,4 @@ function tryRead(
     if (error instanceof SqlError) return error;
     throw error;
   }
-}
-
-function inTheFuture(isInterval: boolean): SqlError {
-  return new SqlError(
-    SQLSTATE.INVALID_PARAMETER_VALUE,
-    'AS OF SYSTEM TIME cannot be in the future',
-    isInterval
-      ? {
-          hint: "An interval is added to the current time. Use a negative interval, such as '-10s'.",
-        }
-      : {},
-  );
 }

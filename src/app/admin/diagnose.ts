@@ -27,6 +27,7 @@ export function diagnose(asked: readonly QueriedNode[]): Diagnosis {
     ...availabilityFindings(asked),
     ...resourceFindings(nodes),
     ...networkFindings(nodes),
+    ...clockGapFindings(nodes),
     ...incidentFindings(nodes),
     ...lagFindings(nodes),
     ...backupFindings(nodes),
@@ -46,6 +47,13 @@ export function replicationLagMs(nodes: readonly NodeStatus[], node: number): nu
     replicationLag.flatMap(({ nodeId, ms }) => (nodeId === node ? ms : [])),
   );
   return lags.length === 0 ? undefined : Math.max(...lags);
+}
+
+function clockGapFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
+  const gapMs = Math.max(0, ...nodes.map(({ counters }) => counters.clockGapMs ?? 0));
+  if (gapMs <= THRESHOLDS.clockGapMs) return [];
+  const text = `the cluster's clock is ${formatDuration(gapMs)} ahead of the wall clocks, so restores and historical reads cannot use the wall times of this period: if the wall clocks are behind, correct them; otherwise note times with quorate_timestamp() until they have caught up`;
+  return [{ id: 'clock-gap', severity: 'warning', text }];
 }
 
 /** Leaves out the nodes that are down, which have their own finding. */

@@ -3,6 +3,7 @@
  * status` report them, and docs/deploy/alerts.yml is generated from the same values.
  */
 import type { ErrorClass } from '../../../base/error-classes.ts';
+import { CLOCK_GAP_MAX_MS } from '../../../base/kv/clock-history.ts';
 
 /** Scripts may depend on these ids, so do not rename them. */
 export const CONDITIONS = [
@@ -26,6 +27,7 @@ export const CONDITIONS = [
   'connections',
   'replication-lag',
   'clock-offset',
+  'clock-gap',
   'slow-network',
   'missing-index',
   'high-latency',
@@ -64,6 +66,7 @@ export const THRESHOLDS = {
   /** Followers start an election after one second without hearing from the leader. */
   roundTripMs: 100,
   clockOffsetMs: 100,
+  clockGapMs: CLOCK_GAP_MAX_MS,
   /** A disk is slow from this median sync time. Shared and rotating disks stay below it. */
   syncMs: 25,
   /** A slow disk is a warning at this many times the time of its peers or its usual time, or at `syncAloneMs`. */

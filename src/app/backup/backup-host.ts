@@ -11,6 +11,7 @@ import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { JobMemory } from './job-memory.ts';
 import { BulkPacer } from '../../../base/bulk-pacer.ts';
 import { yieldToForeground } from '../../../base/run-queue.ts';
+import { type Timestamp, addMs, minTimestamp } from '../../../base/timestamp.ts';
 
 export interface BackupEnv {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -120,4 +121,9 @@ export async function cancellable<T>(signal: AbortSignal, work: () => Promise<T>
   } catch (error) {
     throw signal.aborted ? new KvError('cancelled', 'the statement was cancelled') : error;
   }
+}
+
+/** Returns the time from which retention counts back. Backups must not expire because a wall clock was set forward. */
+export function retentionNow({ kv }: BackupHost, keepMs = 0): Timestamp {
+  return minTimestamp(kv.now(), addMs(kv.clockHistory().atLeastAgo(keepMs), keepMs));
 }

@@ -12,6 +12,7 @@ import { warnOfPlaintext } from '../../../storage/backup/stored-settings.ts';
 import { verifyArchive } from '../../../storage/backup/verify.ts';
 import { isSameLocation, parseBackupLocation } from '../../../base/kv/backup-location.ts';
 import type {
+  BackupClock,
   BackupJobStatus,
   BackupListing,
   BackupRequest,
@@ -39,6 +40,7 @@ import { JobScheduler } from './job-scheduler.ts';
 import { jobStatuses } from './job-status.ts';
 import { OpenSnapshot } from './open-snapshot.ts';
 import { BACKUP_QUESTIONS } from './questions.ts';
+import { readBackupClock } from './backup-clock.ts';
 
 export class BackupService implements Backups {
   readonly monitor: JobMonitor;
@@ -109,6 +111,16 @@ export class BackupService implements Backups {
       kv.peers.askPeers(BACKUP_QUESTIONS.activity, {}),
     ]);
     return jobStatuses(jobs, [...this.#scheduler.activity(), ...ofPeers.flat()]);
+  }
+
+  clockOf(
+    location: string,
+    near: Timestamp,
+    options: Omit<OpenOptions, 'asOf'>,
+  ): Promise<BackupClock | undefined> {
+    return this.#at(location, options, async (archive) =>
+      readBackupClock(archive, near, await this.#rows.source(options.signal, undefined), options),
+    );
   }
 
   open(location: string, options: OpenOptions): Promise<BackupSnapshot> {

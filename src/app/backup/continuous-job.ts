@@ -11,7 +11,7 @@ import type { ChainEnd } from '../../../storage/backup/writers.ts';
 import { must } from '../../../base/assert.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { TICKS_PER_MS, TS_ZERO } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
 import { archiveAt, isStoreFull, sleep } from './backup-host.ts';
 import { FeedSegments } from './feed-segments.ts';
 import { CheckSchedule, withDamage } from './job-checks.ts';
@@ -229,7 +229,8 @@ class ChainWriter {
     const { fullEveryMs, wantedFullTs = TS_ZERO } = this.#run.job;
     const last = this.#lastFull?.ts;
     if (last === undefined || last < wantedFullTs) return true;
-    return (this.#end.ts - last) / TICKS_PER_MS >= must(fullEveryMs);
+    const history = this.#run.host.kv.clockHistory();
+    return history.ageMsOf(last) - history.ageMsOf(this.#end.ts) >= must(fullEveryMs);
   }
 
   /** Shows the error in the job's row, and waits. A statement that asks for a backup ends the wait. */

@@ -4,8 +4,6 @@
  * a job or a restore is active. The node samples its own status regularly, which also starts the checks of idle jobs.
  */
 import type { BackupJobStatus } from '../../../base/kv/backups.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
-import { TICKS_PER_MS, TS_ZERO } from '../../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
 import { sleep } from './backup-host.ts';
 import type { JobChecks } from './job-checks.ts';
@@ -32,7 +30,7 @@ export class JobMonitor {
   #rows: readonly Job[] | undefined;
   #readAtMs = 0;
   #activity: readonly Activity[] = [];
-  #activityTs = TS_ZERO;
+  #activityAtMs = 0;
   #isPolling = false;
 
   constructor(host: BackupHost, scheduler: JobScheduler, checks: JobChecks) {
@@ -57,10 +55,13 @@ export class JobMonitor {
       this.#scheduler.refresh();
     }
     this.#checks.checkIdle(rows, this.#abort.signal);
+    const history = kv.clockHistory();
+    const activityAgeMs = Math.round(env.clock.monotonicMs() - this.#activityAtMs);
     return jobStatuses(rows, this.#activity).map(({ restorableTo, resolved, ...job }) => ({
       ...job,
-      restorableAgeMs: ageMsOf(restorableTo, kv.now()),
-      feedLagMs: ageMsOf(resolved, this.#activityTs),
+      restorableAgeMs: restorableTo === undefined ? undefined : history.ageMsOf(restorableTo),
+      feedLagMs:
+        resolved === undefined ? undefined : Math.max(0, history.ageMsOf(resolved) - activityAgeMs),
     }));
   }
 
@@ -80,15 +81,11 @@ export class JobMonitor {
         this.#abort.signal.throwIfAborted();
         const ofPeers = await kv.peers.askPeers(BACKUP_QUESTIONS.activity, {});
         this.#activity = [...this.#scheduler.activity(), ...ofPeers.flat()];
-        this.#activityTs = kv.now();
+        this.#activityAtMs = env.clock.monotonicMs();
         await sleep(env, POLL_MS, this.#abort.signal);
       } while (this.#activity.length > 0 || this.#hasActiveJob());
     } finally {
       this.#isPolling = false;
     }
   }
-}
-
-function ageMsOf(ts: Timestamp | undefined, now: Timestamp): number | undefined {
-  return ts === undefined ? undefined : Math.max(0, Math.round((now - ts) / TICKS_PER_MS));
 }

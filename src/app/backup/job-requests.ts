@@ -14,7 +14,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
-import { isStoreFull, protectionOwner } from './backup-host.ts';
+import { isStoreFull, protectionOwner, retentionNow } from './backup-host.ts';
 import { checkChain, withDamage } from './job-checks.ts';
 import type { Job, JobRows, JobSettings, Written } from './job-rows.ts';
 import { currentDamage, restorablePoint } from './job-rows.ts';
@@ -95,7 +95,7 @@ export class JobRequests {
     }: Pick<Retention, 'current' | 'keepMs'> & { source: string | undefined },
   ): Promise<void> {
     if (source === undefined || keepMs === undefined) throw full;
-    const { ts: now } = await this.#rows.list(archive.signal);
+    const now = retentionNow(this.#host, keepMs);
     const hasExpired = await this.#host.memory
       .during(archive, (each) => applyRetention(each, { source, current, now, keepMs }))
       .catch((error: unknown) => {

@@ -27,7 +27,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp, minTimestamp } from '../../../base/timestamp.ts';
 import type { BackupHost } from './backup-host.ts';
-import { Wakeup, archiveAt, messageOf, protectionOwner } from './backup-host.ts';
+import { Wakeup, archiveAt, messageOf, protectionOwner, retentionNow } from './backup-host.ts';
 import type { FeedSegments } from './feed-segments.ts';
 import { scanAll } from './full-scan.ts';
 import { checkChain, withDamage } from './job-checks.ts';
@@ -293,7 +293,7 @@ export class JobRun {
     const { location, source } = this.#job;
     let retentionError: string | undefined;
     try {
-      const { ts: now } = await this.#rows.list(archive.signal);
+      const now = retentionNow(this.host, keepMs);
       const confirmWriter = (): Promise<void> => this.update((job) => job);
       const retention = { source, current, now, keepMs, confirmWriter };
       await this.host.memory.during(archive, (each) => applyRetention(each, retention));

@@ -47,6 +47,7 @@ import { ReadLeases } from '../../../cluster/gateway/reads/read-leases.ts';
 import { ParentLocks } from '../../../cluster/gateway/locks/parent-locks.ts';
 import { BulkWindow } from '../../../cluster/gateway/commit/bulk-window.ts';
 import { handleTraced } from '../../../cluster/store/traced-requests.ts';
+import type { ClockRecorder } from '../../../cluster/clock/clock-recorder.ts';
 
 interface GatewayParts {
   readonly self: NodeId;
@@ -73,7 +74,11 @@ interface GatewayParts {
   /**
    * Returns the cluster-wide services. It is a function because they depend on the gateway and are created after it.
    */
-  readonly whole: () => { readonly placement: Placement; readonly space: SpaceAdmin };
+  readonly whole: () => {
+    readonly placement: Placement;
+    readonly space: SpaceAdmin;
+    readonly clocks: ClockRecorder;
+  };
 }
 
 export interface Gateway {

@@ -14,6 +14,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { isQuorum } from '../../../cluster/clock/acceptors.ts';
 import { ClockCeiling } from '../../../cluster/clock/clock-ceiling.ts';
 import { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
+import { ClockRecorder } from '../../../cluster/clock/clock-recorder.ts';
 import { Hlc } from '../../../cluster/clock/hlc.ts';
 import type { RoundAnswer, RoundRequest } from '../../../cluster/protocol/bodies/clock-rounds.ts';
 import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
@@ -103,6 +104,7 @@ export abstract class KvNode {
   readonly #transfers: SnapshotTransfer;
   readonly #maintenance: MembershipMaintenance;
   readonly #guard: ClockGuard;
+  protected readonly clocks: ClockRecorder;
   readonly #majority: MajorityMonitor;
   protected readonly echo: PeerEcho;
   protected readonly ownMembership: Membership;
@@ -223,6 +225,7 @@ export abstract class KvNode {
     this.#locator = new RangeLocator(transport, this.store);
     this.#gateway = this.#makeGateway();
     this.kv = this.#gateway.kv;
+    this.clocks = this.#makeClockRecorder();
     this.space = this.#makeSpace();
     this.admin = this.#makeAdmin();
     this.changes = this.#makeChanges();
@@ -427,6 +430,18 @@ export abstract class KvNode {
     return clock;
   }
 
+  #makeClockRecorder(): ClockRecorder {
+    return new ClockRecorder({
+      env: this.env,
+      hlc: this.hlc,
+      guard: this.#guard,
+      kv: this.kv,
+      maxAheadMs: this.config.settings.maxClockAheadMs,
+      isPartitioned: () => this.isPartitioned,
+      onFatal: this.#onFatal,
+    });
+  }
+
   #makeRelays(): RelayedGathers {
     return new RelayedGathers({
       self: this.#self,
@@ -540,7 +555,7 @@ export abstract class KvNode {
       nodeInfo: (node) => this.#nodeInfo(node),
       accepts: (peer) => this.ownMembership.accepts(peer),
       disks: this.#disks,
-      whole: () => ({ placement: this.placement, space: this.space }),
+      whole: () => ({ placement: this.placement, space: this.space, clocks: this.clocks }),
     });
   }
 
@@ -614,6 +629,7 @@ export abstract class KvNode {
   protected poll(): void {
     this.raftLog.sealIfIdle().catch(this.#onFatal);
     this.#fitness.check();
+    this.clocks.poll();
     this.upgrade.poll();
     this.#disks.forgetSilent();
     this.space.reclaimer.poll();
@@ -623,6 +639,7 @@ export abstract class KvNode {
   /** `stopClients` runs after the background work has been told to stop, while the node can still commit. */
   protected async stopRanges(stopClients: () => Promise<void>): Promise<void> {
     this.ownMembership.stop();
+    this.clocks.stop();
     this.#floor.stop();
     this.#closedTimes.stop();
     this.#gateway.hints.stop();

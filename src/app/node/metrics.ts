@@ -139,6 +139,7 @@ const GAUGES: readonly string[] = [
   'memoryTableBytes',
   'diskUsedBytes',
   'certificatesLeftMs',
+  'clockGapMs',
   'protectionAgeMs',
   'protectionLeftMs',
   'repairsLastDay',

@@ -45,6 +45,7 @@ export interface NodeParts {
   readonly network: NetworkStatus;
   readonly env: Env;
   readonly clock: QuorumClock;
+  readonly clockGapMs: number;
   readonly store: Store;
   readonly transport: Transport;
   /** Placement's explanation for each replica, in the order of `store.groups()`. */
@@ -161,6 +162,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     logEntries: log.entries,
     logBatches: log.batches,
     clockRounds: node.clock.roundsTotal,
+    clockGapMs: Math.round(node.clockGapMs),
     deadKeysScanned: node.mvcc.deadKeysScanned,
     versionsCollected: node.store.checkpoints.versionsCollected,
     memoryTableBytes: node.mvcc.memoryBytes(),

@@ -2,7 +2,7 @@
  * One node: the SQL server and the backup service on top of a `KvNode`, and their life cycle.
  *
  * At startup, the node opens the MVCC store, recovers the Raft log, resumes the clock from its durable ceiling,
- * connects to its peers, and starts its ranges. It accepts SQL clients once the system range is available and the other
+ * connects to its peers, and starts its ranges. It accepts SQL clients once the catalog is available and the other
  * ranges have leaders. Until then clients get 57P03. From then on the node `hasStarted`, and it `isReady` whenever it can
  * serve. A node that is not ready still accepts clients, so that an operator can connect to it.
  *
@@ -17,7 +17,6 @@ import type { NodeStatus } from '../admin/status.ts';
 import { BackupService } from '../backup/backup-service.ts';
 import { JobMemory } from '../backup/job-memory.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import { SYSTEM_SPAN } from '../../../base/kv/keyspace.ts';
 import type { RecentError } from '../pgwire/client-statistics.ts';
 import type { AccessRules } from '../pgwire/login/access-rules.ts';
 import type { LoginHost } from '../pgwire/login/client-login.ts';
@@ -40,7 +39,7 @@ const MONITOR_MS = 500;
 /** A timer that is this late is a stall. Followers start an election after twice this time. */
 const STALL_MS = 500;
 const READY_RETRY_MS = 50;
-/** How long startup waits for all ranges to have a leader, once the system range is available. */
+/** How long startup waits for all ranges to have a leader, once the catalog is available. */
 const LEADER_WAIT_MAX_MS = 5000;
 const STARTING = 'it is waiting for its ranges to elect leaders and to replay their logs';
 
@@ -126,7 +125,7 @@ export class QuorateNode extends KvNode {
   }
 
   /**
-   * Ends the startup once the node is a voting member, has read the system range through its leader, and has replayed
+   * Ends the startup once the node is a voting member, has read the clock marks from their leader, and has replayed
    * its log.
    */
   async #untilStarted(): Promise<void> {
@@ -136,7 +135,7 @@ export class QuorateNode extends KvNode {
     while (!this.#isStopping && !this.#hasStarted) {
       const txn = this.kv.begin({ txnMaxBytes: 1, signal: new AbortController().signal });
       try {
-        await txn.get(SYSTEM_SPAN.start, undefined);
+        await this.clocks.load(txn);
         await this.#waitForLeaders();
         await untilReplayed(this.env, () => (this.#isStopping ? [] : this.store.groups()));
         this.#hasStarted = true;
@@ -281,6 +280,7 @@ export class QuorateNode extends KvNode {
       network: networkStatus?.() ?? { warnings: [], certificatesExpireMs: undefined },
       env: this.env,
       clock: this.clock,
+      clockGapMs: this.clocks.history().gapMs,
       store: this.store,
       transport: this.transport,
       explained: this.placement.explain(),

@@ -213,6 +213,10 @@ export class SimClock implements Clock {
     return ((this.#suspendedAt ?? this.#nowMs()) - this.#suspendedMs) * this.rate;
   }
 
+  suspendedMs(): number {
+    return this.bootMs() - this.monotonicMs();
+  }
+
   bootMs(): number {
     return this.#nowMs() * this.rate;
   }

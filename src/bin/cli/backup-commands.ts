@@ -164,6 +164,10 @@ const RESTORE_FLAGS = {
     shownDefault: 'the newest restorable point',
   },
   key: READ_KEY_FLAG,
+  'advance-clock': {
+    description:
+      "Accept a backup that ends more than an hour in the future, and raise the cluster's clock to its end.",
+  },
   ...CLIENT_FLAGS,
 } as const satisfies Flags;
 

@@ -40,7 +40,8 @@ function runRestore(
   options: StatementOptions = {},
 ): Promise<number> {
   const { from, 'as-of': time, key } = flags;
-  const sql = `RESTORE ${target} FROM ${quoteLiteral(from)}${asOfClause(time)}${withOptions({ key, ...options })}`;
+  const all = { key, advance_clock: flags['advance-clock'], ...options };
+  const sql = `RESTORE ${target} FROM ${quoteLiteral(from)}${asOfClause(time)}${withOptions(all)}`;
   return runBackupStatement(sql, flags, { kind: 'restore', location: from });
 }
 

@@ -92,6 +92,7 @@ const RULES: readonly Rule[] = [
   ['replication-lag', 'warning', `max by (job, node) (quorate_replication_lag_seconds) > ${T.replicationLagMs / 1000}
     and on (job, node) quorate_node_info`, '1m', `The replicas of ${PEER} are ${DURATION} behind their leaders.`],
   ['clock-offset', 'warning', `quorate_peer_clock_ahead_seconds - quorate_peer_round_trip_seconds / 2 > ${T.clockOffsetMs / 1000}`, '2m', `The clock of ${PEER} is ${DURATION} ahead of the clock of ${NODE}.`],
+  ['clock-gap', 'warning', `max by (job) (quorate_clock_gap_seconds) > ${T.clockGapMs / 1000}`, '1m', `The cluster's clock is ${DURATION} ahead of the wall clocks. Run "quorate doctor".`],
   ['slow-network', 'warning', `quorate_peer_round_trip_seconds > ${T.roundTripMs / 1000}`, '2m', `A round trip from ${NODE} to ${PEER} takes ${DURATION}.`],
   ['missing-index', 'notice', `sum by (job) (rate(quorate_sql_index_misses_total[5m])) * 60 >= ${T.indexMissesPerMinute}`, '5m', 'Statements keep reading rows that an index would skip. See pg_stat_index_suggestions.'],
   ['high-latency', 'warning', `${P95} > ${T.latencyWarningMs / 1000}`, '2m', SLOW_RESPONSES],

@@ -26,6 +26,7 @@ export class FaultyPorts {
       wallMs: () => real.wallMs() + (this.faults.clockOffsetsMs[this.#self] ?? 0),
       monotonicMs: () => real.monotonicMs(),
       bootMs: () => real.bootMs(),
+      suspendedMs: () => real.suspendedMs?.() ?? 0,
     };
   }
 

@@ -98,7 +98,7 @@ export class SqlRestores implements Workload {
     const attempt: Attempt = { name, isDatabase, ts: asked, earlier, outcome: 'unknown' };
     this.#attempts.push(attempt);
     const what = isDatabase ? 'DATABASE quorate' : `TABLE ${TABLE}`;
-    const text = `RESTORE ${what} AS ${name} FROM '${coverage.location}' AS OF SYSTEM TIME '${timeText(asked)}'`;
+    const text = `RESTORE ${what} AS ${name} FROM '${coverage.location}' AS OF SYSTEM TIME 'cluster ${timeText(asked)}'`;
     const outcome = await client.single(text, [...EXPECTED_ERRORS, '72000']);
     attempt.outcome = outcome.kind;
     if (outcome.kind === 'ok') return this.#check(client, attempt);

@@ -71,7 +71,7 @@ async function readHistorical(
     time = (found.kind === 'ok' ? found.value.rows[0]?.[0] : undefined) ?? undefined;
   }
   if (time === undefined) return;
-  const text = `SELECT key, n FROM pasts AS OF SYSTEM TIME '${time}' WHERE key IN (${someKeys(context)})`;
+  const text = `SELECT key, n FROM pasts AS OF SYSTEM TIME 'cluster ${time}' WHERE key IN (${someKeys(context)})`;
   const found = await client.single(text, EXPECTED_ERRORS);
   if (found.kind !== 'ok') return;
   for (const [key, n] of found.value.rows)

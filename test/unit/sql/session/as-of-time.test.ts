@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { TICKS_PER_MS, addMs } from '../../../../base/timestamp.ts';
-import { timestampIfPast } from '../../../../sql/session/run/as-of-time.ts';
+import { timestampIfPast } from '../../../../sql/session/run/past-time.ts';
 import { microsOfTimestamp } from '../../../../sql/exec/session-env.ts';
 
 const NOW = addMs(0 as Timestamp, 5000);
