@@ -194,6 +194,14 @@ groups:
         annotations:
           summary: |-
             The clock of node {{ $labels.node }} is {{ $value | humanizeDuration }} ahead of the clock of {{ $labels.instance }}.
+      - alert: QuorateClockGap
+        expr: |
+          max by (job) (quorate_clock_gap_seconds) > 10
+        for: 1m
+        labels: { condition: clock-gap, severity: warning }
+        annotations:
+          summary: |-
+            The cluster's clock is {{ $value | humanizeDuration }} ahead of the wall clocks. Run "quorate doctor".
       - alert: QuorateSlowNetwork
         expr: |
           quorate_peer_round_trip_seconds > 0.1
