@@ -16,10 +16,7 @@ const ADVICE: Partial<Record<SqlState | '08001', Advice>> = {
     'Only in `quorate/testing`: the chosen node is down.',
     'Restart the node, or use another one.',
   ],
-  '0A000': [
-    'Quorate does not support the feature.',
-    'See the [differences from PostgreSQL](differences-from-postgresql.md).',
-  ],
+  '0A000': ['Quorate does not support the feature.', 'See [unsupported SQL](unsupported-sql.md).'],
   '25Q01': [
     'A transaction with the [id](coord.md#transaction-outcomes) of this one has already committed.',
     'Do not repeat its work.',
