@@ -24,6 +24,40 @@ export interface Row {
   readonly cells: readonly Cell[];
 }
 
+export interface Column {
+  /** Zero-based position of the column in each row. */
+  readonly index: number;
+  /** Column name, made unique within the file. */
+  readonly name: string;
+  /** True if the file gives the column a name, even a duplicate one. False if `name` was generated. */
+  readonly isNamed: boolean;
+}
+
+export interface SkippedRow {
+  readonly line: number;
+  readonly why:
+    | 'above the header'
+    | 'repeated header'
+    | 'units'
+    | 'a total'
+    | 'a note'
+    | 'a rule'
+    | 'a row count'
+    | 'a row count that includes empty rows'
+    | 'an empty row';
+  readonly text: string;
+}
+
+export interface Header {
+  readonly hasNames: boolean;
+  /** The data rows start after this line. */
+  readonly line: number;
+  /** Line that holds the column names, or 0 if no line does. A line of units may follow it. */
+  readonly namesLine: number;
+  readonly columns: readonly Column[];
+  readonly skipped: readonly SkippedRow[];
+}
+
 /** A file whose rows can be read from the beginning any number of times. */
 export interface RowSource {
   /** A description for the user: the encoding and separator, or the sheet. */
@@ -35,6 +69,12 @@ export interface RowSource {
    * not hold for workbooks, where numbers become text by accident.
    */
   readonly hasExplicitStrings?: boolean;
+  /** The header and the lines that are not rows, for a format that marks them. */
+  readonly header?: Header;
+  /** True if a program has written the rows, so that none is a total, a note or a row of units. */
+  readonly hasOnlyData?: boolean;
+  /** True if backslashes are kept although they could be escapes. */
+  readonly mayHaveEscapes?: boolean;
   /** Set for delimited text only. Empty if the file has a single column. */
   readonly separator?: string;
   /** Reads the rows from the beginning, in batches. */

@@ -9,12 +9,12 @@ import path from 'node:path';
 import type { WireClient } from '../client/wire-client.ts';
 import type { Notation } from './columns/column-profile.ts';
 import { Database } from './load/database.ts';
-import type { ImportPlan } from './import-plan.ts';
+import type { ImportPlan, PlannedColumn, PrecisionLoss } from './import-plan.ts';
 import { convertRow, createStatement, planExisting, planNewTable } from './import-plan.ts';
 import { fitName } from './layout/header.ts';
 import { ImportError } from './import-error.ts';
 import { ImportRecord } from './load/import-record.ts';
-import { countOf, describeFile, describePlan } from './import-report.ts';
+import { countOf, describeFile, describeLoss, describePlan } from './import-report.ts';
 import type { SourceOptions } from './sources/open-source.ts';
 import { openSource } from './sources/open-source.ts';
 import { printable } from '../terminal/printable.ts';
@@ -25,6 +25,7 @@ import type { TableOptions } from './layout/table-rows.ts';
 import type { TableName } from './load/target-table.ts';
 import { completeName, findTable, parseTableName, printTableName } from './load/target-table.ts';
 import { writeRows } from './load/write-rows.ts';
+import { textOf } from './cell.ts';
 
 export interface ImportOptions extends SourceOptions, TableOptions, Notation {
   /** Target table. Defaults to the file's name without its extension. */
@@ -64,9 +65,10 @@ export async function importFile(
     const wanted =
       options.into === undefined ? { name: nameOf(file) } : parseTableName(options.into);
     const plan = await database.run((own) => planFor(own, wanted, { survey, options }));
-    if (!plan.isNew) await checkValues(plan, survey, progress);
+    const losses = plan.isNew ? [] : await checkValues(plan, survey, progress);
     progress.clear();
     print(describePlan(plan, survey));
+    for (const [column, loss] of losses) print(describeLoss(column, loss));
     if (!options.isDryRun) await write(file, { database, plan, survey, options, print, progress });
   } finally {
     progress.clear();
@@ -89,18 +91,32 @@ function nameOf(file: string): string {
   return fitName(path.parse(file).name);
 }
 
-/** Converts every row without writing it, and throws at the first value that is invalid for its column. */
+/** Converts every row without writing it. Throws at the first invalid value, and returns the losses of precision. */
 async function checkValues(
   plan: ImportPlan,
   survey: Survey,
   progress: ProgressLine,
-): Promise<void> {
+): Promise<ReadonlyMap<PlannedColumn, PrecisionLoss>> {
+  const losses = new Map<PlannedColumn, PrecisionLoss>();
   let count = 0;
   for await (const rows of survey.rows.read()) {
-    for (const row of rows) convertRow(plan, row);
+    for (const row of rows) {
+      for (const [i, value] of convertRow(plan, row).entries()) {
+        const column = plan.columns[i];
+        if (value === null || column?.precision?.changes(value) !== true) continue;
+        const loss = losses.get(column) ?? {
+          line: row.line,
+          value: textOf(row.cells[column.source.index]),
+          count: 0,
+        };
+        loss.count++;
+        losses.set(column, loss);
+      }
+    }
     count += rows.length;
     progress.show('checking', count, survey.rowCount);
   }
+  return losses;
 }
 
 interface WriteContext extends Omit<ImportEnvironment, 'connect'> {

@@ -11,6 +11,8 @@ import { quoteForMessage } from '../terminal/printable.ts';
 import type { Survey, SurveyedColumn } from './survey.ts';
 import type { ExistingTable, TableColumn, TableName } from './load/target-table.ts';
 import { printTableName } from './load/target-table.ts';
+import type { PrecisionLimit } from './columns/precision.ts';
+import { precisionLimitOf } from './columns/precision.ts';
 
 export interface PlannedColumn {
   readonly source: SurveyedColumn;
@@ -19,6 +21,14 @@ export interface PlannedColumn {
   readonly type: string;
   readonly note?: string | undefined;
   readonly convert: Converter;
+  readonly precision?: PrecisionLimit | undefined;
+}
+
+/** The values of a column that exceed its precision: the first one, and their number. */
+export interface PrecisionLoss {
+  readonly line: number;
+  readonly value: string;
+  count: number;
 }
 
 export interface ImportPlan {
@@ -100,9 +110,15 @@ export function planExisting(
   return {
     table,
     isNew: false,
-    columns: [...pairs].map(([{ name, type }, source]) => {
+    columns: [...pairs].map(([{ name, type, baseType }, source]) => {
       if (!/^(?:text|citext|character)/.test(type)) checkUnambiguous(source.profile, source.name);
-      return { source, name, type, convert: converterTo(type, readingOf(source)) };
+      return {
+        source,
+        name,
+        type,
+        convert: converterTo(type, readingOf(source)),
+        precision: precisionLimitOf(baseType),
+      };
     }),
     unknown: unknown.map(({ name }) => name),
     missing: missing.map(({ name }) => name),

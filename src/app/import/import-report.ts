@@ -2,7 +2,7 @@
 import path from 'node:path';
 import type { RowSource } from './cell.ts';
 import { signNote } from './columns/column-type.ts';
-import type { ImportPlan, PlannedColumn } from './import-plan.ts';
+import type { ImportPlan, PlannedColumn, PrecisionLoss } from './import-plan.ts';
 import { printable, quoteForMessage } from '../terminal/printable.ts';
 import type { Survey } from './survey.ts';
 import { printTableName } from './load/target-table.ts';
@@ -37,6 +37,14 @@ export function describePlan(plan: ImportPlan, { rowCount }: Survey): string {
     ...listOf('table columns that are not in the file', plan.missing),
     '',
   ].join('\n');
+}
+
+export function describeLoss(
+  { name, precision }: PlannedColumn,
+  { line, value, count }: PrecisionLoss,
+): string {
+  const others = count > 1 ? ` (and ${countOf(count - 1, 'more value')})` : '';
+  return `  warning: line ${line}, column ${quoteForMessage(name)}: ${quoteForMessage(value)} is ${precision?.effect}${others}\n`;
 }
 
 export function countOf(count: number, thing: string): string {

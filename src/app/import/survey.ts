@@ -1,8 +1,7 @@
 /** The first pass over a file: finds its header, columns and rows, and profiles the values of each column. */
-import type { RowSource } from './cell.ts';
+import type { Column, Header, RowSource, SkippedRow } from './cell.ts';
 import type { Notation } from './columns/column-profile.ts';
 import { ColumnProfile } from './columns/column-profile.ts';
-import type { Column, Header, SkippedRow } from './layout/header.ts';
 import type { RowWarning } from './layout/row-warnings.ts';
 import { RowWarnings } from './layout/row-warnings.ts';
 import type { TableOptions } from './layout/table-rows.ts';
@@ -35,6 +34,7 @@ export async function surveyFile(
 ): Promise<Survey> {
   const header = await readHeader(source, options);
   const survey = await surveyRows(source, header, { options, onRows });
+  if (source.hasOnlyData === true) return survey;
   const units = options.areAllRows === true ? undefined : unitsIn(survey);
   if (units === undefined)
     return { ...survey, warnings: [...secondHeaderIn(survey), ...survey.warnings] };
@@ -58,7 +58,7 @@ async function surveyRows(
     profile: new ColumnProfile(column.name, options, source.separator),
   }));
   const namedCount = columns.findLastIndex(({ isNamed }) => isNamed) + 1;
-  const warnings = new RowWarnings(namedCount || columns.length, source.separator !== undefined);
+  const warnings = new RowWarnings(namedCount || columns.length, source);
   let rowCount = 0;
   for await (const some of rows.read()) {
     for (const row of some) {

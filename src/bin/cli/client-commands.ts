@@ -86,6 +86,12 @@ const IMPORT_FLAGS = {
     description: 'Whether quotes enclose values (`csv`) or are ordinary characters (`none`).',
     shownDefault: DETECTED,
   },
+  escapes: {
+    value: 'copy|none',
+    description:
+      'Whether backslashes are the escapes of `COPY` (`copy`) or ordinary characters (`none`).',
+    shownDefault: DETECTED,
+  },
   encoding: { value: 'name', description: 'Character encoding.', shownDefault: DETECTED },
   separator: {
     value: 'char|tab|none',

@@ -19,6 +19,7 @@ export async function runImport(file: string, values: ImportFlags): Promise<numb
     encoding: values.encoding,
     separator: values.separator,
     quotes: choiceOf('quotes', values.quotes, ['csv', 'none']),
+    escapes: choiceOf('escapes', values.escapes, ['copy', 'none']),
     textColumns: values.text,
     sheet: values.sheet,
     header: headerOf(values.header),

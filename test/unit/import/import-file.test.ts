@@ -270,3 +270,33 @@ it('tolerates another import dropping the progress table', async () => {
   await record.forget(client);
   expect(await records()).toEqual(NO_RECORDS);
 });
+
+it.each([
+  ['numeric(8,2)', '1.2500', '0.0042', 'rounded to 2 decimal places'],
+  ['numeric(8)', '1.5e1', '15e-1', 'rounded to 0 decimal places'],
+  ['numeric(4,-2)', '1200', '1250', 'rounded to a multiple of 100'],
+  ['numeric(2,4)', '0.0042', '0.00425', 'rounded to 4 decimal places'],
+  ['numeric(8,1)[]', '{1.5,2}', '{1.5,2.25}', 'rounded to 1 decimal place'],
+  ['price', '1.25', '1.2555', 'rounded to 2 decimal places'],
+  ['price[]', '{1.25}', '{1.2555}', 'rounded to 2 decimal places'],
+  ['money', '$1.25', '$1.2555', 'rounded to 2 decimal places'],
+  ['real', '0.1', '16777217', 'rounded to about 7 significant digits'],
+  ['float8', '0.10000000000000001', '9007199254740993', 'rounded to about 16 significant digits'],
+  [
+    'timestamp(0)',
+    '2024-01-31 10:00:00.000',
+    '2024-01-31 10:00:00.5',
+    'rounded to 0 decimal places of a second',
+  ],
+  ['time', '10:00:00.123456', '10:00:00.1234567', 'rounded to 6 decimal places of a second'],
+  ['interval(1)', '1.25 hours', '1.25 seconds', 'rounded to 1 decimal place of a second'],
+  ['interval day', '3', '3 days 04:00', 'cut to whole days'],
+  ['"char"', 'a', 'ab', 'cut after byte 1'],
+])('warns about values that %s cannot store exactly', async (type, exact, inexact, effect) => {
+  await client.query(`DROP SCHEMA IF EXISTS exact CASCADE; CREATE SCHEMA exact; SET LOCAL search_path = exact;
+    CREATE DOMAIN cents numeric(8,2); CREATE DOMAIN price cents; CREATE TABLE t (id int, v ${type})`);
+  const file = sampleFile('t.csv', `id;v\n1;${exact}\n2;${inexact}\n3;${inexact}\n4;\n`);
+  expect(await load(file, { into: 'exact.t', isDryRun: true })).toContain(
+    `warning: line 3, column "v": "${inexact}" is ${effect} (and 1 more value)\n`,
+  );
+});

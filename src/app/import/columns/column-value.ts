@@ -36,7 +36,7 @@ const INTEGER_MAX: Readonly<Record<string, bigint>> = {
 /** Returns the converter for a column type, spelled as `format_type` prints it. */
 export function converterTo(type: string, reading: Reading): Converter {
   const [, name = type, modifier = '', ending = ''] =
-    /^([^(]+)(?:\(([\d,]+)\))?(.*)$/.exec(type) ?? [];
+    /^([^(]+)(?:\(([-\d,]+)\))?(.*)$/.exec(type) ?? [];
   const sizes = modifier.split(',').map(Number);
   switch (name + ending) {
     case 'text':
@@ -132,7 +132,7 @@ function numerics(decimal: DecimalMark, sizes?: readonly number[]): Conversion {
     const number = numberIn(text, cell, decimal);
     const digits = /^-?0*(\d*)/.exec(number)?.[1] ?? '';
     const isEndless = number.endsWith('Infinity') && sizes !== undefined;
-    if (isEndless || digits.length > precision - scale) {
+    if (isEndless || (!number.includes('e') && digits.length > Math.max(0, precision - scale))) {
       throw new ValueFault(`the number is too large for numeric(${precision},${scale})`);
     }
     return number;

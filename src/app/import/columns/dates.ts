@@ -73,9 +73,11 @@ const DATE_AND_TIME = /^(.*?\d)(?:T|,? +)(\d{1,2}:\d{2}.*)$/;
  * Converts a date, a time or both to SQL format, such as `2024-01-31 10:30:00+05:30`. Returns undefined if the text is
  * not valid in the given order.
  */
-export function readMoment(text: string, order: DateOrder): string | undefined {
+export function readMoment(written: string, order: DateOrder): string | undefined {
   // Fast path: most texts are not dates.
-  if (text.length > 60 || !/\d/.test(text)) return undefined;
+  if (written.length > 60 || !/\d/.test(written)) return undefined;
+  // Current locale data puts a narrow no-break space before AM and PM.
+  const text = written.replace(/\p{Zs}/gu, ' ');
   const [, before, behind] = DATE_AND_TIME.exec(text) ?? [];
   if (before === undefined || behind === undefined) return readDate(text, order) ?? readTime(text);
   const date = readDate(before, order);

@@ -1,33 +1,8 @@
 /** Determines a file's column names, and which rows above them to skip, such as a title or an export date. */
-import type { Row } from '../cell.ts';
+import type { Column, Header, Row, SkippedRow } from '../cell.ts';
 import { COLUMNS_MAX, isFilled, textOf, widthOf } from '../cell.ts';
 import { findHeaderLine } from './header-line.ts';
 import { ImportError } from '../import-error.ts';
-
-export interface Column {
-  /** Zero-based position of the column in each row. */
-  readonly index: number;
-  /** Column name, made unique within the file. */
-  readonly name: string;
-  /** True if the file gives the column a name, even a duplicate one. False if `name` was generated. */
-  readonly isNamed: boolean;
-}
-
-export interface SkippedRow {
-  readonly line: number;
-  readonly why: 'above the header' | 'repeated header' | 'units' | 'a total' | 'a note';
-  readonly text: string;
-}
-
-export interface Header {
-  readonly hasNames: boolean;
-  /** The data rows start after this line. */
-  readonly line: number;
-  /** Line that holds the column names, or 0 if no line does. A line of units may follow it. */
-  readonly namesLine: number;
-  readonly columns: readonly Column[];
-  readonly skipped: readonly SkippedRow[];
-}
 
 /** PostgreSQL's limit on the length of an identifier. */
 const NAME_BYTES_MAX = 63;

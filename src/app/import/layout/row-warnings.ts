@@ -1,12 +1,14 @@
 /** Collects warnings about rows that are imported unchanged but that the user should check. */
-import type { Row } from '../cell.ts';
+import type { Row, RowSource } from '../cell.ts';
 import { isFilled, textOf } from '../cell.ts';
 import { hasOnlyFigures, mayBeTotal } from './totals.ts';
+import { looksEscaped } from '../sources/copy-text-source.ts';
 
 export interface RowWarning {
   readonly what:
     | 'looks like a total'
     | 'has fewer values than the header'
+    | 'keeps its backslashes (if they are escapes, use --escapes copy)'
     | 'spans several lines'
     | 'may be the header (if so, use --header with this line number)';
   /** Line of the first row with this warning. `count` is the number of rows that have it. */
@@ -16,20 +18,16 @@ export interface RowWarning {
 
 export class RowWarnings {
   readonly #columnCount: number;
-  readonly #isText: boolean;
+  readonly #source: RowSource;
   readonly #found = new Map<RowWarning['what'], RowWarning>();
   #rowCount = 0;
   /** Number of rows whose first cell is empty. */
   #unlabelledCount = 0;
   #last: Row | undefined;
 
-  /**
-   * `isText` is true for delimited text, where a stray quote or a missing separator can shift values into the wrong
-   * column.
-   */
-  constructor(columnCount: number, isText: boolean) {
+  constructor(columnCount: number, source: RowSource) {
     this.#columnCount = columnCount;
-    this.#isText = isText;
+    this.#source = source;
   }
 
   add(row: Row): void {
@@ -38,7 +36,10 @@ export class RowWarnings {
     this.#rowCount++;
     if (!isFilled(cells[0])) this.#unlabelledCount++;
     if (mayBeTotal(row, this.#columnCount)) this.#note('looks like a total', line);
-    if (!this.#isText) return;
+    if (this.#source.mayHaveEscapes === true && cells.some((cell) => looksEscaped(textOf(cell))))
+      this.#note('keeps its backslashes (if they are escapes, use --escapes copy)', line);
+    // In delimited text, a stray quote or a missing separator can shift values into the wrong column.
+    if (this.#source.separator === undefined) return;
     if (cells.length < this.#columnCount) this.#note('has fewer values than the header', line);
     if (cells.some((cell) => textOf(cell).includes('\n'))) this.#note('spans several lines', line);
   }

@@ -2,13 +2,13 @@
  * Reads the data rows of a file: those between the header and any footer, such as a total or a note. Possible footer
  * rows are buffered, because only the end of the file shows whether more data follows them.
  */
-import type { Row, RowSource } from '../cell.ts';
+import type { Column, Header, Row, RowSource, SkippedRow } from '../cell.ts';
 import { isFilled, textOf } from '../cell.ts';
-import type { Column, Header, SkippedRow } from './header.ts';
 import { columnsNamed, findHeader, skippedRow } from './header.ts';
 import { hasSameTexts } from './header-line.ts';
 import { ImportError } from '../import-error.ts';
 import { TotalCheck, hasTotalForm } from './totals.ts';
+import { rowCountIn } from './row-count.ts';
 
 /** Header detection reads about this many rows from the start of the file. */
 const HEADER_ROWS_MAX = 100;
@@ -22,6 +22,7 @@ export interface TableOptions {
 }
 
 export async function readHeader(source: RowSource, options: TableOptions): Promise<Header> {
+  if (source.header !== undefined) return source.header;
   if (source.names !== undefined) {
     return {
       hasNames: true,
@@ -52,7 +53,8 @@ export class TableRows {
     this.#source = source;
     this.#header = header;
     // A source that supplies its own column names (JSON Lines) is machine-written and has no totals or notes.
-    this.#areAllRows = options.areAllRows === true || source.names !== undefined;
+    this.#areAllRows =
+      options.areAllRows === true || source.hasOnlyData === true || source.names !== undefined;
   }
 
   async *read(): AsyncIterable<readonly Row[]> {
@@ -71,20 +73,17 @@ export class TableRows {
           isBehindGap = true;
           continue;
         }
-        if (
-          !this.#areAllRows &&
-          names !== undefined &&
-          columns.length > 1 &&
-          hasSameTexts(row, names)
-        ) {
-          this.below.push(skippedRow(row, 'repeated header'));
+        const why =
+          this.#areAllRows || names === undefined ? undefined : partOfHeader(row, names, columns);
+        if (why !== undefined) {
+          this.below.push(skippedRow(row, why));
           continue;
         }
         const isHeld =
           !this.#areAllRows &&
           held.length < FOOTER_ROWS_MAX &&
           (hasTotalForm(row, columns.length) ||
-            isCodeFence(row) ||
+            isTrailer(row) ||
             ((isBehindGap || held.length > 0) && isNote(row, columns)));
         if (isHeld) {
           held.push(row);
@@ -142,9 +141,28 @@ function isNote({ cells }: Row, columns: readonly Column[]): boolean {
   return columns.length > 2 && /\p{L}/u.test(textOf(cells[0])) && !cells.slice(1).some(isFilled);
 }
 
-/** Checks whether a row is a Markdown code fence, left over from copying the table out of a chat. */
-function isCodeFence({ cells }: Row): boolean {
-  return cells[0] === '```' && !cells.slice(1).some(isFilled);
+function partOfHeader(
+  row: Row,
+  names: Row,
+  columns: readonly Column[],
+): SkippedRow['why'] | undefined {
+  if (columns.length > 1 && hasSameTexts(row, names)) return 'repeated header';
+  if (row.line !== names.line + 1) return undefined;
+  // Fewer dashes than the name has letters stand for a missing value.
+  const texts = row.cells.map(textOf);
+  const isRule = texts.every(
+    (text, i) =>
+      /^[-=+:]*$/.test(text) && text.length >= Math.min(textOf(names.cells[i]).length, 3),
+  );
+  return isRule && texts.some((text) => /--|==/.test(text)) ? 'a rule' : undefined;
+}
+
+/** Checks whether a row is a Markdown code fence or the row count of a query, which were copied with the table. */
+function isTrailer({ cells }: Row): boolean {
+  return (
+    (cells[0] === '```' || rowCountIn(textOf(cells[0])) !== undefined) &&
+    !cells.slice(1).some(isFilled)
+  );
 }
 
 function checked(row: Row, columns: readonly Column[], separator: string | undefined): Row {

@@ -15,6 +15,8 @@ export interface TableName {
 export interface TableColumn {
   readonly name: string;
   readonly type: string;
+  /** The type with all domains replaced by their base types. */
+  readonly baseType: string;
   /** True if an inserted row may omit the column, because it is nullable or has a default. */
   readonly isOptional: boolean;
   readonly hasDefault: boolean;
@@ -69,16 +71,24 @@ export async function findTable(
   if (oid === null) return undefined;
   const columns = await client.execute(
     `SELECT attname, format_type(atttypid, atttypmod), attnotnull::text,
-            (atthasdef OR attidentity <> '')::text
+            (atthasdef OR attidentity <> '')::text,
+            (WITH RECURSIVE base (id, modifier, suffix, depth) AS (
+               SELECT atttypid, atttypmod, '', 0
+               UNION ALL
+               SELECT d.typbasetype, d.typtypmod, CASE WHEN d.oid = id THEN suffix ELSE '[]' END, depth + 1
+                 FROM base JOIN pg_type t ON t.oid = id
+                 JOIN pg_type d ON d.oid = CASE t.typtype WHEN 'd' THEN t.oid ELSE t.typelem END AND d.typtype = 'd')
+             SELECT format_type(id, modifier) || suffix FROM base ORDER BY depth DESC LIMIT 1)
        FROM pg_attribute WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum`,
     [oid],
   );
   return {
     schema: ownSchema ?? undefined,
     name: ownName ?? name,
-    columns: columns.rows.map(([column, type, isRequired, hasDefault]) => ({
+    columns: columns.rows.map(([column, type, isRequired, hasDefault, baseType]) => ({
       name: column ?? '',
       type: type ?? '',
+      baseType: baseType ?? '',
       isOptional: isRequired !== 'true' || hasDefault === 'true',
       hasDefault: hasDefault === 'true',
     })),

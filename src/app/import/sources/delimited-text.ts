@@ -11,6 +11,9 @@ import { looksLikeRows } from './stray-quotes.ts';
 /** A longer row most likely has an unclosed quote. */
 const ROW_CHARS_MAX = 16 * 1024 * 1024;
 
+/** Exports write `="01067"`, so that Excel keeps the leading zero. */
+const TEXT_FORMULA = /^="[^"]*"$/;
+
 const NO_QUOTES = 'if quotes are ordinary characters in this file, use --quotes none';
 
 export interface Dialect {
@@ -116,7 +119,8 @@ class RowScan {
       const isQuoted = this.#hasQuotes && this.#text[this.position] === '"';
       const cell = isQuoted ? this.#quoted(line) : this.#plain();
       if (cell === undefined) return undefined;
-      if (isQuoted) cells.push(quotedCell(cell));
+      if (this.#hasQuotes && TEXT_FORMULA.test(cell)) cells.push(quotedCell(cell.slice(2, -1)));
+      else if (isQuoted) cells.push(quotedCell(cell));
       else cells.push(cell === '' ? undefined : cell);
       const next = this.#text[this.position];
       if (next === undefined && !this.#isEnd) return undefined;

@@ -28,6 +28,11 @@ const UNSUPPORTED_FORMATS: readonly (readonly [beginning: RegExp, message: strin
     'the file is an .xls or password-protected workbook; save it as .xlsx without a password',
   ],
   [/^\x1f\x8b/, 'the file is compressed; decompress it with gunzip'],
+  [
+    /^<(?:table|html|!DOCTYPE|\?xml)\b/i,
+    'the file is HTML or XML; export its data as CSV or .xlsx instead',
+  ],
+  [/^\\begin\{/, 'the file is LaTeX; export its data as CSV instead'],
   [/^%PDF/, 'the file is a PDF; export its source data as CSV or .xlsx instead'],
   [
     /^\[\s*[[{]/,

@@ -76,7 +76,7 @@ export function describeSeparator({ character }: Separator): string {
   return `separated by ${NAMES.get(character) ?? character}`;
 }
 
-function separatorNamed(chosen: string): string {
+export function separatorNamed(chosen: string): string {
   if (chosen === 'none') return '';
   const named = [...NAMES].find(([, name]) => name === chosen)?.[0] ?? chosen;
   if (/^[^"\r\n]$/.test(named)) return named;

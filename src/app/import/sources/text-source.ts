@@ -1,9 +1,12 @@
-/** A row source for delimited text files, such as CSV and TSV. */
+/** Opens a text file: delimited text such as CSV and TSV, the text format of `COPY`, or a printed table. */
 import type { RowSource } from '../cell.ts';
 import type { Dialect } from './delimited-text.ts';
 import { DelimitedText } from './delimited-text.ts';
-import { describeSeparator, detectSeparator } from './separator.ts';
+import { describeSeparator, detectSeparator, separatorNamed } from './separator.ts';
 import { decodedText, detectEncoding } from './text-encoding.ts';
+import { hasCopyEscapes, openCopyText } from './copy-text-source.ts';
+import { findPrintedTable } from './printed/find-table.ts';
+import { openPrinted } from './printed/printed-source.ts';
 
 /** Size of the sample at the start of the file from which the separator is detected. */
 const SAMPLE_CHARS = 256 * 1024;
@@ -12,16 +15,29 @@ export interface TextOptions {
   readonly encoding?: string | undefined;
   readonly separator?: string | undefined;
   readonly quotes?: Dialect['quotes'];
+  readonly escapes?: 'copy' | 'none' | undefined;
+  readonly header?: number | undefined;
 }
 
 export async function openText(file: string, options: TextOptions): Promise<RowSource> {
   const encoding = await detectEncoding(file, options.encoding);
   const { sample, isWhole } = await beginningOf(file, encoding);
+  const { escapes, quotes, header } = options;
+  const chosen = options.separator === undefined ? undefined : separatorNamed(options.separator);
+  if (escapes === 'copy') return openCopyText(file, encoding, chosen ?? '\t');
+  const printed = chosen === undefined ? findPrintedTable(sample) : undefined;
+  if (printed !== undefined && (header ?? printed.namesLine) === printed.namesLine)
+    return openPrinted(file, encoding, printed);
+  const mayBeCopy =
+    (escapes ?? quotes) === undefined && (chosen ?? '\t') === '\t' && /^.*\t/.test(sample);
+  if (mayBeCopy && (await hasCopyEscapes(file, encoding)))
+    return openCopyText(file, encoding, '\t');
   const separator = detectSeparator(sample, isWhole, options);
-  const dialect = { separator: separator.character, quotes: options.quotes };
+  const dialect = { separator: separator.character, quotes };
   return {
     description: `${encoding}, ${describeSeparator(separator)}`,
     separator: separator.character,
+    mayHaveEscapes: escapes === undefined && ['\t', '|', ''].includes(separator.character),
     async *rows() {
       const hasDirective = separator.skippedChars > 0;
       const text = new DelimitedText(dialect, hasDirective ? 2 : 1);
