@@ -30,19 +30,10 @@ function polling(name: string, write: string): Pattern {
 }
 
 export const MECHANISM_PATTERNS: readonly Pattern[] = [
-  /** Like pgbench's TPC-B at scale 1: every transaction adds to the same row, without reading it. */
-  {
-    name: 'hot-row',
-    setup: `CREATE TABLE branches (id int PRIMARY KEY, balance int);
-      CREATE TABLE history (id serial PRIMARY KEY, delta int);
-      INSERT INTO branches VALUES (1, 0)`,
-    operation: inBlock(async (sql, { random }) => {
-      const delta = random.between(1, 99);
-      await sql`UPDATE branches SET balance = balance + ${delta} WHERE id = ${1}`;
-      await sql`INSERT INTO history (delta) VALUES (${delta})`;
-    }),
-    invariant: 'SELECT sum(delta) = (SELECT balance FROM branches) FROM history',
-  },
+  /** The serial key must follow the row lock, so the update cannot stay deferred. */
+  hotRow('hot-row', 'id serial PRIMARY KEY'),
+  /** The history has only the time, as in pgbench. */
+  hotRow('hot-counter', 'at timestamptz DEFAULT now()'),
   /** Like sysbench's `oltp_read_write`, with fewer and smaller reads: reads some hot rows, and then writes others. */
   {
     name: 'random-rows',
@@ -85,3 +76,19 @@ export const MECHANISM_PATTERNS: readonly Pattern[] = [
   polling('poll-update', 'UPDATE schedules SET seen = $1 WHERE id = 1'),
   polling('poll-insert', 'INSERT INTO runs (seen) VALUES ($1)'),
 ];
+
+/** Like pgbench's TPC-B at scale 1: every transaction adds to the same row, without reading it. */
+function hotRow(name: string, drawnColumn: string): Pattern {
+  return {
+    name,
+    setup: `CREATE TABLE branches (id int PRIMARY KEY, balance int);
+      CREATE TABLE history (${drawnColumn}, delta int);
+      INSERT INTO branches VALUES (1, 0)`,
+    operation: inBlock(async (sql, { random }) => {
+      const delta = random.between(1, 99);
+      await sql`UPDATE branches SET balance = balance + ${delta} WHERE id = ${1}`;
+      await sql`INSERT INTO history (delta) VALUES (${delta})`;
+    }),
+    invariant: 'SELECT sum(delta) = (SELECT balance FROM branches) FROM history',
+  };
+}
