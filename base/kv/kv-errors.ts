@@ -121,7 +121,10 @@ export class SchemaMismatch extends KvError {
  * succeed at a newer snapshot, under the locks that the transaction still holds (`SessionTxn.beginReplay`).
  */
 export function isStaleSnapshot(error: unknown): error is KvError {
-  if (error instanceof ReadConflict || error instanceof SchemaMismatch) return true;
+  return error instanceof ReadConflict || error instanceof SchemaMismatch || isSnapshotMoved(error);
+}
+
+export function isSnapshotMoved(error: unknown): error is KvError {
   return error instanceof KvError && error.code === 'snapshot_moved';
 }
 

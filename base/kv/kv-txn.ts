@@ -18,6 +18,7 @@ import type { ScanPieces } from './scan-programs.ts';
 import type { Presumptions } from './presumptions.ts';
 import type { ReadConflict } from './kv-errors.ts';
 import type { DeferrableProgram } from './row-programs.ts';
+import type { ReadSelection } from './selected-reads.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -207,14 +208,9 @@ export interface KvMark {
   readonly parentCount?: number | undefined;
   /** Whether `holdSnapshot` was in effect. */
   readonly holdsSnapshot?: boolean | undefined;
+  /** The keys of `guardSnapshot`. */
+  readonly guards?: readonly Key[] | undefined;
 }
-
-/** Selects reads of tables. `statement` is the value that was passed to `beginStatement`, if it is still known. */
-export type ReadSelector = (
-  tableId: number,
-  isScan: boolean,
-  statement: object | undefined,
-) => boolean;
 
 /**
  * A set of keys that spills to disk, so it can be very large. It is closed when its transaction ends, if not before.
@@ -487,6 +483,8 @@ export interface SessionTxn extends KvTxn {
    * had changed. A replay ends the hold, and so does a restart from an earlier mark. The commit is not affected.
    */
   holdSnapshot(): void;
+  /** Like `holdSnapshot`, but the snapshot can advance while these keys are unchanged. They replace any earlier keys. */
+  guardSnapshot(keys: readonly Key[]): void;
   /**
    * Checks a key like `haveRows`, and returns the row's value, which is not validated. The existence check stays in the
    * read set for the rest of the transaction: neither `forgetReads` nor `restart` removes it.
@@ -521,7 +519,13 @@ export interface SessionTxn extends KvTxn {
   /** Whether the cluster has several ranges. Requests that only save round trips are then worth their messages. */
   readonly hasSeveralRanges?: boolean | undefined;
   /** Returns a conflict if a selected read has changed since `ts`, and the snapshot is later than that (TXN-27). */
-  findChangedRead(selects: ReadSelector, ts: Timestamp): Promise<ReadConflict | undefined>;
+  findChangedRead(selection: ReadSelection, ts: Timestamp): Promise<ReadConflict | undefined>;
+  /** The `lockCount` that a mark taken now would have. */
+  readonly lockCount: number;
+  /** How often the transaction has waited for others before it could read or lock. */
+  readonly waitCount: number;
+  /** True while a deferred statement has not run. `view` runs them. */
+  readonly hasDeferred?: boolean | undefined;
   /** False if the transaction has read and written only the catalog. */
   readonly hasUsedTables: boolean;
   tableUses(): readonly TableUse[];
@@ -544,7 +548,7 @@ export interface SessionTxn extends KvTxn {
   putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean>;
   /**
    * Takes the table lock that `bumpFence` takes for a schema change. A transaction that changes rows implicitly holds
-   * this lock in `share` mode.
+   * this lock in `share` mode. In `key share` mode, a snapshot that cannot advance stays where it is.
    */
   lockTable(tableId: number, options: LockOptions): Promise<void>;
   /**

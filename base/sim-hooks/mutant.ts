@@ -104,6 +104,10 @@ export const RULES = [
   'TXN-37',
   'TXN-37 expiry',
   'TXN-37 write',
+  'TXN-41',
+  'TXN-42',
+  'TXN-42 replay',
+  'TXN-13 catalog',
   'XID-1',
 ] as const;
 export type Rule = (typeof RULES)[number];

@@ -30,7 +30,6 @@ import type {
   StateBeforeReplay,
   TableFence,
   KvWrite,
-  ReadSelector,
 } from '../../base/kv/kv-txn.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import { TABLES_SPAN, MESSAGES_SPAN } from '../../base/kv/keyspace.ts';
@@ -53,6 +52,7 @@ import { TxnLocks } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { TxnParentLocks } from './locks/parent-locks.ts';
 import { ConstraintLocks } from './locks/constraint-locks.ts';
+import type { ReadSelection } from '../../base/kv/selected-reads.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -178,6 +178,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     const { reads, lastMark } = this.footprint;
     if (
       reads.count > lastMark.readCount ||
+      (this.snapshot.guards !== undefined && lastMark.guards === undefined) ||
       (this.snapshot.isHeld && lastMark.holdsSnapshot !== true)
     ) {
       return new KvError(
@@ -315,7 +316,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
 
   async waitForTable(tableId: number, options: LockOptions): Promise<void> {
     await this.flush('any');
-    await this.#locks.lockFences(tableId, options, true);
+    await this.#locks.lockFences(tableId, options, 'never');
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
@@ -339,6 +340,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     return this.options.hasRecentConflict !== true && this.footprint.deferred.mayAdd(table);
   }
 
+  get hasDeferred(): boolean {
+    return !this.footprint.deferred.isEmpty;
+  }
+
   tryDefer(program: DeferrableProgram): boolean {
     this.checkActive();
     return this.footprint.deferred.tryAdd(program);
@@ -358,6 +363,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     return this.footprint.grants.whenUnlocked();
   }
 
+  get lockCount(): number {
+    return this.footprint.grants.count;
+  }
+
   get readCount(): number {
     return this.footprint.reads.count;
   }
@@ -375,6 +384,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     this.footprint.rollbackTo(mark, 'restart');
     const change = await this.#advance();
     if (change !== undefined) throw this.#conflictAt(change.key);
+  }
+
+  guardSnapshot(keys: readonly Key[]): void {
+    this.snapshot.guards = keys;
   }
 
   holdSnapshot(): void {
@@ -400,11 +413,14 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
     return ts;
   }
 
-  async findChangedRead(selects: ReadSelector, ts: Timestamp): Promise<ReadConflict | undefined> {
+  async findChangedRead(
+    selection: ReadSelection,
+    ts: Timestamp,
+  ): Promise<ReadConflict | undefined> {
     const to = this.snapshot.ts ?? ts;
     if (to <= ts) return undefined;
     try {
-      const change = await revalidateReads(this, ts, to, selects);
+      const change = await revalidateReads(this, ts, to, selection);
       return change && this.footprint.reads.conflictAt(change.key);
     } catch (error) {
       // Only the snapshot is protected from garbage collection, and `ts` is older.

@@ -35,6 +35,7 @@ const START: KvMark = {
   lockCount: 0,
   parentCount: undefined,
   holdsSnapshot: false,
+  guards: undefined,
 };
 
 export class Footprint {
@@ -79,6 +80,7 @@ export class Footprint {
       lockCount: this.grants.count,
       parentCount: this.parents?.count,
       holdsSnapshot: this.#txn.snapshot.isHeld,
+      guards: this.#txn.snapshot.guards,
     });
   }
 
@@ -96,7 +98,8 @@ export class Footprint {
     if (kind === 'restart') {
       this.reads.dropSince(mark.readCount);
       snapshot.isHeld = mark.holdsSnapshot === true;
-      this.lastMark = { ...this.lastMark, holdsSnapshot: snapshot.isHeld };
+      snapshot.guards = mark.guards;
+      this.lastMark = { ...this.lastMark, holdsSnapshot: snapshot.isHeld, guards: mark.guards };
     } else {
       this.reads.dropFiltersSince(mark.readCount);
       this.rows.clear();
@@ -110,22 +113,22 @@ export class Footprint {
   beginReplay(to: Timestamp): StateBeforeReplay {
     const { services, snapshot } = this.#txn;
     const { reads, writes, fences, deferred, firstPut, lastMark } = this;
-    const { ts, isHeld } = snapshot;
+    const { ts, isHeld, guards } = snapshot;
     this.reads = new ReadSet();
     this.writes = new WriteBuffer(services.writeRoom);
     this.fences = new TxnFences();
     this.assumptions[0] = this.deferred = new DeferredPrograms(this.#txn);
     this.firstPut = undefined;
     this.lastMark = { ...START, lockCount: lastMark.lockCount };
-    snapshot.replace(to, false);
+    snapshot.replace(to, false, undefined);
     return {
       keep: () => writes.close(),
       undo: () => {
         this.writes.close();
         Object.assign(this, { reads, writes, fences, deferred, firstPut });
         this.assumptions[0] = deferred;
-        this.lastMark = { ...lastMark, holdsSnapshot: isHeld };
-        snapshot.replace(must(ts), isHeld);
+        this.lastMark = { ...lastMark, holdsSnapshot: isHeld, guards };
+        snapshot.replace(must(ts), isHeld, guards);
       },
     };
   }

@@ -60,6 +60,7 @@ export abstract class ReadingTxn {
   protected advisor: ReadAdvisor | undefined;
   /** Created on the first read of a statement that has an advisor. */
   reservations: TxnReservations | undefined;
+  waitCount = 0;
   protected isEnded = false;
 
   constructor(services: TxnServices, options: BeginOptions) {

@@ -89,7 +89,7 @@ function isIncrement(expr: Scalar, column: ColumnId | undefined): boolean {
   return left.kind === 'column' && left.id === column;
 }
 
-function withoutCasts(expr: Scalar): Scalar {
+export function withoutCasts(expr: Scalar): Scalar {
   return expr.kind === 'cast' ? withoutCasts(expr.operand) : expr;
 }
 

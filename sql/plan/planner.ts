@@ -95,6 +95,7 @@ import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 import { withVirtualColumns } from './virtual-columns.ts';
 import { mentionsVersion } from '../algebra/row-version.ts';
 import { checkXminUses } from '../binder/xmin-uses.ts';
+import { drawUsesOf } from './draw-uses.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
@@ -229,6 +230,7 @@ function* planQuery(
     asksForNames: needsNames,
     changesSettings,
     columnUses: columnUsesOf(rel, ids, program !== undefined),
+    drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitLocking: noWaitLockingOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans),
     // All pages of a vector search must have the same plan.
@@ -481,6 +483,7 @@ function* planChange(
     asksForNames: needsNames,
     changesSettings,
     columnUses: columnUsesOf(rel, [], program !== undefined && change.kind !== 'insert'),
+    drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitLocking: noWaitLockingOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
     countParameters: [],

@@ -30,6 +30,7 @@ import type { NoWaitLocking } from './build/build-lock.ts';
 import type { ColumnUse } from './column-uses.ts';
 import type { Ineligibility, RowProgram } from './programs/eligibility.ts';
 import type { PartitionChoice } from './partition-choice.ts';
+import type { DrawUses } from './draw-uses.ts';
 
 export interface PlanRequest {
   /** The SQL text that error positions refer to. */
@@ -125,6 +126,7 @@ export interface Plan {
   /** True if the statement calls `set_config`, so that a stable function may change its result while it runs. */
   readonly changesSettings: boolean;
   readonly columnUses: readonly ColumnUse[];
+  readonly drawUses: DrawUses;
   /** Set if the statement locks rows with NOWAIT or SKIP LOCKED. */
   readonly noWaitLocking: NoWaitLocking | undefined;
   /**

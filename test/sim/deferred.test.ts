@@ -229,19 +229,65 @@ describe('a deferred update of a contended row', () => {
     },
   );
 
+  it('counts its rows after an earlier update of the same row', async () => {
+    const { at, clients } = await start(11);
+    const take = `${add(1, 1)} AND v = 0`;
+    expect(await at.all(clients[1], ['BEGIN', take, take, 'COMMIT'])).toEqual([
+      'BEGIN',
+      'UPDATE 1',
+      'UPDATE 0',
+      'COMMIT',
+    ]);
+  });
+
+  it('must commute with other updates', async () => {
+    const { at, clients } = await start(11);
+    const deferred = [];
+    for (const value of ['1 + v', 'coalesce(v, 0) - 1', '5', '9 - v', 'v * 2', 'v + v', 'k + 1']) {
+      const texts = ['BEGIN', `UPDATE t SET v = ${value} WHERE k = 1`, 'COMMIT'];
+      const { changesDeferred } = await at.counted(at.leader, () => at.all(clients[0], texts));
+      if (changesDeferred === 1) deferred.push(value);
+    }
+    expect(deferred).toEqual(['1 + v', 'coalesce(v, 0) - 1']);
+  });
+
+  it('takes its lock before a value is drawn, except for now()', async () => {
+    const { at, clients } = await start(11);
+    const [here, one] = clients;
+    await at.all(one, [
+      'CREATE DOMAIN moment timestamptz DEFAULT clock_timestamp()',
+      'CREATE TABLE a (id int GENERATED ALWAYS AS IDENTITY); CREATE TABLE b (at moment)',
+      'CREATE TABLE c (at timestamptz DEFAULT now())',
+    ]);
+    const unlocked = [];
+    const inserts = ['a', 'b', 'c'].map((table) => `INSERT INTO ${table} DEFAULT VALUES`);
+    for (const draw of [...inserts, 'SELECT uuidv7()', 'SELECT txid_current()', 'FETCH times']) {
+      await at.all(one, [
+        'BEGIN',
+        'DECLARE times CURSOR FOR SELECT clock_timestamp()',
+        add(1, 1),
+        draw,
+      ]);
+      const [locking] = await at.all(here, [`${read(1)} FOR UPDATE NOWAIT`]);
+      if (locking !== '55P03') unlocked.push(draw);
+      expect(await at.all(one, ['COMMIT'])).toEqual(['COMMIT']);
+    }
+    expect(unlocked).toEqual(['INSERT INTO c DEFAULT VALUES']);
+  });
+
   it('is limited in number and size per transaction', async () => {
     const { at, clients } = await start(11);
     const [, one] = clients;
-    const texts = ['BEGIN', ...Array<string>(40).fill(add(1, 1)), 'COMMIT'];
+    await at.all(one, ['INSERT INTO t SELECT generate_series(10, 49), 0']);
+    await at.world.run(100);
+    const texts = ['BEGIN', ...Array.from({ length: 40 }, (_, i) => add(10 + i, 1)), 'COMMIT'];
     const counted = await at.counted(at.others[0], () => at.all(one, texts));
-    expect(counted).toMatchObject({ changesDeferred: 32 });
-    expect(await at.all(one, [read(1)])).toEqual(['SELECT 1 40']);
-    await at.all(one, [
-      'CREATE TABLE u (k int PRIMARY KEY, v text)',
-      "INSERT INTO u VALUES (1, '')",
-    ]);
+    // The 33rd statement runs the first 32, and is not deferred itself.
+    expect(counted).toMatchObject({ changesDeferred: 39 });
+    expect(await at.all(one, ['SELECT sum(v) FROM t WHERE k >= 10'])).toEqual(['SELECT 1 40']);
+    await at.all(one, ['CREATE TABLE u (k int PRIMARY KEY, v int)', 'INSERT INTO u VALUES (1, 0)']);
     const write = (length: number): string =>
-      `UPDATE u SET v = '${'x'.repeat(length)}' WHERE k = 1`;
+      `UPDATE u SET v = v + 1 WHERE k = 1 AND v::text <> '${'x'.repeat(length)}'`;
     await at.all(one, [write(1), write(1)]);
     // Wait until the gateway's replica has applied the row.
     await at.world.run(100);

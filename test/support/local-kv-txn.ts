@@ -18,7 +18,7 @@ import {
 } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_MAX } from '../../base/timestamp.ts';
-import { fenceKey, tableIdOf, tableSpan } from '../../base/kv/keyspace.ts';
+import { fenceKey, tableSpan } from '../../base/kv/keyspace.ts';
 import type {
   BeginOptions,
   SkipLockedOptions,
@@ -36,7 +36,6 @@ import type {
   StateBeforeReplay,
   TableFence,
   KvWrite,
-  ReadSelector,
 } from '../../base/kv/kv-txn.ts';
 import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
@@ -47,10 +46,12 @@ import type { LockOwner } from './local-kv-locks.ts';
 import type { LocalStore } from './local-kv-store.ts';
 import { LocalWrites } from './local-kv-writes.ts';
 import type { FilteredRead, ReadFilter } from '../../base/kv/read-filter.ts';
+import { type ReadSelection, selectReads } from '../../base/kv/selected-reads.ts';
 
 /** A SKIP LOCKED scan is one entry with an empty span, which stands for its `candidates`. */
 interface Read extends FilteredRead {
   readonly candidates?: CandidateReads;
+  readonly isByLock?: boolean;
 }
 
 export class LocalTxn implements SessionTxn, LockOwner {
@@ -66,10 +67,12 @@ export class LocalTxn implements SessionTxn, LockOwner {
   /** Each statement with the length of `#reads` when it began. */
   #statements: { readonly from: number; readonly statement: object }[] = [];
   #tables = new Set<number>();
+  waitCount = 0;
+  #guards: readonly Key[] | undefined;
   #isHeld = false;
   #wasHeldAtMark = false;
-  /** Functions that release each lock, in order of acquisition. */
-  readonly #unlocks: (() => void)[] = [];
+  /** The locks in order of acquisition, each with a function that releases it. */
+  readonly #unlocks: { readonly key: Key; readonly undo: () => void }[] = [];
   #readTs: Timestamp | undefined;
   /** If this is a read-only view, the transaction that it belongs to. That transaction's snapshot may advance. */
   #owner: LocalTxn | undefined;
@@ -100,6 +103,14 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return this.#snapshot();
   }
 
+  guardSnapshot(keys: readonly Key[]): void {
+    this.#guards = keys;
+  }
+
+  get lockCount(): number {
+    return this.#unlocks.length;
+  }
+
   holdSnapshot(): void {
     this.#isHeld = true;
   }
@@ -127,11 +138,13 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #firstChanged(
     from: Timestamp,
     to: Timestamp,
-    counts: (read: Span, at: number) => boolean = () => true,
+    select: (read: Read, at: number) => readonly Read[] = (read) => [read],
   ): readonly [Span, number] | undefined {
     for (const [at, entry] of this.#reads.entries()) {
       const reads = entry.candidates?.toValidate() ?? [entry];
-      const changed = reads.find((read) => counts(read, at) && this.#hasChanged(read, from, to));
+      const changed = reads
+        .flatMap((read) => select(read, at))
+        .find((read) => this.#hasChanged(read, from, to));
       if (changed !== undefined) return [changed, at];
     }
     return undefined;
@@ -328,7 +341,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
         const isChanged = (this.#kv.read(key, TS_MAX)?.ts ?? 0) > this.#snapshot();
         const isUnknown = isChanged && accepts === undefined;
         const isWanted = !isUnknown && value !== undefined && accepts?.(tried, value) !== false;
-        if (!isWanted) while (this.#unlocks.length > mark) this.#unlocks.pop()?.();
+        if (!isWanted) while (this.#unlocks.length > mark) this.#unlocks.pop()?.undo();
         if (isUnknown) {
           throw new KvError(
             'snapshot_moved',
@@ -372,8 +385,10 @@ export class LocalTxn implements SessionTxn, LockOwner {
     await this.#lockKey(fenceKey(tableId, '' as Key), options);
     this.#tables.add(tableId);
     const isPinned = this.#isExported || this.#options.asOf !== undefined;
-    if (this.#isHeld && !this.#kv.hasFenceChanged(tableId, this.#snapshot(), TS_MAX)) return;
-    if (!isPinned || options.strength !== 'key share') this.#moveSnapshot();
+    const isHeld = this.#isHeld || this.#guards !== undefined;
+    if (isHeld && !this.#kv.hasFenceChanged(tableId, this.#snapshot(), TS_MAX)) return;
+    if (options.strength !== 'key share') this.#moveSnapshot();
+    else if (!isPinned) await this.tryAdvance();
   }
 
   async shareParents(tableIds: readonly number[], { timeoutMs }: LockOptions): Promise<void> {
@@ -404,6 +419,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       readCount: this.#reads.length,
       lockCount: this.#unlocks.length,
       holdsSnapshot: this.#isHeld,
+      guards: this.#guards,
     };
   }
 
@@ -413,7 +429,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       read.candidates?.dropFilters();
       this.#reads.push(read.filter === undefined ? read : { start: read.start, end: read.end });
     }
-    while (this.#unlocks.length > mark.lockCount) this.#unlocks.pop()?.();
+    while (this.#unlocks.length > mark.lockCount) this.#unlocks.pop()?.undo();
   }
 
   whenUnlocked(): void {
@@ -444,6 +460,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#writes.undoTo(mark.writeSeq);
     this.forgetReads(mark);
     this.#lastMark = mark.readCount;
+    this.#guards = mark.guards;
     this.#isHeld = this.#wasHeldAtMark = mark.holdsSnapshot === true;
     try {
       if (this.#readTs !== undefined) this.#moveSnapshot();
@@ -468,14 +485,13 @@ export class LocalTxn implements SessionTxn, LockOwner {
     }
   }
 
-  findChangedRead(selects: ReadSelector, ts: Timestamp): Promise<ReadConflict | undefined> {
-    const counts = (read: Span, at: number): boolean => {
-      const tableId = tableIdOf(read.start);
-      const isScan = !isExistenceCheck(read) && read.end !== keyAfter(read.start);
+  findChangedRead(selection: ReadSelection, ts: Timestamp): Promise<ReadConflict | undefined> {
+    const lockedBy = (count: number): Key[] => this.#unlocks.slice(0, count).map(({ key }) => key);
+    const select = (read: Read, at: number): readonly Read[] => {
       const statement = this.#statements.findLast((each) => each.from <= at)?.statement;
-      return tableId !== undefined && selects(tableId, isScan, statement);
+      return selectReads([{ isByLock: false, ...read, statement }], selection, lockedBy);
     };
-    const changed = this.#snapshot() > ts ? this.#firstChanged(ts, TS_MAX, counts) : undefined;
+    const changed = this.#snapshot() > ts ? this.#firstChanged(ts, TS_MAX, select) : undefined;
     return Promise.resolve(changed && this.#conflictOn(changed, TS_MAX, ts));
   }
 
@@ -489,7 +505,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
     const from = this.#snapshot();
     this.#writes = new LocalWrites(this.#kv, this.#options.txnMaxBytes);
     [this.#reads, this.#statements, this.#tables, this.#lastMark] = [[], [], new Set(), 0];
-    const isHeld = this.#isHeld;
+    const [isHeld, guards] = [this.#isHeld, this.#guards];
+    this.#guards = undefined;
     this.#isHeld = this.#wasHeldAtMark = false;
     this.#readTs = this.#kv.now();
     return Promise.resolve({
@@ -498,6 +515,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
         this.#writes = writes;
         [this.#reads, this.#statements, this.#tables, this.#lastMark] = reads;
         this.#isHeld = this.#wasHeldAtMark = isHeld;
+        this.#guards = guards;
         this.#readTs = from;
       },
     });
@@ -611,7 +629,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       if (options.wait === 'nowait') throw new KvError('lock_not_available', 'the row is locked');
       return this.#lockKey(k, options).then(() => this.#lockFrom(keys, i + 1, table, options));
     }
-    return this.#kv.answer(() => this.#readLocked(keys, table));
+    return this.#kv.answer(() => this.#readLocked(keys, table, options));
   }
 
   #tryLock(k: Key, strength: LockStrength): boolean {
@@ -623,9 +641,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   #noteLocked(k: Key, before: LockStrength | undefined): void {
     const { locks } = this.#kv;
-    if (before === undefined) this.#unlocks.push(() => locks.release(k, this));
+    if (before === undefined) this.#unlocks.push({ key: k, undo: () => locks.release(k, this) });
     else if (before !== locks.strengthOf(k, this)) {
-      this.#unlocks.push(() => locks.weaken(k, this, before));
+      this.#unlocks.push({ key: k, undo: () => locks.weaken(k, this, before) });
     }
   }
 
@@ -634,6 +652,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     if (this.#tryLock(k, options.strength)) return;
     if (options.wait === 'nowait') throw new KvError('lock_not_available', 'the key is locked');
     const before = this.#kv.locks.strengthOf(k, this);
+    this.waitCount++;
     await this.#kv.locks.wait(k, this, options.strength, {
       timeoutMs: options.timeoutMs,
       signal: this.#signal,
@@ -643,7 +662,11 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#noteLocked(k, before);
   }
 
-  #readLocked(keys: readonly Key[], table: TableFence | undefined): LockedRow[] {
+  #readLocked(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): LockedRow[] {
     const before = this.#snapshot();
     const isKnown = table === undefined || this.#tables.has(table.tableId);
     this.#touch(table, TS_MAX);
@@ -653,7 +676,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
       table !== undefined && this.#kv.hasFenceChanged(table.tableId, before, TS_MAX);
     if (isNewer || isChanged) this.#moveSnapshot(isKnown ? undefined : table.tableId);
     return keys.map((k) => {
-      this.#reads.push(pointSpan(k));
+      this.#reads.push({ ...pointSpan(k), isByLock: options.ignoresValues !== true });
       return { key: k, value: this.#writes.newest(k, this.#snapshot()) };
     });
   }
@@ -674,6 +697,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
       if (this.#wasHeldAtMark) throw new ReadConflict();
       throw new KvError('snapshot_moved', 'the statement has to restart');
     }
+    if (this.#guards?.some((key) => this.#hasChanged(pointSpan(key), from, to)))
+      throw new ReadConflict();
     const changed = this.#firstChanged(from, to);
     if (changed !== undefined) {
       if (changed[1] < this.#lastMark) throw this.#conflictOn(changed, to);

@@ -158,6 +158,11 @@ export class Grants {
     return this.#requests.slice(count).flatMap(({ keys }) => keys);
   }
 
+  /** Returns the keys that were requested before the mark `count`. */
+  keysUpTo(count: number): readonly Key[] {
+    return this.#requests.slice(0, count).flatMap(({ keys }) => keys);
+  }
+
   /** The row locks that the transaction holds or has requested. */
   get locks(): ReadonlyMap<Key, LockStrength> {
     return this.#strengths ?? NO_LOCKS;

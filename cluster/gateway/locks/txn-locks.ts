@@ -40,6 +40,7 @@ import type { WantedLocks } from './lock-client.ts';
 import { LockClient, lockedReplyOf, ignoreNotAvailable } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { TxnEnd } from '../contention-gate.ts';
+import { type KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
 
 /**
  * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
@@ -98,7 +99,7 @@ export class TxnLocks {
         ? this.#lockWhileOpening(call, table)
         : this.#lockOptimistically(call, table);
     return thenMaybe(values, (found) =>
-      found === undefined ? this.#confirmAndLock(call) : this.#rowsOf(wanted, found),
+      found === undefined ? this.#confirmAndLock(call) : this.#rowsOf(wanted, found, options),
     );
   }
 
@@ -198,7 +199,7 @@ export class TxnLocks {
     if (keys.length > 0 && table !== undefined && options.alsoRead === undefined) {
       const { footprint, snapshot } = this.#txn;
       const known = footprint.rows.find(keys, table, snapshot.ts, options.strength);
-      if (known !== undefined) return this.#rowsOf(keys, known);
+      if (known !== undefined) return this.#rowsOf(keys, known, options);
     }
     const confirming = this.confirmBefore(keys, options.isClaim);
     return confirming?.then(() => this.#lockFirst(call)) ?? this.#lockFirst(call);
@@ -260,7 +261,7 @@ export class TxnLocks {
         footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
       );
       this.keepRows(keys, values, table, strength, ts);
-      call.rows = this.#rowsOf(wanted, values);
+      call.rows = this.#rowsOf(wanted, values, options);
       return ts;
     };
     if (round === undefined) return thenMaybe(request(), finish);
@@ -296,6 +297,7 @@ export class TxnLocks {
         : this.#rowsOf(
             keys,
             keys.map((key) => values.get(key)),
+            options,
           ),
     );
   }
@@ -332,12 +334,21 @@ export class TxnLocks {
     options: { alsoRead = [], ...options },
   }: LockCall): Promise<LockedRow[]> {
     const found = new Map<Key, LockedRow>();
+    let moved: KvError | undefined;
     await byRange(this.#services.router, new Set(keys), placeKey, async (range, here) => {
       const part = { keys: here, wanted: here, table, options, rows: undefined };
-      const locked = await this.#lockInRange(range, part);
-      for (const row of locked ?? []) found.set(row.key, row);
-      return locked !== undefined;
+      try {
+        const locked = await this.#lockInRange(range, part);
+        for (const row of locked ?? []) found.set(row.key, row);
+        return locked !== undefined;
+      } catch (error) {
+        if (!isSnapshotMoved(error)) throw error;
+        // The other ranges are locked too, because a restart may use new versions only of locked rows (TXN-41).
+        moved ??= error;
+        return true;
+      }
     });
+    if (moved !== undefined) throw moved;
     const rows = keys.map((key) => must(found.get(key)));
     if (alsoRead.length === 0) return rows;
     const values = await this.#txn.getMany(alsoRead, undefined);
@@ -368,7 +379,7 @@ export class TxnLocks {
         }
         const values = answer.rows.map(({ value }) => value);
         this.keepRows(keys, values, table, options.strength);
-        return this.#rowsOf(wanted, values);
+        return this.#rowsOf(wanted, values, options);
       });
     });
   }
@@ -392,10 +403,10 @@ export class TxnLocks {
   }
 
   /** Adds the keys to the read set, and overlays their values with the transaction's own writes. */
-  #rowsOf(keys: readonly Key[], values: Values): LockedRow[] {
+  #rowsOf(keys: readonly Key[], values: Values, { ignoresValues }: LockOptions): LockedRow[] {
     const { reads, writes } = this.#txn.footprint;
     return keys.map((key, i) => {
-      if (!isBroken('TXN-6')) reads.addPoint(key);
+      if (!isBroken('TXN-6')) reads.addPoint(key, undefined, ignoresValues !== true);
       const own = writes.isEmpty ? undefined : writes.get(key);
       return { key, value: own === undefined ? values[i] : (own ?? undefined) };
     });
@@ -417,6 +428,7 @@ export class TxnLocks {
       if (reply === undefined) return undefined;
       if (options.wait === 'skip')
         grants.noteSkipped(new Set(keys.filter((_, i) => reply.rows[i]?.isGranted !== true)));
+      if (reply.hasWaited) this.#txn.waitCount++;
       const [table] = fences;
       if (table === undefined) return reply;
       if (reply.hasWaited) this.#services.contention.noteLockWait(table.tableId);
@@ -474,13 +486,21 @@ export class TxnLocks {
 
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.#txn.snapshot.read();
-    const keepsSnapshot = this.#txn.snapshot.isPinned && options.strength === 'key share';
-    await this.lockFences(tableId, options, keepsSnapshot);
+    // A reader such as pg_dump can go on at its snapshot, where the table still has its older schema.
+    const ofReader = this.#txn.snapshot.isPinned ? 'never' : 'if valid';
+    await this.lockFences(tableId, options, options.strength === 'key share' ? ofReader : 'always');
     this.#txn.footprint.reads.addTable(tableId);
   }
 
-  /** Locks the table's schema fence in each of its ranges. With strength `update`, this blocks all other writers. */
-  async lockFences(tableId: number, options: LockOptions, keepsSnapshot: boolean): Promise<void> {
+  /**
+   * Locks the table's schema fence in each of its ranges. With strength `update`, this blocks all other writers.
+   * `advances` says whether the snapshot moves past a newer fence.
+   */
+  async lockFences(
+    tableId: number,
+    options: LockOptions,
+    advances: 'always' | 'if valid' | 'never',
+  ): Promise<void> {
     await this.confirmBefore([]);
     await byRange(this.#services.router, [tableSpan(tableId)], placeSpan, async (range) => {
       const reply = await this.request(range, {
@@ -490,8 +510,11 @@ export class TxnLocks {
         options,
       });
       if (reply === undefined) return false;
-      if (keepsSnapshot) this.keepGrant(reply.grant, range);
-      else await this.onLocked(range, reply);
+      const { snapshot } = this.#txn;
+      if (advances === 'always') await this.onLocked(range, reply);
+      else this.keepGrant(reply.grant, range);
+      if (advances === 'if valid' && reply.newestTs > must(snapshot.ts))
+        await snapshot.advance(reply.hlc);
       return true;
     });
   }

@@ -12,7 +12,7 @@
  * In a transaction that spans ranges, the range of the programs votes last (attempt.ts).
  *
  * Locking any other row also flushes, so locks are requested in statement order. Inserting a new row needs no flush,
- * because no other transaction waits for that row.
+ * because no other transaction waits for that row. The session flushes before it draws a value (TXN-42).
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
@@ -104,12 +104,12 @@ export class DeferredPrograms implements Assumptions {
     return this.#list.length < PROGRAMS_MAX && this.#txn.services.contention.defersUpdates(tableId);
   }
 
-  /** Returns false if the program's result cannot be predicted, or the transaction has read or written its row. */
+  /** Returns false if the program's result cannot be predicted, or the transaction has already used its row. */
   tryAdd(program: DeferrableProgram): boolean {
     const { router, replicas, env } = this.#txn.services;
     const { reads, writes, fences } = this.#txn.footprint;
     const key = must(program.keys[0]);
-    if (writes.get(key) !== undefined || reads.has(key)) return false;
+    if (writes.get(key) !== undefined || reads.has(key) || this.has(key)) return false;
     const { rangeId } = router.find(key);
     const value = replicas.newestLocal(rangeId, key);
     if (value === undefined || !program.wouldChange(value)) return false;
@@ -137,10 +137,7 @@ export class DeferredPrograms implements Assumptions {
     const list = this.#list;
     const range = router.find(must(list.at(-1)).key);
     const first = list.slice(0, list.findLastIndex(({ key }) => !spanContains(range, key)) + 1);
-    // A row must not be both written and deferred.
-    const isSplit =
-      first.length > 0 &&
-      !list.slice(first.length).some(({ key }) => first.some((each) => each.key === key));
+    const isSplit = first.length > 0;
     if (!isSplit) {
       this.noteSent(false);
       env.counters.deferralsUndone++;

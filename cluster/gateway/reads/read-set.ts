@@ -27,7 +27,7 @@ import {
 import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
 import { coversOf } from '../../../base/kv/candidate-reads.ts';
 import { indexPrefixOf, tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { ReadSelector } from '../../../base/kv/kv-txn.ts';
+import type { AttributedRead } from '../../../base/kv/selected-reads.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { FilteredRead, PredicateRead, ReadFilter } from '../../../base/kv/read-filter.ts';
 import { filteredWithin } from '../../../base/kv/read-filter.ts';
@@ -55,6 +55,8 @@ const CANDIDATE_READS_MAX = 50_000;
 interface Read extends Span {
   readonly statement: object | undefined;
   filter: ReadFilter | undefined;
+  /** Set for a point read that a lock by key has made, or that another statement has repeated. */
+  by?: 'lock' | 'several statements' | undefined;
 }
 
 interface SkippingScan {
@@ -130,22 +132,27 @@ export class ReadSet {
   }
 
   /** Adds a point read. A key that is read with several filters has a read for each. */
-  addPoint(key: Key, filter?: ReadFilter): void {
+  addPoint(key: Key, filter?: ReadFilter, isByLock = false): void {
     if (filter?.candidates !== undefined && this.#addCandidates(pointSpan(key), filter)) return;
     const known = this.#points?.get(key);
     if (known !== undefined) {
       if (filter === undefined) known.filter = undefined;
-      if (known.filter === undefined || known.filter === filter) return;
+      if (known.filter === undefined || known.filter === filter) return this.#repeat(known);
     }
     if (this.#points === undefined) {
       for (const read of this.#spans) {
         if (read.start !== key || read.end.length !== key.length + 1) continue;
-        if (read.filter === undefined || read.filter === filter) return;
+        if (read.filter === undefined || read.filter === filter) return this.#repeat(read);
       }
     }
-    const read = { start: key, end: keyAfter(key), statement: this.#statement, filter };
+    const by = isByLock ? 'lock' : undefined;
+    const read: Read = { start: key, end: keyAfter(key), statement: this.#statement, filter, by };
     this.#points?.set(key, read);
     this.#add(read);
+  }
+
+  #repeat(read: Read): void {
+    if (read.statement !== this.#statement) read.by ??= 'several statements';
   }
 
   addPoints(keys: readonly Key[], filter?: ReadFilter): void {
@@ -343,7 +350,7 @@ export class ReadSet {
     return new ReadConflict(key, read?.statement, read);
   }
 
-  spans(): readonly (FilteredRead & Pick<Read, 'statement'>)[] {
+  spans(): readonly (FilteredRead & Pick<Read, 'statement' | 'by'>)[] {
     this.#addBuffered();
     const spans = this.#hasRepeats ? [...new Set(this.#spans)] : this.#spans;
     if (this.#skipping === undefined) return spans;
@@ -353,12 +360,17 @@ export class ReadSet {
     return more.length === 0 ? spans : [...spans, ...more];
   }
 
-  selected(selects: ReadSelector): FilteredRead[] {
-    return this.spans().filter((read) => {
-      const tableId = tableIdOf(read.start);
+  attributed(): AttributedRead[] {
+    return this.spans().map(({ start, end, filter, statement, by }) => {
       // A merged span can cover the reads of several statements.
-      const statement = this.#mergedAt === 0 ? read.statement : undefined;
-      return tableId !== undefined && selects(tableId, isRange(read), statement);
+      const isKnown = this.#mergedAt === 0 && by !== 'several statements';
+      return {
+        start,
+        end,
+        filter,
+        statement: isKnown ? statement : undefined,
+        isByLock: by === 'lock',
+      };
     });
   }
 

@@ -1,5 +1,5 @@
 /** Checks that a transaction's reads are still valid at a later timestamp, so that its snapshot can advance (TXN-13). */
-import type { ReadSelector } from '../../../base/kv/kv-txn.ts';
+import { type ReadSelection, selectReads } from '../../../base/kv/selected-reads.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -41,17 +41,19 @@ export async function revalidate(
   return change;
 }
 
-/** Revalidates the read set. With `selects`, it checks only those reads, and looks back from the snapshot (TXN-27). */
+/** Revalidates the read set. With a selection, it checks only those reads, and looks back from the snapshot. */
 export async function revalidateReads(
   txn: Txn,
   from: Timestamp,
   to: Timestamp,
-  selects?: ReadSelector,
+  selection?: ReadSelection,
 ): Promise<Change | undefined> {
-  const { reads } = txn.footprint;
+  const { reads, grants } = txn.footprint;
   for (let round = 0; ; round++) {
-    const spans = selects ? reads.selected(selects) : reads.spans();
-    const change = await revalidate(txn, spans, from, to, selects && true);
+    const spans = selection
+      ? selectReads(reads.attributed(), selection, (count) => grants.keysUpTo(count))
+      : reads.spans();
+    const change = await revalidate(txn, spans, from, to, selection && true);
     if (change === undefined || round === PREDICATE_ROUNDS_MAX) return change;
     if (!(await tryPredicateReads(txn, change.key, from))) return change;
   }

@@ -17,7 +17,8 @@ import type { SnapshotRegistration } from './open-snapshots.ts';
 import { meterRound } from '../routing/metering.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Change } from './revalidation.ts';
-import { revalidateReads } from './revalidation.ts';
+import { revalidate, revalidateReads } from './revalidation.ts';
+import { type Key, pointSpan } from '../../../base/span.ts';
 
 /**
  * How long an exported snapshot stays protected after its transaction has ended. That gives the node of a transaction
@@ -31,6 +32,8 @@ export type Opener = () => MaybePromise<Timestamp | undefined>;
 export class TxnSnapshot {
   /** See `SessionTxn.holdSnapshot`. */
   isHeld = false;
+  /** See `SessionTxn.guardSnapshot`. */
+  guards: readonly Key[] | undefined;
   readonly #txn: Txn;
   #ts: Timestamp | undefined;
   #registration: SnapshotRegistration | undefined;
@@ -100,7 +103,11 @@ export class TxnSnapshot {
     this.requireMovable();
     // TXN-13: a result describes the present snapshot.
     if (this.isHeld) return { key: undefined };
-    const checked = isValidated ? undefined : revalidateReads(this.#txn, must(this.#ts), to);
+    const from = must(this.#ts);
+    const guarded = this.guards && revalidate(this.#txn, this.guards.map(pointSpan), from, to);
+    const checked = isValidated
+      ? guarded
+      : thenMaybe(guarded, (change) => change ?? revalidateReads(this.#txn, from, to));
     return thenMaybe(checked, (change) => {
       if (change === undefined) this.#set(to);
       return change;
@@ -108,7 +115,8 @@ export class TxnSnapshot {
   }
 
   /** Only a replay may call this, because it replaces the reads too. */
-  replace(ts: Timestamp, isHeld: boolean): void {
+  replace(ts: Timestamp, isHeld: boolean, guards: readonly Key[] | undefined): void {
+    this.guards = guards;
     this.#set(ts);
     this.isHeld = isHeld;
   }
@@ -120,6 +128,7 @@ export class TxnSnapshot {
     if (!isGated || this.#admission !== undefined) return undefined;
     const entering = services.gate.enter(cancellation);
     cancellation.meter?.trace?.watch({ name: 'admission wait' }, entering);
+    if (isPromise(entering)) this.#txn.waitCount++;
     return thenMaybe(entering, (admission) => {
       if (this.#isClosed) admission.end('abandoned');
       this.#txn.checkActive();

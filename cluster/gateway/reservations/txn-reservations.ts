@@ -159,6 +159,7 @@ export class TxnReservations {
     const waiting = read.advisor.noteStart(read.tableId);
     this.#txn.cancellation.meter?.trace?.watch({ name: 'first-run wait' }, waiting);
     return waiting?.then(() => {
+      this.#txn.waitCount++;
       this.#txn.checkActive();
       if (this.#txn.cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
     });
@@ -315,6 +316,7 @@ export class TxnReservations {
     const { range, request } = next;
     const { mode, isWholeTable } = advice;
     if (reply.waitedMs !== undefined && reply.waitedMs > 0) {
+      this.#txn.waitCount++;
       read.advisor.noteWait(read.tableId);
       read.hasQueued ||= !isWholeTable;
     }

@@ -416,10 +416,13 @@ export class TxnCatalog {
    * blank before the first change.
    */
   *version(): Steps<string> {
-    // A change to an object that all databases share updates the version of the first database.
-    const keys = [...new Set([FIRST_KEYS.key('version'), this.keys.key('version')])];
-    const values = yield* wait(this.#txn.getMany(keys, undefined));
+    const values = yield* wait(this.#txn.getMany(this.versionKeys, undefined));
     return values.map((bytes) => Buffer.from(bytes ?? []).toString('latin1')).join(' ');
+  }
+
+  /** Every schema change writes one of these keys. The first database's key covers the objects that all share. */
+  get versionKeys(): readonly Key[] {
+    return [...new Set([FIRST_KEYS.key('version'), this.keys.key('version')])];
   }
 
   /**

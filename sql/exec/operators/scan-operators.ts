@@ -14,7 +14,7 @@ import type {
   LockedRow,
   LockOptions,
 } from '../../../base/kv/kv-txn.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
+import { KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
@@ -558,7 +558,8 @@ export interface LockSlot {
 
 /**
  * Locks its input rows, which have already been read. If a row has changed since it was read, the transaction throws
- * `snapshot_moved` and the statement restarts.
+ * `snapshot_moved` and the statement restarts. A change first locks its remaining rows, because a restart may use new
+ * versions only of rows that the first run has locked (TXN-41).
  */
 export class LockOperator implements Operator {
   readonly #input: Operator;
@@ -593,10 +594,12 @@ export class LockOperator implements Operator {
     if (this.#chunk === 0) {
       this.#chunk = Math.max(1, Math.min(yield* evaluating(this.#limit), CHUNK_MAX));
     }
+    let moved: KvError | undefined;
     for (;;) {
       if (this.#batch.length === 0) {
         const batch = yield* this.#input.next();
         this.#txn.noteLockingScan?.();
+        if (batch === undefined && moved !== undefined) throw moved;
         if (batch === undefined) return undefined;
         this.#batch = batch;
       }
@@ -613,9 +616,14 @@ export class LockOperator implements Operator {
           ignoresValues: true,
           inSpans: this.#inSpans,
         };
-        yield* lockRowsAt(this.#txn, keys, codecAt, options);
+        try {
+          yield* lockRowsAt(this.#txn, keys, codecAt, options);
+        } catch (error) {
+          if (isImplicit !== true || !isSnapshotMoved(error)) throw error;
+          moved ??= error;
+        }
       }
-      return rows;
+      if (moved === undefined) return rows;
     }
   }
 

@@ -34,6 +34,7 @@ import { txnOf, type Frame } from '../frame.ts';
 import { RowLookup, bySlot } from './row-lookup.ts';
 import type { RowSource } from './row-source.ts';
 import type { Key } from '../../../base/span.ts';
+import { commutes } from './commuting-updates.ts';
 
 export interface ChangeInputs {
   readonly source: RowSource;
@@ -65,7 +66,7 @@ export class ChangeProgram {
   readonly isQuery: boolean;
   /** True if the program makes one lock request, before anything else. An upsert may need a second one. */
   readonly locksOnce: boolean;
-  /** True if the program can update a row without reading or writing any other key (TXN-34). */
+  /** True if the program updates a row in a way that commutes (TXN-42), and uses no other key (TXN-34). */
   readonly isDeferrable: boolean;
   readonly #lookup: RowLookup | undefined;
   readonly #preconditions: SlotExpressions;
@@ -95,6 +96,7 @@ export class ChangeProgram {
     this.#tags = [`${word} 0`, `${word} 1`];
     this.isDeferrable =
       change.set.length > 0 &&
+      change.set.every((each) => commutes(each, table.columns.length)) &&
       change.returning.length === 0 &&
       compiled.assignedIndexes.length === 0 &&
       table.hasPrimaryKey &&

@@ -15,6 +15,8 @@ import { withCatalog, withNewestCatalog } from './table-lookup.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 import { withLargeObjects, type SystemRows } from '../large-objects/catalog-rows.ts';
 import { guardMembershipDump } from './dump-guards.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { hasStableCatalog } from '../run/newer-snapshot.ts';
 
 const PG_AUTH_MEMBERS = 1261;
 const PG_STATISTIC = 2619;
@@ -25,7 +27,13 @@ export function* systemCatalog(
   ctx: CatalogContext & SessionWith<'shared.systemCatalogs'>,
   version = ctx.settings.config.serverVersion,
 ): Steps<SystemCatalog> {
-  return yield* withCatalog(ctx, (catalog) => ctx.shared.systemCatalogs[version].seenBy(catalog));
+  const { block, settings } = ctx;
+  const found = yield* withCatalog(ctx, (catalog) =>
+    ctx.shared.systemCatalogs[version].seenBy(catalog),
+  );
+  if (block !== undefined && hasStableCatalog(block, settings) && !isBroken('TXN-13 catalog'))
+    block.txn.guardSnapshot(block.catalog.versionKeys);
+  return found;
 }
 
 /** Returns the current system catalog, even in a historical transaction. */

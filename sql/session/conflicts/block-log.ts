@@ -62,6 +62,8 @@ export function sourceOf(
 export interface LoggedStatement {
   readonly source: StatementSource;
   readonly response: Response;
+  /** The transaction's `lockCount` after the statement's first run. */
+  readonly lockCount: number;
   /** What the statement drew in the run whose writes the transaction now has. */
   drawn: Drawn;
 }
@@ -72,6 +74,8 @@ export interface Drawn {
   readonly values: readonly Draw[] | undefined;
   /** True if the statement used a sequence, the transaction id or any clock, including `now()`. */
   readonly hasOrdered: boolean;
+  /** True if it drew a sequence number or a time other than `now()`, which must be in the order of its locks (TXN-42). */
+  readonly followsLocks: boolean;
 }
 
 export class BlockLog {

@@ -7,6 +7,9 @@ import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import type { ColumnUse } from '../../plan/column-uses.ts';
 import type { CurrentUser } from '../state/session-user.ts';
 import type { ReadAdvisor } from '../../../base/kv/read-advisor.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Key } from '../../../base/span.ts';
+import type { DrawUses } from '../../plan/draw-uses.ts';
 
 /**
  * The read set keeps a statement until its transaction ends. A longer text is therefore cut, unless its message fits
@@ -29,6 +32,12 @@ export interface PlanAwareAdvisor extends ReadAdvisor {
   noteEffects(): void;
 }
 
+/** What a statement may see beside older drawn values: the rows as of `ts`, and those of its first locks (TXN-41). */
+export interface Horizon {
+  readonly ts: Timestamp;
+  readonly lockCount: number;
+}
+
 export class BlockStatement {
   readonly text: string;
   /** The role that the client acted as when the statement began. */
@@ -38,6 +47,13 @@ export class BlockStatement {
   upcomingLocks: TxnStatement['upcomingLocks'];
   /** What the statement's own plan does with columns (TXN-27). */
   columnUses: readonly ColumnUse[] | undefined;
+  /** True if it has run plans, and their only effects were its response and its locks. */
+  isPure: boolean | undefined;
+  /** The scans of all its plans, including those of its routines. */
+  scans: DrawUses['scans'] | undefined;
+  /** Set if the statement runs again after a replay that has kept the block's drawn values. */
+  horizon: Horizon | undefined;
+  #mergedScans: Map<number, Key | undefined> | undefined;
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */
   constructor(
@@ -59,5 +75,16 @@ export class BlockStatement {
     const text = source.slice(start, Math.min(end, start + TEXT_MAX));
     // A slice keeps its whole source alive, so a piece of a long message is copied.
     this.text = source.length > TEXT_MAX ? Buffer.from(text).toString() : text;
+  }
+
+  addScans(added: DrawUses['scans']): void {
+    this.scans ??= added;
+    if (this.scans === added) return;
+    const merged = (this.scans = this.#mergedScans ??= new Map(this.scans));
+    for (const [tableId, rowPrefix] of added)
+      merged.set(
+        tableId,
+        merged.has(tableId) && merged.get(tableId) !== rowPrefix ? undefined : rowPrefix,
+      );
   }
 }

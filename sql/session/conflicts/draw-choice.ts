@@ -1,5 +1,5 @@
 /**
- * Chooses whether a replay draws new sequence numbers and clock readings (TXN-27), and a new transaction id (XID-4).
+ * Chooses whether a replay draws new sequence numbers and clock readings (TXN-41), and a new transaction id (XID-4).
  * New ones are always right, but cannot match if the client has seen the old ones. Each choice is tried until it fails
  * for a reason that would recur.
  */
@@ -25,7 +25,9 @@ export class DrawChoice {
 
   constructor({ statements }: BlockLog, conflict: KvError, hasId: boolean) {
     const drawing = statements.filter(({ drawn }) => drawn.hasOrdered);
-    const isUnseen = drawing.length > 0 && !drawing.some(({ response }) => response.hasData);
+    const isUnseen = !drawing.some(({ response }) => response.hasData);
+    // The old values cannot help a replay that does not use them.
+    if (drawing.length === 0) this.#required = { values: true, id: hasId };
     this.#noteOutdated(conflict);
     this.renews = isUnseen ? { values: true, id: hasId } : this.#required;
     this.#drawing = drawing;

@@ -10,7 +10,7 @@
 import { must } from '../../../base/assert.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { ReadSelector, SessionTxn } from '../../../base/kv/kv-txn.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -22,6 +22,7 @@ import type { Moment } from '../state/message-time.ts';
 import type { Draws } from './draws.ts';
 import { noDraws } from './draws.ts';
 import { UsedColumns } from './used-columns.ts';
+import type { ReadSelection } from '../../../base/kv/selected-reads.ts';
 
 /** A conflict that only new values can resolve. */
 export class OutdatedDraws extends ReadConflict {}
@@ -35,12 +36,14 @@ interface CheckedBlock {
   readonly versions: { hasHighestId(ts: Timestamp): Promise<boolean> } | undefined;
 }
 
-const EVERY_READ: ReadSelector = () => true;
+const EVERY_READ: ReadSelection = { includes: () => true };
 
 export class DrawOrder {
   /** It is immutable, so it also serves as a mark. A rerun that draws new values replaces it. */
   draws: Draws;
   readonly uses = new UsedColumns();
+  /** Counts the readings of any clock, including `now()`. */
+  timeUses = 0;
   #now: { readonly start: Moment; readonly micros: bigint } | undefined;
 
   constructor(start: Moment) {
@@ -60,6 +63,7 @@ export class DrawOrder {
    * has taken one since. `statement` is the arrival of the running statement.
    */
   now(snapshotTs: Timestamp | undefined, statement: Moment): bigint {
+    this.timeUses++;
     if (this.draws.nowTs === TS_MAX) this.#fixNow(snapshotTs, statement);
     const { start } = this.draws;
     if (this.#now?.start !== start) this.#now = { start, micros: microsOf(start.ms) };
@@ -129,8 +133,8 @@ export class DrawOrder {
     if (isBroken('TXN-27')) return;
     if (this.hasId) yield* this.#checkId(block);
     if (!this.#scansAfterDraw(txn)) return;
-    for (const [ts, selects] of yield* this.uses.scansToCheck(this.draws, txn)) {
-      const conflict = yield* wait(txn.findChangedRead(selects, ts));
+    for (const [ts, selection] of yield* this.uses.scansToCheck(this.draws, txn)) {
+      const conflict = yield* wait(txn.findChangedRead(selection, ts));
       if (conflict === undefined) continue;
       reached('draws: a scan was newer than a drawn value');
       throw new OutdatedDraws(conflict.key, conflict.statement, conflict.read, conflict.tableIds);

@@ -24,9 +24,11 @@ export class DrawnValues {
   readonly list: Draw[] = [];
   /** The values of the earlier run that have not been drawn yet, by source. The next one is last. */
   readonly #unused: Map<string, Draw[]> | undefined;
+  readonly #renews: boolean;
 
-  /** `earlier` is the `list` of the run that is being replayed. */
-  constructor(earlier?: readonly Draw[]) {
+  /** `earlier` is the `list` of the run that is being replayed. With `renews`, no ordered value is used again. */
+  constructor(earlier?: readonly Draw[], renews = false) {
+    this.#renews = renews;
     if (earlier === undefined) return;
     this.#unused = new Map();
     this.#offer(earlier);
@@ -59,6 +61,7 @@ export class DrawnValues {
     const unused = this.#unused;
     if (unused === undefined) return;
     for (const draw of draws.toReversed()) {
+      if (draw.isOrdered && this.#renews) continue;
       const values = unused.get(draw.source);
       if (values === undefined) unused.set(draw.source, [draw]);
       else values.push(draw);

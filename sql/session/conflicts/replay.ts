@@ -36,8 +36,9 @@ import { INTERRUPTED } from './statement-recorder.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { BlockReplayer } from './block-replayer.ts';
 import { markSession, rewindSession } from '../state/session-mark.ts';
-import { OutdatedId } from './draw-order.ts';
+import { OutdatedDraws } from './draw-order.ts';
 import { DrawChoice, type Renewal } from './draw-choice.ts';
+import { checkReplay, horizonOf } from './newer-rows.ts';
 
 /**
  * Limits on all replays of one block together. The time is checked between statements. A block that has
@@ -81,8 +82,8 @@ export class Replayer implements BlockReplayer {
   accepts(error: unknown, ending: Portal | 'all' | undefined): error is KvError {
     const { block, recorder, settings, sink, signal } = this.#ctx;
     if (block === undefined || !isStaleSnapshot(error) || signal.aborted) return false;
-    // A retry would release its locks, and would again wait for them after it has taken its id (XID-4).
-    const needsLocks = error instanceof OutdatedId && recorder.response?.isEmpty !== false;
+    // A retry would release its locks, and would again wait for them after it has drawn its values (TXN-41, XID-4).
+    const needsLocks = error instanceof OutdatedDraws && recorder.response?.isEmpty !== false;
     if (!needsLocks && sink !== undefined && this.unit?.canRetry(fromKv(error), sink) === true)
       return false;
     const { log } = block;
@@ -132,6 +133,7 @@ export class Replayer implements BlockReplayer {
     const block = must(this.#ctx.block);
     const log = must(block.log);
     let failure: ReplayFailure | undefined = TOO_OFTEN;
+    const horizon = horizonOf(block.txn);
     const choice = new DrawChoice(log, conflict, block.drawOrder.hasId);
     for (let cause = conflict; log.replays < REPLAYS_MAX;) {
       if (cause instanceof SchemaMismatch) {
@@ -147,6 +149,9 @@ export class Replayer implements BlockReplayer {
       const allowedMs = Math.max(REPLAY_MS, clock.wallMs() - block.startMs - log.replayMs);
       try {
         yield* this.#attempt(block, log, startMs + allowedMs - log.replayMs, choice.renews);
+        const { statement } = this.#ctx;
+        if (statement !== undefined && at === 'statement')
+          statement.horizon = choice.renews.values ? undefined : (statement.horizon ?? horizon);
         reached('replay: every response was identical');
         return;
       } catch (error) {
@@ -180,7 +185,9 @@ export class Replayer implements BlockReplayer {
     const { drawOrder } = block;
     const [arrival, draws] = [time.statement, drawOrder.draws];
     const drawn: Drawn[] = [];
+    const oldTs = horizonOf(block.txn).ts;
     const ofTxn = yield* wait(block.txn.beginReplay());
+    const horizonTs = renews ? horizonOf(block.txn).ts : oldTs;
     // The client must not be told about the settings that are rolled back and then set again.
     const unmute = recorder.mute();
     const before = markSession(ctx);
@@ -192,13 +199,17 @@ export class Replayer implements BlockReplayer {
     try {
       const yielder = new Yielder(ctx);
       const texts: ParsedTexts = new Map();
+      let message = log.statements[0]?.drawn.arrival;
       for (const logged of [...log.statements]) {
         if (ctx.shared.env.clock.monotonicMs() > deadlineMs) throw new ReplayStopped(TOO_SLOW);
         if (yielder.isDue()) yield* yielder.yieldNow();
         ctx.signal.throwIfAborted();
         if (!renews) time.statement = logged.drawn.arrival;
+        else if (logged.drawn.arrival !== message) time.statement = time.read();
+        message = logged.drawn.arrival;
         drawn.push(yield* this.#replayStatement(block, log, logged, { texts, renews }));
       }
+      yield* checkReplay(block, log.statements, horizonTs, !renews);
       yield* drawOrder.check(block);
       ctx.signal.throwIfAborted();
       log.statements.forEach((logged, i) => (logged.drawn = must(drawn[i])));
@@ -215,8 +226,8 @@ export class Replayer implements BlockReplayer {
         drawOrder.draws = draws;
       }
       unmute();
-      // The running statement must not appear to have begun before a new `now()`.
-      if (!isKept || !renews) time.statement = arrival;
+      // The running statement must not appear to have begun before a new `now()`, or before the replay's lock waits.
+      time.statement = isKept ? time.read() : arrival;
     }
   }
 
@@ -234,6 +245,7 @@ export class Replayer implements BlockReplayer {
     texts.set(source.text, statements);
     const parsed = must(statements.find(({ start }) => start === (source.start ?? start)));
     block.txn.beginStatement(source.statement);
+    source.statement.isPure = undefined;
     const sink = ctx.recorder.beginReplay(log, logged, renews);
     const response = must(ctx.recorder.response);
     let drawn: Drawn;
@@ -249,6 +261,7 @@ export class Replayer implements BlockReplayer {
         violation = error;
     } finally {
       drawn = ctx.recorder.endReplay(log, logged);
+      source.statement.isPure &&= parsed.statement.kind === 'query';
     }
     if (log.refusal !== undefined)
       throw new ReplayStopped({ kind: 'refused', reason: log.refusal });

@@ -47,6 +47,7 @@ class Recording implements ResultSink {
   draws: DrawnValues | undefined;
   drawBytes = 0;
   hasOrdered = false;
+  followsLocks = false;
   /** False once the block has turned out not to be replayable. The response is then only passed on. */
   isOn = true;
   readonly #ctx: RecordedSession;
@@ -143,7 +144,7 @@ class Recording implements ResultSink {
   }
 }
 
-type Recorded = Pick<Recording, 'response' | 'draws' | 'drawBytes' | 'hasOrdered'>;
+type Recorded = Pick<Recording, 'response' | 'draws' | 'drawBytes' | 'hasOrdered' | 'followsLocks'>;
 
 export class StatementRecorder {
   readonly #ctx: RecordedSession;
@@ -225,10 +226,7 @@ export class StatementRecorder {
     this.#replayed = source;
     const bytesMax = log.bytesLeft + response.bytes + DRAW_BYTES * (draws?.length ?? 0);
     const recording = new Recording(this.#ctx, undefined, bytesMax);
-    if (draws !== undefined)
-      recording.draws = new DrawnValues(
-        renews ? draws.filter(({ isOrdered }) => !isOrdered) : draws,
-      );
+    if (draws !== undefined) recording.draws = new DrawnValues(draws, renews);
     return (this.#recording = recording);
   }
 
@@ -243,7 +241,13 @@ export class StatementRecorder {
 
   #drawnBy(recording: Recorded | undefined): Drawn {
     const hasOrdered = recording?.hasOrdered === true;
-    return { arrival: this.#ctx.time.statement, values: recording?.draws?.list, hasOrdered };
+    const followsLocks = recording?.followsLocks === true;
+    return {
+      arrival: this.#ctx.time.statement,
+      values: recording?.draws?.list,
+      hasOrdered,
+      followsLocks,
+    };
   }
 
   /** Ends the recording without logging it. Returns undefined if nothing was recorded. */
@@ -285,13 +289,14 @@ export class StatementRecorder {
   #add(source: StatementSource, recorded: Recorded): void {
     const { block } = this.#ctx;
     const log = block?.log;
-    if (log === undefined || log.refusal !== undefined) return;
+    if (block === undefined || log === undefined || log.refusal !== undefined) return;
     const { text, parameters } = source;
     // The statements of one message share its text.
     const isShared = source.start !== undefined && log.statements.at(-1)?.source.text === text;
     const bytes = STATEMENT_BYTES + (isShared ? 0 : text.length) + rowBytes(parameters.values);
     const { response, drawBytes } = recorded;
-    log.add({ source, response, drawn: this.#drawnBy(recorded) }, bytes + drawBytes);
+    const { lockCount } = block.txn;
+    log.add({ source, response, lockCount, drawn: this.#drawnBy(recorded) }, bytes + drawBytes);
   }
 
   /** Makes the block not replayable. During a replay it throws. */
@@ -313,12 +318,14 @@ export class StatementRecorder {
 
   /** Like `draw`, for a sequence number or a clock reading. */
   drawOrdered<T>(source: string, fresh: () => T): T {
-    this.noteOrdered();
+    this.noteOrdered(true);
     return this.draw(source, fresh, 0, true);
   }
 
-  noteOrdered(): void {
-    if (this.#recording !== undefined) this.#recording.hasOrdered = true;
+  noteOrdered(followsLocks = false): void {
+    if (this.#recording === undefined) return;
+    this.#recording.hasOrdered = true;
+    this.#recording.followsLocks ||= followsLocks;
   }
 
   /** The number of values that the statement has drawn, which serves as a mark for `undoDraws`. */

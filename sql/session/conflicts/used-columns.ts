@@ -6,7 +6,7 @@
  * - The value can also reach a column on a path that no plan shows. A scan that orders by a written column therefore
  *   counts if the column contains the value, if a routine computes the column, or if no plan stores the value anywhere.
  */
-import type { ReadSelector, SessionTxn } from '../../../base/kv/kv-txn.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { TS_MAX, type Timestamp, minTimestamp, unixMsOf } from '../../../base/timestamp.ts';
 import type { ColumnDescriptor, SequenceDescriptor } from '../../catalog/descriptors.ts';
@@ -21,6 +21,7 @@ import { type SqlType, isIntegerType } from '../../types/sql-type.ts';
 import { BlockStatement } from './block-statement.ts';
 import { hasNumber, hasTime, writtenTexts } from './copied-draws.ts';
 import type { Draws, SequenceDraws } from './draws.ts';
+import type { ReadSelection } from '../../../base/kv/selected-reads.ts';
 
 /** A column that the transaction both writes and scans. */
 interface Overlap extends WrittenColumn {
@@ -56,7 +57,7 @@ export class UsedColumns {
   }
 
   /** Returns the scans to check, each with the timestamp since which it must be unchanged. */
-  *scansToCheck(draws: Draws, txn: SessionTxn): Steps<(readonly [Timestamp, ReadSelector])[]> {
+  *scansToCheck(draws: Draws, txn: SessionTxn): Steps<(readonly [Timestamp, ReadSelection])[]> {
     const overlaps = this.#overlaps();
     if (overlaps.length === 0) return [];
     const byDraw = new Map<Timestamp, Set<ColumnReads>>();
@@ -78,7 +79,10 @@ export class UsedColumns {
       if (ordering.length > 0 && ts > draws.firstTs)
         note(yield* this.#copiedAt(overlap, draws, txn), ordering);
     }
-    return Array.from(byDraw, ([ts, reads]) => [ts, this.#selectorOf([...reads], withLookups)]);
+    return Array.from(byDraw, ([ts, reads]) => [
+      ts,
+      { includes: this.#selectorOf([...reads], withLookups) },
+    ]);
   }
 
   #overlaps(): Overlap[] {
@@ -103,8 +107,11 @@ export class UsedColumns {
     return overlaps;
   }
 
-  #selectorOf(reads: readonly ColumnReads[], withLookups: ReadonlySet<ColumnReads>): ReadSelector {
-    return (tableId, isScan, statement) => {
+  #selectorOf(
+    reads: readonly ColumnReads[],
+    withLookups: ReadonlySet<ColumnReads>,
+  ): ReadSelection['includes'] {
+    return (tableId, isScan, { statement }) => {
       const own = statement instanceof BlockStatement ? statement.columnUses : undefined;
       const isOfStatement = (key: string): boolean =>
         this.#unattributed?.has(key) === true || own === undefined || hasUse(own, key);

@@ -159,6 +159,7 @@ export class SessionEvalContext implements EvalContext {
 
   get statementMicros(): bigint {
     this.#fixNow();
+    this.#ctx.recorder.noteOrdered(true);
     return microsOf(this.#statement.ms);
   }
 

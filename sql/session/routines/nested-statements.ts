@@ -70,7 +70,7 @@ export function* runPlanned(
   const start = restarting(
     ctx,
     () => attempt(ctx, attempts++ === 0 ? plan : undefined, statement, how),
-    () => !plan.isReadOnly,
+    { isWriting: !plan.isReadOnly, discard: (rows) => rows.close() },
   );
   const isTracked = ctx.settings.config.tracking === 'all';
   return yield* isTracked ? trackNested(ctx, statement, plan, start) : start;
@@ -87,6 +87,7 @@ function* attempt(
   checkReadOnly(ctx, plan);
   if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
   ctx.block?.drawOrder.uses.add(plan.columnUses);
+  (ctx.recorder.replayed?.statement ?? ctx.statement)?.addScans(plan.drawUses.scans);
   // A query whose command is a function's name changes data only through that function.
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);

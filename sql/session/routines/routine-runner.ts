@@ -61,6 +61,7 @@ import { parsedText } from '../run/long-texts.ts';
 import type { Runner } from '../statements/runner.ts';
 import type { SessionRoutines, EventFiring } from './session-routines.ts';
 import { afterCall, beforeCall } from '../conflicts/rule-enforcement.ts';
+import { endDeferral } from '../conflicts/end-deferral.ts';
 
 const DEPTH_MAX = 1000;
 /** Number of nested calls that share one JavaScript stack. Deeper calls continue on a fresh stack. */
@@ -313,6 +314,7 @@ export class RoutineRunner implements SessionRoutines {
         hint: `Function and trigger calls can be nested at most ${DEPTH_MAX} levels deep.`,
       });
     }
+    if (this.#ctx.block?.txn.hasDeferred === true) yield* endDeferral(this.#ctx);
     if (running.length === 0) this.#evalContext = undefined;
     const isVolatile = routine.volatility === 'volatile';
     const reads = isVolatile ? undefined : (callerReads ?? running.at(-1)?.reads);

@@ -1,7 +1,7 @@
 /**
  * Advances the snapshot of a transaction block where applications expect to see newer data, as they would under READ
  * COMMITTED. The block's reads are validated first (TXN-13), so this never affects serializability. Queries of the
- * system catalogs are not among those reads.
+ * system catalogs are among those reads only in a block with a stable catalog.
  */
 import type { KvError } from '../../../base/kv/kv-errors.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
@@ -27,10 +27,19 @@ export const IS_MISSING: ReadonlySet<string> = new Set([
 export function wantsNewerSnapshot({ block, settings }: BlockContext): boolean {
   if (block === undefined || !canAdvance(block)) return false;
   if (block.hasNewAdvisoryLock) return true;
-  if (block.txn.hasUsedTables || block.isReadOnly) return false;
-  // A client that asks for a higher level, such as pg_dump, relies on its catalog queries agreeing with each other.
+  return !block.txn.hasUsedTables && !hasStableCatalog(block, settings);
+}
+
+/**
+ * A client such as pg_dump relies on its catalog queries agreeing with each other and with its data. A migration tool at
+ * READ COMMITTED relies on the opposite: it takes a lock, and then looks for what the previous holder has created.
+ */
+export function hasStableCatalog(
+  block: TransactionBlock,
+  settings: BlockContext['settings'],
+): boolean {
   const level = settings.config.chosenIsolation;
-  return level !== 'repeatable read' && level !== 'serializable';
+  return block.isReadOnly || level === 'repeatable read' || level === 'serializable';
 }
 
 export function canAdvance(block: TransactionBlock): boolean {

@@ -16,9 +16,14 @@ import { RowStream } from './row-stream.ts';
 import { isPartOfLoad } from './statement-route.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { OutdatedDraws } from '../conflicts/draw-order.ts';
-import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
+import { endDeferral } from '../conflicts/end-deferral.ts';
+import { must } from '../../../base/assert.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
+import type { Horizon } from '../conflicts/block-statement.ts';
+import { checkStatement } from '../conflicts/newer-rows.ts';
+import type { EffectCounts } from '../state/effects.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -53,8 +58,11 @@ export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = fals
   if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
   // A cursor goes on reading during later statements, and a routine's query may be a cursor.
   const isOwn = !isSuspending && !ctx.routines.isRunning;
-  const statement = isOwn ? (ctx.recorder.replayed?.statement ?? ctx.statement) : undefined;
+  const running = ctx.recorder.replayed?.statement ?? ctx.statement;
+  const statement = isOwn ? running : undefined;
+  running?.addScans(plan.drawUses.scans);
   ctx.block?.drawOrder.uses.add(plan.columnUses, statement);
+  if (statement !== undefined) statement.isPure ??= plan.drawUses.isPure;
 }
 
 /** Locks the partitioned tables that the plan writes through. That must precede its row locks (RANGE-8). */
@@ -70,7 +78,17 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     reads,
     isOneOfMany = isPartOfLoad(ctx.block, plan),
   } = opening;
+  const { block } = ctx;
+  const { followsLocks, readsOtherRows } = plan.drawUses;
+  if (followsLocks && block?.txn.hasDeferred === true) yield* endDeferral(ctx);
   if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
+  const before: BeforeRun | undefined = block && {
+    ts: readsOtherRows ? ctx.shared.kv.now() : TS_MAX,
+    lockCount: block.txn.lockCount,
+    waitCount: block.txn.waitCount,
+    timeUses: block.drawOrder.timeUses,
+    effects: ctx.effects.mark(),
+  };
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   for (const routine of plan.inlined) yield* ctx.routines.checkSchemaFence(routine);
   const evalContext = new SessionEvalContext(ctx);
@@ -95,12 +113,22 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     const opened = new RowStream(running, memory, new Yielder(ctx));
     // Fetch the first batch before the columns are sent, so that errors that restart the statement surface here.
     yield* opened.prefetch();
-    const { block } = ctx;
-    if (opening.ownsDraws === true && block?.drawOrder.mayBeOutdated(block.txn) === true)
-      yield* restartIfOutdated(block, opened);
+    const horizon = before && timeHorizon(ctx, plan, opening, before);
+    const checksOrder =
+      opening.ownsDraws === true && block?.drawOrder.mayBeOutdated(block.txn) === true;
+    try {
+      if (horizon !== undefined) yield* checkStatement(ctx, horizon);
+      // The commit would check this too (TXN-27). A restart is cheaper, and keeps the statement's locks.
+      if (checksOrder) yield* block.drawOrder.check(block);
+    } catch (error) {
+      opened.close();
+      throw error;
+    }
     rows = opened;
     return rows;
   } catch (error) {
+    if (error instanceof OutdatedDraws && before !== undefined && mayRenew(ctx, opening, before))
+      throw new KvError('snapshot_moved', error.message);
     if (!plan.isReadOnly) yield* checkOutdatedDefaults(ctx, error, plan.tables);
     throw error;
   } finally {
@@ -108,14 +136,34 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   }
 }
 
-/** The commit would check the draws too (TXN-27). A restart is cheaper, and keeps the statement's locks. */
-function* restartIfOutdated(block: TransactionBlock, rows: RowStream): Steps<void> {
-  try {
-    yield* block.drawOrder.check(block);
-  } catch (error) {
-    rows.close();
-    throw error instanceof OutdatedDraws ? new KvError('snapshot_moved', error.message) : error;
-  }
+/** The transaction's state before a plan runs. `ts` is the node's clock, if the plan reads rows that it does not change. */
+interface BeforeRun extends Horizon {
+  readonly waitCount: number;
+  readonly timeUses: number;
+  readonly effects: EffectCounts;
+}
+
+function mayRenew(ctx: SessionContext, { ownsDraws }: Opening, { effects }: BeforeRun): boolean {
+  return ownsDraws === true && ctx.effects.canRewind(effects, 'restart');
+}
+
+/**
+ * Returns what a statement that has used the time may have seen, or undefined if it needs no check (TXN-41). If a restart
+ * can give it a new time, the check cannot fail the transaction, and is therefore stricter.
+ */
+function timeHorizon(
+  ctx: SessionContext,
+  plan: Plan,
+  opening: Opening,
+  before: BeforeRun,
+): Horizon | undefined {
+  const { txn, drawOrder } = must(ctx.block);
+  if (drawOrder.timeUses === before.timeUses) return undefined;
+  const hasWaited = txn.waitCount > before.waitCount;
+  if (!mayRenew(ctx, opening, before))
+    return hasWaited ? { ts: before.ts, lockCount: txn.lockCount } : undefined;
+  if (!hasWaited && !plan.drawUses.readsOtherRows) return undefined;
+  return { ts: ctx.time.statement.ts, lockCount: (hasWaited ? before : txn).lockCount };
 }
 
 export function checkReadOnly(ctx: Pick<SessionContext, 'block' | 'temporary'>, plan: Plan): void {

@@ -27,7 +27,7 @@ import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext, SessionWith, YieldContext } from '../state/session-context.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { privilegesKey } from '../settings/settings.ts';
-import { restarting } from './statement-restart.ts';
+import { type DataStatement, restarting } from './statement-restart.ts';
 import { type MessageContext, countRoute, planRouteOf, rowRouteOf } from './statement-route.ts';
 import type { Job, RunMode } from './job.ts';
 import type { Plan, PlanRequest } from '../../plan/statement-planner.ts';
@@ -43,7 +43,7 @@ import { checkReadOnly, openPlan } from './open-plan.ts';
 import { sizedSteps } from '../../parser/statement-size.ts';
 import type { BoundParameters, WithValues } from './bound-parameters.ts';
 import { NO_PARAMETERS, withValues } from './bound-parameters.ts';
-import { noDraws } from '../conflicts/draws.ts';
+import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { respond, runProgram, type ProgramResult } from './program-runner.ts';
 import { cachedPartitionPlan, keyOfNewPlan, partitionsOf } from './partition-plans.ts';
 
@@ -77,7 +77,7 @@ type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments' | 'partitions'>;
 /** The parts of a job that are needed to evaluate its AS OF SYSTEM TIME clauses. */
 type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters'>;
 
-interface Start extends Planned {
+interface Start extends Planned, DataStatement<Opened | ProgramResult> {
   messageContext: MessageContext;
   /** Whether the most recent plan modifies data. */
   isWriting: boolean;
@@ -136,7 +136,7 @@ export class PlannedRunner {
     const { parsed } = portal.prepared;
     const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);
     if (statement?.kind !== 'query') throw notRunnable(portal.name);
-    return yield* this.#openPortal(portal, statement, { ...mode, maxRows: 1 });
+    return yield* this.#openPortal<never>(portal, statement, { ...mode, maxRows: 1 });
   }
 
   /** Returns the function that runs a plan's row program, if it has one and a route for it. */
@@ -149,7 +149,7 @@ export class PlannedRunner {
     };
   }
 
-  #openPortal<T = never>(
+  #openPortal<T extends ProgramResult = never>(
     portal: Portal,
     statement: PlannedStatement,
     mode: RunMode,
@@ -167,7 +167,7 @@ export class PlannedRunner {
     const past = this.historicalReadsOf(job);
     const plan = (): Steps<Executable> =>
       withValues(source, job.parameters, () => this.plan(source, query, past));
-    return yield* this.start({ plan, past }, { ...mode, maxRows: 1 });
+    return yield* this.start<never>({ plan, past }, { ...mode, maxRows: 1 });
   }
 
   /** Plans the query of CREATE TABLE AS without running it. `runPart` later runs the statement that fills the table. */
@@ -445,29 +445,26 @@ export class PlannedRunner {
    * Runs a statement until its first rows are available. With a row limit, other statements may run before the
    * remaining rows are fetched. If `instead` returns a result, the operators do not run.
    */
-  start<T = never>(statement: Planned, mode: RunMode, instead?: Instead<T>): Steps<Opened | T> {
+  start<T extends ProgramResult = never>(
+    statement: Planned,
+    mode: RunMode,
+    instead?: Instead<T>,
+  ): Steps<Opened | T> {
     const { plan, past } = statement;
-    const { block, recorder, routines } = this.#ctx;
     const start: Start = {
       plan,
       past,
       messageContext: { isAlone: mode.isAlone, isSuspending: mode.maxRows > 0 },
       isWriting: false,
-      ownsDraws: block?.drawOrder.hasDrawn !== true && !recorder.isReplaying && !routines.isRunning,
+      ownsDraws: ownsDraws(this.#ctx),
+      discard: closeRows,
     };
-    const isWriting = (): boolean => start.isWriting;
-    const steps = restarting(
-      this.#ctx,
-      (restarts) => this.#attempt(start, restarts, instead),
-      isWriting,
-    );
+    const steps = restarting<Opened | T>(this.#ctx, () => this.#attempt(start, instead), start);
     return past === undefined ? steps : closingOnError(past, steps);
   }
 
-  *#attempt<T>(start: Start, restarts: number, instead: Instead<T> | undefined): Steps<Opened | T> {
+  *#attempt<T>(start: Start, instead: Instead<T> | undefined): Steps<Opened | T> {
     const ctx = this.#ctx;
-    if (restarts > 0 && start.ownsDraws && ctx.block?.drawOrder.hasDrawn === true)
-      ctx.block.drawOrder.draws = noDraws(ctx.time.renew());
     for (;;) {
       const { past } = start;
       const executable = yield* start.plan();
@@ -497,11 +494,8 @@ export class PlannedRunner {
     }
   }
 
-  #open(
-    plan: Plan,
-    parameters: readonly Datum[],
-    { messageContext, past, ownsDraws }: Start,
-  ): Steps<RowStream | undefined> {
+  #open(plan: Plan, parameters: readonly Datum[], start: Start): Steps<RowStream | undefined> {
+    const { messageContext, past } = start;
     const ctx = this.#ctx;
     const use = plan.isReadOnly ? 'query' : plan.mayPresume ? 'insert' : 'change';
     ctx.sequences.begin(sequenceNames(ctx), use);
@@ -509,10 +503,14 @@ export class PlannedRunner {
     return openPlan(ctx, plan, {
       parameters,
       past,
-      ownsDraws,
+      ownsDraws: start.ownsDraws,
       isSuspending: messageContext.isSuspending,
     });
   }
+}
+
+function closeRows(result: Opened | ProgramResult): void {
+  if ('rows' in result) result.rows.close();
 }
 
 function* closingOnError<T>(past: HistoricalReads, steps: Steps<T>): Steps<T> {

@@ -28,6 +28,9 @@ import type { Portal } from './portal.ts';
 import { programTriggers } from './program-triggers.ts';
 import { countRoute, type RowRoute } from './statement-route.ts';
 import type { ReadProgram } from '../../plan/programs/read-program.ts';
+import { endDeferral } from '../conflicts/end-deferral.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import { microsOf } from '../../exec/session-env.ts';
 
 /** A plan that has a row program, with its parameter values and its route. */
 export interface ProgramCall extends WithValues<Plan> {
@@ -51,10 +54,21 @@ export function runProgram(
   call: ProgramCall,
 ): Steps<ProgramResult | undefined> {
   const { plan } = call;
-  const program = must(plan.program);
   ctx.throwIfAborted();
   ctx.advisory.beginStatement();
   noteOpening(ctx, plan);
+  if (plan.drawUses.followsLocks && ctx.block?.txn.hasDeferred === true)
+    return afterDeferred(ctx, call);
+  return runByKind(ctx, call);
+}
+
+function* afterDeferred(ctx: SessionContext, call: ProgramCall): Steps<ProgramResult | undefined> {
+  yield* endDeferral(ctx);
+  return yield* runByKind(ctx, { ...call, evalContext: new SessionEvalContext(ctx) });
+}
+
+function runByKind(ctx: SessionContext, call: ProgramCall): Steps<ProgramResult | undefined> {
+  const program = must(call.plan.program);
   return program.kind === 'change' ? runChange(ctx, call, program) : runRead(ctx, call, program);
 }
 
@@ -184,8 +198,9 @@ export function committed(
 /** A deferred change runs at the commit, when the session's state may differ. It therefore gets only its clock. */
 function tryDefer(ctx: SessionContext, program: ChangeProgram, args: ChangeArguments): boolean {
   const { frame } = args;
+  const { transactionMicros, timeZone } = frame.ctx;
   const clock = programContext(
-    frame.ctx,
+    { transactionMicros, statementMicros: microsOf(ctx.time.statementMs), timeZone },
     frame.ctx.offloader !== undefined,
     frame.ctx.clusterVersion,
   );

@@ -70,6 +70,7 @@ import { withStandardStrings } from '../../parser/standard-strings.ts';
 import { takeTurn } from '../conflicts/table-modes.ts';
 import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import { SessionTracer } from '../stats/session-tracer.ts';
+import { endDeferral } from '../conflicts/end-deferral.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
 interface KnownText {
@@ -206,6 +207,8 @@ export class StatementLifecycle {
       for (;;) {
         const running = source === undefined ? mode : this.#record(statement, traits, job, mode);
         try {
+          if (mayDrawWithoutPlan(job, traits) && ctx.block?.txn.hasDeferred === true)
+            yield* endDeferral(ctx);
           let result = job.sentAhead && (yield* job.sentAhead());
           const call = result === undefined ? this.#readyCall(job, mode) : undefined;
           if (call !== undefined) {
@@ -397,6 +400,12 @@ export class StatementLifecycle {
 function startsTurn(ctx: SessionState, traits: StatementTraits): boolean {
   if (traits.keepsBlockFresh || traits.isAllowedInFailedBlock) return false;
   return ctx.block?.isExplicit === true && databaseMode(ctx.roles) === 'serial';
+}
+
+/** COPY, FETCH and a resumed portal evaluate expressions although they open no plan and call no routine (TXN-42). */
+function mayDrawWithoutPlan({ portal }: ClientJob, traits: StatementTraits): boolean {
+  if (traits.keepsBlockFresh || traits.isAllowedInFailedBlock) return false;
+  return traits.replay === 'forbidden' || portal?.rows !== undefined;
 }
 
 function parametersOf(

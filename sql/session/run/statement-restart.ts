@@ -9,19 +9,35 @@
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { KvMark } from '../../../base/kv/kv-txn.ts';
-import { KvError, SchemaMismatch, isAbort } from '../../../base/kv/kv-errors.ts';
+import {
+  type KvError,
+  SchemaMismatch,
+  isAbort,
+  isSnapshotMoved,
+} from '../../../base/kv/kv-errors.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
 import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
+import { noDraws } from '../conflicts/draws.ts';
+import { checkStatement, horizonOf, ownsDraws } from '../conflicts/newer-rows.ts';
 
 const RESTARTS_MAX = 20;
 
 type RestartContext = RewindableSession &
   SessionWith<
-    'advisory' | 'block' | 'recorder' | 'signal' | 'tracer' | 'shared.catalogCache' | 'shared.env'
+    | 'advisory'
+    | 'block'
+    | 'recorder'
+    | 'routines'
+    | 'statement'
+    | 'time'
+    | 'signal'
+    | 'tracer'
+    | 'shared.catalogCache'
+    | 'shared.env'
   >;
 
 /** The point to which the transaction is rolled back when a statement restarts. */
@@ -39,24 +55,43 @@ interface RestartPoint extends StatementStart {
   readonly restarts: number;
 }
 
+/** A statement that reads or changes rows. */
+export interface DataStatement<T> {
+  /** Whether its latest attempt modifies or locks rows, which requires the newest schema. */
+  readonly isWriting: boolean;
+  /** Releases the result of an attempt that has failed its check. */
+  readonly discard?: (result: T) => void;
+}
+
 /** The start point for a transaction that began during the statement. */
 const BLOCK_START: StatementStart = { mark: { writeSeq: 0, readCount: 0, lockCount: 0 } };
 
 /**
  * Repeats `attempt` until it succeeds or fails with an error that a restart cannot fix. Outside a transaction block,
- * the attempt is a latest read. `isWriting` reports whether the failed attempt modifies rows, which requires the newest
- * schema.
+ * the attempt is a latest read.
+ *
+ * With `data`, a restart draws new values, or else must not read newer rows (TXN-41). A schema change needs neither,
+ * because it reads only tables that it locks.
  */
 export function* restarting<T>(
   ctx: RestartContext,
   attempt: (restarts: number) => Steps<T>,
-  isWriting?: () => boolean,
+  data?: DataStatement<T>,
 ): Steps<T> {
+  const renews = data !== undefined && ownsDraws(ctx);
+  let horizon = ctx.recorder.isReplaying ? undefined : ctx.statement?.horizon;
   for (let point = restartPoint(ctx); ; point = restartPoint(ctx, point)) {
+    let result: T | undefined;
     try {
-      return yield* attempt(point.restarts);
+      result = yield* attempt(point.restarts);
+      if (horizon !== undefined && !renews && data?.isWriting === true)
+        yield* checkStatement(ctx, horizon);
+      return result;
     } catch (error) {
-      yield* wait(restartOrThrow(ctx, point, error, isWriting));
+      if (result !== undefined) data?.discard?.(result);
+      if (ctx.block?.txn.snapshotTs !== undefined) horizon ??= horizonOf(ctx.block.txn);
+      yield* wait(restartOrThrow(ctx, point, error, data?.isWriting));
+      if (renews && ctx.block !== undefined) ctx.block.drawOrder.draws = noDraws(ctx.time.renew());
     }
   }
 }
@@ -79,7 +114,7 @@ export function restartOrThrow(
   ctx: RestartContext,
   point: RestartPoint,
   error: unknown,
-  isWriting?: () => boolean,
+  isWriting = false,
 ): MaybePromise<void> {
   const { block, session, restarts } = point;
   const isOfBlock = block !== undefined && ctx.block === block;
@@ -96,13 +131,12 @@ export function restartOrThrow(
   const meter = cancellationOf(ctx.signal).meter;
   if (meter !== undefined) meter.retries++;
   ctx.tracer?.noteRerun('restart', error);
-  const schema = restarts === 0 ? 'newest' : isWriting?.() === true ? 'moved' : 'snapshot';
+  const schema = restarts === 0 ? 'newest' : isWriting ? 'moved' : 'snapshot';
   return rewind(ctx, error, schema, isOfBlock ? point : undefined);
 }
 
 export function canRestart(error: unknown): error is KvError {
-  if (error instanceof SchemaMismatch) return true;
-  return error instanceof KvError && error.code === 'snapshot_moved';
+  return error instanceof SchemaMismatch || isSnapshotMoved(error);
 }
 
 /**

@@ -17,7 +17,7 @@ import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
 import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
 import type { BlockStart } from '../transaction/block-marks.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
-import { OutdatedId } from '../conflicts/draw-order.ts';
+import { OutdatedDraws } from '../conflicts/draw-order.ts';
 import { noDraws } from '../conflicts/draws.ts';
 import { isFaultAbort } from '../../../base/kv/kv-errors.ts';
 import { untilAborted } from '../../../base/cancellation.ts';
@@ -45,7 +45,7 @@ const FAULT_PAUSE_MS = 100;
 export class RetryUnit {
   /** Index of the unit's first statement in the message. */
   readonly index: number;
-  /** True once an attempt has had an outdated id (XID-4). Later attempts are recorded, so that they can be replayed. */
+  /** True once an attempt has had outdated drawn values. Later attempts are recorded, so that they can be replayed. */
   needsReplay = false;
   readonly #ctx: RetryContext;
   readonly #mark: SessionMark;
@@ -102,7 +102,7 @@ export class RetryUnit {
   restart(error: unknown, sink: ResultSink): void {
     const ctx = this.#ctx;
     if (isSerializationFailure(error)) recordConflict(ctx, 'retries', error);
-    this.needsReplay ||= error instanceof SqlError && error.cause instanceof OutdatedId;
+    this.needsReplay ||= error instanceof SqlError && error.cause instanceof OutdatedDraws;
     ctx.shared.env.counters.txnRetries++;
     sink.discardResults();
     const failed = ctx.block;

@@ -95,6 +95,7 @@ export function rowRouteOf(
   // A rollback to a savepoint would drop a deferred statement, and its predicted row count would never be checked.
   const isDeferred =
     write?.isDeferrable === true &&
+    !plan.drawUses.followsLocks &&
     !block.hasSavepoints &&
     !ctx.recorder.isReplaying &&
     block.txn.mayDefer(write.table);

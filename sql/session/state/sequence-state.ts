@@ -26,7 +26,7 @@ import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
-import { minTimestamp } from '../../../base/timestamp.ts';
+import { type Timestamp, minTimestamp } from '../../../base/timestamp.ts';
 import { must } from '../../../base/assert.ts';
 import type { Trace } from '../../../base/trace.ts';
 
@@ -63,6 +63,8 @@ interface Pool {
   next: number;
   /** Total number of values allocated by this statement. */
   takenCount: number;
+  /** The transaction's snapshot when `taken` arrived. */
+  snapshotTs: Timestamp | undefined;
 }
 
 const TAKE_MAX = 1024;
@@ -188,7 +190,9 @@ export class SequenceState implements SequenceHooks {
   }
 
   #next(name: string, pool: Pool): bigint {
-    if (pool.taken?.values[pool.next] === undefined) {
+    // TXN-42: a lock has moved the snapshot if its previous holder has committed, perhaps with higher numbers.
+    const isOutdated = pool.snapshotTs !== this.#ctx.block?.txn.snapshotTs;
+    if (pool.taken?.values[pool.next] === undefined || isOutdated) {
       const take = (rows: number | undefined): Steps<void> => this.#take(name, pool, rows);
       // Another node's numbers nearly always need a wait, which is cheaper if its work has not started.
       if (this.#ctx.allocatorOf(pool.sequence.descriptor).isRemote(pool.sequence)) suspend(take);
@@ -276,7 +280,10 @@ export class SequenceState implements SequenceHooks {
     const sequence = yield* this.#requireNames().sequence(name);
     // Different names for the same sequence share one pool of values.
     const known = this.#poolById(sequence.descriptor.id);
-    this.#pools.set(name, known ?? { sequence, taken: undefined, next: 0, takenCount: 0 });
+    this.#pools.set(
+      name,
+      known ?? { sequence, taken: undefined, next: 0, takenCount: 0, snapshotTs: undefined },
+    );
   }
 
   #poolById(id: number): Pool | undefined {
@@ -304,6 +311,11 @@ export class SequenceState implements SequenceHooks {
    * unknown.
    */
   *#take(name: string, pool: Pool, rows: number | undefined): Steps<void> {
+    if (pool.taken?.values[pool.next] !== undefined) {
+      const outdated = { ...pool };
+      [pool.taken, pool.takenCount] = [undefined, 0];
+      yield* this.#giveBack(new Set([outdated]));
+    }
     const count = Math.min(rows ?? Math.max(pool.takenCount, 1), TAKE_MAX);
     const { block, shared } = this.#ctx;
     const askedAt = shared.kv.now();
@@ -324,6 +336,7 @@ export class SequenceState implements SequenceHooks {
       const isAfterRound = hasSnapshot && block.txn.hasSeveralRanges === true;
       block.sequences?.noteAllocation(pool.sequence.descriptor, isAfterRound);
     }
+    pool.snapshotTs = block?.txn.snapshotTs;
     pool.next = 0;
     pool.takenCount += pool.taken.values.length;
   }

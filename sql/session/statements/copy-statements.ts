@@ -114,11 +114,9 @@ function* copyToTable(
   { name, references }: { readonly name: QualifiedName; readonly references: ReferentialWork },
   format: CopyFormat,
 ): Steps<string> {
-  const { table, tree } = yield* restarting(
-    ctx,
-    () => currentTargetTable(ctx, name, references),
-    () => true,
-  );
+  const { table, tree } = yield* restarting(ctx, () => currentTargetTable(ctx, name, references), {
+    isWriting: true,
+  });
   call.counts.tableId = table.id;
   ctx.block?.drawOrder.uses.add(insertUsesOf({ table, tree }));
   try {

@@ -22,7 +22,7 @@ export function* checkDeferred(
     const check = (): Steps<void> =>
       withReferentialWork(ctx, block, (work) => ctx.routines.around([], work.fireDeferred(due)));
     if (!ctx.routines.isRunning) ctx.sequences.begin(sequenceNames(ctx));
-    yield* restarting(ctx, check, () => true);
+    yield* restarting(ctx, check, { isWriting: true });
     if (ctx.sequences.isInUse) yield* ctx.sequences.end();
   }
 }

@@ -60,7 +60,7 @@ function* writeAsOwner(
   // The query may call the owner's functions, which must not gain the privileges of the user who refreshes the view.
   const leave = ctx.settings.enterRestricted(view, ownerOf(view));
   try {
-    const count = yield* restarting(ctx, write, () => true);
+    const count = yield* restarting(ctx, write, { isWriting: true });
     ctx.block?.changes.add(view.id, count);
     return count;
   } finally {

@@ -32,7 +32,6 @@ import type {
   TableFence,
   TxnStatement,
   KvWrite,
-  ReadSelector,
 } from '../../../base/kv/kv-txn.ts';
 import type { TableUse } from '../../../base/kv/lock-queue.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
@@ -41,6 +40,7 @@ import type { TemporaryMark, TemporaryStore } from '../../catalog/temporary/temp
 import { queryCanceled } from '../../errors/sql-error.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { DeferrableProgram } from '../../../base/kv/row-programs.ts';
+import type { ReadSelection } from '../../../base/kv/selected-reads.ts';
 
 type Fence = TableFence | undefined;
 type Value = Uint8Array | undefined;
@@ -249,12 +249,31 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.tryAdvance(to);
   }
 
+  guardSnapshot(keys: readonly Key[]): void {
+    this.#txn.guardSnapshot(keys);
+  }
+
   holdSnapshot(): void {
     this.#txn.holdSnapshot();
   }
 
-  findChangedRead(selects: ReadSelector, ts: Timestamp): ReturnType<SessionTxn['findChangedRead']> {
-    return this.#txn.findChangedRead(selects, ts);
+  findChangedRead(
+    selection: ReadSelection,
+    ts: Timestamp,
+  ): ReturnType<SessionTxn['findChangedRead']> {
+    return this.#txn.findChangedRead(selection, ts);
+  }
+
+  get lockCount(): number {
+    return this.#txn.lockCount;
+  }
+
+  get waitCount(): number {
+    return this.#txn.waitCount;
+  }
+
+  get hasDeferred(): boolean | undefined {
+    return this.#txn.hasDeferred;
   }
 
   get hasUsedTables(): boolean {

@@ -180,7 +180,7 @@ export const ISOLATION = {
     violation: 'a replay draws another sequence number, and so fails needlessly',
     play: onStage(async (stage) => {
       await stage.sql(3, 'CREATE SEQUENCE s');
-      return writeSkew(stage, `SELECT nextval('s'), (${read(1)}) >= 0`);
+      return writeSkew(stage, `SELECT nextval('s'); SELECT (${read(1)}) >= 0`);
     }),
     intact: 'COMMIT',
     broken: '40001',
@@ -211,6 +211,65 @@ export const ISOLATION = {
       return late.run(`INSERT INTO ledger SELECT lastval(), 10 + (${newest})`, 'COMMIT');
     }),
     ...MUST_ABORT,
+  },
+  'TXN-41': {
+    violation: 'a replay stores a newer row beside an older time',
+    play: onStage(async (stage) => {
+      await stage.sql(3, 'CREATE TABLE invoice (units int, at timestamptz DEFAULT now())');
+      const biller = await stage.connect(3, 'BEGIN', `INSERT INTO invoice ${read(1)} RETURNING at`);
+      await stage.sql(2, increment(1));
+      return biller.run('COMMIT');
+    }),
+    ...MUST_ABORT,
+  },
+  'TXN-42': {
+    violation: 'a later number commits first, although both follow an update of one row',
+    play: onStage(
+      async (stage) => {
+        await stage.sql(3, 'CREATE TABLE outbox (id serial)');
+        const publish = ['BEGIN', increment(1), 'INSERT INTO outbox DEFAULT VALUES'];
+        await stage.connect(3, ...publish);
+        void (await stage.connect(2)).send(...publish, 'COMMIT');
+        await stage.untilBlocked();
+        return stage.sql(1, 'SELECT count(*) FROM outbox');
+      },
+      3,
+      { deferAfterWaits: 0 },
+    ),
+    intact: '0',
+    broken: '1',
+  },
+  'TXN-42 replay': {
+    violation: 'a number that was drawn after a missed lock wait commits after a later one',
+    play: onStage(async (stage) => {
+      await stage.sql(
+        3,
+        'CREATE SEQUENCE s',
+        `ALTER TABLE t SET (concurrency_mode = 'optimistic')`,
+      );
+      const holder = await stage.connect(1, 'BEGIN', increment(1));
+      const late = await stage.connect(3, 'BEGIN', read(2), increment(1), `SELECT nextval('s')`);
+      await holder.run(`SELECT nextval('s')`, 'COMMIT');
+      return late.run('COMMIT');
+    }),
+    ...MUST_ABORT,
+  },
+  'TXN-13 catalog': {
+    violation: 'a dump combines an older list of tables with newer rows',
+    play: onStage(async (stage) => {
+      const dump = await stage.connect(3, 'BEGIN READ ONLY', 'SELECT count(*) FROM pg_class');
+      await stage.sql(
+        2,
+        'BEGIN',
+        increment(1),
+        'ALTER TABLE t RENAME n TO m',
+        'ALTER TABLE t RENAME m TO n',
+        'COMMIT',
+      );
+      return dump.run('LOCK TABLE t IN ACCESS SHARE MODE', read(1));
+    }),
+    intact: '0',
+    broken: '1',
   },
   'TXN-34': {
     violation: 'a commit overwrites a row that another transaction has locked',

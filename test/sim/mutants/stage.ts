@@ -58,9 +58,13 @@ function hasId(ids: readonly number[]): string {
 }
 
 /** Plays the script on a new cluster. The rule is broken only after the setup. */
-export function onStage(script: (stage: Stage) => Promise<unknown>, nodes = 3): Scenario['play'] {
+export function onStage(
+  script: (stage: Stage) => Promise<unknown>,
+  nodes = 3,
+  settings = {},
+): Scenario['play'] {
   return async (broken) => {
-    const stage = await Stage.start(nodes);
+    const stage = await Stage.start(nodes, settings);
     const observed = await withBroken(broken, () => script(stage));
     expect(stage.cluster.fatal).toEqual([]);
     return observed;

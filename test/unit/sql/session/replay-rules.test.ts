@@ -100,14 +100,17 @@ describe('a transaction id', () => {
 
   it.each([
     ['', '', '1,2'],
-    [' RETURNING id', '', '1,2'],
+    [' RETURNING id', '40001', '1'],
     [' RETURNING tx', '40001', '1'],
-  ])('is replaced unless the client has seen it:%s', async (returning, outcome, versions) => {
-    const { a, b } = await start(SCHEMA);
-    await a('BEGIN', APPEND + returning);
-    await b(APPEND);
-    expect([await a('COMMIT'), await b(READY)]).toEqual([outcome, versions]);
-  });
+  ])(
+    'is replaced unless the client has seen a drawn value:%s',
+    async (returning, outcome, versions) => {
+      const { a, b } = await start(SCHEMA);
+      await a('BEGIN', APPEND + returning);
+      await b(APPEND);
+      expect([await a('COMMIT'), await b(READY)]).toEqual([outcome, versions]);
+    },
+  );
 
   it.each([
     [`${BUMP}; ${APPEND}`, '40001'],
@@ -167,7 +170,7 @@ describe('a ledger loses no deposit', () => {
   );
 });
 
-it('a block that uses its serial keys only to identify rows is replayed', async () => {
+it('a block that uses its serial keys only to identify rows may read rows with later keys', async () => {
   const { a, b } =
     await start(`CREATE TABLE posts (id serial PRIMARY KEY, at timestamptz DEFAULT now());
     CREATE TABLE links (id serial PRIMARY KEY, post int, rank int); CREATE INDEX ON links (post)`);
@@ -178,9 +181,9 @@ it('a block that uses its serial keys only to identify rows is replayed', async 
     `UPDATE links l SET rank = n FROM (SELECT id, row_number() OVER (ORDER BY rank) n FROM links) r
       WHERE r.id = l.id AND l.post = ${post}`,
   ];
-  await a('BEGIN', ...publish(1));
+  await a('BEGIN', "SELECT nextval('posts_id_seq')");
   await b(...publish(2));
-  expect(await a('COMMIT', 'SELECT post FROM links ORDER BY rank')).toBe('2,1');
+  expect(await a(...publish(1), 'COMMIT', 'SELECT post FROM links ORDER BY rank')).toBe('2,1');
 });
 
 it.each(["nextval('s')", 'extract(epoch FROM clock_timestamp())'])(

@@ -59,7 +59,8 @@ describe('a replay', () => {
       'CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()',
     );
     const insert = 'INSERT INTO t (c) SELECT NULL FROM generate_series(1, 5) RETURNING *';
-    const seen = await run('BEGIN', insert, insert, WRITE);
+    const seen = await run('BEGIN', insert, insert);
+    await run(READ);
     expect(await commit()).toBe('committed');
     expect(await run('SELECT * FROM t ORDER BY id')).toEqual(seen);
     expect(harness.counters).toMatchObject({ txnReplays: 1, txnsReplayed: 1 });

@@ -1,0 +1,62 @@
+/** What the rules for sequence numbers and clock readings must know about a whole statement (TXN-41, TXN-42). */
+import type { Rel } from '../algebra/rel.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import { isVolatileRel, relsIn, someInRel, someScalar } from '../algebra/walk.ts';
+import type { Calls } from '../binder/bind-context.ts';
+import { type TableDescriptor, storageIdOf } from '../catalog/descriptors.ts';
+import { replayRuleOf } from '../functions/replay-rules.ts';
+import { indexPrefix } from '../../base/kv/keyspace.ts';
+import type { Key } from '../../base/span.ts';
+import { tablesOf } from '../catalog/partitions/inheritance-tree.ts';
+
+export interface DrawUses {
+  /** True if it may draw a value that earlier locks keep in order. `now()` precedes all locks, so it does not count. */
+  readonly followsLocks: boolean;
+  /** True if it changes rows, and reads other rows than those. */
+  readonly readsOtherRows: boolean;
+  /** True if its only effects are its response and its locks. */
+  readonly isPure: boolean;
+  /** The scanned tables by storage id. If it locks every row that it takes from one, the value is the prefix of its rows. */
+  readonly scans: ReadonlyMap<number, Key | undefined>;
+}
+
+export function drawUsesOf(rel: Rel, tables: readonly TableDescriptor[], calls: Calls): DrawUses {
+  const parts = relsIn(rel);
+  const changes = parts.flatMap((part) => (part.kind === 'change' ? part.change.kind : []));
+  const scanCount = parts.filter(({ kind }) => kind === 'scan').length;
+  const targetCount = changes.filter((kind) => kind !== 'insert').length;
+  const isChange = changes.length > 0;
+  const runsRoutines =
+    calls !== 'nothing' || (isChange && tables.some(({ triggers = [] }) => triggers.length > 0));
+  return {
+    followsLocks: runsRoutines || someInRel(rel, (each) => someScalar(each, isOrderedByLocks)),
+    readsOtherRows: isChange && (scanCount > targetCount || calls === 'stable'),
+    isPure: !isChange && !runsRoutines && !isVolatileRel(rel),
+    scans: scansOf(parts),
+  };
+}
+
+function scansOf(parts: readonly Rel[]): DrawUses['scans'] {
+  // MERGE also depends on the rows that it does not find.
+  const isMerge = parts.some((part) => part.kind === 'change' && part.change.kind === 'merge');
+  const targets = parts.flatMap((part) => (part.kind === 'lock' && !isMerge ? part.targets : []));
+  const scans = new Map<number, Key | undefined>();
+  for (const part of parts) {
+    if (part.kind !== 'scan') continue;
+    const isLocked = targets.some(({ keyColumn }) => keyColumn.id === part.keyColumn.id);
+    for (const table of tablesOf(part)) {
+      const id = storageIdOf(table);
+      if (!isLocked) scans.set(id, undefined);
+      else if (!scans.has(id)) scans.set(id, indexPrefix(id, table.primary.id));
+    }
+  }
+  return scans;
+}
+
+function isOrderedByLocks(scalar: Scalar): boolean {
+  if (scalar.kind !== 'call') return false;
+  const { snapshot } = replayRuleOf(scalar.fn);
+  return (
+    snapshot === 'sequence' || snapshot === 'clock' || scalar.fn.name === 'statement_timestamp'
+  );
+}

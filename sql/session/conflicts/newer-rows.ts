@@ -1,0 +1,90 @@
+/**
+ * Keeps a statement from combining a sequence number or a clock reading with rows that committed after it was drawn
+ * (TXN-41). An invoice could otherwise include usage from after its own time.
+ *
+ * PostgreSQL reads a statement's rows as of its start, except for those that it locks. Here a statement can see newer
+ * ones: in a restart, in a replay, or because a wait has moved the snapshot. Each of those ends with a check of its reads.
+ */
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
+import type { AttributedRead, ReadSelection } from '../../../base/kv/selected-reads.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
+import { TS_ZERO, type Timestamp, maxTimestamp } from '../../../base/timestamp.ts';
+import type { SessionWith } from '../state/session-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import type { LoggedStatement } from './block-log.ts';
+import { BlockStatement, type Horizon } from './block-statement.ts';
+import { OutdatedDraws } from './draw-order.ts';
+import { hasPrefix } from '../../../base/span.ts';
+
+export function horizonOf({ snapshotTs = TS_ZERO, lockCount }: SessionTxn): Horizon {
+  return { ts: snapshotTs, lockCount };
+}
+
+/** Returns true if a restart of the statement that begins now can replace all values that the transaction has drawn. */
+export function ownsDraws({
+  block,
+  recorder,
+  routines,
+}: SessionWith<'block' | 'recorder' | 'routines'>): boolean {
+  return block?.drawOrder.hasDrawn !== true && !recorder.isReplaying && !routines.isRunning;
+}
+
+/** Throws `OutdatedDraws` if the running statement has read rows beyond the horizon that are newer than a drawn value. */
+export function* checkStatement(
+  { block, recorder, statement }: SessionWith<'block' | 'recorder' | 'statement'>,
+  { ts, lockCount }: Horizon,
+): Steps<void> {
+  const running = recorder.replayed?.statement ?? statement;
+  if (block !== undefined) yield* check(block, ts, new Map([[running, lockCount]]));
+}
+
+/**
+ * Like `checkStatement`, for the statements of a replay. A pure query needs no check, because its response is the same
+ * as before. If a kept value was drawn after a write, that write must not see a newer version of its row (TXN-42).
+ */
+export function checkReplay(
+  block: TransactionBlock,
+  statements: readonly LoggedStatement[],
+  ts: Timestamp,
+  keepsValues: boolean,
+): Steps<void> {
+  const isOrdered = keepsValues && !isBroken('TXN-42 replay');
+  const lastDraw = isOrdered ? statements.findLastIndex(({ drawn }) => drawn.followsLocks) : -1;
+  const checked: ExemptLocks = new Map();
+  for (const [i, { source, lockCount }] of statements.entries())
+    if (source.statement.isPure !== true)
+      checked.set(source.statement, i > lastDraw ? lockCount : undefined);
+  return check(block, ts, checked);
+}
+
+/** The statements to check, each with the locks whose rows may be newer. The first statement has the fewest. */
+type ExemptLocks = Map<object | undefined, number | undefined>;
+
+function* check(
+  { txn, drawOrder }: TransactionBlock,
+  ts: Timestamp,
+  checked: ExemptLocks,
+): Steps<void> {
+  const since = maxTimestamp(ts, drawOrder.draws.firstTs);
+  if (since >= (txn.snapshotTs ?? TS_ZERO) || checked.size === 0 || isBroken('TXN-41')) return;
+  const [fewest] = checked.values();
+  const selection: ReadSelection = {
+    includes: (tableId, _isScan, read) =>
+      read.statement === undefined ||
+      (checked.has(read.statement) && !findsRowsToLock(tableId, read)),
+    exemptLocks: (statement) => (statement === undefined ? fewest : checked.get(statement)),
+  };
+  const conflict = yield* wait(txn.findChangedRead(selection, since));
+  if (conflict !== undefined)
+    throw new OutdatedDraws(conflict.key, conflict.statement, conflict.read, conflict.tableIds);
+}
+
+/**
+ * If a statement locks every row that it takes from a table, only those rows affect it. Each lock adds a read of its row
+ * without a filter, so the table's other reads need no check.
+ */
+function findsRowsToLock(tableId: number, { statement, start, filter }: AttributedRead): boolean {
+  const rowPrefix = statement instanceof BlockStatement ? statement.scans?.get(tableId) : undefined;
+  return rowPrefix !== undefined && (filter !== undefined || !hasPrefix(start, rowPrefix));
+}

@@ -1,0 +1,78 @@
+/** Tests which newer rows a statement may combine with older drawn values, and the order of those (TXN-41, TXN-42). */
+import { expect, it } from 'vitest';
+import { Setting } from './setting.ts';
+
+const ORDER = 'INSERT INTO orders DEFAULT VALUES RETURNING *';
+
+async function start() {
+  const at = await Setting.start(1);
+  const holder = await at.world.settle(at.connect(at.leader));
+  const waiter = await at.world.settle(at.connect(at.others[0]));
+  await at.all(holder, [
+    `CREATE TABLE stock (id int PRIMARY KEY, name text UNIQUE, n int, changed timestamptz);
+     CREATE TABLE orders (id serial, at timestamptz DEFAULT now()); CREATE INDEX ON stock (n);
+     INSERT INTO stock VALUES (1, 'a', 10), (2, 'b', 10)`,
+    'ALTER TABLE stock SPLIT AT VALUES (2)',
+  ]);
+  /** The waiter sends `text` while the holder has the locks of `held`. Returns how the waiter's block ends. */
+  const race = async (
+    before: string,
+    text: string,
+    meanwhile = 'SELECT',
+    held = 'UPDATE stock SET n = n + 1',
+  ) => {
+    await at.all(holder, ['BEGIN', held]);
+    await at.all(waiter, ['BEGIN', before]);
+    const waiting = waiter.run(text);
+    await at.world.run(100);
+    await at.all(holder, [meanwhile, 'COMMIT']);
+    const result = await at.world.settle(waiting);
+    const [end] = await at.all(waiter, ['COMMIT']);
+    return end === 'ROLLBACK' ? result : end;
+  };
+  return { race, sql: async (text: string) => (await at.all(holder, [text]))[0] };
+}
+
+it.each(['locking', 'optimistic'])(
+  'a statement uses the new versions of its locked rows: %s',
+  async (mode) => {
+    const { race, sql } = await start();
+    await sql(`ALTER TABLE stock SET (concurrency_mode = '${mode}')`);
+    for (const where of ['id = 1', 'id IN (1, 2)', "name = 'a'", 'n BETWEEN 0 AND 99', 'true'])
+      expect(
+        await race(ORDER, `UPDATE stock SET n = n - 1, changed = now() WHERE ${where}`),
+        where,
+      ).toBe('COMMIT');
+    expect(await sql('SELECT n FROM stock ORDER BY id')).toBe('SELECT 2 10 12');
+  },
+);
+
+it.each([
+  [ORDER, '40001'],
+  ['INSERT INTO orders DEFAULT VALUES', 'COMMIT'],
+  ['SELECT', 'COMMIT'],
+])('a restart finds a new row only with a new time, after %s', async (before, end) => {
+  const { race, sql } = await start();
+  const insert = `INSERT INTO stock VALUES (3, clock_timestamp())`;
+  expect(await race(before, 'UPDATE stock SET changed = now(), n = n - 1', insert)).toBe(end);
+  expect(await sql('SELECT FROM stock WHERE id = 3 AND changed::text < name')).toBe('SELECT 0');
+});
+
+it('a routine does not use numbers that it has fetched before a lock wait', async () => {
+  const { race, sql } = await start();
+  const routine = `DO $$ DECLARE number int; BEGIN
+    FOR i IN 1..5 LOOP number := nextval('orders_id_seq'); END LOOP;
+    PERFORM FROM stock WHERE id = 1 FOR UPDATE; INSERT INTO orders (at) VALUES (NULL); END $$`;
+  expect(await race('SELECT', routine, ORDER)).toBe('COMMIT');
+  expect(await sql('SELECT at IS NULL FROM orders ORDER BY id')).toBe('SELECT 2 f t');
+});
+
+it('a locking query takes the next row if the first no longer matches', async () => {
+  const { race, sql } = await start();
+  await sql(`CREATE TABLE seats (id int PRIMARY KEY, state text); CREATE INDEX ON seats (state, id);
+    INSERT INTO seats SELECT generate_series(1, 3), 'free'`);
+  const take = `UPDATE seats SET state = 'taken'
+    WHERE id = (SELECT id FROM seats WHERE state = 'free' ORDER BY id LIMIT 1 FOR UPDATE)`;
+  expect(await race(ORDER, take, 'SELECT', take)).toBe('COMMIT');
+  expect(await sql(`SELECT id FROM seats WHERE state = 'free'`)).toBe('SELECT 1 3');
+});
