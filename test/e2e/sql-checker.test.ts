@@ -2,8 +2,11 @@
 import { describe, expect, it } from 'vitest';
 import { whyNoPostgres } from '../../bench/peers/postgres.ts';
 import { Coverage } from '../sql-checker/coverage.ts';
-import { checkProcesses } from '../sql-checker/processes.ts';
-import { wantsProgram } from '../support/real-postgres.ts';
+import { checkProcesses, endpointOf } from '../sql-checker/processes.ts';
+import { RealPostgres, SUPERUSER, wantsProgram } from '../support/real-postgres.ts';
+import { Connection } from '../sql-checker/connection.ts';
+import { PATTERNS } from '../sql-checker/patterns/patterns.ts';
+import { type Server, playSchedule } from '../sql-checker/patterns/schedule.ts';
 
 /** These do not depend on timing, or occur many times in such a run. */
 const USED = [
@@ -23,5 +26,29 @@ describe.runIf(wantsProgram('the SQL checker', whyNoPostgres('15')))('the SQL ch
     const coverage = new Coverage();
     expect(await checkProcesses({ seed: 1, rounds: 80, shrinksMax: 20 }, coverage)).toBeUndefined();
     expect(coverage.missing(USED)).toEqual([]);
+  });
+
+  it('has only patterns whose invariants PostgreSQL keeps', async () => {
+    const postgres = await RealPostgres.start('15', 'host all all 127.0.0.1/32 trust\n');
+    const endpoint = () => endpointOf(postgres.port, SUPERUSER, 'postgres');
+    const observer = await Connection.open(endpoint(), 'public');
+    const blocked = `SELECT FROM pg_stat_activity WHERE pg_blocking_pids(pid) <> '{}'`;
+    const server: Server = {
+      endpoint,
+      async untilBlocked(unanswered) {
+        while (unanswered() !== (await observer.query(blocked)).responses[0]?.rows.length);
+      },
+      sessionTuning: [],
+      tableTuning: () => [],
+    };
+    try {
+      for (const pattern of PATTERNS) {
+        for (let seed = 1; seed <= 8 * Number(process.env['PROPERTY_SCALE'] ?? 1); seed++)
+          expect((await playSchedule(server, pattern, seed)).failure).toBeUndefined();
+      }
+    } finally {
+      observer.close();
+      await postgres.stop();
+    }
   });
 });

@@ -23,8 +23,9 @@ import { checkProcesses } from '../sql-checker/processes.ts';
 import { checkSimulated } from '../sql-checker/simulated.ts';
 import { DetectionRates, searchesFor } from './mutant-searches.ts';
 import { Watchdog } from './watchdog.ts';
+import { checkPatterns } from '../sql-checker/patterns/simulated.ts';
 
-type Part = 'sql' | 'simulator' | 'services' | 'mutants' | 'postgres';
+type Part = 'sql' | 'patterns' | 'simulator' | 'services' | 'mutants' | 'postgres';
 
 interface Flags {
   readonly minutes: number;
@@ -39,6 +40,7 @@ const SIMULATOR_MINUTES = 0.5;
 const SERVICE_WORKLOADS = ['coord', 'etcd', 'slots', 'subscription', 'rewrites'];
 /** These seeds have about 50 clients, and a virtual second of them costs up to several seconds of CPU time. */
 const SERVICE_DURATION = { minutes: 0.25, calmMs: 3000 };
+const PATTERN_SCHEDULES = 6;
 const PROCESS_ROUNDS = 500;
 const PROGRESS_CHECK_MS = 1000;
 /** How long a simulation may continue after `--minutes`. */
@@ -66,8 +68,9 @@ const flags = new Command('npm run soak --')
       '--only <part>',
       'run one part; "services" is the simulator with backups, coordination, replication and ' +
         'online rewrites in every seed, "mutants" measures how often a broken rule is detected, ' +
+        '"patterns" plays schedules of application patterns, ' +
         'and "postgres" is the SQL checker with real processes',
-    ).choices(['sql', 'simulator', 'services', 'mutants', 'postgres']),
+    ).choices(['sql', 'patterns', 'simulator', 'services', 'mutants', 'postgres']),
   )
   .option('--seed <n>', 'run only this seed', (text) => Math.ceil(positive(SEED_MAX)(text)))
   .addOption(
@@ -96,6 +99,8 @@ const detections = new DetectionRates(
 /** Each part returns the report of its failure, if any. */
 const PARTS: Readonly<Record<Part, (seed: number) => Promise<string | undefined>>> = {
   sql: (seed) => checkSimulated({ seed, theme, broken }, coverage),
+  patterns: async (seed) =>
+    (await withBroken(broken, () => checkPatterns({ seed, schedules: PATTERN_SCHEDULES }))).failure,
   postgres: (seed) => checkProcesses({ seed, theme, rounds: PROCESS_ROUNDS }, coverage),
   simulator: (seed) => runSimulator({ seed, minutes: SIMULATOR_MINUTES }),
   mutants: (seed) => detections.run(seed),
@@ -180,7 +185,9 @@ function progress(): number {
 
 async function soak(): Promise<boolean> {
   const parts: readonly Part[] =
-    flags.only === undefined ? ['sql', 'simulator', 'services', 'mutants'] : [flags.only];
+    flags.only === undefined
+      ? ['sql', 'patterns', 'simulator', 'services', 'mutants']
+      : [flags.only];
   if (flags.seed !== undefined) {
     for (const part of parts) if ((await runSeed(part, flags.seed)) !== 'ok') return false;
     if (parts.includes('mutants')) console.log(detections.toString());

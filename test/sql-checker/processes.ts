@@ -86,6 +86,6 @@ async function checkRounds(
   return undefined;
 }
 
-function endpointOf(port: number, user: string, database: string): Endpoint {
+export function endpointOf(port: number, user: string, database: string): Endpoint {
   return { dialer: tcpDialer, scheduler: nodeScheduler, host: '127.0.0.1', port, user, database };
 }

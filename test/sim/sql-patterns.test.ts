@@ -1,0 +1,19 @@
+/** Plays a few schedules of each application pattern. `npm run soak -- --only patterns` plays more. */
+import { expect, it } from 'vitest';
+import { PATTERNS } from '../sql-checker/patterns/patterns.ts';
+import { checkPatterns } from '../sql-checker/patterns/simulated.ts';
+
+const SCHEDULES = 8;
+
+it.each(PATTERNS.map((pattern) => [pattern.name, pattern] as const))(
+  'keeps the invariant of %s with and without shortcuts',
+  async (_, pattern) => {
+    const { failure, committed } = await checkPatterns({
+      seed: 1,
+      patterns: [pattern],
+      schedules: SCHEDULES,
+    });
+    expect(failure).toBeUndefined();
+    expect(committed).toBeGreaterThan(9 * SCHEDULES);
+  },
+);
