@@ -17,6 +17,8 @@ import {
 import type { PeerCertificates } from '../../../base/env/node/peers/peer-tls.ts';
 import type { Endpoint } from '../../support/tcp-endpoints.ts';
 import { freePort } from '../../support/free-ports.ts';
+import { encodeHello } from '../../../base/env/node/peers/peer-hello.ts';
+import { RELEASE_VERSION } from '../../../base/version.ts';
 import { LOOPBACK, startEndpoint, stopEndpoints, until } from '../../support/tcp-endpoints.ts';
 
 const A = nodeId(1);
@@ -154,7 +156,13 @@ describe('connections that are not from a member', () => {
     await once(socket, 'secureConnect');
     return socket;
   }
-  const hello = Buffer.from('\0\0\0\x13quorate5\none\n2\n1\n\n5');
+  const hello = encodeHello({
+    protocol: RELEASE_VERSION,
+    clusterId: 'one',
+    from: B,
+    to: A,
+    introduction: '',
+  });
 
   it('with a client certificate, or none, are not accepted as a node', async () => {
     const a = await startEndpoint(A, await ports(), { certificates: shown(good) });

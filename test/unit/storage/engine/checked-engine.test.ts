@@ -4,6 +4,7 @@ import { CrashEngine } from '../../../../src/app/sim/crash-engine.ts';
 import { SimDisk } from '../../../../src/app/sim/disk.ts';
 import { seededRandom } from '../../../../src/app/sim/world.ts';
 import { crc32Text } from '../../../../base/checksum.ts';
+import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../../../base/version.ts';
 import { CheckedEngine } from '../../../../storage/engine/checked-engine.ts';
 import { EngineError } from '../../../../storage/engine/engine.ts';
 
@@ -83,7 +84,9 @@ describe('a checked engine', () => {
     const older = 'format 2, batches 6, checksum ';
     await disk.replace('state-mark', Buffer.from(`${older}${crc32Text(older)}\n`));
     await new CheckedEngine(stored, { disk, onDamage: () => undefined }).open();
-    expect((await disk.readAll('state-mark'))?.toString()).toMatch(/^format 5, batches 6, /);
+    expect((await disk.readAll('state-mark'))?.toString()).toMatch(
+      `format ${PREVIOUS_VERSION}, batches 6, `,
+    );
   });
 
   it('keeps a format version that was set, also across batches and restarts', async () => {
@@ -93,7 +96,7 @@ describe('a checked engine', () => {
       await checked.open();
       return checked;
     };
-    for (const version of [5, 6]) {
+    for (const version of [PREVIOUS_VERSION, RELEASE_VERSION]) {
       const checked = await open();
       await Promise.all([
         checked.batch([], { sync: true, isReliedOn: true }),
@@ -101,14 +104,16 @@ describe('a checked engine', () => {
       ]);
       expect((await open()).format.version).toBe(version);
     }
-    expect((await disk.readAll('state-mark'))?.toString()).toMatch(/^format 6, batches 8, /);
+    expect((await disk.readAll('state-mark'))?.toString()).toMatch(
+      `format ${RELEASE_VERSION}, batches 8, `,
+    );
   });
 
   it('refuses to open data in a newer format', async () => {
     const { disk, stored } = await written();
     const text = (await disk.readAll('state-mark'))?.toString() ?? '';
-    expect(text).toMatch(/^format 6, batches 6, /);
-    const newer = 'format 7, batches 6, checksum ';
+    expect(text).toMatch(`format ${RELEASE_VERSION}, batches 6, `);
+    const newer = `format ${RELEASE_VERSION + 1}, batches 6, checksum `;
     await disk.replace('state-mark', Buffer.from(`${newer}${crc32Text(newer)}\n`));
     const checked = new CheckedEngine(stored, { disk, onDamage: () => undefined });
     await expect(checked.open()).rejects.toMatchObject({
