@@ -162,18 +162,29 @@ it('answers other protocols with an error', async () => {
   await expect(client.connect()).rejects.toThrow('this is the etcd port');
 });
 
-it('charges the headers and the unread body of a call, and keeps few headers', async () => {
+it.each([
+  [100, 200],
+  [101, 431],
+  [1000, 431],
+])('answers a call that has %i headers with %i', async (count, status) => {
+  wire.handlers = { leaseGrant: ({ id, ttl }) => ({ header, id, ttl }) };
+  // The other three are Host, Connection and Content-Length.
+  const headers = Object.fromEntries(Array.from({ length: count - 3 }, (_, i) => [`h${i}`, '']));
+  expect(
+    (await post('/v3/lease/grant', '{}', { headers: { host: 'localhost', ...headers } }))[0],
+  ).toBe(status);
+});
+
+it('charges the headers and the unread body of a call', async () => {
   wire.handlers = {
     observe: (_, { signal }) => ({
       onRequest: () => once(signal, 'abort').then(() => undefined),
       onEnd: () => undefined,
     }),
   };
-  const headers = Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [`h${i}`, '']));
-  // The gateway would refuse this header if it saw it.
   const request = open('/v3/election/observe', {
     agent: false,
-    headers: { host: 'localhost', 'content-length': 2 ** 20, ...headers, origin: 'late' },
+    headers: { host: 'localhost', 'content-length': 2 ** 20, long: 'x'.repeat(8000) },
   });
   request.on('error', () => undefined).write('{}');
   await until('the call', () => wire.local.counters.etcdCallsOpenNow === 1);

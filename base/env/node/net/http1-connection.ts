@@ -15,7 +15,7 @@ import type {
 import type { StreamSocket } from '../../sockets.ts';
 
 const HEADERS_BYTES_MAX = 16 * 1024;
-/** Further headers are ignored. Each takes far more memory than its text. */
+/** A request with more headers is refused. Each header takes far more memory than its text. */
 const HEADERS_MAX = 100;
 const WRITE_BYTES = 64 * 1024;
 const RESPONSE_HEADERS = {
@@ -29,7 +29,9 @@ const parser = lazy(() => {
     { maxHeaderSize: HEADERS_BYTES_MAX, keepAliveTimeout: 0 },
     (request, response) => (request.socket as unknown as SocketStream).onRequest(request, response),
   );
-  server.maxHeadersCount = HEADERS_MAX;
+  // Above this count, some versions of Node.js answer 431, and others silently drop headers such as `Origin`. With
+  // one spare header, `onRequest` can refuse the request on all of them.
+  server.maxHeadersCount = HEADERS_MAX + 1;
   return server;
 });
 
@@ -80,6 +82,11 @@ class SocketStream extends Duplex {
   onRequest(request: http.IncomingMessage, response: http.ServerResponse): void {
     if (this.#exchange?.isOpen === true) this.destroy();
     if (this.destroyed || this.writableEnded) return;
+    if (request.rawHeaders.length > 2 * HEADERS_MAX) {
+      response.writeHead(431, { connection: 'close', 'content-length': 0 }).end();
+      this.end();
+      return;
+    }
     this.#exchange = new Exchange(request, response, this.#host);
     this.#host.onExchange(this.#exchange);
   }
