@@ -121,6 +121,23 @@ it.each(['', 'BEGIN;'])('"%s ALTER TABLE" refills a whole-row index', async (beg
   await withBulkSizes({ onlineRowsMin: 2 }, () => world.settle(change()));
 });
 
+it('an online change refills an index whose function reads the names of the columns', async () => {
+  const { world, cluster } = await Setting.start(1, {}, 1);
+  const change = async (): Promise<void> => {
+    const client = await SimClient.connect(world, cluster, 1);
+    await client.query(`CREATE TABLE t (a int); CREATE TABLE nested (r t);
+      CREATE FUNCTION f(r t) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN NULL; RETURN to_jsonb(r); END';
+      CREATE UNIQUE INDEX ON t (f(t)); CREATE UNIQUE INDEX ON nested (f(r));
+      INSERT INTO t SELECT generate_series(1, 9); INSERT INTO nested SELECT t FROM t`);
+    for (const action of ['RENAME a TO b', 'ADD c int']) {
+      await client.query(`ALTER TABLE t ${action}`);
+      for (const table of ['t', 'nested'])
+        expect(await outcomeOf(client, `INSERT INTO ${table} TABLE ${table}`)).toMatch(/^23505/);
+    }
+  };
+  await withBulkSizes({ onlineRowsMin: 2 }, () => world.settle(change()));
+});
+
 it.each(SEEDS)(
   'online changes give the results and errors of one transaction (seed %i)',
   async (seed) => {

@@ -29,7 +29,7 @@ import { descriptorsReferring } from '../dependency-graph.ts';
 import { bindInTxn } from '../names/names-in-txn.ts';
 import { routinesNamed } from '../names/overloads.ts';
 import type { SchemaEditor } from '../schema-editor.ts';
-import { BodyBinder, unlessInvalid } from './body-binder.ts';
+import { BodyBinder, unlessInvalid } from '../../routines/body-binder.ts';
 import type { Finding } from '../../catalog/releases/changed-calls.ts';
 import { BuiltInAdditions } from './built-in-additions.ts';
 import { syntaxAdditions } from './syntax-additions.ts';

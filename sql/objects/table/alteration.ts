@@ -29,6 +29,10 @@ import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { usesColumn, usesWholeRow } from '../../catalog/tables/index-parts.ts';
 import { collatedKey } from './indexes/collated-keys.ts';
 import { checkPartitionedIndex } from './partitions/inheritance-rules.ts';
+import { embedsType } from '../../types/user-types.ts';
+import { typesEmbeddedIn } from '../../catalog/types/embedded-types.ts';
+import { rowTypeOf } from '../../catalog/types/row-types.ts';
+import { recomputeKeys, visibleChange } from '../type/computed-keys.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
@@ -115,7 +119,7 @@ function* finish(alteration: Alteration): Steps<void> {
   bindIndexesAgain(editor, builder);
   collateChangedKeys(alteration);
   renewWholeRowIndexes(alteration);
-  const after = builder.finish();
+  let after = builder.finish();
   // An invalid definition is reported before any row is read.
   const key = after.family?.key;
   if (key !== undefined)
@@ -132,12 +136,17 @@ function* finish(alteration: Alteration): Steps<void> {
   const kept = new Set([after.primary, ...after.indexes].map((index) => index.id));
   const given = [before.primary, ...before.indexes].filter((index) => !kept.has(index.id));
   yield* editor.discard(before, given);
+  // The write has updated the copies of the table's own row type, which the functions of its indexes may take.
+  const embedsItself = typesEmbeddedIn(after).some((each) => embedsType(each, after.id));
+  if (embedsItself) after = yield* tableWithId(editor, after.id);
   if (isMoved || rewrite !== undefined) {
     const change = rowConversion(before, after, editor, rewrite ?? new Map());
     yield* rows.rewrite(before, after, change, (rewrite?.size ?? 0) > 0);
   } else {
     for (const index of alteration.newIndexes) yield* rows.fillIndex(after, index);
   }
+  const typeChange = visibleChange(rowTypeOf(before), rowTypeOf(after));
+  if (typeChange !== undefined) yield* recomputeKeys(editor, before, typeChange);
   for (const verify of alteration.verify) {
     yield* editor.ports.yieldIfDue();
     yield* verify();

@@ -4,7 +4,7 @@
  * A descriptor embeds a copy of each user-defined type that it needs (types/user-types.ts). Changing a type, or the
  * columns of a table that is used as a row type, therefore rewrites all those descriptors. Their schema fences then
  * stop any transaction that still uses the old definition. No row is rewritten, because stored values refer to enum
- * labels by rank and to fields by id.
+ * labels by rank and to fields by id. Index expressions may have to be computed again (computed-keys.ts).
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -40,6 +40,8 @@ import type { StoredText } from '../../plan/stored-texts.ts';
 import { mapStoredSql, tryBind, withoutInheritance } from '../../plan/stored-texts.ts';
 import { replaceStoredSql } from '../stored-sql.ts';
 import { isSameColumnType } from '../table/partitions/inheritance-rules.ts';
+import { tableWithId } from '../table/partitions/inheritance-links.ts';
+import { recomputeKeys, visibleChange } from './computed-keys.ts';
 
 /**
  * Limits on the nesting depth of a type and on the total number of types within it. A type is stored in full in every
@@ -80,6 +82,12 @@ export function* propagateTypeChange(
     propagating.delete(editor);
   }
   for (const id of readers) yield* checkStoredSql(editor, id, now);
+  const change = visibleChange(old, now);
+  if (change === undefined) return;
+  // An altered table recomputes its own keys later, when its rows have been rewritten (alteration.ts).
+  for (const holder of holders)
+    if (holder.kind === 'table' && holder.id !== after.id)
+      yield* recomputeKeys(editor, yield* tableWithId(editor, holder.id), change);
 }
 
 function checkTypeComplexity(type: SqlType): void {

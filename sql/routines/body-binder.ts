@@ -3,27 +3,27 @@
  * are bound one by one, in the order of the text. A `record` variable has the type of its preceding assignment.
  * Binding leaves a statement at the first name or type that is known only at run time, and goes on with the next one.
  */
-import { must } from '../../../base/assert.ts';
-import type { RoutineCall } from '../../algebra/routine-call.ts';
-import type { Scalar } from '../../algebra/scalar.ts';
-import { BindContext } from '../../binder/bind-context.ts';
-import { statementsOf } from '../../binder/calls/inlining.ts';
-import { bindProcedureCall } from '../../binder/calls/routine-calls.ts';
-import { bindChange } from '../../binder/changes/any-change.ts';
-import { bindVariableType } from '../../binder/declared-types.ts';
-import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts';
-import { ParameterTypes } from '../../binder/parameters.ts';
-import type { QueryNotes } from '../../binder/queries/query-notes.ts';
-import { bindQuery, bindTopQuery } from '../../binder/queries/query.ts';
-import { Scope } from '../../binder/scope.ts';
-import type { CatalogNames } from '../../catalog/catalog-names.ts';
-import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';
-import { isInput, isPolymorphic, isTriggerFunction } from '../../catalog/routines/routines.ts';
-import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
-import { checkerOf } from '../../compile/row-expressions.ts';
-import { SqlError, datatypeMismatch } from '../../errors/sql-error.ts';
-import type { Expr, WithClause } from '../../parser/ast/ast.ts';
-import { plannedOf } from '../../parser/planned-statement.ts';
+import { must } from '../../base/assert.ts';
+import type { RoutineCall } from '../algebra/routine-call.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import { BindContext } from '../binder/bind-context.ts';
+import { statementsOf } from '../binder/calls/inlining.ts';
+import { bindProcedureCall } from '../binder/calls/routine-calls.ts';
+import { bindChange } from '../binder/changes/any-change.ts';
+import { bindVariableType } from '../binder/declared-types.ts';
+import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
+import { ParameterTypes } from '../binder/parameters.ts';
+import type { QueryNotes } from '../binder/queries/query-notes.ts';
+import { bindQuery, bindTopQuery } from '../binder/queries/query.ts';
+import { Scope } from '../binder/scope.ts';
+import type { CatalogNames } from '../catalog/catalog-names.ts';
+import type { RoutineDescriptor, TriggerDescriptor } from '../catalog/routines/routines.ts';
+import { isInput, isPolymorphic, isTriggerFunction } from '../catalog/routines/routines.ts';
+import { FOLD_CONTEXT } from '../compile/fold-context.ts';
+import { checkerOf } from '../compile/row-expressions.ts';
+import { SqlError, datatypeMismatch } from '../errors/sql-error.ts';
+import type { Expr, WithClause } from '../parser/ast/ast.ts';
+import { plannedOf } from '../parser/planned-statement.ts';
 import type {
   CursorCall,
   Declaration,
@@ -33,18 +33,18 @@ import type {
   RowSource,
   Sql,
   Target,
-} from '../../parser/plpgsql/ast-plpgsql.ts';
-import type { Variable } from '../../parser/plpgsql/names.ts';
-import { isCall, nodesIn } from '../../routines/body-nodes.ts';
-import { bodyOf } from '../../routines/compile-plpgsql.ts';
-import { isAnyRecord, typeOfRows } from '../../routines/conversions.ts';
-import { initialVariables, parameterNames } from '../../routines/initial-variables.ts';
-import { TrackedVariables } from '../../routines/site.ts';
-import { typeOfTarget } from '../../routines/targets.ts';
-import type { SqlType } from '../../types/sql-type.ts';
-import { BOOL, INT4, NAME, OID, RECORD, TEXT } from '../../types/sql-type.ts';
-import { isCollatable } from '../../types/text/collation.ts';
-import { arrayOf } from '../../types/type-registry.ts';
+} from '../parser/plpgsql/ast-plpgsql.ts';
+import type { Variable } from '../parser/plpgsql/names.ts';
+import { isCall, nodesIn } from './body-nodes.ts';
+import { bodyOf } from './compile-plpgsql.ts';
+import { isAnyRecord, typeOfRows } from './conversions.ts';
+import { initialVariables, parameterNames } from './initial-variables.ts';
+import { TrackedVariables } from './site.ts';
+import { typeOfTarget } from './targets.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { BOOL, INT4, NAME, OID, RECORD, TEXT } from '../types/sql-type.ts';
+import { isCollatable } from '../types/text/collation.ts';
+import { arrayOf } from '../types/type-registry.ts';
 
 /** A trigger that calls the routine, with the type of its NEW and OLD. */
 export interface TriggerUse {
@@ -53,12 +53,13 @@ export interface TriggerUse {
 }
 
 /** Returns undefined for an invalid text, such as a body that was stored without being checked. */
-export function unlessInvalid<T>(work: () => T): T | undefined {
+export function unlessInvalid<T>(work: () => T, errors?: SqlError[]): T | undefined {
   try {
     return work();
   } catch (error) {
-    if (error instanceof SqlError) return undefined;
-    throw error;
+    if (!(error instanceof SqlError)) throw error;
+    errors?.push(error);
+    return undefined;
   }
 }
 
@@ -72,6 +73,8 @@ class KnownVariables extends TrackedVariables {
 }
 
 export class BodyBinder {
+  /** The reasons for which statements and expressions could not be bound. */
+  readonly errors: SqlError[] = [];
   readonly #routine: RoutineDescriptor;
   readonly #call: Pick<RoutineCall, 'types' | 'result'>;
   readonly #catalog: CatalogNames;
@@ -259,10 +262,12 @@ export class BodyBinder {
     const planned = plannedOf(statement);
     if (planned === undefined) return undefined;
     const ctx = this.#context(sql, planned.with);
-    const columns = unlessInvalid(() =>
-      planned.kind === 'query'
-        ? bindTopQuery(ctx, planned).columns
-        : bindChange(ctx, planned).returning?.items.map(({ column }) => column),
+    const columns = unlessInvalid(
+      () =>
+        planned.kind === 'query'
+          ? bindTopQuery(ctx, planned).columns
+          : bindChange(ctx, planned).returning?.items.map(({ column }) => column),
+      this.errors,
     );
     return columns && typeOfRows(columns);
   }
