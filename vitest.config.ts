@@ -36,15 +36,15 @@ const QUICK = [
   'test/tidy.test.ts',
   'test/e2e/smoke.test.ts',
 ];
-const QUICK_SCRIPTS = 'test/golden/sql/local-{even,odd}.test.ts';
 const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];
 const SIM = ['test/sim/**/*.test.ts'];
 
 /**
  * By default, every 64 MB of buffers cause a full garbage collection, which makes tests with large rows several times
- * slower. The last flag does what `late-optimization.ts` does on Node.js 20.
+ * slower. The last flag does what `late-optimization.ts` does on Node.js 20. Node.js refuses unknown flags, so
+ * only the versions that are known to have these get them.
  */
-const NODE_24_FLAGS = [
+const NEWER_NODE_FLAGS = [
   '--external-memory-accounted-in-global-limit',
   '--initial-old-space-size=1024',
   '--invocation-count-for-turbofan=20000',
@@ -70,7 +70,7 @@ const SHARED = {
     '--max-semi-space-size=32',
     '--heap-growing-percent=200',
     '--no-flush-bytecode',
-    ...(process.versions.node.startsWith('24.') ? NODE_24_FLAGS : []),
+    ...(/^2[46]\./.test(process.versions.node) ? NEWER_NODE_FLAGS : []),
   ],
   restoreMocks: true,
   unstubEnvs: true,
@@ -88,12 +88,11 @@ function tier(name: string, include: string[], exclude: string[]) {
 
 /**
  * Vitest starts new workers for each project, and V8 optimizes the product again in each worker.
- * `MERGE_TIERS=1` therefore replaces these three projects with one. CI runs it after `npm test`, so it leaves out the
- * quick tier's SQL scripts. `--exclude` cannot do that, because it does not reach projects.
+ * `MERGE_TIERS=1` therefore replaces these three projects with one.
  */
 const DETERMINISTIC_TIERS =
   process.env['MERGE_TIERS'] === '1'
-    ? [{ ...tier('merged', [...QUICK, ...SLOW, ...SIM], [QUICK_SCRIPTS]), ...LOW_PRIORITY }]
+    ? [{ ...tier('merged', [...QUICK, ...SLOW, ...SIM], []), ...LOW_PRIORITY }]
     : [
         tier('quick', QUICK, TOO_SLOW),
         { ...tier('slow', SLOW, []), ...LOW_PRIORITY },
