@@ -5,6 +5,12 @@
 export const RELEASE_VERSION = 7;
 
 /**
+ * The name of this release, wherever the product reports it. The last number counts releases that change neither the
+ * format nor the protocol. npm needs a copy in package.json, and the build fails if that differs.
+ */
+export const PACKAGE_VERSION = `0.${RELEASE_VERSION}.0`;
+
+/**
  * The release to which a node can return until the upgrade is finalized. Until then, a node must store nothing that
  * this release cannot read.
  */

@@ -4,7 +4,8 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { packageRoot, packageVersion } from '../../src/app/host/package.ts';
+import { PACKAGE_VERSION } from '../../base/version.ts';
+import { packageRoot } from '../../src/app/host/package.ts';
 import type { RunResult } from './result.ts';
 
 /** Returns the fields that every result file has, for a run that starts now. */
@@ -19,7 +20,7 @@ export function describeRun(
     os: `${os.type()} ${os.release()} ${os.arch()}`,
     node: process.version,
   };
-  const build = { version: packageVersion(), commit: commitOf(packageRoot()) };
+  const build = { version: PACKAGE_VERSION, commit: commitOf(packageRoot()) };
   return { date: new Date().toISOString(), machine, build, command };
 }
 

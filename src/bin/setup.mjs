@@ -59,7 +59,7 @@ const parts = [
   'test/support',
 ];
 const sources = parts.map((dir) => path.join(root, dir));
-const configs = ['tsconfig.json', 'tsconfig.build.json', 'package-lock.json'];
+const configs = ['tsconfig.json', 'tsconfig.build.json', 'package.json', 'package-lock.json'];
 if (newest([...sources, ...configs.map((file) => path.join(root, file))]) > newest([stamp])) {
   print('compiling ...');
   const { buildAll } = await import('../build/build.mjs');

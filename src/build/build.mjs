@@ -16,6 +16,7 @@ export async function buildAll(root) {
   const dist = path.join(root, 'dist');
   rmSync(dist, { recursive: true, force: true });
   buildModules(root, sourcesIn(root));
+  await checkVersion(root);
   buildTypes(root, 'src/testing/index.ts');
   buildTypes(root, 'src/coord/index.ts');
   await buildCoordEntries(path.join(dist, 'src/coord'));
@@ -34,6 +35,19 @@ function sourcesIn(root) {
     )
     .filter((file) => /(?<!\.d)\.ts$/.test(file))
     .filter((file) => !file.startsWith(path.normalize('src/app/console/page/')));
+}
+
+/** A package must not carry the file name of another release. */
+async function checkVersion(root) {
+  const { PACKAGE_VERSION } = await import(
+    pathToFileURL(path.join(root, 'dist/base/version.js')).href
+  );
+  const { version } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'));
+  if (version === PACKAGE_VERSION) return;
+  throw new Error(
+    `package.json has version ${version}, but base/version.ts has ${PACKAGE_VERSION}: ` +
+      `run "npm version --no-git-tag-version ${PACKAGE_VERSION}"`,
+  );
 }
 
 /** TXN-13: fails the build if a function that is not immutable has no replay rule. */

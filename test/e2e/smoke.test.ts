@@ -3,6 +3,8 @@
  * leader.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import manifest from '../../package.json' with { type: 'json' };
+import { quorate } from '../support/command-line.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 let cluster: ProcessCluster;
@@ -12,6 +14,16 @@ beforeAll(async () => {
 });
 
 afterAll(() => cluster.stop());
+
+it('reports the version of its package', async () => {
+  const { host, httpPort, dir } = cluster.node(1);
+  const [result] = await (await cluster.connect(1)).query('SELECT version()');
+  const metrics = await (await fetch(`http://${host}:${httpPort}/metrics`)).text();
+  expect(result?.rows[0]?.[0]).toContain(`(Quorate ${manifest.version})`);
+  expect(metrics).toContain(`quorate_build_info{version="${manifest.version}"} 1`);
+  expect((await quorate('status', '--data', dir)).stdout).toContain(`quorate ${manifest.version}`);
+  expect((await quorate('--version')).stdout).toBe(`quorate ${manifest.version}\n`);
+});
 
 it('keeps committed rows when a leader is killed and comes back', async () => {
   const client = await cluster.connect(1);

@@ -1,3 +1,6 @@
+/** The versions that a session reports to its client. */
+import { PACKAGE_VERSION } from '../../../base/version.ts';
+
 /** The major version of PostgreSQL that a session reports. It selects the layout of the system catalogs. */
 export type ServerVersion = 15 | 18;
 
@@ -9,5 +12,5 @@ export function serverVersionOf(setting: string): ServerVersion {
 }
 
 export function serverVersionText(version: ServerVersion): string {
-  return `${version}.0 (Quorate 0.1)`;
+  return `${version}.0 (Quorate ${PACKAGE_VERSION})`;
 }

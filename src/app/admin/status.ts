@@ -31,6 +31,8 @@ export interface NodeStatus {
   /** The node's release, and the oldest release that a member may run. Version 3 and older report neither. */
   readonly version?: number;
   readonly clusterVersion?: number;
+  /** The name of the release, such as `0.7.0`. Absent in version 6 and older. */
+  readonly packageVersion?: string;
   /** The oldest release that can open the node's directory. Absent in version 5 and older. */
   readonly storedFormat?: number;
   /** The value of `--auto-finalize`. Absent in version 5 and older. */

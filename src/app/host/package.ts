@@ -1,4 +1,4 @@
-/** Finds the directory and version of the installed npm package. */
+/** Finds the directory of the installed npm package. */
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -13,9 +13,4 @@ export function packageRoot(): string {
 /** Returns the path of the built `quorate` program. */
 export function programPath(): string {
   return path.join(packageRoot(), 'dist/src/bin/quorate.js');
-}
-
-export function packageVersion(): string {
-  const text = fs.readFileSync(path.join(packageRoot(), 'package.json'), 'utf8');
-  return (JSON.parse(text) as { version: string }).version;
 }

@@ -1,7 +1,7 @@
 /**
  * Renders a node's status in the Prometheus text format, for `GET /metrics`. Metric names are derived from the counter
  * names by Prometheus conventions: base units, the unit as a suffix, and `_total` for counters. Labels identify only
- * nodes, the cluster, backup jobs, subscriptions, buckets and error classes, which bounds the number of series.
+ * nodes, the cluster, the release, backup jobs, subscriptions, buckets and error classes, so the series are bounded.
  */
 import type { BackupStatus, NodeStatus, PeerStatus, ReplicationLag } from '../admin/status.ts';
 import { descriptionOf } from '../../../base/counter-descriptions.ts';
@@ -24,6 +24,16 @@ export const STATUS_GAUGES: readonly Gauge[] = [
     'quorate_node_info',
     'Always 1. The labels "node" and "cluster" identify this node.',
     (s) => [[{ node: s.nodeId, cluster: s.clusterId }, 1]],
+  ],
+  [
+    'quorate_build_info',
+    'Always 1. The label "version" names the release that this node runs.',
+    ({ packageVersion: version }) => (version === undefined ? [] : [[{ version }, 1]]),
+  ],
+  [
+    'quorate_cluster_version',
+    'Oldest version that a member may run. It rises when an upgrade is finalized.',
+    (s) => s.clusterVersion ?? [],
   ],
   ['quorate_ready', '1 if the node can serve SQL now, otherwise 0.', (s) => Number(s.isReady)],
   [

@@ -29,7 +29,7 @@ import type { Membership } from './membership.ts';
 import type { MemoryShares } from './memory-shares.ts';
 import { DEFAULT_MEMORY_BYTES, sharesOf } from './memory-shares.ts';
 import { withoutValues } from '../../../base/kv/keyspace.ts';
-import { RELEASE_VERSION } from '../../../base/version.ts';
+import { PACKAGE_VERSION, RELEASE_VERSION } from '../../../base/version.ts';
 
 export interface NodeParts {
   readonly config: NodeConfig;
@@ -66,6 +66,7 @@ export function statusOf(node: NodeParts): NodeStatus {
     nodeId: config.nodeId,
     clusterId: config.clusterId,
     version: RELEASE_VERSION,
+    packageVersion: PACKAGE_VERSION,
     clusterVersion: node.clusterVersion,
     hasStarted: node.hasStarted,
     isReady: node.whyNotReady === undefined,

@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { must } from '../../../base/assert.ts';
 import { ConfigError } from '../../app/node/config.ts';
 import { readConfigFile } from './config-file.ts';
-import { packageVersion } from '../../app/host/package.ts';
+import { PACKAGE_VERSION } from '../../../base/version.ts';
 import { QUORATE } from './commands.ts';
 import type { CommandDefinition, CommandInput, Flags } from '../../app/flags/definition.ts';
 import {
@@ -34,7 +34,7 @@ type Repeated = CommandInput<never>['repeated'];
 export function parseCommandLine(argv: readonly string[]): Invocation {
   const [first] = argv;
   if (first === undefined) return printing('help', helpOf(argv), 1);
-  if (first === '--version') return printing('version', `quorate ${packageVersion()}\n`, 0);
+  if (first === '--version') return printing('version', `quorate ${PACKAGE_VERSION}\n`, 0);
   const named = commandsNamedBy(argv);
   const nameCount = named.length;
   if (first === 'help' || first === '--help' || asksForHelp(named, argv.slice(nameCount))) {

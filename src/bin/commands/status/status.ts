@@ -102,9 +102,10 @@ function leaderCount({ ranges }: NodeStatus): number {
   return ranges.filter(({ isLeader }) => isLeader).length;
 }
 
-function versionsOf({ version, clusterVersion }: NodeStatus): string {
+function versionsOf({ packageVersion, version, clusterVersion }: NodeStatus): string {
   if (version === undefined || clusterVersion === undefined) return '';
-  return `  version ${version}  cluster version ${clusterVersion}`;
+  const name = packageVersion === undefined ? '' : `  quorate ${packageVersion}`;
+  return `  version ${version}  cluster version ${clusterVersion}${name}`;
 }
 
 function whyLines(ranges: readonly ListedRange[]): readonly string[] {
@@ -152,6 +153,7 @@ function nodeJson({ address, host, nodeId, status, problem }: SurveyedNode): obj
     locality,
     version,
     clusterVersion,
+    packageVersion: status.packageVersion,
     storedFormat: status.storedFormat,
     clientCount,
     rangeCount: status.ranges.length,
