@@ -28,6 +28,7 @@ import {
   builtinLocale,
   isLibcLocale,
   isCodePointLocale,
+  isReservedCollation,
 } from '../../catalog/types/collations.ts';
 
 const OPTIONS = new Set([
@@ -55,6 +56,20 @@ export function* createCollation(editor: SchemaEditor, statement: CreateCollatio
   const { owner } = yield* ownedByUser(editor, 'T', undefined);
   const owned = owner === undefined ? {} : { owner };
   yield* editor.write({ kind: 'collation', id, schema, name, version: 1, ...definition, ...owned });
+  warnIfHidden(editor, name);
+}
+
+/**
+ * Views, checks and index expressions store `COLLATE c` or `COLLATE public.c` as text, where it means the built-in
+ * collation. Letting a user-defined one take that name would change their results, and the keys of their indexes.
+ */
+function warnIfHidden(editor: SchemaEditor, name: string): void {
+  if (!isReservedCollation(name)) return;
+  editor.ports.warn(
+    SQLSTATE.WARNING,
+    `collation "${name}" is hidden by a built-in collation`,
+    'COLLATE selects the built-in one, even with a schema name. Choose another name with ALTER COLLATION ... RENAME TO.',
+  );
 }
 
 function* definitionOf(
@@ -150,6 +165,7 @@ export function* alterCollation(
   yield* editor.requireOwner(before);
   if (change.kind === 'refresh version') editor.ports.notice('00000', 'version has not changed');
   else yield* alterObject(editor, before, change);
+  if (change.kind === 'rename') warnIfHidden(editor, change.name.name);
 }
 
 export function* collationToDrop(
