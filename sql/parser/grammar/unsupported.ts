@@ -36,7 +36,12 @@ export function unsupportedGrammar($: Parser) {
      * the statement.
      */
     refusedObject: (verb: string, position: number): Unsupported => {
-      const object = $.SUBRULE(rules.refusedWords);
+      const words = $.SUBRULE(rules.refusedWords);
+      const last = $.OPTION3({
+        GATE: () => LONGER_OBJECT_TYPES.has(`${words} ${valueOf($.LA(1))}`),
+        DEF: () => valueOf($.CONSUME(T.ColumnLabel)),
+      });
+      const object = last === undefined ? words : `${words} ${last}`;
       const isOptional = $.SUBRULE(optionRules.ifExists) && verb === 'DROP';
       const name = $.OPTION({
         GATE: () => isOptional,
@@ -85,6 +90,16 @@ export function unsupportedGrammar($: Parser) {
   });
   return rules;
 }
+
+/** Object types with one more word, without which an error could name a supported statement such as CREATE USER. */
+const LONGER_OBJECT_TYPES: ReadonlySet<string> = new Set([
+  'foreign data wrapper',
+  'operator class',
+  'operator family',
+  'text search parser',
+  'text search template',
+  'user mapping',
+]);
 
 /** Object types that cannot exist in Quorate, so DROP ... IF EXISTS has nothing to do. */
 const NONEXISTENT_OBJECT_TYPES: ReadonlySet<string> = new Set(['rule', 'server', 'foreign table']);
