@@ -19,7 +19,7 @@ export const NEXT_FUNCTION: CoordFunction = {
     const command = isNew ? 'insert' : 'update';
     yield* requireRowAllowed(ctx, counters.table, command, row, `counter "${row[0]}"`);
     yield* wait(writeCounter(block.txn, counters, increment));
-    block.changes.add(counters.table.id, 1);
+    block.changes.add(counters.table.id, 'update', 1);
     return row[1];
   },
 };

@@ -39,7 +39,9 @@ export function* tryCascade(ctx: SessionContext, id: bigint): Steps<CascadeResul
   const startMs = env.clock.monotonicMs();
   const { clientUser, statementTimeoutMs, lockTimeoutMs } = ctx.settings.config;
   const [mark, notificationCount] = [txn.mark(), ctx.notifications.count];
-  const changedBefore = new Map(outer.changes.byTable);
+  const changedBefore = new Map(
+    Array.from(outer.changes.byTable, ([tableId, { rows }]) => [tableId, rows]),
+  );
   const nested = ctx.openNested();
   const inner = nested.ctx.beginBlock(false, { within: outer });
   nested.ctx.triggers.depth = ctx.triggers.depth;
@@ -56,7 +58,7 @@ export function* tryCascade(ctx: SessionContext, id: bigint): Steps<CascadeResul
     yield* cascade(nested.ctx, inner, id, lockTimeoutMs);
     ctx.notifications.adopt(nested.ctx.notifications);
     // The calling statement may be about to change one of the deleted rows.
-    for (const [tableId, rows] of outer.changes.byTable)
+    for (const [tableId, { rows }] of outer.changes.byTable)
       if (rows !== changedBefore.get(tableId)) ctx.triggers.noteWritten(tableId);
     return { isDeleted: true, hasWrittenKeys: inner.hasUnchecked };
   } catch (error) {

@@ -4,6 +4,11 @@
  */
 import type { SuggestedIndex } from '../catalog/tables/suggested-index.ts';
 
+export const ROW_WRITES = ['insert', 'update', 'delete'] as const;
+export type RowWrite = (typeof ROW_WRITES)[number];
+/** A row is read by a sequential scan, or fetched through an index. */
+export type RowRead = 'scan' | 'fetch';
+
 /** What one execution of a statement has measured at one scan. */
 export interface ScanCounts {
   /** Number of times that the scan was started. */

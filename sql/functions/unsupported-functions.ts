@@ -6,7 +6,7 @@ import { isNewerFunctionName } from './newer-functions.ts';
 const UNSUPPORTED_NAMES = [
   /^pgp_(pub_|key_id$)/,
   /^(xml|txid|enum|inet|pg|brin|gin)_/,
-  /^(to_ascii|mxid_age)$/,
+  /^to_ascii$/,
   /^(to|row_to|array_to)_(jsonb?|array|reg[a-z]+)$/,
   /_to_(xml|xmlschema|xml_and_xmlschema)$/,
   /^(has_[a-z_]+_privilege|row_security_active|(obj|shobj|col)_description)$/,

@@ -6,7 +6,7 @@
 import { indexPrefix, isGroupId } from '../../base/kv/keyspace.ts';
 import { prefixSpan } from '../../base/span.ts';
 import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
-import { scanRows } from './cluster-scans.ts';
+import { databaseCountRows, scanRows, tableCountRows } from './cluster-usage.ts';
 import { must } from '../../base/assert.ts';
 import { COORD } from '../coord/coord-schema.ts';
 import { EXTENSIONS } from '../extensions/all-extensions.ts';
@@ -70,7 +70,7 @@ function* settingRows(ctx: Pick<SessionContext, 'settings'>): Iterable<SystemRow
       name,
       setting: ctx.settings.show(name),
       category: 'Quorate',
-      vartype: 'string',
+      vartype: typeOfSetting(definition),
       short_desc: description ?? '',
       boot_val: defaultValue,
       reset_val: defaultValue,
@@ -79,6 +79,13 @@ function* settingRows(ctx: Pick<SessionContext, 'settings'>): Iterable<SystemRow
       pending_restart: false,
     };
   }
+}
+
+/** Monitoring agents export only numbers and booleans. Any setting that can change is shown as text, with its unit. */
+function typeOfSetting({ fixed, defaultValue }: SettingDefinition): string {
+  if (fixed === undefined) return 'string';
+  if (/^\d+$/.test(defaultValue)) return 'integer';
+  return /^(on|off)$/.test(defaultValue) ? 'bool' : 'string';
 }
 
 function contextOf({ name, fixed }: SettingDefinition): string {
@@ -313,16 +320,22 @@ export const LIVE_ROWS: Readonly<Record<string, ServerRows>> = {
   pg_lock_status: lockRows,
   // Spill files have no names, so there is nothing to list.
   pg_ls_tmpdir: () => [],
+  // There are no WAL files. One empty segment is listed, because monitoring agents fail if the sum of sizes is NULL.
+  pg_ls_waldir: ({ shared }) => [
+    { name: '000000010000000000000001', size: 0n, modification: microsOf(shared.startedMs) },
+  ],
   pg_prepared_statement: preparedRows,
   pg_show_all_settings: settingRows,
   pg_stat_get_activity: activityRows,
   pg_stat_get_conflicts: (ctx) => conflictStatsRows(ctx, canSeeSessionsOf(ctx)),
+  pg_stat_get_database_counts: databaseCountRows,
   pg_stat_get_database_sizes: databaseSizeRows,
   pg_stat_get_index_suggestions: (ctx) => indexSuggestionRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_progress_info: (ctx, [view]) => progressRows(ctx, view, canSeeSessionsOf(ctx)),
   pg_stat_get_queries: (ctx) => queryRows(ctx, canSeeSessionsOf(ctx)),
   pg_stat_get_query_nodes: queryNodeRows,
   pg_stat_get_scans: scanRows,
+  pg_stat_get_table_counts: tableCountRows,
   pg_stat_get_table_upkeep: maintenanceRows,
   pg_stat_reset_conflicts: (ctx) => {
     requireExecutePrivilege(ctx, 'pg_stat_reset_conflicts', []);

@@ -31,7 +31,9 @@ export function answerPeers(shared: SharedState): void {
   acknowledge(QUESTIONS.resetStatements, ({ place }) => statementCounts.reset(place));
   peers.onQuestion(QUESTIONS.conflicts, () => conflictCounts.all());
   acknowledge(QUESTIONS.resetConflicts, () => conflictCounts.reset());
-  peers.onQuestion(QUESTIONS.scans, () => shared.scanCounts.all());
+  peers.onQuestion(QUESTIONS.scans, ({ part }) =>
+    shared.usage.report(part, shared.sessions.values()),
+  );
   acknowledge(QUESTIONS.readSites, ({ sites }) => contention.merge(sites));
   contention.onEvidence = (sites) => peers.askPeers(QUESTIONS.readSites, { sites });
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));

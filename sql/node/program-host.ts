@@ -6,13 +6,7 @@ import type { ProgramHost } from '../programs/program-server.ts';
 import type { SharedState } from '../session/node/shared-state.ts';
 import { programTriggers } from '../session/run/program-triggers.ts';
 
-export function programHost({
-  databases,
-  kv,
-  env,
-  scanCounts,
-  callRunner,
-}: SharedState): ProgramHost {
+export function programHost({ databases, kv, env, usage, callRunner }: SharedState): ProgramHost {
   const { signal } = new AbortController();
   return {
     clusterVersion: () => kv.clusterVersion(),
@@ -24,7 +18,7 @@ export function programHost({
     after: (delayMs, task) => env.scheduler.after(delayMs, task),
     triggersOf: (id, searchPath, clock) =>
       programTriggers(must(databases.cachedStateWith(id)), searchPath, clock),
-    countScans: (oid, scans) => scanCounts.add(oid, scans),
+    countScans: (table, oid, scans) => usage.addScans(table, oid, scans),
     offloads: callRunner !== undefined,
   };
 }

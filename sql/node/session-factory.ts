@@ -52,9 +52,9 @@ import type { StatementPlanner } from '../plan/statement-planner.ts';
 import type { AutoAnalyzeOptions } from '../statistics/auto-analyze.ts';
 import { AutoAnalyze } from '../statistics/auto-analyze.ts';
 import { ChangeCounts } from '../statistics/change-counts.ts';
-import { TableScanCounts } from '../statistics/scan-counts.ts';
+import { UsageCounts } from '../statistics/usage-counts.ts';
 import { LongWork } from '../../base/long-work.ts';
-import { rolesIn } from '../catalog/roles/databases.ts';
+import { databasesOf, rolesIn } from '../catalog/roles/databases.ts';
 import { SystemTables } from '../pg-catalog/system-catalog.ts';
 import { NodeDatabases } from './node-databases.ts';
 import { ConflictStats } from '../session/stats/conflict-stats.ts';
@@ -150,7 +150,7 @@ export class SqlSessionFactory implements SessionFactory {
       kv,
       env,
       changes: new ChangeCounts(),
-      scanCounts: new TableScanCounts(env.clock),
+      usage: new UsageCounts(env.clock),
       planner: options.planner,
       clientRules: options.clientRules,
       nodeStatus: options.nodeStatus,
@@ -210,6 +210,7 @@ export class SqlSessionFactory implements SessionFactory {
     this.#replication = new ReplicationService(this.#shared);
     this.subscriptions = this.#replication.subscriptions;
     this.#databases.onNewRoles = (roles) => {
+      this.#shared.usage.keepDatabases(databasesOf(roles));
       this.coord.onRoles(roles);
       this.subscriptions.onRoles(roles);
     };
@@ -223,9 +224,9 @@ export class SqlSessionFactory implements SessionFactory {
 
   /** Creates the service that keeps table statistics current. The caller must start it. */
   autoAnalyze(options: AutoAnalyzeOptions): AutoAnalyze {
-    const { kv, env, changes, scratch, memory } = this.#shared;
+    const { kv, env, changes, usage, scratch, memory } = this.#shared;
     return new AutoAnalyze(
-      { kv, env, changes, scratch, memory, catalogCache: this.#databases },
+      { kv, env, changes, usage, scratch, memory, catalogCache: this.#databases },
       options,
     );
   }
@@ -316,6 +317,7 @@ export class SqlSessionFactory implements SessionFactory {
     const ofRole = initialSettings(roles, role?.oid ?? 0);
     ctx.settings.setDefaults(parameters, new Map([...defaults, ...ofRole]));
     const session = new QuorateSession(ctx);
+    ctx.databaseCounts.sessions++;
     this.#shared.sessions.set(options.processId, {
       database: database.oid,
       user,

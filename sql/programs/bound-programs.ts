@@ -26,10 +26,13 @@ import type { ChangeEncoder } from './change-codec.ts';
 import type { ChangeArguments, CompiledChange, Decision } from './row-change.ts';
 import { applyInsert, encodeInsert, fitsOneRequest } from './row-effects.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';
+import type { RowWrite } from '../exec/scan-tally.ts';
 
 export interface LeaderWrite extends BoundProgram {
   /** Returns the RETURNING row of the run that has committed. */
   resultOf(commit: ProgramCommit): MaybePromise<Row>;
+  /** Valid after `resultOf`. If the reply was lost, an upsert may count as an insertion. */
+  readonly kind: RowWrite;
 }
 
 export interface Sender {
@@ -64,6 +67,7 @@ export function leaderWriteOf(
 class BoundInsert implements LeaderWrite {
   readonly keys: readonly Key[];
   readonly spans = NONE;
+  readonly kind = 'insert';
   readonly lockTimeoutMs: number;
   readonly #table: TableFence;
   readonly #decision: Decision;
@@ -88,7 +92,8 @@ class BoundInsert implements LeaderWrite {
   }
 
   resultOf(): Row {
-    for (const { indexOid } of this.#decision.present) this.#args.countScans(indexOid, 1);
+    for (const { indexOid, link } of this.#decision.present)
+      this.#args.countScans(link.to, indexOid, 1);
     return this.#result;
   }
 }
@@ -114,6 +119,10 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
     this.#compiled = compiled;
     this.#args = args;
     this.#sender = sender;
+  }
+
+  get kind(): RowWrite {
+    return this.#args.write;
   }
 
   get spans(): readonly Span[] {
@@ -164,8 +173,13 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
   }
 
   resultOf({ ts, isLocal, result }: ProgramCommit): MaybePromise<Row> {
-    if (isLocal || this.#compiled.returning.isEmpty) return this.#result;
-    return result === undefined ? run(this.#recover(ts)) : readRow(new ByteReader(result));
+    if (isLocal) return this.#result;
+    if (result === undefined)
+      return this.#compiled.returning.isEmpty ? this.#result : run(this.#recover(ts));
+    const reader = new ByteReader(result);
+    const row = readRow(reader);
+    if (reader.remaining > 0) this.#args.write = 'update';
+    return row;
   }
 
   /**

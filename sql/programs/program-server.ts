@@ -98,7 +98,7 @@ export class ProgramServer {
     const compiled = this.#changes.get(hash) ?? this.#compile(received);
     const { table, change } = compiled;
     const ctx = programContext(clock, this.#host.offloads, this.#host.clusterVersion());
-    const row = yield* compiled.run(txn, {
+    const args: ChangeArguments = {
       frame: { execution: undefined, parameters, ctx, outer: NO_ROW, memo: NO_MEMO },
       key: received.key,
       row: change.kind === 'upsert' ? received.row : undefined,
@@ -111,11 +111,16 @@ export class ProgramServer {
           ? undefined
           : this.#host.triggersOf(this.#tableAt(received.table).id, received.searchPath, clock),
       countScans: this.#host.countScans,
-    });
-    if (row === undefined || row.length === 0) return row !== undefined;
+      write: compiled.write,
+    };
+    const row = yield* compiled.run(txn, args);
+    const hasMetConflict = args.write !== compiled.write;
+    if (row === undefined || (row.length === 0 && !hasMetConflict)) return row !== undefined;
     if (rowBytes(row) > RESULT_BYTES_MAX) return false;
     out.reset();
     writeRow(out, row);
+    // One more byte says that an upsert has updated its row. A gateway of version 6 ignores it.
+    if (hasMetConflict) out.u8(1);
     return out.copy();
   }
 

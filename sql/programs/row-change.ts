@@ -48,6 +48,7 @@ import { isIdentical } from '../types/identity.ts';
 import { arePresent, fitsOneRequest, writeUnlessUsed, type RowEffects } from './row-effects.ts';
 import { SlotExpressions } from './slot-expressions.ts';
 import { referencedRow, unusedKey } from '../exec/constraints/presumed-constraints.ts';
+import type { RowWrite } from '../exec/scan-tally.ts';
 
 /**
  * A change of at most one row of a table, as data. The column ids in its expressions are slots: the table's columns,
@@ -82,7 +83,9 @@ export interface ChangeArguments {
   readonly links: readonly ForeignKeyLink[];
   readonly lock: LockOptions;
   readonly triggers: RowTriggerHost | undefined;
-  readonly countScans: (indexOid: number, scans: number) => void;
+  readonly countScans: (table: TableDescriptor, indexOid: number, scans: number) => void;
+  /** What the change does to its row, for the statistics. Each run of an upsert sets it. */
+  write: RowWrite;
 }
 
 /** A referenced key, with the OID of its index. */
@@ -125,6 +128,8 @@ export class CompiledChange {
   readonly change: RowChange;
   readonly table: TableDescriptor;
   readonly codec: TableCodec;
+  /** The initial value of `ChangeArguments.write`. */
+  readonly write: RowWrite;
   /** The indexes and the foreign keys, by position, that have an assigned column. */
   readonly assignedIndexes: readonly IndexCodec[];
   readonly assignedLinks: readonly number[];
@@ -148,6 +153,7 @@ export class CompiledChange {
     this.change = change;
     this.table = table;
     this.codec = codec;
+    this.write = change.kind === 'upsert' ? 'insert' : change.kind;
     this.assignedIndexes = codec.indexes.filter(({ ordinals }) => ordinals.some(isAssigned));
     this.assignedLinks = ofLinks.flatMap((ordinals, i) => (ordinals.some(isAssigned) ? i : []));
     this.conditions = new SlotExpressions(change.conditions);
@@ -236,6 +242,7 @@ export class CompiledChange {
     const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, options));
     const values = locked.map((each) => each.value);
     const conflict = conflictAmong(codec, keys, values, this.#arbiters);
+    args.write = conflict === undefined ? 'insert' : 'update';
     if (conflict === undefined) {
       const used = firstUsed(keys, values);
       if (used !== undefined) throw duplicateKey(codec, used, row, args.frame.ctx);
@@ -359,7 +366,7 @@ function lockReferenced(
   session: ChangeSession | undefined,
 ): MaybePromise<void> {
   return eachMaybe(present, ({ indexOid, link, key }) => {
-    countScans(indexOid, 1);
+    countScans(link.to, indexOid, 1);
     const isDeferred = link.key.timing !== undefined && session?.isDeferred(link) !== false;
     const locking = link.lockKeys(txn, [key], { strength: 'key share', timeoutMs, isDeferred });
     return isPromise(locking) ? locking.then(() => undefined) : undefined;

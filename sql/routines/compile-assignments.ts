@@ -125,7 +125,7 @@ function compileSubscripts(
 ): readonly Closure[] | undefined {
   if (part?.column.field !== undefined || target.fields.length > 0 || !isPlainArray(type))
     return undefined;
-  const indexes = part?.column.subscripts?.map(({ upper, isSlice }) =>
+  const indexes = part?.column.subscripts.map(({ upper, isSlice }) =>
     upper === undefined || isSlice
       ? undefined
       : tryCoerce(binder.ctx, binder.placed(upper), INT4, 'assignment'),

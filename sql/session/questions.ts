@@ -1,5 +1,5 @@
 /** The questions with which nodes exchange their status and statistics. answer-peers.ts answers most of them. */
-import type { NodeScanCounts } from '../statistics/scan-counts.ts';
+import type { NodeUsage, UsagePart } from '../statistics/usage-counts.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { ReadSite } from '../../base/contention/contention-tracker.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
@@ -39,9 +39,9 @@ export const QUESTIONS = {
     kind: 'reset conflicts',
     purpose: 'Reset conflict statistics.',
   }),
-  scans: question<object, NodeScanCounts>({
+  scans: question<{ readonly part?: UsagePart | undefined }, NodeUsage>({
     kind: 'scans',
-    purpose: 'Report how often each table and index was scanned.',
+    purpose: 'Report the counts of scans, rows or transactions.',
   }),
   readSites: question<{ readonly sites: readonly ReadSite[] }, true>({
     kind: 'read sites',

@@ -64,6 +64,8 @@ export class QuorateSession implements Session {
   readonly #transactionTimeout: TransactionTimeout;
   readonly #guard: Guard;
   #isClosed = false;
+  /** What the current message has done last. A statement that needs no block still counts as a transaction. */
+  #progress: 'began' | 'ran a statement' | 'ended a transaction' = 'began';
   #idleTimer: SessionTimer | undefined;
   #tokenCheck: SessionTimer | undefined;
 
@@ -71,14 +73,22 @@ export class QuorateSession implements Session {
     this.#ctx = ctx;
     this.#guard = {
       waited: ctx.waited,
-      failureOf: (error) => failureOf(ctx, error),
+      failureOf: (error) => {
+        if (ctx.block === undefined && this.#progress !== 'ended a transaction')
+          ctx.databaseCounts.rollbacks++;
+        this.#progress = 'ended a transaction';
+        return failureOf(ctx, error);
+      },
       end: this.#end.bind(this),
     };
     this.#runner = new StatementRunner(ctx);
     ctx.startSession = startSession;
     ctx.runner = new RoutineRunner(ctx, this.#runner);
     this.#statements = new StatementLifecycle(ctx, this.#runner, {
-      onStatement: () => this.#transactionTimeout.update(),
+      onStatement: () => {
+        this.#progress = 'ran a statement';
+        this.#transactionTimeout.update();
+      },
       upcomingLocks: () => upcomingLocks(ctx, this.upcoming?.() ?? []),
     });
     ctx.replayer = this.#statements.replayer;
@@ -86,6 +96,7 @@ export class QuorateSession implements Session {
       this.#ctx.isRunning ? ctx.abort(error) : this.#terminate(error),
     );
     ctx.onTransactionEnd = () => {
+      this.#progress = 'ended a transaction';
       this.#transactionTimeout.stop();
       // A procedure continues in a new transaction.
       if (ctx.routines.isRunning && this.#ctx.isRunning) this.#transactionTimeout.update();
@@ -350,9 +361,12 @@ export class QuorateSession implements Session {
     this.#stopIdleTimers();
     this.#transactionTimeout.update();
     this.#ctx.isRunning = true;
+    this.#progress = 'began';
   }
 
   #end(): void {
+    if (this.#ctx.block === undefined && this.#progress === 'ran a statement')
+      this.#ctx.databaseCounts.commits++;
     this.#ctx.isRunning = false;
     if (this.#ctx.block === undefined) this.#transactionTimeout.stop();
     else this.#transactionTimeout.update();

@@ -18,6 +18,7 @@ import { newestById } from '../catalog/store/catalog-reads.ts';
 import { statisticsOf } from '../exec/tables/table-sample.ts';
 import { analyzeThreshold } from '../objects/table/storage-parameters.ts';
 import type { ChangeCounts } from './change-counts.ts';
+import type { UsageCounts } from './usage-counts.ts';
 import type { TableMaintenance } from './table-maintenance.ts';
 import { readAllMaintenance, readJson, maintenanceOf, writeJson } from './table-maintenance.ts';
 import type { SessionTimer } from '../exec/session-env.ts';
@@ -27,6 +28,7 @@ interface AutoAnalyzePorts extends UpkeepPorts {
   readonly catalogCache: Pick<CatalogCache, 'byId' | 'statisticsOf' | 'putStatistics'> &
     UpkeepPorts['catalogCache'];
   readonly changes: ChangeCounts;
+  readonly usage: UsageCounts;
 }
 
 export interface AutoAnalyzeOptions {
@@ -85,9 +87,15 @@ export class AutoAnalyze {
   }
 
   async #round(): Promise<void> {
-    const { kv } = this.#ports;
+    const { kv, usage, catalogCache } = this.#ports;
     const { signal } = this.#abort;
     await this.#attempt(() => this.#reportChanges());
+    await this.#attempt(() =>
+      usage.forgetDroppedTables(
+        (id) => catalogCache.byId(id) !== undefined,
+        (id) => this.#table(id),
+      ),
+    );
     const wasBusy = this.#isBusy;
     const all = await readAllMaintenance(kv, signal);
     await this.#loadStatistics(all);

@@ -3,39 +3,70 @@
  * committed.
  */
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { ROW_WRITES, type RowWrite } from '../exec/scan-tally.ts';
+import type { DatabaseCounts, UsageCounts } from './usage-counts.ts';
 
 /** Maximum number of tables tracked. Changes to further tables are not counted per table. */
 const TABLES_MAX = 20_000;
 
-const NONE: ReadonlyMap<number, number> = new Map();
-
+/** The changes that a node has committed, and has not yet reported for automatic analysis. */
 export class ChangeCounts {
-  /** Allocated on the first change, because most transactions change nothing. */
-  #counts: Map<number, number> | undefined;
-
-  /** Total of all row counts ever added. `forget` does not reduce it. */
-  total = 0;
-
-  get byTable(): ReadonlyMap<number, number> {
-    return this.#counts ?? NONE;
-  }
+  readonly byTable = new Map<number, number>();
 
   add(tableId: number, rows: number): void {
-    if (rows === 0 || isTemporaryId(tableId)) return;
-    this.total += rows;
-    const counts = (this.#counts ??= new Map<number, number>());
+    const counts = this.byTable;
     const known = counts.get(tableId);
-    if (known !== undefined || counts.size < TABLES_MAX) counts.set(tableId, (known ?? 0) + rows);
-  }
-
-  addTo(other: ChangeCounts): void {
-    this.#counts?.forEach((rows, tableId) => other.add(tableId, rows));
+    if (rows > 0 && (known !== undefined || counts.size < TABLES_MAX))
+      counts.set(tableId, (known ?? 0) + rows);
   }
 
   /** Subtracts `rows` changes that have been accounted for from a table's count. By default it clears the count. */
   forget(tableId: number, rows = Infinity): void {
-    const left = (this.#counts?.get(tableId) ?? 0) - rows;
-    if (left > 0) this.#counts?.set(tableId, left);
-    else this.#counts?.delete(tableId);
+    const left = (this.byTable.get(tableId) ?? 0) - rows;
+    if (left > 0) this.byTable.set(tableId, left);
+    else this.byTable.delete(tableId);
+  }
+}
+
+interface TableChanges extends Record<RowWrite, number> {
+  readonly tableId: number;
+  rows: number;
+}
+
+const NONE: ReadonlyMap<number, TableChanges> = new Map();
+
+export class TransactionChanges {
+  /** Allocated on the first change, because most transactions change nothing. */
+  #tables: Map<number, TableChanges> | undefined;
+  total = 0;
+
+  get byTable(): ReadonlyMap<number, Readonly<TableChanges>> {
+    return this.#tables ?? NONE;
+  }
+
+  add(tableId: number, kind: RowWrite, rows: number): void {
+    if (rows === 0 || isTemporaryId(tableId)) return;
+    this.total += rows;
+    const tables = (this.#tables ??= new Map<number, TableChanges>());
+    let table = tables.get(tableId);
+    if (table === undefined) {
+      if (tables.size >= TABLES_MAX) return;
+      tables.set(tableId, (table = { tableId, rows: 0, insert: 0, update: 0, delete: 0 }));
+    }
+    table.rows += rows;
+    table[kind] += rows;
+  }
+
+  /** Adds the changes to the counts of the node, after the commit. */
+  addTo(
+    { changes, usage }: { readonly changes: ChangeCounts; readonly usage: UsageCounts },
+    database: DatabaseCounts,
+  ): void {
+    if (this.#tables === undefined) return;
+    for (const table of this.#tables.values()) {
+      changes.add(table.tableId, table.rows);
+      for (const kind of ROW_WRITES)
+        if (table[kind] > 0) usage.addRows(database, table.tableId, kind, table[kind]);
+    }
   }
 }

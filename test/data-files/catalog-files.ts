@@ -46,12 +46,14 @@ function relationsFile(name: string, schema: string, kinds: string): DataFile {
 /** The attributes of functions that only Quorate has. This list is maintained by hand. */
 const OWN_ATTRIBUTES = [
   'conflicts',
+  'database_counts',
   'database_sizes',
   'index_suggestions',
   'queries',
   'query_nodes',
   'replication_slots',
   'scans',
+  'table_counts',
   'table_upkeep',
 ].map((name): [string, string] => [
   'STABLE PARALLEL RESTRICTED STRICT ROWS 100',

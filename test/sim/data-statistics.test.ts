@@ -75,3 +75,76 @@ it('ranges are named after their tables, and those of a dropped table merge into
   expect(lastIndex()).toBe(before);
   expect(cluster.fatal).toEqual([]);
 });
+
+it('counts transactions and rows on every route and node', async () => {
+  const { query } = await start();
+  await query(`CREATE TABLE t (id int PRIMARY KEY, v int); CREATE TABLE parent (id int PRIMARY KEY);
+    CREATE TABLE child (id int REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE) PARTITION BY LIST (id);
+    CREATE TABLE one PARTITION OF child FOR VALUES IN (1); CREATE TABLE rest PARTITION OF child DEFAULT`);
+  const ofDatabase = (columns: string): Promise<string> =>
+    query(
+      `SELECT concat_ws(' ', ${columns}) FROM pg_stat_database WHERE datname = current_database()`,
+    );
+  const ofTable = (name: string, columns = 'n_tup_ins, n_tup_upd, n_tup_del'): Promise<string> =>
+    query(
+      `SELECT concat_ws(' ', ${columns}) FROM pg_stat_user_tables WHERE relname = '${name}'`,
+      2,
+    );
+  const commits = await ofDatabase('xact_commit + 1');
+  const upsert = 'ON CONFLICT (id) DO UPDATE SET v = t.v + 1';
+  for (let id = 1; id <= 12; id++) {
+    const node = (id % 3) + 1;
+    await query(`INSERT INTO t VALUES (${id}, 0) ${upsert}`, node);
+    await query(`INSERT INTO t VALUES (${id}, 0) ${upsert}`, node);
+    await query(`BEGIN; UPDATE t SET v = v + 1 WHERE id = ${id}; COMMIT`, node);
+    await query(`SELECT v FROM t WHERE id = ${id}`, node);
+  }
+  await query('BEGIN; DELETE FROM t; ROLLBACK');
+  for (const text of ['SELECT 1 / 0', 'INSERT INTO t VALUES (1)'])
+    await expect(query(text)).rejects.toThrow(/zero|duplicate/);
+  expect(await ofDatabase(`xact_commit - ${commits}, xact_rollback, numbackends`)).toBe('48 3 3');
+  expect(await ofTable('t')).toBe('12 24 0');
+  expect(await ofTable('t', 'seq_tup_read, idx_tup_fetch >= 24')).toBe('12 t');
+
+  await query(`INSERT INTO t VALUES (12), (13), (14) ${upsert}`);
+  await query(`MERGE INTO t USING generate_series(12, 18) g ON id = g WHEN MATCHED AND id = 12 THEN DELETE
+    WHEN MATCHED THEN UPDATE SET v = 0 WHEN NOT MATCHED THEN INSERT VALUES (g)`);
+  expect(await ofTable('t')).toBe('18 27 1');
+  await query('INSERT INTO parent VALUES (1), (2); INSERT INTO child VALUES (1), (2)');
+  await query('UPDATE parent SET id = id + 2; DELETE FROM parent');
+  expect([await ofTable('one'), await ofTable('rest')]).toEqual(['1 0 1', '2 1 2']);
+  expect(await ofDatabase('tup_inserted, tup_updated, tup_deleted')).toBe('23 30 6');
+});
+
+it('frees the counts of dropped tables and databases', async () => {
+  const { world, cluster, query } = await start();
+  const create = (name: string): string =>
+    `CREATE TABLE ${name} (id int); INSERT INTO ${name} VALUES (1); TABLE ${name}`;
+  await query(`${create('kept')}; ${create('dropped')}`);
+  await query(`BEGIN; ${create('undone')}; ROLLBACK`);
+  await query('CREATE DATABASE other');
+  const { sessions } = cluster.at(1);
+  assert(sessions instanceof SqlSessionFactory, 'a node with SQL');
+  const other = await world.settle(SimClient.connect(world, cluster, 1, [], 'other'));
+  await world.settle(other.query(create('t')));
+  const sizes = async (): Promise<unknown[]> => [
+    (await world.settle(sessions.inspector().scans())).counts.size,
+    await query('SELECT count(*) FROM pg_stat_get_database_counts()'),
+  ];
+  expect(await sizes()).toEqual([4, '2']);
+  await query('DROP TABLE dropped', 2);
+  await query('DROP DATABASE other (FORCE)', 2);
+  sessions
+    .autoAnalyze({ isAnalyzing: false, onError: (error) => expect.fail(String(error)) })
+    .start();
+  await world.run(20_000);
+  expect(await sizes()).toEqual([1, '1']);
+});
+
+it('has a row for the checkpointer of version 18', async () => {
+  const { query } = await start();
+  await query('SET quorate.server_version = 18');
+  expect(
+    await query('SELECT num_timed + buffers_alloc FROM pg_stat_checkpointer, pg_stat_bgwriter'),
+  ).toBe('0');
+});

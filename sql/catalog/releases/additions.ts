@@ -34,7 +34,10 @@ interface Release {
 
 export type Registry = keyof Release;
 
-const RELEASE_7: Release = {};
+const RELEASE_7: Release = {
+  function:
+    'pg_stat_get_database_counts pg_stat_get_table_counts pg_ls_waldir pg_last_xact_replay_timestamp mxid_age',
+};
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {

@@ -220,6 +220,7 @@ export const BACKUP_FUNCTION = functionOid(BACKUP_SIGNATURE);
 export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forMonitors('pg_ls_tmpdir()'),
   forMonitors('pg_ls_tmpdir(26)'),
+  forMonitors('pg_ls_waldir()'),
   forSuperusers(BACKUP_SIGNATURE),
   forSuperusers('pg_hba_file_rules()'),
   forSuperusers('pg_reload_conf()'),

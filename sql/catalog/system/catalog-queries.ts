@@ -71,10 +71,29 @@ const TABLE_MAINTENANCE = {
 };
 const TABLE_BLOCKS = counters('heap_blks_read heap_blks_hit idx_blks_read idx_blks_hit');
 const INDEX_SCANS = { ...counters('idx_tup_read idx_tup_fetch'), idx_scan: 'coalesce(u.scans, 0)' };
+const DATABASE_IDENTITY = { datid: 'd.oid', datname: 'd.datname' };
+/** The Prometheus exporter skips a database for which one of these is NULL. */
 const DATABASE_COUNTERS = counters(
-  'numbackends xact_commit xact_rollback blks_read blks_hit tup_returned tup_fetched tup_inserted ' +
-    'tup_updated tup_deleted conflicts temp_files temp_bytes deadlocks sessions',
+  'blks_read blks_hit conflicts temp_files temp_bytes blk_read_time blk_write_time session_time active_time ' +
+    'idle_in_transaction_time sessions_abandoned sessions_fatal sessions_killed',
 );
+
+/** Selects the counts of a function with the alias `k`, which has no row for an unused object. */
+function countsOf(set: string): ViewQuery['columns'] {
+  return Object.fromEntries(
+    Object.keys(own(set))
+      .slice(1)
+      .map((name) => [name, `coalesce(k.${name}, 0)`]),
+  );
+}
+
+/** Defines the view of a process that only PostgreSQL has. Monitoring agents expect its one row. */
+function idleProcess(names: string): ViewQuery {
+  return {
+    columns: { ...counters(names), stats_reset: 'pg_catalog.pg_postmaster_start_time()' },
+    from: '',
+  };
+}
 
 /** Defines the `all`, `user` and `sys` variants of a statistics view, such as `pg_stat_all_tables`. */
 function statisticsViews(
@@ -364,9 +383,16 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
   ...statisticsViews(
     'pg_stat',
     'tables',
-    { ...TABLE_IDENTITY, ...COUNTED_TABLE_SCANS, ...TABLE_CHANGES, ...TABLE_MAINTENANCE },
+    {
+      ...TABLE_IDENTITY,
+      ...COUNTED_TABLE_SCANS,
+      ...TABLE_CHANGES,
+      ...TABLE_MAINTENANCE,
+      ...countsOf('pg_stat_get_table_counts'),
+    },
     `${NAMED_CLASS} LEFT JOIN pg_catalog.pg_stat_get_table_upkeep() s ON s.relid = c.oid
       LEFT JOIN pg_catalog.pg_stat_get_scans() u ON u.relid = c.oid
+      LEFT JOIN pg_catalog.pg_stat_get_table_counts() k ON k.relid = c.oid
       WHERE c.relkind IN ('r', 'm', 'p')`,
   ),
   ...statisticsViews(
@@ -396,7 +422,30 @@ export const CATALOG_QUERIES: Readonly<Record<string, ViewQuery>> = {
     SEQUENCES,
   ),
   pg_stat_database: {
-    columns: { datid: 'd.oid', datname: 'd.datname', ...DATABASE_COUNTERS },
+    columns: {
+      ...DATABASE_IDENTITY,
+      ...DATABASE_COUNTERS,
+      ...countsOf('pg_stat_get_database_counts'),
+    },
+    from: 'FROM pg_catalog.pg_database d LEFT JOIN pg_catalog.pg_stat_get_database_counts() k ON k.datid = d.oid',
+  },
+  pg_stat_database_conflicts: {
+    columns: {
+      ...DATABASE_IDENTITY,
+      ...counters('confl_tablespace confl_lock confl_snapshot confl_bufferpin confl_deadlock'),
+    },
     from: 'FROM pg_catalog.pg_database d',
   },
+  pg_stat_archiver: idleProcess('archived_count failed_count'),
+  pg_stat_bgwriter: idleProcess(
+    'checkpoints_timed checkpoints_req checkpoint_write_time checkpoint_sync_time buffers_checkpoint ' +
+      'buffers_clean maxwritten_clean buffers_backend buffers_backend_fsync buffers_alloc',
+  ),
+  pg_stat_checkpointer: idleProcess(
+    'num_timed num_requested num_done restartpoints_timed restartpoints_req restartpoints_done write_time ' +
+      'sync_time buffers_written slru_written',
+  ),
+  pg_stat_wal: idleProcess(
+    'wal_records wal_fpi wal_bytes wal_buffers_full wal_write wal_sync wal_write_time wal_sync_time',
+  ),
 };

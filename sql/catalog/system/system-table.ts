@@ -95,7 +95,7 @@ const definitionsOf18 = lazy(() => {
       index.name === 'pg_constraint_oid_index' ? { ...index, columns: 'oid conrelid' } : index,
     );
     const listed = { name, oid: older?.listed.oid ?? oid++, columns, indexes };
-    const { isView = true, query } = older ?? {};
+    const { isView = true, query = CATALOG_QUERIES[name] } = older ?? {};
     all.set(`pg_catalog.${name}`, {
       schema: 'pg_catalog',
       version: 18,

@@ -227,7 +227,8 @@ export class ReferentialActionHandler implements EventHandler {
     const { link, tree } = target;
     const { ports, queue } = this.#context;
     const writer = (target.writer ??= yield* this.#writerOf(target));
-    if (tree === undefined) this.#context.countChanges(link.from.id, found.count);
+    if (tree === undefined)
+      this.#context.countChanges(link.from.id, this.#deletes ? 'delete' : 'update', found.count);
     const changer = new RowChanger(writer, ports.txn, ports.tables.triggers, since);
     for (let i = 0; i < found.count; i++) {
       const kept = found.peek(i) ?? (yield* found.get(i));
@@ -265,7 +266,7 @@ export class ReferentialActionHandler implements EventHandler {
     const writerOf = (table: TableDescriptor): Steps<TableWriter> =>
       this.#tableWriter(table, must(scope), shared);
     if (tree === undefined) return yield* writerOf(link.from);
-    const count = (tableId: number, rows: number): void => context.countChanges(tableId, rows);
+    const count = context.countChanges.bind(context);
     return new InheritanceWriter(tree, { ...shared, checks: [], writerOf, newRowId, count });
   }
 

@@ -87,7 +87,7 @@ export class ReferenceCheck implements EventHandler {
       isDeferred: true,
     });
     this.#exists.set(referenced, true);
-    tables.countScans(link.referencedOid, 1);
+    tables.countScans(link.to, link.referencedOid, 1);
     return true;
   }
 
@@ -191,7 +191,7 @@ export class ReferenceCheck implements EventHandler {
     const reference = link.referenceOf(row, ports.ctx);
     const now = keyIn(reference);
     if (reference === 'nothing' || (link === this.#link && now !== referenced)) return;
-    ports.tables.countScans(link.referencedOid, 1);
+    ports.tables.countScans(link.to, link.referencedOid, 1);
     // The key may belong to a partition that this node does not know yet.
     if (now === null) yield* links.confirm(link.tree);
     const [exists] = now === null ? [false] : yield* link.mayReference(ports.txn, [now]);
@@ -241,7 +241,7 @@ export class ReferenceCheck implements EventHandler {
 
   *#lockAndRead(unknown: readonly Key[]): Steps<void> {
     const { txn } = this.#context.ports;
-    this.#context.ports.tables.countScans(this.#link.referencedOid, unknown.length);
+    this.#context.ports.tables.countScans(this.#link.to, this.#link.referencedOid, unknown.length);
     const lock = this.#context.constraintLock(this.#link.key, 'key share');
     const locking = this.#link.lockKeys(txn, unknown, lock);
     if (locking instanceof Promise) yield* wait(locking);

@@ -11,6 +11,7 @@ import type { ExecPorts } from '../operator.ts';
 import type { LockGuard } from '../tables/lock-guard.ts';
 import type { CompiledCheck } from '../tables/row-entries.ts';
 import type { TriggerHost } from '../triggers/trigger-host.ts';
+import type { RowRead, RowWrite } from '../scan-tally.ts';
 
 /** Access to tables that a statement does not name, but reaches through foreign keys or triggers. */
 export interface RelatedTables {
@@ -26,9 +27,10 @@ export interface RelatedTables {
   /** Drops the cached descriptor of a table, because it may be outdated. */
   forget(id: number): void;
   /** Reports that `rows` rows of the table have been written. */
-  countChanges(id: number, rows: number): void;
+  countChanges(id: number, kind: RowWrite, rows: number): void;
+  countReads(id: number, how: RowRead, rows: number): void;
   /** Reports scans of the index with this OID, or sequential scans of the table with it. */
-  readonly countScans: (oid: number, scans: number) => void;
+  readonly countScans: (table: TableDescriptor, oid: number, scans: number) => void;
   /** Returns the read filter of a search for the rows that reference one of `referenced`. */
   referrerFilter(
     link: ForeignKeyLink,

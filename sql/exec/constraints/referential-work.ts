@@ -31,6 +31,7 @@ import { AfterRowTrigger } from '../triggers/row-triggers.ts';
 import type { TableChange } from '../triggers/statement-triggers.ts';
 import { ChangeGroups, ChangeScope } from '../triggers/statement-triggers.ts';
 import { isStatementError } from '../triggers/trigger-host.ts';
+import { ROW_WRITES, type RowWrite } from '../scan-tally.ts';
 
 /** The per-statement state that event handlers use. */
 export type EventContext = Omit<ReferentialWork, 'finish' | 'fireDeferred'>;
@@ -76,7 +77,7 @@ export class ReferentialWork {
   readonly #constraints = new Map<TableDescriptor, TableConstraints>();
   readonly #actions: ReferentialActionHandler[] = [];
   /** The number of rows that referential actions have written, by table id. */
-  #counts: Map<number, number> | undefined;
+  #counts: Map<number, Record<RowWrite, number>> | undefined;
   #mayRemoveRows: boolean;
   #hasTriggers = false;
 
@@ -187,9 +188,11 @@ export class ReferentialWork {
    * Counts rows written by referential actions. They are reported to the session only at the end, so that until then
    * every write that the session knows of comes from a routine.
    */
-  countChanges(tableId: number, rows: number): void {
+  countChanges(tableId: number, kind: RowWrite, rows: number): void {
     this.#counts ??= new Map();
-    this.#counts.set(tableId, (this.#counts.get(tableId) ?? 0) + rows);
+    const counts = this.#counts.get(tableId) ?? { insert: 0, update: 0, delete: 0 };
+    counts[kind] += rows;
+    this.#counts.set(tableId, counts);
   }
 
   /** Fires the queued events. */
@@ -215,7 +218,9 @@ export class ReferentialWork {
       this.groups.close();
     }
     if (this.queue.isRunning) yield* tables.triggers.settle();
-    this.#counts?.forEach((rows, tableId) => tables.countChanges(tableId, rows));
+    this.#counts?.forEach((counts, tableId) => {
+      for (const kind of ROW_WRITES) tables.countChanges(tableId, kind, counts[kind]);
+    });
   }
 
   /** Fires deferred events in their original order. */

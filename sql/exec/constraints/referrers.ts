@@ -210,7 +210,11 @@ export class Referrers {
       const isSecondary = usesIndex && link.secondaryIndex !== undefined;
       const options = this.#scanOptions(link, rows, limit);
       for (const span of distinct(spans)) {
-        ports.tables.countScans((usesIndex ? link.indexOid : undefined) ?? link.from.id, 1);
+        ports.tables.countScans(
+          link.from,
+          (usesIndex ? link.indexOid : undefined) ?? link.from.id,
+          1,
+        );
         const cursor = ports.txn.scan(span, codec.fence, options);
         const counts = { read: 0, found: 0 };
         try {

@@ -17,6 +17,7 @@ import type { ScanSite, ScanTally } from '../scan-tally.ts';
 export interface GatherParts {
   readonly title: string;
   readonly site: ScanSite;
+  countReads(rows: number): void;
   /** Starts the distributed scan. Called when the first rows are requested. */
   pieces(): MaybePromise<ScanPieces>;
   /** Runs the same plan fragment locally on `span`. */
@@ -55,6 +56,7 @@ export class GatherOperator implements Operator {
       if (piece.kind === 'span') this.#local = this.#parts.open(piece.span);
       else {
         this.#answer = new ByteReader(piece.bytes);
+        this.#parts.countReads(piece.rows?.read ?? 0);
         this.#tally?.add(this.#parts.site, 0, piece.rows?.read ?? 0, piece.rows?.passed ?? 0);
       }
     }

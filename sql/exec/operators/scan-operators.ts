@@ -93,6 +93,8 @@ export interface ScanInput {
   readonly txn?: Pick<KvTxn, 'snapshotTs'> | undefined;
   /** Where the rows are counted. Absent if the scan returns index entries, whose rows another scan reads. */
   readonly site?: ScanSite;
+  /** Adds rows to the statistics of the table. */
+  readonly countReads?: ((rows: number) => void) | undefined;
 }
 
 /**
@@ -195,6 +197,7 @@ export class ScanOperator implements Operator {
     const { site, predicate } = this.#input;
     const passed = predicate === undefined ? read : this.#passed;
     if (site === undefined || read === 0) return;
+    this.#input.countReads?.(read);
     this.#tally?.add(site, this.#isCounted ? 0 : 1, read, passed);
     this.#passed = 0;
     this.#isCounted = true;
@@ -533,6 +536,7 @@ export class LockedPointsOperator implements Operator {
       const value = isOwn ? yield* wait(reads.get(key, this.#spec.codec.fence)) : latest;
       if (value === undefined || this.#written?.has(key) === true) continue;
       if (this.#tally !== undefined) this.#tally.rows++;
+      this.#input.countReads?.(1);
       const row = decodeRow(this.#spec, { key, value });
       if (predicate === undefined || (yield* evaluating(() => predicate(row)))) batch.push(row);
     }

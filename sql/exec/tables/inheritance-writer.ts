@@ -50,6 +50,7 @@ import {
   hasParentLock,
   isConfirmedByPartitions,
 } from '../../catalog/partitions/partition-groups.ts';
+import type { RowWrite } from '../scan-tally.ts';
 
 /** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
 export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -57,7 +58,7 @@ export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'w
   writerOf(table: TableDescriptor): Steps<TableWriter>;
   newRowId(): bigint;
   /** Reports that `rows` rows of a table have been written. */
-  count(tableId: number, rows: number): void;
+  count(tableId: number, kind: RowWrite, rows: number): void;
 }
 
 /** A row in the column layout of the member table that stores it, with the writer of that table. */
@@ -167,7 +168,7 @@ export class InheritanceWriter implements RowWriter {
     this.#approved.delete(key);
     writer.reportRemoved(row);
     yield* wait(writer.afterWrite());
-    this.#ports.count(member.table.id, 1);
+    this.#ports.count(member.table.id, 'delete', 1);
     return undefined;
   }
 
@@ -251,7 +252,7 @@ export class InheritanceWriter implements RowWriter {
       for (const share of all) yield* share.writer.putNew(share.rows);
     }
     for (const share of all) {
-      this.#ports.count(share.writer.table.id, share.rows.length);
+      this.#ports.count(share.writer.table.id, 'insert', share.rows.length);
       yield* wait(share.writer.afterWrite());
     }
   }
@@ -298,7 +299,7 @@ export class InheritanceWriter implements RowWriter {
   insertChecked(): MaybePromise<void> {
     const { writer, row } = must(this.#proposed);
     this.#written = [{ writer, row }];
-    this.#ports.count(writer.table.id, 1);
+    this.#ports.count(writer.table.id, 'insert', 1);
     return writer.insertChecked(row);
   }
 
@@ -314,7 +315,7 @@ export class InheritanceWriter implements RowWriter {
       yield* writer.update(key, row, stored);
     } else yield* this.#move(key, from, after);
     if (this.#ports.checks.length > 0) yield* evaluating(() => this.checkRow(after, 'update'));
-    this.#ports.count(member.table.id, 1);
+    this.#ports.count(member.table.id, isStaying ? 'update' : 'delete', 1);
   }
 
   *#move(key: Key, from: Routed, after: Row): Steps<void> {
@@ -331,7 +332,7 @@ export class InheritanceWriter implements RowWriter {
     yield* evaluating(() => writer.checkRow(row, 'update'));
     this.#written = [{ writer, row }];
     yield* writer.insert([row], false, true);
-    this.#ports.count(writer.table.id, 1);
+    this.#ports.count(writer.table.id, 'insert', 1);
   }
 
   remove(key: Key, before: Row): MaybePromise<void> {
@@ -341,7 +342,7 @@ export class InheritanceWriter implements RowWriter {
   *#remove(key: Key, before: Row): Steps<void> {
     const { writer, row } = yield* this.#stored(key, before);
     yield* wait(writer.remove(key, row));
-    this.#ports.count(writer.table.id, 1);
+    this.#ports.count(writer.table.id, 'delete', 1);
   }
 
   /**

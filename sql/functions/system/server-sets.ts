@@ -40,7 +40,7 @@ export const UNTRACKED_COLUMNS: readonly string[] =
 /**
  * Each function's name followed by its result columns, as in PostgreSQL 15. Quorate adds the column `usename` and the
  * functions `pg_stat_get_conflicts`, `pg_stat_get_table_upkeep`, `pg_stat_get_database_sizes`,
- * `pg_stat_get_replication_slots`, `pg_stat_get_scans` and those that begin with `quorate_`.
+ * `pg_stat_get_replication_slots`, `pg_stat_get_scans`, `pg_stat_get_*_counts` and those that begin with `quorate_`.
  */
 const SETS = `
 pg_available_extension_versions
@@ -68,6 +68,8 @@ pg_lock_status
   fastpath:bool waitstart:timestamptz
 pg_ls_tmpdir
   name:text size:int8 modification:timestamptz
+pg_ls_waldir
+  name:text size:int8 modification:timestamptz
 pg_prepared_statement
   name:text statement:text prepare_time:timestamptz parameter_types:regtype[] from_sql:bool
   generic_plans:int8 custom_plans:int8
@@ -85,6 +87,9 @@ pg_stat_get_activity
 pg_stat_get_conflicts
   userid:oid dbid:oid queryid:int8 query:text relid:oid schemaname:name relname:name failures:int8 retries:int8
   replays:int8 reservation_waits:int8 last_event:timestamptz cause:text
+pg_stat_get_database_counts
+  datid:oid numbackends:int4 xact_commit:int8 xact_rollback:int8 tup_returned:int8 tup_fetched:int8 tup_inserted:int8
+  tup_updated:int8 tup_deleted:int8 deadlocks:int8 sessions:int8
 pg_stat_get_database_sizes
   datid:oid datname:name bytes:int8
 pg_stat_get_index_suggestions
@@ -107,6 +112,8 @@ pg_stat_get_subscriptions
   subid:oid subdbid:oid is_in_current_database:bool ${SUBSCRIPTION_COLUMNS.join(' ')} is_connected:bool received_lsn:pg_lsn
   last_msg_send_time:timestamptz last_msg_receipt_time:timestamptz latest_end_lsn:pg_lsn
   latest_end_time:timestamptz apply_error_count:int8 sync_error_count:int8
+pg_stat_get_table_counts
+  relid:oid seq_tup_read:int8 idx_tup_fetch:int8 n_tup_ins:int8 n_tup_upd:int8 n_tup_del:int8
 pg_stat_get_table_upkeep
   relid:oid n_live_tup:int8 n_mod_since_analyze:int8 last_analyze:timestamptz last_autoanalyze:timestamptz
   analyze_count:int8 autoanalyze_count:int8

@@ -6,7 +6,16 @@ import { columnOfText } from '../../types/column-text.ts';
 import type { ArrayValue } from '../../types/datum.ts';
 import { LSN_BIAS, PG_LSN } from '../../types/modules/positions.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { BOOL, BYTEA, INT4, NAME, TEXT, VOID, recordOf } from '../../types/sql-type.ts';
+import {
+  BOOL,
+  BYTEA,
+  INT4,
+  NAME,
+  TEXT,
+  TIMESTAMPTZ,
+  VOID,
+  recordOf,
+} from '../../types/sql-type.ts';
 import type { EvalContext } from '../eval-context.ts';
 import type { FunctionEntry, SetEntry } from '../function-entry.ts';
 import { entry, setEntry } from '../function-entry.ts';
@@ -42,6 +51,7 @@ export const SLOT_FUNCTIONS: readonly FunctionEntry[] = [
     entry(name, [], PG_LSN, (ctx) => ctx.slots.currentPosition() - LSN_BIAS, VOLATILE),
   ),
   // These are NULL on a primary. Monitoring queries name them in a CASE on `pg_is_in_recovery()`.
+  entry('pg_last_xact_replay_timestamp', [], TIMESTAMPTZ, () => null, VOLATILE),
   ...['pg_last_wal_receive_lsn', 'pg_last_wal_replay_lsn'].map((name) =>
     entry(name, [], PG_LSN, () => null, VOLATILE),
   ),

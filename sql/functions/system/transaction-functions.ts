@@ -83,7 +83,10 @@ export const TRANSACTION_FUNCTIONS: readonly FunctionEntry[] = [
     ),
   ]),
   entry('xid', [XID8], XID, (id) => xidOfXid8(id)),
-  entry('age', [XID], INT4, (_xid) => refuseAge(), STABLE),
+  // Nothing needs freezing, so `datfrozenxid` and the related columns are 0, and never grow old.
+  ...['age', 'mxid_age'].map((name) =>
+    entry(name, [XID], INT4, (xid) => (xid === '0' ? 0 : refuseAge()), STABLE),
+  ),
 ];
 
 export const TRANSACTION_SETS: readonly SetEntry[] = FORMS.map(

@@ -108,7 +108,7 @@ function compileTerm(term: SearchTerm, parts: InvertedParts): CompiledTerm {
       indexPrefix(storageIdOf(parts.scan.table), term.index.id) + columnMark(term.place);
     return (frame, ports) => {
       const value = other(NO_ROW, frame);
-      frame.execution.related.countScans(term.index.oid ?? 0, 1);
+      frame.execution.related.countScans(parts.scan.table, term.index.oid ?? 0, 1);
       if (value === null) return new SomePostings([], 1, ports);
       return postingsOf(term.query(value, frame.ctx), start, ports);
     };

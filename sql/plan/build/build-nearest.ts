@@ -89,7 +89,7 @@ export function buildNearest(
         request: () => {
           query = queryOf(NO_ROW, frame);
           if (query === null || ctx.setting('enable_indexscan') === 'off') return undefined;
-          execution.related.countScans(path.index.oid ?? 0, 1);
+          execution.related.countScans(scan.table, path.index.oid ?? 0, 1);
           const point = must(index.lists).pointOf(query);
           return (
             point && {

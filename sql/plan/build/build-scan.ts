@@ -40,7 +40,7 @@ import type { AccessPath, RequestedOrder } from '../../optimize/access-path.ts';
 import { chooseAccess, isBounded, wholeTable } from '../../optimize/access-path.ts';
 import { isSingle } from '../../optimize/index-conditions.ts';
 import type { Access, CompiledAccess } from '../scans/compile-access.ts';
-import { compileCountedAccess } from '../scans/counted-access.ts';
+import { compileCountedAccess, readCounter } from '../scans/counted-access.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { candidatesOf, lockOptionsOf, txnOf } from '../frame.ts';
@@ -232,6 +232,7 @@ function buildExactScan(
           ordinals,
           env,
           access: compiled.access,
+          countReads: compiled.countReads,
           conditions: rest,
           filters: compiled.filters,
           site,
@@ -323,10 +324,13 @@ function withKeyIfTested(
 /** Opens a read of the rows with the given encoded primary keys, using the compiled full-table scan. */
 function openRows(whole: CompiledScan, pieces: readonly string[], frame: Frame): Operator {
   const keys = pieces.map((each) => whole.spec.codec.keyOfPieces(each));
-  return openScan({ ...whole, access: () => ({ kind: 'points', keys }) }, frame);
+  const countReads = ({ execution }: Frame, rows: number): void =>
+    execution.related.countReads(whole.spec.codec.table.id, 'fetch', rows);
+  return openScan({ ...whole, countReads, access: () => ({ kind: 'points', keys }) }, frame);
 }
 
 interface CompiledScan {
+  readonly countReads: (frame: Frame, rows: number) => void;
   readonly site: ScanSite;
   readonly access: CompiledAccess<Frame>;
   /** May throw `OffloadWait`. */
@@ -434,6 +438,7 @@ function compileScan(
     predicateRead: hasFilters ? lazy(() => planPredicateRead(asFullScan())) : undefined,
     isSecondary: !path.isPrimary,
     access: compileCountedAccess(scan.table, path, env, isForOrder),
+    countReads: readCounter(scan.table, path, isForOrder),
     predicate,
     inlinePredicate: offloads ? guardedPredicate(guard.no, early, env, false) : predicate,
     behind: behind.map((conditions) => {
@@ -497,6 +502,7 @@ function openScan(
   const limit = goal?.isExact === true ? must(expectedRows) : scan.limit;
   const access = (): Access | PendingAccess => (scan.access.yielding ?? scan.access)(frame);
   const predicate = scan.predicate === undefined ? undefined : predicateIn(scan.predicate, frame);
+  const countReads = (rows: number): void => scan.countReads(frame, rows);
   let operator: Operator;
   if (lock === undefined) {
     const source = sourceOf(scan, frame);
@@ -514,6 +520,7 @@ function openScan(
       txn: execution.txn,
       length,
       site,
+      countReads,
       filter: indexFilter ?? own,
       conditions: conditions && (() => conditions(frame, sieve)),
     };
@@ -530,7 +537,12 @@ function openScan(
       written,
       reads: execution.reads,
     };
-    operator = new LockedPointsOperator(spec, { access, predicate }, locking, execution);
+    operator = new LockedPointsOperator(
+      spec,
+      { access, predicate, countReads },
+      locking,
+      execution,
+    );
   }
   return scan.behind.length === 0 ? operator : withPostFilters(operator, scan, frame);
 }
@@ -607,7 +619,9 @@ function* lookUpPoints(
   const fetched = yield* fetchPoints(spec, source, keys, indexFilter ?? own);
   if (indexFilter !== undefined) indexFilter.predicateRead.isScanOpen = false;
   const { tally } = first.execution;
-  if (tally !== undefined) for (const rows of fetched) tally.rows += rows.length;
+  const read = fetched.reduce((sum, rows) => sum + rows.length, 0);
+  if (tally !== undefined) tally.rows += read;
+  scan.countReads(first, read);
   return fetched.map((rows, i) => {
     const frame = frames[i] ?? first;
     return () => decodePoints(spec, rows, predicate && predicateIn(predicate, frame));

@@ -114,17 +114,26 @@ function buildWrites(builder: PlanBuilder, change: Change, named: TableChange): 
   if (!isLinked && table.triggers === undefined) {
     const run = (frame: Frame): Steps<Changed> =>
       write(frame, writerFor(table, rules, frame, undefined));
-    return { ...node, run: (frame) => counted(run(frame), table, frame) };
+    return { ...node, run: (frame) => counted(run(frame), change, frame) };
   }
   const run = runWith(function* (frame, work, scope): Steps<RowWriter> {
     return writerFor(table, rules, frame, yield* work.watcherOf(scope, table));
   });
-  return { ...node, run: (frame) => counted(run(frame), table, frame) };
+  return { ...node, run: (frame) => counted(run(frame), change, frame) };
 }
 
-function* counted(run: Steps<Changed>, { id }: TableDescriptor, frame: Frame): Steps<Changed> {
+function* counted(run: Steps<Changed>, change: Change, frame: Frame): Steps<Changed> {
   const changed = yield* run;
-  frame.execution.related.countChanges(id, changed.count);
+  const { count, updated = 0, deleted = 0 } = changed;
+  const { related } = frame.execution;
+  const { id } = tableOf(change);
+  related.countChanges(
+    id,
+    change.kind === 'merge' ? 'insert' : change.kind,
+    count - updated - deleted,
+  );
+  if (updated > 0) related.countChanges(id, 'update', updated);
+  if (deleted > 0) related.countChanges(id, 'delete', deleted);
   return changed;
 }
 

@@ -34,6 +34,9 @@ import type { RevisionFormat } from '../../exec/operators/revision-operator.ts';
 
 export interface Changed {
   readonly count: number;
+  /** The parts of `count` that an upsert or a MERGE has not inserted. */
+  readonly updated?: number;
+  readonly deleted?: number;
   /** The RETURNING rows, or undefined if there are none. */
   readonly rows: RowStore | undefined;
 }
@@ -202,6 +205,7 @@ class Inserter {
    */
   #batch: Row[] = [];
   #count = 0;
+  #updated = 0;
   /** Rows that this statement has inserted or updated: ON CONFLICT DO UPDATE must not meet them again. */
   readonly #touched: RowKeySet;
 
@@ -299,7 +303,7 @@ class Inserter {
   }
 
   result(): Changed {
-    return { count: this.#count, rows: this.returned.rows };
+    return { count: this.#count, updated: this.#updated, rows: this.returned.rows };
   }
 
   *#insertOr(row: Row, conflict: ConflictWork): Steps<void> {
@@ -365,6 +369,7 @@ class Inserter {
     yield* this.#writer.update(key, before, after);
     this.#touched.add(this.#writer.keyOf(after));
     this.#count++;
+    this.#updated++;
     yield* this.#return(after, 0, oldSlots && [...before, key, both[2 * row.length] ?? null]);
   }
 

@@ -47,7 +47,7 @@ export function createInheritanceWriter(
     isInBlock: execution.isInBlock,
     checks: compiledChecks(viewChecks, frame),
     newRowId: () => execution.kv.uniqueInt(),
-    count: (tableId, rows) => execution.related.countChanges(tableId, rows),
+    count: (tableId, kind, rows) => execution.related.countChanges(tableId, kind, rows),
     *writerOf(table): Steps<TableWriter> {
       if (isUpserting) yield* checkNotRefused(txnOf(frame), table, 'update');
       const isLinked = isOnlyInserting ? checksNewRows(table) : checksKeys(table);

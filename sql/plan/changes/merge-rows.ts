@@ -88,7 +88,8 @@ function* mergeAll(source: Operator, merger: Merger, frame: Frame): Steps<Change
   } finally {
     source.close();
   }
-  return { count: merger.count, rows: merger.returned.rows };
+  const { count, updated, deleted, returned } = merger;
+  return { count, updated, deleted, rows: returned.rows };
 }
 
 interface Chosen {
@@ -105,6 +106,8 @@ class Merger {
   readonly returned: Returned;
   #inserted: Row[] = [];
   count = 0;
+  updated = 0;
+  deleted = 0;
 
   constructor(work: MergeWork, writer: RowWriter, frame: Frame) {
     this.#work = work;
@@ -215,11 +218,13 @@ class Merger {
       yield* this.#changer.confirm({ key, row: before }, 'updated');
       if (step.isMoving || this.#writer.table.triggers !== undefined) yield* this.flush();
       yield* this.#writer.update(key, before, after);
+      this.updated++;
       return after;
     }
     yield* this.flush();
     if (!(yield* this.#changer.mayRemove({ key, row: before }))) return undefined;
     yield* wait(this.#writer.remove(key, before));
+    this.deleted++;
     return before;
   }
 }

@@ -50,6 +50,7 @@ interface DistributableScan {
   readonly conditions: readonly Scalar[];
   readonly filters: ScanFilters;
   readonly site: ScanSite;
+  readonly countReads: (frame: Frame, rows: number) => void;
   /** Estimated number of rows read, or 0 if unknown. */
   readonly readRows: number;
 }
@@ -69,15 +70,18 @@ export function planDistributedScan(scan: DistributableScan): OpenDistributedSca
     const bytes = program && encodeProgram(program);
     if (program === undefined || bytes === undefined) return undefined;
     const own = { ...frame, parameters: program.parameters };
+    const countReads = (rows: number): void => scan.countReads(frame, rows);
     const parts = {
       title: TITLES[pushed.reduction.kind],
       site,
+      countReads,
       pieces: () => {
         const access = scan.access(frame);
         const spans = access.kind === 'spans' ? access.spans : [];
         return atLeaders.scan(spans, fence, bytes, scan.filters.ofRows(frame));
       },
-      open: (span: Span) => openFragment(program.fragment, { table, source: txn, span, site }, own),
+      open: (span: Span) =>
+        openFragment(program.fragment, { table, source: txn, span, site, countReads }, own),
     };
     return new GatherOperator(parts, execution);
   };

@@ -26,12 +26,13 @@ export interface FragmentInput {
   readonly source: RowSource;
   readonly span: Span;
   readonly site: ScanSite;
+  readonly countReads?: ScanInput['countReads'];
 }
 
 /** Opens the fragment over one span. `frame` must hold the fragment's parameters. */
 export function openFragment(fragment: Fragment, stretch: FragmentInput, frame: Frame): Operator {
   const { ordinals } = fragment;
-  const { table, source, span, site } = stretch;
+  const { table, source, span, site, countReads } = stretch;
   const env = new RowEnv([...ordinals.keys()], undefined, () => {
     throw internalError('a plan fragment cannot contain a subquery');
   });
@@ -49,6 +50,7 @@ export function openFragment(fragment: Fragment, stretch: FragmentInput, frame: 
     access: () => ({ kind: 'spans', spans: [span] }),
     source,
     site,
+    countReads,
     predicate: (row) => tests.every((test) => test(row, frame) === true),
     conditions: () => scanConditions(fragment.conditions, env)(frame, undefined),
     length: { rows: Infinity },

@@ -124,7 +124,16 @@ export class ChangeProgram {
     const given = this.#lookup === undefined ? yield* this.#newRow(frame, 1) : undefined;
     if (key === undefined && given === undefined) return undefined;
     const row = given && this.compiled.checked(given, 'insert', frame);
-    return { frame, key, row, links, lock, triggers, countScans: related.countScans };
+    return {
+      frame,
+      key,
+      row,
+      links,
+      lock,
+      triggers,
+      countScans: related.countScans,
+      write: this.compiled.write,
+    };
   }
 
   *#newRow(frame: Frame, rowsAhead: number | undefined): Steps<Row | undefined> {
@@ -150,7 +159,7 @@ export class ChangeProgram {
     const rules = { checks: checksOf(table), shapes: this.#shapes };
     const { hold, related } = frame.execution;
     must(hold)(writerFor(table, rules, frame, undefined), [codec.withGenerated(row)]);
-    related.countChanges(table.id, 1);
+    related.countChanges(table.id, 'insert', 1);
     return 1;
   }
 
@@ -190,7 +199,8 @@ class FrameSession implements ChangeSession {
   }
 
   countRow(): void {
-    const { tally } = this.#frame.execution;
+    const { tally, related } = this.#frame.execution;
+    related.countReads(this.#compiled.table.id, 'fetch', 1);
     if (tally !== undefined) tally.rows++;
   }
 

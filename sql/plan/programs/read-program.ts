@@ -85,7 +85,8 @@ export class ReadProgram {
   /** The last step of `run`, once the key has been read. */
   resultOf(key: Key, value: Uint8Array | undefined, frame: Frame): MaybePromise<Row | undefined> {
     if (value === undefined) return undefined;
-    const { tally } = frame.execution;
+    const { tally, related } = frame.execution;
+    if (this.lookup !== undefined) related.countReads(this.lookup.codec.table.id, 'fetch', 1);
     if (tally !== undefined) tally.rows++;
     const row = must(this.#read)({ key, value });
     if (!this.#readsRevision) return this.#result(row, frame);

@@ -43,7 +43,8 @@ export class RowLookup {
   /** Computes the key from the parameters, and counts a scan. Returns undefined if no row can qualify. */
   keyOf(frame: Frame): Key | undefined {
     if (!this.#preconditions.test(NO_ROW, frame)) return undefined;
-    if (this.#indexOid !== undefined) frame.execution.related.countScans(this.#indexOid, 1);
+    if (this.#indexOid !== undefined)
+      frame.execution.related.countScans(this.codec.table, this.#indexOid, 1);
     return this.#keysIn(frame)[0];
   }
 

@@ -9,6 +9,21 @@ import type { AccessPath } from '../../optimize/access-path.ts';
 import { isBounded } from '../../optimize/access-path.ts';
 
 /** A read of the whole primary index is a sequential scan, unless it is read `isForOrder`. */
+function isSequential(table: TableDescriptor, path: AccessPath, isForOrder: boolean): boolean {
+  return path.isPrimary && !isBounded(path) && !(isForOrder && table.hasPrimaryKey);
+}
+
+/** Returns the function that counts the rows that a scan has read. */
+export function readCounter(
+  table: TableDescriptor,
+  path: AccessPath,
+  isForOrder = false,
+): (frame: Frame, rows: number) => void {
+  if (isSystemRelation(table)) return () => undefined;
+  const how = isSequential(table, path, isForOrder) ? 'scan' : 'fetch';
+  return ({ execution }, rows) => execution.related.countReads(table.id, how, rows);
+}
+
 export function compileCountedAccess(
   table: TableDescriptor,
   path: AccessPath,
@@ -16,15 +31,14 @@ export function compileCountedAccess(
   isForOrder = false,
 ): CompiledAccess<Frame> {
   const access = compileAccess(table, path, env);
-  const isSequential = path.isPrimary && !isBounded(path) && !(isForOrder && table.hasPrimaryKey);
-  const oid = isSequential ? table.id : path.index.oid;
+  const oid = isSequential(table, path, isForOrder) ? table.id : path.index.oid;
   if (oid === undefined || isSystemRelation(table)) return access;
   const counted =
     <Result>(compute: (frame: Frame) => Result) =>
     (frame: Frame): Result => {
       // Count afterwards, because a computation that has to wait throws and is repeated.
       const result = compute(frame);
-      frame.execution.related.countScans(oid, 1);
+      frame.execution.related.countScans(table, oid, 1);
       return result;
     };
   const { yielding } = access;

@@ -216,7 +216,8 @@ export class ChangeApplier {
           ? this.#insert(changes.slice(from, end), writer)
           : this.#change(change, writer, reads);
       yield* asOwnerOf(this.#ctx, target.table, writing);
-      if (target.tree === undefined) must(this.#ctx.block).changes.add(target.table.id, end - from);
+      if (target.tree === undefined)
+        must(this.#ctx.block).changes.add(target.table.id, change.source.kind, end - from);
       if (this.#yielder.isDue(end - from)) yield* this.#yielder.yieldNow();
       from = end;
     }

@@ -110,7 +110,7 @@ export class ReplicaStatement {
       checks: [],
       writerOf,
       newRowId: () => ctx.shared.kv.uniqueInt(),
-      count: (tableId, rows) => changes.add(tableId, rows),
+      count: (tableId, kind, rows) => changes.add(tableId, kind, rows),
     });
   }
 }

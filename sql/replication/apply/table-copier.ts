@@ -172,7 +172,7 @@ export class TableCopier {
         ports,
       );
     });
-    if (written.tree === undefined) must(ctx.block).changes.add(table.id, count);
+    if (written.tree === undefined) must(ctx.block).changes.add(table.id, 'insert', count);
   }
 
   /** Returns false once nothing is left to delete. */

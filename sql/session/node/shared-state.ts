@@ -25,7 +25,7 @@ import type { StatementCache } from '../run/statement-cache.ts';
 import type { SystemCatalogs } from '../catalog/system-catalogs.ts';
 import type { StatementPlanner } from '../../plan/statement-planner.ts';
 import type { ChangeCounts } from '../../statistics/change-counts.ts';
-import type { TableScanCounts } from '../../statistics/scan-counts.ts';
+import type { UsageCounts } from '../../statistics/usage-counts.ts';
 import type { ConflictStats } from '../stats/conflict-stats.ts';
 import type { StatementStats } from '../../activity/statement-stats.ts';
 import type { CacheMemory } from '../run/cache-memory.ts';
@@ -58,7 +58,7 @@ export interface SharedState {
   readonly catalogCache: CatalogCache;
   /** Counts of row changes committed on this node and not yet reported to the cluster. */
   readonly changes: ChangeCounts;
-  readonly scanCounts: TableScanCounts;
+  readonly usage: UsageCounts;
   readonly statements: StatementCache;
   readonly statementCounts: StatementStats;
   readonly conflictCounts: ConflictStats;

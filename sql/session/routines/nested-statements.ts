@@ -133,7 +133,7 @@ function* asProgram(
   const row = args && (yield* program.runIn(frame, args));
   if (row === undefined && program.isQuery) return undefined;
   const count = row === undefined ? 0 : 1;
-  ctx.related.countChanges(program.compiled.table.id, count);
+  if (args !== undefined) ctx.related.countChanges(program.compiled.table.id, args.write, count);
   return new FewRows(columns, row === undefined || columns === undefined ? [] : [row], count);
 }
 

@@ -7,6 +7,7 @@ import type { ProgramCommit } from '../../../base/kv/row-programs.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { NO_ROW } from '../../compile/frame.ts';
+import type { RowWrite } from '../../exec/scan-tally.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import { checkOutdatedDefaults } from './outdated-defaults.ts';
 import { checkSchemaOfRejection } from '../../plan/changes/rejected-rows.ts';
@@ -124,7 +125,7 @@ function* runChange(
       }
     }
     if (args !== undefined && route === 'row with the commit' && tryDefer(ctx, program, args))
-      return changed(ctx, plan, route, NO_ROW);
+      return changed(ctx, plan, route, NO_ROW, 'update');
     if (program.hasTriggers) return undefined;
     if (ctx.block === undefined) {
       // A leader refuses an INSERT mostly because a check fails, so its checks are then not worth presuming.
@@ -135,7 +136,7 @@ function* runChange(
     if (hasParents && isOwn) yield* wait(shareParents(ctx, plan));
     const row = args && (yield* program.runIn(frame, args));
     if (row === undefined && program.isQuery) return undefined;
-    if (row !== undefined) ctx.related.countChanges(program.compiled.table.id, 1);
+    if (row !== undefined) ctx.related.countChanges(program.compiled.table.id, must(args).write, 1);
     countRoute(ctx, isOwn ? 'row in its own transaction' : 'row in the block');
     return { plan, row };
   } catch (error) {
@@ -192,7 +193,9 @@ export function committed(
   commit: ProgramCommit,
 ): MaybePromise<ProgramResult> {
   ctx.noteCommit(commit.ts);
-  return thenMaybe(write.resultOf(commit), (row) => changed(ctx, plan, 'row at its leader', row));
+  return thenMaybe(write.resultOf(commit), (row) =>
+    changed(ctx, plan, 'row at its leader', row, write.kind),
+  );
 }
 
 /** A deferred change runs at the commit, when the session's state may differ. It therefore gets only its clock. */
@@ -211,10 +214,21 @@ function tryDefer(ctx: SessionContext, program: ChangeProgram, args: ChangeArgum
 }
 
 /** Counts a row that is changed outside the session's transaction. */
-function changed(ctx: SessionContext, plan: Plan, route: RowRoute, row: Row): ProgramResult {
+function changed(
+  ctx: SessionContext,
+  plan: Plan,
+  route: RowRoute,
+  row: Row,
+  kind: RowWrite,
+): ProgramResult {
   const { compiled } = plan.program as ChangeProgram;
   const { block, shared, tally } = ctx;
-  (block ?? shared).changes.add(compiled.table.id, 1);
+  const { id } = compiled.table;
+  if (block === undefined) {
+    shared.changes.add(id, 1);
+    shared.usage.addRows(ctx.databaseCounts, id, kind, 1);
+  } else block.changes.add(id, kind, 1);
+  if (kind !== 'insert') shared.usage.addRows(ctx.databaseCounts, id, 'fetch', 1);
   if (tally !== undefined && compiled.change.kind !== 'insert') tally.rows++;
   countRoute(ctx, route);
   return { plan, row };

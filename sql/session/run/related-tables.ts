@@ -20,9 +20,11 @@ import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 
 export function relatedTables(
   ctx: CatalogContext &
-    SessionWith<'routines' | 'time' | 'triggers' | 'shared.planner' | 'shared.scanCounts'>,
+    SessionWith<
+      'databaseCounts' | 'routines' | 'time' | 'triggers' | 'shared.planner' | 'shared.usage'
+    >,
 ): RelatedTables {
-  const { planner, catalogCache, scanCounts } = ctx.shared;
+  const { planner, catalogCache, usage } = ctx.shared;
   const { triggers } = ctx;
   return {
     *byId(id: number): Steps<TableDescriptor | undefined> {
@@ -39,11 +41,12 @@ export function relatedTables(
     forget: (id) => catalogCache.forget(id),
     triggers,
     lockGuard: new SessionLockGuard(ctx),
-    countChanges(id, rows): void {
-      ctx.block?.changes.add(id, rows);
+    countChanges(id, kind, rows): void {
+      ctx.block?.changes.add(id, kind, rows);
       if (rows > 0 && ctx.routines.isRunning) triggers.noteWritten(id);
     },
-    countScans: (oid, scans) => scanCounts.add(oid, scans, ctx.time.statementMs),
+    countReads: (id, how, rows) => usage.addRows(ctx.databaseCounts, id, how, rows),
+    countScans: (table, oid, scans) => usage.addScans(table, oid, scans, ctx.time.statementMs),
     referrerFilter,
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),

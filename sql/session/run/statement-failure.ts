@@ -33,6 +33,8 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   yield* cacheConflictTable(ctx, blamed);
   let failure = translateError(ctx, blamed);
   ctx.tracker.fail(failure);
+  if (failure instanceof SqlError && failure.sqlState === SQLSTATE.DEADLOCK_DETECTED)
+    ctx.databaseCounts.deadlocks++;
   ctx.tracer?.noteError(failure);
   if (failure instanceof SqlError && failure.retry === 'transaction') ctx.contention.noteConflict();
   if (ctx.block?.isExplicit === true) ctx.block.fail();

@@ -44,6 +44,7 @@ import type { SharedState } from '../node/shared-state.ts';
 import type { Steps, WaitTime } from '../../../base/steps.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import type { StatementTracker } from '../stats/statement-tracker.ts';
+import type { DatabaseCounts } from '../../statistics/usage-counts.ts';
 import type { Effects } from './effects.ts';
 import type { RewindableSession, SessionMark } from './session-mark.ts';
 import type { SessionRandom } from './session-random.ts';
@@ -160,6 +161,7 @@ export interface SessionContext {
   readonly inputEnd: Cancellation;
   /** Aborted when the connection is about to close. A long poll then returns early, without an error. */
   readonly closing: AbortSignal;
+  readonly databaseCounts: DatabaseCounts;
   /** Sends a notice, unless `client_min_messages` suppresses it. */
   notice(sink: Pick<ResultSink, 'notice'>, notice: Notice): void;
   /** Returns a promise if the client is slow to read its notices. It also resolves if the statement is canceled. */
@@ -252,6 +254,7 @@ type Stateless =
   | 'beginBlock'
   | 'ensureBlock'
   | 'leaveBlock'
+  | 'databaseCounts'
   | 'presentBlock'
   | 'inBlock'
   | 'openNested'

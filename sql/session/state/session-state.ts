@@ -130,6 +130,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     mark: () => this.block?.openObjects?.mark(),
     rewind: (mark) => this.block?.openObjects?.rewind(mark),
   };
+  readonly databaseCounts: SessionContext['databaseCounts'];
   readonly related: RelatedTables;
   readonly pause = (): Promise<void> => {
     if (isHeapExhausted()) this.abort(heapExhausted());
@@ -184,6 +185,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.effects = effects ?? new Effects(this.recorder);
     this.shared = shared;
     this.options = options;
+    this.databaseCounts = shared.usage.ofDatabase(shared.catalogCache.database);
     this.waited = { clock: shared.env.clock, ms: 0 };
     this.#roles = rolesIn(INITIAL_ROLES, shared.catalogCache.database);
     const user = new SessionUser(options.user, roleOid, () => this.roles);

@@ -266,7 +266,7 @@ function* copyIn(
   const count = yield* copyFrom(target, input, format, ports);
   scope.end();
   yield* ctx.routines.around(tablesOf(into), references.finish());
-  if (tree === undefined) block.changes.add(table.id, count);
+  if (tree === undefined) block.changes.add(table.id, 'insert', count);
   return `COPY ${count}`;
 }
 
@@ -312,7 +312,7 @@ function* writerInto(
     checks: [],
     writerOf,
     newRowId: () => ctx.shared.kv.uniqueInt(),
-    count: (tableId, rows) => changes.add(tableId, rows),
+    count: (tableId, kind, rows) => changes.add(tableId, kind, rows),
   });
 }
 

@@ -18,6 +18,7 @@ export class TableOutput implements Operator {
   readonly #read: RowReader;
   readonly #cursor: KvCursor | undefined;
   readonly #yielder: Yielder;
+  readonly #countReads: (rows: number) => void;
   #parts: PackedPart[] = [];
   #rowCount = 0;
 
@@ -28,7 +29,8 @@ export class TableOutput implements Operator {
   ) {
     const codec = codecOf(table);
     this.#read = codec.narrowReaderOf(ordinals);
-    ctx.related.countScans(table.id, 1);
+    ctx.related.countScans(table, table.id, 1);
+    this.#countReads = (rows) => ctx.related.countReads(table.id, 'scan', rows);
     this.#cursor = ctx.block?.txn.scan(codec.span, codec.fence);
     this.#yielder = new Yielder(execPorts(ctx));
   }
@@ -38,6 +40,7 @@ export class TableOutput implements Operator {
     const batch = yield* this.#rowCount < SHORT_TABLE_ROWS
       ? this.#nextRows(this.#cursor)
       : this.#nextPacked(this.#cursor);
+    this.#countReads(batch?.length ?? 0);
     this.#rowCount += batch?.length ?? 0;
     yield* this.#yielder.after(batch?.length ?? 0);
     return batch;

@@ -61,7 +61,7 @@ function* writeAsOwner(
   const leave = ctx.settings.enterRestricted(view, ownerOf(view));
   try {
     const count = yield* restarting(ctx, write, { isWriting: true });
-    ctx.block?.changes.add(view.id, count);
+    ctx.block?.changes.add(view.id, 'insert', count);
     return count;
   } finally {
     leave();

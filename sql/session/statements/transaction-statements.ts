@@ -34,7 +34,10 @@ import { findSnapshot } from '../transaction/exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';
 
-type RollbackContext = Pick<SessionContext, 'block' | 'leaveBlock' | 'portals' | 'settings'>;
+type RollbackContext = Pick<
+  SessionContext,
+  'block' | 'databaseCounts' | 'leaveBlock' | 'portals' | 'settings'
+>;
 
 export function begin(
   ctx: SessionContext,
@@ -305,14 +308,23 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
 /** Cleans up the session's state after its transaction has committed. */
 export function endCommitted(
   ctx: SessionWith<
-    'advisory' | 'contention' | 'effects' | 'leaveBlock' | 'portals' | 'settings' | 'shared.changes'
+    | 'advisory'
+    | 'contention'
+    | 'effects'
+    | 'leaveBlock'
+    | 'portals'
+    | 'settings'
+    | 'databaseCounts'
+    | 'shared.changes'
+    | 'shared.usage'
   >,
   block: TransactionBlock,
 ): void {
   // TXN-25: no rerun crosses a commit.
   ctx.effects.noteLasting('it committed');
   block.catalog.onCommitted();
-  block.changes.addTo(ctx.shared.changes);
+  block.changes.addTo(ctx.shared, ctx.databaseCounts);
+  ctx.databaseCounts.commits++;
   block.releaseMemory();
   ctx.leaveBlock('ended');
   ctx.contention.noteCommitted();
@@ -335,6 +347,7 @@ export function* rollBackAndWait(ctx: RollbackContext): Steps<void> {
 export function abandonBlock(ctx: RollbackContext): void {
   const { block } = ctx;
   if (block === undefined) return;
+  ctx.databaseCounts.rollbacks++;
   ctx.leaveBlock('ended');
   block.rollback();
   block.releaseMemory();

@@ -27,7 +27,7 @@ import type {
   TableLock,
 } from '../../activity/known-session.ts';
 import type { Settings, SettingsMark } from '../settings/settings.ts';
-import { ChangeCounts } from '../../statistics/change-counts.ts';
+import { TransactionChanges } from '../../statistics/change-counts.ts';
 import type { TransactionModes } from '../../parser/ast/ast-statement.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import type { FencingTokens } from '../../coord/fencing/fencing-tokens.ts';
@@ -74,7 +74,7 @@ export class TransactionBlock {
   txn: SessionTxn;
   readonly catalog: TxnCatalog;
   /** Changed rows per table, including changes that were rolled back to a savepoint. */
-  changes: ChangeCounts;
+  changes: TransactionChanges;
   /** Locks taken with LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** Undefined until the block calls `coord.fence`. */
@@ -143,7 +143,7 @@ export class TransactionBlock {
     this.catalog = parts.catalog;
     this.startMs = parts.start.ms;
     this.drawOrder = parts.within?.drawOrder ?? new DrawOrder(parts.start);
-    this.changes = parts.within?.changes ?? new ChangeCounts();
+    this.changes = parts.within?.changes ?? new TransactionChanges();
     this.#advisory = parts.advisory;
     this.#portals = parts.portals;
     this.#portalsAtBegin = parts.portals.count;
@@ -338,7 +338,7 @@ export class TransactionBlock {
     this.#savepoints = start.savepoints.map((each) => ({ ...each, mark, advisoryCount, bytes: 0 }));
     this.#deferred = this.routinesInForce = this.fencingTokens = undefined;
     [this.isExplicit, this.isReadOnly, this.isFresh] = [start.isExplicit, start.isReadOnly, true];
-    [this.changes, this.tableLocks] = [new ChangeCounts(), NO_LOCKS];
+    [this.changes, this.tableLocks] = [new TransactionChanges(), NO_LOCKS];
     catalog.useNewest();
     return {
       keep: () => {

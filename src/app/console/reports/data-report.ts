@@ -5,7 +5,7 @@ import type { IndexDescriptor, TableDescriptor } from '../../../../sql/catalog/d
 import { DatabaseKeys } from '../../../../sql/catalog/store/catalog-keys.ts';
 import { RangeContents } from '../../../../sql/monitoring/range-contents.ts';
 import type { TableDirectory } from '../../../../sql/monitoring/table-directory.ts';
-import type { ClusterScans } from '../../../../sql/monitoring/cluster-scans.ts';
+import type { ClusterScans } from '../../../../sql/monitoring/cluster-usage.ts';
 import { indexSpansOf } from '../../../../sql/statistics/span-sizes.ts';
 import { TABLES_LISTED_MAX, UNUSED_LISTED_MAX } from '../bounds.ts';
 import { Refusal } from '../calls.ts';

@@ -17,7 +17,7 @@ import { materializedOf } from '../../../../sql/catalog/tables/table-kinds.ts';
 import { systemCollations } from '../../../../sql/catalog/types/collations.ts';
 import { quoteIdentifier } from '../../../../sql/parser/print/print.ts';
 import { indexText } from '../../../../sql/pg-catalog/deparse/definition-texts.ts';
-import type { ClusterScans } from '../../../../sql/monitoring/cluster-scans.ts';
+import type { ClusterScans } from '../../../../sql/monitoring/cluster-usage.ts';
 import type { Amount, IndexSummary, Placement, TableSummary } from './data-types.ts';
 import type { VisibleDatabase } from './visible-databases.ts';
 import { DEFAULT_FORMAT } from '../../../../sql/types/format-context.ts';
