@@ -7,6 +7,7 @@ export const COUNTER_DESCRIPTIONS = {
   'Raft log': {
     logSyncs: 'Durable writes to the Raft log, with O_DSYNC or fdatasync.',
     logSyncMs: 'Total time that durable writes to the Raft log took.',
+    logStallMs: 'Time for which the current write to the Raft log has been waiting for the disk.',
     logBytes: 'Bytes written to the Raft log.',
     logEntries: 'Entries written to the Raft log.',
     logBatches:

@@ -46,6 +46,8 @@ const STEADY_MS = 5000;
  * up.
  */
 const LAG_MAX = 1000;
+/** A target whose log is this far behind in time may have a hung disk, and could then not win its election. */
+const LAG_MAX_MS = 1000;
 /** Maximum number of leadership transfers started in one pass. */
 const MOVES_MAX = 32;
 
@@ -109,7 +111,9 @@ export class LeaderManager {
 
   /** Chooses which node in `able` should lead the range when this node gives it up. */
   successorOf(group: RaftGroup, able: readonly NodeId[]): NodeId | undefined {
-    return nextLeader(this.#rangeAs(group, able));
+    const lagging = group.laggingFor(LAG_MAX_MS);
+    const current = able.filter((peer) => !lagging.includes(peer));
+    return nextLeader(this.#rangeAs(group, current.length > 0 ? current : able));
   }
 
   /**
@@ -164,7 +168,10 @@ export class LeaderManager {
     const { isFit } = this.#ports;
     const isSteady = (peer: NodeId): boolean =>
       now - (this.#upSinceMs.get(peer) ?? now) >= STEADY_MS;
-    return group.followers(LAG_MAX).filter((peer) => isSteady(peer) && isFit(peer));
+    const lagging = group.laggingFor(LAG_MAX_MS);
+    return group
+      .followers(LAG_MAX)
+      .filter((peer) => isSteady(peer) && !lagging.includes(peer) && isFit(peer));
   }
 
   #rangeAs(group: RaftGroup, able: readonly NodeId[]): LedRange {

@@ -325,6 +325,19 @@ export class RaftGroup {
     return mark;
   }
 
+  /** On the leader, returns the replicas that have not stored an entry that was proposed `ms` ago and has committed. */
+  laggingFor(ms: number): NodeId[] {
+    const { self, env } = this.#host;
+    const lags = this.appendTimes?.lagsOf(this.#raft, self, env.clock.monotonicMs()) ?? [];
+    return lags.flatMap((lag) => (lag.ms > ms ? lag.nodeId : []));
+  }
+
+  stepDown(): void {
+    this.wake();
+    this.#raft.stepDown();
+    this.#ports.schedule(this);
+  }
+
   reportUnreachable(peer: NodeId): void {
     this.#raft.reportUnreachable(peer);
   }

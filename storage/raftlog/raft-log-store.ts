@@ -336,6 +336,11 @@ export class RaftLogStore {
     return this.#options.isGroupCommit;
   }
 
+  /** A number that identifies the durable write in progress, or undefined if there is none. */
+  get pendingWrite(): number | undefined {
+    return this.#isFlushing ? this.#stats.syncs : undefined;
+  }
+
   stats(): LogStats {
     return this.#stats;
   }

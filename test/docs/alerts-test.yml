@@ -371,3 +371,17 @@ tests:
         exp_samples:
           - labels: '{condition="clock-gap",severity="warning",job="q"}'
             value: 1
+
+  - name: a disk hangs
+    interval: 30s
+    input_series:
+      - series: quorate_log_stall_seconds{job="q",instance="a"}
+        values: 0+30x40
+      - series: quorate_log_stall_seconds{job="q",instance="b"}
+        values: 0.5+0x40
+    promql_expr_test:
+      - expr: count by (condition, severity, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{condition="hung-disk",severity="warning",instance="a"}'
+            value: 1

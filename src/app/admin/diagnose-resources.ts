@@ -8,10 +8,18 @@ import { causeOfDelay } from './diagnose-incidents.ts';
 
 export function resourceFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
   return [
+    ...nodes.flatMap(hungDiskFindings),
     ...nodes.flatMap((node) => slowDiskFindings(node, nodes)),
     ...nodes.flatMap(diskSpaceFindings),
     ...nodes.flatMap(processFindings),
   ];
+}
+
+function hungDiskFindings({ nodeId, host, dataDir, counters }: NodeStatus): readonly Finding[] {
+  const stallMs = counters.logStallMs ?? 0;
+  if (stallMs < THRESHOLDS.diskStallMs) return [];
+  const text = `its disk hangs: a write to ${dataDir ?? 'its data directory'} on ${host} has not returned for ${formatDuration(stallMs)}: check the disk and the kernel's log, or stop the node`;
+  return [aboutNode(nodeId, 'hung-disk', text)];
 }
 
 function slowDiskFindings(node: NodeStatus, nodes: readonly NodeStatus[]): readonly Finding[] {

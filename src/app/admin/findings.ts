@@ -15,6 +15,7 @@ export const CONDITIONS = [
   'under-replicated',
   'shared-host',
   'partition',
+  'hung-disk',
   'slow-disk',
   'disk-space',
   'disk-filling',
@@ -67,6 +68,8 @@ export const THRESHOLDS = {
   roundTripMs: 100,
   clockOffsetMs: 100,
   clockGapMs: CLOCK_GAP_MAX_MS,
+  /** A disk hangs if one write to the Raft log has waited this long. */
+  diskStallMs: 3000,
   /** A disk is slow from this median sync time. Shared and rotating disks stay below it. */
   syncMs: 25,
   /** A slow disk is a warning at this many times the time of its peers or its usual time, or at `syncAloneMs`. */

@@ -21,6 +21,8 @@ export interface HttpAddress {
 export interface NodeAnswer {
   readonly isOk: boolean;
   readonly text: string;
+  /** See `QueriedNode.isFrozen`. */
+  readonly isFrozen?: boolean;
   /** Absent if there was no HTTP response. */
   readonly response?: {
     readonly status: number;
@@ -60,12 +62,14 @@ export async function queryNode(
   // Import `node:https` only when it is needed, because it is also slow to load.
   const get = https === undefined ? http.get : (await import('node:https')).get;
   return new Promise((resolve) => {
+    let isConnected = false;
     const fail = ({ message, code }: NodeJS.ErrnoException): void => {
       const reason = https === undefined ? '' : `: ${withoutNodeAdvice(message)}`;
       const isOtherProtocol = code?.startsWith('HPE_') === true;
       resolve({
         isOk: false,
         text: isOtherProtocol ? wrongPort('it does not speak HTTP') : NO_RESPONSE + reason,
+        ...(isConnected && options.signal.aborted && { isFrozen: true }),
       });
     };
     const take = (response: http.IncomingMessage): void => {
@@ -84,7 +88,9 @@ export async function queryNode(
       });
       response.on('error', fail);
     };
-    get({ ...options, ...https }, take).on('error', fail);
+    get({ ...options, ...https }, take)
+      .on('error', fail)
+      .on('socket', (socket) => socket.once('connect', () => (isConnected = true)));
   });
 }
 
@@ -92,17 +98,19 @@ export interface StatusAnswer {
   readonly status?: NodeStatus;
   /** A human-readable reason why there is no status. */
   readonly problem?: string;
+  readonly isFrozen?: boolean;
 }
 
 export async function queryStatus(address: HttpAddress): Promise<StatusAnswer> {
-  const { isOk, text, response } = await queryNode(address, '/status');
+  const { isOk, text, response, isFrozen } = await queryNode(address, '/status');
   if (isOk) {
     const status = statusIn(text);
     return status === undefined ? { problem: wrongPort('another program answers') } : { status };
   }
   // Another program may be listening on the port, so accept only a short printable message.
   const [message] = /^[\x20-\x7e]{1,300}/.exec(text) ?? [];
-  if (response === undefined) return { problem: message ?? NO_RESPONSE };
+  if (response === undefined)
+    return { problem: message ?? NO_RESPONSE, ...(isFrozen === true && { isFrozen }) };
   const isRefusal = REFUSALS.includes(response.status) && response.type.startsWith('text/plain');
   if (isRefusal && message !== undefined) return { problem: message };
   const isConsole = message === CONSOLE_PORT_TEXT;

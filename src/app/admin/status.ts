@@ -62,6 +62,8 @@ export interface NodeStatus {
   readonly rssBytes: number;
   readonly memory: MemoryStatus;
   readonly disk: DiskSpace;
+  /** The path of the data directory. Absent in version 6 and older. */
+  readonly dataDir?: string | undefined;
   /**
    * The V8 garbage collection pauses that were longer than every later pause, oldest first. To find the longest pause
    * since an earlier reading, take the first one that ended after that reading's `uptimeMs`.
@@ -198,10 +200,13 @@ export interface ProcessUsage {
   readonly heapLimitBytes: number;
   readonly externalBytes: number;
   readonly disk: DiskSpace;
+  readonly dataDir?: string;
   readonly counters: Readonly<Record<string, number>>;
 }
 
 export interface QueriedNode {
+  /** True if the node's port accepted a connection, but the process did not answer in time. */
+  readonly isFrozen?: boolean;
   /** The node's HTTP address, such as `10.0.0.1:7480`, or another name for it. */
   readonly address: string;
   /** The node's id, if it is known without a status. */

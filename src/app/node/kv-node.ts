@@ -59,6 +59,7 @@ import { Transport } from '../../../cluster/transport/transport.ts';
 import type { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import type { RaftLogStore } from '../../../storage/raftlog/raft-log-store.ts';
 import type { NodeConfig } from './config.ts';
+import { DiskStallMonitor } from './disk-stall-monitor.ts';
 import type { DurableState } from './durable-state.ts';
 import { LeaderFitnessMonitor } from './leader-fitness-monitor.ts';
 import type { Gateway } from './gateway.ts';
@@ -117,6 +118,7 @@ export abstract class KvNode {
   readonly #closedTimes: ClosedTimestamps;
   readonly #gateway: Gateway;
   readonly #fitness: LeaderFitnessMonitor;
+  protected readonly diskStalls: DiskStallMonitor;
   readonly #disks: DiskMonitor;
   readonly space: ClusterSpace;
   /** True once the transport has stopped and the node's files are being closed. */
@@ -212,6 +214,7 @@ export abstract class KvNode {
     this.#transfers = this.#makeTransfers();
     this.#disks = this.#makeDiskMonitor();
     this.store = this.#makeStore(ceiling, durable.recovered);
+    this.diskStalls = new DiskStallMonitor(env, this.raftLog, this.store);
     this.#closedTimes = new ClosedTimestamps({
       env,
       transport,
@@ -621,6 +624,7 @@ export abstract class KvNode {
       clock: this.clock,
       store: this.store,
       gateway: this.#gateway,
+      diskStalls: this.diskStalls,
       isUp: (node) => this.#isUp(node),
     });
   }
@@ -628,6 +632,7 @@ export abstract class KvNode {
   /** Runs the periodic checks of the parts. */
   protected poll(): void {
     this.raftLog.sealIfIdle().catch(this.#onFatal);
+    this.diskStalls.check();
     this.#fitness.check();
     this.clocks.poll();
     this.upgrade.poll();

@@ -150,6 +150,7 @@ const GAUGES: readonly string[] = [
   'diskUsedBytes',
   'certificatesLeftMs',
   'clockGapMs',
+  'logStallMs',
   'protectionAgeMs',
   'protectionLeftMs',
   'repairsLastDay',

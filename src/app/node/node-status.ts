@@ -45,6 +45,7 @@ export interface NodeParts {
   readonly network: NetworkStatus;
   readonly env: Env;
   readonly clock: QuorumClock;
+  readonly diskStallMs: number;
   readonly clockGapMs: number;
   readonly store: Store;
   readonly transport: Transport;
@@ -87,6 +88,7 @@ export function statusOf(node: NodeParts): NodeStatus {
     rssBytes: usage.rssBytes,
     gcLongest: usage.gcLongest,
     disk: usage.disk,
+    dataDir: usage.dataDir,
     memory: memoryStatus(config.settings, usage),
     ranges: [...node.store.groups()].map((group, i) => rangeStatus(group, node.explained[i]?.why)),
     backups: node.backups?.filter(({ kind }) => kind !== 'restore').map(backupStatus),
@@ -159,6 +161,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
   return {
     logSyncs: log.syncs,
     logSyncMs: log.syncMs,
+    logStallMs: Math.round(node.diskStallMs),
     logBytes: log.bytes,
     logEntries: log.entries,
     logBatches: log.batches,

@@ -1,7 +1,7 @@
 /**
  * Detects that a node that has started cannot serve any statement. Every statement needs a majority of the quorum
  * clock's acceptors, and the leader of the range that stores the catalog. Other ranges do not count: a load balancer
- * must not drop all nodes because one table is unavailable.
+ * must not drop all nodes because one table is unavailable. A hung disk counts if other nodes work without it.
  *
  * An outage is reported only after a grace period in responsive time, so that an election or a stall does not count. It
  * ends as soon as its cause does. While the cluster is healthy, the detector only reads local state, and sends nothing.
@@ -14,6 +14,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { MajorityMonitor } from '../../../cluster/transport/majority-monitor.ts';
+import type { DiskStallMonitor } from './disk-stall-monitor.ts';
 import type { Gateway } from './gateway.ts';
 
 /** Longer than an election, and shorter than the time for which a statement waits for a leader or for the clock. */
@@ -26,6 +27,7 @@ interface OutagePorts {
   readonly majority: MajorityMonitor;
   readonly clock: QuorumClock;
   readonly store: Store;
+  readonly diskStalls: DiskStallMonitor;
   readonly gateway: Pick<Gateway, 'kv' | 'router'>;
   /** True for this node, and for the peers that it can reach. */
   readonly isUp: (node: NodeId) => boolean;
@@ -45,8 +47,9 @@ export class OutageDetector {
 
   /** Says why the node cannot serve. Undefined if it can. */
   get outage(): string | undefined {
-    const { majority, clock } = this.#ports;
+    const { majority, clock, diskStalls } = this.#ports;
     if (majority.isPartitioned) return 'this node cannot reach a majority of the cluster';
+    if (diskStalls.isOvertaken) return 'the disk of this node does not respond';
     const isClockStuck =
       this.#hasLasted(this.#round?.sinceMs, OUTAGE_AFTER_MS) &&
       this.#round?.number === clock.oldestOpenRound;

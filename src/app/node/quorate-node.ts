@@ -280,6 +280,7 @@ export class QuorateNode extends KvNode {
       network: networkStatus?.() ?? { warnings: [], certificatesExpireMs: undefined },
       env: this.env,
       clock: this.clock,
+      diskStallMs: this.diskStalls.stallMs,
       clockGapMs: this.clocks.history().gapMs,
       store: this.store,
       transport: this.transport,

@@ -361,7 +361,11 @@ async function openNode(
     usage: () => {
       const used = usage();
       const more = { repairsLastDay: repair.countToday, diskUsedBytes: dataSize() };
-      return { ...used, counters: { ...used.counters, ...(more satisfies DescribedCounters) } };
+      return {
+        ...used,
+        dataDir: dir,
+        counters: { ...used.counters, ...(more satisfies DescribedCounters) },
+      };
     },
     networkStatus: () => networkStatusOf(services),
     makeSessions: (kv, isReady, backups) =>

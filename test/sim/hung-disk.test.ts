@@ -1,0 +1,76 @@
+/** A node whose disk hangs gives up its leaderships, but only if the other nodes can do better. */
+import { expect, it } from 'vitest';
+import { must } from '../../base/assert.ts';
+import { diagnose } from '../../src/app/admin/diagnose.ts';
+import type { NodeStatus } from '../../src/app/admin/status.ts';
+import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import { SimClient } from '../../src/app/sim/client.ts';
+import { SimWorld } from '../../src/app/sim/world.ts';
+
+const HANG_MS = 60_000;
+const UPDATE = 'UPDATE t SET n = n + 1';
+
+/** Node 1 is the preferred leader of the table, and the client uses node 2. */
+async function start() {
+  const world = new SimWorld(Number(process.env.SIM_SEED ?? 1));
+  const cluster = new EmbeddedCluster(world, {
+    size: 3,
+  });
+  await cluster.start();
+  const client = await world.settle(SimClient.connect(world, cluster, 2));
+  const query = (text: string): Promise<unknown> => world.settle(client.query(text));
+  await query('CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (9, 0)');
+  await query('ALTER TABLE t SPLIT AT VALUES (5)');
+  await query("ALTER TABLE t LEADER PREFERENCE 'node=1'");
+  await world.run(15_000);
+  const status = (id: number): NodeStatus => must(cluster.at(id).node).status();
+  const ledCount = (): number => status(1).ranges.filter(({ isLeader }) => isLeader).length;
+  const terms = (): number[] => status(2).ranges.map(({ term }) => term);
+  expect(ledCount()).toBeGreaterThan(1);
+  return { world, cluster, query, status, ledCount, terms };
+}
+
+it('the node leads nothing while its disk hangs, and leads again afterward', async () => {
+  const { world, cluster, query, status, ledCount, terms } = await start();
+  cluster.at(1).syncDelayMs = () => HANG_MS;
+  await world.run(10_000);
+  cluster.at(1).syncDelayMs = undefined;
+  expect(ledCount()).toBe(0);
+  expect(status(1).whyNotReady).toContain('disk');
+  const { findings } = diagnose([1, 2, 3].map((id) => ({ address: `${id}`, status: status(id) })));
+  expect(findings.filter(({ id }) => id === 'hung-disk')).toMatchObject([{ node: 1 }]);
+
+  const before = terms();
+  for (let i = 0; i < 20; i++) {
+    await query(UPDATE);
+    await world.run(1000);
+  }
+  expect(terms()).toEqual(before);
+
+  await world.run(HANG_MS - 15_000);
+  expect(status(1).isReady).toBe(true);
+  expect(ledCount()).toBeGreaterThan(1);
+  expect(await query('SELECT n FROM t')).toEqual([['20'], ['20']]);
+});
+
+it('a follower whose disk hangs is not offered a leadership', async () => {
+  const { world, cluster, query, terms } = await start();
+  cluster.at(3).syncDelayMs = () => HANG_MS;
+  await query(UPDATE);
+  await world.run(3000);
+  const before = terms();
+  await query("ALTER TABLE t LEADER PREFERENCE 'node=3'");
+  await world.run(10_000);
+  expect(terms()).toEqual(before);
+});
+
+it.each(['all disks are slow', 'another node is down'])('the leader stays if %s', async (cause) => {
+  const { world, cluster, ledCount, terms } = await start();
+  if (cause === 'another node is down') cluster.crash(3);
+  await world.run(5000);
+  const before = [ledCount(), terms()];
+  const slow = cause === 'all disks are slow' ? cluster.machines : [cluster.at(1)];
+  for (const machine of slow) machine.syncDelayMs = () => world.random.int(2000, 8000);
+  await world.run(30_000);
+  expect([ledCount(), terms()]).toEqual(before);
+});
