@@ -5,7 +5,7 @@
 import { QuorateError } from './errors.ts';
 import type { MaybePromise } from './maybe-promise.ts';
 
-export class ScratchError extends QuorateError<'scratch_full' | 'scratch_io'> {
+export class ScratchError extends QuorateError<'scratch_full' | 'scratch_io' | 'scratch_shortage'> {
   override readonly name = 'ScratchError';
 }
 

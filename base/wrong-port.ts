@@ -42,8 +42,8 @@ export function answerToSql(
   return { bytes: Buffer.concat([head, body]), isLast: true };
 }
 
-export function answerToHttp(text: string): Buffer {
-  const head = 'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n';
+export function answerToHttp(text: string, status = '400 Bad Request'): Buffer {
+  const head = `HTTP/1.1 ${status}\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n`;
   return Buffer.from(`${head}${text}\n`);
 }
 

@@ -21,7 +21,11 @@ export function fromKv(error: unknown): unknown {
   if (error instanceof KvError) return sqlErrorOf(error);
   if (error instanceof MembershipError) return membershipError(error);
   if (error instanceof BackupError) return backupError(error);
-  if (error instanceof ScratchError) return scratchFileError(error);
+  if (error instanceof ScratchError)
+    return scratchFileError(
+      error,
+      'Free disk space on the node, or write less data in one transaction.',
+    );
   return isTextTooLong(error)
     ? new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'requested length too large', { cause: error })
     : error;
@@ -53,18 +57,13 @@ function backupError(error: BackupError): SqlError {
   return new SqlError(BACKUP_STATES[error.code], error.message, { hint: error.hint, cause: error });
 }
 
-function scratchFileError(error: ScratchError): SqlError {
-  const isFull = error.code === 'scratch_full';
-  return new SqlError(
-    isFull ? SQLSTATE.DISK_FULL : SQLSTATE.IO_ERROR,
-    `could not spill rows to a scratch file: ${error.message}`,
-    {
-      hint: isFull
-        ? 'Free disk space on the node, or write less data in one transaction.'
-        : undefined,
-      cause: error,
-    },
-  );
+export function scratchFileError(cause: ScratchError, hintIfFull: string): SqlError {
+  const message = `could not spill rows to a scratch file: ${cause.message}`;
+  if (cause.code === 'scratch_io') return new SqlError(SQLSTATE.IO_ERROR, message, { cause });
+  if (cause.code === 'scratch_full')
+    return new SqlError(SQLSTATE.DISK_FULL, message, { hint: hintIfFull, cause });
+  const hint = "Try again later, or raise the node's limit on open files (ulimit -n).";
+  return new SqlError(SQLSTATE.INSUFFICIENT_RESOURCES, message, { hint, cause });
 }
 
 /** Detects V8's limit on string length, about 2^29 characters, which any function or operator may hit. */

@@ -34,6 +34,8 @@ export interface LevelEngineOptions {
    */
   readonly fileBytesMax: number;
   readonly openFilesMax: number;
+  /** Delays a batch or compaction, which may make LevelDB open files. It does not recover if that fails. */
+  readonly beforeWrite?: () => Promise<void>;
   /** Called after each synced batch, for platforms on which LevelDB's own sync does not flush the drive's cache. */
   readonly afterSync?: (() => Promise<void>) | undefined;
 }
@@ -124,6 +126,7 @@ export class LevelEngine implements Engine {
         if (value === undefined) batch.del(bytes);
         else batch.put(bytes, asBuffer(value));
       }
+      await this.#options.beforeWrite?.();
       await batch.write({ sync: options.sync });
       if (options.sync) await this.#options.afterSync?.();
     } catch (error) {
@@ -168,6 +171,7 @@ export class LevelEngine implements Engine {
 
   async compact(start: string, end: string): Promise<void> {
     const from = Buffer.from(start, 'latin1');
+    await this.#options.beforeWrite?.();
     await this.#level.compactRange(from, Buffer.from(end, 'latin1')).catch(fail);
   }
 }

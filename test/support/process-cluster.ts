@@ -216,6 +216,10 @@ export class ProcessCluster {
     return this.#peerPorts.get(id) ?? 0;
   }
 
+  pidOf(id: number): number | undefined {
+    return this.#running.get(id)?.child.pid;
+  }
+
   isRunning(id: number): boolean {
     return this.#running.has(id);
   }

@@ -9,6 +9,7 @@ import v8 from 'node:v8';
 import type { DescribedCounters } from '../../counter-descriptions.ts';
 import type { GcPause, GcMonitor } from './heap/gc-pauses.ts';
 import { watchGc } from './heap/gc-pauses.ts';
+import { lastKnown } from './shortage.ts';
 
 export interface ProcessUsage {
   /** Time since the process started, on the same clock as `gcLongest`. */
@@ -42,6 +43,9 @@ export function watchProcess(dataDir: string): () => ProcessUsage {
   const gc = watchGc();
   const delays = monitorEventLoopDelay({ resolution: SAMPLE_MS });
   delays.enable();
+  // On Linux, this opens a file.
+  const memoryUsage = lastKnown(() => process.memoryUsage());
+  const diskSpace = lastKnown(() => diskSpaceOf(dataDir));
   let loopLateMs = 0;
   return () => {
     const { user, system } = process.cpuUsage();
@@ -59,11 +63,11 @@ export function watchProcess(dataDir: string): () => ProcessUsage {
       loopLateMsMax,
       loopSamples: count,
     } satisfies DescribedCounters;
-    const { rss, heapUsed, external } = process.memoryUsage();
+    const { rss, heapUsed, external } = memoryUsage();
     const memory = { rssBytes: rss, heapUsedBytes: heapUsed, externalBytes: external };
     return {
       uptimeMs: performance.now(),
-      disk: diskSpaceOf(dataDir),
+      disk: diskSpace(),
       gcLongest: gc.longest.list(),
       ...memory,
       heapLimitBytes: heapLimitBytes(),

@@ -8,11 +8,10 @@ import type { ScratchFile, ScratchFiles } from '../../../base/scratch.ts';
 import { ScratchError } from '../../../base/scratch.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import { SqlError } from '../../errors/sql-error.ts';
-import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { readRow, writeRow } from './datum-codec.ts';
+import { scratchFileError } from '../../errors/from-kv.ts';
 
 const BLOCK_BYTES = 32 << 10;
 
@@ -98,15 +97,8 @@ function rowsIn(block: Uint8Array): Batch {
 
 function throwScratchError(error: unknown): never {
   if (!(error instanceof ScratchError)) throw error;
-  const isFull = error.code === 'scratch_full';
-  throw new SqlError(
-    isFull ? SQLSTATE.DISK_FULL : SQLSTATE.IO_ERROR,
-    `could not spill rows to a scratch file: ${error.message}`,
-    {
-      hint: isFull
-        ? 'Free disk space on the node, increase work_mem, or process fewer rows.'
-        : undefined,
-      cause: error,
-    },
+  throw scratchFileError(
+    error,
+    'Free disk space on the node, increase work_mem, or process fewer rows.',
   );
 }

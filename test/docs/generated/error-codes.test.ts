@@ -111,6 +111,10 @@ const EXITS: Readonly<Record<keyof typeof exitCodes, Advice>> = {
     'The node found [damaged data](../operate/recover.md#damaged-data).',
     'Restart it, and it repairs itself.',
   ],
+  RESTART_AFTER_SHORTAGE: [
+    'The host ran [short of file descriptors or memory](../operate/troubleshoot.md#too-many-open-files).',
+    'Restart it.',
+  ],
 };
 
 const CODE_OF_CONSTANT = new Map<string, string>(Object.entries(SQLSTATE));

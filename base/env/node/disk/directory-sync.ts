@@ -10,6 +10,7 @@
  */
 import fs from 'node:fs';
 import process from 'node:process';
+import { despiteShortage } from '../shortage.ts';
 
 type Platform = typeof process.platform;
 
@@ -30,7 +31,7 @@ export async function syncDirectory(
 ): Promise<void> {
   const target = targetOf(change, platform);
   if (target === undefined) return;
-  const handle = await fs.promises.open(target.path, target.flags);
+  const handle = await despiteShortage(() => fs.promises.open(target.path, target.flags));
   try {
     await handle.sync();
   } finally {

@@ -9,7 +9,7 @@
  *
  * `sync` and `writeDurably` block the event loop as long as the disk is fast (sync-mode.ts), because using the thread
  * pool would cost more. A failed sync is reported and never retried: the kernel may have dropped the dirty pages, and a
- * second attempt would succeed without writing them.
+ * second attempt would succeed without writing them. Opening and reading wait for the end of a shortage (shortage.ts).
  *
  * On Linux, `open` uses O_DSYNC, so that one system call does the work of a write and an fdatasync, including the flush
  * of the drive's cache (see open(2)). On other systems that flag guarantees less than libuv's fdatasync (F_FULLFSYNC on
@@ -25,6 +25,7 @@ import type { Disk, DiskErrorCode, DiskFile } from '../../disk.ts';
 import { DiskError } from '../../disk.ts';
 import { syncDirectory } from './directory-sync.ts';
 import { SyncMode } from './sync-mode.ts';
+import { despiteShortage } from '../shortage.ts';
 
 const TEMPORARY_SUFFIX = '.part';
 const ZEROS = Buffer.alloc(1 << 20);
@@ -66,7 +67,9 @@ export class NodeDisk implements Disk {
 
   list(): Promise<string[]> {
     return attempt('list', async () => {
-      const entries = await fs.promises.readdir(this.#directory, { withFileTypes: true });
+      const entries = await despiteShortage(() =>
+        fs.promises.readdir(this.#directory, { withFileTypes: true }),
+      );
       const files = entries.filter(
         (entry) => entry.isFile() && !entry.name.endsWith(TEMPORARY_SUFFIX),
       );
@@ -76,7 +79,7 @@ export class NodeDisk implements Disk {
 
   open(name: string): Promise<DiskFile> {
     return attempt(`open ${name}`, async () => {
-      const handle = await fs.promises.open(this.#path(name), OPEN_FLAGS);
+      const handle = await despiteShortage(() => fs.promises.open(this.#path(name), OPEN_FLAGS));
       return new NodeDiskFile(name, { handle, hasDsync: HAS_DSYNC }, this.#mode);
     });
   }
@@ -102,7 +105,7 @@ export class NodeDisk implements Disk {
   readAll(name: string): Promise<Buffer | undefined> {
     return attempt(`read ${name}`, async () => {
       try {
-        return await fs.promises.readFile(this.#path(name));
+        return await despiteShortage(() => fs.promises.readFile(this.#path(name)));
       } catch (error) {
         if (errnoOf(error) === 'ENOENT') return undefined;
         throw error;
@@ -130,7 +133,7 @@ export class NodeDisk implements Disk {
     fill: (handle: fs.promises.FileHandle) => Promise<void>,
   ): Promise<fs.promises.FileHandle> {
     const passing = this.#path(name) + TEMPORARY_SUFFIX;
-    const handle = await fs.promises.open(passing, 'w+', 0o600);
+    const handle = await despiteShortage(() => fs.promises.open(passing, 'w+', 0o600));
     try {
       await fill(handle);
       await handle.sync();
@@ -189,7 +192,9 @@ class NodeDiskFile implements DiskFile {
       let filled = 0;
       while (filled < into.length) {
         const rest = into.length - filled;
-        const { bytesRead } = await this.#handle.read(into, filled, rest, offset + filled);
+        const { bytesRead } = await despiteShortage(() =>
+          this.#handle.read(into, filled, rest, offset + filled),
+        );
         if (bytesRead === 0) break;
         filled += bytesRead;
       }

@@ -10,6 +10,8 @@ import path from 'node:path';
 import type { MaybePromise } from '../../../maybe-promise.ts';
 import type { ScratchFile, ScratchFiles } from '../../../scratch.ts';
 import { ScratchError } from '../../../scratch.ts';
+import { descriptors } from '../descriptors.ts';
+import { isShortage } from '../shortage.ts';
 
 /** Backpressure threshold for the bytes waiting to be written, across all files. */
 const WAITING_BYTES_MAX = 16 << 20;
@@ -167,7 +169,8 @@ class NodeScratchFile implements ScratchFile {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    const close = async (): Promise<void> => (await this.#opened)?.close();
+    const close = async (): Promise<void> =>
+      (await this.#opened)?.close().finally(() => descriptors().giveBack('scratch'));
     this.#written.then(close, close).catch(() => undefined);
   }
 
@@ -186,14 +189,28 @@ class NodeScratchFile implements ScratchFile {
 }
 
 async function openUnlinked(name: string): Promise<fs.promises.FileHandle> {
-  const handle = await fs.promises.open(name, 'wx+', 0o600);
-  await fs.promises.rm(name);
-  return handle;
+  const budget = descriptors();
+  if (!budget.take('scratch'))
+    throw new ScratchError(
+      'scratch_shortage',
+      `the node is near its limit of ${budget.limit} open files`,
+    );
+  let handle: fs.promises.FileHandle | undefined;
+  try {
+    handle = await fs.promises.open(name, 'wx+', 0o600);
+    await fs.promises.rm(name);
+    return handle;
+  } catch (error) {
+    budget.giveBack('scratch');
+    await handle?.close();
+    throw error;
+  }
 }
 
 function scratchError(error: unknown): ScratchError {
   if (error instanceof ScratchError) return error;
   const isFull = error instanceof Error && 'code' in error && error.code === 'ENOSPC';
   const message = error instanceof Error ? error.message : String(error);
+  if (isShortage(error)) return new ScratchError('scratch_shortage', message, {}, error);
   return new ScratchError(isFull ? 'scratch_full' : 'scratch_io', message, {}, error);
 }

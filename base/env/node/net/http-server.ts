@@ -14,6 +14,7 @@ import { protocolOf } from '../../../wrong-port.ts';
 import type { HttpAnswer, HttpEncryption, HttpHandler, HttpRequest } from '../../http.ts';
 import type { RefusalLog } from './refusal-log.ts';
 import { rejectWrongPort } from './wrong-port.ts';
+import { descriptors } from '../descriptors.ts';
 
 export interface HttpServerOptions {
   readonly host: string;
@@ -61,7 +62,10 @@ const SECURITY_HEADERS = {
 /** Starts the server. Rejects with 'port_taken' if the port is in use. */
 export function serveHttp(options: HttpServerOptions, handle: HttpHandler): Promise<HttpServer> {
   const { host, port } = options;
-  const { connectionsMax = CONNECTIONS_MAX, connectionMaxMs = CONNECTION_MAX_MS } = options;
+  const {
+    connectionsMax = Math.min(CONNECTIONS_MAX, descriptors().briefMax),
+    connectionMaxMs = CONNECTION_MAX_MS,
+  } = options;
   // The HTTP server below does not listen, but is handed connections. This set tracks those that have already sent a
   // request.
   const asked = new WeakSet<Duplex>();
@@ -86,10 +90,14 @@ export function serveHttp(options: HttpServerOptions, handle: HttpHandler): Prom
     // Errors can be ignored, because a 'close' event follows.
     socket.on('error', () => undefined);
     if (sockets.size > connectionsMax) {
-      firstOfLargestGroup(sockets, ({ remoteAddress }) => remoteAddress)?.destroy();
+      const dropped = firstOfLargestGroup(sockets, ({ remoteAddress }) => remoteAddress);
+      // More connections may arrive before its 'close' event.
+      if (dropped !== undefined) sockets.delete(dropped.destroy());
     }
     detectProtocol(socket, options, serve);
   });
+  // A failed accept, for example during a shortage of memory, loses only that connection.
+  server.on('error', () => undefined);
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
       const taken = error.code === 'EADDRINUSE';

@@ -21,6 +21,7 @@ import type { ServerCertificates } from './tls-upgrade.ts';
 import { beginTls, encryptionOf } from './tls-upgrade.ts';
 import { writeDirectly } from './direct-write.ts';
 import { KEEPALIVE_OPTIONS, TcpWatchdog } from './tcp-watchdog.ts';
+import { admitClient } from './admit-client.ts';
 
 const HIGH_WATER_BYTES = 256 * 1024;
 const BACKLOG = 511;
@@ -173,7 +174,7 @@ export function clientSockets(
 
 /**
  * Returns a SQL client's socket for a handle that another process has accepted with `listenWithoutReading`, or
- * undefined if the client has already disconnected. The socket does not keep the process alive.
+ * undefined if the client is refused or has disconnected. The socket does not keep the process alive.
  */
 export function adoptClientSocket(
   handle: unknown,
@@ -187,6 +188,7 @@ export function adoptClientSocket(
     socket.destroy();
     return undefined;
   }
+  if (!admitClient(socket, () => socket)) return undefined;
   return new TcpSocket(socket, certificates, SQL_PROTOCOLS);
 }
 
@@ -283,11 +285,15 @@ function newServer(onAccepted: OnAccepted): { server: net.Server; close: () => P
         accepted.destroy();
         return;
       }
-      const socket = onAccepted(accepted);
-      sockets.add(socket);
-      socket.once('close', () => sockets.delete(socket));
+      admitClient(accepted, () => {
+        const socket = onAccepted(accepted);
+        sockets.add(socket);
+        return socket.once('close', () => sockets.delete(socket));
+      });
     },
   );
+  // A failed accept, for example during a shortage of memory, loses only that connection.
+  server.on('error', () => undefined);
   return { server, close: () => closeServer(server, sockets) };
 }
 

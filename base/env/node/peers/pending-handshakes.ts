@@ -3,6 +3,7 @@
  * limited: when more arrive, the oldest is closed. Unidentified connections therefore cannot keep real peers out.
  */
 import type net from 'node:net';
+import { descriptors } from '../descriptors.ts';
 
 const HELLO_MAX_MS = 5000;
 const COUNT_MAX = 64;
@@ -12,8 +13,11 @@ export class PendingHandshakes {
   readonly #sockets = new Map<string, { socket: net.Socket; timer: NodeJS.Timeout }>();
 
   add(socket: net.Socket): void {
-    const [oldest] = this.#sockets.values();
-    if (this.#sockets.size >= COUNT_MAX) oldest?.socket.destroy();
+    const [oldest] = this.#sockets.keys();
+    if (oldest !== undefined && this.#sockets.size >= Math.min(COUNT_MAX, descriptors().briefMax)) {
+      this.#sockets.get(oldest)?.socket.destroy();
+      this.#delete(oldest);
+    }
     const key = keyOf(socket);
     const timer = setTimeout(() => socket.destroy(), HELLO_MAX_MS).unref();
     this.#sockets.set(key, { socket, timer });

@@ -209,6 +209,8 @@ export class TcpNetwork implements Network {
     const { host, port } = this.#options;
     const server = this.#makeServer();
     this.#server = server;
+    // A failed accept, for example during a shortage of memory, loses only that connection.
+    server.on('error', () => undefined);
     return new Promise((resolve, reject) => {
       server.once('error', (error: NodeJS.ErrnoException) => {
         const isTaken = error.code === 'EADDRINUSE';

@@ -7,3 +7,5 @@ export const COULD_NOT_START = 1;
 export const FATAL_ERROR = 2;
 /** The node found its data damaged, and will repair itself when it is restarted. */
 export const RESTART_TO_REPAIR = 3;
+/** A shortage of file descriptors or kernel memory failed a step that cannot be repeated. A restart is safe. */
+export const RESTART_AFTER_SHORTAGE = 4;

@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { diskSpaceOf } from '../../../../base/env/node/process-usage.ts';
 import { ConfigError } from '../../node/config.ts';
+import { isShortage } from '../../../../base/env/node/shortage.ts';
 
 const MIB = 2 ** 20;
 /** With less free space, the disk counts as full. */
@@ -100,11 +101,15 @@ function linesSince(file: string, offset: number): string[] {
   const from = Math.max(offset, size - TAIL_BYTES);
   if (from >= size) return [];
   const tail = Buffer.alloc(size - from);
-  const fd = fs.openSync(file, 'r');
+  let fd: number | undefined;
   try {
+    fd = fs.openSync(file, 'r');
     fs.readSync(fd, tail, 0, tail.length, from);
+  } catch (error) {
+    if (isShortage(error)) return [];
+    throw error;
   } finally {
-    fs.closeSync(fd);
+    if (fd !== undefined) fs.closeSync(fd);
   }
   return tail
     .toString()

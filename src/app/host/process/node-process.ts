@@ -91,12 +91,14 @@ import { CallPool } from '../workers/call-pool.ts';
 import { consoleFile } from './console-files.ts';
 import type { EtcdPort } from './etcd-port.ts';
 import { openEtcdPort } from './etcd-port.ts';
-import { FATAL_ERROR, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
+import { FATAL_ERROR, RESTART_AFTER_SHORTAGE, RESTART_TO_REPAIR, STOPPED } from './exit-codes.ts';
 import { NodeControl } from './node-control.ts';
 import { makeReplay } from './replay-process.ts';
 import { SavedMembership } from './saved-membership.ts';
 import type { ServiceNotifier } from './service-notifier.ts';
 import { ResponsiveClock } from '../../../../base/responsive-clock.ts';
+import { isShortage, whenFilesCanOpen } from '../../../../base/env/node/shortage.ts';
+import { descriptors } from '../../../../base/env/node/descriptors.ts';
 
 /** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
 const DRAIN_MAX_MS = 7000;
@@ -251,7 +253,8 @@ function fatalErrorHandler(
       : describeFatalError(error, known.config, dir);
     log.error({ error: text }, 'node: cannot go on');
     process.stderr.write(`quorate: ${text}\n`);
-    process.exit(isRepaired ? RESTART_TO_REPAIR : FATAL_ERROR);
+    if (isRepaired) process.exit(RESTART_TO_REPAIR);
+    process.exit(isShortage(error) ? RESTART_AFTER_SHORTAGE : FATAL_ERROR);
   };
 }
 
@@ -298,8 +301,9 @@ async function openNode(
 ): Promise<OpenedNode> {
   const { certificates, control, known, repair, onFatal, faulty } = services;
   await repair.begin();
-  const { config, dir, lockedMs, admission } = started;
+  const { dir, lockedMs, admission } = started;
   const { log } = watched;
+  const config = withinOpenFiles(started.config, log);
   const opened: Partial<OpenedNode> = {};
   const clock = faulty?.clock(nodeClock) ?? nodeClock;
   const responsive = new ResponsiveClock(clock, nodeScheduler);
@@ -337,6 +341,7 @@ async function openNode(
     ...LEVEL_ENGINE_DEFAULTS,
     cacheBytes: blockCacheBytes,
     ...engineSizesOn(diskSpaceOf(dir), { ...LEVEL_ENGINE_DEFAULTS, writeBufferBytes }),
+    beforeWrite: whenFilesCanOpen,
     afterSync: driveCacheFlush(stateDir),
   });
   const usage = watchProcess(dir);
@@ -434,6 +439,16 @@ async function openNode(
     if (isDiskFailure(error)) onFatal(error);
     throw error;
   }
+}
+
+/** Lowers `max_connections` to what the limit on open files allows. The lower value is not saved. */
+function withinOpenFiles(config: NodeConfig, log: Logger): NodeConfig {
+  const { limit, sessionsMax: connectionsMax } = descriptors();
+  if (config.settings.connectionsMax <= connectionsMax) return config;
+  const text = `max_connections is lowered to ${connectionsMax}, because the process may open only ${limit} files; raise that limit (ulimit -n)`;
+  log.warn({}, `node: ${text}`);
+  process.stderr.write(`quorate: node ${config.nodeId}: ${text}\n`);
+  return { ...config, settings: { ...config.settings, connectionsMax } };
 }
 
 /** Adds the emulated latency and the faults of a demo. Without them, the ports are used directly. */

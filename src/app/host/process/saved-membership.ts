@@ -18,6 +18,7 @@ const POLL_MS = 1000;
 
 export class SavedMembership {
   readonly #dir: string;
+  readonly #disk: NodeDisk;
   readonly #log: Logger;
   #config: NodeConfig;
   #onRemoved: (() => void) | undefined;
@@ -27,6 +28,7 @@ export class SavedMembership {
 
   constructor(dir: string, config: NodeConfig, log: Logger) {
     this.#dir = dir;
+    this.#disk = new NodeDisk(dir);
     this.#config = config;
     this.#log = log;
   }
@@ -39,7 +41,7 @@ export class SavedMembership {
   /** Saves a membership record durably. Calls must not overlap. */
   save(membership: MembershipRecord): Promise<void> {
     this.#config = { ...this.#config, roster: membership };
-    return new NodeDisk(this.#dir).replace(CONFIG_FILE, Buffer.from(encodeConfig(this.#config)));
+    return this.#disk.replace(CONFIG_FILE, Buffer.from(encodeConfig(this.#config)));
   }
 
   /** Records that this node was removed from the cluster, as reported by a membership record or by another member. */

@@ -47,6 +47,7 @@ import { print, printConnectionInfo, psqlFor, writeClusterFile } from './output.
 import { clusterIdOf, spawnNode } from './spawn-node.ts';
 import { STOP_MAX_MS, Takeover } from './takeover.ts';
 import { whenReady } from './when-ready.ts';
+import { isShortage } from '../../../../base/env/node/shortage.ts';
 
 /** How often to check whether a node that stays down can be restarted. */
 const REBUILD_POLL_MS = 500;
@@ -229,7 +230,7 @@ class Supervisor {
       this.#membership = currentMembershipIn(this.#options.dataDir) ?? this.#membership;
     } catch (error) {
       // No `node.json` is readable. Each node reports that when it is started.
-      if (!(error instanceof ConfigError)) throw error;
+      if (!(error instanceof ConfigError || isShortage(error))) throw error;
     }
     const nodes = this.#membership?.nodes;
     if (nodes === undefined || this.#isStopping) return;
@@ -269,8 +270,15 @@ class Supervisor {
       const isExpected =
         error instanceof ConfigError || (error instanceof Error && 'syscall' in error);
       if (!isExpected) throw error;
-      this.#onStartFailed(node, error.message);
+      this.#onSpawnFailed(node, error);
     }
+  }
+
+  #onSpawnFailed(node: HostNode, error: Error): void {
+    if (isShortage(error) && this.#options.restartAfterMs > 0) {
+      print(`node ${node.id} could not start: ${error.message}; trying again`);
+      this.#startLater(node);
+    } else this.#onStartFailed(node, error.message);
   }
 
   /** Handles a node that failed before its process was spawned. */
@@ -294,7 +302,11 @@ class Supervisor {
       members: this.#membership?.members,
       rulesFile: this.#controls.rulesFileOf(node.id),
     });
-    this.#pids.set(node.id, child.pid ?? 0);
+    if (child.pid === undefined) {
+      child.once('error', (error) => this.#onSpawnFailed(node, error));
+      return;
+    }
+    this.#pids.set(node.id, child.pid);
     this.#children.set(node.id, child);
     this.#controls.onSpawned(node.id, child);
     child.once('exit', (code, signal) => this.#onExit(node, code, signal, outputStart));
@@ -400,7 +412,12 @@ class Supervisor {
   }
 
   #writeClusterFile(): void {
-    writeClusterFile(this.#options, [...this.#nodes.values()], this.#pids);
+    try {
+      writeClusterFile(this.#options, [...this.#nodes.values()], this.#pids);
+    } catch (error) {
+      if (!isShortage(error)) throw error;
+      setTimeout(() => this.#writeClusterFile(), REBUILD_POLL_MS).unref();
+    }
   }
 
   #serviceState(): ServiceState {

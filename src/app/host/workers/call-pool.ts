@@ -173,7 +173,8 @@ class CallWorker {
     this.#isAlive = false;
     clearTimeout(this.#idleTimer);
     process.off('exit', this.kill);
-    this.#child.kill('SIGKILL');
+    // A process that could not be spawned has no id to signal.
+    if (this.#child.pid !== undefined) this.#child.kill('SIGKILL');
     this.#pending?.resolve(DECLINED);
   };
 

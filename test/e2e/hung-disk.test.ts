@@ -1,0 +1,42 @@
+/** Lets the disk of a real node hang. */
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
+import { ROOT } from '../support/project-root.ts';
+
+it('the leader steps down, doctor names its disk, and it returns without a restart', async () => {
+  const NODE_OPTIONS = `--require ${JSON.stringify(path.join(ROOT, 'test/support/hanging-disk.cjs'))}`;
+  const cluster = await ProcessCluster.start({
+    prepare: ({ dir }) =>
+      Promise.resolve({
+        prefix: [],
+        environment: { NODE_OPTIONS, HANG_FILE: path.join(dir, 'hang') },
+      }),
+  });
+  onTestFinished(() => cluster.stop());
+  const { id, dir } = cluster.node(await cluster.leaderOf(1));
+  const doctor = (): string =>
+    spawnSync(process.execPath, [MAIN, 'doctor', '--data', dir], {
+      encoding: 'utf8',
+    }).stdout.replaceAll(/\s+/g, ' ');
+  const client = await cluster.connect((id % 3) + 1);
+  fs.writeFileSync(path.join(dir, 'hang'), '');
+  await cluster.until('an unready node', async () =>
+    (await cluster.status(id))?.whyNotReady?.includes('disk'),
+  );
+  expect(await cluster.leaderOf(1)).not.toBe(id);
+  await client.query('CREATE TABLE t AS SELECT 1 AS n');
+  expect(doctor()).toContain(`its disk hangs: a write to ${dir}`);
+
+  fs.rmSync(path.join(dir, 'hang'));
+  await cluster.whenReady(id);
+  expect(await (await cluster.connect(id)).query('SELECT n FROM t')).toMatchObject([
+    { rows: [['1']] },
+  ]);
+
+  // From outside, a process that is blocked in a system call looks like a stopped one.
+  cluster.signal(id, 'SIGSTOP');
+  expect(doctor()).toContain('blocked by a hung disk');
+});
