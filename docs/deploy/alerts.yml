@@ -61,6 +61,13 @@ groups:
         annotations:
           summary: |-
             {{ $labels.instance }} cannot reach node {{ $labels.node }}, which is running.
+      - alert: QuorateHungDisk
+        expr: |
+          quorate_log_stall_seconds >= 3
+        labels: { condition: hung-disk, severity: warning }
+        annotations:
+          summary: |-
+            The disk of {{ $labels.instance }} has not completed a write for {{ $value | humanizeDuration }}.
       - alert: QuorateSlowDisk
         expr: |
           quorate:log_sync_seconds:median >= 0.025 and quorate:log_sync_seconds:median > 2 * quorate:loop_delay_seconds:mean and (quorate:log_sync_seconds:median >= 0.05
