@@ -11,7 +11,7 @@ import { freePorts } from '../support/free-ports.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const SPILL =
-  "SET work_mem = '64kB'; SELECT i FROM generate_series(1, 3000) i ORDER BY repeat(md5(i::text), 40)";
+  "SET work_mem = '64kB'; SELECT repeat(md5(i::text), 40) FROM generate_series(1, 150) i ORDER BY 1";
 
 describe.skipIf(spawnSync('prlimit').error !== undefined)('a node that may open 256 files', () => {
   let cluster: ProcessCluster;
