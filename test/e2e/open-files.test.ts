@@ -11,7 +11,7 @@ import { freePorts } from '../support/free-ports.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const SPILL =
-  "SET work_mem = '64kB'; SELECT repeat(md5(i::text), 40) FROM generate_series(1, 150) i ORDER BY 1";
+  "SET work_mem = '64kB'; SELECT * FROM unnest(array_fill(repeat('x', 1000), ARRAY[150])) ORDER BY 1";
 
 describe.skipIf(spawnSync('prlimit').error !== undefined)('a node that may open 256 files', () => {
   let cluster: ProcessCluster;
@@ -35,7 +35,7 @@ describe.skipIf(spawnSync('prlimit').error !== undefined)('a node that may open 
     onTestFinished(() => void setLimit(256));
     setLimit(3);
     await client.query('CREATE TABLE a AS SELECT 1 AS n');
-    await expect(client.query(SPILL)).rejects.toMatchObject({ sqlState: '53000' });
+    await expect(client.query(SPILL)).rejects.toMatchObject({ code: '53000' });
     // The node measures its usage and scrubs its files once per second.
     await sleep(2200);
     setLimit(256);

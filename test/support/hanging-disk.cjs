@@ -8,7 +8,7 @@ const isHanging = () => fs.existsSync(process.env.HANG_FILE);
 
 for (const name of ['write', 'fdatasync']) {
   const [inPool, blocking] = [fs[name], fs[`${name}Sync`]];
-  fs[name] = (...args) => (isHanging() ? setTimeout(fs[name], 50, ...args) : inPool(...args));
+  fs[name] = (...args) => (isHanging() ? setTimeout(() => fs[name](...args), 50) : inPool(...args));
   fs[`${name}Sync`] = (...args) => {
     if (isHanging()) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
     return blocking(...args);
