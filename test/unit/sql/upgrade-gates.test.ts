@@ -371,3 +371,8 @@ describe('values', () => {
     await run(`UPDATE t SET i = '178956970 years', r = '[1 day,)' WHERE k = 1`);
   });
 });
+
+it('accepts a view over a system view whose own query calls a new function', async () => {
+  const views = ['database', 'user_tables'].map((name) => `CREATE VIEW v AS TABLE pg_stat_${name}`);
+  expect(await exceptions(await openAt(OLD, 'SELECT'), views, 'accepted')).toEqual([]);
+});
