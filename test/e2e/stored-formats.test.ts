@@ -4,7 +4,7 @@
  *
  * - `format-N`: a node that wrote storage format version N. It has tables of all types, indexes, a sequence, deleted
  *   rows, splits, a checkpoint and a few later changes, and was ended by `kill -9`. From version 3 on, the release
- *   opened the previous fixture and added to it.
+ *   opened the previous fixture and added to it. `format-7` also has the clock mark of a step of the wall clock.
  * - `objects`: the catalog objects added during format version 2, such as enum types, views and foreign keys.
  * - `privileges`: roles, ownership, privileges and citext.
  * - `applications`: a second database with routines, triggers, partitions, user-defined types of all kinds and GIN
@@ -24,7 +24,7 @@ import type { Launch } from '../support/process-cluster.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 
 const FIXTURES = path.resolve(import.meta.dirname, '../fixtures');
-const VERSIONS = [1, 2, 3, 4, 5, 6];
+const VERSIONS = Array.from({ length: RELEASE_VERSION }, (_, i) => i + 1);
 const QUERIES = [
   'SELECT * FROM kinds ORDER BY id',
   'SELECT count(*), min(id), max(id), sum(id), sum(age) FROM people',
@@ -206,6 +206,14 @@ async function checkEmbeddedFunction(client: WireClient, version: number): Promi
   expect(await rowsOf(client, `SELECT sum(v) FROM ${table}`)).toBe('15');
 }
 
+/** Checks the partition of `format-6` that has moved into its group, and has a concurrency mode. */
+async function checkMovedPartition(client: WireClient): Promise<void> {
+  expect(await rowsOf(client, 'SELECT sum(n) FROM tenants WHERE tenant = 1')).toBe('32');
+  await expect(client.query('INSERT INTO tenants VALUES (1, 11)')).rejects.toThrow('duplicate key');
+  const mode = "SELECT mode FROM quorate_table_modes WHERE relname = 'attached'";
+  expect(await rowsOf(client, mode)).toBe('serial');
+}
+
 it.each(VERSIONS)('version %i', async (version) => {
   cluster = await open(`format-${version}`);
   const read = (): Promise<string> => answers(QUERIES);
@@ -217,6 +225,7 @@ it.each(VERSIONS)('version %i', async (version) => {
   await client.query("RESTORE DATABASE postgres AS restored FROM 'file:old'");
   expect(await answers(QUERIES, 'restored')).toBe(await read());
   if (version >= 4) await checkDependencyGraph(client);
+  if (version >= 6) await checkMovedPartition(client);
   for (let each = 4; each <= version; each++) await checkEmbeddedFunction(client, each);
   expect(await rowsOf(client, "SELECT nextval('tickets')")).toBe('115');
   await client.query(
