@@ -27,7 +27,13 @@ export class RowStream {
 
   /** Fetches the first batch, before any row is sent. */
   *prefetch(): Steps<void> {
-    this.#batch = yield* this.#operator.next();
+    try {
+      this.#batch = yield* this.#operator.next();
+    } catch (error) {
+      // The caller does not own the stream yet, and the operators may already have scratch files.
+      this.#operator.close();
+      throw error;
+    }
     this.#isEmpty = this.#batch === undefined;
   }
 
