@@ -7,8 +7,9 @@ import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 import type { StatementShape } from '../parser/statement-shape.ts';
 import { shapeOf, utilityShapeOf } from '../parser/statement-shape.ts';
 import type { Plan } from '../plan/statement-planner.ts';
-import { LruCache } from '../../base/lru-cache.ts';
 import { plannedOf } from '../parser/planned-statement.ts';
+import type { CachePool } from '../../base/cache/cache-pool.ts';
+import { SizedCache } from '../../base/cache/sized-cache.ts';
 
 /** Maximum length of a statement's text, in characters. */
 const TEXT_MAX = 16 * 1024;
@@ -28,8 +29,13 @@ export interface StatementName {
 
 export class StatementNames {
   readonly #byOwner = new WeakMap<Plan | ParsedStatement, StatementName>();
-  readonly #byText = new LruCache<string, StatementName>(KNOWN_MAX);
-  readonly #byShown = new LruCache<string, StatementName>(KNOWN_MAX);
+  readonly #byText: SizedCache<StatementName>;
+  readonly #byShown: SizedCache<StatementName>;
+
+  constructor(pool: CachePool) {
+    this.#byText = new SizedCache(KNOWN_MAX, pool);
+    this.#byShown = new SizedCache(KNOWN_MAX, pool);
+  }
 
   /** Returns the name of a statement of `text`. Without `parsed`, the text is a single query or change. */
   of(text: string, parsed: ParsedStatement | undefined, ran: Plan | undefined): StatementName {
@@ -51,7 +57,7 @@ export class StatementNames {
     const known = this.#byText.get(text);
     if (known !== undefined) return known;
     const name = this.#named(shapeOf(text.slice(0, TEXT_MAX)));
-    if (text.length <= KNOWN_TEXT_MAX) this.#byText.set(text, name);
+    if (text.length <= KNOWN_TEXT_MAX) this.#byText.set(text, name, 2 * text.length);
     return name;
   }
 
@@ -66,7 +72,7 @@ export class StatementNames {
     const id = md5Hex(Buffer.from(general, 'utf8')).slice(0, 16);
     // The text is copied, because a slice would keep the whole client message in memory.
     const name = { id, text: Buffer.from(shown.slice(0, TEXT_MAX)).toString(), slot: 0 };
-    if (shown.length <= KNOWN_TEXT_MAX) this.#byShown.set(name.text, name);
+    if (shown.length <= KNOWN_TEXT_MAX) this.#byShown.set(name.text, name, shown.length);
     return name;
   }
 }

@@ -8,6 +8,7 @@ import type { ReportedStatement } from './statement-entry.ts';
 import { StatementEntry, keyOf } from './statement-entry.ts';
 import type { StatementName } from './statement-names.ts';
 import { StatementNames } from './statement-names.ts';
+import { CachePool } from '../../base/cache/cache-pool.ts';
 
 const BYTES_MAX = 16 << 20;
 /** Fraction of the limit that one eviction frees. */
@@ -34,7 +35,7 @@ export interface StatementStatsFilter {
 }
 
 export class StatementStats {
-  readonly names = new StatementNames();
+  readonly names: StatementNames;
   /** The cluster's statistics as a console last collected them, while they may be reused. */
   consoleSnapshot: readonly ReportedStatement[] | undefined;
   readonly #clock: SessionEnv['clock'];
@@ -46,7 +47,8 @@ export class StatementStats {
   #dropCount = 0;
   #resetMs: number;
 
-  constructor(clock: SessionEnv['clock'], bytesMax = BYTES_MAX) {
+  constructor(clock: SessionEnv['clock'], bytesMax = BYTES_MAX, namesPool = new CachePool()) {
+    this.names = new StatementNames(namesPool);
     this.#clock = clock;
     this.#bytesMax = bytesMax;
     this.#resetMs = clock.wallMs();

@@ -13,6 +13,7 @@ import {
 import { parseExpression } from '../parser/parse.ts';
 import { printExpression } from '../parser/print/print.ts';
 import type { Descriptor, TableDescriptor, TypeDescriptor, ViewDescriptor } from './descriptors.ts';
+import { ProcessCache } from '../../base/cache/process-cache.ts';
 
 type Holder = TableDescriptor | ViewDescriptor | TypeDescriptor;
 
@@ -61,8 +62,7 @@ export function relationLiteralsIn(expr: Expr): ReadonlySet<StringLiteral> {
   return found;
 }
 
-const texts = new Map<string, readonly string[]>();
-const TEXTS_MAX = 10_000;
+const texts = new ProcessCache<readonly string[]>();
 
 /** Returns the strings with which a stored expression names relations. */
 export function relationTextsIn(sql: string | undefined): readonly string[] {
@@ -73,7 +73,6 @@ export function relationTextsIn(sql: string | undefined): readonly string[] {
     found = Array.from(relationLiteralsIn(parseExpression(sql)), ({ value }) => value).filter(
       isName,
     );
-    if (texts.size >= TEXTS_MAX) texts.clear();
     texts.set(sql, found);
   }
   return found;

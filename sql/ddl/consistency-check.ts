@@ -12,6 +12,10 @@ import { graphRowsOf, storedGraphRows } from './dependency-graph.ts';
 import type { ObjectKinds, CheckedCatalog } from './object-kind.ts';
 import { findObject, referencesOf, kindOfDescriptor } from './object-kind.ts';
 import { NO_SCHEMA } from '../catalog/publications.ts';
+import { requireHeap } from '../errors/out-of-memory.ts';
+
+/** Estimated size of the references that the check derives from one descriptor. */
+const CHECK_BYTES = 4096;
 
 /** Returns a sentence for each problem. Temporary objects are skipped, because other sessions may drop what they use. */
 export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps<string[]> {
@@ -25,16 +29,19 @@ export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps
   const names = new Map(
     (yield* catalog.rowsOfPart('names')).map(({ key, value }) => [key, decodeName(value)]),
   );
+  const schemas = new Set<string>([NO_SCHEMA]);
   const problems: string[] = [];
   for (const descriptor of stored) {
+    yield* wait(catalog.pauseIfDue());
+    requireHeap(CHECK_BYTES);
     const { kind, id, schema, name } = descriptor;
     const found = Array.from(
       isOwnable(descriptor)
         ? kindOfDescriptor(kinds, descriptor).check(descriptor, checked)
         : strayOverloads(descriptor, checked),
     );
-    if (schema !== NO_SCHEMA && !(yield* catalog.entries.hasSchema(schema)))
-      found.push('is in a schema that does not exist');
+    if (schemas.has(schema) || (yield* catalog.entries.hasSchema(schema))) schemas.add(schema);
+    else found.push('is in a schema that does not exist');
     for (const [key, entry] of nameEntriesOf(descriptor)) {
       const stored = names.get(keys.name(schema, key));
       if (stored?.id === id && stored.kind === entry.kind) names.delete(keys.name(schema, key));

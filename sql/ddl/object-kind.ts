@@ -14,6 +14,7 @@ import type { Descriptor, Ownable } from '../catalog/descriptors.ts';
 import { asRelation, isOwnable } from '../catalog/descriptors.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
 import type { SchemaEditor } from './schema-editor.ts';
+import { RecentMemo } from '../../base/cache/recent-memo.ts';
 
 /** Where objects are looked up. */
 export interface ObjectSource {
@@ -156,7 +157,7 @@ export function describeObject(editor: SchemaEditor, { kind, value }: CatalogObj
   return kind.describe(editor, value);
 }
 
-const references = new WeakMap<Descriptor, readonly Dependency[]>();
+const references = new RecentMemo<Descriptor, readonly Dependency[]>();
 
 /** Returns the edges that a descriptor declares. An edge may occur more than once. */
 export function referencesOf(

@@ -3,7 +3,7 @@
  *
  * - Statements: operators and their batches. Memory that an operator does not release is released with its statement.
  * - Sessions: what a connection keeps between statements (session-memory.ts).
- * - Caches: parsed statements and plans (cache-memory.ts).
+ * - Caches: plans, descriptors and more (cache-memory.ts). They are evicted when another user needs their memory.
  * - Backup jobs: their buffers and listings (job-memory.ts).
  *
  * Sessions, caches and operators that can spill are each limited to a fraction of the budget, so that none of them can
@@ -14,6 +14,7 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Borrower } from './memory-reserve.ts';
 import { Loan, MemoryReserve } from './memory-reserve.ts';
+import { CacheMemory } from '../../base/cache/cache-memory.ts';
 
 /**
  * `onMany(true)` is called when statements hold this much memory, and `onMany(false)` when they drop below half of it.
@@ -27,12 +28,11 @@ const SESSIONS_FRACTION = 5 / 8;
 export class NodeMemory {
   readonly bytesMax: number;
   readonly reserve: MemoryReserve;
+  readonly caches: CacheMemory;
   readonly #onUsageChange: (holdsMany: boolean) => void;
   #heldBytes = 0;
   #sessionBytes = 0;
   #isUsageHigh = false;
-  /** Bytes used by caches. They update this field directly, and evict entries instead of reserving memory. */
-  cacheBytes = 0;
   /** Bytes used by backup jobs. They update this field directly, even if the budget is full. */
   backupBytes = 0;
 
@@ -40,6 +40,7 @@ export class NodeMemory {
   constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
     this.bytesMax = bytesMax;
     this.reserve = new MemoryReserve(bytesMax);
+    this.caches = new CacheMemory(bytesMax, () => this.freeBytes);
     this.#onUsageChange = onMany;
   }
 
@@ -52,12 +53,17 @@ export class NodeMemory {
     return this.#sessionBytes;
   }
 
+  get cacheBytes(): number {
+    return this.caches.bytes;
+  }
+
+  /** Includes the memory of caches, because they can be evicted. */
   get freeBytes(): number {
     return this.bytesMax - this.#usedBytes;
   }
 
   get #usedBytes(): number {
-    return this.#heldBytes + this.#sessionBytes + this.cacheBytes + this.backupBytes;
+    return this.#heldBytes + this.#sessionBytes + this.backupBytes;
   }
 
   shouldSpill(bytes: number): boolean {
@@ -67,7 +73,7 @@ export class NodeMemory {
   /** Reserves memory for a session. Returns false if it does not fit. */
   takeForSession(bytes: number): boolean {
     if (this.#sessionBytes + bytes > this.bytesMax * SESSIONS_FRACTION) return false;
-    if (this.#usedBytes + bytes > this.bytesMax) return false;
+    if (!this.#makeRoom(bytes)) return false;
     this.#sessionBytes += bytes;
     return true;
   }
@@ -78,7 +84,7 @@ export class NodeMemory {
 
   /** Reserves memory for a statement. Returns false if it does not fit. */
   take(bytes: number): boolean {
-    if (this.#usedBytes + bytes > this.bytesMax) return false;
+    if (!this.#makeRoom(bytes)) return false;
     this.#heldBytes += bytes;
     if (this.#heldBytes >= HIGH_USAGE_BYTES) this.#setUsageHigh(true);
     return true;
@@ -87,6 +93,13 @@ export class NodeMemory {
   giveBack(bytes: number): void {
     this.#heldBytes -= bytes;
     if (this.#heldBytes < HIGH_USAGE_BYTES / 2) this.#setUsageHigh(false);
+  }
+
+  #makeRoom(bytes: number): boolean {
+    const leftBytes = this.freeBytes - bytes;
+    if (leftBytes < 0) return false;
+    this.caches.shrinkTo(leftBytes);
+    return true;
   }
 
   #setUsageHigh(holdsMany: boolean): void {

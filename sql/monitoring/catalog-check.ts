@@ -10,6 +10,7 @@ import { catalogProblems } from '../ddl/consistency-check.ts';
 import { KINDS } from '../objects/all-kinds.ts';
 import type { CatalogContext } from '../session/state/session-context.ts';
 import { withCatalog } from '../session/catalog/table-lookup.ts';
+import { LongWork, type LongWorkPorts } from '../../base/long-work.ts';
 
 export interface CatalogProblem extends SystemRow {
   readonly datname: string;
@@ -33,10 +34,18 @@ export async function catalogProblemRows(ctx: CatalogContext): Promise<CatalogPr
 }
 
 /** Checks the catalogs without a session. */
-export async function checkCatalogs(kv: KvClient, signal: AbortSignal): Promise<CatalogProblem[]> {
+export async function checkCatalogs(
+  kv: KvClient,
+  env: LongWorkPorts,
+  signal: AbortSignal,
+): Promise<CatalogProblem[]> {
   const txn = kv.begin({ txnMaxBytes: TXN_BYTES, signal });
+  const work = new LongWork(env);
+  const pauseIfDue = (): Promise<void> | undefined => run(work.yieldNow()) ?? undefined;
   try {
-    return await run(problemsOfAll(new TxnCatalog(txn, kv, new CatalogCache(), { signal })));
+    return await run(
+      problemsOfAll(new TxnCatalog(txn, kv, new CatalogCache(), { signal, pauseIfDue })),
+    );
   } finally {
     txn.rollback();
   }

@@ -173,7 +173,7 @@ async function maintenanceRows(
     const maintenance = maintenanceOf(table, stored.get(table.id));
     return {
       relid: table.id,
-      n_live_tup: BigInt(rows ?? catalogCache.statisticsOf(table)?.rows ?? 0),
+      n_live_tup: BigInt(rows ?? catalogCache.statistics.of(table)?.rows ?? 0),
       n_mod_since_analyze: BigInt(maintenance.changes + (changes.byTable.get(table.id) ?? 0)),
       last_analyze: table.analyses && microsOf(table.analyses.lastMs),
       last_autoanalyze: maintenance.analyses && microsOf(maintenance.analyses.lastMs),

@@ -72,7 +72,8 @@ function* showClusterStatus(
 
 /** Range bounds reveal key values, so the result has only the tables that the user owns, in any database. */
 function* showRangesByTable(
-  ctx: PrivilegeContext & SessionWith<'signal' | 'shared.kv' | 'shared.env'>,
+  ctx: PrivilegeContext &
+    SessionWith<'signal' | 'shared.kv' | 'shared.env' | 'shared.catalogCache'>,
   sink: ResultSink,
 ): Steps<string> {
   const { kv } = ctx.shared;

@@ -7,14 +7,16 @@
  */
 import { run } from '../../base/steps.ts';
 import { CatalogCache } from '../catalog/store/catalog-cache.ts';
-import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
+import type { Descriptor } from '../catalog/descriptors.ts';
 import { databaseWithOid, databasesOf } from '../catalog/roles/databases.ts';
 import type { RolesDescriptor } from '../catalog/roles/roles-descriptor.ts';
 import { INITIAL_ROLES, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
-import type { AutoStatistics, TableStatistics } from '../catalog/tables/statistics.ts';
 import { newestAnywhere } from '../catalog/store/catalog-reads.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import type { KnownDatabases, SharedState } from '../session/node/shared-state.ts';
+import type { CacheMemory } from '../../base/cache/cache-memory.ts';
+import type { StatisticsCache } from '../catalog/store/statistics-cache.ts';
+import { clearPlans } from '../session/run/temporary-plans.ts';
 
 /** Maximum number of database states kept without a session. */
 const IDLE_MAX = 32;
@@ -29,9 +31,12 @@ export class NodeDatabases implements KnownDatabases {
   /** The newest version of the roles seen so far. */
   #roles = INITIAL_ROLES;
 
-  constructor(make: (cache: CatalogCache, databases: KnownDatabases) => SharedState) {
+  constructor(
+    memory: CacheMemory,
+    make: (cache: CatalogCache, databases: KnownDatabases) => SharedState,
+  ) {
     this.#make = make;
-    this.first = this.#add(new CatalogCache());
+    this.first = this.#add(new CatalogCache(FIRST_DATABASE, memory));
   }
 
   /** Returns the state of the database with this OID, creating it if needed. */
@@ -40,7 +45,9 @@ export class NodeDatabases implements KnownDatabases {
     if (known !== undefined) return known;
     this.#evictIdle();
     const { catalogCache } = this.first;
-    const state = this.#add(new CatalogCache(database, catalogCache));
+    const state = this.#add(
+      new CatalogCache(database, catalogCache.memory, catalogCache.statistics),
+    );
     const roles = catalogCache.byId(ROLES_ID);
     if (roles !== undefined) state.catalogCache.put(roles);
     return state;
@@ -85,11 +92,8 @@ export class NodeDatabases implements KnownDatabases {
     if ((cache?.byId(id)?.version ?? version) < version) cache?.forget(id);
   }
 
-  readonly statisticsOf = (table: TableDescriptor): TableStatistics | undefined =>
-    this.first.catalogCache.statisticsOf(table);
-
-  putStatistics(tableId: number, found: AutoStatistics | undefined): void {
-    for (const cache of this.caches()) cache.putStatistics(tableId, found);
+  get statistics(): StatisticsCache {
+    return this.first.catalogCache.statistics;
   }
 
   #add(cache: CatalogCache): SharedState {
@@ -99,11 +103,20 @@ export class NodeDatabases implements KnownDatabases {
     return state;
   }
 
+  #discard(oid: number): void {
+    const state = this.#states.get(oid);
+    if (state === undefined) return;
+    this.#states.delete(oid);
+    clearPlans(state);
+    for (const each of Object.values(state.systemCatalogs)) each.clear();
+    state.catalogCache.evictAll();
+  }
+
   #evictIdle(): void {
     const inUse = new Set(Array.from(this.first.sessions.values(), ({ database }) => database));
     for (const { oid, hasCoord } of databasesOf(this.#roles)) if (hasCoord === true) inUse.add(oid);
     const idle = [...this.#states.keys()].filter((id) => id !== FIRST_DATABASE && !inUse.has(id));
-    for (const oid of idle.slice(0, -IDLE_MAX)) this.#states.delete(oid);
+    for (const oid of idle.slice(0, -IDLE_MAX)) this.#discard(oid);
   }
 
   /** Shares a new version of the roles, read through one database, with the caches of all databases. */
@@ -113,6 +126,8 @@ export class NodeDatabases implements KnownDatabases {
       this.#roles = roles;
       this.#closeDroppedOrRenamed(before, roles);
       for (const cache of this.caches()) cache.put(roles);
+      // No statement will look up the plans of a dropped role.
+      this.first.memory.caches.statements.evictOutdated();
       this.onNewRoles(roles);
     }
     for (const session of this.first.sessions.values()) {
@@ -129,7 +144,7 @@ export class NodeDatabases implements KnownDatabases {
       const had = databaseWithOid(before, oid)?.name;
       const has = databaseWithOid(roles, oid)?.name;
       if (has !== undefined && (had ?? has) === has) continue;
-      this.#states.delete(oid);
+      this.#discard(oid);
       for (const session of this.first.sessions.values()) {
         if (session.database === oid) session.terminate();
       }

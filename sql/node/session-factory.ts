@@ -61,7 +61,6 @@ import { ConflictStats } from '../session/stats/conflict-stats.ts';
 import { StatementStats } from '../activity/statement-stats.ts';
 import { SqlInspector } from '../monitoring/sql-inspector.ts';
 import { KeyCatalog } from '../coord-extension/key-catalog.ts';
-import { CacheMemory } from '../session/run/cache-memory.ts';
 import type { CallRunner } from '../functions/offloaded-call.ts';
 import { NO_SESSION } from '../programs/no-session.ts';
 import { filterDecoder } from '../plan/filters/filter-codec.ts';
@@ -129,7 +128,7 @@ export class SqlSessionFactory implements SessionFactory {
     const reserves = new SequenceReserves(kv, env);
     const borrower = new SequenceBorrower(kv, env);
     const memory = options.memory ?? new NodeMemory();
-    const cacheMemory = new CacheMemory(memory);
+    const pool = memory.caches.statements;
     this.coord = new CoordService({ kv, env, stateOf: (oid) => this.#databases.stateOf(oid) });
     const features: Features = {
       statements: {
@@ -160,13 +159,12 @@ export class SqlSessionFactory implements SessionFactory {
       publishers: options.publishers,
       callRunner: options.callRunner,
       memory,
-      cacheMemory,
       runQueue: env.scheduler.runQueue ?? new RunQueue(env),
       startedMs: env.clock.wallMs(),
-      statements: new StatementCache(cacheMemory),
-      statementCounts: new StatementStats(env.clock),
+      statements: new StatementCache(pool),
+      statementCounts: new StatementStats(env.clock, undefined, pool),
       conflictCounts: new ConflictStats(),
-      fingerprints: new Fingerprints(),
+      fingerprints: new Fingerprints(pool),
       firstRuns: new FirstRuns(kv, env),
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),
@@ -186,12 +184,12 @@ export class SqlSessionFactory implements SessionFactory {
     };
     const work = new LongWork(env);
     const systemTables = new SystemTables(work, env.counters);
-    this.#databases = new NodeDatabases((catalogCache, databases) => ({
+    this.#databases = new NodeDatabases(memory.caches, (catalogCache, databases) => ({
       databases,
       catalogCache,
-      plans: new PlanCache(catalogCache, cacheMemory, this.#options.plansMax),
-      programTexts: new ProgramTexts(),
-      unnamed: new UnnamedStatements(cacheMemory),
+      plans: new PlanCache(catalogCache, pool, this.#options.plansMax),
+      programTexts: new ProgramTexts(pool),
+      unnamed: new UnnamedStatements(pool),
       sequences: new SequenceAllocator({
         kv,
         env,
@@ -217,7 +215,7 @@ export class SqlSessionFactory implements SessionFactory {
     this.#invalidator = new CatalogInvalidator(kv, env.scheduler, () => this.#databases.caches());
     kv.onSchemaChange((table) => this.#invalidator.invalidate(table));
     answerPeers(this.#shared);
-    kv.onProgram(new ProgramServer(programHost(this.#shared)).run);
+    kv.onProgram(new ProgramServer(programHost(this.#shared), pool).run);
     kv.onScanProgram(scanRunner(this.#shared));
     kv.onReadFilter(filterDecoder(NO_SESSION));
   }

@@ -28,6 +28,8 @@ export interface RelationFacts {
   readonly referencedKeys: readonly ReferencedKey[];
 }
 
+const NO_OTHERS: ReadonlyMap<number, Descriptor> = new Map();
+
 /** The most recently computed facts of each relation. */
 const known = new WeakMap<RelationDescriptor, RelationFacts>();
 
@@ -50,7 +52,7 @@ export function relationFacts(schema: SchemaSnapshot, relation: RelationDescript
     isReferenced: schema.isReferenced(relation),
     roles: hasPrivileges(relation) ? schema.roles : undefined,
     otherIds,
-    others,
+    others: others.size === 0 ? NO_OTHERS : others,
     referencedKeys: referencedKeysOf(schema, relation),
   };
   known.set(relation, facts);

@@ -264,6 +264,13 @@ export class SchemaSnapshot {
     ];
   }
 
+  /** Returns the OIDs of all rows of `pg_class` in ascending order. */
+  classOids(): number[] {
+    const composites = this.types.filter(({ attributes }) => attributes !== undefined);
+    const all = [...this.withoutIndexes.flatMap(withIndexes), ...composites];
+    return [...new Set(all.map(({ id }) => id))].sort((a, b) => a - b);
+  }
+
   get tables(): readonly TableDescriptor[] {
     return this.withoutIndexes.filter((relation) => relation.kind === 'table');
   }

@@ -3,10 +3,18 @@
  * changes returns a new one, which shares the pages that have no changes.
  */
 import { must } from '../../base/assert.ts';
-import type { Key, Span } from '../../base/span.ts';
+import { type Key, type Span, pointSpan } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { LongWork } from '../../base/long-work.ts';
 import type { KvCursor, KvRow, ScanOptions } from '../../base/kv/kv-txn.ts';
+import {
+  type PackedRows,
+  allOf,
+  packRows,
+  partOf,
+  patched,
+  unpacked,
+} from '../../base/packed-rows.ts';
 
 const BATCH_ROWS = 1000;
 /** A page is split when it has more rows than this. */
@@ -14,10 +22,10 @@ const PAGE_ROWS_MAX = 256;
 /** Number of rows to merge between checks for whether to yield to the event loop. */
 const MERGED_AT_ONCE = 1000;
 
-/** A change to one key. An undefined `row` deletes the key. */
+/** A change to one key. An undefined `value` deletes the key. */
 export interface ChangedRow {
   readonly key: Key;
-  readonly row: KvRow | undefined;
+  readonly value: Uint8Array | undefined;
 }
 
 /**
@@ -64,7 +72,10 @@ export class ChangeRuns {
   }
 }
 
-type Page = readonly KvRow[];
+/** Packed, because an object for each row would take several times as much memory. */
+type Page = PackedRows;
+
+export type TableRows = Pick<SortedRows, 'get' | 'getMany' | 'scan'>;
 
 export class SortedRows {
   /** In key order. No page is empty. */
@@ -81,12 +92,12 @@ export class SortedRows {
     let copied = 0;
     for (let from = 0; from < changes.length;) {
       const at = Math.max(0, Math.min(this.#pageOf(must(changes[from]).key), old.length - 1));
-      const page = old[at] ?? [];
-      const last = at < old.length - 1 ? must(page.at(-1)).key : undefined;
+      const page = old[at] ?? packRows([]);
+      const last = at < old.length - 1 ? lastKeyOf(page) : undefined;
       let to = from + 1;
       while (to < changes.length && (last === undefined || must(changes[to]).key <= last)) to++;
       while (copied < at) pages.push(must(old[copied++]));
-      addPages(pages, merged(page, changes.slice(from, to)));
+      addPages(pages, patched(page, changes.slice(from, to)));
       copied = at + 1;
       from = to;
     }
@@ -94,9 +105,8 @@ export class SortedRows {
   }
 
   get(key: Key): Uint8Array | undefined {
-    const page = this.#pages[this.#pageOf(key)] ?? [];
-    const found = page[lowerBound(page, key)];
-    return found?.key === key ? found.value : undefined;
+    const page = this.#pages[this.#pageOf(key)];
+    return page && unpacked(partOf(page, pointSpan(key)))[0]?.value;
   }
 
   getMany(keys: readonly Key[]): (Uint8Array | undefined)[] {
@@ -113,7 +123,7 @@ export class SortedRows {
       next: () => {
         for (; rest.length < size && first <= at && at <= last; at += reverse ? -1 : 1) {
           const page = must(pages[at]);
-          const rows = page.slice(lowerBound(page, start), lowerBound(page, end));
+          const rows = unpacked(partOf(page, { start, end }));
           rest = rest.concat(reverse ? rows.reverse() : rows);
         }
         const batch = rest.slice(0, size);
@@ -132,38 +142,22 @@ export class SortedRows {
     let [low, high] = [0, this.#pages.length];
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (must(this.#pages[middle]?.at(-1)).key < key) low = middle + 1;
+      if (lastKeyOf(must(this.#pages[middle])) < key) low = middle + 1;
       else high = middle;
     }
     return low;
   }
 }
 
-/** Returns the index of the first row whose key is at least `key`. */
-function lowerBound(page: Page, key: Key): number {
-  let [low, high] = [0, page.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (must(page[middle]).key < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
-
-function merged(page: Page, changes: readonly ChangedRow[]): KvRow[] {
-  const rows: KvRow[] = [];
-  let at = 0;
-  for (const { key, row } of changes) {
-    for (let next = page[at]; next !== undefined && next.key <= key; next = page[++at]) {
-      if (next.key !== key) rows.push(next);
-    }
-    if (row !== undefined) rows.push(row);
-  }
-  return rows.concat(page.slice(at));
+function lastKeyOf(page: Page): Key {
+  return page.key(page.count - 1);
 }
 
 /** Appends the rows as pages of equal size. */
-function addPages(pages: Page[], rows: readonly KvRow[]): void {
+function addPages(pages: Page[], all: Page): void {
+  if (all.count === 0) return;
+  if (all.count <= PAGE_ROWS_MAX) return void pages.push(all);
+  const rows = unpacked(allOf(all));
   const size = Math.ceil(rows.length / Math.ceil(rows.length / PAGE_ROWS_MAX));
-  for (let at = 0; at < rows.length; at += size) pages.push(rows.slice(at, at + size));
+  for (let at = 0; at < rows.length; at += size) pages.push(packRows(rows.slice(at, at + size)));
 }

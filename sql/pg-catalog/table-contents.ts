@@ -12,7 +12,7 @@ import { commentsIn, descriptionRows, sharedDescriptionRows } from './comments.t
 import { functionRows } from './deparse/function-texts.ts';
 import type { Introspection } from './introspection.ts';
 import { introspectionsOf } from './introspection.ts';
-import type { TablePart } from './row-sources.ts';
+import type { RowSource, TablePart } from './row-sources.ts';
 import {
   ofNonRelations,
   ofRelations,
@@ -78,8 +78,7 @@ export function* changedParts(
   since: SchemaSnapshot | undefined,
   firstId: number,
 ): Iterable<readonly [number, TablePart | undefined]> {
-  const all = [...introspectionsOf(schema.kinds).map(({ rows }) => rows), COMMON_ROWS];
-  const sources = all.flatMap((rows) => rows[table] ?? []);
+  const sources = sourcesOf(table, schema);
   const shared = sources.flatMap((each) => ('shared' in each ? each.shared(schema) : []));
   for (const [i, origin] of [...new Set(shared.map((part) => part.origin))].entries())
     yield [-1 - i, joined(shared.filter((part) => part.origin === origin))];
@@ -90,6 +89,21 @@ export function* changedParts(
     const of = schema.descriptor(id);
     yield [id, of && joined(perObject.flatMap((each) => each.perObject(schema, of) ?? []))];
   }
+}
+
+export function partOfObject(
+  table: string,
+  schema: SchemaSnapshot,
+  id: number,
+): TablePart | undefined {
+  const of = schema.descriptor(id);
+  const sources = sourcesOf(table, schema).filter((each) => 'perObject' in each);
+  return of && joined(sources.flatMap((each) => each.perObject(schema, of) ?? []));
+}
+
+function sourcesOf(table: string, { kinds }: SchemaSnapshot): RowSource[] {
+  const all = [...introspectionsOf(kinds).map(({ rows }) => rows), COMMON_ROWS];
+  return all.flatMap((rows) => rows[table] ?? []);
 }
 
 /** Combines the parts of several kinds, because a table caches only one part per object and per origin. */

@@ -3,6 +3,7 @@ import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../catalog/d
 import { attributeNumber } from '../catalog/tables/attribute-numbers.ts';
 import { ascending } from '../catalog/tables/table-builder.ts';
 import { asWritten } from '../catalog/tables/exclusion.ts';
+import { RecentMemo } from '../../base/cache/recent-memo.ts';
 
 /**
  * Returns the indexes that are visible to the user. This excludes the internal primary index of a table without a
@@ -35,4 +36,4 @@ export function columnNumbers(table: TableDescriptor): ReadonlyMap<number, numbe
   return found;
 }
 
-const numbers = new WeakMap<TableDescriptor, ReadonlyMap<number, number>>();
+const numbers = new RecentMemo<TableDescriptor, ReadonlyMap<number, number>>();

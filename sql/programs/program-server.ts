@@ -23,9 +23,13 @@ import { decodeBody, decodeChange, type ReceivedChange } from './change-codec.ts
 import { programContext, type ProgramClock } from './no-session.ts';
 import { CompiledChange, type ChangeArguments } from './row-change.ts';
 import { LEADER_LOCK, applyInsert, decodeInsert } from './row-effects.ts';
+import type { CachePool } from '../../base/cache/cache-pool.ts';
+import { SizedCache } from '../../base/cache/sized-cache.ts';
+import { usedDescriptorBytes } from '../catalog/store/descriptor-size.ts';
 
-/** The cache of compiled changes is cleared when their bodies add up to this many characters. */
-const CACHED_LENGTH_MAX = 2 << 20;
+const CHANGES_MAX = 4096;
+/** Estimated size of a compiled change for each character of its body. */
+const CHARACTER_BYTES = 64;
 /** A leader refuses a program from another node whose RETURNING row is larger. */
 const RESULT_BYTES_MAX = 1 << 20;
 /** How long programs wait for the descriptor of their table to be loaded. */
@@ -54,12 +58,16 @@ const out = new ByteWriter();
 
 export class ProgramServer {
   readonly #host: ProgramHost;
-  readonly #changes = new Map<string, CompiledChange>();
-  #cachedLength = 0;
+  readonly #changes: SizedCache<CompiledChange>;
   readonly #loading = new Map<number, Promise<void>>();
   readonly #keyPrograms = new PeerKeyPrograms((fence) => codecOf(this.#tableAt(fence)));
 
-  constructor(host: ProgramHost) {
+  constructor(host: ProgramHost, pool: CachePool) {
+    this.#changes = new SizedCache(
+      CHANGES_MAX,
+      pool,
+      ({ table }) => host.cached(table.id) !== table,
+    );
     this.#host = host;
   }
 
@@ -93,9 +101,10 @@ export class ProgramServer {
 
   *#change(received: ReceivedChange, txn: RowTxn): Steps<boolean | Uint8Array | 'needs body'> {
     const { hash, parameters, clock } = received;
-    if (received.body === '' && !this.#changes.has(hash)) return 'needs body';
+    const known = this.#changes.get(hash);
+    if (received.body === '' && known === undefined) return 'needs body';
     if (clock === undefined) return false;
-    const compiled = this.#changes.get(hash) ?? this.#compile(received);
+    const compiled = known ?? this.#compile(received);
     const { table, change } = compiled;
     const ctx = programContext(clock, this.#host.offloads, this.#host.clusterVersion());
     const args: ChangeArguments = {
@@ -127,12 +136,7 @@ export class ProgramServer {
   #compile({ hash, body, table: fence }: ReceivedChange): CompiledChange {
     const table = this.#tableAt(fence);
     const compiled = new CompiledChange(table, decodeBody(body, table));
-    if (this.#cachedLength > CACHED_LENGTH_MAX) {
-      this.#changes.clear();
-      this.#cachedLength = 0;
-    }
-    this.#changes.set(hash, compiled);
-    this.#cachedLength += body.length;
+    this.#changes.set(hash, compiled, body.length * CHARACTER_BYTES + usedDescriptorBytes(table));
     return compiled;
   }
 

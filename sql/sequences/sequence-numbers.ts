@@ -8,7 +8,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import type { SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
+import type { Descriptor, SequenceDescriptor, SequenceValue } from '../catalog/descriptors.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { appended } from '../../base/short-list.ts';
@@ -30,6 +30,8 @@ export interface KnownSequence {
    * version yet.
    */
   readonly isOwn: boolean;
+  /** The object that owns the sequence. It is looked up only if the user may need its privileges. */
+  readonly owner?: Descriptor | undefined;
 }
 
 /** Allocated sequence values, in the order in which they must be used. */

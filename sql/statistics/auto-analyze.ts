@@ -25,8 +25,7 @@ import type { SessionTimer } from '../exec/session-env.ts';
 import { type UpkeepPorts, VectorUpkeep } from './vector-upkeep.ts';
 
 interface AutoAnalyzePorts extends UpkeepPorts {
-  readonly catalogCache: Pick<CatalogCache, 'byId' | 'statisticsOf' | 'putStatistics'> &
-    UpkeepPorts['catalogCache'];
+  readonly catalogCache: Pick<CatalogCache, 'byId' | 'statistics'> & UpkeepPorts['catalogCache'];
   readonly changes: ChangeCounts;
   readonly usage: UsageCounts;
 }
@@ -53,6 +52,8 @@ const PAUSE_FACTOR = 4;
 const PIECE_MS_MAX = 100;
 /** Number of tables whose change counts are written in one transaction. */
 const TABLES_AT_ONCE = 100;
+/** Number of settled tables whose descriptors one round reads again, to notice drops and new thresholds. */
+const RECHECKED_AT_ONCE = 100;
 const TXN_BYTES = 1 << 24;
 /** Maximum attempts for a transaction that conflicts with those of other nodes. */
 const ATTEMPTS_MAX = 5;
@@ -63,6 +64,11 @@ export class AutoAnalyze {
   readonly #abort = new AbortController();
   /** Maps a table ID to the number of the latest analysis whose statistics this node has loaded. */
   readonly #loadedAnalyses = new Map<number, number>();
+  /**
+   * The change count at which each table was last found to need no analysis, least recently checked first. Without it,
+   * every round would read all descriptors that the node has not cached.
+   */
+  readonly #settled = new Map<number, number>();
   readonly #vectors: VectorUpkeep;
   #timer: SessionTimer | undefined;
   /** True while tables are being analyzed, which can take many rounds. */
@@ -99,6 +105,8 @@ export class AutoAnalyze {
     const wasBusy = this.#isBusy;
     const all = await readAllMaintenance(kv, signal);
     await this.#loadStatistics(all);
+    for (const id of [...this.#settled.keys()].slice(0, RECHECKED_AT_ONCE))
+      this.#settled.delete(id);
     if (wasBusy || all.size === 0) return;
     const [range] = await kv.listRanges(MAINTENANCE_SPAN, signal);
     if (range?.leader === kv.nodeId) void this.#maintainAll(all.values());
@@ -129,17 +137,18 @@ export class AutoAnalyze {
     for (const tableId of this.#loadedAnalyses.keys()) {
       if (all.has(tableId)) continue;
       this.#loadedAnalyses.delete(tableId);
-      catalogCache.putStatistics(tableId, undefined);
+      catalogCache.statistics.put(tableId, undefined);
     }
     for (const maintenance of all.values()) await this.#loadTableStatistics(maintenance);
   }
 
   async #loadTableStatistics({ tableId, analyses }: TableMaintenance): Promise<void> {
-    if (analyses === undefined || analyses.count <= (this.#loadedAnalyses.get(tableId) ?? 0))
-      return;
+    if (analyses === undefined) return;
+    const isLoaded = analyses.count <= (this.#loadedAnalyses.get(tableId) ?? 0);
+    if (isLoaded && !this.#ports.catalogCache.statistics.needsReload(tableId)) return;
     const found = await this.#inTxn((txn) => readJson<AutoStatistics>(txn, statisticsKey(tableId)));
     this.#loadedAnalyses.set(tableId, analyses.count);
-    this.#ports.catalogCache.putStatistics(tableId, found);
+    this.#ports.catalogCache.statistics.put(tableId, found);
   }
 
   async #maintainAll(all: Iterable<TableMaintenance>): Promise<void> {
@@ -150,6 +159,8 @@ export class AutoAnalyze {
 
   async #maintain(stored: TableMaintenance): Promise<void> {
     const { tableId } = stored;
+    const { catalogCache } = this.#ports;
+    if (this.#settled.get(tableId) === stored.changes) return;
     const table = await this.#table(tableId);
     if (table === undefined) {
       this.#vectors.forget(tableId);
@@ -160,18 +171,21 @@ export class AutoAnalyze {
       return;
     }
     const maintenance = maintenanceOf(table, stored);
+    const rows = catalogCache.statistics.of(table)?.rows ?? 0;
+    const hasChanged =
+      this.#options.isAnalyzing && maintenance.changes > analyzeThreshold(table, rows);
+    if (!hasChanged && catalogCache.byId(tableId) === undefined)
+      this.#settled.set(tableId, stored.changes);
     if (!this.#options.isAnalyzing || analyzeThreshold(table, 0) === Infinity) return;
     void this.#attempt(() => this.#vectors.maintain(table, maintenance));
-    if (this.#isDue(table, maintenance)) await this.#analyze(table, maintenance);
+    if (hasChanged && this.#hasRested(maintenance)) await this.#analyze(table, maintenance);
   }
 
-  #isDue(table: TableDescriptor, { changes, analyses, workedMs = 0 }: TableMaintenance): boolean {
-    const { catalogCache, env } = this.#ports;
-    const rows = catalogCache.statisticsOf(table)?.rows ?? 0;
+  #hasRested({ analyses, workedMs = 0 }: TableMaintenance): boolean {
+    const { env } = this.#ports;
     // `lastMs` may come from another node whose clock was far ahead, so the absolute difference is used.
     const restedMs = Math.abs(env.clock.wallMs() - (analyses?.lastMs ?? 0));
-    const hasRested = restedMs >= Math.max(COOLDOWN_MS, workedMs * COOLDOWN_FACTOR);
-    return hasRested && changes > analyzeThreshold(table, rows);
+    return restedMs >= Math.max(COOLDOWN_MS, workedMs * COOLDOWN_FACTOR);
   }
 
   async #analyze(table: TableDescriptor, before: TableMaintenance): Promise<void> {

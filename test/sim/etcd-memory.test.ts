@@ -234,13 +234,13 @@ it('cancels a watch as compacted if one revision can never fit, unless its filte
   expect(filtered.all).toHaveLength(1);
 });
 
-it('cancels a watch as compacted if SQL sessions and caches leave no room for one revision', async () => {
+it('cancels a watch as compacted if SQL sessions leave no room for one revision', async () => {
   const client = await watch('a..i');
-  budget.takeForSession(3 * MIB);
-  budget.cacheBytes = 2 * MIB;
+  const bytes = (5 / 8) * BUDGET_BYTES - budget.sessionBytes;
+  expect(budget.takeForSession(bytes)).toBe(true);
   await update('a', 'i');
   await etcd.pass(20_000);
-  budget.giveBackFromSession(3 * MIB);
+  budget.giveBackFromSession(bytes);
   expect(client.last.compactRevision).toBeGreaterThan(0);
 });
 

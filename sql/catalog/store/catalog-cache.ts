@@ -1,7 +1,7 @@
 /**
  * A node's cache of the catalog. It holds the newest descriptors seen, by name and by id, and the resolution of
- * unqualified names under each search path. The cache is bounded, and is shared by all of the node's sessions in one
- * database.
+ * unqualified names under each search path. The cache is shared by all of the node's sessions in one database. Any
+ * descriptor except the roles can be evicted at any time.
  *
  * The cache may be stale. Every request carries the schema version that it was planned with. If the table's schema
  * fence has another version, the cached descriptor is dropped.
@@ -12,18 +12,28 @@
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import { DatabaseKeys } from './catalog-keys.ts';
 import { DecodedDescriptors } from './decoded-descriptors.ts';
-import type { Descriptor, TableDescriptor } from '../descriptors.ts';
+import type { Descriptor } from '../descriptors.ts';
 import { storageIdOf } from '../descriptors.ts';
 import { keyNameOf } from '../namespaces.ts';
 import { rolesIn } from '../roles/databases.ts';
 import type { RolesDescriptor } from '../roles/roles-descriptor.ts';
-import type { AutoStatistics, TableStatistics } from '../tables/statistics.ts';
 import type { Collation } from '../../types/text/collation.ts';
 import { isSameBehavior } from '../../types/text/collation.ts';
 import { defaultCollationIn } from '../roles/database-locale.ts';
+import { CacheMemory } from '../../../base/cache/cache-memory.ts';
+import { Charge } from '../../../base/cache/cache-pool.ts';
+import { usedDescriptorBytes } from './descriptor-size.ts';
+import { StatisticsCache } from './statistics-cache.ts';
 
-const DESCRIPTORS_MAX = 20000;
 const RESOLUTIONS_MAX = 20000;
+const RESOLUTION_BYTES = 300;
+/** The budget of a cache that serves one task, and is garbage afterwards. */
+const PRIVATE_BYTES = 4 << 20;
+
+interface Entry {
+  readonly descriptor: Descriptor;
+  readonly charge: Charge;
+}
 
 export class CatalogCache {
   /** The OID of the database. */
@@ -33,8 +43,12 @@ export class CatalogCache {
   hasGraph = false;
   /** True if a read has found no event trigger, and none has been announced since. Like any absence, it may be stale. */
   lacksEventTriggers = false;
-  readonly decoded = new DecodedDescriptors();
-  readonly #byId = new Map<number, Descriptor>();
+  readonly memory: CacheMemory;
+  readonly decoded: DecodedDescriptors;
+  /** Statistics can be outdated but never cause wrong results, so `clear` keeps them. */
+  readonly statistics: StatisticsCache;
+  readonly statisticsOf: StatisticsCache['forPlanning'];
+  readonly #byId = new Map<number, Entry>();
   /** The cached tables that have moved, by storage id. */
   readonly #moved = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();
@@ -46,6 +60,7 @@ export class CatalogCache {
    */
   #resolutions = new Map<string, Map<readonly string[], number>>();
   #resolutionCount = 0;
+  readonly #resolutionCharge: Charge;
   /**
    * Incremented on every change to the cache. Code that caches derived results, such as plans, compares it before using
    * them.
@@ -53,26 +68,29 @@ export class CatalogCache {
   #generation = 0;
   #stamp = { generation: 0 };
   #epoch = 0;
-  /**
-   * Automatically collected statistics, by table id. They can be outdated but never cause wrong results, so `clear`
-   * keeps them.
-   */
-  readonly #statistics: Map<number, AutoStatistics>;
-  #statisticsVersion = 0;
   #overloadedNames: readonly string[] = [];
   #collation: Collation | undefined;
   /** Called when a new version of the roles descriptor is cached. */
   onRoles: (roles: RolesDescriptor) => void = () => undefined;
 
-  /** If `other` is given, the new cache shares its statistics. */
-  constructor(database = FIRST_DATABASE, other?: CatalogCache) {
+  constructor(
+    database = FIRST_DATABASE,
+    memory = new CacheMemory(PRIVATE_BYTES),
+    statistics = new StatisticsCache(memory.statistics),
+  ) {
     this.database = database;
     this.keys = new DatabaseKeys(database);
-    this.#statistics = other === undefined ? new Map<number, AutoStatistics>() : other.#statistics;
+    this.memory = memory;
+    this.decoded = new DecodedDescriptors(memory.descriptors);
+    this.statistics = statistics;
+    this.statisticsOf = statistics.forPlanning;
+    this.#resolutionCharge = new Charge(memory.descriptors, {
+      evict: () => this.#clearResolutions(),
+    });
   }
 
   get generation(): number {
-    return this.#generation;
+    return this.#generation + this.statistics.version;
   }
 
   /** An object that is replaced on every change to the cache. Unlike `generation`, it differs between two caches. */
@@ -97,34 +115,16 @@ export class CatalogCache {
     return this.#overloadedNames;
   }
 
-  /** Incremented whenever `statisticsOf` may return a different result for the same descriptor. */
-  get statisticsVersion(): number {
-    return this.#statisticsVersion;
-  }
-
-  /** Returns the newer of the statistics from an ANALYZE statement and those from automatic analysis. */
-  readonly statisticsOf = (table: TableDescriptor): TableStatistics | undefined => {
-    const found = this.#statistics.get(table.id);
-    const isNewer = found !== undefined && found.afterCount >= (table.analyses?.count ?? 0);
-    return isNewer ? found.statistics : table.statistics;
-  };
-
-  /** Caches the automatic statistics of a table. `found` is undefined if the table was dropped. */
-  putStatistics(tableId: number, found: AutoStatistics | undefined): void {
-    this.#statistics.delete(tableId);
-    const hasRoom = this.#statistics.size < DESCRIPTORS_MAX;
-    if (found !== undefined && hasRoom) this.#statistics.set(tableId, found);
-    this.#statisticsVersion++;
-    this.#generation++;
-  }
-
   byId(id: number): Descriptor | undefined {
-    return this.#byId.get(id);
+    const entry = this.#byId.get(id);
+    if (entry === undefined) return undefined;
+    entry.charge.isUsed = true;
+    return entry.descriptor;
   }
 
   /** Like `byId`, for an id from a key, a fence or an error of the key-value layer. It also accepts an OID. */
   byStorageId(id: number): Descriptor | undefined {
-    return this.#byId.get(id) ?? this.#moved.get(id);
+    return this.byId(id) ?? this.#moved.get(id);
   }
 
   /** Returns the OID of a cached table with this storage id, or else the id itself. */
@@ -134,7 +134,7 @@ export class CatalogCache {
 
   byName(schema: string, name: string): Descriptor | undefined {
     const id = this.#ids.get(`${schema}\0${name}`);
-    return id === undefined ? undefined : this.#byId.get(id);
+    return id === undefined ? undefined : this.byId(id);
   }
 
   /**
@@ -145,8 +145,9 @@ export class CatalogCache {
     const [first] = path;
     const known = first === undefined ? undefined : this.byName(first, name);
     if (known !== undefined) return known;
+    this.#resolutionCharge.isUsed = true;
     const id = this.#resolutions.get(name)?.get(path);
-    const found = id === undefined ? undefined : this.#byId.get(id);
+    const found = id === undefined ? undefined : this.byId(id);
     return found !== undefined && keyNameOf(found) === name ? found : undefined;
   }
 
@@ -165,18 +166,19 @@ export class CatalogCache {
     }
     if (!meanings.has(path)) this.#resolutionCount++;
     meanings.set(path, descriptor.id);
+    this.#resolutionCharge.resize(this.#resolutionCount * RESOLUTION_BYTES);
   }
 
   /** Caches a committed descriptor. Does nothing if the same or a newer version is already cached. */
   put(descriptor: Descriptor): void {
-    const known = this.#byId.get(descriptor.id);
+    const known = this.byId(descriptor.id);
     if (known !== undefined) {
       if (known.version >= descriptor.version) return;
-      this.forget(descriptor.id);
+      this.#remove(known);
     }
-    if (this.#byId.size >= DESCRIPTORS_MAX) this.clear();
     const own = seenFrom(this.database, descriptor);
-    this.#byId.set(descriptor.id, own);
+    const charge = new Charge(this.memory.descriptors, { evict: () => this.forget(own.id) });
+    this.#byId.set(own.id, { descriptor: own, charge });
     if (storageIdOf(own) !== own.id) this.#moved.set(storageIdOf(own), own);
     this.#ids.set(nameOf(descriptor), descriptor.id);
     const name = keyNameOf(descriptor);
@@ -186,7 +188,16 @@ export class CatalogCache {
     );
     this.#generation++;
     if (own.kind === 'event trigger') this.lacksEventTriggers = false;
-    if (own.kind !== 'roles') return;
+    // Sessions check privileges without waiting for a read, so the roles must stay.
+    if (own.kind === 'roles') {
+      this.#noteRoles(own);
+      return;
+    }
+    this.decoded.handOver(this.keys.descriptor(own.id), own);
+    charge.resize(usedDescriptorBytes(own));
+  }
+
+  #noteRoles(own: RolesDescriptor): void {
     const { overloadedNames = [] } = own;
     if (overloadedNames.length > this.#overloadedNames.length) {
       this.#overloadedNames = overloadedNames;
@@ -207,11 +218,10 @@ export class CatalogCache {
   announce(descriptor: Descriptor): void {
     const { id } = descriptor;
     const name = keyNameOf(descriptor);
-    const known = this.#byId.get(id);
+    const known = this.byId(id);
     if (known === undefined || nameOf(known) !== nameOf(descriptor)) {
       this.#epoch++;
-      this.#resolutionCount -= this.#resolutions.get(name)?.size ?? 0;
-      this.#resolutions.delete(name);
+      this.#forgetResolutions(name);
       for (const other of this.#idsByUnqualifiedName.get(name) ?? []) this.forget(other);
       if (descriptor.kind === 'overloads' && this.#overloadedNames.includes(descriptor.name)) {
         // A plan that calls the built-in function depends only on the identity of this list.
@@ -224,8 +234,18 @@ export class CatalogCache {
 
   forget(oidOrStorageId: number): void {
     const known = this.byStorageId(oidOrStorageId);
+    // A later read must give a new object. Otherwise old plans would be valid again, although `announce` has not
+    // checked their names in the meantime.
+    this.decoded.forget(this.keys.descriptor(known?.id ?? oidOrStorageId));
     if (known === undefined) return;
+    this.#remove(known);
+    const name = keyNameOf(known);
+    if (!this.#idsByUnqualifiedName.has(name)) this.#forgetResolutions(name);
+  }
+
+  #remove(known: Descriptor): void {
     const { id } = known;
+    this.#byId.get(id)?.charge.release();
     this.#moved.delete(storageIdOf(known));
     this.#byId.delete(id);
     const name = nameOf(known);
@@ -234,20 +254,34 @@ export class CatalogCache {
     namesakes?.delete(id);
     if (namesakes?.size === 0) this.#idsByUnqualifiedName.delete(keyNameOf(known));
     this.#generation++;
+    this.memory.noteRemovedDescriptor(usedDescriptorBytes(known));
+  }
+
+  /** Releases all charges. Sessions that are still ending can go on using the cache. */
+  evictAll(): void {
+    for (const { charge } of this.#byId.values()) if (charge.bytes > 0) charge.evict();
+    this.decoded.clear();
+    this.#clearResolutions();
   }
 
   clear(): void {
+    this.evictAll();
     this.lacksEventTriggers = false;
     this.#byId.clear();
-    this.#moved.clear();
     this.#ids.clear();
     this.#idsByUnqualifiedName.clear();
-    this.#clearResolutions();
     this.#epoch++;
     this.#generation++;
   }
 
+  #forgetResolutions(name: string): void {
+    this.#resolutionCount -= this.#resolutions.get(name)?.size ?? 0;
+    this.#resolutions.delete(name);
+    this.#resolutionCharge.resize(this.#resolutionCount * RESOLUTION_BYTES);
+  }
+
   #clearResolutions(): void {
+    this.#resolutionCharge.release();
     this.#resolutions = new Map();
     this.#resolutionCount = 0;
   }

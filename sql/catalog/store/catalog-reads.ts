@@ -9,9 +9,8 @@ import { isFixedOid } from '../../types/enumeration.ts';
 import type { Descriptor } from '../descriptors.ts';
 import { storageIdOf } from '../descriptors.ts';
 import { ROLES_ID } from '../roles/roles-descriptor.ts';
-import { CatalogCache, seenFrom } from './catalog-cache.ts';
-import type { DatabaseKeys } from './catalog-keys.ts';
-import { FIRST_KEYS, owningDatabaseKey, movedTableKey } from './catalog-keys.ts';
+import { type CatalogCache, seenFrom } from './catalog-cache.ts';
+import { DatabaseKeys, FIRST_KEYS, owningDatabaseKey, movedTableKey } from './catalog-keys.ts';
 import { decodeDescriptor } from './descriptor-codec.ts';
 import { decodeComment } from './catalog-entries.ts';
 import type { CatalogComment } from './catalog-entries.ts';
@@ -105,8 +104,8 @@ function* readByOid(txn: KvTxn, id: number): Steps<PlacedDescriptor | undefined>
   const home = id === ROLES_ID ? undefined : yield* wait(txn.get(owningDatabaseKey(id), undefined));
   if (home === undefined) return undefined;
   const database = Number(Buffer.from(home).toString('latin1'));
-  const descriptor = yield* readDescriptor(txn, new CatalogCache(database), id);
-  return descriptor && { database, descriptor };
+  const value = yield* wait(txn.get(new DatabaseKeys(database).descriptor(id), undefined));
+  return value && { database, descriptor: decodeDescriptor(value) };
 }
 
 /** Records which database contains a descriptor, so that it can be found by its id alone. */
@@ -124,6 +123,22 @@ export function* rowsIn(txn: KvTxn, span: Span): Steps<KvRow[]> {
   return found;
 }
 
+/** Unlike `rowsIn`, keeps only one batch in memory. */
+export function* visitRowsIn(
+  txn: KvTxn,
+  span: Span,
+  visit: (row: KvRow) => Steps<void>,
+): Steps<void> {
+  const cursor = txn.scan(span, undefined);
+  try {
+    for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
+      for (const row of rows) yield* visit(row);
+    }
+  } finally {
+    cursor.close();
+  }
+}
+
 export function* commentsIn(txn: KvTxn, keys: DatabaseKeys): Steps<CatalogComment[]> {
   return (yield* rowsIn(txn, keys.span('comments'))).map(decodeComment);
 }
@@ -135,5 +150,5 @@ export function* readDescriptor(
 ): Steps<Descriptor | undefined> {
   const key = (id === ROLES_ID ? FIRST_KEYS : keys).descriptor(id);
   const value = yield* wait(txn.get(key, undefined));
-  return value && seenFrom(database, decoded.of({ key, value }).descriptor);
+  return value && seenFrom(database, decoded.of({ key, value }));
 }

@@ -1,32 +1,49 @@
 /** Remembers decoded descriptors, so that reading them again decodes only those that have changed. */
+import type { CachePool } from '../../../base/cache/cache-pool.ts';
+import { SizedCache } from '../../../base/cache/sized-cache.ts';
 import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
+import type { BulkDecoder } from './bulk-decoder.ts';
 import { decodeDescriptor } from './descriptor-codec.ts';
+import { usedDescriptorBytes } from './descriptor-size.ts';
 import type { Descriptor } from '../descriptors.ts';
 
-/** Limit on the total encoded size. The cache is cleared when it is reached. */
-const BYTES_MAX = 8 * 1024 * 1024;
-
-export interface DecodedDescriptor {
-  readonly value: Uint8Array;
-  readonly descriptor: Descriptor;
-}
-
 export class DecodedDescriptors {
-  readonly #byKey = new Map<Key, DecodedDescriptor>();
-  #bytes = 0;
+  readonly #byKey: SizedCache<{ readonly value: Uint8Array; readonly descriptor: Descriptor }>;
+  readonly #pool: CachePool;
 
-  of({ key, value }: KvRow): DecodedDescriptor {
+  constructor(pool: CachePool) {
+    this.#byKey = new SizedCache(Infinity, pool);
+    this.#pool = pool;
+  }
+
+  /** A scan of the catalog passes `bulk`. It adds no entries to a pool that is half full, and so evicts none. */
+  of({ key, value }: KvRow, bulk?: BulkDecoder): Descriptor {
     const known = this.#byKey.get(key);
-    if (known !== undefined && Buffer.compare(known.value, value) === 0) return known;
+    if (known !== undefined && Buffer.compare(known.value, value) === 0) return known.descriptor;
+    const descriptor = bulk?.decode(value).descriptor ?? decodeDescriptor(value);
+    if (bulk !== undefined && this.#pool.bytes * 2 > this.#pool.bytesMax) return descriptor;
     // The value may be a view of a whole network message, which must not stay in memory.
-    const decoded = { value: new Uint8Array(value), descriptor: decodeDescriptor(value) };
-    this.#bytes += value.length - (known?.value.length ?? 0);
-    this.#byKey.set(key, decoded);
-    if (this.#bytes > BYTES_MAX) {
-      this.#byKey.clear();
-      this.#bytes = 0;
-    }
-    return decoded;
+    const decoded = { value: new Uint8Array(value), descriptor };
+    this.#byKey.set(key, decoded, value.length + usedDescriptorBytes(descriptor));
+    return descriptor;
+  }
+
+  /**
+   * Called when the catalog cache starts to pay for a descriptor. It must call `forget` when it stops. Any other
+   * version is forgotten.
+   */
+  handOver(key: Key, descriptor: Descriptor): void {
+    const known = this.#byKey.get(key);
+    if (known?.descriptor === descriptor) this.#byKey.set(key, known, known.value.length);
+    else this.forget(key);
+  }
+
+  forget(key: Key): void {
+    this.#byKey.delete(key);
+  }
+
+  clear(): void {
+    this.#byKey.clear();
   }
 }

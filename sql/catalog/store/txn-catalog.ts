@@ -47,10 +47,12 @@ import {
   newestIn,
   writeOwningDatabase,
   rowsIn,
+  visitRowsIn,
   readDescriptor,
 } from './catalog-reads.ts';
 import { TxnEntries } from './txn-entries.ts';
 import { isLargeObjectTable } from '../tables/large-object-tables.ts';
+import { BulkDecoder } from './bulk-decoder.ts';
 
 export const ROLES_KEY: Key = FIRST_KEYS.descriptor(ROLES_ID);
 
@@ -98,7 +100,7 @@ export class TxnCatalog {
   /** Created on first use, because most transactions change no schema. */
   #roleDependencies: RoleDependencies | undefined;
   /** True if the transaction reads AS OF SYSTEM TIME. */
-  readonly #isHistorical: boolean;
+  readonly isHistorical: boolean;
   /** Caches the descriptors that were read or written within the transaction. */
   #local = new Map<number, Descriptor | undefined>();
   #localNames = new Map<Key, NameEntry | undefined>();
@@ -106,7 +108,7 @@ export class TxnCatalog {
   #namesWithoutSchema: readonly NameEntry[] | undefined;
 
   constructor(txn: SessionTxn, kv: KvClient, cache: CatalogCache, caller: Caller, isPast = false) {
-    this.#isHistorical = isPast;
+    this.isHistorical = isPast;
     this.#txn = txn;
     this.#kv = kv;
     this.#cache = cache;
@@ -117,6 +119,14 @@ export class TxnCatalog {
   /** The OID of the database. */
   get database(): number {
     return this.#cache.database;
+  }
+
+  get signal(): AbortSignal {
+    return this.#caller.signal;
+  }
+
+  pauseIfDue(): Promise<void> | undefined {
+    return this.#caller.pauseIfDue?.();
   }
 
   get keys(): DatabaseKeys {
@@ -211,7 +221,7 @@ export class TxnCatalog {
     if (this.#dropped.includes(id) || this.#changes.some((each) => each.id === id)) return then;
     const now = yield* this.newestById(id);
     if (then !== undefined && how === 'by name') requireCurrentSchemaUsage(then, now, privileges);
-    return withCurrentPrivileges(then, now, { privileges, isPast: this.#isHistorical });
+    return withCurrentPrivileges(then, now, { privileges, isPast: this.isHistorical });
   }
 
   /**
@@ -443,23 +453,24 @@ export class TxnCatalog {
   *all({ withHidden = false } = {}): Steps<Descriptor[]> {
     const { start, end } = this.keys.span('descriptors');
     const gap = this.keys.descriptor(ROLES_ID);
-    const before = yield* rowsIn(this.#txn, { start, end: gap });
-    const after = yield* rowsIn(this.#txn, { start: keyAfter(gap), end });
     const stored: Descriptor[] = [];
-    for (const row of [...before, ...after]) {
-      yield* wait(this.#caller.pauseIfDue?.());
-      const { descriptor } = this.#cache.decoded.of(row);
+    const bulk = new BulkDecoder();
+    const add = (row: KvRow): Steps<void> => {
+      const descriptor = this.#cache.decoded.of(row, bulk);
       if (withHidden || !isLargeObjectTable(descriptor)) stored.push(descriptor);
-    }
+      return wait(this.#caller.pauseIfDue?.());
+    };
+    yield* visitRowsIn(this.#txn, { start, end: gap }, add);
+    yield* visitRowsIn(this.#txn, { start: keyAfter(gap), end }, add);
     return [...stored, ...(this.temporary?.all() ?? [])];
   }
 
-  /** Returns the encoded descriptors of this database, including the roles descriptor. */
-  *rows(): Steps<KvRow[]> {
-    const found = yield* rowsIn(this.#txn, this.keys.span('descriptors'));
-    if (this.database === FIRST_DATABASE) return found;
+  /** Visits the encoded descriptors of this database, including the roles descriptor if it is stored. */
+  *visitRows(visit: (row: KvRow) => Steps<void>): Steps<void> {
+    yield* visitRowsIn(this.#txn, this.keys.span('descriptors'), visit);
+    if (this.database === FIRST_DATABASE) return;
     const value = yield* wait(this.#txn.get(ROLES_KEY, undefined));
-    return [{ key: ROLES_KEY, value: value ?? encodeDescriptor(INITIAL_ROLES) }, ...found];
+    if (value !== undefined) yield* visit({ key: ROLES_KEY, value });
   }
 
   /** Returns the encoded descriptors with these ids. The row of a missing descriptor is undefined. */
@@ -476,7 +487,7 @@ export class TxnCatalog {
   /** Returns the ids of the descriptors that may differ from those in another view (see `changedIds`). */
   *idsChangedSince(other: CatalogView): Steps<number[] | undefined> {
     // Finding the changes needs the range's leader, but a historical read must also work without one.
-    if (this.#isHistorical) return undefined;
+    if (this.isHistorical) return undefined;
     const ports = { kv: this.#kv, cache: this.#cache, signal: this.#caller.signal };
     return yield* changedIds(ports, other, this.view);
   }
@@ -553,9 +564,10 @@ export class TxnCatalog {
       .filter((each) => each.kind === kind)
       .map(({ id }) => id);
     const found: Descriptor[] = [];
+    const bulk = new BulkDecoder();
     for (const row of yield* this.rowsOf(ids.sort((a, b) => a - b))) {
       yield* wait(this.#caller.pauseIfDue?.());
-      if (row !== undefined) found.push(this.#cache.decoded.of(row).descriptor);
+      if (row !== undefined) found.push(this.#cache.decoded.of(row, bulk));
     }
     return found.filter(isOfKind).filter((each) => !isLargeObjectTable(each));
   }

@@ -18,16 +18,15 @@ import type {
   TableDescriptor,
 } from '../descriptors.ts';
 import { refersToWholeRow } from './own-references.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
-const names = new Map<string, readonly string[]>();
-const NAMES_MAX = 10_000;
+const names = new ProcessCache<readonly string[]>();
 
 /** Returns the names of the columns that an expression refers to. */
 export function namesIn(sql: string): readonly string[] {
   let found = names.get(sql);
   if (found === undefined) {
     found = columnNames(parseExpression(sql));
-    if (names.size >= NAMES_MAX) names.clear();
     names.set(sql, found);
   }
   return found;

@@ -19,11 +19,16 @@ const rowTypes = new WeakMap<Descriptor, SqlType>();
 export function rowTypeOf(relation: TableDescriptor | ViewDescriptor): SqlType {
   let type = rowTypes.get(relation);
   if (type === undefined) {
-    const { id: oid, schema, name } = relation;
-    type = namedRowType({ oid, schema, name }, columnsByName(relation));
+    type = newRowType(relation);
     rowTypes.set(relation, type);
   }
   return type;
+}
+
+/** Unlike `rowTypeOf`, keeps nothing in memory, which matters to a caller that visits all relations. */
+export function newRowType(relation: TableDescriptor | ViewDescriptor): SqlType {
+  const { id: oid, schema, name } = relation;
+  return namedRowType({ oid, schema, name }, columnsByName(relation));
 }
 
 /** Returns undefined unless the descriptor is that of a type, table or view. */

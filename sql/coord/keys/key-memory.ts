@@ -124,11 +124,11 @@ export class KeyMemory {
     return this.#reads.bytesMax;
   }
 
-  /** The most that one response can get while the connections, streams, SQL sessions and caches stay as they are. */
+  /** The most that one response can get while the connections, streams and SQL sessions stay as they are. */
   get responseBytesMax(): number {
-    const { bytesMax, sessionBytes, cacheBytes } = this.#node;
+    const { bytesMax, sessionBytes } = this.#node;
     const lastingBytes = this.connections.bytes + this.streams.bytes;
-    const bytes = Math.min(this.largeBytesMax - lastingBytes, bytesMax - sessionBytes - cacheBytes);
+    const bytes = Math.min(this.largeBytesMax - lastingBytes, bytesMax - sessionBytes);
     return Math.floor(bytes - bytesMax * HEADROOM_FRACTION);
   }
 

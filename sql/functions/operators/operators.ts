@@ -19,9 +19,9 @@ import { isUnsupportedGeometryOperator } from '../groups/geometry.ts';
 import { isSameShape } from '../../types/records/mixed-records.ts';
 import type { InfixOperator } from './operator-entry.ts';
 import { COMPARISONS } from '../../types/comparisons.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
-const MAX_CACHED = 4096;
-const binaryCache = new Map<string, BinaryOperator>();
+const binaryCache = new ProcessCache<BinaryOperator>();
 
 /** Alternative spellings of operators, mapped to their canonical symbols. */
 const ALIASES: Readonly<Record<string, string>> = {
@@ -44,7 +44,6 @@ export function resolveBinary(symbol: string, left: SqlType, right: SqlType): Bi
   const cached = binaryCache.get(key);
   if (cached !== undefined) return cached;
   const operator = findBinary(ALIASES[symbol] ?? symbol, left, right);
-  if (binaryCache.size >= MAX_CACHED) binaryCache.clear();
   binaryCache.set(key, operator);
   return operator;
 }

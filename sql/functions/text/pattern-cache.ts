@@ -1,11 +1,10 @@
-/**
- * Cache of compiled patterns and templates, keyed by their text. A workload usually repeats a few patterns over many
- * rows, so a full cache is simply cleared.
- */
+/** Cache of compiled patterns and templates, keyed by their text. */
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { registerWorkCache, spend } from '../../../base/work-budget.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
-const ENTRIES_MAX = 512;
+/** The least weight of an entry. */
+const ENTRY_WEIGHT = 64;
 /** Limit on the total weight of the cache. One unit is the memory of one compiled pattern character. */
 const WEIGHT_MAX = 1 << 16;
 /** Estimated memory needed to compile one character of a pattern. */
@@ -15,11 +14,10 @@ const COMPILING_STEPS = 10;
 const INLINE_LENGTH_MAX = 40_000;
 
 export class PatternCache<T> {
-  readonly #entries = new Map<string, T>();
-  #weight = 0;
+  readonly #entries = new ProcessCache<T>(WEIGHT_MAX * COMPILING_BYTES);
 
   constructor() {
-    registerWorkCache(() => this.#clear());
+    registerWorkCache(() => this.#entries.clear());
   }
 
   get(text: string): T | undefined {
@@ -31,21 +29,12 @@ export class PatternCache<T> {
     if (text.length > INLINE_LENGTH_MAX) spend(text.length * COMPILING_STEPS);
     requireHeap(text.length * COMPILING_BYTES);
     const compiled = compile();
-    if (this.#entries.size >= ENTRIES_MAX || this.#weight + text.length > WEIGHT_MAX) this.#clear();
-    this.#weight += text.length;
-    this.#entries.set(text, compiled);
+    this.#entries.set(text, compiled, Math.max(ENTRY_WEIGHT, text.length) * COMPILING_BYTES);
     return compiled;
   }
 
   /** Accounts for entries that have grown during use, and clears the cache if it exceeds the limit. */
   addWeight(weight: number): void {
-    if (weight === 0) return;
-    this.#weight += weight;
-    if (this.#weight > WEIGHT_MAX) this.#clear();
-  }
-
-  #clear(): void {
-    this.#entries.clear();
-    this.#weight = 0;
+    if (weight !== 0) this.#entries.grow(weight * COMPILING_BYTES);
   }
 }

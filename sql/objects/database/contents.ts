@@ -16,7 +16,6 @@ import {
   owningDatabaseKey,
 } from '../../catalog/store/catalog-keys.ts';
 import {
-  decodeDescriptor,
   encodeDescriptor,
   encodeGarbage,
   encodeName,
@@ -42,6 +41,8 @@ import { removeReplicaCount, inheritReplicaCount } from '../table/table-replicas
 import { nameEntriesOf } from '../../catalog/namespaces.ts';
 import { idMapOf } from '../remap.ts';
 import { partitionGroupOf } from '../../catalog/partitions/partition-groups.ts';
+import { BulkDecoder } from '../../catalog/store/bulk-decoder.ts';
+import { visitRowsIn } from '../../catalog/store/catalog-reads.ts';
 
 /**
  * The OIDs of the types whose values are object ids. Such values would be wrong in a copy, where objects have new ids.
@@ -164,12 +165,12 @@ export function* storedIn(
   { ports }: SchemaEditor,
   keys: DatabaseKeys,
 ): Steps<readonly LocalDescriptor[]> {
-  const rows = yield* rowsIn(ports.txn, keys.span('descriptors'));
   const all: Descriptor[] = [];
-  for (const { value } of rows) {
-    yield* ports.yieldIfDue();
-    all.push(decodeDescriptor(value));
-  }
+  const bulk = new BulkDecoder();
+  yield* visitRowsIn(ports.txn, keys.span('descriptors'), ({ value }) => {
+    all.push(bulk.decode(value).descriptor);
+    return ports.yieldIfDue();
+  });
   return all.filter((descriptor) => descriptor.kind !== 'roles');
 }
 

@@ -1,13 +1,13 @@
 /** User-defined types, and the row types of tables and views, in the system catalogs. */
 import { must } from '../../../base/assert.ts';
 import type { Descriptor, TypeDescriptor } from '../../catalog/descriptors.ts';
-import { asRelation, typeOf } from '../../catalog/descriptors.ts';
+import { typeOf } from '../../catalog/descriptors.ts';
 import { CLASS, OWNER } from '../../catalog/system/oids.ts';
 import { ownedColumns } from '../../catalog/system/owned-columns.ts';
 import { userRangeRows } from '../../catalog/system/range-rows.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { enumRows, typeRow } from '../../catalog/system/type-rows.ts';
-import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
+import { newRowType } from '../../catalog/types/row-types.ts';
 import { writtenType } from '../../catalog/types/type-names.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -58,23 +58,24 @@ const OWNED = { owner: 'typowner', acl: 'typacl' } as const;
 
 /** Returns the `pg_type` rows of a type, or of a relation's row type, with those of its array type. */
 function typePart(schema: SchemaSnapshot, of: Descriptor): TablePart | undefined {
-  const type = typeOfDescriptor(of);
-  const origin = of.kind === 'type' ? of : asRelation(of);
-  if (type === undefined || origin === undefined) return undefined;
-  const { owner = OWNER } = origin;
+  if (of.kind !== 'type' && of.kind !== 'table' && of.kind !== 'view') return undefined;
+  const { owner = OWNER } = of;
   const namespace = schema.schemaOid(of.schema);
   const name = arrayName(schema, of);
-  const rows = (): SystemRow[] => [
-    of.kind === 'type'
-      ? {
-          ...typeRow(type, namespace),
-          ...domainColumns(type),
-          ...ownedColumns(schema.roles, OWNED, of),
-        }
-      : { ...typeRow(type, namespace), typowner: owner },
-    arrayRow(type, name, namespace, owner),
-  ];
-  return { origin, inputs: [namespace, name, of.kind === 'type' && schema.roles], rows };
+  const rows = (): SystemRow[] => {
+    const type = of.kind === 'type' ? typeOf(of) : newRowType(of);
+    return [
+      of.kind === 'type'
+        ? {
+            ...typeRow(type, namespace),
+            ...domainColumns(type),
+            ...ownedColumns(schema.roles, OWNED, of),
+          }
+        : { ...typeRow(type, namespace), typowner: owner },
+      arrayRow(type, name, namespace, owner),
+    ];
+  };
+  return { origin: of, inputs: [namespace, name, of.kind === 'type' && schema.roles], rows };
 }
 
 function arrayRow(element: SqlType, typname: string, namespace: number, owner = OWNER): SystemRow {

@@ -21,16 +21,15 @@ import type { DeparseStyle } from '../../functions/catalog-lookups.ts';
 import { contextOf, domainBinder } from '../../compile/row-expressions.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
-const columns = new Map<string, ReadonlySet<string>>();
-const COLUMNS_MAX = 10_000;
+const columns = new ProcessCache<ReadonlySet<string>>();
 
 /** Returns the names of the columns that a CHECK expression references. */
 export function columnsOfSql(sql: string): ReadonlySet<string> {
   let found = columns.get(sql);
   if (found === undefined) {
     found = new Set(columnNames(parseExpression(sql)));
-    if (columns.size >= COLUMNS_MAX) columns.clear();
     columns.set(sql, found);
   }
   return found;

@@ -32,6 +32,24 @@ export function sequenceNames(ctx: CatalogContext): SequenceNames {
 /** Every statement needs its session's lookups, and creating generator functions is slow. */
 const SEQUENCE_NAMES = new WeakMap<CatalogContext, SequenceNames>();
 
+/** Returns the id of the table that owns a sequence, if the user lacks USAGE on the sequence itself. */
+function neededOwnerId(
+  ctx: CatalogContext,
+  sequence: KnownSequence['descriptor'],
+): number | undefined {
+  const { oid, isSuperuser } = ctx.settings.config.user;
+  if (isSuperuser || sequence.ownedBy === undefined) return undefined;
+  const has = privilegesOfRole(ctx.roles, oid).privileges('s', sequence);
+  return has.includes('U') ? undefined : sequence.ownedBy.tableId;
+}
+
+function* ownerWithId(ctx: CatalogContext, id: number): Steps<KnownSequence['owner']> {
+  return (
+    ctx.shared.catalogCache.byId(id) ??
+    (yield* withCatalog(ctx, (catalog) => catalog.newestById(id)))
+  );
+}
+
 function newSequenceNames(ctx: CatalogContext): SequenceNames {
   const isCurrent = (database: string): boolean => isCurrentDatabase(ctx, database);
   return {
@@ -41,17 +59,21 @@ function newSequenceNames(ctx: CatalogContext): SequenceNames {
       // Outside a transaction block, a cached descriptor saves opening a transaction for the lookup.
       if (ctx.block === undefined && ctx.temporary.byName(relation) === undefined) {
         const descriptor = ctx.shared.catalogCache.inPath(schemas, relation);
-        if (descriptor?.kind === 'sequence') return { descriptor, isOwn: false };
+        if (descriptor?.kind === 'sequence' && neededOwnerId(ctx, descriptor) === undefined)
+          return { descriptor, isOwn: false };
       }
       const found = yield* withCatalog(ctx, (catalog) =>
         catalog.newestOrUncommitted(schemas, relation),
       );
       if (found === undefined) throw undefinedTable(plainName(name));
       const { descriptor, isOwn } = found;
-      if (descriptor.kind === 'sequence') return { descriptor, isOwn };
-      throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${relation}" is not a sequence`);
+      if (descriptor.kind !== 'sequence')
+        throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, `"${relation}" is not a sequence`);
+      const id = neededOwnerId(ctx, descriptor);
+      const owner = id === undefined ? undefined : yield* ownerWithId(ctx, id);
+      return { descriptor, isOwn, owner };
     },
-    requirePrivilege(descriptor, letters): void {
+    requirePrivilege(descriptor, letters, owner): void {
       if (ctx.block?.isReadOnly === true && letters.includes('w') && !isTemporary(descriptor)) {
         const message = `cannot execute ${letters === 'w' ? 'setval' : 'nextval'}() in a read-only transaction`;
         throw new SqlError(SQLSTATE.READ_ONLY_SQL_TRANSACTION, message);
@@ -63,7 +85,8 @@ function newSequenceNames(ctx: CatalogContext): SequenceNames {
       if (Array.from(letters).some((letter) => has.includes(letter))) return;
       // The INSERT privilege on a table is enough to use the sequence of its identity column.
       const { tableId, columnId } = descriptor.ownedBy ?? {};
-      const table = tableId === undefined ? undefined : ctx.shared.catalogCache.byId(tableId);
+      const table =
+        tableId === undefined ? undefined : (ctx.shared.catalogCache.byId(tableId) ?? owner);
       const column =
         table?.kind === 'table' ? table.columns.find(({ id }) => id === columnId) : undefined;
       if (table?.kind !== 'table' || column?.identity === undefined || !letters.includes('U')) {

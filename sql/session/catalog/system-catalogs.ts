@@ -2,7 +2,7 @@
  * A node caches the last few versions of each database's catalog in full, for the system tables. Each statement makes
  * one read to find out which version its snapshot sees.
  */
-import type { Steps } from '../../../base/steps.ts';
+import { type Steps, run, wait } from '../../../base/steps.ts';
 import type { Counters } from '../../../base/counters.ts';
 import type { LongWork } from '../../../base/long-work.ts';
 import type { ServerVersion } from '../../catalog/system/server-version.ts';
@@ -14,6 +14,8 @@ import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { CatalogState, StatePorts } from './catalog-state.ts';
 import { readState } from './catalog-state.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
+import { Charge } from '../../../base/cache/cache-pool.ts';
+import { Slots } from '../../../base/slots.ts';
 
 /** Number of catalog versions cached: the newest, and older ones that transactions with older snapshots still see. */
 const STATES_MAX = 3;
@@ -27,11 +29,15 @@ interface Version {
 /** A node's cache of one database's catalog: the most recent versions. Each is derived from an earlier one. */
 export class SystemCatalogs {
   readonly #ports: StatePorts;
-  readonly #tables: LatestTables;
+  #tables: LatestTables;
   readonly #shared = new LruCache<string, Version>(STATES_MAX);
   /** Private catalog states, for transactions that have changed the schema and for sessions with temporary objects. */
-  readonly #private = new WeakMap<TxnCatalog | TemporaryStore, Version>();
+  #private = new WeakMap<TxnCatalog | TemporaryStore, Version>();
   #latest: CatalogState | undefined;
+  /** For the latest state. The others share most of their memory with it. */
+  readonly #charge: Charge;
+  /** Sessions that find the cache empty take turns, so that they do not each build a copy of the catalog. */
+  readonly #firstRead = new Slots(1);
 
   /** `tables` is shared by the whole node, and has the rows that are the same in all databases. */
   constructor(
@@ -41,7 +47,8 @@ export class SystemCatalogs {
     counters: Counters,
     serverVersion: ServerVersion,
   ) {
-    this.#tables = new LatestTables(tables);
+    this.#charge = new Charge(cache.memory.catalogs, { evict: () => this.clear() });
+    this.#tables = new LatestTables(tables, this.#charge);
     this.#ports = {
       serverVersion,
       work,
@@ -51,9 +58,27 @@ export class SystemCatalogs {
     };
   }
 
+  clear(): void {
+    this.#charge.release();
+    this.#shared.clear();
+    this.#private = new WeakMap();
+    this.#latest = undefined;
+    this.#tables.close();
+    this.#tables = new LatestTables(this.#tables.builders, this.#charge);
+  }
+
   *seenBy(catalog: TxnCatalog): Steps<SystemCatalog> {
+    this.#charge.isUsed = true;
+    // Another session's read may be waiting for this transaction's writes, or for a leader that an old snapshot does
+    // not need.
+    if (this.#latest !== undefined || catalog.isPrivate || catalog.isHistorical)
+      return yield* this.#find(catalog);
+    return yield* wait(this.#firstRead.run(() => run(this.#find(catalog)), catalog.signal));
+  }
+
+  *#find(catalog: TxnCatalog): Steps<SystemCatalog> {
     const stored = yield* catalog.withoutReadSet(catalog.version());
-    const name = `${stored} ${this.#ports.cache.statisticsVersion}`;
+    const name = `${stored} ${this.#ports.cache.statistics.version}`;
     // A state with uncommitted changes must not be cached under its version. Other changes may commit before this
     // transaction does, and that version would then include them too.
     const { hasChanged, temporary } = catalog;
@@ -89,6 +114,11 @@ export class SystemCatalogs {
   *#read(catalog: TxnCatalog, name: string, from: CatalogState | undefined): Steps<Version> {
     const state = yield* readState(this.#ports, catalog, from);
     this.#latest = state;
-    return { name, state, found: new SystemCatalog(state.schema, this.#tables, state.hidden) };
+    this.#charge.resize(state.bytes);
+    return {
+      name,
+      state,
+      found: new SystemCatalog(state.schema, this.#tables, state.hidden, state.columnCount),
+    };
   }
 }

@@ -7,8 +7,8 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { KvCursor, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { ServerVersion } from '../../catalog/system/server-version.ts';
-import { SortedRows } from '../../pg-catalog/sorted-rows.ts';
-import type { SystemCatalog } from '../../pg-catalog/system-catalog.ts';
+import { SortedRows, type TableRows } from '../../pg-catalog/sorted-rows.ts';
+import type { PinnedTables, SystemCatalog } from '../../pg-catalog/system-catalog.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { withCatalog, withNewestCatalog } from './table-lookup.ts';
@@ -62,11 +62,12 @@ export function openSystemRows(
     );
   let catalog: MaybePromise<SystemCatalog> | undefined;
   let subscribed: MaybePromise<SortedRows> | undefined;
-  const rowsOf = (found: SystemCatalog, tableId: number, span?: Span): MaybePromise<SortedRows> => {
+  const pinned: PinnedTables = new Map();
+  const rowsOf = (found: SystemCatalog, tableId: number, span?: Span): MaybePromise<TableRows> => {
     if (tableId === PG_AUTH_MEMBERS) guardMembershipDump(ctx.query, found.schema);
     return tableId === PG_SUBSCRIPTION_REL
       ? (subscribed ??= run(subscribedTables(ctx, found)))
-      : found.rows(tableId, span);
+      : found.rows(tableId, span, pinned);
   };
   const use = <T>(
     table: TableFence | undefined,

@@ -2,7 +2,8 @@
 import { md5Hex } from '../../functions/crypto/md5.ts';
 import { liftLiterals } from '../../parser/literals.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
-import { LruCache } from '../../../base/lru-cache.ts';
+import { CachePool } from '../../../base/cache/cache-pool.ts';
+import { SizedCache } from '../../../base/cache/sized-cache.ts';
 
 const KNOWN_TEXTS_MAX = 512;
 
@@ -16,7 +17,11 @@ export interface Fingerprint {
 
 /** Caches the fingerprints of statement texts, for all sessions of a node. */
 export class Fingerprints {
-  readonly #known = new LruCache<string, Fingerprint>(KNOWN_TEXTS_MAX);
+  readonly #known: SizedCache<Fingerprint>;
+
+  constructor(pool = new CachePool()) {
+    this.#known = new SizedCache(KNOWN_TEXTS_MAX, pool);
+  }
 
   of(written: string): Fingerprint {
     let known = this.#known.get(written);
@@ -31,7 +36,7 @@ export class Fingerprints {
       .replaceAll(/(\0\([^()]*\))(?:\0,\1)+/g, '$1');
     const id = md5Hex(Buffer.from(words, 'utf8')).slice(0, 10);
     const fingerprint = { id, isLocking: LOCKING.test(words) };
-    this.#known.set(text, fingerprint);
+    this.#known.set(text, fingerprint, written.length);
     return fingerprint;
   }
 }

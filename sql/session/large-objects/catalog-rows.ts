@@ -15,7 +15,7 @@ import { NeedsSnapshot } from '../../exec/operators/latest-source.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { codecOf, type TableCodec } from '../../exec/tables/table-codec.ts';
 import { objectOfRow } from '../../objects/large-object/store.ts';
-import type { SortedRows } from '../../pg-catalog/sorted-rows.ts';
+import type { TableRows } from '../../pg-catalog/sorted-rows.ts';
 import type { SystemCatalog } from '../../pg-catalog/system-catalog.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { Row } from '../../types/datum.ts';
@@ -35,7 +35,7 @@ export interface SystemRows {
 export function withLargeObjects(
   { hidden, schema }: SystemCatalog,
   tableId: number,
-  own: SortedRows,
+  own: TableRows,
   {
     reads,
     block,

@@ -28,7 +28,6 @@ import type { ChangeCounts } from '../../statistics/change-counts.ts';
 import type { UsageCounts } from '../../statistics/usage-counts.ts';
 import type { ConflictStats } from '../stats/conflict-stats.ts';
 import type { StatementStats } from '../../activity/statement-stats.ts';
-import type { CacheMemory } from '../run/cache-memory.ts';
 import type { CallRunner } from '../../functions/offloaded-call.ts';
 import type { KnownSession } from '../../activity/known-session.ts';
 import type { Features } from './features.ts';
@@ -88,7 +87,6 @@ export interface SharedState {
   readonly callRunner: CallRunner | undefined;
   readonly memory: NodeMemory;
   readonly runQueue: RunQueue;
-  readonly cacheMemory: CacheMemory;
   /** The node's sessions, by process id. */
   readonly sessions: Map<number, KnownSession>;
 }

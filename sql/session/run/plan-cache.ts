@@ -6,14 +6,17 @@
  */
 import type { Descriptor } from '../../catalog/descriptors.ts';
 import { type SqlType, typeOid } from '../../types/sql-type.ts';
-import { type CacheMemory, SizedCache } from './cache-memory.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { type PlanBasis, PlanDependencies } from './plan-dependencies.ts';
 import type { Settings } from '../settings/settings.ts';
+import type { CachePool } from '../../../base/cache/cache-pool.ts';
+import { SizedCache } from '../../../base/cache/sized-cache.ts';
 
 const PLANS_MAX = 4096;
 /** Estimated size of a plan apart from its expressions. It is counted once more for each table. */
 export const PLAN_BYTES = 2048;
+/** A plan's closures can keep the session that made it alive, so the first plan of each session pays for that. */
+const SESSION_BYTES = 48 << 10;
 const SHORT_TEXT_MAX = 2048;
 const LONG_PLANS_MAX = 32;
 const LONG_TEXT_MAX = 256 * 1024;
@@ -57,11 +60,12 @@ export interface PlanKey {
 export class PlanCache {
   readonly #short: SizedCache<CachedPlan>;
   readonly #long: SizedCache<CachedPlan>;
+  readonly #planners = new WeakSet<object>();
   readonly #catalog: PlanBasis;
 
-  constructor(catalog: PlanBasis, memory: CacheMemory, plansMax = PLANS_MAX) {
-    this.#short = new SizedCache(plansMax, memory);
-    this.#long = new SizedCache(LONG_PLANS_MAX, memory);
+  constructor(catalog: PlanBasis, pool: CachePool, plansMax = PLANS_MAX) {
+    this.#short = new SizedCache(plansMax, pool, (known) => !known.isValid);
+    this.#long = new SizedCache(LONG_PLANS_MAX, pool, (known) => !known.isValid);
     this.#catalog = catalog;
   }
 
@@ -78,11 +82,23 @@ export class PlanCache {
    * Caches a plan. `others` lists its dependencies other than tables and views: the types that it names, and the roles
    * if privileges were checked.
    */
-  set(key: string, plan: Plan, others: readonly Descriptor[], builtBytes: number): void {
+  set(
+    key: string,
+    plan: Plan,
+    others: readonly Descriptor[],
+    builtBytes: number,
+    session: object,
+  ): void {
     if (key.length > LONG_TEXT_MAX) return;
     const madeWith = [...plan.tables, ...plan.views, ...others];
     const bytes = PLAN_BYTES * (1 + plan.tables.length) + key.length + builtBytes;
-    this.#cacheOf(key).set(key, new CachedPlan(plan, madeWith, this.#catalog, bytes));
+    const sessionBytes = this.#planners.has(session) ? 0 : SESSION_BYTES;
+    this.#planners.add(session);
+    this.#cacheOf(key).set(
+      key,
+      new CachedPlan(plan, madeWith, this.#catalog, bytes),
+      bytes + sessionBytes,
+    );
   }
 
   delete(key: string): void {

@@ -321,7 +321,7 @@ export class PlannedRunner {
     shared.env.counters.sqlPlans++;
     if (names.areBuiltIn) BUILT_IN_PLANS.add(plan);
     if (!isPrivate(names.areBuiltIn) && names.isCurrent)
-      ctx.kept.plans.set(key, plan, names.others, planned.bytes);
+      ctx.kept.plans.set(key, plan, names.others, planned.bytes, ctx);
     return plan;
   }
 

@@ -1,12 +1,13 @@
 /**
  * Caches the plans that have row programs by their text without literals. A Query message that differs from an
  * earlier one only in its literals can then run without being parsed. The cache is shared by the sessions of a node,
- * and is bounded by count.
+ * and is bounded by count and by bytes.
  */
 import type { LiftedStatement } from '../../parser/literals.ts';
-import { LruCache } from '../../../base/lru-cache.ts';
 import { type ReadyPlan, isReady } from './plan-cache.ts';
 import type { Settings } from '../settings/settings.ts';
+import type { CachePool } from '../../../base/cache/cache-pool.ts';
+import { SizedCache } from '../../../base/cache/sized-cache.ts';
 
 const TEXTS_MAX = 1024;
 const TEXT_LENGTH_MAX = 2048;
@@ -14,10 +15,10 @@ const TEXT_LENGTH_MAX = 2048;
 const PLAN_BYTES_MAX = 128 << 10;
 
 export class ProgramTexts {
-  readonly #plans: LruCache<string, ReadyPlan>;
+  readonly #plans: SizedCache<ReadyPlan>;
 
-  constructor(textsMax = TEXTS_MAX) {
-    this.#plans = new LruCache(textsMax);
+  constructor(pool: CachePool, textsMax = TEXTS_MAX) {
+    this.#plans = new SizedCache(textsMax, pool, ({ known }) => !known.isValid);
   }
 
   find(lifted: LiftedStatement, settings: Settings): ReadyPlan | undefined {
@@ -29,7 +30,12 @@ export class ProgramTexts {
     const { program, choosePartition } = ready.known.plan;
     if (program === undefined && choosePartition === undefined) return;
     if (ready.known.bytes > PLAN_BYTES_MAX) return;
-    if (lifted.text.length <= TEXT_LENGTH_MAX) this.#plans.set(keyOf(lifted), ready);
+    if (lifted.text.length <= TEXT_LENGTH_MAX)
+      this.#plans.set(keyOf(lifted), ready, ready.known.bytes);
+  }
+
+  clear(): void {
+    this.#plans.clear();
   }
 }
 

@@ -4,31 +4,31 @@
  */
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
-import { type Sized, sized } from '../../parser/statement-size.ts';
-import { type CacheMemory, SizedCache } from './cache-memory.ts';
+import { sized } from '../../parser/statement-size.ts';
+import type { CachePool } from '../../../base/cache/cache-pool.ts';
+import { SizedCache } from '../../../base/cache/sized-cache.ts';
 
 const STATEMENTS_MAX = 4096;
-const ENTRY_BYTES = 256;
 export const CACHED_LENGTH_MAX = 16 * 1024;
 
 export class StatementCache {
-  readonly #parsed: SizedCache<Sized<readonly ParsedStatement[]>>;
+  readonly #parsed: SizedCache<readonly ParsedStatement[]>;
 
-  constructor(memory: CacheMemory) {
-    this.#parsed = new SizedCache(STATEMENTS_MAX, memory);
+  constructor(pool: CachePool) {
+    this.#parsed = new SizedCache(STATEMENTS_MAX, pool);
   }
 
   /** Returns the statements of a text that is cached. */
   find(text: string): readonly ParsedStatement[] | undefined {
-    return text.length > CACHED_LENGTH_MAX ? undefined : this.#parsed.get(text)?.value;
+    return text.length > CACHED_LENGTH_MAX ? undefined : this.#parsed.get(text);
   }
 
   parse(text: string): readonly ParsedStatement[] {
     const known = this.#parsed.get(text);
-    if (known !== undefined) return known.value;
+    if (known !== undefined) return known;
     const { value, bytes } = sized(() => parseStatements(text));
     if (text.length > CACHED_LENGTH_MAX) return value;
-    this.#parsed.set(text, { value, bytes: ENTRY_BYTES + text.length + bytes });
+    this.#parsed.set(text, value, text.length + bytes);
     return value;
   }
 }

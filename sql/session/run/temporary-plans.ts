@@ -9,11 +9,11 @@ import { keyNameOf } from '../../catalog/namespaces.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import { sharedTypeIds, withCurrentTypes } from '../../catalog/temporary/type-refresh.ts';
-import type { CacheMemory } from './cache-memory.ts';
 import type { PlanBasis } from './plan-dependencies.ts';
 import { PlanCache } from './plan-cache.ts';
 import { ProgramTexts } from './program-texts.ts';
 import { UnnamedStatements } from './unnamed-statements.ts';
+import type { CachePool } from '../../../base/cache/cache-pool.ts';
 
 const PLANS_MAX = 256;
 
@@ -23,10 +23,16 @@ export interface PlanCaches {
   readonly unnamed: UnnamedStatements;
 }
 
+export function clearPlans({ plans, programTexts, unnamed }: PlanCaches): void {
+  plans.clear();
+  programTexts.clear();
+  unnamed.clear();
+}
+
 export function temporaryPlans(
   cache: CatalogCache,
   store: TemporaryStore,
-  memory: CacheMemory,
+  pool: CachePool,
 ): PlanCaches {
   const basis: PlanBasis = {
     get generation(): number {
@@ -43,9 +49,9 @@ export function temporaryPlans(
     },
   };
   return {
-    plans: new PlanCache(basis, memory, PLANS_MAX),
-    programTexts: new ProgramTexts(PLANS_MAX),
-    unnamed: new UnnamedStatements(memory, PLANS_MAX),
+    plans: new PlanCache(basis, pool, PLANS_MAX),
+    programTexts: new ProgramTexts(pool, PLANS_MAX),
+    unnamed: new UnnamedStatements(pool, PLANS_MAX),
   };
 }
 

@@ -3,11 +3,12 @@
  * statement then starts with its description and plan, as a named one does. The cache is shared by the sessions of a
  * node, and is bounded by count and by bytes.
  */
-import { type CacheMemory, SizedCache } from './cache-memory.ts';
 import { isReady } from './plan-cache.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
+import type { CachePool } from '../../../base/cache/cache-pool.ts';
+import { SizedCache } from '../../../base/cache/sized-cache.ts';
 
 const TEXTS_MAX = 1024;
 /** ORMs name every column, so their statements are long. */
@@ -20,10 +21,10 @@ interface Session {
 
 export class UnnamedStatements {
   /** An entry counts the bytes of its plan, which it keeps alive after the plan cache has evicted it. */
-  readonly #byText: SizedCache<{ readonly prepared: PreparedStatement; readonly bytes: number }>;
+  readonly #byText: SizedCache<PreparedStatement>;
 
-  constructor(memory: CacheMemory, textsMax = TEXTS_MAX) {
-    this.#byText = new SizedCache(textsMax, memory);
+  constructor(pool: CachePool, textsMax = TEXTS_MAX) {
+    this.#byText = new SizedCache(textsMax, pool, ({ ready }) => ready?.known.isValid !== true);
   }
 
   /** Returns a new statement for a Parse message, if an earlier one's plan is valid for this session. */
@@ -31,7 +32,7 @@ export class UnnamedStatements {
     const { block } = session;
     if (!session.settings.config.hasStandardStrings && text.includes('\\')) return undefined;
     if (block !== undefined && (block.isFailed || block.catalog.isPrivate)) return undefined;
-    const known = text.length > TEXT_LENGTH_MAX ? undefined : this.#byText.get(text)?.prepared;
+    const known = text.length > TEXT_LENGTH_MAX ? undefined : this.#byText.get(text);
     if (known?.ready === undefined || !isReady(known.ready, session.settings)) return undefined;
     if (known.typeOids?.length !== typeOids.length) return undefined;
     for (let i = 0; i < typeOids.length; i++)
@@ -48,7 +49,7 @@ export class UnnamedStatements {
     const { plan, bytes } = ready.known;
     if (description?.parameterTypes !== plan.parameterTypes) return;
     if (prepared.declaredTypes.filter(Boolean).length > typeOids.filter(Boolean).length) return;
-    this.#byText.set(text, { prepared: copyOf(prepared), bytes });
+    this.#byText.set(text, copyOf(prepared), bytes);
   }
 
   clear(): void {

@@ -37,7 +37,11 @@ import type { Trace } from '../../../base/trace.ts';
 export interface SequenceNames {
   sequence(name: string): Steps<KnownSequence>;
   /** Fails with 42501 unless the user has at least one of the privileges in `letters` on the sequence. */
-  requirePrivilege(sequence: SequenceDescriptor, letters: string): void;
+  requirePrivilege(
+    sequence: SequenceDescriptor,
+    letters: string,
+    owner?: KnownSequence['owner'],
+  ): void;
   /** Checks USAGE on the schema in a qualified sequence name. May throw `EvaluationWait`. */
   checkSchemaUsage(name: string): void;
   /** Invalidates the cached descriptor of a sequence. */
@@ -269,7 +273,11 @@ export class SequenceState implements SequenceHooks {
     const pool = this.#pools.get(name);
     if (pool !== undefined) {
       if (letters !== undefined)
-        this.#requireNames().requirePrivilege(pool.sequence.descriptor, letters);
+        this.#requireNames().requirePrivilege(
+          pool.sequence.descriptor,
+          letters,
+          pool.sequence.owner,
+        );
       return pool;
     }
     resolveOrSuspend(() => this.#find(name));

@@ -43,7 +43,7 @@ import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import type { PlanCaches } from '../run/temporary-plans.ts';
-import { temporaryPlans } from '../run/temporary-plans.ts';
+import { clearPlans, temporaryPlans } from '../run/temporary-plans.ts';
 import { must } from '../../../base/assert.ts';
 import { TriggerRunner } from '../routines/trigger-runner.ts';
 import { isHeapExhausted } from '../../../base/heap-gauge.ts';
@@ -206,7 +206,11 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.startedMs = this.time.statementMs;
     this.kept = shared;
     this.temporary = new TemporaryStore(this.keptMemory, () => {
-      this.kept = temporaryPlans(shared.catalogCache, this.temporary, shared.cacheMemory);
+      this.kept = temporaryPlans(
+        shared.catalogCache,
+        this.temporary,
+        shared.memory.caches.statements,
+      );
       this.settings.useTemporary();
     });
     this.sequences = new SequenceState(this);
@@ -221,10 +225,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.tracer?.discard();
     this.prepared.clear();
     this.temporary.close();
-    if (this.kept !== this.shared) {
-      this.kept.plans.clear();
-      this.kept.unnamed.clear();
-    }
+    if (this.kept !== this.shared) clearPlans(this.kept);
     this.keptMemory.end();
   }
 

@@ -31,6 +31,7 @@ import { categoryOf, formatType, isPreferredType } from '../type-registry.ts';
 import type { SqlType, TypeName } from '../sql-type.ts';
 import { moduleCast, moduleOf } from '../modules/all-modules.ts';
 import { isSameShape, mixedType } from '../records/mixed-records.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
 export type CastContext = 'implicit' | 'assignment' | 'explicit';
 
@@ -102,18 +103,16 @@ const CASTS: Readonly<
   },
 };
 
-const cache = new Map<string, Cast | undefined>();
-const MAX_CACHED = 4096;
+const cache = new ProcessCache<Cast | null>();
 
 /** Returns the cast, or undefined if the context allows none. The cast also applies the target's type modifier. */
 export function findCast(from: SqlType, to: SqlType, context: CastContext): Cast | undefined {
   if (!isCacheable(from) || !isCacheable(to)) return makeCast(from, to, context);
   const key = `${from.oid},${from.modifier},${to.oid},${to.modifier},${context}`;
   const known = cache.get(key);
-  if (known !== undefined || cache.has(key)) return known;
+  if (known !== undefined) return known ?? undefined;
   const cast = makeCast(from, to, context);
-  if (cache.size >= MAX_CACHED) cache.clear();
-  cache.set(key, cast);
+  cache.set(key, cast ?? null);
   return cast;
 }
 

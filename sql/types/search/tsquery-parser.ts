@@ -16,6 +16,7 @@ import {
 } from './tsquery.ts';
 import { WEIGHT_LETTERS } from './tsvector.ts';
 import { WORD_BYTES_MAX, WordReader } from './word-reader.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
 /** Converts a parsed operand to a query, or returns undefined to drop it. */
 type OperandMaker = (word: string, weights: number, isPrefix: boolean) => Query | undefined;
@@ -124,9 +125,8 @@ export function parseQuery(text: string, make?: OperandMaker): Query | undefined
  * Maximum total text length in the cache of parsed queries. The cache exists because a scan evaluates the same query
  * for every row.
  */
-const CACHED_LENGTH_MAX = 100_000;
-const queryCache = new Map<string, Query>();
-let cachedLength = 0;
+const queryCache = new ProcessCache<Query>();
+const CHARACTER_BYTES = 20;
 
 /** Returns the tree of a `tsquery` datum, or undefined for the empty query. */
 export function queryOf(datum: Datum | undefined): Query | undefined {
@@ -135,10 +135,6 @@ export function queryOf(datum: Datum | undefined): Query | undefined {
   if (known !== undefined) return known;
   const query = parseQuery(text);
   if (query === undefined) return undefined;
-  if ((cachedLength += text.length) > CACHED_LENGTH_MAX) {
-    queryCache.clear();
-    cachedLength = text.length;
-  }
-  queryCache.set(text, query);
+  queryCache.set(text, query, text.length * CHARACTER_BYTES);
   return query;
 }

@@ -12,6 +12,7 @@ import { must } from '../../../base/assert.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import { harnessOver, linesOf, makeHarness } from '../../support/sql-harness.ts';
 import { DUPLICATE_KEYS, randomCatalogQuery } from './catalog-queries.ts';
+import { NodeMemory } from '../../../sql/exec/node-memory.ts';
 
 const ROUNDS = 4;
 const CHANGES_PER_ROUND = 50;
@@ -147,6 +148,10 @@ it.each(SEEDS)('equals a rebuild after random schema changes (seed %i)', async (
     await open(),
   ];
   const remote = await open(harnessOver(kv, time));
+  // This node computes `pg_attribute` as it is read, and evicts each system table when it builds the next.
+  const memory = new NodeMemory();
+  Object.assign(memory.caches.catalogs, { bytesMax: 1 });
+  const small = await open(harnessOver(kv, time, memory));
   // This session has its own node, so that it shares no plan with the others.
   const reference = await open(harnessOver(kv, time));
   await linesOf(writer, SETUP);
@@ -182,10 +187,20 @@ it.each(SEEDS)('equals a rebuild after random schema changes (seed %i)', async (
     expect(uncommitted).toEqual(rebuilt);
     expect(await catalogsOf(reader)).toEqual(rebuilt);
     expect(await catalogsOf(remote)).toEqual(rebuilt);
+    if (round === ROUNDS - 1) expect(await catalogsOf(small)).toEqual(rebuilt);
 
     const queries = Array.from({ length: QUERIES_PER_ROUND }, () => randomCatalogQuery(pick));
     const expected = await withoutShortcuts(() => sortedAnswers(reference, queries));
     expect(await sortedAnswers(temporary, queries)).toEqual(expected);
+  }
+  for (const rest of [
+    "WHERE attrelid = 1259 AND attname > 'reln' ORDER BY attname",
+    'WHERE attrelid IN (1, 1259, 2662, 4000000000) AND attnum = 1 ORDER BY 1',
+    'WHERE attrelid BETWEEN 1248 AND 1260 ORDER BY 1, 2',
+    'ORDER BY 1 DESC, 2 DESC LIMIT 20',
+  ]) {
+    const query = `SELECT attrelid, attnum, attname, atttypid FROM pg_attribute ${rest}`;
+    expect(await linesOf(small, query)).toEqual(await linesOf(reader, query));
   }
   expect(await withoutShortcuts(() => linesOf(reference, DUPLICATE_KEYS))).toEqual([]);
 });

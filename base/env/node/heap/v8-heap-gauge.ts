@@ -1,12 +1,13 @@
 /**
  * The heap gauge of a real process. V8 reports live objects and garbage as one number, so when that number is near the
  * limit, the gauge forces a collection and measures again. V8's own collections run much earlier, so this happens only
- * when the heap really is filling up.
+ * when the heap really is filling up. If too much is still live, the gauge evicts caches before it refuses.
  */
 import { performance } from 'node:perf_hooks';
 import v8 from 'node:v8';
 import type { HeapGauge } from '../../../heap-gauge.ts';
 import { collector } from './collector.ts';
+import type { CacheMemory } from '../../../cache/cache-memory.ts';
 
 /** Thresholds as fractions of the limit. The gap between the two prevents back-to-back forced collections. */
 interface Thresholds {
@@ -19,6 +20,8 @@ const FOR_ALLOCATIONS: Thresholds = { collectAbove: 0.8, refuseAbove: 0.72 };
 const FOR_RUNNING: Thresholds = { collectAbove: 0.86, refuseAbove: 0.78 };
 /** The heap counts as exhausted for this long, so that every statement that is filling it notices. */
 const EXHAUSTED_MS = 20;
+/** The part of the caches that each round of eviction keeps. Each round costs a full collection. */
+const KEPT_FRACTIONS = [2 / 3, 0];
 
 export interface HeapLimits {
   /** The limit for V8's old space. */
@@ -29,10 +32,12 @@ export interface HeapLimits {
 
 export class V8HeapGauge implements HeapGauge {
   readonly #limits: HeapLimits;
+  readonly #caches: CacheMemory | undefined;
   #collect: (() => void) | undefined;
   #exhaustedUntilMs = 0;
 
-  constructor(limits: HeapLimits) {
+  constructor(limits: HeapLimits, caches?: CacheMemory) {
+    this.#caches = caches;
     this.#limits = limits;
   }
 
@@ -52,6 +57,12 @@ export class V8HeapGauge implements HeapGauge {
     if (this.#fractionWith(bytes) <= collectAbove) return true;
     this.#collect ??= garbageCollector();
     this.#collect();
+    for (const fraction of KEPT_FRACTIONS) {
+      if (this.#fractionWith(bytes) <= refuseAbove) return true;
+      if (this.#caches === undefined || this.#caches.bytes === 0) return false;
+      this.#caches.shrinkTo(this.#caches.bytes * fraction);
+      this.#collect();
+    }
     return this.#fractionWith(bytes) <= refuseAbove;
   }
 

@@ -33,6 +33,7 @@ import {
 } from '../../references.ts';
 import { alterTableById } from '../alteration.ts';
 import { changeTable } from '../partitions/inheritance-links.ts';
+import { RecentMemo } from '../../../../base/cache/recent-memo.ts';
 
 type Column = Pick<ColumnDescriptor, 'id' | 'name' | 'comment'> & {
   readonly defaultOid?: number | undefined;
@@ -43,7 +44,7 @@ export function columnsOfHolder(holder: Descriptor | undefined): readonly Column
   return holder?.kind === 'table' || holder?.kind === 'view' ? columnsByName(holder) : [];
 }
 
-const numbers = new WeakMap<Descriptor, ReadonlyMap<number | undefined, number>>();
+const numbers = new RecentMemo<Descriptor, ReadonlyMap<number | undefined, number>>();
 
 /** Returns a column's `attnum`, or 0. The numbers are cached, because callers ask for every column of a wide relation. */
 function columnNumber(holder: Descriptor | undefined, id: number | undefined): number {

@@ -99,6 +99,7 @@ import type { ServiceNotifier } from './service-notifier.ts';
 import { ResponsiveClock } from '../../../../base/responsive-clock.ts';
 import { isShortage, whenFilesCanOpen } from '../../../../base/env/node/shortage.ts';
 import { descriptors } from '../../../../base/env/node/descriptors.ts';
+import { PROCESS_CACHES } from '../../../../base/cache/process-cache.ts';
 
 /** Shorter than the 10 s that `docker stop` waits before it kills, with time left for the rest of the shutdown. */
 const DRAIN_MAX_MS = 7000;
@@ -122,8 +123,6 @@ export interface NodeProcess {
 export async function runNode(started: NodeProcess): Promise<number> {
   letHeapGrow();
   const { config, dir, service } = started;
-  const budgetBytes = config.settings.memoryBytes ?? config.settings.containerBytes;
-  installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes())));
   const counters = new Counters();
   const log = pinoLogger(path.join(dir, 'log'), { node: config.nodeId }, counters);
   const servers: { node?: QuorateNode; etcd?: EtcdPort | undefined } = {};
@@ -351,6 +350,9 @@ async function openNode(
     disk: new NodeDisk(path.join(dir, 'raft')),
   };
   const memory = new NodeMemory(config.settings.statementsBytes, nurseryPolicy(env.scheduler));
+  memory.caches.include(PROCESS_CACHES);
+  const budgetBytes = config.settings.memoryBytes ?? config.settings.containerBytes;
+  installHeapGauge(new V8HeapGauge(heapLimitsOf(budgetBytes, heapLimitBytes()), memory.caches));
   // The default of a demo is not saved, so that its directory can be moved or copied.
   const demoBackupDir = faulty === undefined ? undefined : path.join(dir, '..', 'backups');
   const { backupDir = demoBackupDir } = config.settings;
@@ -524,7 +526,7 @@ function startHttpServer(
     log,
     node,
     status: () => recorder.status(),
-    checkCatalogs: () => checkCatalogs(node.kv, AbortSignal.timeout(CATALOG_CHECK_MS)),
+    checkCatalogs: () => checkCatalogs(node.kv, node.env, AbortSignal.timeout(CATALOG_CHECK_MS)),
     logIn: (client) => logInToMonitor(node.login, client, stretch),
     isOwnName: ownNameCheck(config, certificates),
     console: { file: consoleFile, answer },

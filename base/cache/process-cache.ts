@@ -1,0 +1,47 @@
+/**
+ * Caches the results of a pure function, such as a parser, for the whole process. A workload usually repeats a few
+ * arguments, so a full cache is simply cleared.
+ */
+import { CachePool, Charge } from './cache-pool.ts';
+
+/**
+ * A node that has a process to itself counts this pool against its budget. Simulated nodes do not, because a run must
+ * not depend on what the process has run before.
+ */
+export const PROCESS_CACHES = new CachePool();
+
+const BYTES_MAX = 2 << 20;
+/** The default estimate suits a small object, or a list of the names in the key. */
+const ENTRY_BYTES = 400;
+const CHARACTER_BYTES = 4;
+
+export class ProcessCache<V> {
+  readonly #entries = new Map<string, V>();
+  readonly #charge = new Charge(PROCESS_CACHES, { evict: () => this.#entries.clear() });
+  readonly #bytesMax: number;
+
+  constructor(bytesMax = BYTES_MAX) {
+    this.#bytesMax = bytesMax;
+  }
+
+  get(key: string): V | undefined {
+    return this.#entries.get(key);
+  }
+
+  /** An entry that is larger than the limit is cached alone, until the next one is added. */
+  set(key: string, value: V, bytes = ENTRY_BYTES + key.length * CHARACTER_BYTES): void {
+    if (this.#charge.bytes + bytes > this.#bytesMax) this.clear();
+    this.#entries.set(key, value);
+    this.#charge.resize(this.#charge.bytes + bytes);
+  }
+
+  /** Accounts for entries that have grown during use. */
+  grow(bytes: number): void {
+    this.#charge.resize(this.#charge.bytes + bytes);
+    if (this.#charge.bytes > this.#bytesMax) this.clear();
+  }
+
+  clear(): void {
+    this.#charge.evict();
+  }
+}
