@@ -80,9 +80,12 @@ it.each([
       20_000,
     );
   await untilTrue("wait_event = 'ClientWrite'");
-  const before = server.counters.sqlBytesSent;
-  for (let i = 0; i < 200; i++) await query(other, 'SELECT');
-  expect(server.counters.sqlBytesSent - before).toBeLessThan(10e6);
+  // The output stops once the kernel's buffers are full.
+  await vi.waitFor(async () => {
+    const before = server.counters.sqlBytesSent;
+    for (let i = 0; i < 50; i++) await query(other, 'SELECT');
+    expect(server.counters.sqlBytesSent - before).toBeLessThan(5000);
+  }, 20_000);
   await query(other, `SELECT pg_cancel_backend(pid) ${sessions}`);
   await untilTrue("state = 'idle'");
 });
