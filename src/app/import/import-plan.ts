@@ -12,7 +12,7 @@ import type { Survey, SurveyedColumn } from './survey.ts';
 import type { ExistingTable, TableColumn, TableName } from './load/target-table.ts';
 import { printTableName } from './load/target-table.ts';
 import type { PrecisionLimit } from './columns/precision.ts';
-import { precisionLimitOf } from './columns/precision.ts';
+import { intervalNote, precisionLimitOf } from './columns/precision.ts';
 
 export interface PlannedColumn {
   readonly source: SurveyedColumn;
@@ -117,6 +117,7 @@ export function planExisting(
         name,
         type,
         convert: converterTo(type, readingOf(source)),
+        note: intervalNote(baseType),
         precision: precisionLimitOf(baseType),
       };
     }),

@@ -290,7 +290,6 @@ it.each([
   ],
   ['time', '10:00:00.123456', '10:00:00.1234567', 'rounded to 6 decimal places of a second'],
   ['interval(1)', '1.25 hours', '1.25 seconds', 'rounded to 1 decimal place of a second'],
-  ['interval day', '3', '3 days 04:00', 'cut to whole days'],
   ['"char"', 'a', 'ab', 'cut after byte 1'],
 ])('warns about values that %s cannot store exactly', async (type, exact, inexact, effect) => {
   await client.query(`DROP SCHEMA IF EXISTS exact CASCADE; CREATE SCHEMA exact; SET LOCAL search_path = exact;
@@ -298,5 +297,12 @@ it.each([
   const file = sampleFile('t.csv', `id;v\n1;${exact}\n2;${inexact}\n3;${inexact}\n4;\n`);
   expect(await load(file, { into: 'exact.t', isDryRun: true })).toContain(
     `warning: line 3, column "v": "${inexact}" is ${effect} (and 1 more value)\n`,
+  );
+});
+
+it('says that an interval column drops its smaller fields', async () => {
+  await client.query('CREATE TABLE stay (id int, length interval day)');
+  expect(await load(sampleFile('stay.csv', 'id,length\n1,3 days 04:00\n'))).toContain(
+    'to whole days',
   );
 });

@@ -1,7 +1,4 @@
 /** Finds the values that the server would round or shorten, without an error, to fit the type of a column. */
-import { SqlError } from '../../../../sql/errors/sql-error.ts';
-import type { Interval } from '../../../../sql/types/datum.ts';
-import { parseInterval } from '../../../../sql/types/intervals/interval-parse.ts';
 import { significantDigits } from './numbers.ts';
 
 export interface PrecisionLimit {
@@ -17,16 +14,7 @@ const MICROSECOND_PLACES = 6;
 /** The limit of `toPrecision`. */
 const DIGITS_MAX = 100;
 
-/** By the last field of an interval type, whether a value has smaller parts. */
-const HAS_SMALLER: Readonly<Record<string, (value: Interval) => boolean>> = {
-  year: ({ months, days, micros }) => months % 12 !== 0 || days !== 0 || micros !== 0n,
-  month: ({ days, micros }) => days !== 0 || micros !== 0n,
-  day: ({ micros }) => micros !== 0n,
-  hour: ({ micros }) => micros % 3_600_000_000n !== 0n,
-  minute: ({ micros }) => micros % 60_000_000n !== 0n,
-};
-
-/** `type` is spelled as `format_type` prints it. Returns undefined if the type stores every value that it accepts. */
+/** `type` is spelled as `format_type` prints it. Returns undefined if there is nothing to check. */
 export function precisionLimitOf(type: string): PrecisionLimit | undefined {
   const [first, second = 0] = /\((.*)\)/.exec(type)?.[1]?.split(',').map(Number) ?? [];
   const name = type.replace(/^.*\.|\(.*\)|\[\]/g, '');
@@ -37,9 +25,7 @@ export function precisionLimitOf(type: string): PrecisionLimit | undefined {
   if (name === 'double precision' || name === 'point') return floats(16, Number);
   if (type === 'name') return bytes(63);
   if (type === '"char"') return bytes(1);
-  const field = /^interval.* (year|month|day|hour|minute)$/.exec(type)?.[1];
-  if (field !== undefined)
-    return { effect: `cut to whole ${field}s`, changes: (value) => hasSmaller(value, field) };
+  if (intervalNote(type) !== undefined) return undefined;
   if (!/^(?:time(?:stamp)? with|interval\b|ts(?:tz)?(?:multi)?range$)/.test(name)) return undefined;
   const { effect, changes } = decimals(first ?? MICROSECOND_PLACES, SECONDS);
   return { effect: `${effect} of a second`, changes };
@@ -89,17 +75,8 @@ function bytes(max: number): PrecisionLimit {
   return { effect: `cut after byte ${max}`, changes: (value) => Buffer.byteLength(value) > max };
 }
 
-function hasSmaller(value: string, field: string): boolean {
-  try {
-    // A number without a unit counts in the type's last field.
-    return (
-      HAS_SMALLER[field]?.(
-        parseInterval(/(?:^| )[-+]?[\d.]+$/.test(value) ? `${value} ${field}` : value, 'postgres'),
-      ) === true
-    );
-  } catch (error) {
-    // The server reports an invalid value.
-    if (error instanceof SqlError) return false;
-    throw error;
-  }
+/** Only the server parses intervals, so a type such as `interval day` gets a note whatever its values are. */
+export function intervalNote(type: string): string | undefined {
+  const field = /^interval.* (year|month|day|hour|minute)(?:\[\])?$/.exec(type)?.[1];
+  return field === undefined ? undefined : `values are rounded toward zero to whole ${field}s`;
 }
