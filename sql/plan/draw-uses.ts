@@ -8,12 +8,15 @@ import { replayRuleOf } from '../functions/replay-rules.ts';
 import { indexPrefix } from '../../base/kv/keyspace.ts';
 import type { Key } from '../../base/span.ts';
 import { tablesOf } from '../catalog/partitions/inheritance-tree.ts';
+import type { SqlType } from '../types/sql-type.ts';
 
 export interface DrawUses {
   /** True if it may draw a value that earlier locks keep in order. `now()` precedes all locks, so it does not count. */
   readonly followsLocks: boolean;
-  /** True if it changes rows, and reads other rows than those. */
+  /** True if it changes or locks rows, and reads other rows than those. */
   readonly readsOtherRows: boolean;
+  /** True if it also has a date or time that is not a column, such as a parameter. That may be an earlier clock reading. */
+  readonly handlesTimes: boolean;
   /** True if its only effects are its response and its locks. */
   readonly isPure: boolean;
   /** The scanned tables by storage id. If it locks every row that it takes from one, the value is the prefix of its rows. */
@@ -24,13 +27,18 @@ export function drawUsesOf(rel: Rel, tables: readonly TableDescriptor[], calls: 
   const parts = relsIn(rel);
   const changes = parts.flatMap((part) => (part.kind === 'change' ? part.change.kind : []));
   const scanCount = parts.filter(({ kind }) => kind === 'scan').length;
-  const targetCount = changes.filter((kind) => kind !== 'insert').length;
   const isChange = changes.length > 0;
+  const targetCount = isChange
+    ? changes.filter((kind) => kind !== 'insert').length
+    : parts.flatMap((part) => (part.kind === 'lock' ? part.targets : [])).length;
+  const readsOtherRows =
+    (isChange || targetCount > 0) && (scanCount > targetCount || calls === 'stable');
   const runsRoutines =
     calls !== 'nothing' || (isChange && tables.some(({ triggers = [] }) => triggers.length > 0));
   return {
     followsLocks: runsRoutines || someInRel(rel, (each) => someScalar(each, isOrderedByLocks)),
-    readsOtherRows: isChange && (scanCount > targetCount || calls === 'stable'),
+    readsOtherRows,
+    handlesTimes: readsOtherRows && someInRel(rel, (each) => someScalar(each, isComputedTime)),
     isPure: !isChange && !runsRoutines && !isVolatileRel(rel),
     scans: scansOf(parts),
   };
@@ -51,6 +59,14 @@ function scansOf(parts: readonly Rel[]): DrawUses['scans'] {
     }
   }
   return scans;
+}
+
+function isComputedTime({ kind, type }: Scalar): boolean {
+  return kind !== 'column' && isTemporalType(type);
+}
+
+export function isTemporalType(type: SqlType): boolean {
+  return /^(date|time)/.test((type.subtype ?? type).name);
 }
 
 function isOrderedByLocks(scalar: Scalar): boolean {

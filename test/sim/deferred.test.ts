@@ -258,10 +258,17 @@ describe('a deferred update of a contended row', () => {
       'CREATE DOMAIN moment timestamptz DEFAULT clock_timestamp()',
       'CREATE TABLE a (id int GENERATED ALWAYS AS IDENTITY); CREATE TABLE b (at moment)',
       'CREATE TABLE c (at timestamptz DEFAULT now())',
+      'PREPARE stamp (timestamptz) AS INSERT INTO c VALUES ($1)',
     ]);
     const unlocked = [];
     const inserts = ['a', 'b', 'c'].map((table) => `INSERT INTO ${table} DEFAULT VALUES`);
-    for (const draw of [...inserts, 'SELECT uuidv7()', 'SELECT txid_current()', 'FETCH times']) {
+    for (const draw of [
+      ...inserts,
+      'SELECT uuidv7()',
+      'SELECT txid_current()',
+      'FETCH times',
+      'EXECUTE stamp (clock_timestamp())',
+    ]) {
       await at.all(one, [
         'BEGIN',
         'DECLARE times CURSOR FOR SELECT clock_timestamp()',
@@ -273,6 +280,21 @@ describe('a deferred update of a contended row', () => {
       expect(await at.all(one, ['COMMIT'])).toEqual(['COMMIT']);
     }
     expect(unlocked).toEqual(['INSERT INTO c DEFAULT VALUES']);
+  });
+
+  it('takes its lock before the arguments of CALL are drawn', async () => {
+    const { at, clients } = await start(11);
+    const [here, one] = clients;
+    await at.all(here, [
+      `CREATE SEQUENCE s; CREATE PROCEDURE p(bigint) LANGUAGE sql AS 'SELECT'`,
+      'BEGIN',
+      `${read(1)} FOR UPDATE`,
+    ]);
+    await at.all(one, ['BEGIN', add(1, 1)]);
+    const calling = one.run(`CALL p(nextval('s'))`);
+    await at.world.run(100);
+    expect(await at.all(here, [`SELECT nextval('s')`, 'COMMIT'])).toEqual(['SELECT 1 1', 'COMMIT']);
+    expect(await at.world.settle(calling)).toBe('CALL');
   });
 
   it('is limited in number and size per transaction', async () => {

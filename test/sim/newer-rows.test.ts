@@ -30,7 +30,7 @@ async function start() {
     const [end] = await at.all(waiter, ['COMMIT']);
     return end === 'ROLLBACK' ? result : end;
   };
-  return { race, sql: async (text: string) => (await at.all(holder, [text]))[0] };
+  return { at, race, sql: async (text: string) => (await at.all(holder, [text]))[0] };
 }
 
 it.each(['locking', 'optimistic'])(
@@ -75,4 +75,77 @@ it('a locking query takes the next row if the first no longer matches', async ()
     WHERE id = (SELECT id FROM seats WHERE state = 'free' ORDER BY id LIMIT 1 FOR UPDATE)`;
   expect(await race(ORDER, take, 'SELECT', take)).toBe('COMMIT');
   expect(await sql(`SELECT id FROM seats WHERE state = 'free'`)).toBe('SELECT 1 3');
+});
+
+it('a restart uses the new versions of locked rows in every joined table and partition', async () => {
+  const { race, sql } = await start();
+  await sql(`CREATE TABLE part (id int PRIMARY KEY, n int) PARTITION BY LIST (id);
+    CREATE TABLE one PARTITION OF part FOR VALUES IN (1); CREATE TABLE rest PARTITION OF part DEFAULT;
+    INSERT INTO part VALUES (1, 0), (2, 0)`);
+  const change = 'UPDATE part SET n = n + 1';
+  for (const text of ['SELECT * FROM stock JOIN part USING (id) FOR UPDATE', change])
+    expect(await race(ORDER, text, 'SELECT', `UPDATE stock SET n = n + 1; ${change}`), text).toBe(
+      'COMMIT',
+    );
+});
+
+const NEWEST = '(SELECT max(at) FROM orders)';
+const LOCKED = 'FROM stock WHERE id = 1 FOR UPDATE';
+const ORDER_NOW = 'INSERT INTO orders (at) VALUES (clock_timestamp())';
+const bill = (time: string): string =>
+  `UPDATE stock SET changed = ${time}, name = ${NEWEST} WHERE id = 1`;
+
+it.each([
+  ['a variable', `DO $$ DECLARE t timestamptz := now(); BEGIN ${bill('t')}; END $$`],
+  ['an argument', 'CALL bill(now())'],
+  ['a later statement', `${bill('NULL')}; UPDATE stock SET changed = now()`],
+  [
+    'a locking query',
+    `DO $$ DECLARE r record; BEGIN SELECT now(), ${NEWEST} INTO r ${LOCKED};
+     UPDATE stock SET changed = r.now, name = r.max WHERE id = 1; END $$`,
+  ],
+])('a wait reveals no row that is newer than the time of %s', async (_, text) => {
+  const { race, sql } = await start();
+  await sql(`CREATE PROCEDURE bill(t timestamptz) LANGUAGE sql AS '${bill('t')}'`);
+  expect(await race('SELECT', text, ORDER_NOW)).toBe('COMMIT');
+  expect(await sql('SELECT FROM stock WHERE id = 1 AND changed >= name::timestamptz')).toBe(
+    'SELECT 1',
+  );
+  expect(await race('SELECT now()', text, ORDER_NOW)).toBe('40001');
+});
+
+it.each([
+  'EXECUTE bill(now())',
+  `DO $$ DECLARE t timestamptz := now(); BEGIN RAISE NOTICE 'billing'; ${bill('t')}; ${ORDER_NOW}; COMMIT; END $$`,
+  `DO $$ BEGIN COMMIT; ${bill('now()')}; ${ORDER_NOW}; END $$`,
+])('an autocommit statement gets a new time after each wait: %s', async (text) => {
+  const { at, sql } = await start();
+  await sql('ALTER TABLE stock ADD CHECK (changed IS NULL OR changed >= name::timestamptz)');
+  const results = new Set<string>();
+  const clients = [1, 2, 3, 1, 2, 3].map(async (node) => {
+    const client = await at.connect(node);
+    await client.run(`PREPARE bill AS WITH billed AS (${bill('$1')} RETURNING id)
+      INSERT INTO orders (at) SELECT clock_timestamp() FROM billed`);
+    for (let i = 0; i < 8; i++) results.add(await client.run(text));
+  });
+  await at.world.settle(Promise.all(clients));
+  expect([...results]).toEqual([text.startsWith('DO') ? 'DO' : 'INSERT 0 1']);
+});
+
+it('a restart reports a conflict if only newer rows violate a constraint', async () => {
+  const { race, sql } = await start();
+  await sql('ALTER TABLE stock ADD CHECK (changed IS NULL OR changed >= name::timestamptz)');
+  expect(await race(ORDER, bill('now()').replace('id = 1', 'id < 2'), ORDER_NOW)).toBe('40001');
+});
+
+it.each([
+  'TRUNCATE orders RESTART IDENTITY',
+  'ALTER SEQUENCE orders_id_seq RENAME TO old; CREATE SEQUENCE orders_id_seq',
+])('a dump reads a sequence that covers its rows after %s', async (migration) => {
+  const { race, sql } = await start();
+  await sql('INSERT INTO orders (at) VALUES (NULL), (NULL)');
+  const dump = `LOCK orders IN ACCESS SHARE MODE; DO $$ BEGIN
+    ASSERT (SELECT last_value FROM orders_id_seq) >= (SELECT max(id) FROM orders); END $$`;
+  const listTables = 'SET TRANSACTION READ ONLY; SELECT FROM pg_class';
+  expect(await race(listTables, dump, migration, 'LOCK orders')).toBe('COMMIT');
 });

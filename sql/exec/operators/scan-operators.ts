@@ -562,8 +562,8 @@ export interface LockSlot {
 
 /**
  * Locks its input rows, which have already been read. If a row has changed since it was read, the transaction throws
- * `snapshot_moved` and the statement restarts. A change first locks its remaining rows, because a restart may use new
- * versions only of rows that the first run has locked (TXN-41).
+ * `snapshot_moved` and the statement restarts. A restart may use new versions only of rows that the first run has
+ * locked (TXN-41). So the operator first locks the joined rows of the other tables, and all remaining rows of a change.
  */
 export class LockOperator implements Operator {
   readonly #input: Operator;
@@ -623,11 +623,13 @@ export class LockOperator implements Operator {
         try {
           yield* lockRowsAt(this.#txn, keys, codecAt, options);
         } catch (error) {
-          if (isImplicit !== true || !isSnapshotMoved(error)) throw error;
+          if (!isSnapshotMoved(error)) throw error;
           moved ??= error;
         }
       }
       if (moved === undefined) return rows;
+      // A query may not need its remaining rows.
+      if (this.#targets.some(({ lock }) => lock.isImplicit !== true)) throw moved;
     }
   }
 
@@ -675,18 +677,25 @@ export function endOfTable(keys: readonly Key[], codecAt: CodecAt, from: number)
   return to;
 }
 
-/** Locks rows that may belong to several tables. `keys` must be sorted. */
+/** Locks rows that may belong to several tables, all of them even if one has changed. `keys` must be sorted. */
 export function* lockRowsAt(
   txn: KvTxn,
   keys: readonly Key[],
   codecAt: CodecAt,
   lock: LockOptions,
 ): Steps<void> {
+  let moved: KvError | undefined;
   for (let from = 0; from < keys.length;) {
     const to = endOfTable(keys, codecAt, from);
-    yield* lockRows(txn, keys.slice(from, to), codecAt(must(keys[from])), lock);
+    try {
+      yield* lockRows(txn, keys.slice(from, to), codecAt(must(keys[from])), lock);
+    } catch (error) {
+      if (!isSnapshotMoved(error)) throw error;
+      moved ??= error;
+    }
     from = to;
   }
+  if (moved !== undefined) throw moved;
 }
 
 /** Converts a `lock_not_available` error to an SQL error that names the table. Other errors are returned unchanged. */

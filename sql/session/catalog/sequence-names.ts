@@ -1,6 +1,10 @@
 /** The lookups and privilege checks of `nextval` and the other sequence functions. */
-import type { Steps } from '../../../base/steps.ts';
-import type { SequenceDescriptor, RelationDescriptor } from '../../catalog/descriptors.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
+import type {
+  SequenceDescriptor,
+  SequenceValue,
+  RelationDescriptor,
+} from '../../catalog/descriptors.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
 import { requirePrivilege } from '../../catalog/roles/relation-privileges.ts';
 import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
@@ -9,7 +13,7 @@ import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import { fullName, plainName, relationOfText } from '../../parser/names/relation-names.ts';
-import type { KnownSequence } from '../../sequences/sequence-numbers.ts';
+import { type KnownSequence, stateOf } from '../../sequences/sequence-numbers.ts';
 import type { SequenceNames } from '../state/sequence-state.ts';
 import type { CatalogContext } from '../state/session-context.ts';
 import {
@@ -105,6 +109,22 @@ function newSequenceNames(ctx: CatalogContext): SequenceNames {
     *sequenceById(id): Steps<SequenceDescriptor | undefined> {
       const found = yield* withCatalog(ctx, (catalog) => catalog.byId(id));
       return found?.kind === 'sequence' ? found : undefined;
+    },
+    *valueBeforeRestart(sequence): Steps<SequenceValue | undefined> {
+      if (ctx.block?.isReadOnly !== true || isTemporary(sequence)) return undefined;
+      const { catalog, txn } = ctx.block;
+      const entry = yield* catalog.withoutReadSet(
+        catalog.nameInTxn(sequence.schema, sequence.name),
+      );
+      const then = entry && (yield* catalog.withoutReadSet(catalog.descriptorInTxn(entry.id)));
+      catalog.refresh();
+      if (then?.kind !== 'sequence') return undefined;
+      // `sequence` may be from a stale cache.
+      const newest = yield* catalog.committedById(then.id);
+      const now = newest?.kind === 'sequence' ? newest : undefined;
+      if (then.stateId === sequence.stateId && then.stateId === now?.stateId) return undefined;
+      if (then.id !== sequence.id) this.requirePrivilege(now ?? then, 'r');
+      return stateOf(then, yield* wait(txn.get(catalog.keys.sequence(then.stateId), undefined)));
     },
     *serialSequence(table: string, column: string): Steps<string | null> {
       const { schema, name: relation } = relationOfText(table, isCurrent);

@@ -54,6 +54,10 @@ export class DrawOrder {
     return this.draws.firstTs !== TS_MAX || this.hasId;
   }
 
+  get hasTime(): boolean {
+    return this.draws.nowTs !== TS_MAX;
+  }
+
   get hasId(): boolean {
     return this.draws.idTs !== TS_MAX;
   }

@@ -10,6 +10,7 @@ import type { AttributedRead, ReadSelection } from '../../../base/kv/selected-re
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { TS_ZERO, type Timestamp, maxTimestamp } from '../../../base/timestamp.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { LoggedStatement } from './block-log.ts';
@@ -22,12 +23,14 @@ export function horizonOf({ snapshotTs = TS_ZERO, lockCount }: SessionTxn): Hori
 }
 
 /** Returns true if a restart of the statement that begins now can replace all values that the transaction has drawn. */
-export function ownsDraws({
-  block,
-  recorder,
-  routines,
-}: SessionWith<'block' | 'recorder' | 'routines'>): boolean {
-  return block?.drawOrder.hasDrawn !== true && !recorder.isReplaying && !routines.isRunning;
+export function ownsDraws({ block, recorder }: SessionWith<'block' | 'recorder'>): boolean {
+  return block?.drawOrder.hasDrawn !== true && !recorder.isReplaying;
+}
+
+/** After a wait, moves an unused `now()` past the rows that the wait has revealed. The same message may use it later. */
+export function postponeNow({ block, time }: SessionWith<'block' | 'time'>): void {
+  if (block?.drawOrder.hasTime === false)
+    block.drawOrder.draws = { ...block.drawOrder.draws, start: time.renew() };
 }
 
 /** Throws `OutdatedDraws` if the running statement has read rows beyond the horizon that are newer than a drawn value. */
@@ -37,6 +40,24 @@ export function* checkStatement(
 ): Steps<void> {
   const running = recorder.replayed?.statement ?? statement;
   if (block !== undefined) yield* check(block, ts, new Map([[running, lockCount]]));
+}
+
+/**
+ * Returns the error to report for a failed statement. Rows that are too new for a drawn value can cause a data exception,
+ * a violation of NOT NULL, CHECK or EXCLUDE, or a routine's exception. The error is then `OutdatedDraws`.
+ */
+export function* checkFailure(
+  ctx: SessionWith<'block' | 'recorder' | 'statement'>,
+  horizon: Horizon | undefined,
+  error: unknown,
+): Steps<unknown> {
+  const isOfValues = error instanceof SqlError && /^(22|23502|23514|23P01|P0)/.test(error.sqlState);
+  try {
+    if (horizon !== undefined && isOfValues) yield* checkStatement(ctx, horizon);
+    return error;
+  } catch (conflict) {
+    return conflict;
+  }
 }
 
 /**

@@ -83,7 +83,8 @@ export class Replayer implements BlockReplayer {
     const { block, recorder, settings, sink, signal } = this.#ctx;
     if (block === undefined || !isStaleSnapshot(error) || signal.aborted) return false;
     // A retry would release its locks, and would again wait for them after it has drawn its values (TXN-41, XID-4).
-    const needsLocks = error instanceof OutdatedDraws && recorder.response?.isEmpty !== false;
+    const needsLocks = error instanceof OutdatedDraws;
+    if (needsLocks) recorder.attachLog();
     if (!needsLocks && sink !== undefined && this.unit?.canRetry(fromKv(error), sink) === true)
       return false;
     const { log } = block;

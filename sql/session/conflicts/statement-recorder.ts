@@ -250,12 +250,17 @@ export class StatementRecorder {
     };
   }
 
+  /** Gives the log to the implicit block that the recorded statement has begun. */
+  attachLog(): void {
+    const { block } = this.#ctx;
+    if (block !== undefined && this.#isBeforeBlock) block.log ??= this.#log;
+  }
+
   /** Ends the recording without logging it. Returns undefined if nothing was recorded. */
   stop(): Recorded | undefined {
     const recording = this.#recording;
     if (recording === undefined) return undefined;
-    const { block } = this.#ctx;
-    if (block !== undefined && this.#isBeforeBlock) block.log ??= this.#log;
+    this.attachLog();
     this.#recording = this.#log = undefined;
     return recording.isOn ? recording : undefined;
   }

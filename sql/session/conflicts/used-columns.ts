@@ -17,6 +17,7 @@ import type {
   ColumnWrites,
   WrittenColumn,
 } from '../../plan/column-uses.ts';
+import { isTemporalType } from '../../plan/draw-uses.ts';
 import { type SqlType, isIntegerType } from '../../types/sql-type.ts';
 import { BlockStatement } from './block-statement.ts';
 import { hasNumber, hasTime, writtenTexts } from './copied-draws.ts';
@@ -208,8 +209,4 @@ function isNumberType(type: SqlType): boolean {
 
 function isFloatType({ name }: SqlType): boolean {
   return name === 'float4' || name === 'float8';
-}
-
-function isTemporalType(type: SqlType): boolean {
-  return /^(date|time)/.test((type.subtype ?? type).name);
 }

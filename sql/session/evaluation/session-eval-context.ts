@@ -158,9 +158,10 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get statementMicros(): bigint {
-    this.#fixNow();
+    const [now, arrival] = [this.#fixNow(), microsOf(this.#statement.ms)];
     this.#ctx.recorder.noteOrdered(true);
-    return microsOf(this.#statement.ms);
+    // A wait inside the statement may have postponed `now()`.
+    return arrival > now ? arrival : now;
   }
 
   get serverStartMicros(): bigint {

@@ -31,6 +31,7 @@ import type { ExecutionContext } from '../run/execution.ts';
 import { trackNested } from '../stats/nested-tracking.ts';
 import { tryNewerSnapshot, wantsNewerSnapshot } from '../run/newer-snapshot.ts';
 import { programFrame } from '../../plan/frame.ts';
+import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 
 /** What a statement needs to know about the routine that runs it. */
@@ -47,6 +48,7 @@ export interface Caller {
 interface RunOptions extends Pick<Caller, 'evalContext' | 'isVolatile' | 'reads'> {
   readonly isOneOfMany: boolean;
   readonly hold: Opening['hold'];
+  readonly ownsDraws: boolean;
 }
 
 export function* runPlanned(
@@ -65,7 +67,7 @@ export function* runPlanned(
   let attempts = 0;
   const { evalContext, isVolatile, reads } = caller;
   const hold = isHeld ? inserts.buffer : undefined;
-  const how = { evalContext, isVolatile, reads, isOneOfMany, hold };
+  const how = { evalContext, isVolatile, reads, isOneOfMany, hold, ownsDraws: ownsDraws(ctx) };
   ctx.advisory.beginStatement();
   const start = restarting(
     ctx,
@@ -83,6 +85,8 @@ function* attempt(
   statement: NestedStatement<Plan>,
   how: RunOptions,
 ): Steps<NestedRows> {
+  // The restart has forgotten when the numbers that were fetched ahead were drawn.
+  if (known === undefined && how.ownsDraws) yield* ctx.sequences.end();
   const plan = known ?? (yield* statement.plan(true));
   checkReadOnly(ctx, plan);
   if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
@@ -141,14 +145,17 @@ function* byOperators(
   ctx: SessionContext,
   plan: Plan,
   { parameters, isInterleaved: isSuspending, parsed }: NestedStatement<Plan>,
-  { reads, isOneOfMany, hold }: RunOptions,
+  how: RunOptions,
 ): Steps<NestedRows> {
+  const { reads, isOneOfMany, hold } = how;
   const opening = {
     parameters,
     isSuspending,
     reads,
     isOneOfMany,
     hold: plan.isBareInsert ? hold : undefined,
+    // A restart would not take back buffered rows.
+    ownsDraws: how.ownsDraws && hold === undefined,
   };
   const rows = must(yield* openPlan(ctx, plan, opening));
   const changed = parsed.statement.kind === 'query' ? undefined : rows.changed;

@@ -22,6 +22,7 @@ import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../state/session-context.ts';
+import { endDeferral } from '../conflicts/end-deferral.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { sequenceNames } from '../catalog/sequence-names.ts';
@@ -64,6 +65,8 @@ export function* runCall(
   const bound = yield* withValues(declaring, job.parameters, () => bindCall(ctx, job, statement));
   const { call, args, columns } = bound.plan;
   const compiled = args.map((arg) => compileIn(arg, []));
+  // The arguments may draw values before the routine starts (TXN-42).
+  if (ctx.block?.txn.hasDeferred === true) yield* endDeferral(ctx);
   const result = yield* perform(ctx, call, mode, () => {
     const frame = frameOf(new SessionEvalContext(ctx), bound.parameters);
     return evaluating(() => compiled.map((arg) => arg(NO_ROW, frame)));
@@ -96,7 +99,11 @@ function* perform(
   { isAlone }: RunMode,
   args: () => Steps<readonly Datum[]>,
 ): Steps<Datum> {
-  const mayCommit = isAlone && ctx.block === undefined;
+  const { block } = ctx;
+  // After a replay, the statement runs again in the block that it has begun.
+  const isRerun =
+    block?.isExplicit === false && block.log?.statements.length === 0 && block.log.replays > 0;
+  const mayCommit = isAlone && (block === undefined || isRerun);
   ctx.ensureBlock();
   if (!ctx.routines.isRunning) ctx.sequences.begin(sequenceNames(ctx));
   ctx.advisory.beginStatement();

@@ -22,7 +22,7 @@ import { endDeferral } from '../conflicts/end-deferral.ts';
 import { must } from '../../../base/assert.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { Horizon } from '../conflicts/block-statement.ts';
-import { checkStatement } from '../conflicts/newer-rows.ts';
+import { checkFailure, checkStatement, postponeNow } from '../conflicts/newer-rows.ts';
 import type { EffectCounts } from '../state/effects.ts';
 
 export interface Opening {
@@ -113,6 +113,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     const opened = new RowStream(running, memory, new Yielder(ctx));
     // Fetch the first batch before the columns are sent, so that errors that restart the statement surface here.
     yield* opened.prefetch();
+    if (block?.txn.waitCount !== before?.waitCount) postponeNow(ctx);
     const horizon = before && timeHorizon(ctx, plan, opening, before);
     const checksOrder =
       opening.ownsDraws === true && block?.drawOrder.mayBeOutdated(block.txn) === true;
@@ -126,7 +127,9 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     }
     rows = opened;
     return rows;
-  } catch (error) {
+  } catch (failure) {
+    const horizon = before && ctx.block && timeHorizon(ctx, plan, opening, before);
+    const error = yield* checkFailure(ctx, horizon, failure);
     if (error instanceof OutdatedDraws && before !== undefined && mayRenew(ctx, opening, before))
       throw new KvError('snapshot_moved', error.message);
     if (!plan.isReadOnly) yield* checkOutdatedDefaults(ctx, error, plan.tables);
@@ -148,7 +151,7 @@ function mayRenew(ctx: SessionContext, { ownsDraws }: Opening, { effects }: Befo
 }
 
 /**
- * Returns what a statement that has used the time may have seen, or undefined if it needs no check (TXN-41). If a restart
+ * Returns what a statement that uses the time may have seen, or undefined if it needs no check (TXN-41). If a restart
  * can give it a new time, the check cannot fail the transaction, and is therefore stricter.
  */
 function timeHorizon(
@@ -158,8 +161,9 @@ function timeHorizon(
   before: BeforeRun,
 ): Horizon | undefined {
   const { txn, drawOrder } = must(ctx.block);
-  if (drawOrder.timeUses === before.timeUses) return undefined;
   const hasWaited = txn.waitCount > before.waitCount;
+  const mayHaveEarlierTime = drawOrder.hasTime && plan.drawUses.handlesTimes;
+  if (drawOrder.timeUses === before.timeUses && !mayHaveEarlierTime) return undefined;
   if (!mayRenew(ctx, opening, before))
     return hasWaited ? { ts: before.ts, lockCount: txn.lockCount } : undefined;
   if (!hasWaited && !plan.drawUses.readsOtherRows) return undefined;

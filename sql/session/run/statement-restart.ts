@@ -22,7 +22,13 @@ import type { SessionWith } from '../state/session-context.ts';
 import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
 import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
 import { noDraws } from '../conflicts/draws.ts';
-import { checkStatement, horizonOf, ownsDraws } from '../conflicts/newer-rows.ts';
+import {
+  checkFailure,
+  checkStatement,
+  horizonOf,
+  ownsDraws,
+  postponeNow,
+} from '../conflicts/newer-rows.ts';
 
 const RESTARTS_MAX = 20;
 
@@ -31,7 +37,6 @@ type RestartContext = RewindableSession &
     | 'advisory'
     | 'block'
     | 'recorder'
-    | 'routines'
     | 'statement'
     | 'time'
     | 'signal'
@@ -87,11 +92,14 @@ export function* restarting<T>(
       if (horizon !== undefined && !renews && data?.isWriting === true)
         yield* checkStatement(ctx, horizon);
       return result;
-    } catch (error) {
+    } catch (failure) {
       if (result !== undefined) data?.discard?.(result);
+      const isChecked = !renews && data?.isWriting === true;
+      const error = isChecked ? yield* checkFailure(ctx, horizon, failure) : failure;
       if (ctx.block?.txn.snapshotTs !== undefined) horizon ??= horizonOf(ctx.block.txn);
       yield* wait(restartOrThrow(ctx, point, error, data?.isWriting));
       if (renews && ctx.block !== undefined) ctx.block.drawOrder.draws = noDraws(ctx.time.renew());
+      else postponeNow(ctx);
     }
   }
 }

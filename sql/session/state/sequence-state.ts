@@ -48,6 +48,11 @@ export interface SequenceNames {
   forget(id: number): void;
   /** Returns undefined if the sequence has been dropped. */
   sequenceById(id: number): Steps<SequenceDescriptor | undefined>;
+  /**
+   * In a read-only block, returns the value at its snapshot if the sequence has been restarted or replaced since. A dump
+   * would otherwise restore a sequence that repeats the keys of its rows.
+   */
+  valueBeforeRestart(sequence: SequenceDescriptor): Steps<SequenceValue | undefined>;
   serialSequence(table: string, column: string): Steps<string | null>;
 }
 
@@ -307,7 +312,9 @@ export class SequenceState implements SequenceHooks {
 
   *#findRow(name: string): Steps<void> {
     const { descriptor } = this.#pool(name, undefined).sequence;
-    this.#rows.set(descriptor.id, yield* wait(this.#ctx.allocatorOf(descriptor).read(descriptor)));
+    const newest = yield* wait(this.#ctx.allocatorOf(descriptor).read(descriptor));
+    const older = yield* this.#requireNames().valueBeforeRestart(descriptor);
+    this.#rows.set(descriptor.id, older ?? newest);
   }
 
   *#findSerial(table: string, column: string, id: string): Steps<void> {

@@ -15,6 +15,7 @@ import type { PreparedStatement } from '../run/prepared-statement.ts';
 import type { PreparedDescription } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { typesFor } from '../catalog/table-lookup.ts';
+import { endDeferral } from '../conflicts/end-deferral.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
@@ -101,6 +102,11 @@ export function* executedJob(runner: Runner, statement: Execute, job: Job): Step
       { detail: `Expected ${parameterTypes.length} parameters but got ${statement.args.length}.` },
     );
   }
+  if (!statement.args.every(isConstant)) {
+    // An argument may draw a value, which only a block records (TXN-41, TXN-42).
+    const block = prepared.parsed?.asOf === undefined ? ctx.ensureBlock() : ctx.block;
+    if (block?.txn.hasDeferred === true) yield* endDeferral(ctx);
+  }
   const evalContext = new SessionEvalContext(ctx);
   const values: Datum[] = [];
   for (const [i, arg] of statement.args.entries()) {
@@ -111,6 +117,12 @@ export function* executedJob(runner: Runner, statement: Execute, job: Job): Step
   return parsed === undefined
     ? undefined
     : { text, parsed, parameters: { values, types: parameterTypes }, prepared };
+}
+
+function isConstant(expr: Execute['args'][number]): boolean {
+  if (expr.kind === 'cast' || expr.kind === 'unary') return isConstant(expr.operand);
+  if (expr.kind === 'binary') return isConstant(expr.left) && isConstant(expr.right);
+  return ['number', 'string', 'boolean', 'null'].includes(expr.kind);
 }
 
 export function deallocate(
