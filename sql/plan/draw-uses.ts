@@ -31,8 +31,10 @@ export function drawUsesOf(rel: Rel, tables: readonly TableDescriptor[], calls: 
   const targetCount = isChange
     ? changes.filter((kind) => kind !== 'insert').length
     : parts.flatMap((part) => (part.kind === 'lock' ? part.targets : [])).length;
-  const readsOtherRows =
-    (isChange || targetCount > 0) && (scanCount > targetCount || calls === 'stable');
+  const callsStable =
+    calls === 'stable' ||
+    (calls === 'volatile' && someInRel(rel, (each) => someScalar(each, isStableRoutine)));
+  const readsOtherRows = (isChange || targetCount > 0) && (scanCount > targetCount || callsStable);
   const runsRoutines =
     calls !== 'nothing' || (isChange && tables.some(({ triggers = [] }) => triggers.length > 0));
   return {
@@ -59,6 +61,12 @@ function scansOf(parts: readonly Rel[]): DrawUses['scans'] {
     }
   }
   return scans;
+}
+
+function isStableRoutine(scalar: Scalar): boolean {
+  return (
+    scalar.kind === 'call' && scalar.fn.routine !== undefined && scalar.fn.volatility === 'stable'
+  );
 }
 
 function isComputedTime({ kind, type }: Scalar): boolean {

@@ -149,3 +149,11 @@ it.each([
   const listTables = 'SET TRANSACTION READ ONLY; SELECT FROM pg_class';
   expect(await race(listTables, dump, migration, 'LOCK orders')).toBe('COMMIT');
 });
+
+it('a waiting change is checked if a stable function reads beside a volatile one', async () => {
+  const { race, sql } = await start();
+  await sql(`CREATE FUNCTION counted() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN count(*) FROM orders; END';
+    CREATE FUNCTION zero() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN 0; END'`);
+  const update = 'UPDATE stock SET n = counted() + zero(), changed = now() WHERE id = 1';
+  expect(await race('SELECT now()', update, ORDER)).toBe('40001');
+});
