@@ -19,20 +19,6 @@ export function msgpack<Body>(): BodyCodec<Body> {
   return { write: pack, read: unpack as BodyCodec<Body>['read'] };
 }
 
-/** Returns a codec for a list. Each item has a length, because a codec reads all remaining bytes. */
-export function listOf<Item>(codec: BodyCodec<Item>): BodyCodec<readonly Item[]> {
-  return {
-    write(out, items) {
-      for (const item of items) writeSized(out, codec, item);
-    },
-    read(reader) {
-      const items: Item[] = [];
-      while (reader.remaining > 0) items.push(codec.read(reader.sized()));
-      return items;
-    },
-  };
-}
-
 /** Writes a body with its length, for `ByteReader.sized`. */
 export function writeSized<Body>(out: ByteWriter, codec: BodyCodec<Body>, body: Body): void {
   const start = out.beginSized();
