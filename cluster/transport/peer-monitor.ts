@@ -10,7 +10,7 @@
  *
  * A ping reports whether the sender hears the receiver. With a one-way partition, both sides therefore treat each other
  * as down, since neither would get a response. A ping also reports how many peers the sender can reach, so that
- * leadership can move to better-connected nodes where no relay helps, as beside an older release.
+ * leadership can move to better-connected nodes where no relay helps.
  *
  * The result is only a hint for routing and for giving up on calls. Safety does not depend on it.
  */

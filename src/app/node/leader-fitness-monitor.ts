@@ -2,7 +2,7 @@
  * Transfers a node's range leaderships to a peer when the node is unfit to lead. That is the case if:
  * - Its wall clock is far ahead of the others (CLOCK-4). The node also logs a warning.
  * - The peer can reach nodes that this node cannot. Clients of those nodes could not reach a leader here. This happens
- *   only beside older releases, which do not relay frames.
+ *   only where no relay works.
  */
 import type { Logger } from '../../../base/env/env.ts';
 import type { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
