@@ -7,14 +7,16 @@
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { addMs, maxTimestamp } from '../../base/timestamp.ts';
+import { addMs, maxTimestamp, unixMsOf } from '../../base/timestamp.ts';
 
+/** A ceiling lies a margin above the timestamp that needs it. The next one is written when half of that is left. */
+const MARGIN_MAX_MS = 4000;
+const MARGIN_MIN_MS = 100;
 /**
- * A ceiling is written `AHEAD_MS` above the timestamp that needs it. The next ceiling is written when less than
- * `REFILL_MS` of that margin is left.
+ * The margin shrinks to keep a ceiling within this distance of the wall time. Otherwise every quick restart would move
+ * the clock further ahead. A clock that is ahead almost stands still, so a small margin lasts long.
  */
-const AHEAD_MS = 4000;
-const REFILL_MS = 2000;
+const AHEAD_OF_WALL_MS = 5000;
 
 export interface CeilingLog {
   /** Resolves when the ceiling has been synced to disk. */
@@ -23,12 +25,14 @@ export interface CeilingLog {
 
 export class ClockCeiling {
   readonly #log: CeilingLog;
+  readonly #wallMs: () => number;
   #durable: Timestamp;
   /** The highest ceiling submitted to the log, synced or not. Never below `#durable`. */
   #requested: Timestamp;
   #writing: Promise<void> | undefined;
 
-  constructor(log: CeilingLog, recovered: Timestamp) {
+  constructor(log: CeilingLog, recovered: Timestamp, wallMs: () => number) {
+    this.#wallMs = wallMs;
     this.#log = log;
     this.#durable = recovered;
     this.#requested = recovered;
@@ -44,7 +48,7 @@ export class ClockCeiling {
     if (ts <= this.#durable) {
       // An error can be ignored here: a caller that needs the new ceiling will get it, and a log failure terminates the
       // node.
-      if (addMs(ts, REFILL_MS) > this.#requested) this.#write(ts).catch(() => undefined);
+      if (this.#needsRefill(ts)) this.#write(ts).catch(() => undefined);
       return undefined;
     }
     return this.#ensureSlow(ts);
@@ -56,12 +60,23 @@ export class ClockCeiling {
    */
   ceilingForBatch(ts: Timestamp): Timestamp | undefined {
     if (ts <= this.#durable || isBroken('CLOCK-1')) return undefined;
-    return addMs(ts, AHEAD_MS);
+    return addMs(ts, this.#marginMs(ts));
   }
 
   onSynced(ceiling: Timestamp): void {
     this.#durable = maxTimestamp(this.#durable, ceiling);
     this.#requested = maxTimestamp(this.#requested, ceiling);
+  }
+
+  #needsRefill(ts: Timestamp): boolean {
+    // Most calls end here, without reading the wall clocks.
+    if (addMs(ts, MARGIN_MAX_MS / 2) <= this.#requested) return false;
+    return addMs(ts, this.#marginMs(ts) / 2) > this.#requested;
+  }
+
+  #marginMs(ts: Timestamp): number {
+    const leftMs = Math.round(this.#wallMs() + AHEAD_OF_WALL_MS - unixMsOf(ts));
+    return Math.max(MARGIN_MIN_MS, Math.min(MARGIN_MAX_MS, leftMs));
   }
 
   async #ensureSlow(ts: Timestamp): Promise<void> {
@@ -70,7 +85,7 @@ export class ClockCeiling {
 
   #write(need: Timestamp): Promise<void> {
     if (this.#writing !== undefined) return this.#writing;
-    const ceiling = addMs(need, AHEAD_MS);
+    const ceiling = addMs(need, this.#marginMs(need));
     this.#requested = maxTimestamp(this.#requested, ceiling);
     const written = this.#log.appendCeiling(ceiling).then(() => {
       this.#writing = undefined;

@@ -45,6 +45,10 @@ export function markOf(marks: readonly ClockMark[], sample: ClockSample): ClockM
   const setBack = (ms: number): ClockMark => ({ ...mark, stepMs: -ms, fromMs: wallMs - ms });
   if (last?.isAhead === true) {
     if (wallMs < last.wallMs - CLOCK_GAP_MAX_MS) return setBack(last.wallMs - wallMs);
+    // The gap has closed unobserved, because the cluster was down or ran an older release.
+    const closedMs = Math.ceil(unixMsOf(last.ts));
+    if (wallMs > closedMs + CLOCK_GAP_MAX_MS)
+      return { ...mark, ts: last.ts, wallMs: closedMs, isAhead: false };
     return wallMs >= last.wallMs + MARK_EVERY_MS ? mark : undefined;
   }
   const gapMs = Math.round(unixMsOf(ts) - wallMs);

@@ -107,7 +107,9 @@ export class Timeline {
         ? this.#nowMs + Math.min(realMs() - this.#accountedRealMs, FLOW_MAX_MS)
         : this.#nowMs;
     const wall = (): number => monotonicMs() + this.#wallOffsetMs;
-    this.clock = { monotonicMs, bootMs: monotonicMs, wallMs: wall };
+    // The wall clock is the true time here, so neither a leap nor `settle` may count as a clock correction.
+    const suspendedMs = (): number => this.#wallOffsetMs;
+    this.clock = { monotonicMs, bootMs: monotonicMs, wallMs: wall, suspendedMs };
   }
 
   /** The wall clock time, including real time that has not yet been simulated. */

@@ -210,3 +210,25 @@ it('measures the retention and the age of backups in elapsed time', async () => 
   expect(job?.restorableAgeMs).toBeGreaterThanOrEqual(5000);
   expect(job?.restorableAgeMs).toBeLessThan(7000);
 });
+
+it.each([1, 3])('quick restarts of %i nodes do not add up to a gap', async (size) => {
+  const site = await start(size);
+  const { wall } = await site.keep(1);
+  for (let i = 0; i < 8; i++) await site.restart();
+  expect(site.gapFinding()).toBeUndefined();
+  expect(await site.read(wall)).toBe('1');
+  expect(must(site.cluster.kv(1)).clockHistory().marks).toEqual([]);
+});
+
+it('does not extend a gap over the time in which no node recorded it', async () => {
+  const site = await start(1);
+  await runAhead(site, 30_000);
+  await site.keep(1);
+  await site.value('UPDATE t SET n = 2');
+  site.cluster.crash(1);
+  await site.world.run(120_000);
+  await site.cluster.start();
+  await site.keep(3);
+  expect(await site.restore(await site.value("SELECT now() - interval '1 min'"))).toBe('2');
+  expect(await site.restore('-1 min')).toBe('2');
+});

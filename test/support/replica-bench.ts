@@ -82,7 +82,7 @@ export class ReplicaBench {
     this.hlc = new Hlc(env.clock, TS_ZERO);
     this.suspendWatch = new SuspendDetector(env.clock, 50);
     this.suspendWatch.sample();
-    const ceiling = new ClockCeiling({ appendCeiling: () => Promise.resolve() }, TS_MAX);
+    const ceiling = new ClockCeiling({ appendCeiling: () => Promise.resolve() }, TS_MAX, () => 0);
     const peers = {
       sendRound: () => undefined,
       sendAnswer: () => undefined,

@@ -48,14 +48,38 @@ export function bootClock(
 /** The uptime is cached for this long, because reading it opens a file and its resolution is no finer. */
 const UPTIME_EVERY_MS = 10;
 
+/** A smaller move of the wall clock against the monotonic clock is not examined for a suspension. */
+const WALL_MOVE_MIN_MS = 100;
+
+/**
+ * Implements `Clock.suspendedMs`. It reads the uptime whenever the wall clock has jumped, so the first reading after a
+ * suspension already explains that jump.
+ */
+export function suspendedClock(
+  wallMs: () => number,
+  uptimeMs: () => number,
+  monotonicMs: () => number,
+): () => number {
+  let wallAheadMs = Number.NEGATIVE_INFINITY;
+  let uptimeAheadMs = 0;
+  return () => {
+    const aheadMs = wallMs() - monotonicMs();
+    if (Math.abs(aheadMs - wallAheadMs) >= WALL_MOVE_MIN_MS) {
+      wallAheadMs = aheadMs;
+      uptimeAheadMs = uptimeMs() - monotonicMs();
+    }
+    return uptimeAheadMs;
+  };
+}
+
 export const nodeClock: Clock = {
   wallMs: fineWallClock(
     () => Date.now(),
     () => performance.now(),
   ),
   monotonicMs: () => performance.now(),
-  suspendedMs: bootClock(
-    () => 0,
+  suspendedMs: suspendedClock(
+    () => Date.now(),
     () => os.uptime() * 1000,
     () => performance.now(),
   ),

@@ -197,6 +197,8 @@ export abstract class KvNode {
     const ceiling = new ClockCeiling(
       { appendCeiling: (ts) => durable.log.append({ ranges: [], clockCeiling: ts }) },
       durable.floor,
+      // The timestamps follow the other nodes if this node's wall clock is behind.
+      () => Math.max(env.clock.wallMs(), this.#guard.medianWallMs() ?? 0),
     );
     this.clock = this.#makeClock(ceiling);
     this.#relays = this.#makeRelays();

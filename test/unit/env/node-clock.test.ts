@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { bootClock, fineWallClock, nodeClock } from '../../../base/env/node/node-clock.ts';
+import {
+  bootClock,
+  fineWallClock,
+  nodeClock,
+  suspendedClock,
+} from '../../../base/env/node/node-clock.ts';
 
 /** Returns a fake machine whose wall clock is its uptime plus `aheadMs`, rounded down to milliseconds. */
 function machine(aheadMs: number) {
@@ -73,4 +78,19 @@ describe('boot time', () => {
     pass(3010, 10, 10);
     expect(distance()).toBe(before + 4980);
   });
+});
+
+it('the suspended time includes a sleep at once, but not a step of the wall clock', () => {
+  const now = { wall: 1e12, uptime: 5000 };
+  const suspendedMs = suspendedClock(
+    () => now.wall,
+    () => now.uptime,
+    () => 100,
+  );
+  const before = suspendedMs();
+  now.wall += 60_000;
+  expect(suspendedMs()).toBe(before);
+  now.wall += 9000;
+  now.uptime += 9000;
+  expect(suspendedMs()).toBe(before + 9000);
 });

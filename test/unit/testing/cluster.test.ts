@@ -206,6 +206,17 @@ describe('time', () => {
     expect((await clockOf(db)) - before).toBeCloseTo(0, -3);
   });
 
+  it('does not look like a clock correction when it is advanced or stands still', async () => {
+    const db = await base.fork();
+    await db.query("UPDATE t SET v = 'old'");
+    await db.advance('40 s');
+    const time = String(await one(db, "SELECT (now() - interval '20 s')::text"));
+    await db.query("UPDATE t SET v = 'new'");
+    await db.crash(3);
+    for (const each of [time, '-25 s'])
+      expect(await one(db, `SELECT v FROM t AS OF SYSTEM TIME '${each}'`)).toBe('old');
+  });
+
   it('in virtual mode advances while a statement waits', async () => {
     const db = await base.fork();
     const before = await clockOf(db);

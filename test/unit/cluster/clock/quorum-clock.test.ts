@@ -68,6 +68,7 @@ class Bench {
       const ceiling = new ClockCeiling(
         { appendCeiling: () => new Promise((resolve) => this.syncs.push(resolve)) },
         durable,
+        () => clock.wallMs(),
       );
       const peers = {
         sendRound: (to: NodeId, request: RoundRequest) =>
