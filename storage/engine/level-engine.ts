@@ -94,11 +94,23 @@ export class LevelEngine implements Engine {
     });
     try {
       await this.#opened.open();
+      await this.#openTables();
     } catch (error) {
       if (codeOf(error) !== 'engine_locked') fail(error);
       const message = `another process has ${this.#directory} open`;
       throw new EngineError('engine_locked', message, {}, error);
     }
+  }
+
+  /**
+   * Fills LevelDB's table cache, so that reads need no file descriptor. LevelDB adds the tables that it writes later.
+   * Repeating a failed read is no alternative: `getSync` cannot wait, and a cursor reports a skipped table only at its end.
+   */
+  async #openTables(): Promise<void> {
+    const keys = lastKeysIn(this.#level.getProperty('leveldb.sstables'));
+    // A size estimate opens the tables that contain its bounds, and reads only their indexes.
+    for (const key of keys.slice(0, this.#options.openFilesMax))
+      await this.#level.approximateSize(key, key);
   }
 
   async close(): Promise<void> {
@@ -232,6 +244,16 @@ class LevelCursor implements EngineCursor {
       await this.#source.close().catch(fail);
     }
   }
+}
+
+/** Parses LevelDB's list of tables, which has lines such as ` 7:120['a' @ 1 : 1 .. 'b\x00' @ 2 : 1]`. */
+function lastKeysIn(tables: string): Buffer[] {
+  return [...tables.matchAll(/ : \d \.\. '(.*)' @ \d+ : \d\]$/gm)].map(([, escaped = '']) => {
+    const key = escaped.replaceAll(/\\x([\da-f]{2})/g, (_, hex: string) =>
+      String.fromCharCode(Number.parseInt(hex, 16)),
+    );
+    return Buffer.from(key, 'latin1');
+  });
 }
 
 function sizeOf(entries: readonly [Buffer, Buffer][]): number {
