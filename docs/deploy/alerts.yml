@@ -63,7 +63,7 @@ groups:
             {{ $labels.instance }} cannot reach node {{ $labels.node }}, which is running.
       - alert: QuorateHungDisk
         expr: |
-          quorate_log_stall_seconds >= 3
+          quorate_log_stall_seconds >= 3 or quorate_state_stall_seconds >= 30
         labels: { condition: hung-disk, severity: warning }
         annotations:
           summary: |-

@@ -72,6 +72,11 @@ export class CheckedEngine implements Engine {
     this.#canRepair = scheduleRepair;
   }
 
+  /** A number that identifies the batch in progress, or undefined if there is none. */
+  get pendingWrite(): number | undefined {
+    return this.#isWriting ? this.#batches : undefined;
+  }
+
   get format(): StoredFormat {
     return this.#mark;
   }

@@ -23,12 +23,14 @@ it('the leader steps down, doctor names its disk, and it returns without a resta
     }).stdout.replaceAll(/\s+/g, ' ');
   const client = await cluster.connect((id % 3) + 1);
   fs.writeFileSync(path.join(dir, 'hang'), '');
-  await cluster.until('an unready node', async () =>
-    (await cluster.status(id))?.whyNotReady?.includes('disk'),
-  );
+  await cluster.until('an unready node that leads nothing', async () => {
+    const { whyNotReady = '', ranges = [] } = (await cluster.status(id)) ?? {};
+    return whyNotReady.includes('disk') && !ranges.some(({ isLeader }) => isLeader);
+  });
   expect(await cluster.leaderOf(1)).not.toBe(id);
   await client.query('CREATE TABLE t AS SELECT 1 AS n');
-  expect(doctor()).toContain(`its disk hangs: a write to ${dir}`);
+  // On a busy machine, the node can miss doctor's deadline.
+  await cluster.until('the finding', () => doctor().includes(`its disk hangs: a write to ${dir}`));
 
   fs.rmSync(path.join(dir, 'hang'));
   await cluster.whenReady(id);
@@ -38,5 +40,5 @@ it('the leader steps down, doctor names its disk, and it returns without a resta
 
   // From outside, a process that is blocked in a system call looks like a stopped one.
   cluster.signal(id, 'SIGSTOP');
-  expect(doctor()).toContain('blocked by a hung disk');
+  expect(doctor()).toContain(`check the disk of ${dir}`);
 });

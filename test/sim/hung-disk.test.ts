@@ -1,5 +1,5 @@
 /** A node whose disk hangs gives up its leaderships, but only if the other nodes can do better. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { diagnose } from '../../src/app/admin/diagnose.ts';
 import type { NodeStatus } from '../../src/app/admin/status.ts';
@@ -73,4 +73,21 @@ it.each(['all disks are slow', 'another node is down'])('the leader stays if %s'
   for (const machine of slow) machine.syncDelayMs = () => world.random.int(2000, 8000);
   await world.run(30_000);
   expect([ledCount(), terms()]).toEqual(before);
+});
+
+it('doctor reports a write to the storage engine that does not return', async () => {
+  const world = new SimWorld(1);
+  const cluster = new EmbeddedCluster(world, { size: 1, settings: { memoryTableBytes: 1 << 16 } });
+  await cluster.start();
+  const client = await world.settle(SimClient.connect(world, cluster, 1));
+  await world.settle(client.query('CREATE TABLE t (v text)'));
+  const { engine, node } = cluster.at(1);
+  vi.spyOn(engine, 'batch').mockReturnValue(new Promise(() => undefined));
+  await world.settle(client.query("INSERT INTO t VALUES (repeat('x', 70000))"));
+  const findings = (): string[] =>
+    diagnose([{ address: '1', status: must(node).status() }]).findings.map(({ id }) => id);
+  await world.run(10_000);
+  expect(findings()).not.toContain('hung-disk');
+  await world.run(30_000);
+  expect(findings()).toContain('hung-disk');
 });

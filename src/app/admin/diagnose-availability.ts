@@ -6,8 +6,9 @@ import type { NodeStatus, QueriedNode } from './status.ts';
 import { NO_RESPONSE } from './status.ts';
 
 /** A fast disk is synced in the event loop (sync-mode.ts), so a sudden hang can block the whole process. */
-const FROZEN =
-  ', although its port is open: the process is blocked by a hung disk, paused or overloaded; check the disk of its data directory, and its CPU load';
+function frozenAdvice(dataDir = 'its data directory'): string {
+  return `, although its port is open: the process is blocked by a hung disk, paused or overloaded; check the disk of ${dataDir}, and its CPU load`;
+}
 
 export function availabilityFindings(asked: readonly QueriedNode[]): readonly Finding[] {
   const nodes = asked.flatMap(({ status }) => status ?? []);
@@ -28,14 +29,17 @@ export function availabilityFindings(asked: readonly QueriedNode[]): readonly Fi
   const isServing = isAnyReady || unqueried.some(serves) || redundancy.length > 0;
   const severity = isServing ? 'warning' : 'critical';
   return [
-    ...silent.map(({ address, nodeId: node, problem = NO_RESPONSE, isFrozen }): Finding => {
-      const advice =
-        node !== undefined && isHeard(node)
-          ? ', although its peers reach it: check its CPU load, the address and the network from here'
-          : ': start the node, or check the address and the network';
-      const remedy = isFrozen === true ? FROZEN : problem === NO_RESPONSE ? advice : '';
-      return { id: 'node-down', severity, node, text: `${address} ${problem}${remedy}` };
-    }),
+    ...silent.map(
+      ({ address, nodeId: node, problem = NO_RESPONSE, isFrozen, dataDir }): Finding => {
+        const advice =
+          node !== undefined && isHeard(node)
+            ? ', although its peers reach it: check its CPU load, the address and the network from here'
+            : ': start the node, or check the address and the network';
+        const remedy =
+          isFrozen === true ? frozenAdvice(dataDir) : problem === NO_RESPONSE ? advice : '';
+        return { id: 'node-down', severity, node, text: `${address} ${problem}${remedy}` };
+      },
+    ),
     ...unreachable.map((node): Finding => {
       const text = `node ${node} is not responding: start it, or check its network connection`;
       return { id: 'node-down', severity, node, text };

@@ -16,8 +16,9 @@ export function resourceFindings(nodes: readonly NodeStatus[]): readonly Finding
 }
 
 function hungDiskFindings({ nodeId, host, dataDir, counters }: NodeStatus): readonly Finding[] {
-  const stallMs = counters.logStallMs ?? 0;
-  if (stallMs < THRESHOLDS.diskStallMs) return [];
+  const { logStallMs = 0, stateStallMs = 0 } = counters;
+  if (logStallMs < THRESHOLDS.diskStallMs && stateStallMs < THRESHOLDS.stateStallMs) return [];
+  const stallMs = Math.max(logStallMs, stateStallMs);
   const text = `its disk hangs: a write to ${dataDir ?? 'its data directory'} on ${host} has not returned for ${formatDuration(stallMs)}: check the disk and the kernel's log, or stop the node`;
   return [aboutNode(nodeId, 'hung-disk', text)];
 }

@@ -70,6 +70,8 @@ export const THRESHOLDS = {
   clockGapMs: CLOCK_GAP_MAX_MS,
   /** A disk hangs if one write to the Raft log has waited this long. */
   diskStallMs: 3000,
+  /** A write to the storage engine gets more time, because it can wait for a compaction. */
+  stateStallMs: 30_000,
   /** A disk is slow from this median sync time. Shared and rotating disks stay below it. */
   syncMs: 25,
   /** A slow disk is a warning at this many times the time of its peers or its usual time, or at `syncAloneMs`. */

@@ -207,6 +207,8 @@ export interface ProcessUsage {
 export interface QueriedNode {
   /** True if the node's port accepted a connection, but the process did not answer in time. */
   readonly isFrozen?: boolean;
+  /** The data directory of a frozen node, if the command was given it. */
+  readonly dataDir?: string | undefined;
   /** The node's HTTP address, such as `10.0.0.1:7480`, or another name for it. */
   readonly address: string;
   /** The node's id, if it is known without a status. */

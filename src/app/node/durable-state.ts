@@ -23,6 +23,7 @@ import type { NodePorts } from './node-ports.ts';
 
 export interface DurableState {
   readonly mvcc: MvccStore;
+  readonly engine: Pick<CheckedEngine, 'pendingWrite'>;
   readonly log: RaftLogStore;
   readonly floor: Timestamp;
   readonly recovered: Map<RangeId, GroupLog>;
@@ -79,5 +80,13 @@ export async function openDurableState(
   // them.
   const known = maxTimestamp(log.clockCeiling, mvcc.highestTs());
   const floor = isBroken('CLOCK-1') ? TS_ZERO : known;
-  return { mvcc, log: log.store, floor, recovered: log.ranges, record, format: engine.format };
+  return {
+    mvcc,
+    engine,
+    log: log.store,
+    floor,
+    recovered: log.ranges,
+    record,
+    format: engine.format,
+  };
 }

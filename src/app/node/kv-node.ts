@@ -216,7 +216,7 @@ export abstract class KvNode {
     this.#transfers = this.#makeTransfers();
     this.#disks = this.#makeDiskMonitor();
     this.store = this.#makeStore(ceiling, durable.recovered);
-    this.diskStalls = new DiskStallMonitor(env, this.raftLog, this.store);
+    this.diskStalls = new DiskStallMonitor(env, durable, this.store);
     this.#closedTimes = new ClosedTimestamps({
       env,
       transport,

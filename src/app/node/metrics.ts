@@ -151,6 +151,7 @@ const GAUGES: readonly string[] = [
   'certificatesLeftMs',
   'clockGapMs',
   'logStallMs',
+  'stateStallMs',
   'protectionAgeMs',
   'protectionLeftMs',
   'repairsLastDay',

@@ -46,6 +46,7 @@ export interface NodeParts {
   readonly env: Env;
   readonly clock: QuorumClock;
   readonly diskStallMs: number;
+  readonly stateStallMs: number;
   readonly clockGapMs: number;
   readonly store: Store;
   readonly transport: Transport;
@@ -169,6 +170,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     clockGapMs: Math.round(node.clockGapMs),
     deadKeysScanned: node.mvcc.deadKeysScanned,
     versionsCollected: node.store.checkpoints.versionsCollected,
+    stateStallMs: Math.round(node.stateStallMs),
     memoryTableBytes: node.mvcc.memoryBytes(),
     raftInflightNow: inflightOf(node.store),
     lockWaitersNow: lockWaitersOf(node.store),

@@ -281,6 +281,7 @@ export class QuorateNode extends KvNode {
       env: this.env,
       clock: this.clock,
       diskStallMs: this.diskStalls.stallMs,
+      stateStallMs: this.diskStalls.stateStallMs,
       clockGapMs: this.clocks.history().gapMs,
       store: this.store,
       transport: this.transport,

@@ -75,7 +75,7 @@ const RULES: readonly Rule[] = [
   ['no-quorum', 'critical', 'quorate_ranges_stuck > 0', '1m', `${NODE} has no quorum for {{ $value }} of its ranges.`],
   ['under-replicated', 'warning', 'quorate_ranges_short > 0 unless quorate_ranges_stuck > 0', '2m', `Replicas are missing for {{ $value }} of the ranges that ${NODE} leads.`],
   ['partition', 'warning', 'quorate_peer_up == 0 and on (job, node) quorate_node_info', '1m', `${NODE} cannot reach ${PEER}, which is running.`],
-  ['hung-disk', 'warning', `quorate_log_stall_seconds >= ${T.diskStallMs / 1000}`, '0m', `The disk of ${NODE} has not completed a write for ${DURATION}.`],
+  ['hung-disk', 'warning', `quorate_log_stall_seconds >= ${T.diskStallMs / 1000} or quorate_state_stall_seconds >= ${T.stateStallMs / 1000}`, '0m', `The disk of ${NODE} has not completed a write for ${DURATION}.`],
   ['slow-disk', 'warning', `${IS_SLOW_DISK} and (${IS_VERY_SLOW_DISK})`, '1m', SLOW_DISK],
   ['slow-disk', 'notice', `${IS_SLOW_DISK} unless (${IS_VERY_SLOW_DISK})`, '1m', SLOW_DISK],
   ['disk-space', 'warning', `quorate_disk_free_bytes < ${FREE_BYTES_MIN} or (quorate_disk_free_bytes < ${T.diskFreeBytes}

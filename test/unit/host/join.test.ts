@@ -51,7 +51,7 @@ it("finds a node's address from its data directory", () => {
   const ports = { sqlPort: 1, httpPort: 2, peerPort: 3 };
   const members = [{ id: 1, host, peerPort: 3 }];
   saveConfig(dir, { nodeId: 1, host, ...ports, clusterId: 'x', members, settings });
-  expect(addressesInDirectory(dir)).toEqual([{ nodeId: 1, host, httpPort: 2 }]);
+  expect(addressesInDirectory(dir)).toEqual([{ nodeId: 1, host, httpPort: 2, dataDir: dir }]);
 });
 
 it('prefers a loopback address for SQL, which needs no password', () => {

@@ -5,7 +5,7 @@ import type { CatalogProblem } from '../../../../sql/monitoring/catalog-check.ts
 import type { HttpAddress } from '../../../app/admin/query-node.ts';
 import { queryNode, queryStatus } from '../../../app/admin/query-node.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';
-import { listedNodes } from '../../../app/host/directory/host-nodes.ts';
+import { listedNodes, nodeDirOf } from '../../../app/host/directory/host-nodes.ts';
 import { readConfig } from '../../../app/host/directory/node-file.ts';
 import { ConfigError } from '../../../app/node/config.ts';
 import { QuorateError } from '../../../../base/errors.ts';
@@ -17,7 +17,7 @@ interface Access {
   readonly ca?: string | undefined;
 }
 
-type NodeHttpAddress = HttpAddress & { readonly nodeId?: number };
+type NodeHttpAddress = HttpAddress & { readonly nodeId?: number; readonly dataDir?: string };
 
 const CATALOG_CHECK_MS = 60_000;
 
@@ -37,8 +37,15 @@ export class HttpSource implements StatusSource {
   async survey(): Promise<Survey> {
     const nodes = await Promise.all(
       this.#addresses.map(async (address) => {
-        const { host, httpPort, nodeId } = address;
-        return { address: `${host}:${httpPort}`, host, nodeId, ...(await queryStatus(address)) };
+        const { host, httpPort, nodeId, dataDir } = address;
+        const answer = await queryStatus(address);
+        return {
+          address: `${host}:${httpPort}`,
+          host,
+          nodeId,
+          ...answer,
+          ...(answer.isFrozen === true && { dataDir }),
+        };
       }),
     );
     this.#ready = this.#addresses.filter((_, i) => nodes[i]?.status?.isReady === true);
@@ -78,7 +85,12 @@ export function addressesInDirectory(dir: string): readonly NodeHttpAddress[] {
       `${dir} does not contain a node, or its node has not joined a cluster yet: specify a node with --data DIR or --url URL`,
     );
   }
-  return nodes.map(({ id, host, httpPort }) => ({ nodeId: id, host, httpPort }));
+  return nodes.map(({ id, host, httpPort }) => ({
+    nodeId: id,
+    host,
+    httpPort,
+    dataDir: single === undefined ? nodeDirOf(dir, id) : dir,
+  }));
 }
 
 export function addressesInFlag(list: string, access: Access): readonly HttpAddress[] {
