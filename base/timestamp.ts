@@ -16,6 +16,9 @@ export const TS_ZERO = 0 as Timestamp;
 /** Greater than every real timestamp. This is the highest 53-bit integer. */
 export const TS_MAX = Number.MAX_SAFE_INTEGER as Timestamp;
 
+/** Restarts and leader changes put the cluster's clock ahead by less than this. */
+export const CLOCK_GAP_MAX_MS = 10_000;
+
 /** Returns the first timestamp of a wall-clock millisecond. A time before the epoch maps to zero. */
 export function timestampOfUnixMs(unixMs: number): Timestamp {
   return (Math.max(0, Math.floor(unixMs) - EPOCH_UNIX_MS) * TICKS_PER_MS) as Timestamp;

@@ -21,8 +21,6 @@ import {
 import { CATALOG_SPAN } from './keyspace.ts';
 
 export const CLOCK_MARKS_SPAN: Span = prefixSpan(`${CATALOG_SPAN.start}C` as Key);
-/** Restarts and leader changes put the cluster's clock ahead by less than this. */
-export const CLOCK_GAP_MAX_MS = 10_000;
 /** A smaller adjustment of the wall clocks is not a step. */
 export const CLOCK_STEP_MIN_MS = 2000;
 /** A relative time is rounded down to a mark by at most this much. */

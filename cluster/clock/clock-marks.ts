@@ -1,7 +1,7 @@
 /** Decides which samples of the clocks become marks (clock-history.ts), and for how long the marks are kept. */
 import type { ClockMark, ClockReading } from '../../base/kv/clock-history.ts';
-import { CLOCK_GAP_MAX_MS, CLOCK_STEP_MIN_MS } from '../../base/kv/clock-history.ts';
-import { maxTimestamp, unixMsOf } from '../../base/timestamp.ts';
+import { CLOCK_STEP_MIN_MS } from '../../base/kv/clock-history.ts';
+import { CLOCK_GAP_MAX_MS, maxTimestamp, unixMsOf } from '../../base/timestamp.ts';
 
 /** A little less than the interval between a node's samples. */
 const MARK_EVERY_MS = 400;

@@ -10,7 +10,6 @@
 import type { Env } from '../../base/env/env.ts';
 import type { ClockMark } from '../../base/kv/clock-history.ts';
 import {
-  CLOCK_GAP_MAX_MS,
   CLOCK_MARKS_SPAN,
   CLOCK_STEP_MIN_MS,
   ClockHistory,
@@ -22,7 +21,7 @@ import { ignoreKvError } from '../../base/kv/kv-errors.ts';
 import type { KvTxn } from '../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../base/kv/run-transaction.ts';
 import type { Key } from '../../base/span.ts';
-import { type Timestamp, unixMsOf } from '../../base/timestamp.ts';
+import { type Timestamp, CLOCK_GAP_MAX_MS, unixMsOf } from '../../base/timestamp.ts';
 import type { ClockGuard } from './clock-guard.ts';
 import { type ClockSample, keptMarks, markOf } from './clock-marks.ts';
 import type { Hlc } from './hlc.ts';

@@ -1,8 +1,14 @@
 /** Converts the AS OF SYSTEM TIME clause of a statement that reads a backup, by the clock of the cluster that wrote it. */
 import type { Backups, OpenOptions } from '../../base/kv/backups.ts';
-import { CLOCK_GAP_MAX_MS, ClockHistory } from '../../base/kv/clock-history.ts';
+import { ClockHistory } from '../../base/kv/clock-history.ts';
 import { type Steps, wait } from '../../base/steps.ts';
-import { type Timestamp, addMs, maxTimestamp, unixMsOf } from '../../base/timestamp.ts';
+import {
+  type Timestamp,
+  CLOCK_GAP_MAX_MS,
+  addMs,
+  maxTimestamp,
+  unixMsOf,
+} from '../../base/timestamp.ts';
 import { timestampOfMicros } from '../exec/session-env.ts';
 import type { AsOf } from '../parser/ast/ast.ts';
 import { evaluateAsOf } from '../session/run/as-of-time.ts';

@@ -3,7 +3,7 @@
  * status` report them, and docs/deploy/alerts.yml is generated from the same values.
  */
 import type { ErrorClass } from '../../../base/error-classes.ts';
-import { CLOCK_GAP_MAX_MS } from '../../../base/kv/clock-history.ts';
+import { CLOCK_GAP_MAX_MS } from '../../../base/timestamp.ts';
 
 /** Scripts may depend on these ids, so do not rename them. */
 export const CONDITIONS = [
