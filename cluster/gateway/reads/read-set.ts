@@ -137,12 +137,17 @@ export class ReadSet {
     const known = this.#points?.get(key);
     if (known !== undefined) {
       if (filter === undefined) known.filter = undefined;
-      if (known.filter === undefined || known.filter === filter) return this.#repeat(known);
+      if (known.filter === undefined || known.filter === filter) {
+        this.#repeat(known);
+        return;
+      }
     }
     if (this.#points === undefined) {
       for (const read of this.#spans) {
         if (read.start !== key || read.end.length !== key.length + 1) continue;
-        if (read.filter === undefined || read.filter === filter) return this.#repeat(read);
+        if (read.filter !== undefined && read.filter !== filter) continue;
+        this.#repeat(read);
+        return;
       }
     }
     const by = isByLock ? 'lock' : undefined;

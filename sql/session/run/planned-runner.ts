@@ -136,7 +136,7 @@ export class PlannedRunner {
     const { parsed } = portal.prepared;
     const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);
     if (statement?.kind !== 'query') throw notRunnable(portal.name);
-    return yield* this.#openPortal<never>(portal, statement, { ...mode, maxRows: 1 });
+    return yield* this.#openPortal(portal, statement, { ...mode, maxRows: 1 });
   }
 
   /** Returns the function that runs a plan's row program, if it has one and a route for it. */
@@ -154,7 +154,7 @@ export class PlannedRunner {
     statement: PlannedStatement,
     mode: RunMode,
     instead?: Instead<T>,
-  ): Steps<Opened | T> {
+  ): Steps<Opened | NoInfer<T>> {
     const { prepared, parameters } = portal;
     const { text, parsed } = prepared;
     const past = parsed && this.historicalReadsOf({ text, parsed, parameters });
@@ -167,7 +167,7 @@ export class PlannedRunner {
     const past = this.historicalReadsOf(job);
     const plan = (): Steps<Executable> =>
       withValues(source, job.parameters, () => this.plan(source, query, past));
-    return yield* this.start<never>({ plan, past }, { ...mode, maxRows: 1 });
+    return yield* this.start({ plan, past }, { ...mode, maxRows: 1 });
   }
 
   /** Plans the query of CREATE TABLE AS without running it. `runPart` later runs the statement that fills the table. */
@@ -449,7 +449,7 @@ export class PlannedRunner {
     statement: Planned,
     mode: RunMode,
     instead?: Instead<T>,
-  ): Steps<Opened | T> {
+  ): Steps<Opened | NoInfer<T>> {
     const { plan, past } = statement;
     const start: Start = {
       plan,
