@@ -52,6 +52,7 @@ const parts = [
   'test/clients/run',
   'test/data-files',
   'test/fuzz',
+  'test/heap',
   'test/hosts',
   'test/screens',
   'test/soak',
