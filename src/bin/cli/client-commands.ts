@@ -90,7 +90,7 @@ const IMPORT_FLAGS = {
     value: 'copy|none',
     description:
       'Whether backslashes are the escapes of `COPY` (`copy`) or ordinary characters (`none`).',
-    shownDefault: DETECTED,
+    shownDefault: 'none, with a warning',
   },
   encoding: { value: 'name', description: 'Character encoding.', shownDefault: DETECTED },
   separator: {

@@ -30,6 +30,7 @@ it.each([
   ['sqlcmd with commas', 'id,name\n--,----\n1,a|b+\n2,NULL\n\n(2 rows affected)\n'],
   ['CSV with a rule', 'id,name\n--,----\n1,"a|b+"\n2,\n'],
   ['CSV with an underlined title', 'Our people\n----------\n\nid,name\n1,a|b+\n2,\n'],
+  ['CSV with a framed title', '+--------+\n| People |\n+--------+\n\nid,name\n1,a|b+\n2,\n'],
   ['Markdown', `People\n======\n\n${MARKDOWN}\nThat is all.\n`],
   ['Markdown without outer bars', 'id | name\n--- | ---\n1 | a\\|b+\n2 |\n'],
 ])('reads %s', async (_, text) => {
@@ -53,19 +54,31 @@ it.each([
   ['id,zip\n1,="01067"\n', '01067'],
   ['id,zip\n1,"=""01067"""\n', '01067'],
   ['id,at\n1,1/31/2024 3:04\u202fPM\n', '2024-01-31 15:04:00'],
-  ['id\tnote\tname\n1\t\\N\t"a\\tb\\\\n\\n\n\\.\n', '"a\tb\\n\n'],
-  ['id\tnote\tname\n1\t\\N\tC:\\temp\\data\n', 'C:\\temp\\data'],
 ])('reads the last value of %j', async (text, value) => {
   expect((await read(text)).rows.map((row) => row.at(-1))).toEqual([value]);
 });
 
-it('warns about backslashes that may be escapes', async () => {
-  const text = 'id\tname\n1\tC:\\temp\n';
-  expect(await read(text)).toMatchObject({
-    rows: [['1', 'C:\\temp']],
-    warnings: [expect.stringContaining('--escapes copy')],
-  });
-  expect((await read(text, { escapes: 'copy' })).rows).toEqual([['1', 'C:\temp']]);
+it.each(['C:\\temp\\new', 'CORP\\bob', '\\\\server\\files'])(
+  'keeps the backslashes of %s, with a warning',
+  async (value) => {
+    expect(await read(`id\tnote\tname\n1\t\\N\t${value}\n`)).toMatchObject({
+      rows: [['1', null, value]],
+      warnings: [expect.stringContaining('--escapes copy')],
+    });
+  },
+);
+
+it('reads the escapes of COPY on request', async () => {
+  const text = 'id\tnote\tname\n1\t\\N\t"a\\tb\\\\n\\n\n\\.\n';
+  expect((await read(text, { escapes: 'copy' })).rows).toEqual([['1', null, '"a\tb\\n\n']]);
+});
+
+it.each([
+  'team,won,lost\nAda,1,2\n\nBo,3,4\n--,--,--\nCy,5,6\n',
+  'team\twon\tlost\nAda\t1\t2\n\t3\t4\n\t--\t--\n\t5\t6\n',
+  'team,won,lost,note\nAda,1,2,x\n,3,4,\n,--,--,\n,5,6,\n',
+])('does not take a row of dashes in %j for the rule below a header', async (text) => {
+  expect((await read(text)).rows.map((row) => row[1])).toEqual(['1', '3', '--', '5']);
 });
 
 it.each([

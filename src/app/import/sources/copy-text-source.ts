@@ -13,25 +13,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 const END_MARKER = '\\.';
 
-/**
- * Decides whether a tab-separated file has escapes. `C:\temp` could be one, so that also requires a `\N`, and that `COPY`
- * could have written every backslash.
- */
-export async function hasCopyEscapes(file: string, encoding: string): Promise<boolean> {
-  let [hasNull, hasEscape] = [false, false];
-  for await (const lines of textLines(file, encoding)) {
-    for (const { text } of lines) {
-      if (!text.includes('\\') || text === END_MARKER) continue;
-      for (const field of text.split('\t')) {
-        if (field === '\\N') hasNull = true;
-        else if (looksEscaped(field)) hasEscape = true;
-        else if (field.includes('\\')) return false;
-      }
-    }
-  }
-  return hasNull && hasEscape;
-}
-
+/** This is only a reason to warn, because `C:\temp` and `CORP\bob` also look escaped. */
 export function looksEscaped(text: string): boolean {
   return text.includes('\\') && !text.replace(/\\[\\bfnrtv]/g, '').includes('\\');
 }

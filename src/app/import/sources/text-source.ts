@@ -4,7 +4,7 @@ import type { Dialect } from './delimited-text.ts';
 import { DelimitedText } from './delimited-text.ts';
 import { describeSeparator, detectSeparator, separatorNamed } from './separator.ts';
 import { decodedText, detectEncoding } from './text-encoding.ts';
-import { hasCopyEscapes, openCopyText } from './copy-text-source.ts';
+import { openCopyText } from './copy-text-source.ts';
 import { findPrintedTable } from './printed/find-table.ts';
 import { openPrinted } from './printed/printed-source.ts';
 
@@ -28,10 +28,6 @@ export async function openText(file: string, options: TextOptions): Promise<RowS
   const printed = chosen === undefined ? findPrintedTable(sample) : undefined;
   if (printed !== undefined && (header ?? printed.namesLine) === printed.namesLine)
     return openPrinted(file, encoding, printed);
-  const mayBeCopy =
-    (escapes ?? quotes) === undefined && (chosen ?? '\t') === '\t' && /^.*\t/.test(sample);
-  if (mayBeCopy && (await hasCopyEscapes(file, encoding)))
-    return openCopyText(file, encoding, '\t');
   const separator = detectSeparator(sample, isWhole, options);
   const dialect = { separator: separator.character, quotes };
   return {

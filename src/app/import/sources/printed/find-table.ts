@@ -44,6 +44,7 @@ function tableAt(lines: readonly string[], at: number): PrintedTable | undefined
   const grid = new Grid(rule, header, lines[at + 1] ?? '');
   const names = header.trim() === '' || !grid.mayBeRow(header) ? undefined : grid.split(header);
   if (names === undefined || names.some(({ joint }) => joint !== undefined)) return undefined;
+  if (isFramedTitle(grid, lines.slice(at + 1))) return undefined;
   let first = at - 1;
   while (grid.split(lines[first - 1] ?? '')?.some(({ joint }) => joint === '\n') === true) first--;
   const above = lines[first - 1] ?? '';
@@ -55,12 +56,19 @@ function tableAt(lines: readonly string[], at: number): PrintedTable | undefined
     );
   }
   // In delimited text, dashes can stand for missing values or set off a total.
-  const dashes = grid.style === 'separated' && !grid.hasFrame ? rule.split(/[|,;\t]/) : undefined;
-  if (dashes !== undefined) {
+  if (grid.style === 'separated' && !rule.trimStart().startsWith('|')) {
+    const dashes = rule.split(/[|,;\t]/);
+    const separator = rule.charAt(dashes[0]?.length ?? 0);
+    const hasRowAbove = lines.slice(0, first).some((line) => line.includes(separator));
     const isShort = names.some(
       ({ text }, i) => (dashes[i]?.length ?? 0) < Math.min(text.trim().length, 3),
     );
-    if (isBelowRow || isShort || lines.some((line) => /(?:^|[,;|\t])"/.test(line)))
+    if (
+      hasRowAbove ||
+      grid.hasFrame ||
+      isShort ||
+      lines.some((line) => /(?:^|[,;|\t])"/.test(line))
+    )
       return undefined;
   }
   // A title can be underlined word by word.
@@ -71,6 +79,12 @@ function tableAt(lines: readonly string[], at: number): PrintedTable | undefined
   )
     return undefined;
   return { grid, namesLine: first + 1, ruleLine: at + 1 };
+}
+
+function isFramedTitle(grid: Grid, below: readonly string[]): boolean {
+  if (!grid.hasFrame || grid.width > 1 || hasRowCount(below)) return false;
+  const next = below.find((line) => line.trim() !== '');
+  return next !== undefined && !isRule(next) && !grid.mayBeRow(next);
 }
 
 /** Distinguishes a table of one column from an underlined title. */
