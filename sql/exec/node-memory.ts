@@ -1,10 +1,11 @@
 /**
- * The node-wide memory budget for SQL. It has four kinds of users:
+ * The node-wide memory budget for SQL. It has five kinds of users:
  *
  * - Statements: operators and their batches. Memory that an operator does not release is released with its statement.
  * - Sessions: what a connection keeps between statements (session-memory.ts).
  * - Caches: plans, descriptors and more (cache-memory.ts). They are evicted when another user needs their memory.
  * - Backup jobs: their buffers and listings (job-memory.ts).
+ * - The counts of each table's scans and rows (usage-counts.ts).
  *
  * Sessions, caches and operators that can spill are each limited to a fraction of the budget, so that none of them can
  * starve other statements. When the budget is full, small statements and sessions borrow from a reserve
@@ -35,6 +36,8 @@ export class NodeMemory {
   #isUsageHigh = false;
   /** Bytes used by backup jobs. They update this field directly, even if the budget is full. */
   backupBytes = 0;
+  /** Bytes used by the counts of tables. They are neither refused nor evicted, because they cannot be rebuilt. */
+  usageBytes = 0;
 
   /** `onMany` is called when statement memory rises to `HIGH_USAGE_BYTES`, and again when it falls below half of that. */
   constructor(bytesMax = Infinity, onMany: (holdsMany: boolean) => void = () => undefined) {
@@ -63,7 +66,7 @@ export class NodeMemory {
   }
 
   get #usedBytes(): number {
-    return this.#heldBytes + this.#sessionBytes + this.backupBytes;
+    return this.#heldBytes + this.#sessionBytes + this.backupBytes + this.usageBytes;
   }
 
   shouldSpill(bytes: number): boolean {

@@ -149,7 +149,7 @@ export class SqlSessionFactory implements SessionFactory {
       kv,
       env,
       changes: new ChangeCounts(),
-      usage: new UsageCounts(env.clock),
+      usage: new UsageCounts(env.clock, memory),
       planner: options.planner,
       clientRules: options.clientRules,
       nodeStatus: options.nodeStatus,

@@ -6,8 +6,10 @@
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
 
-/** At this many tables, all counts of tables and indexes start over. One takes about 400 bytes. */
+/** At this many tables, all counts of tables and indexes start over. */
 const COUNTED_MAX = 50_000;
+/** The estimated size of the counts of a table and its indexes. */
+const TABLE_BYTES = 400;
 /** One search for dropped tables ends after it has looked up this many that still exist. */
 const LOOKUPS_MAX = 100;
 
@@ -49,13 +51,15 @@ export interface NodeUsage {
 
 export class UsageCounts {
   readonly #clock: { wallMs(): number };
+  readonly #memory: { usageBytes: number };
   /** The table that was looked up least recently comes first. */
   readonly #tables = new Map<number, TableCounts>();
   readonly #databases = new Map<number, DatabaseCounts>();
   #sinceMs: number;
 
-  constructor(clock: { wallMs(): number }) {
+  constructor(clock: { wallMs(): number }, memory: { usageBytes: number }) {
     this.#clock = clock;
+    this.#memory = memory;
     this.#sinceMs = clock.wallMs();
   }
 
@@ -106,7 +110,12 @@ export class UsageCounts {
     }
     const counts = { insert: 0, update: 0, delete: 0, scan: 0, fetch: 0, scans: [] };
     this.#tables.set(id, counts);
+    this.#charge();
     return counts;
+  }
+
+  #charge(): void {
+    this.#memory.usageBytes = this.#tables.size * TABLE_BYTES;
   }
 
   keepDatabases(live: readonly { readonly oid: number }[]): void {
@@ -125,6 +134,7 @@ export class UsageCounts {
       // The transaction that creates the table may commit during the lookup.
       const exists = (await lookUp(id)) !== undefined || counts.insert !== written;
       if (this.#tables.delete(id) && exists) this.#tables.set(id, counts);
+      this.#charge();
       if (exists && ++lookups >= LOOKUPS_MAX) return;
     }
   }

@@ -44,7 +44,7 @@ it('serves more tables than it can cache, and gives the whole budget to a statem
   expect(memory.caches.descriptors.bytes).toBeGreaterThan(MIB / 16);
   expect(memory.caches.descriptors.bytes).toBeLessThanOrEqual(MIB / 4);
   expect(memory.caches.catalogs.bytes).toBeGreaterThan(MIB / 16);
-  expect(memory.take(MIB)).toBe(true);
+  expect(memory.take(MIB - memory.usageBytes)).toBe(true);
   expect(memory.cacheBytes).toBe(0);
 });
 
