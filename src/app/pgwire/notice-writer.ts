@@ -3,7 +3,7 @@
  * but its notices leave ahead of those results. A notice therefore never prevents a retry or a replay.
  *
  * A repeated run does not send a notice again if the client already has it at the same position. At the first
- * difference, a notice with SQLSTATE 40000 withdraws the remaining notices of the failed run.
+ * difference, a notice with SQLSTATE 40000 withdraws the remaining notices of the failed run (TXN-26).
  */
 import type { Notice } from '../../../sql/errors/notice.ts';
 import type { BackendEncoder, OutputSpan } from './backend-encoder.ts';
