@@ -96,6 +96,8 @@ export class KeyCatalog {
       const { oid } = databaseFor(first, { database: this.#database, user: '' }, this.#aliases);
       const state = this.#shared.databases.stateOf(oid);
       const cache = state.catalogCache;
+      // This loop ends only when all three tables are cached at once, which a full budget would prevent.
+      for (const name of ['kv', 'kv_state', 'leases']) cache.pin(COORD, name);
       cache.put(first);
       // The cache has the roles as this database sees them, and possibly a newer version.
       const roles = cache.byId(ROLES_ID) as RolesDescriptor;

@@ -1,7 +1,7 @@
 /**
  * A node's cache of the catalog. It holds the newest descriptors seen, by name and by id, and the resolution of
  * unqualified names under each search path. The cache is shared by all of the node's sessions in one database. Any
- * descriptor except the roles can be evicted at any time.
+ * descriptor can be evicted at any time, except for the roles and those that are pinned.
  *
  * The cache may be stale. Every request carries the schema version that it was planned with. If the table's schema
  * fence has another version, the cached descriptor is dropped.
@@ -22,11 +22,13 @@ import { isSameBehavior } from '../../types/text/collation.ts';
 import { defaultCollationIn } from '../roles/database-locale.ts';
 import { CacheMemory } from '../../../base/cache/cache-memory.ts';
 import { Charge } from '../../../base/cache/cache-pool.ts';
+import { LruCache } from '../../../base/lru-cache.ts';
 import { usedDescriptorBytes } from './descriptor-size.ts';
 import { StatisticsCache } from './statistics-cache.ts';
 
 const RESOLUTIONS_MAX = 20000;
 const RESOLUTION_BYTES = 300;
+const EVICTED_VERSIONS_MAX = 1024;
 /** The budget of a cache that serves one task, and is garbage afterwards. */
 const PRIVATE_BYTES = 4 << 20;
 
@@ -52,6 +54,12 @@ export class CatalogCache {
   /** The cached tables that have moved, by storage id. */
   readonly #moved = new Map<number, Descriptor>();
   readonly #ids = new Map<string, number>();
+  readonly #pinnedNames = new Set<string>();
+  /**
+   * The versions of recently evicted descriptors, by id. A read that began before a change can end after the new
+   * version is evicted. Its result must not be cached, because types and some other objects have no schema fence.
+   */
+  readonly #evictedVersions = new LruCache<number, number>(EVICTED_VERSIONS_MAX);
   /** The ids of the cached descriptors, by unqualified name. */
   readonly #idsByUnqualifiedName = new Map<string, Set<number>>();
   /**
@@ -169,15 +177,23 @@ export class CatalogCache {
     this.#resolutionCharge.resize(this.#resolutionCount * RESOLUTION_BYTES);
   }
 
+  /** Exempts the descriptor with this name from eviction and from the budget. It can still be invalidated. */
+  pin(schema: string, name: string): void {
+    this.#pinnedNames.add(`${schema}\0${name}`);
+    const known = this.byName(schema, name);
+    if (known !== undefined) this.#byId.get(known.id)?.charge.release();
+  }
+
   /** Caches a committed descriptor. Does nothing if the same or a newer version is already cached. */
   put(descriptor: Descriptor): void {
+    if (descriptor.version < (this.#evictedVersions.get(descriptor.id) ?? 0)) return;
     const known = this.byId(descriptor.id);
     if (known !== undefined) {
       if (known.version >= descriptor.version) return;
       this.#remove(known);
     }
     const own = seenFrom(this.database, descriptor);
-    const charge = new Charge(this.memory.descriptors, { evict: () => this.forget(own.id) });
+    const charge = new Charge(this.memory.descriptors, { evict: () => this.#evict(own) });
     this.#byId.set(own.id, { descriptor: own, charge });
     if (storageIdOf(own) !== own.id) this.#moved.set(storageIdOf(own), own);
     this.#ids.set(nameOf(descriptor), descriptor.id);
@@ -194,7 +210,12 @@ export class CatalogCache {
       return;
     }
     this.decoded.handOver(this.keys.descriptor(own.id), own);
-    charge.resize(usedDescriptorBytes(own));
+    if (!this.#pinnedNames.has(nameOf(own))) charge.resize(usedDescriptorBytes(own));
+  }
+
+  #evict({ id, version }: Descriptor): void {
+    this.forget(id);
+    if (version > 1) this.#evictedVersions.set(id, version);
   }
 
   #noteRoles(own: RolesDescriptor): void {
@@ -234,9 +255,12 @@ export class CatalogCache {
 
   forget(oidOrStorageId: number): void {
     const known = this.byStorageId(oidOrStorageId);
+    const id = known?.id ?? oidOrStorageId;
+    // An object with a fixed OID starts at version 1 if it is created again.
+    this.#evictedVersions.delete(id);
     // A later read must give a new object. Otherwise old plans would be valid again, although `announce` has not
     // checked their names in the meantime.
-    this.decoded.forget(this.keys.descriptor(known?.id ?? oidOrStorageId));
+    this.decoded.forget(this.keys.descriptor(id));
     if (known === undefined) return;
     this.#remove(known);
     const name = keyNameOf(known);
@@ -268,6 +292,8 @@ export class CatalogCache {
     this.evictAll();
     this.lacksEventTriggers = false;
     this.#byId.clear();
+    this.#moved.clear();
+    this.#evictedVersions.clear();
     this.#ids.clear();
     this.#idsByUnqualifiedName.clear();
     this.#epoch++;

@@ -1,11 +1,13 @@
 /** Caches count against the SQL budget, and their eviction changes no result. */
 import v8 from 'node:v8';
 import { expect, it, vi } from 'vitest';
+import { must } from '../../../../base/assert.ts';
 import { CacheMemory } from '../../../../base/cache/cache-memory.ts';
 import { CachePool } from '../../../../base/cache/cache-pool.ts';
 import { SizedCache } from '../../../../base/cache/sized-cache.ts';
 import { V8HeapGauge } from '../../../../base/env/node/heap/v8-heap-gauge.ts';
 import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
+import { CatalogCache } from '../../../../sql/catalog/store/catalog-cache.ts';
 import { StatisticsCache } from '../../../../sql/catalog/store/statistics-cache.ts';
 import { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
@@ -127,4 +129,36 @@ it('closes the scratch files of a query that fails before its first row', async 
   await expect(linesOf(session, sql)).rejects.toThrow('division by zero');
   expect(opened).toHaveBeenCalled();
   expect(scratch.openCount).toBe(0);
+});
+
+it("keeps the tables of etcd's keys while the budget is full", async () => {
+  const node = makeHarness();
+  const session = await node.open();
+  await linesOf(session, 'CREATE EXTENSION coord');
+  const { caches } = node.factory.memory;
+  const catalog = node.factory.keyCatalog('quorate');
+  const { signal } = new AbortController();
+  const { cache, tables } = await catalog.load(signal);
+  caches.shrinkTo(0);
+  expect((await catalog.load(signal)).tables === tables).toBe(true);
+
+  Object.assign(caches.descriptors, { bytesMax: 1 });
+  cache.clear();
+  const reloaded = await catalog.load(signal);
+  expect(catalog.isCurrent(reloaded)).toBe(true);
+  await linesOf(session, 'DROP EXTENSION coord');
+  await expect(async () => catalog.load(signal)).rejects.toThrow('is not installed');
+});
+
+it('ignores a slow read of a descriptor whose newer version was evicted', async () => {
+  const node = makeHarness();
+  const session = await node.open();
+  const announce = vi.spyOn(CatalogCache.prototype, 'announce');
+  await linesOf(session, 'CREATE DOMAIN d AS int');
+  const [old] = must(announce.mock.calls.find(([{ name }]) => name === 'd'));
+  const cache = announce.mock.contexts[0] as CatalogCache;
+  await linesOf(session, 'ALTER DOMAIN d ADD CHECK (VALUE > 0)');
+  cache.memory.shrinkTo(0);
+  cache.put(old);
+  await expect(linesOf(session, 'SELECT 0::d')).rejects.toThrow('violates check constraint');
 });
