@@ -109,6 +109,11 @@ export class Site<T> {
   #variants: readonly Variant<T>[] = [];
   /** The last result of `get`, so that a loop does not revalidate the binding in every iteration. */
   #last: { readonly typing: object; readonly epoch: number; readonly value: T } | undefined;
+  /**
+   * The values that `get` has bound, by `Activation.typing`. An instruction runs again after a wait. By then an eviction
+   * may have invalidated its new binding, every time if the catalog cache is too small for its descriptors.
+   */
+  #bound: WeakMap<object, { readonly epoch: number; readonly value: T }> | undefined;
 
   constructor(names: Names, conflict: Conflict, make: Make<T>) {
     this.#names = names;
@@ -135,10 +140,17 @@ export class Site<T> {
     const last = this.#last;
     if (last?.typing === typing && last.epoch === host.epoch) return last.value;
     const known = this.#find(activation);
-    if (known === undefined) host.waitFor(this.rebind(activation));
-    const { value } = must(known ?? this.#variants[0]).held;
+    if (known === undefined && this.#bound?.get(typing)?.epoch !== host.epoch)
+      host.waitFor(this.#bindFor(activation));
+    const { value } = must(known?.held ?? this.#bound?.get(typing));
     this.#last = { typing, epoch: host.epoch, value };
     return value;
+  }
+
+  *#bindFor(activation: Activation): Steps<void> {
+    const { typing, host } = activation;
+    const value = yield* this.rebind(activation);
+    (this.#bound ??= new WeakMap()).set(typing, { epoch: host.epoch, value });
   }
 
   *findOrBind(activation: Activation): Steps<T> {
@@ -155,9 +167,9 @@ export class Site<T> {
     return held.value;
   }
 
-  /** Returns the slots of the variables that the site references. Empty if the site has no valid binding yet. */
+  /** Returns the slots of the variables that the site references. Empty if the site has not been bound yet. */
   slotsIn(activation: Activation): readonly number[] {
-    return this.#find(activation)?.slots ?? [];
+    return (this.#find(activation) ?? this.#variants[0])?.slots ?? [];
   }
 
   /** Protects the arrays that the site's statement may keep, or may still read while the routine continues. */

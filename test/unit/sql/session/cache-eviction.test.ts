@@ -162,3 +162,18 @@ it('ignores a slow read of a descriptor whose newer version was evicted', async 
   cache.put(old);
   await expect(linesOf(session, 'SELECT 0::d')).rejects.toThrow('violates check constraint');
 });
+
+it('runs a routine whose bindings need more descriptors than the cache holds', async () => {
+  const node = makeHarness({ isAsync: true });
+  Object.assign(node.factory.memory.caches.descriptors, { bytesMax: 1 });
+  const session = await node.open();
+  await linesOf(
+    session,
+    `CREATE DOMAIN a AS int; CREATE DOMAIN b AS int;
+    CREATE FUNCTION f(n int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN n::a + n::b; END'`,
+  );
+  expect(await linesOf(session, 'SELECT f(1)')).toEqual(['2']);
+  const strict = `DO '#print_strict_params on
+    DECLARE n int := 1; BEGIN SELECT 1 INTO STRICT n WHERE n::a > n::b; END'`;
+  await expect(linesOf(session, strict)).rejects.toMatchObject({ detail: "parameters: n = '1'" });
+});
