@@ -4,19 +4,22 @@
  */
 import { CachePool, Charge } from './cache-pool.ts';
 
+/** This also bounds the caches whose owners are gone, which the pool keeps alive. */
+const POOL_BYTES_MAX = 32 << 20;
+
 /**
  * A node that has a process to itself counts this pool against its budget. Simulated nodes do not, because a run must
  * not depend on what the process has run before.
  */
-export const PROCESS_CACHES = new CachePool();
+export const PROCESS_CACHES = new CachePool(POOL_BYTES_MAX);
 
 const BYTES_MAX = 2 << 20;
 /** The default estimate suits a small object, or a list of the names in the key. */
 const ENTRY_BYTES = 400;
 const CHARACTER_BYTES = 4;
 
-export class ProcessCache<V> {
-  readonly #entries = new Map<string, V>();
+export class ProcessCache<V, K extends string | number = string> {
+  readonly #entries = new Map<K, V>();
   readonly #charge = new Charge(PROCESS_CACHES, { evict: () => this.#entries.clear() });
   readonly #bytesMax: number;
 
@@ -24,12 +27,12 @@ export class ProcessCache<V> {
     this.#bytesMax = bytesMax;
   }
 
-  get(key: string): V | undefined {
+  get(key: K): V | undefined {
     return this.#entries.get(key);
   }
 
   /** An entry that is larger than the limit is cached alone, until the next one is added. */
-  set(key: string, value: V, bytes = ENTRY_BYTES + key.length * CHARACTER_BYTES): void {
+  set(key: K, value: V, bytes = ENTRY_BYTES + String(key).length * CHARACTER_BYTES): void {
     if (this.#charge.bytes + bytes > this.#bytesMax) this.clear();
     this.#entries.set(key, value);
     this.#charge.resize(this.#charge.bytes + bytes);

@@ -4,7 +4,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Expr, StringLiteral } from '../ast/ast.ts';
 import { splitNames } from './name-lists.ts';
 import { quoteIdentifier } from '../print/print.ts';
-import { LruCache } from '../../../base/lru-cache.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
 /** The functions whose first argument names a sequence. */
 export const SEQUENCE_FUNCTIONS: ReadonlySet<string> = new Set(['nextval', 'currval', 'setval']);
@@ -32,7 +32,7 @@ export function relationOfText(
 
 const CACHED_LENGTH_MAX = 256;
 /** Every insert into a table with a serial column parses the name of its sequence. */
-const parsed = new LruCache<string, readonly string[]>(1000);
+const parsed = new ProcessCache<readonly string[]>();
 
 function partsOf(text: string): readonly string[] {
   if (text.length > CACHED_LENGTH_MAX) return splitNames(text, '.') ?? [];

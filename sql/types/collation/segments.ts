@@ -17,6 +17,7 @@ import {
   tailoredTable,
 } from './weight-tables.ts';
 import type { WeightTable, Weights } from './weight-tables.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
 export interface Element {
   /** The encoded primary weight. It is empty for an accent and for a shifted character. */
@@ -45,7 +46,6 @@ interface Continuation {
 
 /** Characters below this code, which include the European alphabets, are cached in an array. */
 const LOW_CODES = 0x800;
-const CACHED_SEGMENTS_MAX = 4096;
 const CACHED_LENGTH_MAX = 4;
 /** A contraction is continued across at most this many accents. */
 const SKIPPED_MAX = 30;
@@ -62,9 +62,9 @@ export class Segments {
   /** Whether each UTF-16 code unit starts a segment. It is filled on demand. */
   readonly #roles = new Uint8Array(0x10000).fill(CONTINUES, 0xd800, 0xe000);
   readonly #low = new Array<Segment | undefined>(LOW_CODES).fill(undefined);
-  readonly #cached = new Map<string, Segment>();
+  readonly #cached = new ProcessCache<Segment>();
   /** The elements of single characters and contractions, of which a long segment has many. */
-  readonly #matches = new Map<string, readonly Element[]>();
+  readonly #matches = new ProcessCache<readonly Element[]>();
   #lastContinuation: Continuation | undefined;
 
   constructor(rules: LocaleRules) {
@@ -99,7 +99,6 @@ export class Segments {
     if (part.length > CACHED_LENGTH_MAX) return this.#segmentOf(part);
     let segment = this.#cached.get(part);
     if (segment === undefined) {
-      if (this.#cached.size >= CACHED_SEGMENTS_MAX) this.#cached.clear();
       this.#cached.set(part, (segment = this.#segmentOf(part)));
     }
     return segment;
@@ -129,7 +128,6 @@ export class Segments {
       const code = must(match.codePointAt(0));
       const found = this.#weightsOf(match) ?? [[implicitPrimary(code), 0, COMMON, COMMON, 0]];
       elements = found.map((weights) => this.#elementOf(weights, code));
-      if (this.#matches.size >= CACHED_SEGMENTS_MAX) this.#matches.clear();
       this.#matches.set(match, elements);
     }
     return elements;

@@ -8,9 +8,10 @@ import ZONE_NAMES from './data/zone-names.json' with { type: 'json' };
 import { parsePosixZone } from './posix-zone.ts';
 import { UTC_ZONE, fixedZone, formatOffset, offsetAtLocal, offsetZone } from './time-zone.ts';
 import type { TimeZone } from './time-zone.ts';
+import { ProcessCache } from '../../../base/cache/process-cache.ts';
 
 const UNIX_2000 = 946684800;
-const MAX_CACHED_OFFSETS = 8192;
+const OFFSET_BYTES = 64;
 const MAX_CACHED_ZONES = 64;
 const QUARTER_HOUR = 900;
 /** The offset cache assumes that no change since 1972 (`FIRST_BY_PERIOD`) was reversed within this many seconds. */
@@ -53,13 +54,16 @@ interface KnownZone {
   readonly name: string;
   /** For each UTC offset, its abbreviations with the Unix time from which each applies. */
   readonly abbreviations: ReadonlyMap<number, readonly (readonly [number, string])[]>;
+  /** The UTC offsets at the instants that have been looked up. */
+  readonly offsets: ProcessCache<number, number>;
 }
 
 const zoneNames = lazy(() => {
   const known = new Map<string, KnownZone>();
   for (const [line, names] of Object.entries(ZONE_NAMES.data.zones)) {
     const abbreviations = readAbbreviations(line);
-    for (const name of names.split(' ')) known.set(name.toLowerCase(), { name, abbreviations });
+    for (const name of names.split(' '))
+      known.set(name.toLowerCase(), { name, abbreviations, offsets: new ProcessCache() });
   }
   return known;
 });
@@ -75,20 +79,18 @@ function readAbbreviations(line: string): KnownZone['abbreviations'] {
   return byOffset;
 }
 
-function ianaZone({ name, abbreviations }: KnownZone): TimeZone {
+function ianaZone({ name, abbreviations, offsets }: KnownZone): TimeZone {
   // UTC avoids Intl. Creating a process's first `DateTimeFormat` takes tens of milliseconds, and most sessions need
   // none.
   const format =
     name === 'UTC'
       ? undefined
       : new Intl.DateTimeFormat('en-US', { timeZone: name, timeZoneName: 'longOffset' });
-  const cache = new Map<number, number>();
   const ask = (utcSeconds: number): number => {
-    const cached = cache.get(utcSeconds);
+    const cached = offsets.get(utcSeconds);
     if (cached !== undefined) return cached;
     const offset = format === undefined ? 0 : offsetFromIntl(format, utcSeconds);
-    if (cache.size >= MAX_CACHED_OFFSETS) cache.clear();
-    cache.set(utcSeconds, offset);
+    offsets.set(utcSeconds, offset, OFFSET_BYTES);
     return offset;
   };
   const offsetAt = (utcSeconds: number): number => {
