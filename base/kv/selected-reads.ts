@@ -17,6 +17,8 @@ export interface AttributedRead extends FilteredRead {
   /** The value that was passed to `beginStatement`. It is undefined if several statements may have made the read. */
   readonly statement: object | undefined;
   readonly isByLock: boolean;
+  /** True for the read of a key whose existence check has found no row. */
+  readonly isFailedCheck?: boolean;
 }
 
 /** `lockedBy` returns the keys that the transaction had locked at a `lockCount`. */

@@ -406,7 +406,8 @@ export class TxnLocks {
   #rowsOf(keys: readonly Key[], values: Values, { ignoresValues }: LockOptions): LockedRow[] {
     const { reads, writes } = this.#txn.footprint;
     return keys.map((key, i) => {
-      if (!isBroken('TXN-6')) reads.addPoint(key, undefined, ignoresValues !== true);
+      if (!isBroken('TXN-6'))
+        reads.addPoint(key, undefined, ignoresValues === true ? undefined : 'lock');
       const own = writes.isEmpty ? undefined : writes.get(key);
       return { key, value: own === undefined ? values[i] : (own ?? undefined) };
     });

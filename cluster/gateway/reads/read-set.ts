@@ -55,8 +55,8 @@ const CANDIDATE_READS_MAX = 50_000;
 interface Read extends Span {
   readonly statement: object | undefined;
   filter: ReadFilter | undefined;
-  /** Set for a point read that a lock by key has made, or that another statement has repeated. */
-  by?: 'lock' | 'several statements' | undefined;
+  /** Set for a point read that a lock by key or a failed existence check has made, or that another statement has repeated. */
+  by?: 'lock' | 'check' | 'several statements' | undefined;
 }
 
 interface SkippingScan {
@@ -132,13 +132,13 @@ export class ReadSet {
   }
 
   /** Adds a point read. A key that is read with several filters has a read for each. */
-  addPoint(key: Key, filter?: ReadFilter, isByLock = false): void {
+  addPoint(key: Key, filter?: ReadFilter, by?: 'lock' | 'check'): void {
     if (filter?.candidates !== undefined && this.#addCandidates(pointSpan(key), filter)) return;
     const known = this.#points?.get(key);
     if (known !== undefined) {
       if (filter === undefined) known.filter = undefined;
       if (known.filter === undefined || known.filter === filter) {
-        this.#repeat(known);
+        this.#repeat(known, by);
         return;
       }
     }
@@ -146,17 +146,17 @@ export class ReadSet {
       for (const read of this.#spans) {
         if (read.start !== key || read.end.length !== key.length + 1) continue;
         if (read.filter !== undefined && read.filter !== filter) continue;
-        this.#repeat(read);
+        this.#repeat(read, by);
         return;
       }
     }
-    const by = isByLock ? 'lock' : undefined;
     const read: Read = { start: key, end: keyAfter(key), statement: this.#statement, filter, by };
     this.#points?.set(key, read);
     this.#add(read);
   }
 
-  #repeat(read: Read): void {
+  #repeat(read: Read, by: Read['by']): void {
+    if (read.by === 'check' && by !== 'check') read.by = undefined;
     if (read.statement !== this.#statement) read.by ??= 'several statements';
   }
 
@@ -206,7 +206,7 @@ export class ReadSet {
   addExistenceChecks<T>(keys: readonly Key[], rows: readonly (T | undefined)[]): typeof rows {
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
-      if (rows[i] === undefined) this.addPoint(key);
+      if (rows[i] === undefined) this.addPoint(key, undefined, 'check');
       else if (!this.#existenceChecks.has(key)) {
         this.#existenceChecks.add(key);
         const { start, end } = existenceCheckOf(key);
@@ -375,6 +375,7 @@ export class ReadSet {
         filter,
         statement: isKnown ? statement : undefined,
         isByLock: by === 'lock',
+        isFailedCheck: by === 'check',
       };
     });
   }

@@ -91,9 +91,14 @@ function* check(
   if (since >= (txn.snapshotTs ?? TS_ZERO) || checked.size === 0 || isBroken('TXN-41')) return;
   const [fewest] = checked.values();
   const selection: ReadSelection = {
-    includes: (tableId, _isScan, read) =>
-      read.statement === undefined ||
-      (checked.has(read.statement) && !findsRowsToLock(tableId, read)),
+    includes: (tableId, _isScan, read) => {
+      // A deferred foreign key reports its missing row at the commit.
+      if (read.isFailedCheck === true) return false;
+      return (
+        read.statement === undefined ||
+        (checked.has(read.statement) && !findsRowsToLock(tableId, read))
+      );
+    },
     exemptLocks: (statement) => (statement === undefined ? fewest : checked.get(statement)),
   };
   const conflict = yield* wait(txn.findChangedRead(selection, since));
