@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { Setting } from './setting.ts';
+import { must } from '../../base/assert.ts';
 
 const SCHEMA = [
   `CREATE TYPE state AS ENUM ('new', 'done'); CREATE DOMAIN stock AS int CHECK (VALUE >= 0);
@@ -79,9 +80,7 @@ it('sends the body again to a leader that has lost it', async () => {
   const { at, run } = await start();
   const text = 'UPDATE users SET price = price + 1 WHERE id = 1';
   expect(await run(text)).toMatchObject({ rangePreparesRemote: 1 });
-  // Programs that differ in more than their constants fill the leader's cache.
-  const long = (i: number): string => `coalesce(${'price, '.repeat(300 + i)}0)`;
-  for (let i = 0; i < 90; i++) await run(`UPDATE users SET price = ${long(i)} WHERE id = 2`);
+  must(at.cluster.at(at.leader).sessions).memory.caches.statements.shrinkTo(0);
   await at.world.run(10);
   expect(await run(text)).toMatchObject({ routeRowAtLeader: 1, rangePreparesRemote: 2 });
   expect(await run(text)).toMatchObject({ routeRowAtLeader: 1, rangePreparesRemote: 1 });
