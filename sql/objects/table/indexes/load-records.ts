@@ -90,7 +90,10 @@ export async function writeLoad(
 
 export async function readLoad(txn: KvTxn, key: Key): Promise<readonly LoadedIndex[] | undefined> {
   const value = await txn.get(key, undefined);
-  if (value === undefined) return undefined;
+  return value && decodeLoad(value);
+}
+
+export function decodeLoad(value: Uint8Array): readonly LoadedIndex[] {
   const ids = JSON.parse(Buffer.from(value).toString('latin1')) as [number, number, number?][];
   return ids.map(([tableId, indexId, flag]) => ({ tableId, indexId, isTemporary: flag === 1 }));
 }

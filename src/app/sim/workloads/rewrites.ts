@@ -21,7 +21,7 @@ import {
 import { decodeDescriptor, decodeGarbage } from '../../../../sql/catalog/store/descriptor-codec.ts';
 import { fromKv } from '../../../../sql/errors/from-kv.ts';
 import { indexesOf } from '../../../../sql/objects/database/contents.ts';
-import { discardLoad } from '../../../../sql/objects/table/indexes/load-records.ts';
+import { decodeLoad, discardLoad } from '../../../../sql/objects/table/indexes/load-records.ts';
 import { SimClient, type ClientOutcome } from '../client.ts';
 import type { Workload, WorkloadContext } from '../workload.ts';
 
@@ -273,6 +273,11 @@ async function checkDatabases(client: SimClient, context: WorkloadContext): Prom
 function checkNoOrphans({ commits, fail }: WorkloadContext): void {
   const end = (TS_MAX - 1) as Timestamp;
   const usableUntil = new Map<Key | undefined, Timestamp>();
+  // An interrupted restore may still wait for the sweeper. The backup checker verifies later that its load ends.
+  for (const { value } of commits.rowsAt(LOAD_SPAN, TS_MAX)) {
+    for (const { tableId, indexId } of decodeLoad(value))
+      usableUntil.set(indexPrefix(tableId, indexId), TS_MAX);
+  }
   for (const { ts, value } of commits.changesIn([GARBAGE_SPAN], TS_ZERO, end)) {
     const index = value && decodeGarbage(value);
     if (index !== undefined) usableUntil.set(indexPrefix(index.tableId, index.indexId), ts);
@@ -282,7 +287,7 @@ function checkNoOrphans({ commits, fail }: WorkloadContext): void {
     const table = value && decodeDescriptor(value);
     for (const { id } of table?.kind === 'table' ? indexesOf(table) : []) {
       const prefix = indexPrefix(must(table).id, id);
-      if (usableUntil.has(prefix))
+      if ((usableUntil.get(prefix) ?? TS_MAX) < TS_MAX)
         fail(`rewrites: index ${formatKey(prefix)} is in use, but was discarded`);
       usableUntil.set(prefix, TS_MAX);
     }
