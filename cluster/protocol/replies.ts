@@ -234,6 +234,8 @@ export interface BlockersReply {
 export interface LockWaits {
   readonly waiters: readonly TxnId[];
   readonly holders: readonly TxnId[];
+  /** For a reservation, ranks the harm of letting the waiter pass the holders. Release 6 omits it. */
+  readonly harm?: number | undefined;
 }
 export interface DescribeReply {
   readonly kind: 'described';

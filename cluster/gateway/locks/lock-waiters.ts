@@ -45,6 +45,8 @@ export interface Waiter {
   holders: readonly TxnId[] | undefined;
   /** Whether the last reported wait was for a reservation, and not for a lock. */
   isForReservation: boolean;
+  /** The last reported harm of ending a wait for a reservation. */
+  harm: number | undefined;
   /**
    * The deadline for confirming a cycle in which this waiter is the victim. No other confirmation starts before then.
    */
@@ -89,6 +91,7 @@ export class LockWaiters {
       unknown: 0,
       holders: undefined,
       isForReservation: false,
+      harm: undefined,
       confirmingUntilMs: 0,
       reservationCycle: undefined,
     };
@@ -143,10 +146,12 @@ export class LockWaiters {
     const asked = await this.#requestBlockers(must(waiters[0]), { all });
     if (asked.kind !== 'reply') return;
     const reply = blockersIn(asked);
-    const ofLocks = holdersByWaiter(reply?.all?.waits);
-    const ofReservations = holdersByWaiter(reply?.all?.reservationWaits);
+    const ofLocks = waitsByWaiter(reply?.all?.waits);
+    const ofReservations = waitsByWaiter(reply?.all?.reservationWaits);
     for (const waiter of waiters) {
-      waiter.holders = ofLocks.get(waiter.txnId) ?? ofReservations.get(waiter.txnId);
+      const wait = ofLocks.get(waiter.txnId) ?? ofReservations.get(waiter.txnId);
+      waiter.holders = wait?.holders;
+      waiter.harm = wait?.harm;
       waiter.isForReservation = !ofLocks.has(waiter.txnId);
     }
     const unknown = new Set(reply?.all?.unknown ?? all);
@@ -157,7 +162,11 @@ export class LockWaiters {
   async blockersOf(waiter: Waiter, withReservations: boolean): Promise<readonly TxnId[]> {
     const more = withReservations ? { all: [waiter.txnId] } : undefined;
     const reply = blockersIn(await this.#requestBlockers(waiter, more));
-    return holdersByWaiter(reply?.all?.reservationWaits).get(waiter.txnId) ?? reply?.blockers ?? [];
+    return (
+      waitsByWaiter(reply?.all?.reservationWaits).get(waiter.txnId)?.holders ??
+      reply?.blockers ??
+      []
+    );
   }
 
   /** Asks the leader to end the waiter's wait for the reservations that lead into its `reservationCycle`. */
@@ -178,10 +187,10 @@ export class LockWaiters {
   report(): WaitReport {
     const byLock = new Map<readonly TxnId[], TxnId[]>();
     const reservationWaits: LockWaits[] = [];
-    for (const { txnId, holders, isForReservation } of this.#waiters.values()) {
+    for (const { txnId, holders, isForReservation, harm } of this.#waiters.values()) {
       if (holders === undefined || holders.length === 0) continue;
       const others = byLock.get(holders);
-      if (isForReservation) reservationWaits.push({ waiters: [txnId], holders });
+      if (isForReservation) reservationWaits.push({ waiters: [txnId], holders, harm });
       else if (others === undefined) byLock.set(holders, [txnId]);
       else others.push(txnId);
     }
@@ -192,8 +201,8 @@ export class LockWaiters {
   }
 }
 
-function holdersByWaiter(waits: readonly LockWaits[] = []): Map<TxnId, readonly TxnId[]> {
-  return new Map(waits.flatMap(({ waiters, holders }) => waiters.map((txnId) => [txnId, holders])));
+function waitsByWaiter(waits: readonly LockWaits[] = []): Map<TxnId, LockWaits> {
+  return new Map(waits.flatMap((wait) => wait.waiters.map((txnId) => [txnId, wait])));
 }
 
 function blockersIn(asked: SendResult): BlockersReply | undefined {

@@ -4,10 +4,7 @@ import type { TxnId } from '../../../base/ids.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
 
-/**
- * Each transaction waits for the next, and the last for the first. The first is the victim: the youngest of those that
- * wait for a reservation, or the youngest of all if none does.
- */
+/** Each transaction waits for the next, and the last for the first. The first is the victim. */
 export type Cycle = readonly TxnId[];
 
 interface Vertex {
@@ -15,6 +12,7 @@ interface Vertex {
   readonly waitsAs: TxnId;
   readonly holders: readonly TxnId[];
   readonly isForReservation: boolean;
+  readonly harm: number | undefined;
 }
 
 /**
@@ -48,13 +46,25 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
         continue;
       }
       const members = path.slice(depth).map(({ id }) => id);
-      const reserving = members.filter((id) => must(graph.get(id)).isForReservation);
-      const at = members.indexOf(youngestOf(reserving.length > 0 ? reserving : members));
+      const at = members.indexOf(victimOf(members, graph));
       cycles.push([...members.slice(at), ...members.slice(0, at)]);
       leaveFrom(depth + at);
     }
   }
   return cycles;
+}
+
+/**
+ * Prefers a waiter for a reservation, then the least harm, and then the youngest. A gateway of release 6 reports no
+ * harm and ignores it. If one of the candidates waits there, all gateways must ignore it in order to agree.
+ */
+function victimOf(members: readonly TxnId[], graph: ReadonlyMap<TxnId, Vertex>): TxnId {
+  const reserving = members.filter((id) => must(graph.get(id)).isForReservation);
+  if (reserving.length === 0) return youngestOf(members);
+  const harms = reserving.map((id) => must(graph.get(id)).harm);
+  if (!harms.every((harm) => harm !== undefined)) return youngestOf(reserving);
+  const least = Math.min(...harms);
+  return youngestOf(reserving.filter((_, index) => harms[index] === least));
 }
 
 export function hasWaits({ waits, reservationWaits }: WaitReport): boolean {
@@ -69,8 +79,9 @@ export function youngestOf<T extends string>(ids: readonly T[]): T {
 function graphOf(reports: Iterable<WaitReport>): Map<TxnId, Vertex> {
   const graph = new Map<TxnId, Vertex>();
   const add = (waits: readonly LockWaits[], isForReservation: boolean): void => {
-    for (const { waiters, holders } of waits) {
-      for (const waitsAs of waiters) graph.set(waitsAs, { waitsAs, holders, isForReservation });
+    for (const { waiters, holders, harm } of waits) {
+      for (const waitsAs of waiters)
+        graph.set(waitsAs, { waitsAs, holders, isForReservation, harm });
     }
   };
   for (const { waits, reservationWaits, aliases } of reports) {

@@ -176,6 +176,7 @@ export class ReservationTable {
         return {
           waiters: [waiter.claim.txnId],
           holders: [...graph.reachedFrom(blockersOf(waiter))],
+          harm: harmOfPassing(waiter),
         };
       });
   }
