@@ -40,6 +40,7 @@ import type { TxnServices } from '../txn-services.ts';
 import type { Values } from '../txn.ts';
 import type { TrackedRead } from './read-tracker.ts';
 import { ReadTracker } from './read-tracker.ts';
+import { reservedRowsOf } from './reserved-rows.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { ReadingTxn } from '../reading-txn.ts';
 
@@ -47,8 +48,6 @@ import type { ReadingTxn } from '../reading-txn.ts';
 const RESERVATIONS_MAX = 192;
 const KEYS_MAX = 64;
 const KEY_BYTES_MAX = 512;
-/** A larger filter is left out, so that the reservation covers all rows of its keys. */
-const FILTER_BYTES_MAX = 4096;
 /** A reservation that is taken after its scan covers at most this much of each span. */
 const LATE_SCAN = { limitRows: 1000, limitBytes: 512 << 10 };
 /** Leaders are told that a holder makes progress after this part of its timeout. */
@@ -395,13 +394,8 @@ function wantedBy(
   advice = read.advisor.adviceFor(read.tableId),
 ): Wanted | undefined {
   if (advice === undefined) return undefined;
-  const rows = advice.isWholeTable ? undefined : filter?.forReservation();
-  const isSmall = rows !== undefined && rows.bytes.length + rows.id.length <= FILTER_BYTES_MAX;
-  const { policyRole } = advice;
-  if (policyRole !== undefined && (!isSmall || rows.policy?.role !== policyRole)) return undefined;
-  if (!isSmall) return { read, advice, filter: undefined };
-  const isRestricted = policyRole !== undefined && rows.policy?.isImpliedByKeys !== true;
-  return { read, advice, filter: { id: rows.id, bytes: rows.bytes, isRestricted } };
+  const rows = reservedRowsOf(advice.isWholeTable ? undefined : filter, advice.policyRole);
+  return rows && { read, advice, filter: rows.filter };
 }
 
 function spansOf(request: SnapshotRead): readonly Span[] {

@@ -7,13 +7,11 @@
  */
 import type { Cancellation } from '../../../base/cancellation.ts';
 import { must } from '../../../base/assert.ts';
-import { lazy } from '../../../base/lazy.ts';
-import type { Key, Span } from '../../../base/span.ts';
+import type { Span } from '../../../base/span.ts';
 import { intersectSpans, pointSpan, spanCovers } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import { tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
-import { attempt } from '../../../base/kv/read-filter.ts';
 import type { GetRequest, Reservation, ScanRequest } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import { isRead } from '../../protocol/replies.ts';
@@ -21,11 +19,9 @@ import { coveredPart, readWaitMaxMs } from '../../protocol/reservations.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { moved } from '../replies.ts';
-import type { Claim, ClaimFilter, ClaimedKeys } from './reservation-claims.ts';
+import { claimFilterOf } from './claim-filter.ts';
+import type { Claim, ClaimedKeys } from './reservation-claims.ts';
 import { claimedKeys, hasKey } from './reservation-claims.ts';
-
-/** The work of one claim's filter in its whole life, because waiters test the same rows again and again. */
-const CLAIM_STEPS_MAX = 200_000;
 
 type Read = GetRequest | ScanRequest;
 
@@ -81,41 +77,6 @@ function keysOf(
   if (tableId === undefined) return { ...read, filter: filter && claimFilterOf(replica, filter) };
   const span = intersectSpans(tableSpan(tableId), replica.state.descriptor) ?? read.span;
   return { span, keys: undefined, filter: undefined };
-}
-
-function claimFilterOf(
-  { host }: Replica,
-  { id, bytes, isRestricted }: NonNullable<Reservation['filter']>,
-): ClaimFilter {
-  const own = { stepsLeft: CLAIM_STEPS_MAX };
-  const decoded = lazy(() => ({ matcher: attempt(() => host.decodeFilter(bytes, own)) }));
-  const inDoubt = !isRestricted;
-  const test = (key: Key, written: ClaimedKeys['keys']): boolean | undefined => {
-    const valuesOf = (each: Key): Uint8Array[] => {
-      return [host.mvcc.newest(each)?.value, written?.get(each)].filter(
-        (value) => value !== undefined,
-      );
-    };
-    const values = valuesOf(key);
-    if (values.length === 0) return undefined;
-    const { matcher } = decoded();
-    if (matcher === undefined) return inDoubt;
-    // An entry of a secondary index is judged by its row. That row is unknown if it lies in another range.
-    const passes = (value: Uint8Array): boolean => {
-      const rowKey = matcher.rowKeyOf(key, value);
-      const rows = rowKey === key ? [value] : valuesOf(rowKey);
-      if (rows.length === 0) return inDoubt;
-      return rows.some((row) => matcher.matches(rowKey, row) ?? inDoubt);
-    };
-    return attempt(() => values.some(passes)) ?? inDoubt;
-  };
-  const matches: ClaimFilter['matches'] = (key, written, budget) => {
-    const before = own.stepsLeft;
-    const isMatch = test(key, written);
-    budget.stepsLeft -= 1 + Math.min(before - own.stepsLeft, CLAIM_STEPS_MAX);
-    return isMatch;
-  };
-  return { id, isRestricted, matches };
 }
 
 /**

@@ -30,6 +30,8 @@ export interface ClaimedKeys {
   /** The claimed keys, each with the value that is about to be written, if that is known. Undefined for a span. */
   readonly keys: ReadonlyMap<Key, Uint8Array | undefined> | undefined;
   readonly filter: ClaimFilter | undefined;
+  /** True if the claim must stop every commit that would invalidate its read, even when the budget is exhausted. */
+  readonly isFirm?: boolean;
 }
 
 /** A reservation, or a writer's place in the queue for reserved keys. */
@@ -83,15 +85,15 @@ export function hasKey({ span, keys }: ClaimedKeys, key: Key): boolean {
 
 /**
  * A key that was read by name and has no row is reserved, so that its readers queue, unless its future row may be hidden.
- * Without a budget no row passes, so that one transaction's costly filter cannot widen the claims of others.
+ * Without a budget only the rows of a firm claim pass, so that a costly filter cannot widen the other claims.
  */
 export function passesFilter(
-  { keys, filter }: ClaimedKeys,
+  { keys, filter, isFirm }: ClaimedKeys,
   key: Key,
   budget: FilterBudget,
   written?: ClaimedKeys['keys'],
 ): boolean {
   if (filter === undefined) return true;
-  if (budget.stepsLeft <= 0) return false;
+  if (budget.stepsLeft <= 0) return isFirm === true && !filter.isRestricted;
   return filter.matches(key, written, budget) ?? (keys !== undefined && !filter.isRestricted);
 }

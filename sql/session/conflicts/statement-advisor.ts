@@ -14,7 +14,6 @@ import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import type { RowAccess } from '../../catalog/roles/row-access.ts';
 import { inheritedRowAccessOf } from '../../catalog/roles/row-access.ts';
-import { isScriptMember } from '../../objects/extension/members.ts';
 import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import { recordReservationWait } from '../stats/record-conflict.ts';
 import type { BlockStatement, PlanAwareAdvisor } from './block-statement.ts';
@@ -23,6 +22,7 @@ import type { BlockReplayer } from './block-replayer.ts';
 import type { ConflictRecords } from '../stats/record-conflict.ts';
 import type { Fingerprint } from './fingerprints.ts';
 import type { RunningSession } from './first-runs.ts';
+import { reservationRightOf } from './reservation-right.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { SharedState } from '../node/shared-state.ts';
 
@@ -175,14 +175,11 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     mode: ReservationAdvice['mode'] | 'table',
     isNoWait: boolean,
   ): ReservationAdvice | undefined {
-    const { shared, settings } = this.#ctx;
-    // A reservation of a paused client would delay the renewal or the expiry of a lease.
-    if (isScriptMember(shared.catalogCache.byId(tableId))) return undefined;
-    const access = this.#accessTo(tableId);
-    if (access === 'none') return undefined;
-    const policyRole = access === 'policy' ? this.#ctx.clientPrivileges?.oid : undefined;
-    const isWholeTable = mode === 'table' && access === 'all';
-    const timeoutMs = settings.config.reservationTimeoutMs;
+    const right = reservationRightOf(this.#ctx, tableId);
+    if (right === undefined) return undefined;
+    const { policyRole } = right;
+    const isWholeTable = mode === 'table' && policyRole === undefined;
+    const timeoutMs = this.#ctx.settings.config.reservationTimeoutMs;
     return {
       mode: mode === 'table' ? 'exclusive' : mode,
       isWholeTable,

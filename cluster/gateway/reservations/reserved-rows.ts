@@ -1,0 +1,19 @@
+/** Turns the filter of a read into that of its reservation (TXN-22). */
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import type { Reservation } from '../../protocol/requests.ts';
+
+/** A larger filter is left out, so that the reservation covers all rows of its keys. */
+const FILTER_BYTES_MAX = 4096;
+
+/** Returns undefined if the read must not reserve, because it could cover rows that are hidden from `policyRole`. */
+export function reservedRowsOf(
+  filter: Pick<ReadFilter, 'forReservation'> | undefined,
+  policyRole: number | undefined,
+): Pick<Reservation, 'filter'> | undefined {
+  const rows = filter?.forReservation();
+  const isSmall = rows !== undefined && rows.bytes.length + rows.id.length <= FILTER_BYTES_MAX;
+  if (policyRole !== undefined && (!isSmall || rows.policy?.role !== policyRole)) return undefined;
+  if (!isSmall) return { filter: undefined };
+  const isRestricted = policyRole !== undefined && rows.policy?.isImpliedByKeys !== true;
+  return { filter: { id: rows.id, bytes: rows.bytes, isRestricted } };
+}

@@ -1,0 +1,33 @@
+/** Decides whether a session may reserve rows of a table (TXN-22), and so delay their writers. */
+import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
+import { inheritedRowAccessOf } from '../../catalog/roles/row-access.ts';
+import { isScriptMember } from '../../objects/extension/members.ts';
+import type { SharedState } from '../node/shared-state.ts';
+
+interface ReservingSession {
+  readonly shared: Pick<SharedState, 'catalogCache'>;
+  readonly clientPrivileges: RolePrivileges | undefined;
+}
+
+interface ReservationRight {
+  /** Set if the session may reserve only the rows that row security shows to this role. */
+  readonly policyRole: number | undefined;
+}
+
+const ALL_ROWS: ReservationRight = { policyRole: undefined };
+
+/**
+ * Returns undefined if the session may reserve nothing. The client's own access counts, even if a view or a SECURITY
+ * DEFINER function reads the table for it.
+ */
+export function reservationRightOf(
+  { shared: { catalogCache }, clientPrivileges }: ReservingSession,
+  tableId: number,
+): ReservationRight | undefined {
+  // A reservation of a paused client would delay the renewal or the expiry of a lease.
+  if (isScriptMember(catalogCache.byId(tableId))) return undefined;
+  if (clientPrivileges === undefined) return ALL_ROWS;
+  const access = inheritedRowAccessOf(catalogCache.oidOf(tableId), clientPrivileges, catalogCache);
+  if (access === 'none') return undefined;
+  return access === 'all' ? ALL_ROWS : { policyRole: clientPrivileges.oid };
+}
