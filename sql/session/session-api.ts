@@ -166,6 +166,9 @@ export interface Session {
   /** Returns the context for decoding parameters. It is valid only for the current message. */
   reading(): ReadContext;
 
+  /** Rises whenever a text such as 'now' is parsed. */
+  readonly timeLiteralCount: number;
+
   /**
    * Handles a Query message. Its statements run as one implicit transaction, unless they include transaction control.
    */
@@ -194,6 +197,7 @@ export interface Session {
     statement: string,
     parameters: readonly Datum[],
     decodeAs?: DecodeParameters,
+    timeLiterals?: TimeLiterals,
   ): void;
   describePortal(portal: string): MaybePromise<readonly ResultColumn[] | undefined>;
   /**
@@ -249,6 +253,9 @@ export type PipelineKind = 'change' | 'read';
 
 /** Decodes a statement's parameters again, for other types. Returns undefined if they were sent in binary format. */
 export type DecodeParameters = (types: readonly SqlType[]) => readonly Datum[] | undefined;
+
+/** The parameters that were sent as a text such as 'now', by index. A rerun with a new time parses them again. */
+export type TimeLiterals = ReadonlyMap<number, string>;
 
 /** Decodes the arguments of a FunctionCall message. It is called again if it has to wait for the catalog. */
 export type DecodeArguments = (types: readonly SqlType[]) => readonly Datum[];

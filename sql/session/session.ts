@@ -26,6 +26,7 @@ import type {
   ClientTimeouts,
   DecodeArguments,
   DecodeParameters,
+  TimeLiterals,
   PipelineKind,
   PipelineSink,
   PreparedDescription,
@@ -130,6 +131,10 @@ export class QuorateSession implements Session {
     return this.#statements.evalContext();
   }
 
+  get timeLiteralCount(): number {
+    return this.#ctx.time.literalCount;
+  }
+
   activity(): SessionActivity {
     const { block, time, query, startedMs, settings, indexBuild } = this.#ctx;
     const inBlock =
@@ -224,8 +229,9 @@ export class QuorateSession implements Session {
     statement: string,
     parameters: readonly Datum[],
     decodeAs?: DecodeParameters,
+    timeLiterals?: TimeLiterals,
   ): void {
-    bindPortal(this.#ctx, portal, { statement, parameters, decodeAs });
+    bindPortal(this.#ctx, portal, { statement, parameters, decodeAs }, timeLiterals);
   }
 
   describePortal(name: string): MaybePromise<readonly ResultColumn[] | undefined> {

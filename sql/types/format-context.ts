@@ -46,6 +46,8 @@ export interface ReadContext extends FormatContext {
   readonly objectNames: ObjectNames;
   /** Start of the transaction, in microseconds since 2000-01-01 UTC. It is the value of 'now' and `now()`. */
   readonly transactionMicros: bigint;
+  /** Called for a *time literal*: a text such as 'now' or 'today', whose value is a clock reading. */
+  noteTimeLiteral?(): void;
 }
 
 /** UTC and default settings, for output without a session and for tests. */

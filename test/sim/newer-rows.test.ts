@@ -1,5 +1,8 @@
 /** Tests which newer rows a statement may combine with older drawn values, and the order of those (TXN-41, TXN-42). */
 import { expect, it } from 'vitest';
+import { TIMESTAMPTZ } from '../../sql/types/sql-type.ts';
+import { decodeText } from '../../sql/types/text-format.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { Setting } from './setting.ts';
 
 const ORDER = 'INSERT INTO orders DEFAULT VALUES RETURNING *';
@@ -116,6 +119,7 @@ it.each([
 
 it.each([
   'EXECUTE bill(now())',
+  "EXECUTE bill('now')",
   `DO $$ DECLARE t timestamptz := now(); BEGIN RAISE NOTICE 'billing'; ${bill('t')}; ${ORDER_NOW}; COMMIT; END $$`,
   `DO $$ BEGIN COMMIT; ${bill('now()')}; ${ORDER_NOW}; END $$`,
 ])('an autocommit statement gets a new time after each wait: %s', async (text) => {
@@ -130,6 +134,48 @@ it.each([
   });
   await at.world.settle(Promise.all(clients));
   expect([...results]).toEqual([text.startsWith('DO') ? 'DO' : 'INSERT 0 1']);
+});
+
+it.each([
+  bill("'now'"),
+  bill('$1'),
+  'CALL bill($1)',
+  `EXPLAIN ANALYZE ${bill('$1')}`,
+  `UPDATE stock SET changed = 'now' WHERE n > 0`,
+])("the string 'now' is as new as the rows that a wait reveals: %s", async (text) => {
+  const { at, sql } = await start();
+  await sql(`CREATE PROCEDURE bill(t timestamptz) LANGUAGE sql AS '${bill('t')}'`);
+  await sql(`BEGIN; UPDATE stock SET n = n + 1`);
+  const client = await at.world.settle(at.connect(at.others[0]));
+  const bound = async ({ session } = client) => {
+    await session.parse('named', text, []);
+    const now = decodeText(TIMESTAMPTZ, 'now', session.reading());
+    session.bind('', 'named', [now], undefined, new Map([[0, 'now']]));
+    await session.execute('', 0, true, new CollectingSink(() => session.format()));
+  };
+  const waiting = text.includes('$1') ? bound() : client.run(text);
+  await at.world.run(100);
+  await sql(`${ORDER_NOW}; INSERT INTO stock VALUES (3, 'c', 1); COMMIT`);
+  await at.world.settle<unknown>(waiting);
+  expect(await sql(`SELECT changed >= ${NEWEST} FROM stock WHERE id = 1`)).toBe('SELECT 1 t');
+});
+
+const REPORT = 'report AS SELECT now(), max(at) FROM orders';
+
+it.each([
+  [`CREATE TABLE ${REPORT}`, 'DROP TABLE IF EXISTS report'],
+  [`CREATE MATERIALIZED VIEW ${REPORT}`, 'DROP MATERIALIZED VIEW IF EXISTS report'],
+  ['REFRESH MATERIALIZED VIEW report', `CREATE MATERIALIZED VIEW IF NOT EXISTS ${REPORT}`],
+])('a schema change that waits stores no rows after its time: %s', async (text, reset) => {
+  const { race, sql } = await start();
+  const wait = async (before: string, meanwhile: string) => {
+    await sql(reset);
+    return race(before, text, `${meanwhile}; ${reset}`, text);
+  };
+  expect(await wait('SELECT', ORDER_NOW)).toBe('COMMIT');
+  expect(await sql('SELECT now >= max FROM report')).toBe('SELECT 1 t');
+  expect(await wait('SELECT now()', 'SELECT')).toBe('COMMIT');
+  expect(await wait('SELECT now()', ORDER_NOW)).toBe('40001');
 });
 
 it('a restart reports a conflict if only newer rows violate a constraint', async () => {

@@ -47,14 +47,14 @@ export function sourceOf(
   maxRows: number,
 ): StatementSource {
   const parameters = portal?.parameters ?? NO_PARAMETERS;
-  const { values, types, decodeAs } = parameters;
+  const { values, types, decodeAs, atPresentTime } = parameters;
   return {
     statement,
     text,
     start,
     declaredTypes: portal?.prepared.declaredTypes,
     // `decodeAs` is not kept, because it refers to the connection's input.
-    parameters: decodeAs === undefined ? parameters : { values, types },
+    parameters: decodeAs === undefined ? parameters : { values, types, atPresentTime },
     maxRows,
   };
 }

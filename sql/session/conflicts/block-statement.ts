@@ -53,6 +53,8 @@ export class BlockStatement {
   scans: DrawUses['scans'] | undefined;
   /** Set if the statement runs again after a replay that has kept the block's drawn values. */
   horizon: Horizon | undefined;
+  /** True once it has parsed a text such as 'now'. That can precede its transaction block and its plan's run. */
+  hasTimeLiteral = false;
   #mergedScans: Map<number, Key | undefined> | undefined;
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */

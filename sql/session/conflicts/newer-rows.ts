@@ -10,6 +10,8 @@ import type { AttributedRead, ReadSelection } from '../../../base/kv/selected-re
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { TS_ZERO, type Timestamp, maxTimestamp } from '../../../base/timestamp.ts';
+import { type TableDescriptor, storageIdOf } from '../../catalog/descriptors.ts';
+import { FIRST_OBJECT_ID } from '../../catalog/store/catalog-keys.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
@@ -23,8 +25,12 @@ export function horizonOf({ snapshotTs = TS_ZERO, lockCount }: SessionTxn): Hori
 }
 
 /** Returns true if a restart of the statement that begins now can replace all values that the transaction has drawn. */
-export function ownsDraws({ block, recorder }: SessionWith<'block' | 'recorder'>): boolean {
-  return block?.drawOrder.hasDrawn !== true && !recorder.isReplaying;
+export function ownsDraws({
+  block,
+  recorder,
+  statement,
+}: SessionWith<'block' | 'recorder' | 'statement'>): boolean {
+  return (block?.drawOrder.hasDrawn ?? statement?.hasTimeLiteral) !== true && !recorder.isReplaying;
 }
 
 /** After a wait, moves an unused `now()` past the rows that the wait has revealed. The same message may use it later. */
@@ -40,6 +46,32 @@ export function* checkStatement(
 ): Steps<void> {
   const running = recorder.replayed?.statement ?? statement;
   if (block !== undefined) yield* check(block, ts, new Map([[running, lockCount]]));
+}
+
+/**
+ * Runs a schema change that a query of the same statement follows. If the change has waited while the transaction has a
+ * time, returns the horizon for that query.
+ */
+export function* horizonAfter(
+  ctx: SessionWith<'block' | 'time' | 'shared.kv'>,
+  change: Steps<unknown>,
+): Steps<Horizon | undefined> {
+  const [ts, waitCount] = [ctx.shared.kv.now(), ctx.block?.txn.waitCount ?? 0];
+  yield* change;
+  const { block } = ctx;
+  if (block === undefined || block.txn.waitCount === waitCount) return undefined;
+  postponeNow(ctx);
+  return block.drawOrder.hasTime ? { ts, lockCount: block.txn.lockCount } : undefined;
+}
+
+/** Checks the query that follows `horizonAfter`. The catalog and the old rows of `table` do not affect its result. */
+export function* checkFill(
+  { block, statement }: SessionWith<'block' | 'statement'>,
+  { ts, lockCount }: Horizon,
+  table: TableDescriptor,
+): Steps<void> {
+  const isExempt = (id: number): boolean => id < FIRST_OBJECT_ID || id === storageIdOf(table);
+  if (block !== undefined) yield* check(block, ts, new Map([[statement, lockCount]]), isExempt);
 }
 
 /**
@@ -86,6 +118,7 @@ function* check(
   { txn, drawOrder }: TransactionBlock,
   ts: Timestamp,
   checked: ExemptLocks,
+  isExempt?: (tableId: number) => boolean,
 ): Steps<void> {
   const since = maxTimestamp(ts, drawOrder.draws.firstTs);
   if (since >= (txn.snapshotTs ?? TS_ZERO) || checked.size === 0 || isBroken('TXN-41')) return;
@@ -93,7 +126,7 @@ function* check(
   const selection: ReadSelection = {
     includes: (tableId, _isScan, read) => {
       // A deferred foreign key reports its missing row at the commit.
-      if (read.isFailedCheck === true) return false;
+      if (read.isFailedCheck === true || isExempt?.(tableId) === true) return false;
       return (
         read.statement === undefined ||
         (checked.has(read.statement) && !findsRowsToLock(tableId, read))

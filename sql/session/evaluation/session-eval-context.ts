@@ -173,6 +173,12 @@ export class SessionEvalContext implements EvalContext {
     return this.#fixNow();
   }
 
+  noteTimeLiteral(): void {
+    const { time, statement } = this.#ctx;
+    time.literalCount++;
+    if (statement !== undefined) statement.hasTimeLiteral = true;
+  }
+
   /** Returns `now()`. Every clock reading fixes it, because it must not be later than any of them (TXN-27). */
   #fixNow(): bigint {
     const transaction = (this.#transaction ??= this.#ctx.time.transaction);

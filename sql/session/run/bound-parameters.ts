@@ -17,6 +17,8 @@ export interface BoundParameters {
   readonly types: readonly SqlType[];
   /** Set if the client has not committed itself to `types`. */
   readonly decodeAs?: DecodeParameters | undefined;
+  /** Set if a value was a text such as 'now'. Returns the values with the time of the present run (TXN-41). */
+  readonly atPresentTime?: (() => readonly Datum[]) | undefined;
 }
 
 export const NO_PARAMETERS: BoundParameters = { values: [], types: [] };
@@ -40,9 +42,10 @@ export interface WithValues<T> {
 /** Plans a statement with `make`, which reads `statement.declaredTypes`, and returns values that fit the plan. */
 export function* withValues<T extends Typed>(
   statement: Declaring,
-  { values, types, decodeAs }: BoundParameters,
+  { values: bound, types, decodeAs, atPresentTime }: BoundParameters,
   make: () => Steps<T>,
 ): Steps<WithValues<T>> {
+  const values = atPresentTime?.() ?? bound;
   if (decodeAs !== undefined) {
     const plan = yield* make();
     const parameters = fit(types, plan.parameterTypes) ? values : decodeAs(plan.parameterTypes);

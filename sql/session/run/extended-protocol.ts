@@ -9,7 +9,7 @@ import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { type SqlType, UNKNOWN } from '../../types/sql-type.ts';
 import { typeWithOid } from '../catalog/table-lookup.ts';
 import { Portal } from './portal.ts';
-import type { BoundStatement, ResultSink } from '../session-api.ts';
+import type { BoundStatement, ResultSink, TimeLiterals } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { parsedText, inStages } from './long-texts.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
@@ -18,6 +18,11 @@ import type { Runner } from '../statements/runner.ts';
 import { type BoundParameters, NO_PARAMETERS } from './bound-parameters.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
 import { NO_DESCRIPTION } from './prepared-statement.ts';
+import { must } from '../../../base/assert.ts';
+import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
+import type { Datum } from '../../types/datum.ts';
+import { decodeText } from '../../types/text-format.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 
 interface ParseMessage {
   readonly name: string;
@@ -111,13 +116,39 @@ export function checkFailed(
 }
 
 export function bindPortal(
-  ctx: Pick<SessionContext, 'block' | 'portals' | 'prepared'>,
+  ctx: SessionContext,
   portal: string,
   bound: BoundStatement,
+  timeLiterals?: TimeLiterals,
 ): void {
   const prepared = ctx.prepared.mustGet(bound.statement);
   checkFailed(ctx, prepared.parsed);
-  ctx.portals.add(new Portal(portal, prepared, parametersOf(prepared, bound)));
+  let parameters = parametersOf(prepared, bound);
+  if (timeLiterals !== undefined)
+    parameters = { ...parameters, atPresentTime: timeReader(ctx, parameters, timeLiterals) };
+  ctx.portals.add(new Portal(portal, prepared, parameters));
+}
+
+/** Returns a function that parses the time literals again, with the settings that the session has now. */
+function timeReader(
+  ctx: SessionContext,
+  { values, types }: BoundParameters,
+  literals: TimeLiterals,
+): () => readonly Datum[] {
+  const { format } = ctx.settings.config;
+  return () => {
+    const present = new SessionEvalContext(ctx);
+    present.noteTimeLiteral();
+    const reading = {
+      ...format,
+      objectNames: FOLD_CONTEXT.objectNames,
+      transactionMicros: present.transactionMicros,
+    };
+    return values.map((value, i) => {
+      const text = literals.get(i);
+      return text === undefined ? value : decodeText(must(types[i]), text, reading);
+    });
+  };
 }
 
 /** Only the unnamed statement may be decoded again. A named one keeps the parameter types that it was prepared with. */

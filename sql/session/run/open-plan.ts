@@ -162,7 +162,8 @@ function timeHorizon(
 ): Horizon | undefined {
   const { txn, drawOrder } = must(ctx.block);
   const hasWaited = txn.waitCount > before.waitCount;
-  const mayHaveEarlierTime = drawOrder.hasTime && plan.drawUses.handlesTimes;
+  const mayHaveEarlierTime =
+    drawOrder.hasTime && (plan.drawUses.handlesTimes || ctx.statement?.hasTimeLiteral === true);
   if (drawOrder.timeUses === before.timeUses && !mayHaveEarlierTime) return undefined;
   if (!mayRenew(ctx, opening, before))
     return hasWaited ? { ts: before.ts, lockCount: txn.lockCount } : undefined;

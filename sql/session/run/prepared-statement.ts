@@ -34,10 +34,10 @@ export const NO_DESCRIPTION: PreparedDescription = {
 /** Returns the plan that the statement last ran with, if it is still valid and can take these values (TXN-28). */
 export function readyPlanFor(
   { ready }: PreparedStatement,
-  { types }: Pick<BoundParameters, 'types'>,
+  { types, atPresentTime }: Pick<BoundParameters, 'types' | 'atPresentTime'>,
   settings: Settings,
 ): ReadyPlan | undefined {
   const isUsable =
     ready !== undefined && isReady(ready, settings) && fit(types, ready.known.plan.parameterTypes);
-  return isUsable ? ready : undefined;
+  return isUsable && atPresentTime === undefined ? ready : undefined;
 }

@@ -18,6 +18,8 @@ type ClusterClock = Pick<KvClient, 'now' | 'timeOfDay'>;
 export class MessageTime {
   /** The arrival of the message being processed. A replay sets the one that each statement had when it first ran. */
   statement: Moment;
+  /** How many texts such as 'now' the session has parsed. */
+  literalCount = 0;
   readonly #clock: SessionEnv['clock'];
   readonly #kv: ClusterClock;
   #transaction: Moment | undefined;

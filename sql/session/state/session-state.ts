@@ -411,6 +411,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       insteadOf?.settingsAtBegin ?? this.settings.mark(),
       { isExplicit, isReadOnly, asOf },
     );
+    if (this.statement?.hasTimeLiteral === true)
+      block.drawOrder.now(undefined, this.time.statement);
     if (this.temporary.isInUse) block.useTemporary(this.temporary);
     return block;
   }

@@ -8,6 +8,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Insert } from '../../parser/ast/ast-change.ts';
 import type { CreateTableAs } from '../../parser/ast/ast-schema.ts';
 import type { Query } from '../../parser/ast/ast.ts';
+import { checkFill, horizonAfter } from '../conflicts/newer-rows.ts';
 import { DdlEvents } from './ddl-events.ts';
 import type { Runner } from './runner.ts';
 import { executedJob } from './sql-prepared.ts';
@@ -31,16 +32,20 @@ export function* createTableAs(
     statement,
     statement.isSelectInto ? 'SELECT INTO' : 'CREATE TABLE AS',
   );
-  let tag = yield* runSchemaChange(ctx, job, mode, {
-    tag: 'CREATE TABLE AS',
+  let tag = 'CREATE TABLE AS';
+  const change = runSchemaChange(ctx, job, mode, {
+    tag,
     allowsParameters: true,
     events,
     endsLater: true,
     apply: (editor) => createTableOf(editor, { statement, columns, onCreated }),
   });
+  const horizon = yield* horizonAfter(ctx, change);
   const table = created.at(-1);
-  if (table !== undefined && statement.withData)
+  if (table !== undefined && statement.withData) {
     tag = yield* planned.runPart(job, insertInto(table, query), mode);
+    if (horizon !== undefined) yield* checkFill(ctx, horizon, table);
+  }
   yield* events.end();
   return tag.replace('INSERT 0', 'SELECT');
 }

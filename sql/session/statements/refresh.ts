@@ -23,6 +23,7 @@ import { nameRemover } from '../../binder/named-oids.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowStream } from '../run/row-stream.ts';
 import { materialize } from '../../objects/view/materialized-views.ts';
+import { checkFill, horizonAfter } from '../conflicts/newer-rows.ts';
 import { DdlEvents } from './ddl-events.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import type { Runner } from './runner.ts';
@@ -38,16 +39,21 @@ export function* runMaterialized(
   const onReady = (view: TableDescriptor): void => void ready.push(view);
   const tag = isRefresh ? 'REFRESH MATERIALIZED VIEW' : 'CREATE MATERIALIZED VIEW';
   const events = new DdlEvents(ctx, statement, tag);
-  yield* runSchemaChange(ctx, job, mode, {
+  const change = runSchemaChange(ctx, job, mode, {
     tag,
     events,
     endsLater: true,
     apply: (editor) => materialize(editor, { statement, onReady }),
   });
+  const horizon = yield* horizonAfter(ctx, change);
+  const timeUses = ctx.block?.drawOrder.timeUses;
   const view = ready.at(-1);
   const write = isRefresh && statement.isConcurrent ? changeRows : fillRows;
   const count =
     view && (yield* writeAsOwner(ctx, view, () => writeRows(ctx, planned, { view, mode, write })));
+  // A stored query can get the transaction's time only from the clock.
+  if (horizon && view && (!isRefresh || ctx.block?.drawOrder.timeUses !== timeUses))
+    yield* checkFill(ctx, horizon, view);
   yield* events.end();
   return isRefresh || count === undefined ? tag : `SELECT ${count}`;
 }

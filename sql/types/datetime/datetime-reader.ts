@@ -376,6 +376,7 @@ class DatetimeReader {
       throw new DatetimeParseError('invalid');
     switch (moment) {
       case 'now': {
+        this.#ctx.noteTimeLiteral?.();
         const local = this.#localNow();
         const days = floorDiv(local, MICROS_PER_DAY);
         this.#setMicros(local - days * MICROS_PER_DAY);
@@ -403,6 +404,7 @@ class DatetimeReader {
   }
 
   #setToday(days: number): number {
+    this.#ctx.noteTimeLiteral?.();
     this.#setDays(this.#today() + days);
     return DATE;
   }

@@ -41,6 +41,8 @@ export class ExtendedProtocol {
   /** Result format codes of the named portals, kept from Bind until the portal is closed. */
   readonly #formats = new Map<string, readonly number[]>();
   #unnamedFormats = NO_FORMATS;
+  /** The time literals among the values that were decoded last. */
+  #timeLiterals: Map<number, string> | undefined;
 
   readonly #pipelined: PipelinedStatements;
 
@@ -149,7 +151,13 @@ export class ExtendedProtocol {
       return thenMaybe(readCatalog(error), this.#bind.bind(this, message, description, reading));
     }
     const { portal, statement, resultFormats } = message;
-    this.#session.bind(portal, statement, parameters, this.#decoderOf(message, description));
+    this.#session.bind(
+      portal,
+      statement,
+      parameters,
+      this.#decoderOf(message, description),
+      this.#timeLiterals,
+    );
     if (portal === '') this.#unnamedFormats = resultFormats;
     else this.#formats.set(portal, resultFormats);
     this.#out.empty('2');
@@ -216,6 +224,7 @@ export class ExtendedProtocol {
   ): Datum[] {
     const { encoding } = this.#input;
     const values = new Array<Datum>(types.length);
+    this.#timeLiterals = undefined;
     for (let i = 0, end = start; i < types.length; i++) {
       const type = types[i] as SqlType;
       const length = bytes.readInt32BE(end);
@@ -223,11 +232,15 @@ export class ExtendedProtocol {
       end = from + Math.max(0, length);
 
       const format = formatOf(formats, i);
+      const count = this.#session.timeLiteralCount;
       try {
         if (length < 0) values[i] = null;
-        else if (format === 0)
-          values[i] = decodeText(type, encoding.decode(bytes, from, end), reading);
-        else values[i] = decodeBinary(type, bytes.subarray(from, end), encoding);
+        else if (format === 0) {
+          const text = encoding.decode(bytes, from, end);
+          values[i] = decodeText(type, text, reading);
+          if (this.#session.timeLiteralCount !== count && !containsObjectNames(type))
+            (this.#timeLiterals ??= new Map()).set(i, text);
+        } else values[i] = decodeBinary(type, bytes.subarray(from, end), encoding);
       } catch (error) {
         if (portal === undefined || !(error instanceof SqlError)) throw error;
         throw withParameterContext(error, portal, i + 1, format);
