@@ -48,6 +48,7 @@ import { SpilledKeys } from './writes/spilled-keys.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
 import { meterRound } from './routing/metering.ts';
 import { ReadingTxn } from './reading-txn.ts';
+import { TableLocks } from './locks/table-locks.ts';
 import { TxnLocks } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { TxnParentLocks } from './locks/parent-locks.ts';
@@ -161,6 +162,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
 
   get #locks(): TxnLocks {
     return (this.#createdLocks ??= new TxnLocks(this));
+  }
+
+  get tableLocks(): TableLocks {
+    return new TableLocks(this, this.#locks);
   }
 
   mayCatchErrors(): boolean {
@@ -297,7 +302,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
 
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.flush('any');
-    await this.#locks.lockTable(tableId, options);
+    await this.tableLocks.lockTable(tableId, options);
   }
 
   shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void> {
@@ -316,7 +321,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
 
   async waitForTable(tableId: number, options: LockOptions): Promise<void> {
     await this.flush('any');
-    await this.#locks.lockFences(tableId, options, 'never');
+    await this.tableLocks.lockFences(tableId, options, 'never');
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * Takes the row and table locks of one transaction, and reconciles what they return with its snapshot.
+ * Takes the row locks of one transaction, and reconciles what they return with its snapshot.
  *
  * - TXN-1: the first lock request can double as the gather that takes the snapshot.
  * - TXN-6: lock grants are kept so that COMMIT can verify them.
@@ -10,7 +10,6 @@
 import type { NodeId } from '../../../base/ids.ts';
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
-import { tableSpan } from '../../../base/kv/keyspace.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
@@ -31,7 +30,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant } from '../../protocol/requests.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
 import type { Opener } from '../reads/txn-snapshot.ts';
-import { byRange, placeKey, placeSpan } from '../routing/by-range.ts';
+import { byRange, placeKey } from '../routing/by-range.ts';
 import type { Txn, Values } from '../txn.ts';
 import { keysWithUpcoming } from './lock-ahead.ts';
 import { OptimisticLocks } from './optimistic-locks.ts';
@@ -483,41 +482,6 @@ export class TxnLocks {
         if (change !== undefined) throw this.#txn.movedError(change.key);
       },
     );
-  }
-
-  async lockTable(tableId: number, options: LockOptions): Promise<void> {
-    await this.#txn.snapshot.read();
-    // A reader such as pg_dump can go on at its snapshot, where the table still has its older schema.
-    const ofReader = this.#txn.snapshot.isPinned ? 'never' : 'if valid';
-    await this.lockFences(tableId, options, options.strength === 'key share' ? ofReader : 'always');
-    this.#txn.footprint.reads.addTable(tableId);
-  }
-
-  /**
-   * Locks the table's schema fence in each of its ranges. With strength `update`, this blocks all other writers.
-   * `advances` says whether the snapshot moves past a newer fence.
-   */
-  async lockFences(
-    tableId: number,
-    options: LockOptions,
-    advances: 'always' | 'if valid' | 'never',
-  ): Promise<void> {
-    await this.confirmBefore([]);
-    await byRange(this.#services.router, [tableSpan(tableId)], placeSpan, async (range) => {
-      const reply = await this.request(range, {
-        keys: [],
-        fences: [],
-        fenceLocks: [tableId],
-        options,
-      });
-      if (reply === undefined) return false;
-      const { snapshot } = this.#txn;
-      if (advances === 'always') await this.onLocked(range, reply);
-      else this.keepGrant(reply.grant, range);
-      if (advances === 'if valid' && reply.newestTs > must(snapshot.ts))
-        await snapshot.advance(reply.hlc);
-      return true;
-    });
   }
 }
 
