@@ -188,6 +188,23 @@ describe('tidy', () => {
     expect(read('cluster/gateway/reads/txn-snapshot.ts').match(/#ts = /g)).toHaveLength(1);
   });
 
+  it("the gateway's files import each other without a cycle, counting types", () => {
+    const done = new Set<string>();
+    const cycles: string[] = [];
+    const visit = (file: string, above: readonly string[]): void => {
+      if (!file.startsWith('cluster/gateway/') || done.has(file)) return;
+      if (above.includes(file)) {
+        cycles.push([...above.slice(above.indexOf(file)), file].join(' -> '));
+        return;
+      }
+      for (const [target] of read(file).matchAll(/(?<=(?:from |import[ (])')\.[^']+/g))
+        visit(path.join(path.dirname(file), target), [...above, file]);
+      done.add(file);
+    };
+    for (const file of sources) visit(file, []);
+    expect(cycles).toEqual([]);
+  });
+
   it('comments name their subject', () => {
     const wrong = [...sources, ...tests].flatMap((file) =>
       (read(file).match(NO_SUBJECT) ?? []).map((comment) => `${file}: ${comment}`),

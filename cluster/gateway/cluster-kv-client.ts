@@ -33,7 +33,6 @@ import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import type { LockQueue } from '../../base/kv/lock-queue.ts';
 import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
 import { atKey, describeAt, unlessMoved } from './routing/by-range.ts';
-import type { SendResult } from './routing/range-router.ts';
 import type { ScanRequest, Unrouted } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
@@ -60,6 +59,7 @@ import type {
 import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { ClockHistory } from '../../base/kv/clock-history.ts';
+import type { SendResult } from './routing/range-sender.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;

@@ -43,7 +43,6 @@ import { prefetchWhile } from './reads/prefetch.ts';
 import type { Change } from './reads/revalidation.ts';
 import { revalidate, revalidateReads } from './reads/revalidation.ts';
 import { TxnSnapshot } from './reads/txn-snapshot.ts';
-import type { Txn } from './txn.ts';
 import { SpilledKeys } from './writes/spilled-keys.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
 import { meterRound } from './routing/metering.ts';
@@ -60,10 +59,10 @@ const BACKDATED_READS_MAX = 2000;
 /** A transaction with this many locks is a bulk load, and no longer waits for each key after a savepoint. */
 const CATCHING_LOCKS_MAX = 10_000;
 
-export class ClusterTxn extends ReadingTxn implements SessionTxn, Txn {
+export class ClusterTxn extends ReadingTxn implements SessionTxn {
   readonly snapshot: TxnSnapshot = new TxnSnapshot(this);
   readonly footprint: Footprint = new Footprint(this);
-  readonly presumptions = this.footprint.presumed;
+  readonly presumptions: SessionTxn['presumptions'] = this.footprint.presumed;
   readonly beganMs = this.services.env.clock.monotonicMs();
   readonly sightingsAtBegin = this.services.contention.remoteWriterSightings;
   aborting: Promise<void> | undefined;

@@ -23,9 +23,21 @@ import { DeferredPrograms } from './programs/deferred-programs.ts';
 import { KnownRows } from './reads/known-rows.ts';
 import { ReadSet } from './reads/read-set.ts';
 import { TxnFences } from './txn-fences.ts';
-import type { Txn } from './txn.ts';
 import { PresumedChecks } from './writes/presumed-checks.ts';
 import { WriteBuffer } from './writes/write-buffer.ts';
+import type { TxnContext } from './txn.ts';
+import type { DeferringTxn } from './programs/deferred-programs.ts';
+import type { PresumingTxn } from './writes/presumed-checks.ts';
+
+type Txn = TxnContext<'census' | 'shortcuts' | 'writeRoom'> &
+  DeferringTxn &
+  PresumingTxn & {
+    readonly snapshot: {
+      isHeld: boolean;
+      guards: readonly Key[] | undefined;
+      replace(ts: Timestamp, isHeld: boolean, guards: readonly Key[] | undefined): void;
+    };
+  };
 
 /** How many locks are looked up in the write buffer before yielding to the event loop. */
 const LOCKS_PER_YIELD = 1000;

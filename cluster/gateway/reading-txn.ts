@@ -33,7 +33,6 @@ import type { Footprint } from './footprint.ts';
 import { KEPT_KEYS_MAX } from './reads/known-rows.ts';
 import { prefetch, prefetchWhile } from './reads/prefetch.ts';
 import type { Opener } from './reads/txn-snapshot.ts';
-import type { SendOptions } from './routing/range-router.ts';
 import { getKeys } from './reads/range-gets.ts';
 import type { Reader } from './reservations/txn-reservations.ts';
 import { TxnReservations } from './reservations/txn-reservations.ts';
@@ -43,8 +42,9 @@ import { TxnCursor } from './reads/txn-cursor.ts';
 import type { TxnServices } from './txn-services.ts';
 import type { TxnSnapshot } from './reads/txn-snapshot.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
-import type { Values } from './txn.ts';
 import type { WriteBuffer } from './writes/write-buffer.ts';
+import type { Values } from './reads/known-rows.ts';
+import type { SendOptions } from './routing/range-sender.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;

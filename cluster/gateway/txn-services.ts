@@ -1,9 +1,7 @@
 /** The node-wide services that all transactions of a gateway share. */
-import type { AttemptId, NodeId, RangeId } from '../../base/ids.ts';
+import type { NodeId, RangeId } from '../../base/ids.ts';
 import type { ContentionTracker } from '../../base/contention/contention-tracker.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { addMs } from '../../base/timestamp.ts';
-import { attemptTime, makeAttemptId } from '../../base/ids.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import type { Hlc } from '../clock/hlc.ts';
@@ -25,13 +23,14 @@ import type { PrepareNotices } from './commit/prepare-notices.ts';
 import type { Recovery } from './commit/recovery.ts';
 import type { SchemaInvalidations } from './schema-invalidations.ts';
 import type { LocalVersions } from './writes/unchanged-rows.ts';
-import type { LocalReplicas } from './reads/follower-reads.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { ReadLeases } from './reads/read-leases.ts';
 import type { ParentLocks } from './locks/parent-locks.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { IdSource } from './id-source.ts';
+import type { LocalReplicas } from './reads/local-replicas.ts';
 
 export interface TxnServices {
   readonly self: NodeId;
@@ -76,33 +75,6 @@ export interface TxnServices {
   readonly disks: DiskMonitor;
   /** Returns the cluster's members as this node knows them. */
   readonly nodes: () => readonly NodeInfo[];
-}
-
-/** Generates ids for transactions and commit attempts from the current HLC value, the node id and a counter. */
-export class IdSource {
-  readonly #self: NodeId;
-  readonly #hlc: Hlc;
-  #counter = 0;
-
-  constructor(self: NodeId, hlc: Hlc) {
-    this.#self = self;
-    this.#hlc = hlc;
-  }
-
-  /**
-   * Returns a new id. `aheadMs` dates it in the future, so that the outcome horizon does not pass an attempt that needs
-   * that long to stage its writes (TXN-12). The id's time is above the stamps of all frames sent so far (TXN-5).
-   */
-  next(aheadMs = 0): AttemptId {
-    this.#counter = (this.#counter + 1) % 0x100000000;
-    return makeAttemptId(addMs(this.#hlc.next(), aheadMs), this.#self, this.#counter);
-  }
-
-  /** Returns a new id with the time of `earlier`, so that a repeated attempt keeps its priority (TXN-14). */
-  sameAgeAs(earlier: AttemptId): AttemptId {
-    this.#counter = (this.#counter + 1) % 0x100000000;
-    return makeAttemptId(attemptTime(earlier), this.#self, this.#counter);
-  }
 }
 
 /** The timeout for a range request that may wait for replication, but not for a lock. */

@@ -1,33 +1,32 @@
-/** What the parts of a transaction share: its snapshot, locks, reservations and commit. `ClusterTxn` implements it. */
-import type { LockOptions } from '../../base/kv/kv-txn.ts';
-import type { KvError } from '../../base/kv/kv-errors.ts';
-import type { RowTxn } from '../../base/kv/row-programs.ts';
-import type { Key } from '../../base/span.ts';
-import type { ReadingTxn } from './reading-txn.ts';
+/**
+ * What every part of a transaction knows about it. A part declares the rest of its needs in its own file: the node's
+ * services by name, and the members of other parts. `ClusterTxn` satisfies all these types, and no part imports it.
+ */
+import type { SendOptions } from './routing/range-sender.ts';
+import type { TxnId } from '../../base/ids.ts';
+import type { BeginOptions } from '../../base/kv/kv-txn.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
+import type { RangeReply } from '../protocol/replies.ts';
+import type { TxnServices } from './txn-services.ts';
 
-export interface Txn extends ReadingTxn, Omit<RowTxn, keyof ReadingTxn> {
-  /** The monotonic time at which the transaction began, and the contention tracker's `remoteWriterSightings` then. */
-  readonly beganMs: number;
-  readonly sightingsAtBegin: number;
-
-  /** Resolves when the prepare records of the last refused attempt are gone. */
-  aborting: Promise<void> | undefined;
-
-  /** Advances the snapshot to the present, and throws like `lock`. Without `isNeeded`, it may leave the snapshot. */
-  catchUp(isNeeded: boolean): Promise<void>;
-  lockTable(tableId: number, options: LockOptions): Promise<void>;
-  /** Like `lockTable`, but changes neither the snapshot nor the read set. */
-  waitForTable(tableId: number, options: LockOptions): Promise<void>;
-  /** Returns the error for a snapshot that cannot advance, because a read has changed. */
-  movedError(changedKey: Key | undefined): KvError;
-  /** See `KvTxn.mayCatchErrors`. */
-  mayCatchErrors(): boolean;
-  mayBackdate(): boolean;
-  /** Records that the transaction aborts because of another one. */
-  noteAborted(): void;
-  /** Records that the commit releases everything in a range, which then needs no `release` request. */
-  noteReleased(rangeId: number): void;
+export interface TxnContext<Service extends keyof TxnServices> {
+  readonly txnId: TxnId;
+  readonly options: BeginOptions;
+  readonly services: Pick<TxnServices, Service>;
+  /** The cancellation of the current call. */
+  readonly cancellation: Cancellation;
+  /** Throws `cancelled` if the transaction has ended. A part calls this after every wait. */
+  checkActive(): void;
+  /** Like `checkActive`, but also throws if the reply reports a changed schema, or a snapshot that is too old. */
+  check(reply: RangeReply): void;
+  sendOptions(): SendOptions;
 }
 
-/** The values of some keys, with undefined for a key that has no row. */
-export type Values = readonly (Uint8Array | undefined)[];
+/** The snapshot, for a part that may take it but never moves it. */
+export interface SnapshotView {
+  /** Undefined until the snapshot is taken. */
+  readonly ts: Timestamp | undefined;
+  read(): MaybePromise<Timestamp>;
+}

@@ -23,12 +23,11 @@ import { TS_ZERO } from '../../../base/timestamp.ts';
 import { filtered } from '../../../base/short-list.ts';
 import { describeAt } from '../routing/by-range.ts';
 import { meterRound } from '../routing/metering.ts';
-import type { Txn } from '../txn.ts';
-import type { AttemptPlan, Participant } from './participants.ts';
+import type { AttemptPlan, Participant, PreparingTxn } from './participants.ts';
 import { Participants } from './participants.ts';
 import type { Attempt } from './recovery.ts';
 import { stageWrites } from './staging.ts';
-import type { Refusal, Vote, YesVote } from './vote.ts';
+import type { Refusal, Vote, YesVote, VotingTxn } from './vote.ts';
 import {
   aborted,
   isYes,
@@ -38,12 +37,29 @@ import {
   refusal,
   requestVote,
 } from './vote.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { StagingTxn } from './staging.ts';
+
+export type AttemptingTxn = TxnContext<'clock' | 'notices' | 'shortcuts'> &
+  PreparingTxn &
+  StagingTxn &
+  VotingTxn & {
+    readonly footprint: Pick<Footprint, 'deferred'>;
+    /** Resolves when the prepare records of the last refused attempt are gone. */
+    aborting: Promise<void> | undefined;
+    /** Records that the commit releases everything in a range, which then needs no `release` request. */
+    noteReleased(rangeId: number): void;
+  };
 
 /**
  * Resolves to the commit timestamp, or to the reason why this attempt can never commit. Throws `ambiguous` if the
  * outcome is unknown. Other errors precede the votes.
  */
-export async function attemptCommit(txn: Txn, plan: AttemptPlan): Promise<Timestamp | Refusal> {
+export async function attemptCommit(
+  txn: AttemptingTxn,
+  plan: AttemptPlan,
+): Promise<Timestamp | Refusal> {
   const { services, footprint } = txn;
   const { list } = new Participants(txn, plan);
   if (!areDistinct(list)) return findRanges(txn, list);
@@ -94,7 +110,7 @@ export async function attemptCommit(txn: Txn, plan: AttemptPlan): Promise<Timest
 
 /** If these are all the votes, their highest timestamp is published while the records are replicated (CLOCK-6). */
 async function prepareAll(
-  txn: Txn,
+  txn: AttemptingTxn,
   list: readonly Participant[],
   areAll: boolean,
 ): Promise<Vote[]> {
@@ -115,7 +131,7 @@ function highestOf(votes: readonly YesVote[]): YesVote {
   );
 }
 
-async function publish({ services, cancellation }: Txn, ts: Timestamp): Promise<void> {
+async function publish({ services, cancellation }: AttemptingTxn, ts: Timestamp): Promise<void> {
   try {
     await meterRound(cancellation.meter, services.clock.whenPublished(ts, true), 'publish');
   } catch (error) {
@@ -126,7 +142,7 @@ async function publish({ services, cancellation }: Txn, ts: Timestamp): Promise<
 }
 
 /** Starts to remove the attempt's prepare records and staged parts. A small one-phase commit has left neither. */
-function abort(txn: Txn, attempt: Attempt, why: Refusal): Refusal {
+function abort(txn: AttemptingTxn, attempt: Attempt, why: Refusal): Refusal {
   if (attempt.spans.length > 1 || txn.footprint.writes.isLarge)
     txn.aborting = txn.services.recovery.resolveAndForget(attempt, TS_ZERO);
   return why;
@@ -140,7 +156,7 @@ function areDistinct(list: readonly Participant[]): boolean {
   return list.length === 1 || new Set(list.map(({ range }) => range.rangeId)).size === list.length;
 }
 
-async function findRanges(txn: Txn, list: readonly Participant[]): Promise<Refusal> {
+async function findRanges(txn: AttemptingTxn, list: readonly Participant[]): Promise<Refusal> {
   reached('commit: the descriptor of a participant had to be fetched');
   for (const each of list)
     if (each.range.generation === 0)
@@ -148,7 +164,10 @@ async function findRanges(txn: Txn, list: readonly Participant[]): Promise<Refus
   return { ...rangeMoved(), reason: 'lookup' };
 }
 
-function isWritten({ footprint: { writes } }: Txn, { range, prepare }: Participant): boolean {
+function isWritten(
+  { footprint: { writes } }: AttemptingTxn,
+  { range, prepare }: Participant,
+): boolean {
   return writes.isLarge ? writes.touches(range) : prepare.writes.length > 0;
 }
 
@@ -157,14 +176,17 @@ function hasPrograms({ prepare }: Participant): boolean {
 }
 
 /** Deferred programs run only in a small one-phase commit, and only one participant can vote last. */
-function mayRunPrograms({ footprint, services }: Txn, list: readonly Participant[]): boolean {
+function mayRunPrograms(
+  { footprint, services }: AttemptingTxn,
+  list: readonly Participant[],
+): boolean {
   if (footprint.deferred.isEmpty) return true;
   if (footprint.writes.isLarge || footprint.fences.hasBumps) return false;
   if (list.length === 1) return true;
   return services.shortcuts['last-vote'] && list.filter(hasPrograms).length === 1;
 }
 
-function firstKeyOf({ footprint }: Txn, { range, prepare }: Participant): Key {
+function firstKeyOf({ footprint }: AttemptingTxn, { range, prepare }: Participant): Key {
   const first = prepare.writes[0]?.key ?? prepare.deferred[0]?.key ?? prepare.lockedKeys[0];
   if (first !== undefined) return first;
   for (const { key } of footprint.writes.iterate(range)) return key;

@@ -20,8 +20,9 @@ import type { PrepareRequest, RunRequest, Unrouted } from '../../protocol/reques
 import type { EarlyReply, LogPosition } from '../../protocol/replies.ts';
 import type { Deadline } from '../../transport/deadlines.ts';
 import { Deadlines } from '../../transport/deadlines.ts';
-import type { RangeRouter, SendOptions, SendResult } from '../routing/range-router.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
 import type { Trace } from '../../../base/trace.ts';
+import type { SendOptions, SendResult } from '../routing/range-sender.ts';
 
 /** How long a commit waits for this node's sync after an early reply. */
 const SYNC_TIMEOUT_MS = 250;

@@ -19,10 +19,20 @@ import { isPromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { tryPredicateReads } from '../reads/revalidation.ts';
-import type { Txn } from '../txn.ts';
 import { attemptCommit } from './attempt.ts';
 import type { AttemptPlan } from './participants.ts';
 import type { Refusal } from './vote.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { RevalidatingTxn } from '../reads/revalidation.ts';
+import type { AttemptingTxn } from './attempt.ts';
+
+type Txn = {
+  readonly footprint: Pick<Footprint, 'assumptions' | 'presumed' | 'unwrittenLocks'>;
+  mayBackdate(): boolean;
+} & TxnContext<'ids'> &
+  AttemptingTxn &
+  RevalidatingTxn;
 
 const TRANSIENT = new Set<Refusal['reason']>(['moved', 'lookup', 'blocked']);
 /** The limit for each reason. */

@@ -9,7 +9,22 @@ import { appended, filtered } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { PrepareRequest, RowLock, Unrouted } from '../../protocol/requests.ts';
 import { placeSpan } from '../routing/by-range.ts';
-import type { Txn } from '../txn.ts';
+import type { TxnContext, SnapshotView } from '../txn.ts';
+import type { ReadSet } from '../reads/read-set.ts';
+import type { WriteBuffer } from '../writes/write-buffer.ts';
+import type { TxnFences } from '../txn-fences.ts';
+import type { Grants } from '../locks/grants.ts';
+
+export type PreparingTxn = TxnContext<'router' | 'commits' | 'readLeases'> & {
+  readonly snapshot: SnapshotView;
+  readonly footprint: {
+    readonly reads: ReadSet;
+    readonly writes: WriteBuffer;
+    readonly fences: TxnFences;
+    readonly grants: Grants;
+    readonly assumptions: readonly { addTo(participants: Participants): void }[];
+  };
+};
 
 /** The lists of a prepare that grow item by item. */
 type Growing = 'writes' | 'reads' | 'lockedKeys' | 'fenceWrites' | 'deferred';
@@ -37,12 +52,12 @@ export interface AttemptPlan extends Pick<
 export class Participants {
   /** In key order. A span whose range the router does not know is listed with the id of a neighboring range. */
   list: Participant[] = [];
-  readonly #txn: Txn;
+  readonly #txn: PreparingTxn;
   readonly #plan: AttemptPlan;
   /** All participants but the first, which is usually the only one. */
   #others: Map<RangeDescriptor, Participant> | undefined;
 
-  constructor(txn: Txn, plan: AttemptPlan) {
+  constructor(txn: PreparingTxn, plan: AttemptPlan) {
     this.#txn = txn;
     this.#plan = plan;
     const { router } = txn.services;

@@ -6,10 +6,15 @@ import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer
 import type { StageRequest, Unrouted } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
-import type { Txn } from '../txn.ts';
 import type { Participant } from './participants.ts';
 import type { Refusal } from './vote.ts';
 import { aborted, rangeMoved } from './vote.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+
+export type StagingTxn = TxnContext<'env' | 'router' | 'bulkWindow'> & {
+  readonly footprint: Pick<Footprint, 'writes'>;
+};
 
 /** The maximum number of stage requests in flight. */
 const STAGING_MAX = 3;
@@ -20,7 +25,7 @@ const REJECTED = 'a range rejected part of the writes of this large transaction'
 
 /** Resolves to undefined if all writes are staged. */
 export async function stageWrites(
-  txn: Txn,
+  txn: StagingTxn,
   list: readonly Participant[],
 ): Promise<Refusal | undefined> {
   for (const participant of list) {
@@ -31,7 +36,10 @@ export async function stageWrites(
 }
 
 /** A range accepts parts only in order, so a part that arrives too early is resent. */
-async function stageParts(txn: Txn, { range, prepare }: Participant): Promise<Refusal | undefined> {
+async function stageParts(
+  txn: StagingTxn,
+  { range, prepare }: Participant,
+): Promise<Refusal | undefined> {
   const { router, env, bulkWindow } = txn.services;
   const { attemptId } = prepare;
   const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: txn.cancellation.meter };

@@ -13,13 +13,14 @@ import { TS_ZERO, TS_MAX, minTimestamp } from '../../../base/timestamp.ts';
 import { KvError, SchemaMismatch, LeaderChange } from '../../../base/kv/kv-errors.ts';
 import type { CommittedReply, PreparedReply, RefusedReply } from '../../protocol/replies.ts';
 import { MOVED_TOO_OFTEN } from '../routing/by-range.ts';
-import type { SendResult } from '../routing/range-router.ts';
 import { FIND_LEADER_MS } from '../routing/range-router.ts';
-import type { TxnServices } from '../txn-services.ts';
 import { LOCKS_LOST } from '../locks/grants.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
-import type { Txn } from '../txn.ts';
 import type { Participant } from './participants.ts';
+import type { TxnContext } from '../txn.ts';
+import type { SendResult } from '../routing/range-sender.ts';
+
+export type VotingTxn = TxnContext<'env' | 'router' | 'commits' | 'recovery'>;
 
 const RETRY_MS = 20;
 const RETRY_MAX_MS = 200;
@@ -92,7 +93,7 @@ export function mainRefusal(votes: readonly Vote[]): Refusal | undefined {
 
 /** The prepare is resent at once if a reply names another leader, and otherwise after a pause. */
 export async function requestVote(
-  { services, cancellation }: Txn,
+  { services, cancellation }: VotingTxn,
   { range, prepare }: Participant,
 ): Promise<Vote> {
   const { env, router, commits } = services;
@@ -113,7 +114,7 @@ export async function requestVote(
 }
 
 /** Returns undefined if the request was certainly not handled, and so may be resent. */
-export function voteOf(services: TxnServices, sent: SendResult): Vote | undefined {
+export function voteOf(services: VotingTxn['services'], sent: SendResult): Vote | undefined {
   if (sent.kind === 'unsent') return undefined;
   if (sent.kind === 'unknown') {
     if (isBroken('TXN-8')) return { kind: 'prepared', ts: TS_ZERO, isPublished: true };
@@ -140,7 +141,7 @@ export function voteOf(services: TxnServices, sent: SendResult): Vote | undefine
   }
 }
 
-function refusalOf({ router, recovery }: TxnServices, reply: RefusedReply): Refusal {
+function refusalOf({ router, recovery }: VotingTxn['services'], reply: RefusedReply): Refusal {
   switch (reply.reason) {
     case 'conflict': {
       const { changedKey: key, isBlocked, backdateTo, blockedBy } = reply;
@@ -172,7 +173,7 @@ function refusalOf({ router, recovery }: TxnServices, reply: RefusedReply): Refu
  * Throws `ambiguous` if the outcome cannot be determined.
  */
 export async function learnOutcome(
-  { recovery }: TxnServices,
+  { recovery }: VotingTxn['services'],
   attemptId: AttemptId,
   anchor: Key,
 ): Promise<Timestamp | undefined> {

@@ -31,6 +31,11 @@ import { LockClient, lockedReplyOf } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 
+type Services = Pick<
+  TxnServices,
+  'env' | 'ids' | 'router' | 'census' | 'deadlocks' | 'advisoryLocks'
+>;
+
 /** The pause before a retry, which gives the lock's owner time to restore its entry in the lock table. */
 const RETRY_MS = 100;
 /** How long the owner waits to restore its lock table entry. After a timeout, the next waiter prompts it again. */
@@ -41,7 +46,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   readonly #name: string;
   readonly #key: Key;
   readonly #options: AdvisoryLockOptions;
-  readonly #services: TxnServices;
+  readonly #services: Services;
   readonly #records: AdvisoryLockRecords;
   readonly #monitor: AdvisoryLockMonitor;
   readonly #grants: Grants;
@@ -52,7 +57,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   #isReleased = false;
 
   constructor(
-    services: TxnServices,
+    services: Services,
     records: AdvisoryLockRecords,
     name: string,
     options: AdvisoryLockOptions,

@@ -24,11 +24,24 @@ import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
 import { byRange, groupByRange, placeByKey, placeKey } from '../routing/by-range.ts';
-import type { TxnServices } from '../txn-services.ts';
-import type { Txn } from '../txn.ts';
 import type { WantedLocks } from './lock-client.ts';
 import type { TxnLocks } from './txn-locks.ts';
 import { ignoreNotAvailable } from './lock-client.ts';
+import type { TxnContext, SnapshotView } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { Values } from '../reads/known-rows.ts';
+
+type Txn = TxnContext<'shortcuts' | 'router' | 'contention'> & {
+  readonly snapshot: SnapshotView;
+  readonly footprint: Pick<
+    Footprint,
+    'reads' | 'writes' | 'grants' | 'assumptions' | 'mark' | 'lastMark'
+  >;
+  peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
+  /** Advances the snapshot to the present, and throws like `lock`. Without `isNeeded`, it may leave the snapshot. */
+  catchUp(isNeeded: boolean): Promise<void>;
+  mayCatchErrors(): boolean;
+};
 
 /** The limit on a transaction's constraint locks, unless a savepoint could catch the error. */
 const LOCKS_MAX = 256;
@@ -47,7 +60,7 @@ interface Unconfirmed extends RowLock {
 export class ConstraintLocks implements Assumptions {
   /** Whether COMMIT has had to wait for a lock that its statement did not wait for. */
   hasMissedWait = false;
-  readonly #services: TxnServices;
+  readonly #services: Txn['services'];
   readonly #txn: Txn;
   readonly #locks: TxnLocks;
   readonly #unconfirmed = new Map<Key, Unconfirmed>();

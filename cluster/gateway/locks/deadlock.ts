@@ -29,7 +29,11 @@ import type { WaitReport, Confirmation, SentReport } from '../../protocol/bodies
 import { findCycles, hasWaits } from './wait-graph.ts';
 import type { Grants } from './grants.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
-import type { TxnServices } from '../txn-services.ts';
+import type { IdSource } from '../id-source.ts';
+import type { LockCensus } from './lock-census.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
+import type { Transport } from '../../transport/transport.ts';
+import type { Env } from '../../../base/env/env.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
@@ -44,10 +48,15 @@ const CONFIRM_MS = 400;
 const CONFIRM_MEMBER_MS = 20;
 
 /** What a gateway needs to coordinate locks with the other gateways. */
-export type GatewayLockPorts = Pick<
-  TxnServices,
-  'env' | 'self' | 'router' | 'transport' | 'census' | 'peers' | 'ids'
->;
+export interface GatewayLockPorts {
+  readonly env: Env;
+  readonly self: NodeId;
+  readonly router: RangeRouter;
+  readonly transport: Transport;
+  readonly census: LockCensus;
+  readonly peers: () => readonly NodeId[];
+  readonly ids: IdSource;
+}
 
 export class DeadlockDetector {
   readonly #ports: GatewayLockPorts;

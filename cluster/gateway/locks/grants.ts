@@ -39,11 +39,17 @@ import { LeaderChange } from '../../../base/kv/kv-errors.ts';
 import { TABLES_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
 import { appended, filtered } from '../../../base/short-list.ts';
 import { byRange, placeSpan } from '../routing/by-range.ts';
-import type { SendOptions } from '../routing/range-router.ts';
 import type { LockGrant, LockRequest, UnlockRequest } from '../../protocol/requests.ts';
 import type { FenceUnlock, Unlocked } from './unlock.ts';
 import { unlock } from './unlock.ts';
-import type { TxnServices } from '../txn-services.ts';
+import type { LockCensus } from './lock-census.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
+import type { SendOptions } from '../routing/range-sender.ts';
+
+export interface GrantPorts {
+  readonly router: RangeRouter;
+  readonly census: LockCensus;
+}
 
 /**
  * The limit on the total key bytes of a transaction's row locks. Further rows get span locks. The limit is below what a
@@ -86,7 +92,7 @@ const NO_LOCKS: ReadonlyMap<Key, LockStrength> = new Map();
 export class Grants {
   readonly txnId: TxnId;
   readonly group: LockGroup | undefined;
-  readonly #services: TxnServices;
+  readonly #services: GrantPorts;
   #isInCensus = false;
   #grants = NO_GRANTS;
   /** The ranges that may hold locks of the transaction, and so need a release when it ends. */
@@ -108,7 +114,7 @@ export class Grants {
   /** Resolves when the leaders have handled the releases that are in flight. */
   #unlocking: Promise<void> | undefined;
 
-  constructor(services: TxnServices, txnId: TxnId, group: LockGroup | undefined) {
+  constructor(services: GrantPorts, txnId: TxnId, group: LockGroup | undefined) {
     this.#services = services;
     this.txnId = txnId;
     this.group = group;

@@ -12,18 +12,27 @@ import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { NodeId, RangeId, TxnId } from '../../../base/ids.ts';
 import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { RangeSender } from '../routing/range-sender.ts';
-import type { Grants } from './grants.ts';
 import type { CensusBody } from '../../protocol/bodies/locks.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
-import type { TxnServices } from '../txn-services.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
+import type { Transport } from '../../transport/transport.ts';
 
 /** The maximum number of transactions in one census message. The rest are checked once these have ended. */
 const TXNS_MAX = 1000;
 
-type CensusPorts = Pick<TxnServices, 'self' | 'router' | 'transport'> & {
+interface CensusPorts {
+  readonly self: NodeId;
+  readonly router: RangeRouter;
+  readonly transport: Transport;
   readonly sender: RangeSender;
-};
+}
+
+/** What the census needs of `Grants`. */
+interface Holder {
+  readonly group: LockGroup | undefined;
+  noteHeldAt(rangeId: number): void;
+}
 
 export class LockCensus {
   readonly #ports: CensusPorts;
@@ -31,7 +40,7 @@ export class LockCensus {
    * This gateway's transactions that may hold locks. The value is the transaction's `Grants`, or the `Cancellation` of
    * a statement that runs entirely at the leader.
    */
-  readonly #txns = new ChurnMap<TxnId, Grants | Cancellation>();
+  readonly #txns = new ChurnMap<TxnId, Holder | Cancellation>();
 
   constructor(ports: CensusPorts) {
     this.#ports = ports;
@@ -39,7 +48,7 @@ export class LockCensus {
   }
 
   /** Registers a transaction. Must be called before its first lock request is sent. */
-  enter(txnId: TxnId, owner: Grants | Cancellation): void {
+  enter(txnId: TxnId, owner: Holder | Cancellation): void {
     this.#txns.set(txnId, owner);
   }
 

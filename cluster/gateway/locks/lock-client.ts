@@ -11,12 +11,14 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { LockOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LockRequest, Unrouted } from '../../protocol/requests.ts';
+import type { LockRequest, Unrouted, LockGrant } from '../../protocol/requests.ts';
 import type { LockedReply, RangeReply } from '../../protocol/replies.ts';
 import type { WaitEnd } from './lock-waiters.ts';
 import type { Grants } from './grants.ts';
 import { withRemainingTimeout } from '../routing/range-router.ts';
-import type { Txn } from '../txn.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Values } from '../reads/known-rows.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 
 /**
  * The request timeout when there is no `lock_timeout`. It is the longest delay that a timer supports, so the wait is
@@ -27,7 +29,13 @@ const NO_TABLES: readonly number[] = [];
 const NO_KEYS: readonly Key[] = [];
 
 /** A transaction, or one acquisition of an advisory lock. */
-type LockOwner = Pick<Txn, 'services' | 'cancellation' | 'checkActive' | 'noteAborted'>;
+export type LockOwner = Pick<
+  TxnContext<'env' | 'router' | 'deadlocks'>,
+  'services' | 'cancellation' | 'checkActive'
+> & {
+  /** Records that the owner aborts because of another transaction. */
+  noteAborted(): void;
+};
 
 export interface WantedLocks {
   readonly keys: readonly Key[];
@@ -44,6 +52,19 @@ export interface WantedLocks {
    * (`LockRequest.isOpening`).
    */
   readonly opening?: Timestamp | undefined;
+}
+
+/** The steps of an ordinary lock request (`TxnLocks`), for the parts that lock in other ways. */
+export interface LockRequests {
+  request(range: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined>;
+  keepGrant(grant: LockGrant, range: RangeDescriptor): void;
+  onLocked(range: RangeDescriptor, reply: LockedReply): MaybePromise<void>;
+  keepRows(
+    keys: readonly Key[],
+    values: Values,
+    table: TableFence | undefined,
+    strength: LockStrength,
+  ): void;
 }
 
 export class LockClient {

@@ -12,11 +12,12 @@ import type { Clock } from '../../../base/env/env.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { BlockersRequest } from '../../protocol/requests.ts';
 import type { BlockersReply, LockWaits } from '../../protocol/replies.ts';
-import type { SendResult, RangeRouter } from '../routing/range-router.ts';
+import type { RangeRouter } from '../routing/range-router.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
 import type { Grants } from './grants.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
+import type { SendResult } from '../routing/range-sender.ts';
 
 /** The delay before a wait is first checked with the leader. Most waits end sooner, and cause no message. */
 const FIRST_CHECK_MS = 100;

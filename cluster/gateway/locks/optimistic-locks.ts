@@ -28,12 +28,24 @@ import type { Refusal } from '../commit/vote.ts';
 import type { TxnEnd } from '../contention-gate.ts';
 import type { RangeGroup } from '../routing/by-range.ts';
 import { groupByRange, placeByKey, atKey } from '../routing/by-range.ts';
-import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
-import type { Txn } from '../txn.ts';
-import type { TxnLocks } from './txn-locks.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { appended, filtered } from '../../../base/short-list.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
+import type { LockRequests } from './lock-client.ts';
+
+export type OptimisticTxn = TxnContext<
+  'self' | 'env' | 'shortcuts' | 'router' | 'replicas' | 'contention'
+> & {
+  readonly snapshot: Pick<TxnSnapshot, 'ts' | 'isPinned'>;
+  readonly footprint: Pick<Footprint, 'reads' | 'fences' | 'grants' | 'assumptions' | 'presumed'>;
+  /** The monotonic time at which the transaction began, and the contention tracker's `remoteWriterSightings` then. */
+  readonly beganMs: number;
+  readonly sightingsAtBegin: number;
+  mayCatchErrors(): boolean;
+};
 
 /** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
 const OPTIMISTIC_LOCKS_MAX = 256;
@@ -50,9 +62,9 @@ interface Unconfirmed extends RowLock {
 }
 
 export class OptimisticLocks implements Assumptions {
-  readonly #services: TxnServices;
-  readonly #txn: Txn;
-  readonly #locks: TxnLocks;
+  readonly #services: OptimisticTxn['services'];
+  readonly #txn: OptimisticTxn;
+  readonly #locks: LockRequests;
   /** In the order in which they were requested. */
   #unconfirmed: Map<Key, Unconfirmed> | undefined;
   /** The tables in which the transaction has requested implicit locks of either kind. */
@@ -65,7 +77,7 @@ export class OptimisticLocks implements Assumptions {
   #hasCast = false;
   #isStopped = false;
 
-  constructor(txn: Txn, locks: TxnLocks) {
+  constructor(txn: OptimisticTxn, locks: LockRequests) {
     txn.footprint.assumptions.push(this);
     this.#locks = locks;
     this.#services = txn.services;

@@ -27,7 +27,17 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { atKey } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { GatewayLockPorts } from './deadlock.ts';
-import type { Txn } from '../txn.ts';
+import type { Grants } from './grants.ts';
+
+interface Txn {
+  readonly txnId: TxnId;
+  readonly services: { readonly parentLocks: ParentLocks };
+  readonly footprint: { readonly grants: Grants };
+  checkActive(): void;
+  lockTable(tableId: number, options: LockOptions): Promise<void>;
+  /** Like `lockTable`, but changes neither the snapshot nor the read set. */
+  waitForTable(tableId: number, options: LockOptions): Promise<void>;
+}
 
 /** An announcement prevents probes for this long, unless it is confirmed. By then its request is in the queue. */
 const ANNOUNCED_MS = 2000;

@@ -15,12 +15,17 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { atKey } from '../routing/by-range.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
-import type { Txn } from '../txn.ts';
-import type { TxnLocks } from './txn-locks.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { LockRequests } from './lock-client.ts';
+
+type Txn = TxnContext<'router'> & {
+  readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants'>;
+};
 
 export async function lockFreeRows(
   txn: Txn,
-  locks: TxnLocks,
+  locks: LockRequests,
   keys: readonly Key[],
   table: TableFence | undefined,
   { strength, limit, accepts }: SkipLockedOptions,

@@ -3,8 +3,15 @@ import { must } from '../../../base/assert.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
 import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { byRange, placeSpan } from '../routing/by-range.ts';
-import type { Txn } from '../txn.ts';
 import type { TxnLocks } from './txn-locks.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
+
+type Txn = TxnContext<'router'> & {
+  readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned'>;
+  readonly footprint: Pick<Footprint, 'reads'>;
+};
 
 export class TableLocks {
   readonly #txn: Txn;

@@ -24,22 +24,42 @@ import type {
   LockOptions,
   LockedRow,
   TableFence,
+  KvTxn,
+  TxnStatement,
 } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant } from '../../protocol/requests.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
-import type { Opener } from '../reads/txn-snapshot.ts';
+import type { Opener, TxnSnapshot } from '../reads/txn-snapshot.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
-import type { Txn, Values } from '../txn.ts';
 import { keysWithUpcoming } from './lock-ahead.ts';
 import { OptimisticLocks } from './optimistic-locks.ts';
 import { lockFreeRows } from './skip-locked.ts';
-import type { WantedLocks } from './lock-client.ts';
+import type { WantedLocks, LockOwner, LockRequests } from './lock-client.ts';
 import { LockClient, lockedReplyOf, ignoreNotAvailable } from './lock-client.ts';
-import type { TxnServices } from '../txn-services.ts';
 import type { TxnEnd } from '../contention-gate.ts';
 import { type KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { Values } from '../reads/known-rows.ts';
+import type { FollowerReads } from '../reads/follower-reads.ts';
+import type { OptimisticTxn } from './optimistic-locks.ts';
+
+type Txn = TxnContext<'clock' | 'openingRounds'> &
+  LockOwner &
+  OptimisticTxn &
+  Pick<KvTxn, 'getMany'> & {
+    readonly snapshot: Pick<TxnSnapshot, 'read' | 'advance' | 'requireMovable'>;
+    readonly footprint: Pick<Footprint, 'writes' | 'rows' | 'deferred'>;
+    readonly followerReads: Pick<FollowerReads, 'isLocal' | 'openByRound' | 'openBesideLock'>;
+    readonly statement: TxnStatement | undefined;
+    readonly hasSeveralRanges: boolean;
+    waitCount: number;
+    peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
+    /** Returns the error for a snapshot that cannot advance, because a read has changed. */
+    movedError(changedKey: Key | undefined): KvError;
+  };
 
 /**
  * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
@@ -58,9 +78,9 @@ interface LockCall {
   rows: LockedRow[] | undefined;
 }
 
-export class TxnLocks {
+export class TxnLocks implements LockRequests {
   readonly optimistic: OptimisticLocks;
-  readonly #services: TxnServices;
+  readonly #services: Txn['services'];
   readonly #txn: Txn;
   readonly #client: LockClient;
   /** False once a request for the locks of several statements has been refused. */

@@ -18,7 +18,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import type { TableFence, KvMark } from '../../../base/kv/kv-txn.ts';
-import type { DeferrableProgram } from '../../../base/kv/row-programs.ts';
+import type { DeferrableProgram, RowTxn } from '../../../base/kv/row-programs.ts';
 import { must } from '../../../base/assert.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { spanContains } from '../../../base/span.ts';
@@ -26,7 +26,20 @@ import type { DeferredProgram } from '../../protocol/requests.ts';
 import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
-import type { Txn } from '../txn.ts';
+import type { TxnContext } from '../txn.ts';
+import type { ReadSet } from '../reads/read-set.ts';
+import type { WriteBuffer } from '../writes/write-buffer.ts';
+import type { TxnFences } from '../txn-fences.ts';
+
+export type DeferringTxn = TxnContext<'env' | 'router' | 'replicas' | 'contention'> &
+  RowTxn & {
+    readonly footprint: {
+      readonly reads: ReadSet;
+      readonly writes: WriteBuffer;
+      readonly fences: TxnFences;
+      mark(): KvMark;
+    };
+  };
 
 /**
  * Limits on the number of deferred programs per transaction, and on the size of each. They keep the commit request
@@ -51,13 +64,13 @@ interface Flushed {
 const NONE: readonly Deferred[] = [];
 
 export class DeferredPrograms implements Assumptions {
-  readonly #txn: Txn;
+  readonly #txn: DeferringTxn;
   #list = NONE;
   #flushed: Flushed[] | undefined;
   /** True during a flush, so that the programs' own reads and writes do not start another flush. */
   #isFlushing = false;
 
-  constructor(txn: Txn) {
+  constructor(txn: DeferringTxn) {
     this.#txn = txn;
   }
 

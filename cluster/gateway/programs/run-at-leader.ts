@@ -14,13 +14,27 @@ import { must } from '../../../base/assert.ts';
 import type { BoundProgram, ProgramCommit } from '../../../base/kv/row-programs.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { SendResult } from '../routing/range-router.ts';
 import type { RunRequest, Unrouted } from '../../protocol/requests.ts';
 import type { CommittedReply } from '../../protocol/replies.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { learnOutcome, voteOf } from '../commit/vote.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { SendResult } from '../routing/range-sender.ts';
+
+type Services = Pick<
+  TxnServices,
+  | 'self'
+  | 'env'
+  | 'ids'
+  | 'clock'
+  | 'router'
+  | 'commits'
+  | 'recovery'
+  | 'census'
+  | 'disks'
+  | 'bulkWindow'
+>;
 
 /** A statement whose `lock_timeout` is set higher than this runs as an ordinary transaction. */
 const LOCK_TIMEOUT_MAX_MS = 2000;
@@ -30,7 +44,7 @@ const LOCK_TIMEOUT_MAX_MS = 2000;
  * an ordinary transaction.
  */
 export function runAtLeader(
-  services: TxnServices,
+  services: Services,
   program: BoundProgram,
   signal: AbortSignal,
 ): MaybePromise<ProgramCommit | undefined> {
@@ -50,7 +64,7 @@ export function runAtLeader(
  * ones.
  */
 export function runAllAtLeader(
-  services: TxnServices,
+  services: Services,
   programs: readonly BoundProgram[],
   signal: AbortSignal,
 ): Promise<ProgramCommit | undefined>[] {
@@ -77,7 +91,7 @@ async function promised(
 }
 
 function attemptOf(
-  services: TxnServices,
+  services: Services,
   program: BoundProgram,
   signal: AbortSignal,
   after: AttemptId | undefined,
@@ -111,7 +125,7 @@ function attemptOf(
 }
 
 interface Attempt {
-  readonly services: TxnServices;
+  readonly services: Services;
   readonly program: BoundProgram;
   readonly descriptor: RangeDescriptor;
   readonly request: Unrouted<RunRequest>;
@@ -195,7 +209,7 @@ async function learn(attempt: Attempt): Promise<ProgramCommit | undefined> {
 
 /** Returns the range that contains all keys and spans of the program, if there is one. */
 export function rangeOf(
-  { router }: TxnServices,
+  { router }: Services,
   { keys, spans }: BoundProgram,
 ): RangeDescriptor | undefined {
   const range = router.find(must(keys[0]));

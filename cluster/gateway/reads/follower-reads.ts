@@ -12,7 +12,6 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { RangeId } from '../../../base/ids.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -22,34 +21,23 @@ import type { LogPosition, RangeReply, ReadReply } from '../../protocol/replies.
 import { isRead } from '../../protocol/replies.ts';
 import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
-import type { LockQueue } from '../../../base/kv/lock-queue.ts';
-import type { TxnServices } from '../txn-services.ts';
 import { meterRequest } from '../routing/metering.ts';
 import { TxnRounds } from './txn-rounds.ts';
-import type { KeyLease } from '../../../base/kv/key-lease.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
-import type { ReadingTxn } from '../reading-txn.ts';
 import { traceTables } from '../routing/request-events.ts';
+import type { TxnContext } from '../txn.ts';
 
-/** Access to this node's replicas, both leaders and followers. */
-export interface LocalReplicas {
-  readClosed(
-    range: RangeId,
-    request: SnapshotRead,
-    closedAt: ClosedAt,
-  ): MaybePromise<RangeReply> | undefined;
-  learnCommitted(range: RangeId, position: LogPosition): void;
-  /**
-   * Returns the newest value of the key that the local replica has applied, which may be stale. Returns undefined if
-   * there is no such row or no local replica.
-   */
-  newestLocal(range: RangeId, key: Key): Uint8Array | undefined;
-  hasNewerLocal(range: RangeId, key: Key, ts: Timestamp): boolean;
-  leads(range: RangeId): boolean;
-  leaseKeys(range: RangeId, keys: readonly Key[], onWanted: () => void): KeyLease | undefined;
-  /** Returns the lock queues of the ranges that this node leads. */
-  lockQueues(): readonly LockQueue[];
-}
+type Txn = TxnContext<
+  | 'self'
+  | 'env'
+  | 'hlc'
+  | 'clock'
+  | 'router'
+  | 'replicas'
+  | 'openingRounds'
+  | 'closedTimes'
+  | 'contention'
+>;
 
 interface ClosedPosition extends ClosedAt, LogPosition {
   readonly ts: Timestamp;
@@ -60,8 +48,8 @@ interface ClosedPosition extends ClosedAt, LogPosition {
 const FIRST_BYTES = 16 << 10;
 
 export class FollowerReads {
-  readonly #services: TxnServices;
-  readonly #txn: ReadingTxn;
+  readonly #services: Txn['services'];
+  readonly #txn: Txn;
   /** For each range, the log position at which its leader closed the snapshot. Created on first use. */
   #closedPositions: Map<RangeId, ClosedPosition> | undefined;
   /** The ranges whose remote leader has already received a scan from this transaction. */
@@ -77,7 +65,7 @@ export class FollowerReads {
   #rounds: TxnRounds | undefined;
   mayJoinFurtherRounds = true;
 
-  constructor(txn: ReadingTxn) {
+  constructor(txn: Txn) {
     this.#services = txn.services;
     this.#txn = txn;
   }

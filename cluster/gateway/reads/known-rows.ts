@@ -13,7 +13,9 @@ import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import { appended } from '../../../base/short-list.ts';
-import type { Values } from '../txn.ts';
+
+/** The values of some keys, with undefined for a key that has no row. */
+export type Values = readonly (Uint8Array | undefined)[];
 
 /** The limits on the rows that one transaction keeps. The oldest rows are dropped first. */
 const ROWS_MAX = 128;

@@ -6,7 +6,7 @@
 import { LruCache } from '../../../base/lru-cache.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { Values } from '../txn.ts';
+import type { Values } from './known-rows.ts';
 
 /** The heap memory of an entry apart from its key and value. */
 const ENTRY_BYTES = 160;

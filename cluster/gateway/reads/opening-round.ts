@@ -25,8 +25,14 @@ import type { RangeRouter } from '../routing/range-router.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import type { ReplyTimes } from './reply-times.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
-import type { OpeningRounds } from './gateway-rounds.ts';
 import type { Trace } from '../../../base/trace.ts';
+
+/** What a round needs of `OpeningRounds`. */
+interface RoundOwner {
+  readonly times: ReplyTimes;
+  seal(): Iterable<RangeId>;
+  noteRefused(range: RangeId): void;
+}
 
 /** The most ranges that transactions may add to one round. Further ranges are read at their leaders. */
 const NEEDED_RANGES_MAX = 64;
@@ -59,7 +65,7 @@ interface Closing {
 
 export class OpeningRound {
   readonly #ports: RoundPorts;
-  readonly #owner: OpeningRounds;
+  readonly #owner: RoundOwner;
   readonly #times: ReplyTimes;
   readonly #needed = new Set<RangeId>();
   readonly #forecasts = new Set<LeaderForecast>();
@@ -79,7 +85,7 @@ export class OpeningRound {
   /** Resolves when the requests have been sent. Undefined from then on. */
   #sent: Promise<void> | undefined;
 
-  constructor(ports: RoundPorts, owner: OpeningRounds) {
+  constructor(ports: RoundPorts, owner: RoundOwner) {
     this.#ports = ports;
     this.#owner = owner;
     this.#times = owner.times;

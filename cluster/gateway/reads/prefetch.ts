@@ -15,13 +15,21 @@ import { groupByRange, placeByKey } from '../routing/by-range.ts';
 import { byTable } from '../txn-fences.ts';
 import { KEPT_KEYS_MAX } from './known-rows.ts';
 import { getKeys } from './range-gets.ts';
-import type { ReadingTxn } from '../reading-txn.ts';
+import type { TxnContext, SnapshotView } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { FollowerReads } from './follower-reads.ts';
+import type { GettingTxn } from './range-gets.ts';
+
+type Txn = TxnContext<'self' | 'hlc' | 'openingRounds'> &
+  GettingTxn & {
+    readonly snapshot: SnapshotView;
+    readonly footprint: Pick<Footprint, 'writes' | 'fences' | 'rows'>;
+    readonly followerReads: Pick<FollowerReads, 'isLocal'>;
+    readonly hasSeveralRanges: boolean;
+  };
 
 /** Fetches the keys that no local replica can serve. Without a snapshot, it sends early reads (TXN-31). */
-export function prefetch(
-  txn: ReadingTxn,
-  wanted: () => readonly FencedKey[],
-): Promise<void> | undefined {
+export function prefetch(txn: Txn, wanted: () => readonly FencedKey[]): Promise<void> | undefined {
   const { services, footprint, followerReads } = txn;
   const { router, openingRounds, self } = services;
   const { ts } = txn.snapshot;
@@ -67,7 +75,7 @@ export function prefetch(
 
 /** Prefetches in the round trip of `work`, which takes the snapshot or some locks. */
 export function prefetchWhile<T>(
-  txn: ReadingTxn,
+  txn: Txn,
   wanted: () => readonly FencedKey[],
   work: () => MaybePromise<T>,
 ): MaybePromise<T> {

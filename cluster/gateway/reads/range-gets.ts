@@ -9,14 +9,19 @@ import { spanHasAll } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { GetRequest } from '../../protocol/requests.ts';
 import { PARALLEL_RANGES_MAX, byRange, placeKey } from '../routing/by-range.ts';
-import type { Values } from '../txn.ts';
-import type { ReadingTxn } from '../reading-txn.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Values } from './known-rows.ts';
+import type { FollowerReads } from './follower-reads.ts';
+
+export type GettingTxn = TxnContext<'env' | 'router' | 'readLeases'> & {
+  readonly followerReads: Pick<FollowerReads, 'send'>;
+};
 
 type RangeGets = Pick<GetRequest, 'ts' | 'fences' | 'isVersioned'>;
 
 /** Returns the values in the order of `keys`, with undefined for a key that has no row. */
 export function getKeys(
-  txn: ReadingTxn,
+  txn: GettingTxn,
   keys: readonly Key[],
   gets: RangeGets,
 ): MaybePromise<Values> {
@@ -29,7 +34,7 @@ export function getKeys(
 
 /** Returns undefined if the range has split or merged. */
 function getInRange(
-  txn: ReadingTxn,
+  txn: GettingTxn,
   range: RangeDescriptor,
   keys: readonly Key[],
   gets: RangeGets,
@@ -53,7 +58,7 @@ function getInRange(
 }
 
 async function getAcrossRanges(
-  txn: ReadingTxn,
+  txn: GettingTxn,
   keys: readonly Key[],
   gets: RangeGets,
 ): Promise<Values> {

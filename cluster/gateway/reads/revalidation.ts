@@ -4,9 +4,15 @@ import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { PARALLEL_RANGES_MAX, byRange, placeSpan } from '../routing/by-range.ts';
-import type { SendOptions } from '../routing/range-router.ts';
-import type { TxnServices } from '../txn-services.ts';
-import type { Txn } from '../txn.ts';
+import type { TxnContext, SnapshotView } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { SendOptions } from '../routing/range-sender.ts';
+
+export type RevalidatingTxn = TxnContext<'router' | 'readLeases' | 'shortcuts'> & {
+  readonly snapshot: SnapshotView;
+  readonly footprint: Pick<Footprint, 'reads' | 'grants'>;
+  readonly aborting: Promise<void> | undefined;
+};
 
 /** How often one validation is repeated with predicate reads. */
 const PREDICATE_ROUNDS_MAX = 16;
@@ -18,7 +24,7 @@ export interface Change {
 
 /** Returns undefined if nothing in the spans has changed between the timestamps `from` and `to`. */
 export async function revalidate(
-  txn: Pick<Txn, 'services' | 'sendOptions' | 'check'>,
+  txn: Pick<RevalidatingTxn, 'services' | 'sendOptions' | 'check'>,
   spans: readonly Span[],
   from: Timestamp,
   to: Timestamp,
@@ -43,7 +49,7 @@ export async function revalidate(
 
 /** Revalidates the read set. With a selection, it checks only those reads, and looks back from the snapshot. */
 export async function revalidateReads(
-  txn: Txn,
+  txn: RevalidatingTxn,
   from: Timestamp,
   to: Timestamp,
   selection?: ReadSelection,
@@ -64,7 +70,7 @@ export async function revalidateReads(
  * (TXN-20). Returns whether it did. The caller must then validate again.
  */
 export async function tryPredicateReads(
-  txn: Txn,
+  txn: RevalidatingTxn,
   key: Key | undefined,
   from = txn.snapshot.ts,
 ): Promise<boolean> {
@@ -81,7 +87,7 @@ export async function tryPredicateReads(
 
 /** Like `revalidate`, outside a transaction. Spans whose history has been collected count as changed. */
 export async function areSpansUnchanged(
-  services: TxnServices,
+  services: RevalidatingTxn['services'],
   spans: readonly Span[],
   from: Timestamp,
   to: Timestamp,

@@ -18,13 +18,23 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { ScanRequest, Unrouted, Write } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
-import type { NextRead, Reader } from '../reservations/txn-reservations.ts';
+import type { NextRead, Reader, TxnReservations } from '../reservations/txn-reservations.ts';
 import { atKey, unlessMoved } from '../routing/by-range.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
-import type { ReadingTxn } from '../reading-txn.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { TxnSnapshot } from './txn-snapshot.ts';
+import type { FollowerReads } from './follower-reads.ts';
+
+type Txn = TxnContext<'router'> & {
+  readonly snapshot: Pick<TxnSnapshot, 'read'>;
+  readonly footprint: Pick<Footprint, 'reads' | 'fences' | 'deferred'>;
+  readonly followerReads: Pick<FollowerReads, 'open' | 'send'>;
+  readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
+};
 
 const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;
@@ -34,7 +44,7 @@ const BATCH_GROWTH = 4;
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
 export class TxnCursor implements KvCursor {
-  readonly #txn: ReadingTxn;
+  readonly #txn: Txn;
   readonly #table: TableFence | undefined;
   readonly #filter: ReadFilter | undefined;
   readonly #reader: Reader | undefined;
@@ -51,7 +61,7 @@ export class TxnCursor implements KvCursor {
   readonly #ahead = new ReadAhead();
 
   constructor(
-    txn: ReadingTxn,
+    txn: Txn,
     span: Span,
     table: TableFence | undefined,
     options: ScanOptions,

@@ -12,7 +12,9 @@ import type { ClosedRange } from '../../protocol/bodies/opening-rounds.ts';
 import type { LeaderForecast } from './leader-forecast.ts';
 import type { OpeningRound } from './opening-round.ts';
 import type { OpeningRounds } from './gateway-rounds.ts';
-import type { ReadingTxn } from '../reading-txn.ts';
+import type { TxnContext } from '../txn.ts';
+
+type Txn = TxnContext<'self' | 'openingRounds'>;
 
 /** The most further rounds for one snapshot. Other ranges are then read at their leaders. */
 const FURTHER_ROUNDS_MAX = 8;
@@ -20,14 +22,14 @@ const FURTHER_ROUNDS_MAX = 8;
 export class TxnRounds {
   readonly forecast: LeaderForecast;
   readonly #all: OpeningRounds;
-  readonly #txn: ReadingTxn;
+  readonly #txn: Txn;
   /** The rounds that were joined for the snapshot `#ts`, newest first. */
   #rounds: OpeningRound[] = [];
   #ts = TS_ZERO;
   /** The ranges for which a further round was joined. */
   #missed: RangeId[] = [];
 
-  constructor(txn: ReadingTxn, firstRange: RangeId | undefined) {
+  constructor(txn: Txn, firstRange: RangeId | undefined) {
     this.#txn = txn;
     this.#all = txn.services.openingRounds;
     this.forecast = this.#all.forecastFor(firstRange);

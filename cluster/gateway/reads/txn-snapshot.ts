@@ -12,13 +12,20 @@ import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Admission, TxnEnd } from '../contention-gate.ts';
-import type { Txn } from '../txn.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
 import { meterRound } from '../routing/metering.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import type { Change } from './revalidation.ts';
+import type { Change, RevalidatingTxn } from './revalidation.ts';
 import { revalidate, revalidateReads } from './revalidation.ts';
 import { type Key, pointSpan } from '../../../base/span.ts';
+import type { TxnContext } from '../txn.ts';
+import type { FollowerReads } from './follower-reads.ts';
+
+type Txn = TxnContext<'env' | 'hlc' | 'clock' | 'snapshots' | 'contention' | 'gate'> &
+  RevalidatingTxn & {
+    readonly followerReads: Pick<FollowerReads, 'openByRound'>;
+    waitCount: number;
+  };
 
 /**
  * How long an exported snapshot stays protected after its transaction has ended. That gives the node of a transaction

@@ -36,13 +36,22 @@ import { isRead } from '../../protocol/replies.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
-import type { TxnServices } from '../txn-services.ts';
-import type { Values } from '../txn.ts';
 import type { TrackedRead } from './read-tracker.ts';
 import { ReadTracker } from './read-tracker.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { ReadingTxn } from '../reading-txn.ts';
+import type { TxnContext } from '../txn.ts';
+import type { Footprint } from '../footprint.ts';
+import type { Values } from '../reads/known-rows.ts';
+import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
+import type { FollowerReads } from '../reads/follower-reads.ts';
+
+type Txn = TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks'> & {
+  readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
+  readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
+  readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
+  waitCount: number;
+};
 
 /** The limits on a transaction's reservations, on the keys of each, and on the bytes of a key. */
 const RESERVATIONS_MAX = 192;
@@ -83,8 +92,8 @@ interface Held {
 
 export class TxnReservations {
   readonly tracker: ReadTracker;
-  readonly #services: TxnServices;
-  readonly #txn: ReadingTxn;
+  readonly #services: Txn['services'];
+  readonly #txn: Txn;
   #held: Held[] = [];
   /** The ranges that may have reservations of the transaction, each with the time when its leader last heard of it. */
   readonly #ranges = new Map<number, number>();
@@ -94,7 +103,7 @@ export class TxnReservations {
   #advisor: ReadAdvisor | undefined;
   #reportTimer: Timer | undefined;
 
-  constructor(txn: ReadingTxn) {
+  constructor(txn: Txn) {
     const { services } = txn;
     this.#services = services;
     this.#txn = txn;

@@ -16,7 +16,8 @@ import { spanContains } from '../../../base/span.ts';
 import { appended } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { DescribeReply, RangeReply } from '../../protocol/replies.ts';
-import type { RangeRouter, SendOptions } from './range-router.ts';
+import type { RangeRouter } from './range-router.ts';
+import type { SendOptions } from './range-sender.ts';
 
 /** How often one item is routed again. Each `moved` reply has brought a newer descriptor, so no pause is needed. */
 const MOVES_MAX = 200;

@@ -10,7 +10,6 @@
  * responsive time.
  */
 import { assert, must } from '../../../base/assert.ts';
-import type { Cancellation } from '../../../base/cancellation.ts';
 import type { NodeId, TxnId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
@@ -23,8 +22,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { RangeDirectory } from './range-directory.ts';
 import type { LockRequest, RangeRequest, Unrouted } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
-import type { RangeSender } from './range-sender.ts';
-import type { Meter } from '../../../base/meter.ts';
+import type { RangeSender, SendOptions, SendResult } from './range-sender.ts';
 import { waitsForLocks } from '../../protocol/request-traits.ts';
 import type { Trace } from '../../../base/trace.ts';
 
@@ -38,21 +36,6 @@ const LEADER_ANSWERS_MS = 1000;
 const SOLE_LEADER_RANGES_MAX = 16;
 const RETRY_MS = 20;
 const RETRY_MAX_MS = 200;
-
-export interface SendOptions {
-  readonly timeoutMs: number;
-  readonly cancellation?: Cancellation | undefined;
-  /** The meter to charge. Needed only if `cancellation` is not the statement's, which has its own meter. */
-  readonly meter?: Meter | undefined;
-}
-
-/** The result of sending a request once. */
-export type SendResult =
-  | { readonly kind: 'reply'; readonly reply: RangeReply }
-  /** The request was certainly not handled. */
-  | { readonly kind: 'unsent' }
-  /** No reply arrived, and the request may have been handled. */
-  | { readonly kind: 'unknown' };
 
 /** The router's sources of information besides the replies to its requests. */
 export interface RouterPorts {

@@ -13,7 +13,6 @@ import { Deadlines } from '../../transport/deadlines.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { TransportError } from '../../transport/transport.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { SendResult, SendOptions } from './range-router.ts';
 import type { RangeRequest } from '../../protocol/requests.ts';
 import type { RangeReply, TracedReply } from '../../protocol/replies.ts';
 import { meterRequest, meterRound } from './metering.ts';
@@ -24,6 +23,21 @@ import type { Trace } from '../../../base/trace.ts';
 import type { LeaderReport } from '../../protocol/bodies/traces.ts';
 import { traceReply, traceRequest } from './request-events.ts';
 import type { Meter } from '../../../base/meter.ts';
+
+export interface SendOptions {
+  readonly timeoutMs: number;
+  readonly cancellation?: Cancellation | undefined;
+  /** The meter to charge. Needed only if `cancellation` is not the statement's, which has its own meter. */
+  readonly meter?: Meter | undefined;
+}
+
+/** The result of sending a request once. */
+export type SendResult =
+  | { readonly kind: 'reply'; readonly reply: RangeReply }
+  /** The request was certainly not handled. */
+  | { readonly kind: 'unsent' }
+  /** No reply arrived, and the request may have been handled. */
+  | { readonly kind: 'unknown' };
 
 export interface LocalRanges {
   /** Returns the descriptors of the local replicas that overlap the span. */

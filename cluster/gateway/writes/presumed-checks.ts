@@ -6,7 +6,7 @@
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
-import type { TableFence, KvMark } from '../../../base/kv/kv-txn.ts';
+import type { TableFence, KvMark, KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { Presumption, Presumptions } from '../../../base/kv/presumptions.ts';
 import { existenceCheckOf, spanContains } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -16,13 +16,22 @@ import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
 import { byTable } from '../txn-fences.ts';
-import type { Txn } from '../txn.ts';
+import type { TxnContext, SnapshotView } from '../txn.ts';
+import type { Values } from '../reads/known-rows.ts';
+import type { WriteBuffer } from './write-buffer.ts';
+
+export type PresumingTxn = TxnContext<'self' | 'clock' | 'router' | 'commits' | 'nodes'> &
+  Pick<KvTxn, 'lock' | 'haveRows'> & {
+    readonly snapshot: SnapshotView;
+    readonly footprint: { readonly writes: WriteBuffer };
+    getStored(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
+  };
 
 /** Further checks are made by reading, so that the leader's synchronous step stays short. */
 const PRESUMED_MAX = 500;
 
 export class PresumedChecks implements Presumptions, Assumptions {
-  readonly #txn: Txn;
+  readonly #txn: PresumingTxn;
   #checks: Presumption[] = [];
   /** False after the first refusal, so that every presumed check precedes the ordinary ones of its kind. */
   #isOpen = true;
@@ -31,7 +40,7 @@ export class PresumedChecks implements Presumptions, Assumptions {
   /** Set for an attempt without a snapshot: the gateway's clock, and whether that has been gathered (TXN-1). */
   #clock: { readonly ts: Timestamp; readonly isGathered: boolean } | undefined;
 
-  constructor(txn: Txn) {
+  constructor(txn: PresumingTxn) {
     this.#txn = txn;
   }
 

@@ -23,7 +23,7 @@ import { Recovery } from '../../../cluster/gateway/commit/recovery.ts';
 import { RangeRouter } from '../../../cluster/gateway/routing/range-router.ts';
 import { RangeSender } from '../../../cluster/gateway/routing/range-sender.ts';
 import { SchemaInvalidations } from '../../../cluster/gateway/schema-invalidations.ts';
-import { IdSource } from '../../../cluster/gateway/txn-services.ts';
+import { IdSource } from '../../../cluster/gateway/id-source.ts';
 import type { RangeLocator } from '../../../cluster/membership/range-locator.ts';
 import type { MembershipManager } from '../../../cluster/membership/membership-manager.ts';
 import { isBootstrapVersion } from '../../../cluster/membership/membership-record.ts';

@@ -1,0 +1,28 @@
+/** Access to this node's replicas, both leaders and followers. */
+import type { RangeId } from '../../../base/ids.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Key } from '../../../base/span.ts';
+import type { KeyLease } from '../../../base/kv/key-lease.ts';
+import type { LockQueue } from '../../../base/kv/lock-queue.ts';
+import type { RangeReply, LogPosition } from '../../protocol/replies.ts';
+import type { SnapshotRead, ClosedAt } from '../../replica/closed-read.ts';
+
+export interface LocalReplicas {
+  readClosed(
+    range: RangeId,
+    request: SnapshotRead,
+    closedAt: ClosedAt,
+  ): MaybePromise<RangeReply> | undefined;
+  learnCommitted(range: RangeId, position: LogPosition): void;
+  /**
+   * Returns the newest value of the key that the local replica has applied, which may be stale. Returns undefined if
+   * there is no such row or no local replica.
+   */
+  newestLocal(range: RangeId, key: Key): Uint8Array | undefined;
+  hasNewerLocal(range: RangeId, key: Key, ts: Timestamp): boolean;
+  leads(range: RangeId): boolean;
+  leaseKeys(range: RangeId, keys: readonly Key[], onWanted: () => void): KeyLease | undefined;
+  /** Returns the lock queues of the ranges that this node leads. */
+  lockQueues(): readonly LockQueue[];
+}
