@@ -24,8 +24,9 @@ import { checkSimulated } from '../sql-checker/simulated.ts';
 import { DetectionRates, searchesFor } from './mutant-searches.ts';
 import { Watchdog } from './watchdog.ts';
 import { checkPatterns } from '../sql-checker/patterns/simulated.ts';
+import { checkProgress, reportOf as progressReportOf } from '../progress/checker.ts';
 
-type Part = 'sql' | 'patterns' | 'simulator' | 'services' | 'mutants' | 'postgres';
+type Part = 'sql' | 'patterns' | 'progress' | 'simulator' | 'services' | 'mutants' | 'postgres';
 
 interface Flags {
   readonly minutes: number;
@@ -68,9 +69,9 @@ const flags = new Command('npm run soak --')
       '--only <part>',
       'run one part; "services" is the simulator with backups, coordination, replication and ' +
         'online rewrites in every seed, "mutants" measures how often a broken rule is detected, ' +
-        '"patterns" plays schedules of application patterns, ' +
+        '"patterns" plays schedules of application patterns, "progress" checks waits and retries, ' +
         'and "postgres" is the SQL checker with real processes',
-    ).choices(['sql', 'patterns', 'simulator', 'services', 'mutants', 'postgres']),
+    ).choices(['sql', 'patterns', 'progress', 'simulator', 'services', 'mutants', 'postgres']),
   )
   .option('--seed <n>', 'run only this seed', (text) => Math.ceil(positive(SEED_MAX)(text)))
   .addOption(
@@ -101,6 +102,7 @@ const PARTS: Readonly<Record<Part, (seed: number) => Promise<string | undefined>
   sql: (seed) => checkSimulated({ seed, theme, broken }, coverage),
   patterns: async (seed) =>
     (await withBroken(broken, () => checkPatterns({ seed, schedules: PATTERN_SCHEDULES }))).failure,
+  progress: async (seed) => progressReportOf(await withBroken(broken, () => checkProgress(seed))),
   postgres: (seed) => checkProcesses({ seed, theme, rounds: PROCESS_ROUNDS }, coverage),
   simulator: (seed) => runSimulator({ seed, minutes: SIMULATOR_MINUTES }),
   mutants: (seed) => detections.run(seed),

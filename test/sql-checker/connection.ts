@@ -23,7 +23,7 @@ export interface Response {
   readonly notices: string[];
   /** A response has either a command tag or an error. */
   tag?: string;
-  error?: { readonly code: string; readonly message: string };
+  error?: { readonly code: string; readonly message: string; readonly detail?: string | undefined };
 }
 
 /** The responses to one Query, or to the messages up to one Sync. */
@@ -97,7 +97,7 @@ export class Connection {
       text: string;
       status: string;
     };
-    const { severity, code = '', message: words } = message as unknown as DatabaseError;
+    const { severity, code = '', message: words, detail } = message as unknown as DatabaseError;
     const [reply] = this.#awaited;
     if (reply === undefined) return;
     if (message.name === 'dataRow') this.#response.rows.push(fields);
@@ -108,7 +108,7 @@ export class Connection {
     else if (message.name === 'error') {
       // A fatal error does not say whether a commit in progress took effect, just like a lost connection.
       if (severity === 'FATAL' && code !== 'XX000') this.close();
-      else this.#finish(reply, { error: { code, message: words } });
+      else this.#finish(reply, { error: { code, message: words, detail } });
     } else if (message.name === 'readyForQuery') {
       reply.status = status;
       this.#awaited.shift();

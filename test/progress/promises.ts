@@ -1,0 +1,222 @@
+/**
+ * Judges a history by the five promises of progress. It uses only what clients can observe, and knows no mechanism.
+ * Every exception here must be one that the manual states.
+ */
+import type { Application } from './application.ts';
+import { TRIES_MAX } from './client.ts';
+import type { Attempt, History, Interval, Request, Resource, Transaction } from './history.ts';
+import {
+  NO_REPLY,
+  RUNS_MAX,
+  SLOW_MS,
+  failureOf,
+  isRerun,
+  lengthOf,
+  longestGapMs,
+  overlaps,
+} from './history.ts';
+
+export type Promised =
+  | 'a statement finishes'
+  | 'only conflicts wait'
+  | 'every wait ends'
+  | 'every wait is visible'
+  | 'a set mode holds'
+  | 'the results are right';
+
+export interface Violation {
+  readonly promise: Promised;
+  readonly problem: string;
+  readonly attempt?: Attempt;
+}
+
+/** The default of `reservation_timeout`. */
+const IDLE_MS = 1000;
+const CYCLE_MS = 1000;
+/** A remedy for a whole table may last this long after most of its transactions have conflicted. */
+const REMEDY_SECONDS = 3;
+
+export class Judge {
+  readonly #history: History;
+  readonly #mode: Application['mode'];
+
+  constructor(history: History, mode: Application['mode']) {
+    this.#history = history;
+    this.#mode = mode;
+  }
+
+  *violations(): Iterable<Violation> {
+    for (const attempt of this.#history.attempts) {
+      const found = [...this.#checkFailure(attempt), ...this.#checkRuns(attempt)];
+      for (const request of attempt.requests.filter((each) => lengthOf(each) > ownMs(attempt))) {
+        found.push(
+          ...this.#checkCause(attempt, request),
+          ...this.#checkCycles(attempt, request),
+          ...checkVisibility(attempt, request),
+        );
+      }
+      for (const violation of found) yield { ...violation, attempt };
+    }
+  }
+
+  *#checkFailure(attempt: Attempt): Iterable<Violation> {
+    const request = failureOf(attempt);
+    if (request?.error === undefined) return;
+    const { code, message } = request.error;
+    const tries = [...attempt.earlier, attempt];
+    if (code === NO_REPLY || code === '55P03')
+      yield { promise: 'every wait ends', problem: 'only a timeout ended a wait' };
+    else if (code !== '40001' && code !== '40P01')
+      yield { promise: 'the results are right', problem: `unexpected error: ${message}` };
+    else if (tries.length === TRIES_MAX)
+      yield { promise: 'a statement finishes', problem: 'the retry loop gave up' };
+    else if (this.#isExcused(attempt)) return;
+    else if (this.#rivalsOf(attempt).length === 0)
+      yield { promise: 'only conflicts wait', problem: `${code} without a conflict` };
+    else if (code === '40P01') return;
+    else if (request === firstStatementOf(attempt))
+      yield { promise: 'a statement finishes', problem: 'a first statement got 40001' };
+    else if (
+      tries.filter((each) => failureOf(each)?.error?.code === code && !this.#isExcused(each))
+        .length === RUNS_MAX
+    )
+      yield { promise: 'a statement finishes', problem: `a block got 40001 in ${RUNS_MAX} tries` };
+  }
+
+  *#checkRuns(attempt: Attempt): Iterable<Violation> {
+    const untilMs = (firstStatementOf(attempt)?.endMs ?? 0) - attempt.startMs;
+    const reruns =
+      attempt.trace?.filter((event) => isRerun(event) && event.startMs < untilMs) ?? [];
+    if (reruns.length >= RUNS_MAX && !this.#isExcused(attempt))
+      yield {
+        promise: 'a statement finishes',
+        problem: `a statement ran ${reruns.length + 1} times`,
+      };
+  }
+
+  /** At every moment of a wait, a transaction that justifies it must be open. */
+  *#checkCause(attempt: Attempt, request: Request): Iterable<Violation> {
+    const rivals = this.#rivalsOf(attempt);
+    const waitsBeyond = (causes: readonly Interval[]): boolean =>
+      longestGapMs(request, [...causes, ...this.#history.rangeChanges]) > ownMs(attempt);
+    const waited = `waited for ${Math.round(lengthOf(request))} ms`;
+    if (waitsBeyond(rivals) && !this.#mayCoverTable(request))
+      yield { promise: 'only conflicts wait', problem: `a request ${waited} without a conflict` };
+    if (this.#mode !== 'optimistic' && this.#mode !== 'locking') return;
+    // A repeated block protects its reads in every mode, and a read after a write can wait for that write's lock.
+    const soFar = attempt.requests.slice(0, attempt.requests.indexOf(request) + 1);
+    if (attempt.earlier.length > 0 || !soFar.every(isPlainRead)) return;
+    if (waitsBeyond(rivals.filter(({ transaction }) => transaction.locksTable === true)))
+      yield { promise: 'a set mode holds', problem: `a plain read ${waited}` };
+  }
+
+  *#checkCycles({ pid }: Attempt, request: Request): Iterable<Violation> {
+    for (const { atMs: fromMs } of request.sightings) {
+      const toMs = request.sightings.find(({ atMs }) => atMs > fromMs + CYCLE_MS)?.atMs;
+      if (toMs === undefined) return;
+      const reached = new Set(this.#steadyBlockers(pid, fromMs, toMs));
+      for (const other of reached)
+        for (const next of this.#steadyBlockers(other, fromMs, toMs)) reached.add(next);
+      if (!reached.has(pid)) continue;
+      yield {
+        promise: 'every wait ends',
+        problem: 'a cycle of waits lasted for more than a second',
+      };
+      return;
+    }
+  }
+
+  /** Returns the sessions that blocked one request of a session during the whole time. */
+  #steadyBlockers(pid: number, fromMs: number, toMs: number): number[] {
+    const request = this.#history.attempts
+      .flatMap((attempt) => (attempt.pid === pid ? attempt.requests : []))
+      .find(({ startMs, endMs }) => startMs < fromMs && endMs > toMs);
+    const seen = request?.sightings.filter(({ atMs }) => atMs >= fromMs && atMs <= toMs) ?? [];
+    return (
+      seen[0]?.blockers.filter((other) => seen.every(({ blockers }) => blockers.includes(other))) ??
+      []
+    );
+  }
+
+  /** Returns the concurrent attempts for which this one may wait. */
+  #rivalsOf(attempt: Attempt): Attempt[] {
+    return this.#history.attempts.filter(
+      (other) =>
+        other.pid !== attempt.pid &&
+        overlaps(other, attempt) &&
+        (this.#mode === 'serial' || mayWaitFor(attempt.transaction, other.transaction)),
+    );
+  }
+
+  /** A leader change can abort a transaction, and so can a client that idles beyond its timeout. */
+  #isExcused(attempt: Attempt): boolean {
+    if (failureOf(attempt)?.error?.message.endsWith('a leader change or timeout') === true)
+      return this.#history.rangeChanges.some((change) => overlaps(change, attempt));
+    return [attempt, ...this.#rivalsOf(attempt)].some(
+      (each) => longestGapMs(each, each.requests) >= IDLE_MS,
+    );
+  }
+
+  /** Returns whether most transactions on the accounts had a conflict, in one of the seconds before a request. */
+  #mayCoverTable({ startMs }: Request): boolean {
+    if (this.#mode !== 'auto') return false;
+    return Array.from({ length: REMEDY_SECONDS }, (_, i) => startMs - 1000 * i).some((endMs) => {
+      const all = this.#history.attempts.filter(
+        (each) =>
+          overlaps(each, { startMs: endMs - 1000, endMs }) &&
+          each.transaction.uses.some((used) => isShared(used, 'account')),
+      );
+      return all.filter((each) => this.#rivalsOf(each).length > 0).length > all.length / 2;
+    });
+  }
+}
+
+function* checkVisibility(attempt: Attempt, request: Request): Iterable<Violation> {
+  const promise = 'every wait is visible';
+  // One sighting can fall between two waits of a request, so only a series of them counts.
+  let unseenFromMs = Infinity;
+  for (const { atMs, wait, blockers } of request.sightings) {
+    unseenFromMs =
+      wait === undefined || blockers.length === 0 ? Math.min(unseenFromMs, atMs) : Infinity;
+    if (atMs - unseenFromMs <= ownMs(attempt)) continue;
+    yield {
+      promise,
+      problem:
+        wait === undefined ? 'pg_stat_activity shows no wait' : 'pg_blocking_pids() is empty',
+    };
+    break;
+  }
+  const traced = attempt.trace
+    ?.filter(({ name }) => name.endsWith(' wait'))
+    .map(({ startMs, durationMs }) => ({
+      startMs: attempt.startMs + startMs,
+      endMs: attempt.startMs + startMs + durationMs,
+    }));
+  if (traced !== undefined && longestGapMs(request, traced) > ownMs(attempt) + SLOW_MS)
+    yield { promise, problem: 'the trace omits a wait' };
+}
+
+/** The longest time that a request can take without waiting. */
+function ownMs({ transaction }: Attempt): number {
+  return SLOW_MS + RUNS_MAX * (transaction.workMs ?? 0);
+}
+
+function firstStatementOf({ transaction, requests }: Attempt): Request | undefined {
+  return requests[transaction.isBlock ? 1 : 0];
+}
+
+function isPlainRead({ text }: Request): boolean {
+  return text === 'BEGIN' || (/^SELECT .* FROM /.test(text) && !text.includes(' FOR '));
+}
+
+function mayWaitFor(waiter: Transaction, holder: Transaction): boolean {
+  // As in PostgreSQL, a table lock and any reader of its table may wait for each other.
+  const hasTableLock = waiter.locksTable === true || holder.locksTable === true;
+  const usedBy = ({ uses, scans }: Transaction): readonly Resource[] =>
+    hasTableLock && scans !== undefined ? [...uses, scans] : uses;
+  return usedBy(waiter).some((a) => usedBy(holder).some((b) => isShared(a, b)));
+}
+
+function isShared(a: Resource, b: Resource): boolean {
+  return a === b || a.startsWith(`${b}:`) || b.startsWith(`${a}:`);
+}
