@@ -45,11 +45,13 @@ import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
 import type { WriteBuffer } from './writes/write-buffer.ts';
 import type { Values } from './reads/known-rows.ts';
 import type { SendOptions } from './routing/range-sender.ts';
+import { AccessExecutor } from './access/access-executor.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
   readonly services: TxnServices;
   readonly options: BeginOptions;
+  readonly access: AccessExecutor = new AccessExecutor(this);
   readonly followerReads: FollowerReads;
   abstract readonly footprint: Footprint;
   abstract readonly snapshot: TxnSnapshot;
@@ -312,10 +314,9 @@ export abstract class ReadingTxn {
 
   /** Reads only the keys that are not known. If they lie in several ranges, they share the snapshot's round trip. */
   #valuesOfSeveral(keys: readonly Key[], table: TableFence): MaybePromise<Values> {
-    const { snapshot, footprint, followerReads } = this;
+    const { snapshot, footprint, access } = this;
     const first = this.services.router.find(must(keys[0]));
-    const open = (): MaybePromise<Timestamp> =>
-      snapshot.read(() => followerReads.openByRound(first));
+    const open = (): MaybePromise<Timestamp> => snapshot.read(() => access.open(first));
     const opening =
       snapshot.ts === undefined && !spanHasAll(first, keys)
         ? prefetchWhile(this, () => keys.map((key) => ({ key, table })), open)
@@ -362,7 +363,7 @@ export abstract class ReadingTxn {
     const [first] = keys;
     if (first === undefined) return undefined;
     const range = this.services.router.find(first);
-    if (!spanHasAll(range, keys)) return this.followerReads.openByRound(range);
+    if (!spanHasAll(range, keys)) return this.access.open(range);
     const request = {
       kind: 'get',
       keys,

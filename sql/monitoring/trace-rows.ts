@@ -29,6 +29,8 @@ export function traceRows(ctx: TraceContext, isSeen: (role: number) => boolean):
   const isPlaceShown = placeVisibility(ctx, last.trace);
   const firstMs = events[0]?.startMs ?? 0;
   const rows = events
+    // The reason for a plan says where a range is.
+    .filter((event) => event.name !== 'plan' || isPlaceShown(event))
     .toSorted((a, b) => a.startMs - b.startMs)
     .map((event, i): SystemRow => {
       const { name, startMs, durationMs, node = gateway, rangeId, detail } = event;

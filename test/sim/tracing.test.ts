@@ -59,6 +59,10 @@ it('shows opening rounds and follower reads', async () => {
   const { run, of, gateway } = await start();
   await run('SELECT * FROM t', 'SELECT * FROM t');
   expect(await of('opening round')).toMatch(/^ok/);
+  expect(await of('plan')).toContain(
+    'snapshot by opening round, wait for closing: a local replica',
+  );
+  expect(await of('plan')).toContain('read at replica: the range is closed at the snapshot');
   expect(await of('follower read', 'node_id')).toBe(`${gateway} ${gateway}`);
 });
 
@@ -189,6 +193,7 @@ it.each([
   expect(await places()).toMatch(/^[1-9]\d* [1-9]/);
   expect(await run(text)).toMatch(/^[A-Z]/);
   expect(await places()).toBe('0 0');
+  expect(await of('plan')).toBe('');
   expect(await of('.*')).not.toMatch(/pick FROM|SET pick|200/);
   await run('RESET ROLE');
   expect(await places()).toMatch(/^[1-9]/);

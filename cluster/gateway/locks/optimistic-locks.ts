@@ -132,15 +132,15 @@ export class OptimisticLocks implements Assumptions {
     return env.clock.monotonicMs() - beganMs <= OPTIMISTIC_AGE_MAX_MS;
   }
 
-  /** Returns whether these keys of the table may get optimistic locks. */
-  mayAdd(keys: readonly Key[], tableId: number, options: LockOptions): boolean {
+  /** Returns whether these keys may get optimistic locks, in a table whose mode allows them. */
+  mayAdd(keys: readonly Key[], options: LockOptions): boolean {
     const { grants } = this.#txn.footprint;
     // A session with a `lock_timeout` expects the error from the statement that would wait.
     if (options.wait !== 'block' || options.timeoutMs > 0) return false;
     // Likewise, a client that wraps a write in a savepoint expects a duplicate key to fail that statement.
     if ((options.isClaim === true || options.isUpsert === true) && this.#txn.mayCatchErrors())
       return false;
-    if (!this.#services.contention.locksOptimistically(tableId) || !this.isAllowed) return false;
+    if (!this.isAllowed) return false;
     if ((this.#unconfirmed?.size ?? 0) + keys.length > OPTIMISTIC_LOCKS_MAX) return false;
     // Releasing an optimistic lock must not release one that the transaction already had.
     const isUpgrade = (key: Key): boolean =>

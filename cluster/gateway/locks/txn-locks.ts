@@ -7,7 +7,6 @@
  * - TXN-31: the first lock request can also travel beside the opening round.
  * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
  */
-import type { NodeId } from '../../../base/ids.ts';
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -15,9 +14,16 @@ import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
-import { coveringSpan, spanContains, spanCovers, spanHasAll } from '../../../base/span.ts';
+import {
+  coveringSpan,
+  spanContains,
+  spanCovers,
+  spanHasAll,
+  KEY_MAX,
+  KEY_MIN,
+} from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { maxTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
+import { TS_ZERO } from '../../../base/timestamp.ts';
 import type {
   SkipLockedOptions,
   SkipLockedResult,
@@ -26,6 +32,7 @@ import type {
   TableFence,
   KvTxn,
   TxnStatement,
+  FencedKey,
 } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -45,6 +52,9 @@ import type { Footprint } from '../footprint.ts';
 import type { Values } from '../reads/known-rows.ts';
 import type { FollowerReads } from '../reads/follower-reads.ts';
 import type { OptimisticTxn } from './optimistic-locks.ts';
+import type { AccessExecutor } from '../access/access-executor.ts';
+import type { AccessPlan, WriteAccess } from '../access/access-plan.ts';
+import type { FirstReply } from '../access/validity.ts';
 
 type Txn = TxnContext<'clock' | 'openingRounds'> &
   LockOwner &
@@ -52,9 +62,9 @@ type Txn = TxnContext<'clock' | 'openingRounds'> &
   Pick<KvTxn, 'getMany'> & {
     readonly snapshot: Pick<TxnSnapshot, 'read' | 'advance' | 'requireMovable'>;
     readonly footprint: Pick<Footprint, 'writes' | 'rows' | 'deferred'>;
-    readonly followerReads: Pick<FollowerReads, 'isLocal' | 'openByRound' | 'openBesideLock'>;
+    readonly followerReads: Pick<FollowerReads, 'isLocal'>;
+    readonly access: AccessExecutor;
     readonly statement: TxnStatement | undefined;
-    readonly hasSeveralRanges: boolean;
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
     /** Returns the error for a snapshot that cannot advance, because a read has changed. */
@@ -111,10 +121,12 @@ export class TxnLocks implements LockRequests {
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
     if (isPromise(sharing)) return sharing.then(() => this.lock(keys, table, options));
     this.#txn.footprint.reads.addTable(table.tableId);
-    if (!isImplicit || options.inSpans === true || !this.#isOptimistic(call, table))
+    if (!isImplicit || options.inSpans === true || keys.length === 0)
       return this.#confirmAndLock(call);
+    const plan = this.#planWrite(call, table);
+    if (plan.readsAt === 'leader') return this.#confirmAndLock(call);
     const values =
-      this.#txn.snapshot.ts === undefined
+      plan.waitsFor === 'locks'
         ? this.#lockWhileOpening(call, table)
         : this.#lockOptimistically(call, table);
     return thenMaybe(values, (found) =>
@@ -124,38 +136,50 @@ export class TxnLocks implements LockRequests {
 
   /* ---------- optimistic locks (TXN-34) ---------- */
 
-  /** Returns whether optimistic locks are allowed for the keys, and would save a round trip. */
-  #isOptimistic({ keys, wanted, options }: LockCall, table: TableFence): boolean {
-    const { router, self } = this.#services;
-    const { snapshot, footprint, followerReads } = this.#txn;
-    const [first] = keys;
-    if (first === undefined) return false;
-    if (this.optimistic.hasAll(keys, options.strength)) return true;
-    const range = router.find(first);
+  #planWrite({ keys, wanted, options }: LockCall, table: TableFence): AccessPlan {
+    const { self, router, clock, contention, openingRounds } = this.#services;
+    const {
+      snapshot: { ts },
+      footprint,
+      followerReads,
+    } = this.#txn;
+    const { optimistic } = this;
+    const { tableId } = table;
+    const range = router.find(keys[0] as Key);
     const leader = router.leaderOf(range.rangeId);
-    const isOneRange = spanHasAll(range, wanted);
-    const mustConfirm = this.optimistic.mustPrecede(keys, options.isClaim === true);
-    if (leader === undefined || (leader === self && isOneRange && !mustConfirm)) return false;
-    if (
-      snapshot.ts === undefined &&
-      this.#isPlainGatherEnough(leader, table.tableId, wanted.length)
-    )
-      return false;
-    if (!this.optimistic.mayAdd(keys, table.tableId, options)) return false;
-    if (snapshot.ts === undefined || mustConfirm || !isOneRange) return true;
-    if (options.ignoresValues === true) return true;
-    return (
-      followerReads.isLocal(range, snapshot.ts) ||
-      footprint.rows.find(keys, table, snapshot.ts) !== undefined
-    );
-  }
-
-  /** Returns whether the first lock request can double as the gather, and will probably be the only read. */
-  #isPlainGatherEnough(leader: NodeId, tableId: number, keyCount: number): boolean {
-    const { clock, openingRounds } = this.#services;
-    if (this.#txn.hasSeveralRanges || !clock.isMajorityWith(leader)) return false;
-    this.#first = { tableId, keyCount };
-    return !openingRounds.forecasts.expectsReadsAfterLock(tableId);
+    const isInOneRange = spanHasAll(range, wanted);
+    const earlierLocks = !optimistic.mustPrecede(keys, options.isClaim === true)
+      ? 'none'
+      : optimistic.hasAll(keys, options.strength)
+        ? 'same'
+        : 'unconfirmed';
+    const isRemote = leader !== undefined && leader !== self;
+    const isModeOptimistic = contention.locksOptimistically(tableId);
+    const mayBeOptimistic = isModeOptimistic && optimistic.mayAdd(keys, options);
+    // `isLocal` tells the forecast that the range is read, so it is asked only where the rows could be read here.
+    const mayReadHere = mayBeOptimistic && isRemote && isInOneRange && earlierLocks === 'none';
+    const access: WriteAccess = {
+      kind: 'write',
+      leader: isRemote ? 'remote' : leader === self ? 'here' : 'unknown',
+      isOnlyRange: range.start === KEY_MIN && range.end === KEY_MAX,
+      isMajority: ts === undefined && isRemote && clock.isMajorityWith(leader),
+      expectsReadsAfterLock:
+        ts === undefined && openingRounds.forecasts.expectsReadsAfterLock(tableId),
+      hasSnapshot: ts !== undefined,
+      isModeOptimistic,
+      mayBeOptimistic,
+      earlierLocks,
+      isInOneRange,
+      needsLeader:
+        mayReadHere &&
+        ts !== undefined &&
+        options.ignoresValues !== true &&
+        !followerReads.isLocal(range, ts) &&
+        footprint.rows.find(keys, table, ts) === undefined,
+    };
+    const plan = this.#txn.access.plan(access, range.rangeId);
+    if (plan.trains === 'first lock') this.#first = { tableId, keyCount: wanted.length };
+    return plan;
   }
 
   noteEnd(outcome: TxnEnd): void {
@@ -226,10 +250,9 @@ export class TxnLocks implements LockRequests {
 
   /** Locks the keys, and takes the snapshot if there is none yet. */
   #lockFirst(call: LockCall): MaybePromise<LockedRow[]> {
-    const { snapshot, followerReads } = this.#txn;
+    const { snapshot, access } = this.#txn;
     if (snapshot.ts !== undefined) return this.#lock(call);
-    const open: Opener = () =>
-      thenMaybe(this.#openByLock(call), (ts) => ts ?? followerReads.openByRound());
+    const open: Opener = () => thenMaybe(this.#openByLock(call), (ts) => ts ?? access.open());
     // If the reply is not valid at the snapshot, the request is repeated. Any locks already granted are kept.
     return thenMaybe(snapshot.read(open), () => call.rows ?? this.#lock(call));
   }
@@ -240,51 +263,38 @@ export class TxnLocks implements LockRequests {
    */
   #openByLock(call: LockCall): MaybePromise<Timestamp | undefined> {
     const { keys, wanted, table, options } = call;
-    const { router, clock, self } = this.#services;
-    const { footprint, followerReads } = this.#txn;
+    const { footprint, access } = this.#txn;
     const { alsoRead, prefetch, strength } = options;
     if (wanted.length === 0 || footprint.reads.count > 0) return undefined;
-    const range = router.find(must(wanted[0]));
-    const leader = router.leaderOf(range.rangeId);
-    if (leader === undefined || leader === self || !spanHasAll(range, wanted)) return undefined;
-    const opening = clock.reading();
-    if (opening === undefined) return undefined;
-    const isGather = clock.isMajorityWith(leader);
-    const round = followerReads.openBesideLock(range, isGather);
-    if (!isGather && round === undefined) return undefined;
-    // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
-    const extra =
-      alsoRead === undefined
-        ? (prefetch?.().filter(({ key }) => spanContains(range, key)) ?? [])
-        : [];
-    const fences = footprint.fences
-      .fencesToCheck(table)
-      .concat(...extra.map((each) => footprint.fences.fencesToCheck(each.table)));
-    const asked =
-      extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) };
-    const request = (): MaybePromise<LockedReply | undefined> =>
-      this.request(range, { keys, fences, options: asked, opening });
-    const finish = (
-      reply: LockedReply | undefined,
-      gathered?: Timestamp,
-    ): Timestamp | undefined => {
-      if (reply?.isGather === false && gathered !== undefined)
-        this.#services.openingRounds.early.note(gathered, reply.hlc);
-      const ts = reply && firstSnapshotOf(reply, gathered);
-      if (reply === undefined || ts === undefined)
-        return reply?.hasWaited === false ? gathered : undefined;
-      reached('lock: the reply served as the gather');
-      this.keepGrant(reply.grant, range);
-      const values = reply.rows.map(({ value }) => value);
-      extra.forEach((each, i) =>
-        footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
-      );
-      this.keepRows(keys, values, table, strength, ts);
-      call.rows = this.#rowsOf(wanted, values, options);
-      return ts;
-    };
-    if (round === undefined) return thenMaybe(request(), finish);
-    return allEnded([(async () => request())(), round]).then((both) => finish(...both));
+    const range = this.#services.router.find(must(wanted[0]));
+    if (!spanHasAll(range, wanted)) return undefined;
+    let extra: readonly FencedKey[] = [];
+    return access.open<LockedReply | undefined>(range, {
+      kind: 'lock',
+      send: (opening) => {
+        // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
+        if (alsoRead === undefined && prefetch !== undefined)
+          extra = prefetch().filter(({ key }) => spanContains(range, key));
+        const fences = footprint.fences
+          .fencesToCheck(table)
+          .concat(...extra.map((each) => footprint.fences.fencesToCheck(each.table)));
+        const asked =
+          extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) };
+        return this.request(range, { keys, fences, options: asked, opening });
+      },
+      validityOf,
+      accept: (reply, ts) => {
+        const { grant, rows } = must(reply);
+        reached('lock: the reply served as the gather');
+        this.keepGrant(grant, range);
+        const values = rows.map(({ value }) => value);
+        extra.forEach((each, i) =>
+          footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
+        );
+        this.keepRows(keys, values, table, strength, ts);
+        call.rows = this.#rowsOf(wanted, values, options);
+      },
+    });
   }
 
   #lock(call: LockCall): MaybePromise<LockedRow[]> {
@@ -505,17 +515,9 @@ export class TxnLocks implements LockRequests {
   }
 }
 
-/**
- * Returns a snapshot at which the reply to a first lock request is valid, if there is one (TXN-31). `gathered` is the
- * result of the opening round beside it. The lowest such snapshot is best, because more ranges are closed at it. After
- * a wait, it would be needlessly old.
- */
-function firstSnapshotOf(
-  { hlc, newestTs, isGather, hasWaited }: LockedReply,
-  gathered: Timestamp | undefined,
-): Timestamp | undefined {
-  const lowest = gathered && maxTimestamp(gathered, newestTs);
-  if (lowest === undefined || (lowest > hlc && !isBroken('TXN-31 first lock')))
-    return isGather ? hlc : undefined;
-  return hasWaited ? maxTimestamp(lowest, hlc) : lowest;
+/** There is no reply if the range has split or merged, which may have ended a long wait. */
+function validityOf(reply: LockedReply | undefined): FirstReply | 'outdated' {
+  if (reply === undefined) return 'outdated';
+  const { newestTs, hlc, isGather, hasWaited } = reply;
+  return { since: newestTs, until: hlc, isGather, hasWaited };
 }

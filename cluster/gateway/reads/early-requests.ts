@@ -16,10 +16,12 @@ export class EarlyRequests {
 
   /** Returns whether the next transaction should send its request early. It does if it has no round to share. */
   admits(clock: { readonly hasRounds: boolean }): boolean {
-    if (!clock.hasRounds) return true;
-    if (this.#misses > 1 && ++this.#skipped < 2 ** this.#misses) return false;
-    this.#skipped = 0;
-    return true;
+    return this.#misses <= 1 || this.#skipped + 1 >= 2 ** this.#misses || !clock.hasRounds;
+  }
+
+  /** Counts a transaction that has followed the answer of `admits`. */
+  noteTransaction(clock: { readonly hasRounds: boolean }): void {
+    if (clock.hasRounds) this.#skipped = this.admits(clock) ? 0 : this.#skipped + 1;
   }
 
   /** Records the result of a gather, and the last timestamp at which the reply beside it is valid. */

@@ -3,14 +3,11 @@
  * replica can serve a read if the leader has closed the range at the transaction's snapshot (TXN-16), or at a later
  * timestamp (TXN-19).
  *
- * An opening round takes the snapshot and closes the ranges that this node has replicas of (txn-rounds.ts). If it has
- * none of the first range, the first read goes beside that round (TXN-31). Where a round could close no other range,
- * the first read takes the snapshot itself, if the leader and this node form a majority of the acceptors. Any reply of
- * a leader can close its range for further reads.
+ * An opening round closes the ranges that this node has replicas of (txn-rounds.ts), and any reply of a leader can close
+ * its range for further reads. This file keeps those positions, and sends each read where access-plan.ts says.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
-import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { RangeId } from '../../../base/ids.ts';
@@ -22,22 +19,16 @@ import { isRead } from '../../protocol/replies.ts';
 import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import { meterRequest } from '../routing/metering.ts';
-import { TxnRounds } from './txn-rounds.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { traceTables } from '../routing/request-events.ts';
 import type { TxnContext } from '../txn.ts';
+import type { AccessExecutor } from '../access/access-executor.ts';
+import { must, assert } from '../../../base/assert.ts';
+import type { ReadAccess } from '../access/access-plan.ts';
 
 type Txn = TxnContext<
-  | 'self'
-  | 'env'
-  | 'hlc'
-  | 'clock'
-  | 'router'
-  | 'replicas'
-  | 'openingRounds'
-  | 'closedTimes'
-  | 'contention'
->;
+  'self' | 'env' | 'hlc' | 'router' | 'replicas' | 'openingRounds' | 'closedTimes' | 'contention'
+> & { readonly access: AccessExecutor };
 
 interface ClosedPosition extends ClosedAt, LogPosition {
   readonly ts: Timestamp;
@@ -61,8 +52,6 @@ export class FollowerReads {
   #saved:
     | { readonly request: SnapshotRead; readonly reply: ReadReply; readonly ts: Timestamp }
     | undefined;
-  /** Created with the first opening round. */
-  #rounds: TxnRounds | undefined;
   mayJoinFurtherRounds = true;
 
   constructor(txn: Txn) {
@@ -80,102 +69,43 @@ export class FollowerReads {
     request: SnapshotRead,
     mayWait = false,
   ): MaybePromise<Timestamp | undefined> {
-    const { self, clock, router, replicas, openingRounds } = this.#services;
-    const { rangeId } = descriptor;
-    const leader = router.leaderOf(rangeId);
-    const isGather = leader !== undefined && clock.isMajorityWith(leader);
+    const { self, hlc, contention } = this.#services;
     const isReserved = request.reservation !== undefined;
-    // With one range, a round gains nothing, unless writes in flight keep a read's reply from closing it.
-    const closesItself = isGather && !openingRounds.areRangesLeftOpen;
-    const isPlain = mayWait || ((closesItself || isReserved) && isOnlyRange(descriptor));
-    if (isPlain || !openingRounds.isEnabled)
-      return isGather ? this.#openByRead(descriptor, request) : undefined;
-    const isFollower = !isReserved && (openingRounds.closerOf(rangeId) ?? self) !== self;
-    if (replicas.leads(rangeId) || isFollower) return this.openByRound(descriptor);
-    if (leader === undefined && isOnlyRange(descriptor)) return undefined;
-    const rounds = this.#roundsFrom(rangeId);
-    const { isAnyLikely } = rounds.forecast;
-    if (isGather && !isAnyLikely) return this.#openByRead(descriptor, request);
-    if (openingRounds.early.admits(clock)) return this.#openBesideRead(descriptor, request);
-    return isAnyLikely ? rounds.open() : undefined;
-  }
-
-  /**
-   * Takes the snapshot with an opening round alone. `first` is the range that will be read first, if that is known.
-   * Returns undefined if a clock round does as well.
-   */
-  openByRound(first?: RangeDescriptor): MaybePromise<Timestamp | undefined> {
-    const { clock, router, replicas, openingRounds } = this.#services;
-    if (!openingRounds.isEnabled) return undefined;
-    const range = first ?? router.find(KEY_MIN);
-    const isLed = replicas.leads(range.rangeId);
-    if (isOnlyRange(range) && (isLed || router.leaderOf(range.rangeId) === undefined))
-      return undefined;
-    const local = isLed ? clock.gatherLocally() : undefined;
-    if (local !== undefined) return local;
-    const rounds = this.#roundsFrom(first?.rangeId);
-    const needed = isLed ? undefined : first?.rangeId;
-    if (needed === undefined && !rounds.forecast.isAnyLikely) return undefined;
-    return rounds.open(needed);
-  }
-
-  /**
-   * Starts an opening round beside the transaction's first lock request (TXN-31). Returns undefined if that request
-   * `isGather` by itself, and the transaction will probably read nothing from another leader. Also returns undefined if
-   * the request should wait for the snapshot.
-   */
-  openBesideLock(range: RangeDescriptor, isGather: boolean): Promise<Timestamp> | undefined {
-    const { openingRounds, clock } = this.#services;
-    if (!openingRounds.isEnabled || (isGather && isOnlyRange(range))) return undefined;
-    const rounds = this.#roundsFrom(range.rangeId);
-    const isUseful = isGather ? rounds.forecast.isAnyLikely : openingRounds.early.admits(clock);
-    return isUseful ? rounds.open() : undefined;
-  }
-
-  /** Sends the first read beside the opening round, and saves its reply if that is valid at the snapshot (TXN-31). */
-  async #openBesideRead(
-    descriptor: RangeDescriptor,
-    request: SnapshotRead,
-  ): Promise<Timestamp | undefined> {
-    const { hlc, contention, openingRounds } = this.#services;
-    // The round is sent later, so the snapshot will not be below this timestamp.
-    const early = { ...this.#limitFirstBatch(descriptor, request), ts: hlc.read(), isEarly: true };
-    const [ts, reply] = await Promise.all([
-      this.#roundsFrom(descriptor.rangeId).open(),
-      this.#request(descriptor, early),
-    ]);
-    if (request.reservation !== undefined && isRead(reply) && mayHaveWaited(reply)) {
-      // The snapshot must include the commit of the previous holder. Later reservations of the table go first.
-      for (const { tableId } of request.fences) void contention.noteLocking(tableId, 'collision');
-      return undefined;
-    }
-    if (isRead(reply) && reply.openedAt !== undefined) openingRounds.early.note(ts, reply.openedAt);
-    if (
-      isRead(reply) &&
-      reply.openedAt !== undefined &&
-      (ts <= reply.openedAt || isBroken('TXN-31'))
-    ) {
-      reached('read: an early read was valid at the snapshot');
-      this.#save(descriptor, request, reply, ts);
-    } else reached('read: an early read had to be repeated');
-    return ts;
-  }
-
-  /** Sends the first read so that it doubles as the gather, and saves its reply. */
-  #openByRead(
-    descriptor: RangeDescriptor,
-    request: SnapshotRead,
-  ): MaybePromise<Timestamp | undefined> {
-    const { self, clock } = this.#services;
-    const ts = clock.reading();
-    if (ts === undefined) return undefined;
-    const first = { ...this.#limitFirstBatch(descriptor, request), ts, openedBy: self };
-    return thenMaybe(this.#request(descriptor, first), (reply) => {
-      if (!isRead(reply) || reply.openedAt === undefined) return undefined;
-      reached('read: the reply served as the gather');
-      if (reply.hasWriters === true) this.#services.contention.remoteWriterSightings++;
-      this.#save(descriptor, request, reply, reply.openedAt);
-      return reply.openedAt;
+    /** The timestamp of an early read. The round is sent later, so the snapshot will not be below it. */
+    let earlyTs: Timestamp | undefined;
+    return this.#txn.access.open<RangeReply>(descriptor, {
+      kind: mayWait ? 'queued' : isReserved ? 'reserved' : 'read',
+      send: (ts) => {
+        const first = this.#limitFirstBatch(descriptor, request);
+        if (ts !== undefined) return this.#request(descriptor, { ...first, ts, openedBy: self });
+        earlyTs = hlc.read();
+        return this.#request(descriptor, { ...first, ts: earlyTs, isEarly: true });
+      },
+      validityOf: (reply) => {
+        if (!isRead(reply)) return 'unusable';
+        if (earlyTs !== undefined && isReserved && mayHaveWaited(reply)) {
+          // The snapshot must include the commit of the previous holder. Later reservations of the table go first.
+          for (const { tableId } of request.fences)
+            void contention.noteLocking(tableId, 'collision');
+          return 'outdated';
+        }
+        const until = reply.openedAt;
+        if (until === undefined) return 'unusable';
+        return {
+          since: earlyTs ?? until,
+          until,
+          isGather: earlyTs === undefined,
+          hasWaited: false,
+        };
+      },
+      accept: (reply, ts) => {
+        assert(isRead(reply), 'a reply without rows was accepted');
+        if (earlyTs === undefined) {
+          reached('read: the reply served as the gather');
+          if (reply.hasWriters === true) contention.remoteWriterSightings++;
+        } else reached('read: an early read was valid at the snapshot');
+        this.#save(descriptor, request, reply, ts);
+      },
     });
   }
 
@@ -216,8 +146,8 @@ export class FollowerReads {
     const { replicas, openingRounds } = this.#services;
     if (replicas.leads(descriptor.rangeId)) return true;
     if (!openingRounds.hasReplica(descriptor.rangeId)) return false;
-    const isClosed = this.#closedPosition(descriptor, ts) !== undefined;
-    return isClosed || this.#rounds?.isClosing(descriptor.rangeId, ts) === true;
+    const isClosed = this.#closedPosition(descriptor, ts)?.generation === descriptor.generation;
+    return isClosed || this.#txn.access.rounds?.isClosing(descriptor.rangeId, ts) === true;
   }
 
   /** Serves a read from the local replica if possible, and otherwise sends it to the leader with `RangeRouter.send`. */
@@ -226,23 +156,33 @@ export class FollowerReads {
     const saved = this.savedReply(request, request.ts);
     this.#saved = undefined;
     if (saved !== undefined) return saved;
-    const isLatest = request.ts === TS_ZERO;
-    const isPast = !isLatest && request.ts <= closedTimes.of(descriptor.rangeId);
-    if (!isPast && router.leaderOf(descriptor.rangeId) === self) {
-      this.#rounds?.noteRead(descriptor.rangeId);
+    const {
+      access,
+      cancellation: { meter },
+    } = this.#txn;
+    const { rangeId } = descriptor;
+    const { ts } = request;
+    const isLed = router.leaderOf(rangeId) === self;
+    const isPast = ts !== TS_ZERO && ts <= closedTimes.of(rangeId);
+    const mark = isPast || isLed ? undefined : this.#closedPosition(descriptor, ts);
+    let closure: ReadAccess['closure'] = isPast ? 'past' : mark === undefined ? 'open' : 'closed';
+    if (closure === 'open' && !isLed) closure = this.#closureByRound(descriptor, ts);
+    const plan = access.plan({ kind: 'read', isLed, closure }, rangeId);
+    if (plan.readsAt === 'leader') {
+      if (!isLed) return this.#sendToLeader(descriptor, request);
+      access.rounds?.noteRead(rangeId);
       return this.#request(descriptor, request);
     }
-    const { meter } = this.#txn.cancellation;
+    if (plan.waitsFor === 'closing') {
+      const closing = must(access.rounds).awaitClosing(rangeId, ts, this.mayJoinFurtherRounds);
+      return this.#sendAfter(closing, descriptor, request);
+    }
     const startMs = meter?.trace?.clock.monotonicMs() ?? 0;
     const here = isPast
-      ? replicas.readClosed(descriptor.rangeId, request, { ...descriptor, index: 0 })
-      : this.#readLocally(descriptor, request);
-    if (here === undefined) {
-      const waiting = isPast ? undefined : this.#awaitLocalRead(descriptor, request.ts);
-      return waiting === undefined
-        ? this.#sendToLeader(descriptor, request)
-        : waiting.then(() => this.send(descriptor, request));
-    }
+      ? replicas.readClosed(rangeId, request, { ...descriptor, index: 0 })
+      : mark && this.#readLocally(descriptor, request, mark);
+    if (here === undefined)
+      return this.#sendAfter(mark && this.#letReplicaApply(mark), descriptor, request);
     const onReply =
       meter &&
       meterRequest(meter, this.#services.env.clock, {
@@ -270,33 +210,37 @@ export class FollowerReads {
     });
   }
 
-  #roundsFrom(firstRange: RangeId | undefined): TxnRounds {
-    return (this.#rounds ??= new TxnRounds(this.#txn, firstRange));
+  /** Plans the read again after a wait. If there is nothing to wait for, the leader must be asked. */
+  #sendAfter(
+    waiting: Promise<void> | undefined,
+    descriptor: RangeDescriptor,
+    request: SnapshotRead,
+  ): MaybePromise<RangeReply> {
+    return (
+      waiting?.then(() => this.send(descriptor, request)) ?? this.#sendToLeader(descriptor, request)
+    );
   }
 
   /** Returns the position at which a read's reply or an opening round has closed the range at `ts`. */
-  #closedPosition(
-    { rangeId, generation }: RangeDescriptor,
-    ts: Timestamp,
-  ): ClosedPosition | undefined {
+  #closedPosition({ rangeId }: RangeDescriptor, ts: Timestamp): ClosedPosition | undefined {
     let mark = this.#closedPositions?.get(rangeId);
     if (mark?.ts !== ts) {
-      this.#rounds?.noteRead(rangeId);
-      const closed = this.#rounds?.closedAt(rangeId, ts);
+      this.#txn.access.rounds?.noteRead(rangeId);
+      const closed = this.#txn.access.rounds?.closedAt(rangeId, ts);
       if (closed === undefined) return undefined;
       const { index, term, inFlight } = closed;
       mark = { generation: closed.generation, ts, index, term, inFlight, isAwaited: false };
       (this.#closedPositions ??= new Map()).set(rangeId, mark);
     }
-    return mark.generation === generation ? mark : undefined;
+    return mark;
   }
 
   #readLocally(
     descriptor: RangeDescriptor,
     request: SnapshotRead,
+    mark: ClosedPosition,
   ): MaybePromise<RangeReply> | undefined {
-    const mark = this.#closedPosition(descriptor, request.ts);
-    if (mark === undefined) return undefined;
+    if (mark.generation !== descriptor.generation) return undefined;
     const { rangeId } = descriptor;
     const { replicas } = this.#services;
     const reply = replicas.readClosed(rangeId, request, mark);
@@ -305,15 +249,13 @@ export class FollowerReads {
     return reply;
   }
 
-  /** Returns a promise after which the local replica may serve the read, or undefined if the leader must be asked. */
-  #awaitLocalRead(descriptor: RangeDescriptor, ts: Timestamp): Promise<void> | undefined {
-    const { rangeId } = descriptor;
-    const mark = this.#closedPositions?.get(rangeId);
-    if (mark?.ts === ts) return this.#letReplicaApply(mark);
-    const { hlc, openingRounds } = this.#services;
-    if (isOnlyRange(descriptor) || !openingRounds.isEnabled) return undefined;
-    if (ts === TS_ZERO || ts > hlc.read()) return undefined;
-    return this.#roundsFrom(rangeId).awaitClosing(rangeId, ts, this.mayJoinFurtherRounds);
+  #closureByRound(descriptor: RangeDescriptor, ts: Timestamp): ReadAccess['closure'] {
+    const { self, hlc, openingRounds } = this.#services;
+    if (isOnlyRange(descriptor) || !openingRounds.isEnabled || ts === TS_ZERO || ts > hlc.read())
+      return 'open';
+    return (openingRounds.closerOf(descriptor.rangeId) ?? self) === self
+      ? 'no replica'
+      : 'closable';
   }
 
   /**

@@ -68,8 +68,16 @@ export class OpeningRounds {
 
   /** Counts a new transaction that reads `firstRange` first, and returns the leaders that it may need. */
   forecastFor(firstRange: RangeId | undefined): LeaderForecast {
-    // Asking every leader on a guess saves a round trip at best, which a busy gateway would pay for in messages.
-    return this.forecasts.begin(firstRange, !this.#hasManyRanges && !this.#ports.clock.isBusy);
+    return this.forecasts.begin(firstRange, this.#mayGuess);
+  }
+
+  expectsRemoteReads(firstRange: RangeId | undefined): boolean {
+    return this.forecasts.expectsRemoteReads(firstRange, this.#mayGuess);
+  }
+
+  /** Asking every leader on a guess saves a round trip at best, which a busy gateway would pay for in messages. */
+  get #mayGuess(): boolean {
+    return !this.#hasManyRanges && !this.#ports.clock.isBusy;
   }
 
   /** Returns the next round. It will also ask the leaders that `forecast` expects. */

@@ -13,6 +13,8 @@ import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import { appended } from '../../../base/short-list.ts';
+import type { Validity } from '../access/validity.ts';
+import { isValidAt } from '../access/validity.ts';
 
 /** The values of some keys, with undefined for a key that has no row. */
 export type Values = readonly (Uint8Array | undefined)[];
@@ -23,12 +25,10 @@ const BYTES_MAX = 64 << 10;
 /** The rows of a larger request are not kept, because they would displace the others. */
 export const KEPT_KEYS_MAX = 64;
 
-interface KnownRow {
+interface KnownRow extends Validity {
   /** The committed value, without the transaction's own writes. */
   readonly value: Uint8Array | undefined;
   readonly table: TableFence;
-  readonly since: Timestamp;
-  readonly until: Timestamp;
   /** Undefined if the row was read without a lock. */
   readonly strength: LockStrength | undefined;
 }
@@ -100,12 +100,7 @@ export class KnownRows {
 }
 
 function isValid(row: KnownRow, { tableId, version }: TableFence, ts: Timestamp): boolean {
-  return (
-    row.table.tableId === tableId &&
-    row.table.version === version &&
-    row.since <= ts &&
-    ts <= row.until
-  );
+  return row.table.tableId === tableId && row.table.version === version && isValidAt(row, ts);
 }
 
 function bytesOf(key: Key, value: Uint8Array | undefined): number {

@@ -36,6 +36,12 @@ export class LeaderForecast {
     return this.#count - (this.#lastNeeded.get(leader) ?? this.#never) <= UNNEEDED_MAX;
   }
 
+  /** Returns what `isAnyLikely` will be after `noteTransaction`. */
+  isAnyLikelyNext(mayGuess: boolean): boolean {
+    const never = mayGuess ? this.#never : -UNNEEDED_MAX;
+    return this.#count + 1 - Math.max(this.#lastNeededAny, never) <= UNNEEDED_MAX;
+  }
+
   get isAnyLikely(): boolean {
     return this.#count - Math.max(this.#lastNeededAny, this.#never) <= UNNEEDED_MAX;
   }
@@ -55,6 +61,11 @@ export class LeaderForecasts {
       this.#byFirstRange.set(firstRange, (forecast = new LeaderForecast()));
     forecast.noteTransaction(mayGuess);
     return forecast;
+  }
+
+  /** Returns whether the forecast of `begin` would expect any leader, and counts nothing. */
+  expectsRemoteReads(firstRange: number | undefined, mayGuess: boolean): boolean {
+    return this.#byFirstRange.get(firstRange)?.isAnyLikelyNext(mayGuess) ?? mayGuess;
   }
 
   expectsReadsAfterLock(tableId: number): boolean {

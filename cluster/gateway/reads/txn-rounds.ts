@@ -77,10 +77,8 @@ export class TxnRounds {
    * the read should go to the leader instead.
    */
   awaitClosing(range: RangeId, ts: Timestamp, mayJoin: boolean): Promise<void> | undefined {
-    const { cancellation, services } = this.#txn;
-    const leader = this.#all.closerOf(range);
-    if (leader === undefined || leader === services.self || cancellation.isCancelled)
-      return undefined;
+    const { cancellation } = this.#txn;
+    if (cancellation.isCancelled) return undefined;
     const answered = this.#replyFor(range, ts, mayJoin);
     const closing = answered && untilCancelled(answered, cancellation);
     return closing && (cancellation.meter?.roundTrip(closing) ?? closing);

@@ -19,11 +19,11 @@ import type { Change, RevalidatingTxn } from './revalidation.ts';
 import { revalidate, revalidateReads } from './revalidation.ts';
 import { type Key, pointSpan } from '../../../base/span.ts';
 import type { TxnContext } from '../txn.ts';
-import type { FollowerReads } from './follower-reads.ts';
+import type { AccessExecutor } from '../access/access-executor.ts';
 
 type Txn = TxnContext<'env' | 'hlc' | 'clock' | 'snapshots' | 'contention' | 'gate'> &
   RevalidatingTxn & {
-    readonly followerReads: Pick<FollowerReads, 'openByRound'>;
+    readonly access: Pick<AccessExecutor, 'open'>;
     waitCount: number;
   };
 
@@ -95,7 +95,7 @@ export class TxnSnapshot {
     // Garbage collection must be held back before the gather begins.
     if (!this.#isClosed) this.#registration ??= snapshots.enter();
     if (isBroken('TXN-1')) return hlc.read();
-    const opened = open === undefined ? txn.followerReads.openByRound() : open();
+    const opened = open === undefined ? txn.access.open() : open();
     return thenMaybe(
       opened,
       (ts) => ts ?? meterRound(txn.cancellation.meter, clock.tryGather(), 'gather'),

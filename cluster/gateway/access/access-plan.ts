@@ -1,0 +1,244 @@
+/**
+ * Decides how an access gets its snapshot, where it reads, and what it waits for. `planAccess` is a pure function of
+ * the access, the table's concurrency mode, the layout of the cluster, and the gateway's forecasts.
+ *
+ * A plan affects only speed and waiting. The executor checks that a reply is valid at the snapshot (validity.ts), a
+ * replica checks that it is closed, and the commit checks the locks. Forecasts choose between messages, and never decide
+ * whether an access waits for locks.
+ */
+
+/** Where the access's range is, as far as the gateway knows. */
+interface Layout {
+  readonly leader: 'here' | 'remote' | 'unknown';
+  readonly isOnlyRange: boolean;
+  /** The leader and this node are a majority of the acceptors, so a request can double as the gather (TXN-1). */
+  readonly isMajority: boolean;
+  /** The local replica. A follower counts only if an opening round can close it. */
+  readonly replica: 'leader' | 'follower' | 'none';
+  /** The gateway's clock alone is a gather (CLOCK-5). */
+  readonly holdsEveryLease: boolean;
+  /** The shortcut `opening-round` is on. */
+  readonly hasRounds: boolean;
+}
+
+/** What the gateway has learned from earlier transactions. */
+interface Forecasts {
+  /** Transactions that begin in this range go on to read from remote leaders (leader-forecast.ts). */
+  readonly expectsRemoteReads: boolean;
+  /** Transactions that begin with a lock in this table go on to read other rows. */
+  readonly expectsReadsAfterLock: boolean;
+  /** A request beside the gather will probably be valid at the snapshot (early-requests.ts). */
+  readonly expectsEarlySuccess: boolean;
+  /** Writes in flight have recently kept the reply to a read from closing its range. */
+  readonly expectsOpenRanges: boolean;
+}
+
+/** The access that takes the snapshot. */
+export interface FirstAccess extends Layout, Omit<Forecasts, 'expectsReadsAfterLock'> {
+  readonly kind: 'first';
+  /**
+   * `none` needs only a snapshot. `several` reads the range and others. A `reserved` read carries a reservation, and a
+   * `queued` read carries one that will probably wait.
+   */
+  readonly request: 'none' | 'several' | 'read' | 'reserved' | 'queued' | 'lock';
+}
+
+/** A read of one range at the snapshot. */
+export interface ReadAccess {
+  readonly kind: 'read';
+  /** This node leads the range. */
+  readonly isLed: boolean;
+  /**
+   * Whether the range is closed at the snapshot: long ago (TXN-19), for this transaction (TXN-16), or not yet. Opening
+   * rounds do not apply to an `open` range. They would to one with `no replica`, if this node had a follower to close.
+   */
+  readonly closure: 'past' | 'closed' | 'closable' | 'no replica' | 'open';
+}
+
+/** The row locks that a write implies. */
+export interface WriteAccess
+  extends
+    Pick<Layout, 'leader' | 'isOnlyRange' | 'isMajority'>,
+    Pick<Forecasts, 'expectsReadsAfterLock'> {
+  readonly kind: 'write';
+  readonly hasSnapshot: boolean;
+  /** The table's concurrency mode, set or learned, allows optimistic locks (TXN-34). */
+  readonly isModeOptimistic: boolean;
+  /** The transaction and its statement allow them too. */
+  readonly mayBeOptimistic: boolean;
+  /** The optimistic locks so far: they cover these keys, or must be confirmed before a wait for them, or neither. */
+  readonly earlierLocks: 'same' | 'unconfirmed' | 'none';
+  readonly isInOneRange: boolean;
+  /** The statement needs values that only the leader has. */
+  readonly needsLeader: boolean;
+}
+
+export type Access = FirstAccess | ReadAccess | WriteAccess;
+
+export interface AccessPlan {
+  /**
+   * What takes the snapshot. `both` sends the request beside an opening round (TXN-31). Undefined if there is a snapshot,
+   * or a further plan takes it.
+   */
+  readonly snapshot: 'own clock' | 'clock round' | 'opening round' | 'request' | 'both' | undefined;
+  /** Undefined if the rows are read under a further plan. The leader answers whatever a replica declines. */
+  readonly readsAt: 'leader' | 'replica' | undefined;
+  /** `closing` is the leader's reply to an opening round. A reservation adds its own wait at the leader. */
+  readonly waitsFor: 'locks' | 'closing' | undefined;
+  /** The forecasts that must count this transaction, so that they can change. */
+  readonly trains: 'leaders' | 'leaders and early' | 'first lock' | undefined;
+  /** Shown in a trace. */
+  readonly reason: string;
+}
+
+function plan(
+  reason: string,
+  { snapshot, readsAt, waitsFor, trains }: Partial<AccessPlan>,
+): AccessPlan {
+  return { snapshot, readsAt, waitsFor, trains, reason };
+}
+
+const BY_CLOCK = { snapshot: 'clock round' } as const;
+const BY_ROUND = { snapshot: 'opening round', trains: 'leaders' } as const;
+const BY_READ = { snapshot: 'request', readsAt: 'leader' } as const;
+const LOCKING = { readsAt: 'leader', waitsFor: 'locks' } as const;
+const EARLY = { trains: 'leaders and early' } as const;
+
+/** Every plan. They are constants, so that planning allocates none. */
+export const PLANS = {
+  ownClock: plan('this node holds every lease', { snapshot: 'own clock' }),
+  clockOnly: plan('an opening round does not apply', BY_CLOCK),
+  clockForLocalReads: plan('no remote reads are expected', { ...BY_CLOCK, trains: 'leaders' }),
+  clockBeforeRead: plan('early requests have had to be repeated', { ...BY_CLOCK, ...EARLY }),
+  roundForReplica: plan('a local replica may serve the read', { ...BY_ROUND, waitsFor: 'closing' }),
+  roundForLaterReads: plan('remote reads are expected', BY_ROUND),
+  roundBeforeRead: plan('early requests have had to be repeated', { ...BY_ROUND, ...EARLY }),
+  readAsGather: plan('the leader and this node are a majority', BY_READ),
+  queuedRead: plan('the snapshot must follow the wait for a reservation', BY_READ),
+  onlyRead: plan('no further remote reads are expected', { ...BY_READ, trains: 'leaders' }),
+  earlyRead: plan('no local replica can serve the read', {
+    ...BY_READ,
+    ...EARLY,
+    snapshot: 'both',
+  }),
+
+  lockAsGather: plan('the leader and this node are a majority', {
+    ...LOCKING,
+    snapshot: 'request',
+  }),
+  onlyLock: plan('no remote reads are expected', {
+    ...LOCKING,
+    snapshot: 'request',
+    trains: 'leaders',
+  }),
+  lockBesideRound: plan('remote reads are expected', {
+    ...LOCKING,
+    snapshot: 'both',
+    trains: 'leaders',
+  }),
+  earlyLock: plan('the leader and this node are no majority', {
+    ...LOCKING,
+    ...EARLY,
+    snapshot: 'both',
+  }),
+  lockAfterSnapshot: plan('the request cannot take the snapshot', LOCKING),
+  lockAfterBackoff: plan('early requests have had to be repeated', { ...LOCKING, ...EARLY }),
+
+  pastRead: plan('the range is closed at a later time', { readsAt: 'replica' }),
+  closedRead: plan('the range is closed at the snapshot', { readsAt: 'replica' }),
+  closingRead: plan('an opening round may close the range', {
+    readsAt: 'replica',
+    waitsFor: 'closing',
+    trains: 'leaders',
+  }),
+  ledRead: plan('this node leads the range', { readsAt: 'leader' }),
+  openRead: plan('the range is not closed at the snapshot', { readsAt: 'leader' }),
+  remoteRead: plan('no local replica can serve the read', { readsAt: 'leader', trains: 'leaders' }),
+
+  optimistic: plan('the concurrency mode allows optimistic locks', {}),
+  lockBesideReads: plan('the locks travel beside the first read', { waitsFor: 'locks' }),
+  lockBeforeReads: plan('further reads are expected', { waitsFor: 'locks', trains: 'first lock' }),
+  lockAndRead: plan('one request can lock, read and gather', { ...LOCKING, trains: 'first lock' }),
+  lockDirectly: plan('the leader is this node, or unknown', LOCKING),
+  lockByMode: plan('the concurrency mode allows no optimistic locks', LOCKING),
+  lockByTransaction: plan('the transaction allows no optimistic locks', LOCKING),
+  lockForValues: plan('only the leader has the rows', LOCKING),
+} as const;
+
+export function planAccess(access: Access): AccessPlan {
+  if (access.kind === 'read')
+    return access.isLed && access.closure !== 'past' ? PLANS.ledRead : READS[access.closure];
+  if (access.kind === 'write') return planWrite(access);
+  if (access.request === 'none' || access.request === 'several') return planRound(access);
+  return access.request === 'lock' ? planFirstLock(access) : planFirstRead(access);
+}
+
+const READS: Record<ReadAccess['closure'], AccessPlan> = {
+  past: PLANS.pastRead,
+  closed: PLANS.closedRead,
+  closable: PLANS.closingRead,
+  'no replica': PLANS.remoteRead,
+  open: PLANS.openRead,
+};
+
+/** Plans a snapshot that no request travels with. */
+function planRound(access: FirstAccess): AccessPlan {
+  const isLed = access.replica === 'leader';
+  if (!access.hasRounds || (access.isOnlyRange && (isLed || access.leader === 'unknown')))
+    return PLANS.clockOnly;
+  if (access.holdsEveryLease) return PLANS.ownClock;
+  if (!isLed && access.request !== 'none') return PLANS.roundForReplica;
+  return access.expectsRemoteReads ? PLANS.roundForLaterReads : PLANS.clockForLocalReads;
+}
+
+function planFirstRead(access: FirstAccess): AccessPlan {
+  const { request, isMajority, replica } = access;
+  if (request === 'queued') return isMajority ? PLANS.queuedRead : PLANS.clockOnly;
+  // With one range, a round gains nothing, unless writes in flight keep a read's reply from closing it.
+  const closesItself = isMajority && !access.expectsOpenRanges;
+  if (!access.hasRounds || (access.isOnlyRange && (closesItself || request === 'reserved')))
+    return isMajority ? PLANS.readAsGather : PLANS.clockOnly;
+  if (replica === 'leader' || (replica === 'follower' && request === 'read'))
+    return planRound(access);
+  if (access.isOnlyRange && access.leader === 'unknown') return PLANS.clockOnly;
+  if (isMajority && !access.expectsRemoteReads) return PLANS.onlyRead;
+  if (access.expectsEarlySuccess) return PLANS.earlyRead;
+  return access.expectsRemoteReads ? PLANS.roundBeforeRead : PLANS.clockBeforeRead;
+}
+
+function planFirstLock(access: FirstAccess): AccessPlan {
+  if (access.leader !== 'remote') return PLANS.lockAfterSnapshot;
+  if (access.isMajority) {
+    if (!access.hasRounds || access.isOnlyRange) return PLANS.lockAsGather;
+    return access.expectsRemoteReads ? PLANS.lockBesideRound : PLANS.onlyLock;
+  }
+  if (!access.hasRounds) return PLANS.lockAfterSnapshot;
+  return access.expectsEarlySuccess ? PLANS.earlyLock : PLANS.lockAfterBackoff;
+}
+
+/** Locks are optimistic only where that is allowed, and saves a round trip. */
+function planWrite(access: WriteAccess): AccessPlan {
+  const { leader, hasSnapshot, isModeOptimistic, mayBeOptimistic } = access;
+  if (access.earlierLocks === 'same') return hasSnapshot ? PLANS.optimistic : PLANS.lockBesideReads;
+  const isOneRequest = access.isInOneRange && access.earlierLocks === 'none';
+  if (leader === 'unknown' || (leader === 'here' && isOneRequest)) return PLANS.lockDirectly;
+  if (!hasSnapshot && access.isOnlyRange && access.isMajority) {
+    const isRoundUseful = access.expectsReadsAfterLock && isModeOptimistic && mayBeOptimistic;
+    return isRoundUseful ? PLANS.lockBeforeReads : PLANS.lockAndRead;
+  }
+  if (!isModeOptimistic) return PLANS.lockByMode;
+  if (!mayBeOptimistic) return PLANS.lockByTransaction;
+  if (!hasSnapshot) return PLANS.lockBesideReads;
+  return isOneRequest && access.needsLeader ? PLANS.lockForValues : PLANS.optimistic;
+}
+
+/** Returns the text of a plan in a trace. */
+export function describePlan({ snapshot, readsAt, waitsFor, reason }: AccessPlan): string {
+  const steps = [
+    snapshot &&
+      `snapshot by ${snapshot === 'both' ? 'opening round beside the request' : snapshot}`,
+    readsAt && `read at ${readsAt}`,
+    waitsFor && `wait for ${waitsFor}`,
+  ].filter((step) => step !== undefined);
+  return `${steps.join(', ') || 'no wait'}: ${reason}`;
+}
