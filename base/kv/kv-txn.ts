@@ -121,6 +121,11 @@ export interface LockOptions {
   /** True if these are the unique keys of an upsert. Like a claim, the call may reveal a duplicate key. */
   readonly isUpsert?: boolean;
   /**
+   * For a table lock: if rows that the transaction has read have changed, the snapshot stays where it is instead of the
+   * call failing. The caller must keep in its read set all rows of the table that it depends on.
+   */
+  readonly mayKeepSnapshot?: boolean;
+  /**
    * True if the statement locks the rows only because it writes them. On an uncontended table, the call may then return
    * the snapshot's values before the lock is granted (TXN-34).
    */
@@ -155,6 +160,8 @@ export interface FencedKey {
 export interface TxnStatement {
   /** A statement without an advisor takes no reservations. */
   readonly advisor?: ReadAdvisor | undefined;
+  /** True once it fills a new table or a materialized view, whose sources may need no validation (TXN-48). */
+  readonly isCopy?: boolean;
   /**
    * Returns the locks that the client's next statements will request, in order. It may be set only while a statement
    * runs that makes a single lock request.
@@ -538,6 +545,11 @@ export interface SessionTxn extends KvTxn {
   putPacked(part: PackedPart, table: TableFence | undefined, isBulk?: boolean): MaybePromise<void>;
   /** Adds a span to the read set without reading it. The transaction must have its snapshot. */
   dependOn(span: Span): void;
+  /**
+   * Drops the reads of all tables but the targets, if the transaction has written only those and the catalog, and has
+   * locked no other table (TXN-48). It must then commit or roll back without using a table again.
+   */
+  forgetSourceReads?(targetIds: ReadonlySet<number>): void;
   /**
    * Buffers packed rows like `putPacked`, in a transaction begun with `asOf`. The parts must be non-empty and in key
    * order.

@@ -108,6 +108,8 @@ export const RULES = [
   'TXN-42',
   'TXN-42 replay',
   'TXN-13 catalog',
+  'TXN-48',
+  'TXN-48 order',
   'XID-1',
 ] as const;
 export type Rule = (typeof RULES)[number];

@@ -36,6 +36,7 @@ import { TABLES_SPAN, MESSAGES_SPAN } from '../../base/kv/keyspace.ts';
 import type { ReadConflict } from '../../base/kv/kv-errors.ts';
 import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
+import { forgetSourceReads } from './commit/source-reads.ts';
 import { commitWrites } from './commit/commit.ts';
 import type { TxnEnd } from './contention-gate.ts';
 import { Footprint } from './footprint.ts';
@@ -377,6 +378,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   dependOn(span: Span): void {
     this.footprint.reads.addSpan(span);
+  }
+
+  forgetSourceReads(targetIds: ReadonlySet<number>): void {
+    forgetSourceReads(this.footprint, targetIds);
   }
 
   forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {

@@ -36,6 +36,7 @@ import type { Collation } from '../types/text/collation.ts';
 import { isSameBehavior } from '../types/text/collation.ts';
 import { defaultCollationIn } from '../catalog/roles/database-locale.ts';
 import { removeStorageIds } from '../catalog/store/catalog-reads.ts';
+import type { LockOptions } from '../../base/kv/kv-txn.ts';
 
 const RENAMES: ReadonlySet<string> = new Set([
   'rename table',
@@ -167,10 +168,17 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     return id;
   }
 
+  /** TXN-48: a copy can lock its targets although its sources have changed since its snapshot. */
+  #lockOn({ id }: Descriptor, isNew = false): LockOptions {
+    const { catalog, copy, lock } = this.ports;
+    const isTarget = copy && (isNew || catalog.hasCreated(id) || copy.refreshedIds.has(id));
+    return isTarget === true ? { ...lock, mayKeepSnapshot: true } : lock;
+  }
+
   /** Locks the table against other writers until the transaction ends. Readers are not blocked. */
   *lockOutWriters(table: TableDescriptor): Steps<void> {
-    const { txn, lock } = this.ports;
-    const options = { ...lock, strength: 'no key update' } as const;
+    const { txn } = this.ports;
+    const options = { ...this.#lockOn(table), strength: 'no key update' } as const;
     if (hasParentLock(table)) yield* wait(txn.lockParent(storageIdOf(table), options));
     else yield* wait(txn.lockTable(storageIdOf(table), options));
   }
@@ -202,7 +210,8 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
       reusesLock = false,
     }: PreparedWrite<D>,
   ): Steps<D> {
-    const { catalog, txn, lock } = this.ports;
+    const { catalog, txn } = this.ports;
+    const lock = this.#lockOn(descriptor, before === undefined);
     const { version } = descriptor;
     const tableId = storageIdOf(descriptor);
     const skipsLock = isAsked || (before === undefined && this.ports.createsMany === true);
@@ -231,7 +240,8 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
 
   /** Waits for the object's writers, and makes its schema fence reject every later request. */
   *retireStorageId(descriptor: Descriptor): Steps<void> {
-    const { txn, lock } = this.ports;
+    const { txn } = this.ports;
+    const lock = this.#lockOn(descriptor);
     const tableId = storageIdOf(descriptor);
     yield* wait(txn.bumpFence({ tableId, version: 0, keepsReads: false }, lock));
   }

@@ -1,16 +1,18 @@
 /** Takes the table locks of one transaction. */
 import { must } from '../../../base/assert.ts';
-import { tableSpan } from '../../../base/kv/keyspace.ts';
+import { TABLES_SPAN, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { TxnLocks } from './txn-locks.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
+import type { Key } from '../../../base/span.ts';
 
 type Txn = TxnContext<'router'> & {
   readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned'>;
   readonly footprint: Pick<Footprint, 'reads'>;
+  movedError(changedKey: Key): Error;
 };
 
 export class TableLocks {
@@ -49,11 +51,25 @@ export class TableLocks {
       });
       if (reply === undefined) return false;
       const { snapshot } = this.#txn;
-      if (advances === 'always') await this.#locks.onLocked(range, reply);
+      if (advances === 'always' && this.#mayKeepSnapshot(options)) {
+        this.#locks.keepGrant(reply.grant, range);
+        const key = (await snapshot.advance(reply.hlc))?.key;
+        // Only a restart can get past a change of the catalog.
+        if (key !== undefined && !isOfTables(key)) throw this.#txn.movedError(key);
+      } else if (advances === 'always') await this.#locks.onLocked(range, reply);
       else this.#locks.keepGrant(reply.grant, range);
       if (advances === 'if valid' && reply.newestTs > must(snapshot.ts))
         await snapshot.advance(reply.hlc);
       return true;
     });
   }
+
+  #mayKeepSnapshot({ mayKeepSnapshot }: LockOptions): boolean {
+    const { reads } = this.#txn.footprint;
+    return mayKeepSnapshot === true && reads.spans().some(({ start }) => isOfTables(start));
+  }
+}
+
+function isOfTables(key: Key): boolean {
+  return key >= TABLES_SPAN.start;
 }

@@ -26,7 +26,7 @@ import {
 } from '../../../base/span.ts';
 import type { CandidateReads } from '../../../base/kv/candidate-reads.ts';
 import { coversOf } from '../../../base/kv/candidate-reads.ts';
-import { indexPrefixOf, tableIdOf } from '../../../base/kv/keyspace.ts';
+import { indexPrefixOf, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import type { AttributedRead } from '../../../base/kv/selected-reads.ts';
 import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { FilteredRead, PredicateRead, ReadFilter } from '../../../base/kv/read-filter.ts';
@@ -297,6 +297,18 @@ export class ReadSet {
         this.#count++;
       }
     }
+  }
+
+  /** Drops the reads of these tables, apart from existence checks. Like a merge, it makes earlier marks ineffective. */
+  dropTables(tableIds: ReadonlySet<number>): void {
+    this.#addBuffered();
+    this.#spans = this.#spans.filter((read) => {
+      const id = tableIdOf(read.start) ?? 0;
+      return !tableIds.has(id) || isExistenceCheck(read) || !spanCovers(tableSpan(id), read);
+    });
+    this.#tables = this.#tables.filter((id) => !tableIds.has(id));
+    this.#points?.clear();
+    this.#mergedAt = this.#count;
   }
 
   /** Returns the predicate reads that may avoid a conflict at `key`. */

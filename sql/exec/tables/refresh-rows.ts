@@ -16,8 +16,8 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Row } from '../../types/datum.ts';
 import type { DetailContext } from '../constraints/constraint-details.ts';
 import { rowDetail } from '../constraints/constraint-details.ts';
-import { KeySet } from '../key-map.ts';
-import { MemoryBudget, datumBytes } from '../memory-budget.ts';
+import { RowKeySet } from '../spill/row-key-set.ts';
+import { MemoryBudget } from '../memory-budget.ts';
 import type { ExecPorts } from '../operator.ts';
 import { Yielder, ROWS_PER_WRITE } from '../operator.ts';
 import { eachPart } from './packed-parts.ts';
@@ -56,8 +56,7 @@ export function* fillRows(next: NextRow, ports: RefreshPorts): Steps<number> {
  * number of rows deleted and inserted.
  */
 export function* changeRows(next: NextRow, ports: RefreshPorts): Steps<number> {
-  const budget = MemoryBudget.forUnspillable('REFRESH', ports);
-  const staying = new KeySet();
+  const staying = new RowKeySet(ports.txn);
   const newRows = new RowStore(new MemoryBudget('REFRESH', ports), ports);
   try {
     yield* eachBatch(next, ports, function* (rows): Steps<void> {
@@ -65,10 +64,7 @@ export function* changeRows(next: NextRow, ports: RefreshPorts): Steps<number> {
         const row = must(rows[i]);
         if (key === undefined) newRows.add(row);
         else if (staying.has(key)) throw duplicateRowError(row, ports);
-        else {
-          staying.add(key);
-          budget.add(datumBytes(key));
-        }
+        else staying.add(key);
       }
     });
     const gone = yield* removeOthers(staying, ports);
@@ -81,11 +77,18 @@ export function* changeRows(next: NextRow, ports: RefreshPorts): Steps<number> {
       meter.reset();
       yield* yielder.after(rows.length);
     }
+    if (gone + newRows.count === 0) yield* deleteUnusedKey(ports);
     return gone + newRows.count;
   } finally {
     newRows.close();
-    budget.reset();
+    staying.close();
   }
+}
+
+/** TXN-48: even a refresh that changes no row must conflict with one that has an older snapshot. */
+function deleteUnusedKey({ txn, writer: { table, codec }, newRowId }: RefreshPorts): Steps<void> {
+  const row = table.columns.map(({ isHidden }) => (isHidden ? newRowId() : null));
+  return wait(txn.delete(codec.primaryKey(row), codec.fence));
 }
 
 function* eachBatch(
@@ -132,7 +135,7 @@ function* sameRows(
   });
 }
 
-function* removeOthers(staying: KeySet, ports: RefreshPorts): Steps<number> {
+function* removeOthers(staying: RowKeySet, ports: RefreshPorts): Steps<number> {
   const { txn, writer } = ports;
   const { span, fence, readRow } = writer.codec;
   const yielder = new Yielder(ports);

@@ -22,6 +22,8 @@ import { beginTable, storeNewTable } from '../table/create-table.ts';
 import { checkTableParameters } from '../table/storage-parameters.ts';
 import { addColumnsOfQuery } from '../table/table-of-query.ts';
 import { withNames } from './create-view.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
 
 /** The catalog part of CREATE or REFRESH MATERIALIZED VIEW. */
 interface Materializing {
@@ -88,6 +90,7 @@ function* beginRefresh(
       : wrongKind(`"${name.name}" is not a table or materialized view`);
   }
   yield* editor.requireOwner(view);
+  editor.ports.copy?.refreshedIds.add(view.id);
   if (isConcurrent) {
     checkConcurrentRefresh(view, materialized.isPopulated, withData);
     yield* editor.lockOutWriters(view);
@@ -98,6 +101,8 @@ function* beginRefresh(
   builder.setTraits({ materialized: { ...materialized, isPopulated: withData } });
   const emptied = builder.finish();
   yield* editor.write(emptied);
+  // TXN-48: the snapshot may be older than the lock, and than another refresh. CONCURRENTLY reads these rows anyway.
+  if (!isBroken('TXN-48 order')) editor.ports.txn.dependOn(codecOf(view).span);
   yield* editor.discard(view, [view.primary, ...view.indexes]);
   return emptied;
 }

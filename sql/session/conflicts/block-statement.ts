@@ -44,6 +44,7 @@ export class BlockStatement {
   readonly user: CurrentUser;
   /** Decides which of the statement's reads take reservations. Undefined if none does. */
   advisor: PlanAwareAdvisor | undefined;
+  isCopy = false;
   upcomingLocks: TxnStatement['upcomingLocks'];
   /** What the statement's own plan does with columns (TXN-27). */
   columnUses: readonly ColumnUse[] | undefined;

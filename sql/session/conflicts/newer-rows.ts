@@ -59,8 +59,9 @@ export function* horizonAfter(
   const [ts, waitCount] = [ctx.shared.kv.now(), ctx.block?.txn.waitCount ?? 0];
   yield* change;
   const { block } = ctx;
-  if (block === undefined || block.txn.waitCount === waitCount) return undefined;
+  // The change has moved the snapshot, and an older `now()` would make the query run again.
   postponeNow(ctx);
+  if (block === undefined || block.txn.waitCount === waitCount) return undefined;
   return block.drawOrder.hasTime ? { ts, lockCount: block.txn.lockCount } : undefined;
 }
 

@@ -24,6 +24,7 @@ import { TS_MAX } from '../../../base/timestamp.ts';
 import type { Horizon } from '../conflicts/block-statement.ts';
 import { checkFailure, checkStatement, postponeNow } from '../conflicts/newer-rows.ts';
 import type { EffectCounts } from '../state/effects.ts';
+import { noteFill } from '../conflicts/copies.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -56,6 +57,7 @@ export function openPlan(
 export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = false): void {
   if (plan.noWaitLocking !== undefined) ctx.statement?.advisor?.exempt(plan.noWaitLocking);
   if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
+  if (plan.drawUses.readsOtherRows) noteFill(ctx, plan);
   // A cursor goes on reading during later statements, and a routine's query may be a cursor.
   const isOwn = !isSuspending && !ctx.routines.isRunning;
   const running = ctx.recorder.replayed?.statement ?? ctx.statement;

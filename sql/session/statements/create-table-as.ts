@@ -15,6 +15,7 @@ import { executedJob } from './sql-prepared.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { createTableOf } from '../../objects/table/table-of-query.ts';
 import { runSchemaChange } from './schema-changes.ts';
+import { beginCopy } from '../conflicts/copies.ts';
 
 export function* createTableAs(
   runner: Runner,
@@ -33,6 +34,8 @@ export function* createTableAs(
     statement.isSelectInto ? 'SELECT INTO' : 'CREATE TABLE AS',
   );
   let tag = 'CREATE TABLE AS';
+  ctx.ensureBlock();
+  beginCopy(ctx);
   const change = runSchemaChange(ctx, job, mode, {
     tag,
     allowsParameters: true,

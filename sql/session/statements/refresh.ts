@@ -27,6 +27,7 @@ import { checkFill, horizonAfter } from '../conflicts/newer-rows.ts';
 import { DdlEvents } from './ddl-events.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import type { Runner } from './runner.ts';
+import { beginCopy } from '../conflicts/copies.ts';
 
 export function* runMaterialized(
   { ctx, planned }: Runner,
@@ -39,6 +40,8 @@ export function* runMaterialized(
   const onReady = (view: TableDescriptor): void => void ready.push(view);
   const tag = isRefresh ? 'REFRESH MATERIALIZED VIEW' : 'CREATE MATERIALIZED VIEW';
   const events = new DdlEvents(ctx, statement, tag);
+  ctx.ensureBlock();
+  beginCopy(ctx);
   const change = runSchemaChange(ctx, job, mode, {
     tag,
     events,

@@ -98,6 +98,7 @@ export function makeEditor(
     }),
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds,
+    copy: block.copy,
     journal,
     repeatedIds,
     versionsDefinitions: kv.shortcuts['partition-fences'],

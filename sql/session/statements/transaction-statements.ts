@@ -33,6 +33,7 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { findSnapshot } from '../transaction/exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';
+import { forgetSources } from '../conflicts/copies.ts';
 
 type RollbackContext = Pick<
   SessionContext,
@@ -274,6 +275,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.drawOrder.mayBeOutdated(block.txn)) yield* block.drawOrder.check(block);
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
+    if (block.copy !== undefined) forgetSources(ctx, block);
     const roles = block.catalog.hasChanged ? block.catalog.roleDependencies : undefined;
     if (roles?.hasPendingEdits === true) yield* writeRoleEdits(ctx, block);
     if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));

@@ -365,6 +365,10 @@ export class TemporaryTxn implements SessionTxn {
     this.#txn.dependOn(span);
   }
 
+  forgetSourceReads(targetIds: ReadonlySet<number>): void {
+    this.#txn.forgetSourceReads?.(targetIds);
+  }
+
   forgetReads(mark: Pick<KvMark, 'readCount'>, within?: Span): void {
     this.#txn.forgetReads(mark, within);
   }

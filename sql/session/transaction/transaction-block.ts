@@ -75,6 +75,8 @@ export class TransactionBlock {
   readonly catalog: TxnCatalog;
   /** Changed rows per table, including changes that were rolled back to a savepoint. */
   changes: TransactionChanges;
+  /** Set once the block fills a new table or a materialized view (conflicts/copies.ts). */
+  copy: { readonly refreshedIds: Set<number> } | undefined;
   /** Locks taken with LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** Undefined until the block calls `coord.fence`. */
