@@ -25,4 +25,7 @@ export const OLDEST_PEER_VERSION = 6;
  *
  * @public
  */
-export const SINCE = {} as const;
+export const SINCE = {
+  /** The range request `idle`. */
+  idleHolders: 7,
+} as const;

@@ -6,6 +6,7 @@
  * so long that the others consider it dead. In the last case, `onLost` is called before any other session can acquire
  * the lock.
  */
+import type { Idleness } from './idleness.ts';
 import type { LockWait } from './kv-txn.ts';
 
 /**
@@ -31,6 +32,11 @@ export type AdvisoryLockStrength = 'share' | 'update';
  */
 export interface LockGroup {
   waiting?: string | undefined;
+  /** True while the session requests a turn. The detector ends that wait with `deadlock` before it aborts another. */
+  isWaitingForTurn?: boolean;
+  /** True while the session holds or requests an advisory lock. */
+  hasAdvisoryLocks?: boolean;
+  readonly idleness?: Idleness;
 }
 
 export interface AdvisoryLockOptions {

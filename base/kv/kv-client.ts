@@ -17,7 +17,12 @@ import type { NodeId, RangeId } from '../ids.ts';
 import type { Timestamp } from '../timestamp.ts';
 import type { Shortcuts } from '../shortcuts.ts';
 import type { LockQueue } from './lock-queue.ts';
-import type { HeldAdvisoryLock, AdvisoryLockOptions, KvAdvisoryLock } from './kv-advisory-lock.ts';
+import type {
+  HeldAdvisoryLock,
+  AdvisoryLockOptions,
+  KvAdvisoryLock,
+  LockGroup,
+} from './kv-advisory-lock.ts';
 import type { FeedOptions, KvFeed } from './kv-feed.ts';
 import type {
   BeginOptions,
@@ -135,9 +140,14 @@ export interface KvClient {
 
   /**
    * Runs the program and commits it, in one request to one leader. Returns undefined if it had no effect, and the
-   * caller must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`.
+   * caller must then run it as an ordinary transaction. Throws `lock_timeout`, `cancelled` or `ambiguous`, and
+   * `deadlock` if its `group` has advisory locks.
    */
-  runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined>;
+  runAtLeader(
+    program: BoundProgram,
+    signal: AbortSignal,
+    group?: LockGroup,
+  ): MaybePromise<ProgramCommit | undefined>;
   /**
    * Returns true if `shareParents` would neither wait nor send a request now. Only then may a program that writes
    * through these partitioned tables run without a transaction. Never rejects.
@@ -153,6 +163,7 @@ export interface KvClient {
   runAllAtLeader(
     programs: readonly BoundProgram[],
     signal: AbortSignal,
+    group?: LockGroup,
   ): Promise<ProgramCommit | undefined>[];
   /** Registers the function that runs row programs sent by other nodes. */
   onProgram(runner: ProgramRunner): void;

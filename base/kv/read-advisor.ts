@@ -31,8 +31,6 @@ export type ReadOutcome = 'written' | 'unwritten' | 'read only';
 
 /** Advises on the reads of one statement. Each call concerns the statement's reads of one table. */
 export interface ReadAdvisor {
-  /** True while the session runs any statement, and false while it waits for its client. */
-  readonly isSessionBusy: boolean;
   /** Called before the first read. Returns a promise if the advice will be better after a short wait. */
   noteStart(tableId: number): Promise<void> | undefined;
   adviceFor(tableId: number): ReservationAdvice | undefined;

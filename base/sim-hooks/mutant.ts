@@ -106,6 +106,7 @@ export const RULES = [
   'TXN-37 write',
   'TXN-41',
   'TXN-42',
+  'TXN-45',
   'TXN-42 replay',
   'TXN-13 catalog',
   'TXN-48',

@@ -28,6 +28,7 @@ import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,
   KvAdvisoryLock,
+  LockGroup,
 } from '../../base/kv/kv-advisory-lock.ts';
 import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import type { LockQueue } from '../../base/kv/lock-queue.ts';
@@ -158,8 +159,12 @@ export class ClusterKvClient implements KvClient {
 
   /* ---------- row programs ---------- */
 
-  runAtLeader(program: BoundProgram, signal: AbortSignal): MaybePromise<ProgramCommit | undefined> {
-    return runAtLeader(this.#services, program, signal);
+  runAtLeader(
+    program: BoundProgram,
+    signal: AbortSignal,
+    group?: LockGroup,
+  ): MaybePromise<ProgramCommit | undefined> {
+    return runAtLeader(this.#services, program, signal, group);
   }
 
   admitsWriters(parents: readonly number[]): MaybePromise<boolean> {
@@ -173,8 +178,9 @@ export class ClusterKvClient implements KvClient {
   runAllAtLeader(
     programs: readonly BoundProgram[],
     signal: AbortSignal,
+    group?: LockGroup,
   ): Promise<ProgramCommit | undefined>[] {
-    return runAllAtLeader(this.#services, programs, signal);
+    return runAllAtLeader(this.#services, programs, signal, group);
   }
 
   onProgram(runner: ProgramRunner): void {

@@ -137,8 +137,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   confirmLocks(): MaybePromise<void> {
-    // An advisory lock waits under its own id. The census links that wait to this transaction's reservations.
-    if (this.reservations !== undefined && !this.isEnded) this.footprint.grants.enterCensus();
     return this.#createdLocks?.confirmBefore([]);
   }
 

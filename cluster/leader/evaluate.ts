@@ -89,6 +89,9 @@ function dispatch(
       return forgetOutcome(replica, leader, request);
     case 'release':
       return releaseLocks(leader, request);
+    case 'idle':
+      leader.reservations.noteIdle(request.txnId, request.idleMs);
+      return { kind: 'done' };
     case 'progress':
       leader.reservations.noteProgress(request.txnId);
       return { kind: 'done' };

@@ -22,7 +22,13 @@ import type {
   CoalescedHeartbeat,
   CoalescedHeartbeatReply,
 } from './bodies/heartbeats.ts';
-import type { CensusBody, ParentLockNotice, Confirmation, SentReport } from './bodies/locks.ts';
+import type {
+  CensusBody,
+  HolderState,
+  ParentLockNotice,
+  Confirmation,
+  SentReport,
+} from './bodies/locks.ts';
 import type {
   MarkAnswer,
   MarkRequest,
@@ -189,6 +195,13 @@ export const MESSAGES = {
     name: 'deadlock.waits',
     route: 'between gateways',
     purpose: 'Report lock waits.',
+  }),
+  deadlockIdle: call<readonly TxnId[], readonly HolderState[]>({
+    name: 'deadlock.idle',
+    since: 7,
+    timeoutMs: 1000,
+    route: 'between gateways',
+    purpose: 'Ask how long the sessions of blocking transactions have been idle.',
   }),
   deadlockConfirm: cast<Confirmation>({
     name: 'deadlock.confirm',

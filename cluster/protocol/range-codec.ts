@@ -202,6 +202,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   transfer: { ...ROUTE, to: NODE },
   readLease: { ...ROUTE, tableId: UINT },
   describe: ROUTE,
+  idle: { ...OF_TXN, idleMs: FLOAT },
 });
 
 /** Adds a range's id and generation to a request. It is several times faster than an object spread. */

@@ -372,6 +372,13 @@ interface ProgressRequest extends Routed {
   readonly txnId: TxnId;
 }
 
+/** Reports that such a transaction has been idle for at least `idleMs`, in spite of earlier reports (TXN-45). */
+interface IdleRequest extends Routed {
+  readonly kind: 'idle';
+  readonly txnId: TxnId;
+  readonly idleMs: number;
+}
+
 /**
  * Asks the leader to record reads, because the transaction may have to be backdated (TXN-24). `spans` are what it has
  * scanned in this range at `readTs`.
@@ -447,6 +454,7 @@ export type RangeRequest =
   | ForgetRequest
   | ReleaseRequest
   | ProgressRequest
+  | IdleRequest
   | RecordReadsRequest
   | UnlockRequest
   | CheckGrantRequest

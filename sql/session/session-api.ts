@@ -228,6 +228,8 @@ export interface Session {
   isQueued: boolean;
   /** Set by the connection. Returns what a running statement is waiting for its client to do, if anything. */
   clientWait: (() => ClientWait | undefined) | undefined;
+  /** Called by the connection whenever such a wait begins. */
+  noteClientWait(): void;
   closeStatement(name: string): void;
   closePortal(name: string): void;
   /** Handles a Sync message: commits the implicit transaction, or rolls it back after an error. */

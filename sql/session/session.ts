@@ -6,6 +6,7 @@
  * can be answered immediately completes without a promise.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { SessionPhase } from '../../base/kv/idleness.ts';
 import { SqlError, queryCanceled } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Steps } from '../../base/steps.ts';
@@ -84,6 +85,7 @@ export class QuorateSession implements Session {
     };
     this.#runner = new StatementRunner(ctx);
     ctx.startSession = startSession;
+    ctx.idleness.phase = () => this.#phase();
     ctx.runner = new RoutineRunner(ctx, this.#runner);
     this.#statements = new StatementLifecycle(ctx, this.#runner, {
       onStatement: () => {
@@ -382,13 +384,24 @@ export class QuorateSession implements Session {
     this.#statements.replayer.isFirstOfMessage = false;
     this.#ctx.renewSignal();
     this.#armIdleTimer();
+    if (this.#ctx.block !== undefined || this.#ctx.advisory.isInUse)
+      this.#ctx.idleness.noteClientWait();
     if (this.#ctx.turn.isWanted) this.#leaveTurnIdle();
   }
 
   #leaveTurnIdle(): void {
     const { block, turn } = this.#ctx;
     if (block === undefined || (block.isFailed && !block.hasSavepoints)) turn.end();
-    else turn.noteIdle(() => this.#ctx.isRunning || this.isQueued);
+    else turn.checkIdle();
+  }
+
+  noteClientWait(): void {
+    this.#ctx.idleness.noteClientWait();
+  }
+
+  #phase(): SessionPhase {
+    if (!this.#ctx.isRunning) return this.isQueued ? 'running' : 'between statements';
+    return this.clientWait?.() === undefined ? 'running' : 'paused';
   }
 
   *#endImplicit(): Steps<void> {

@@ -136,6 +136,7 @@ const plainRequests = fc.oneof(
     acceptsEarlyReply: fc.boolean(),
     ticket: openedAt,
   }),
+  fc.record({ kind: fc.constant('idle'), ...route, txnId: key, idleMs: fc.nat() }),
   fc.record({ kind: fc.constant('progress'), ...route, txnId: key }),
   fc.record({ kind: fc.constant('stage'), ...route, attemptId: key, part: number, chunk: bytes }),
   fc.record({ kind: fc.constant('forget'), ...route, attemptId: key, others: list(key), span }),

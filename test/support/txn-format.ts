@@ -158,6 +158,7 @@ export function requestWords(
       return 'unlock all';
     case 'unlock':
       return `unlock ${list(request.keys.map(itemOf))}`;
+    case 'idle':
     case 'progress':
     case 'stage':
     case 'forget':

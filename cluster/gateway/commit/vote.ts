@@ -20,7 +20,7 @@ import type { Participant } from './participants.ts';
 import type { TxnContext } from '../txn.ts';
 import type { SendResult } from '../routing/range-sender.ts';
 
-export type VotingTxn = TxnContext<'env' | 'router' | 'commits' | 'recovery'>;
+export type VotingTxn = TxnContext<'env' | 'router' | 'commits' | 'recovery' | 'deadlocks'>;
 
 const RETRY_MS = 20;
 const RETRY_MAX_MS = 200;
@@ -93,15 +93,24 @@ export function mainRefusal(votes: readonly Vote[]): Refusal | undefined {
 
 /** The prepare is resent at once if a reply names another leader, and otherwise after a pause. */
 export async function requestVote(
-  { services, cancellation }: VotingTxn,
+  { services, cancellation, options: { group } }: VotingTxn,
   { range, prepare }: Participant,
 ): Promise<Vote> {
   const { env, router, commits } = services;
   const timeoutMs = REQUEST_TIMEOUT_MS + prepare.stagedParts * APPLY_PART_MS;
   const options = { timeoutMs, meter: cancellation.meter };
   const deadlineMs = env.responsive.nowMs() + FIND_LEADER_MS;
+  // TXN-45: the leader cannot see a cycle through what the session holds elsewhere. A vote waits only briefly.
+  const isWatched =
+    prepare.onePhase &&
+    (group?.hasAdvisoryLocks === true || (group?.idleness?.listeners.size ?? 0) > 0);
   for (let tries = 0; ; tries++) {
-    const sent = await commits.send(range, prepare, options, tries);
+    const sending = commits.send(range, prepare, options, tries);
+    const unwatch = isWatched
+      ? services.deadlocks.watch({ txnId: prepare.txnId, group }, range, undefined)
+      : undefined;
+    const sent = await sending;
+    unwatch?.();
     const vote = voteOf(services, sent);
     if (vote !== undefined) return vote;
     const isHinted = router.noteFailure(range, sent);

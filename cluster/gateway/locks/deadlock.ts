@@ -12,7 +12,10 @@
  * member of its cycle.
  *
  * A cycle that includes a wait for a reservation aborts nothing, because the leader ends that wait (TXN-22). It is
- * checked too, since the transaction that loses its reservation will probably fail at its commit.
+ * checked too, since the transaction that loses its reservation will probably fail at its commit. Nor does a cycle
+ * through a turn abort anything: the waiter continues without the turn, whose holder is waiting for it (TXN-45).
+ *
+ * Each round also looks for waiters whose blockers are idle (idle-blockers.ts).
  *
  * A workload that has formed one cycle usually forms more, and is blocked until each is found. After a cycle, rounds
  * are therefore frequent for a while.
@@ -22,12 +25,12 @@ import type { NodeId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { Waiter } from './lock-waiters.ts';
+import type { Waiter, WaitingTxn } from './lock-waiters.ts';
 import { LockWaiters } from './lock-waiters.ts';
 import type { Cycle } from './wait-graph.ts';
 import type { WaitReport, Confirmation, SentReport } from '../../protocol/bodies/locks.ts';
 import { findCycles, hasWaits } from './wait-graph.ts';
-import type { Grants } from './grants.ts';
+import { IdleBlockers } from './idle-blockers.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { IdSource } from '../id-source.ts';
 import type { LockCensus } from './lock-census.ts';
@@ -63,14 +66,19 @@ export class DeadlockDetector {
   readonly #waiters: LockWaiters;
   /** The newest report of each gateway that has waiters, including this gateway. */
   readonly #reports = new Map<NodeId, { readonly report: WaitReport; readonly atMs: number }>();
+  readonly #idleBlockers: IdleBlockers;
   #isSweeping = false;
   /** Whether a leader has answered since the last report. */
   #hasNewReplies = false;
   #alertUntilMs = -Infinity;
+  /** Until this time, a new waiter is likely to have an idle blocker, because an earlier one had. */
+  #expectsIdleUntilMs = -Infinity;
+  #hasEarlyRound = false;
 
   constructor(ports: GatewayLockPorts) {
     this.#ports = ports;
     this.#waiters = new LockWaiters(ports.env.clock, ports.router, ports.census);
+    this.#idleBlockers = new IdleBlockers(ports.transport, ports.census, this.#waiters);
     ports.transport.register(MESSAGES.deadlockWaits, (body) => this.#onReport(body));
     ports.transport.register(MESSAGES.deadlockConfirm, (body) => void this.#confirm(body));
   }
@@ -79,9 +87,21 @@ export class DeadlockDetector {
    * Registers a transaction as waiting for a lock or a reservation. The detector calls `end` to interrupt the wait.
    * Returns a function that unregisters the waiter.
    */
-  watch(grants: Grants, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
+  watch(txn: WaitingTxn, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
     this.#sweepLater();
-    return this.#waiters.add(grants, descriptor, end);
+    if ((txn.group?.idleness?.listeners.size ?? 0) > 0) this.#checkEarly();
+    return this.#waiters.add(txn, descriptor, end);
+  }
+
+  /** Holders that block on an idle session one after another would otherwise each delay the queue until a round. */
+  #checkEarly(): void {
+    const { clock, scheduler } = this.#ports.env;
+    if (this.#hasEarlyRound || clock.monotonicMs() >= this.#expectsIdleUntilMs) return;
+    this.#hasEarlyRound = true;
+    scheduler.after(this.#shortSweepMs(), () => {
+      this.#hasEarlyRound = false;
+      this.#startRound();
+    });
   }
 
   #sweepLater(): void {
@@ -93,6 +113,10 @@ export class DeadlockDetector {
   /** Returns Infinity if there was no recent cycle. */
   #alertSweepMs(): number {
     if (this.#ports.env.clock.monotonicMs() >= this.#alertUntilMs) return Infinity;
+    return this.#shortSweepMs();
+  }
+
+  #shortSweepMs(): number {
     return ALERT_SWEEP_MS + Math.floor(this.#waiters.count * ALERT_WAITER_MS);
   }
 
@@ -101,13 +125,15 @@ export class DeadlockDetector {
     const waiters = this.#waiters;
     // A slow leader does not delay the report of the other leaders' answers.
     if (this.#hasNewReplies || waiters.count === 0) this.#report();
-    if (waiters.hasDue(this.#alertSweepMs())) {
-      waiters.refresh(() => {
-        this.#hasNewReplies = true;
-        if (!waiters.hasPendingRequests) this.#report();
-      });
-    }
+    if (waiters.hasDue(this.#alertSweepMs())) this.#startRound();
     if (waiters.count > 0) this.#sweepLater();
+  }
+
+  #startRound(): void {
+    this.#waiters.refresh(() => {
+      this.#hasNewReplies = true;
+      if (!this.#waiters.hasPendingRequests) this.#report();
+    });
   }
 
   #report(): void {
@@ -119,6 +145,13 @@ export class DeadlockDetector {
     for (const gateway of peers())
       this.#ports.transport.cast(gateway, MESSAGES.deadlockWaits, report);
     this.#onReport(report);
+    void this.#idleBlockers.check(this.#newestReports()).then((hasGivenUp) => {
+      if (hasGivenUp) this.#expectsIdleUntilMs = this.#ports.env.clock.monotonicMs() + ALERT_MS;
+    });
+  }
+
+  #newestReports(): WaitReport[] {
+    return Array.from(this.#reports.values(), ({ report }) => report);
   }
 
   #onReport(report: SentReport): void {
@@ -130,7 +163,7 @@ export class DeadlockDetector {
       if (gateway !== self && now - atMs > REPORT_KEPT_MS) this.#reports.delete(gateway);
     }
     if (!this.#reports.has(self)) return;
-    for (const cycle of findCycles(Array.from(this.#reports.values(), (each) => each.report))) {
+    for (const cycle of findCycles(this.#newestReports())) {
       this.#alertUntilMs = now + ALERT_MS;
       this.#break(cycle, now);
     }
@@ -146,7 +179,7 @@ export class DeadlockDetector {
     if (reservationCycle?.join() === waiter.reservationCycle?.join()) {
       if (waiter.confirmingUntilMs > nowMs) return;
       // The cycle has outlasted its check. Giving up a reservation aborts nothing, so it needs no confirmation.
-      if (isForReservation) {
+      if (isForReservation && !waiter.isForTurn) {
         this.#waiters.leaveCycle(waiter);
         return;
       }
@@ -180,6 +213,6 @@ export class DeadlockDetector {
     this.#waiters.remove(victim);
     this.#ports.env.log.info({ length }, 'txn: deadlock detected; aborting one transaction');
     reached('deadlock: a victim was chosen');
-    victim.end('deadlock');
+    victim.end?.('deadlock');
   }
 }

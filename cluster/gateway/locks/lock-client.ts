@@ -154,7 +154,7 @@ export class LockClient {
         end();
         grants.noteUnanswered();
         if (why === 'deadlock') {
-          env.counters.deadlocks++;
+          if (grants.group?.isWaitingForTurn !== true) env.counters.deadlocks++;
           this.#owner.noteAborted();
           throw new KvError('deadlock', 'deadlock detected');
         }

@@ -15,7 +15,8 @@ import type { BlockersReply, LockWaits } from '../../protocol/replies.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
-import type { Grants } from './grants.ts';
+import type { Idleness } from '../../../base/kv/idleness.ts';
+import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { SendResult } from '../routing/range-sender.ts';
 
@@ -28,6 +29,13 @@ const CHECK_AGAIN_MS = 500;
  */
 const UNKNOWN_MAX = 2;
 const OPTIONS = { timeoutMs: 2000 };
+/** A transaction that skips its turn may invalidate the holder's reads, like a writer that passes a reservation. */
+const TURN_HARM = 3;
+
+export interface WaitingTxn {
+  readonly txnId: TxnId;
+  readonly group: LockGroup | undefined;
+}
 
 export type WaitEnd = 'deadlock' | 'lost';
 
@@ -36,7 +44,10 @@ export interface Waiter {
   /** A sequence number that identifies this wait at its gateway. */
   readonly number: number;
   readonly descriptor: RangeDescriptor;
-  readonly end: (why: WaitEnd) => void;
+  /** Undefined for a commit, which cannot be interrupted. Only its waits for reservations are reported. */
+  readonly end: ((why: WaitEnd) => void) | undefined;
+  readonly idleness: Idleness | undefined;
+  readonly isForTurn: boolean;
   readonly sinceMs: number;
   /** The time of the next check that the leader knows about this wait. */
   checkAtMs: number;
@@ -44,7 +55,7 @@ export interface Waiter {
   unknown: number;
   /** The last reported holders of the awaited lock. The waiters of one lock share the array. */
   holders: readonly TxnId[] | undefined;
-  /** Whether the last reported wait was for a reservation, and not for a lock. */
+  /** Whether the last reported wait was for a reservation or a turn, so that ending it aborts nothing. */
   isForReservation: boolean;
   /** The last reported harm of ending a wait for a reservation. */
   harm: number | undefined;
@@ -80,13 +91,15 @@ export class LockWaiters {
   }
 
   /** Registers a waiter, and returns a function that removes it. */
-  add({ txnId, group }: Grants, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
+  add({ txnId, group }: WaitingTxn, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
     const sinceMs = this.#clock.monotonicMs();
     const waiter: Waiter = {
       txnId,
       number: ++this.#lastNumber,
       descriptor,
       end,
+      idleness: group?.idleness,
+      isForTurn: group?.isWaitingForTurn === true,
       sinceMs,
       checkAtMs: sinceMs + FIRST_CHECK_MS,
       unknown: 0,
@@ -101,6 +114,7 @@ export class LockWaiters {
     return () => {
       this.remove(waiter);
       if (group?.waiting === txnId) group.waiting = undefined;
+      if (waiter.idleness !== undefined) waiter.idleness.blockerMs = 0;
     };
   }
 
@@ -112,6 +126,13 @@ export class LockWaiters {
   of(txnId: TxnId): Waiter | undefined {
     const waitsAs = this.#census.groupOf(txnId)?.waiting as TxnId | undefined;
     return this.#waiters.get(txnId) ?? this.#waiters.get(waitsAs ?? txnId);
+  }
+
+  /** Returns the blocked waiters whose sessions have something to give up when they are idle. */
+  withIdleListeners(): Waiter[] {
+    return [...this.#waiters.values()].filter(
+      ({ holders, idleness }) => holders !== undefined && (idleness?.listeners.size ?? 0) > 0,
+    );
   }
 
   /** Returns whether any waiter is due to be checked with its leader, or has waited for `waitedMs`. */
@@ -150,10 +171,11 @@ export class LockWaiters {
     const ofLocks = waitsByWaiter(reply?.all?.waits);
     const ofReservations = waitsByWaiter(reply?.all?.reservationWaits);
     for (const waiter of waiters) {
-      const wait = ofLocks.get(waiter.txnId) ?? ofReservations.get(waiter.txnId);
+      const ofLock = waiter.end && ofLocks.get(waiter.txnId);
+      const wait = ofLock ?? ofReservations.get(waiter.txnId);
       waiter.holders = wait?.holders;
-      waiter.harm = wait?.harm;
-      waiter.isForReservation = !ofLocks.has(waiter.txnId);
+      waiter.harm = waiter.isForTurn ? TURN_HARM : wait?.harm;
+      waiter.isForReservation = waiter.isForTurn || ofLock === undefined;
     }
     const unknown = new Set(reply?.all?.unknown ?? all);
     for (const waiter of due) noteCheck(waiter, !unknown.has(waiter.txnId));
@@ -170,11 +192,12 @@ export class LockWaiters {
     );
   }
 
-  /** Asks the leader to end the waiter's wait for the reservations that lead into its `reservationCycle`. */
+  /** Ends the waiter's wait for the turn or the reservations that lead into its `reservationCycle`. */
   leaveCycle(waiter: Waiter): void {
     const next = must(waiter.reservationCycle)[1] ?? waiter.txnId;
     waiter.holders = undefined;
-    void this.#requestBlockers(waiter, { inCycleWith: next });
+    if (waiter.isForTurn) waiter.end?.('deadlock');
+    else void this.#requestBlockers(waiter, { inCycleWith: next });
   }
 
   async #requestBlockers(
@@ -186,16 +209,15 @@ export class LockWaiters {
 
   /** Builds a report from the latest answers of the leaders. */
   report(): WaitReport {
-    const byLock = new Map<readonly TxnId[], TxnId[]>();
+    const waits: LockWaits[] = [];
     const reservationWaits: LockWaits[] = [];
-    for (const { txnId, holders, isForReservation, harm } of this.#waiters.values()) {
-      if (holders === undefined || holders.length === 0) continue;
-      const others = byLock.get(holders);
-      if (isForReservation) reservationWaits.push({ waiters: [txnId], holders, harm });
-      else if (others === undefined) byLock.set(holders, [txnId]);
-      else others.push(txnId);
+    for (const [holders, queued] of groupBy(this.#waiters.values(), (each) => each.holders)) {
+      if (holders.length === 0) continue;
+      const { isForReservation, harm } = must(queued[0]);
+      const waiters = queued.map(({ txnId }) => txnId);
+      if (isForReservation) reservationWaits.push({ waiters, holders, harm });
+      else waits.push({ waiters, holders });
     }
-    const waits = Array.from(byLock, ([holders, waiters]): LockWaits => ({ holders, waiters }));
     const isWaiting = waits.length + reservationWaits.length > 0;
     const aliases = isWaiting ? this.#census.waitingAliases() : [];
     return { waits, reservationWaits, aliases };
@@ -212,5 +234,5 @@ function blockersIn(asked: SendResult): BlockersReply | undefined {
 
 function noteCheck(waiter: Waiter, isKnown: boolean): void {
   waiter.unknown = isKnown ? 0 : waiter.unknown + 1;
-  if (waiter.unknown >= UNKNOWN_MAX) waiter.end('lost');
+  if (waiter.unknown >= UNKNOWN_MAX) waiter.end?.('lost');
 }

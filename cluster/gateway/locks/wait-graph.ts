@@ -55,8 +55,8 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
 }
 
 /**
- * Prefers a waiter for a reservation, then the least harm, and then the youngest. A gateway of release 6 reports no
- * harm and ignores it. If one of the candidates waits there, all gateways must ignore it in order to agree.
+ * Prefers a waiter for a reservation or a turn, then the least harm, and then the youngest. A gateway of release 6
+ * reports no harm and ignores it. If one of the candidates waits there, all gateways must ignore it in order to agree.
  */
 function victimOf(members: readonly TxnId[], graph: ReadonlyMap<TxnId, Vertex>): TxnId {
   const reserving = members.filter((id) => must(graph.get(id)).isForReservation);
@@ -76,7 +76,21 @@ export function youngestOf<T extends string>(ids: readonly T[]): T {
   return ids.reduce((youngest, id) => (id > youngest ? id : youngest));
 }
 
-function graphOf(reports: Iterable<WaitReport>): Map<TxnId, Vertex> {
+/** Returns the transactions that `waiters` wait for, also through those for which `isWaiting` is true. */
+export function blockersFrom(
+  graph: ReadonlyMap<TxnId, Vertex>,
+  waiters: readonly TxnId[],
+  isWaiting: (txnId: TxnId) => boolean = () => true,
+): Set<TxnId> {
+  const blockers = new Set(waiters.flatMap((id) => graph.get(id)?.holders ?? []));
+  // The loop also visits the transactions that it adds.
+  for (const id of blockers) {
+    if (isWaiting(id)) for (const holder of graph.get(id)?.holders ?? []) blockers.add(holder);
+  }
+  return blockers;
+}
+
+export function graphOf(reports: Iterable<WaitReport>): Map<TxnId, Vertex> {
   const graph = new Map<TxnId, Vertex>();
   const add = (waits: readonly LockWaits[], isForReservation: boolean): void => {
     for (const { waiters, holders, harm } of waits) {

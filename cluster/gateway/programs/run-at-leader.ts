@@ -4,8 +4,8 @@
  * no effect is resent only if the leader asks for the program's body. Otherwise the caller runs the statement as an
  * ordinary transaction.
  */
-import { cancellationOf } from '../../../base/cancellation.ts';
-import type { Cancellation } from '../../../base/cancellation.ts';
+import { Cancellation, cancellationOf } from '../../../base/cancellation.ts';
+import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { AttemptId, TxnId } from '../../../base/ids.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -32,6 +32,7 @@ type Services = Pick<
   | 'commits'
   | 'recovery'
   | 'census'
+  | 'deadlocks'
   | 'disks'
   | 'bulkWindow'
 >;
@@ -47,9 +48,11 @@ export function runAtLeader(
   services: Services,
   program: BoundProgram,
   signal: AbortSignal,
+  group: LockGroup | undefined,
 ): MaybePromise<ProgramCommit | undefined> {
   const attempt = attemptOf(services, program, signal, undefined, true);
   if (attempt === undefined) return undefined;
+  if (group?.hasAdvisoryLocks === true) attempt.group = group;
   const sent = attempt.request.program;
   const bytes = 'bytes' in sent ? sent.bytes.length : 0;
   if (bytes < bulkSizes.writeBytesMin) return send(attempt);
@@ -67,8 +70,10 @@ export function runAllAtLeader(
   services: Services,
   programs: readonly BoundProgram[],
   signal: AbortSignal,
+  group: LockGroup | undefined,
 ): Promise<ProgramCommit | undefined>[] {
   let before: Attempt | undefined;
+  let previous: Promise<ProgramCommit | undefined> | undefined;
   let isCut = false;
   return programs.map((program) => {
     const attempt = isCut
@@ -80,7 +85,8 @@ export function runAllAtLeader(
       return Promise.resolve(undefined);
     }
     before = attempt;
-    return promised(() => send(attempt));
+    if (group?.hasAdvisoryLocks === true) attempt.group = group;
+    return (previous = promised(() => send(attempt, previous)));
   });
 }
 
@@ -121,7 +127,16 @@ function attemptOf(
     acceptsEarlyReply: services.commits.acceptsEarlyReply(descriptor),
   };
   const cancellation = cancellationOf(signal);
-  return { services, program, descriptor, request, signal, cancellation, mayResend };
+  return {
+    services,
+    program,
+    descriptor,
+    request,
+    signal,
+    cancellation,
+    mayResend,
+    group: undefined,
+  };
 }
 
 interface Attempt {
@@ -133,13 +148,53 @@ interface Attempt {
   readonly cancellation: Cancellation;
   /** True if the program is sent once more, with its body, when the leader asks for that. */
   readonly mayResend: boolean;
+  /** Set if the session has advisory locks. Otherwise it holds nothing while it waits, and cannot be in a cycle. */
+  group: LockGroup | undefined;
 }
 
-function send(attempt: Attempt): MaybePromise<ProgramCommit | undefined> {
+function send(
+  attempt: Attempt,
+  previous?: Promise<unknown>,
+): MaybePromise<ProgramCommit | undefined> {
+  if (attempt.group !== undefined) return sendWatched(attempt, previous);
   const { services, descriptor, request, cancellation } = attempt;
   const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation };
   const sent = services.commits.send(descriptor, request, options);
   return isPromise(sent) ? awaitOutcome(attempt, sent) : outcomeOf(attempt, sent);
+}
+
+/**
+ * Sends a program whose wait the deadlock detector can end (TXN-45). That works like a cancel request, so the program
+ * fails only if it has certainly not committed. In a pipeline, its wait begins when the `previous` one has ended.
+ */
+async function sendWatched(
+  attempt: Attempt,
+  previous: Promise<unknown> | undefined,
+): Promise<ProgramCommit | undefined> {
+  const { services, descriptor, request, cancellation, group } = attempt;
+  const own = new Cancellation();
+  own.meter = cancellation.meter;
+  const cancel = (): void => own.cancel();
+  if (cancellation.isCancelled) cancel();
+  cancellation.onCancel(cancel);
+  const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: own };
+  const sent = services.commits.send(descriptor, request, options);
+  const watched = async (): Promise<SendResult> => {
+    await previous?.catch(() => undefined);
+    const unwatch = services.deadlocks.watch({ txnId: request.txnId, group }, descriptor, (why) => {
+      if (why === 'deadlock') cancel();
+    });
+    try {
+      return await sent;
+    } finally {
+      unwatch();
+      cancellation.offCancel(cancel);
+    }
+  };
+  const commit = await awaitOutcome(attempt, watched());
+  if (commit !== undefined || !own.isCancelled) return commit;
+  services.env.counters.deadlocks++;
+  throw new KvError('deadlock', 'deadlock detected');
 }
 
 async function awaitOutcome(
@@ -180,7 +235,7 @@ function outcomeOf(
       if (reply?.kind !== 'refused' || reply.reason !== 'needsBody') return notDone(attempt);
       program.noteBodyKnown?.(false);
       const again = attempt.mayResend && attemptOf(services, program, attempt.signal, undefined);
-      return again ? send(again) : notDone(attempt);
+      return again ? send({ ...again, group: attempt.group }) : notDone(attempt);
     }
     default:
       return learn(attempt);

@@ -19,7 +19,6 @@ import {
   KEY_MIN,
 } from '../../../base/span.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import type { Timer } from '../../../base/env/env.ts';
 import { tableSpan } from '../../../base/kv/keyspace.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
@@ -37,6 +36,7 @@ import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
 import type { TrackedRead } from './read-tracker.ts';
+import { HolderReports } from './holder-reports.ts';
 import { ReadTracker } from './read-tracker.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -46,7 +46,7 @@ import type { Values } from '../reads/known-rows.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { FollowerReads } from '../reads/follower-reads.ts';
 
-type Txn = TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks'> & {
+type Txn = TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'version'> & {
   readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
   readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
   readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
@@ -59,10 +59,6 @@ const KEYS_MAX = 64;
 const KEY_BYTES_MAX = 512;
 /** A reservation that is taken after its scan covers at most this much of each span. */
 const LATE_SCAN = { limitRows: 1000, limitBytes: 512 << 10 };
-/** Leaders are told that a holder makes progress after this part of its timeout. */
-const PROGRESS_SHARE = 0.25;
-/** The shortest interval between those reports during one statement. */
-const REPORT_MIN_MS = 50;
 
 /** The request that the ordinary read path is about to send. Its `ts` is not set yet. */
 export interface NextRead {
@@ -95,18 +91,14 @@ export class TxnReservations {
   readonly #services: Txn['services'];
   readonly #txn: Txn;
   #held: Held[] = [];
-  /** The ranges that may have reservations of the transaction, each with the time when its leader last heard of it. */
-  readonly #ranges = new Map<number, number>();
-  #timeoutMs = 0;
+  readonly #reports: HolderReports;
   #requestCount = 0;
-  /** The advisor of the latest reservation. */
-  #advisor: ReadAdvisor | undefined;
-  #reportTimer: Timer | undefined;
 
   constructor(txn: Txn) {
     const { services } = txn;
     this.#services = services;
     this.#txn = txn;
+    this.#reports = new HolderReports(services, txn.footprint.grants);
     this.tracker = new ReadTracker(services.contention, services.env.clock.wallMs(), (read) =>
       this.#reserveLate(read),
     );
@@ -304,19 +296,12 @@ export class TxnReservations {
   }
 
   /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
-  #begin(
-    range: RangeDescriptor,
-    { read, advice, filter }: Wanted,
-    hasSnapshot: boolean,
-  ): Reservation {
+  #begin(range: RangeDescriptor, { advice, filter }: Wanted, hasSnapshot: boolean): Reservation {
     const { txnId } = this.#txn;
     this.#txn.checkActive();
     const { mode, timeoutMs, isWholeTable, isNoWait } = advice;
-    this.#timeoutMs = timeoutMs;
     this.#requestCount++;
-    this.#advisor = read.advisor;
-    this.#reportWhileBusy();
-    this.#ranges.set(range.rangeId, this.#services.env.clock.monotonicMs());
+    this.#reports.noteRequest(range.rangeId, timeoutMs);
     return { txnId, mode, timeoutMs, isWholeTable, isNoWait, hasSnapshot, filter };
   }
 
@@ -341,28 +326,7 @@ export class TxnReservations {
 
   /** Tells the leaders that have not heard of the transaction for a while that it is not idle. */
   reportProgress(): void {
-    if (this.#ranges.size === 0) return;
-    const now = this.#services.env.clock.monotonicMs();
-    for (const [rangeId, contactMs] of this.#ranges) {
-      if (now - contactMs < this.#timeoutMs * PROGRESS_SHARE) continue;
-      this.#ranges.set(rangeId, now);
-      this.#services.router.cast({
-        kind: 'progress',
-        rangeId,
-        generation: this.#services.router.byId(rangeId)?.generation ?? 0,
-        txnId: this.#txn.txnId,
-      });
-    }
-    this.#reportWhileBusy();
-  }
-
-  /** A transaction is not idle while its statement runs or waits, however long that takes. */
-  #reportWhileBusy(): void {
-    const pauseMs = Math.max(REPORT_MIN_MS, this.#timeoutMs * PROGRESS_SHARE);
-    this.#reportTimer ??= this.#services.env.scheduler.after(pauseMs, () => {
-      this.#reportTimer = undefined;
-      if (this.#advisor?.isSessionBusy === true) this.reportProgress();
-    });
+    this.#reports.report();
   }
 
   /**
@@ -384,16 +348,13 @@ export class TxnReservations {
 
   /** Records that a one-phase commit has released the reservations in its range. */
   noteReleased(rangeId: number): void {
-    this.#ranges.delete(rangeId);
+    this.#reports.noteReleased(rangeId);
   }
 
   /** `isAborted` is true if the transaction has ended with a conflict or a deadlock. */
   end(hasWrites: boolean, isAborted: boolean): void {
     this.tracker.noteEnd(hasWrites, isAborted);
-    const { router } = this.#services;
-    for (const rangeId of this.#ranges.keys()) router.castRelease(rangeId, this.#txn.txnId);
-    this.#ranges.clear();
-    this.#reportTimer?.cancel();
+    this.#reports.end();
   }
 }
 

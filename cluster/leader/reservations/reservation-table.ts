@@ -158,6 +158,12 @@ export class ReservationTable {
     this.#removeAll(() => true);
   }
 
+  noteIdle(txnId: TxnId, idleMs: number): void {
+    if (!this.#activeMs.has(txnId)) return;
+    this.#activeMs.set(txnId, this.#env.clock.monotonicMs() - idleMs);
+    this.recheck();
+  }
+
   noteProgress(txnId: TxnId): void {
     if (this.#activeMs.has(txnId)) this.#activeMs.set(txnId, this.#env.clock.monotonicMs());
   }

@@ -5,6 +5,7 @@ import type { LockWaits } from '../replies.ts';
 /** The lock waits of one gateway's transactions. */
 export interface WaitReport {
   readonly waits: readonly LockWaits[];
+  /** The waits that can end without an error: those for reservations and for turns. */
   readonly reservationWaits: readonly LockWaits[];
   /** Pairs of ids that belong to one session: it may hold locks under the first, and is waiting under the second. */
   readonly aliases: readonly (readonly [TxnId, TxnId])[];
@@ -22,6 +23,15 @@ export interface Confirmation {
   readonly wait: number;
   /** True if waits for reservations count as edges. */
   readonly isForReservation?: boolean;
+}
+
+/** What the session of a transaction is doing while others wait for it. */
+export interface HolderState {
+  readonly txnId: TxnId;
+  /** How long it has been waiting for its client. */
+  readonly clientMs: number;
+  /** Whether it waits for another session. */
+  readonly isWaiting: boolean;
 }
 
 export interface CensusBody {

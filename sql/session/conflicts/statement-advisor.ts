@@ -37,7 +37,6 @@ interface AdvisedSession extends RunningSession {
     Pick<SharedState, 'catalogCache' | 'kv' | 'firstRuns' | 'fingerprints'>;
   readonly clientPrivileges: RolePrivileges | undefined;
   readonly settings: Settings;
-  readonly isRunning: boolean;
   readonly turn: { readonly isWanted: boolean };
   readonly block:
     | {
@@ -109,10 +108,6 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     this.#statement = statement;
     this.#text = text;
     this.#previous = previous;
-  }
-
-  get isSessionBusy(): boolean {
-    return this.#ctx.isRunning;
   }
 
   exempt(locking?: NoWaitLocking): void {

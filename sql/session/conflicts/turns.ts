@@ -3,12 +3,16 @@
  * table (turn-keys.ts), and keeps until its commit is acknowledged. The next holder's snapshot includes that commit.
  *
  * The locks belong to helper transactions that write nothing. They therefore outlast savepoints and retries, add no
- * participant to the commit, and can be released while the client is idle. Serializability does not depend on them.
- * As with other locks, a waiting transaction delays the transactions behind it.
+ * participant to the commit, and can be released at any time. Serializability does not depend on them.
+ *
+ * TXN-45: a session that is idle for its timeout (idleness.ts) loses its turn, even during a statement. It queues again
+ * before its next statement or its commit. If the holder of the turn is then waiting for it, it continues without one.
+ * That holder stays blocked meanwhile, and keeps the rest of the queue out.
  */
+import type { IdleListener, Idleness } from '../../../base/kv/idleness.ts';
 import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
-import type { KvTxn, SessionTxn } from '../../../base/kv/kv-txn.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Key } from '../../../base/span.ts';
 import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
@@ -16,25 +20,26 @@ import type { Settings } from '../settings/settings.ts';
 
 /** The idle timeout of a session that has switched reservations off. */
 const IDLE_MS = 1000;
+/** The shortest interval between two checks of the idle time. */
+const CHECK_MIN_MS = 10;
 
 interface TurnSession {
   readonly shared: { readonly kv: KvClient; readonly env: SessionEnv };
   readonly advisory: { readonly group: LockGroup };
-  readonly block: { readonly txn: SessionTxn } | undefined;
+  readonly idleness: Idleness;
   readonly settings: Settings;
   readonly signal: AbortSignal;
 }
 
-export class Turn {
+export class Turn implements IdleListener {
   /** Whether the transaction has asked for a turn. It may have lost it since. */
   isWanted = false;
   /** How long the session has waited for all its turns. */
   waitedMs = 0;
   readonly #ctx: TurnSession;
-  /** The keys that the transaction needs, and whether it has each. */
+  /** The keys that the transaction needs, and whether it has or may skip each. */
   readonly #keys = new Map<Key, boolean>();
   readonly #helpers: KvTxn[] = [];
-  #isLost = false;
   #idleTimer: SessionTimer | undefined;
 
   constructor(ctx: TurnSession) {
@@ -50,50 +55,51 @@ export class Turn {
   }
 
   async #lock(keys: readonly Key[]): Promise<void> {
-    const { shared, signal, advisory, settings, block } = this.#ctx;
-    const { lockTimeoutMs, txnMaxBytes } = settings.config;
-    // The next holder may be waiting for this transaction's rows. The deadlock detector would abort that holder, so it
-    // is not told of this wait, which has a limit instead.
-    const maySkip =
-      this.#isLost && block?.txn.tableUses().some(({ how }) => how !== 'read') === true;
-    const timeoutMs = maySkip ? this.#idleMs() : lockTimeoutMs;
+    const { shared, signal, advisory, settings, idleness } = this.#ctx;
+    const { lockTimeoutMs: timeoutMs, txnMaxBytes } = settings.config;
+    const { group } = advisory;
     const sinceMs = shared.env.clock.monotonicMs();
-    const helper = shared.kv.begin({ txnMaxBytes, signal, group: maySkip ? {} : advisory.group });
+    const helper = shared.kv.begin({ txnMaxBytes, signal, group });
+    group.isWaitingForTurn = true;
     try {
       await helper.lock(keys, undefined, { strength: 'update', wait: 'block', timeoutMs });
       signal.throwIfAborted();
       this.#helpers.push(helper);
     } catch (error) {
       helper.rollback();
-      if (!maySkip || !(error instanceof KvError) || error.code !== 'lock_timeout') throw error;
+      if (!(error instanceof KvError) || error.code !== 'deadlock') throw error;
+      signal.throwIfAborted();
     } finally {
+      group.isWaitingForTurn = false;
       this.waitedMs += shared.env.clock.monotonicMs() - sinceMs;
     }
     for (const key of keys) this.#keys.set(key, true);
+    idleness.listeners.add(this);
+    this.checkIdle();
   }
 
-  /** Starts the idle timeout again. `isBusy` tells whether the session is running a message, or has one waiting. */
-  noteIdle(isBusy: () => boolean): void {
+  checkIdle(): boolean {
+    const { idleness, settings, shared } = this.#ctx;
+    const leftMs = (settings.config.reservationTimeoutMs || IDLE_MS) - idleness.ms;
     this.#idleTimer?.cancel();
-    this.#idleTimer = this.#ctx.shared.env.scheduler.after(this.#idleMs(), () => {
-      if (isBusy()) this.noteIdle(isBusy);
-      else this.#unlock();
-    });
+    if (leftMs <= 0) this.#unlock();
+    else
+      this.#idleTimer = shared.env.scheduler.after(
+        Math.max(leftMs, CHECK_MIN_MS),
+        () => void this.checkIdle(),
+      );
+    return leftMs <= 0;
   }
 
   end(): void {
     this.#idleTimer?.cancel();
     this.#unlock();
     this.#keys.clear();
-    this.isWanted = this.#isLost = false;
-  }
-
-  #idleMs(): number {
-    return this.#ctx.settings.config.reservationTimeoutMs || IDLE_MS;
+    this.isWanted = false;
   }
 
   #unlock(): void {
-    this.#isLost = true;
+    this.#ctx.idleness.listeners.delete(this);
     for (const helper of this.#helpers.splice(0)) helper.rollback();
     for (const key of this.#keys.keys()) this.#keys.set(key, false);
   }

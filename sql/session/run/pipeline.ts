@@ -152,7 +152,9 @@ export class Pipeline {
     const ctx = this.#ctx;
     const { kv, leaderRuns } = ctx.shared;
     const writes = yield* untilFailure(calls, (call) => leaderWrite(ctx, call));
-    const settled = yield* wait(Promise.allSettled(kv.runAllAtLeader(writes, ctx.signal)));
+    const settled = yield* wait(
+      Promise.allSettled(kv.runAllAtLeader(writes, ctx.signal, ctx.advisory.group)),
+    );
     return settled.map((each, i): Outcome | undefined => {
       const { plan } = must(calls[i]);
       if (each.status === 'rejected') {

@@ -112,7 +112,7 @@ function* runChange(
       const write = writeOf(ctx, program, args);
       const commit = isSpread
         ? undefined
-        : write && (yield* wait(kv.runAtLeader(write, ctx.signal)));
+        : write && (yield* wait(kv.runAtLeader(write, ctx.signal, ctx.advisory.group)));
       if (commit !== undefined) {
         leaderRuns.note(program, true);
         return yield* wait(committed(ctx, plan, must(write), commit));

@@ -72,6 +72,7 @@ import { Effects } from './effects.ts';
 import { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
 import { localeOfDatabase } from '../../catalog/roles/database-locale.ts';
+import { Idleness } from '../../../base/kv/idleness.ts';
 import { Turn } from '../conflicts/turns.ts';
 import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';
@@ -123,6 +124,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly random = new SessionRandom();
   readonly inputEnd = new Cancellation();
   readonly contention = new ContentionRecord();
+  readonly idleness: Idleness;
   readonly turn: Turn = new Turn(this);
   readonly openSystemRows = (reads: RowSource | undefined): RowSource =>
     openSystemRows(this, reads);
@@ -215,6 +217,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     });
     this.sequences = new SequenceState(this);
     this.related = relatedTables(this);
+    this.idleness = new Idleness(shared.env.clock);
     this.advisory = new AdvisoryLocks(this);
     this.notifications = new Notifications(this);
     this.replication = shared.features.openReplication(this);

@@ -9,6 +9,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
+import type { Idleness } from '../../../base/kv/idleness.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type {
   AdvisoryLockStrength,
@@ -48,6 +49,7 @@ interface LockingSession {
   readonly settings: Settings;
   readonly signal: AbortSignal;
   readonly effects: Effects;
+  readonly idleness: Idleness;
   readonly turn: { end(): void };
   readonly block:
     | {
@@ -64,7 +66,7 @@ const MODES: Readonly<Record<AdvisoryLockStrength, string>> = {
 };
 
 export class AdvisoryLocks implements AdvisoryHooks {
-  readonly group: LockGroup = {};
+  readonly group: LockGroup;
   readonly #ctx: LockingSession;
   readonly #held = new Map<string, Held>();
   readonly #transactionLocks: Taken[] = [];
@@ -76,6 +78,12 @@ export class AdvisoryLocks implements AdvisoryHooks {
 
   constructor(ctx: LockingSession) {
     this.#ctx = ctx;
+    this.group = {
+      waiting: undefined,
+      isWaitingForTurn: false,
+      hasAdvisoryLocks: false,
+      idleness: ctx.idleness,
+    };
   }
 
   get isInUse(): boolean {
@@ -243,6 +251,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     const counts = { session: none(), transaction: none() };
     const held = { hold, strength: undefined, counts };
     this.#held.set(name, held);
+    this.group.hasAdvisoryLocks = true;
     return held;
   }
 
@@ -270,6 +279,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     if (session.update + transaction.update > 0) return;
     if (session.share + transaction.share === 0) {
       this.#held.delete(name);
+      this.group.hasAdvisoryLocks = this.isInUse;
       this.#trackRelease(held.hold.release());
     } else if (held.strength === 'update') {
       held.strength = 'share';

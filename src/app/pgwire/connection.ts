@@ -272,6 +272,7 @@ export class Connection {
     const message = this.#decoder.next(mergesCopyData);
     if (message !== undefined) this.#host.counters.sqlMessages++;
     this.#isInputWanted = message === undefined;
+    if (this.#isInputWanted) this.#session?.noteClientWait();
     this.#checkInput();
     return message;
   }
@@ -571,6 +572,7 @@ export class Connection {
 
   #waitForClient(): void {
     if (this.#writeTimer !== undefined) return;
+    this.#session?.noteClientWait();
     const { scheduler, log } = this.#host.login.env;
     const waiting = this.#socket.bufferedBytes();
     const forEachMs = this.#session?.timeouts.takeMs || WRITE_TIMEOUT_MS;

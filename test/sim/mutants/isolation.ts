@@ -222,6 +222,20 @@ export const ISOLATION = {
     }),
     ...MUST_ABORT,
   },
+  'TXN-45': {
+    violation: 'a waiter for an idle block keeps its turn, and stops all other writers',
+    play: onStage(async (stage) => {
+      await stage.sql(3, `ALTER TABLE t SET (concurrency_mode = 'serial')`);
+      await stage.connect(1, 'BEGIN', increment(1));
+      for (const id of [1, 2]) {
+        void (await stage.connect(1 + id)).send(increment(id));
+        await stage.untilBlocked();
+      }
+      return stage.sql(3, 'SELECT pg_sleep(3)', read(2));
+    }),
+    intact: '1',
+    broken: '0',
+  },
   'TXN-42': {
     violation: 'a later number commits first, although both follow an update of one row',
     play: onStage(
