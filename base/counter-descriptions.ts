@@ -99,7 +99,7 @@ export const COUNTER_DESCRIPTIONS = {
     txnReplays: 'Replays of transaction blocks that were started after a serialization conflict.',
     txnsReplayed: 'Transaction blocks that committed after a replay.',
     txnsHeldBack:
-      'Transactions that admission control delayed because their session recently had serialization conflicts.',
+      'Waits of transactions that run again after a conflict, for the rows of their failed run.',
     statementRestarts:
       'Statements that ran again because their snapshot advanced or the schema changed.',
     locksOptimistic: 'Row locks that a write requested without waiting for the reply.',

@@ -28,4 +28,6 @@ export const OLDEST_PEER_VERSION = 6;
 export const SINCE = {
   /** The range request `idle`. */
   idleHolders: 7,
+  /** The range request `reserve`, its refusals, and its claims in the log entry of a split or transfer. */
+  firmReservations: 7,
 } as const;

@@ -5,6 +5,8 @@
  */
 export const MECHANISMS = [
   'deferral',
+  'reruns',
+  // The former name of `reruns`.
   'admission',
   'first-run',
   'missed-keys',

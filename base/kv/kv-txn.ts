@@ -19,6 +19,7 @@ import type { Presumptions } from './presumptions.ts';
 import type { ReadConflict } from './kv-errors.ts';
 import type { DeferrableProgram } from './row-programs.ts';
 import type { ReadSelection } from './selected-reads.ts';
+import type { TxnReruns } from './reruns.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -234,10 +235,7 @@ export type KvReads = Pick<KvTxn, 'get' | 'getMany' | 'getVersions' | 'scan'>;
 export interface BeginOptions {
   /** The session's `txn_max_bytes` setting, which limits the size of the transaction's writes. */
   readonly txnMaxBytes: number;
-  /**
-   * True if the session recently had a serialization conflict. The transaction then waits for admission control
-   * (`contention-gate.ts`).
-   */
+  /** True if the session's previous transaction has failed with a conflict. No update is then deferred. */
   readonly hasRecentConflict?: boolean;
   /**
    * Cancels the transaction's calls. The transaction stays usable afterwards, once `listenTo` has given it a new
@@ -523,6 +521,7 @@ export interface SessionTxn extends KvTxn {
   confirmLocks?(): MaybePromise<void>;
   /** Whether a statement would have waited, or seen a newer row, if its lock had not been optimistic (TXN-34). */
   readonly hasMissedLockWait?: boolean | undefined;
+  readonly reruns?: TxnReruns | undefined;
   /** Whether the cluster has several ranges. Requests that only save round trips are then worth their messages. */
   readonly hasSeveralRanges?: boolean | undefined;
   /** Returns a conflict if a selected read has changed since `ts`, and the snapshot is later than that (TXN-27). */

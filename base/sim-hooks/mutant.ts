@@ -108,6 +108,7 @@ export const RULES = [
   'TXN-42',
   'TXN-45',
   'TXN-42 replay',
+  'TXN-43',
   'TXN-13 catalog',
   'TXN-48',
   'TXN-48 order',

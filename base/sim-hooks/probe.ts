@@ -124,6 +124,7 @@ export const PROBES = [
   'row program: waited for a lock',
   'row program: waited for a pending write',
   'replica: discarded',
+  'rerun: a third run was protected',
   'reservation: a cycle dropped it',
   'reservation: a request waited',
   'reservation: an idle holder lost it',

@@ -38,7 +38,7 @@ import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors
 import { Backdating, isTableScan } from './commit/backdating.ts';
 import { forgetSourceReads } from './commit/source-reads.ts';
 import { commitWrites } from './commit/commit.ts';
-import type { TxnEnd } from './contention-gate.ts';
+import type { TxnEnd } from './txn.ts';
 import { Footprint } from './footprint.ts';
 import { prefetchWhile } from './reads/prefetch.ts';
 import type { Change } from './reads/revalidation.ts';
@@ -54,6 +54,7 @@ import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { TxnParentLocks } from './locks/parent-locks.ts';
 import { ConstraintLocks } from './locks/constraint-locks.ts';
 import type { ReadSelection } from '../../base/kv/selected-reads.ts';
+import { Protection } from './reservations/protection.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -100,8 +101,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       return thenMaybe(this.flush(before), () => this.lock(keys, table, options));
     }
     this.reservations?.tracker.noteLock(this.advisor, table, keys, options);
-    const entering = this.snapshot.enter();
-    if (isPromise(entering)) return entering.then(() => this.lock(keys, table, options));
+    const reserving = this.protection?.beforeLock(keys, options.alsoRead);
+    if (isPromise(reserving)) return reserving.then(() => this.lock(keys, table, options));
     if (options.prefetch === undefined) return this.#locks.lock(keys, table, options);
     return prefetchWhile(this, options.prefetch, () => this.#locks.lock(keys, table, options));
   }
@@ -340,7 +341,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     // A deferred statement would write without checking the free disk space.
     if (this.services.disks.isTight) return false;
     // After a recent serialization conflict, the session locks its rows instead, which is less likely to abort.
-    return this.options.hasRecentConflict !== true && this.footprint.deferred.mayAdd(table);
+    return (
+      this.options.hasRecentConflict !== true &&
+      this.protection?.isActive !== true &&
+      this.footprint.deferred.mayAdd(table)
+    );
   }
 
   get hasDeferred(): boolean {
@@ -353,6 +358,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   /* ---------- savepoints, statement restarts and replays ---------- */
+
+  get reruns(): Protection {
+    return (this.protection ??= new Protection(this));
+  }
 
   mark(): KvMark {
     return this.footprint.mark();
@@ -513,6 +522,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   noteReleased(rangeId: number): void {
     this.footprint.grants.noteReleased(rangeId);
     this.#backdating?.noteReleased(rangeId);
+    this.protection?.sender.reports.noteReleased(rangeId);
     this.reservations?.noteReleased(rangeId);
   }
 
@@ -562,12 +572,13 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.isEnded = true;
     this.services.env.counters.txnsEnded++;
     this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
+    this.protection?.sender.reports.end();
     this.#backdating?.end();
     this.footprint.parents?.end();
     this.#createdLocks?.noteEnd(this.#outcome);
     this.footprint.writes.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
-    this.snapshot.close(this.#outcome);
+    this.snapshot.close();
     this.footprint.grants.release(isAwaited);
   }
 }

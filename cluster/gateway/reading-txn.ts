@@ -46,6 +46,7 @@ import type { WriteBuffer } from './writes/write-buffer.ts';
 import type { Values } from './reads/known-rows.ts';
 import type { SendOptions } from './routing/range-sender.ts';
 import { AccessExecutor } from './access/access-executor.ts';
+import type { Protection } from './reservations/protection.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
@@ -62,6 +63,8 @@ export abstract class ReadingTxn {
   protected advisor: ReadAdvisor | undefined;
   /** Created on the first read of a statement that has an advisor. */
   reservations: TxnReservations | undefined;
+  /** Created when the transaction fails, repeats a failed one, or waits for one that does. */
+  protection: Protection | undefined;
   waitCount = 0;
   protected isEnded = false;
 
@@ -80,6 +83,7 @@ export abstract class ReadingTxn {
     this.statement = statement;
     this.footprint.reads.beginStatement(statement);
     this.advisor = statement.advisor;
+    this.protection?.sender.reports.report();
     this.reservations?.reportProgress();
   }
 
@@ -151,8 +155,10 @@ export abstract class ReadingTxn {
     this.checkOwnWrites(table);
     const values = writes.overlay(keys, (missing) => {
       if (table !== undefined) this.footprint.reads.addTable(table.tableId);
-      this.footprint.reads.addPoints(missing, undefined);
-      return this.#readKeys(missing, table, true);
+      return thenMaybe(this.protection?.beforeGet(missing), () => {
+        this.footprint.reads.addPoints(missing, undefined);
+        return this.#readKeys(missing, table, true);
+      });
     });
     return thenMaybe(values, (found) =>
       keys.map((key, i) => {
@@ -208,7 +214,8 @@ export abstract class ReadingTxn {
 
   get atLeaders(): LeaderReads {
     return {
-      maySpread: (span) => !this.hasWrites && hasSeveralLeaders(this.services, span),
+      maySpread: (span) =>
+        !this.hasWrites && this.protection === undefined && hasSeveralLeaders(this.services, span),
       scan: (spans, table, program, filter) =>
         thenMaybe(this.snapshot.read(), (ts) => {
           this.footprint.reads.addTable(table.tableId);
@@ -259,7 +266,12 @@ export abstract class ReadingTxn {
     filter: ReadFilter | undefined,
   ): MaybePromise<Values> {
     const reader = this.#beginRead(table, filter);
-    const reserving = reader && this.reservations?.beforeGet(reader, keys);
+    const { protection } = this;
+    const learned = reader && this.reservations?.beforeGet(reader, keys);
+    const reserving =
+      protection === undefined
+        ? learned
+        : thenMaybe(learned, () => protection.beforeGet(keys, filter));
     // The keys join the read set afterwards, because they must not keep the snapshot from moving.
     return thenMaybe(reserving, () => {
       if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined)

@@ -9,7 +9,6 @@ import type { QuorumClock } from '../clock/quorum-clock.ts';
 import type { DiskMonitor } from '../space/disk-monitor.ts';
 import type { RangeRouter } from './routing/range-router.ts';
 import type { BulkWindow } from './commit/bulk-window.ts';
-import type { ContentionGate } from './contention-gate.ts';
 import type { DeadlockDetector } from './locks/deadlock.ts';
 import type { LockCensus } from './locks/lock-census.ts';
 import type { FeedReaderPorts } from '../feed/feed-reader.ts';
@@ -66,7 +65,6 @@ export interface TxnServices {
   readonly leaderScans: LeaderScans;
   readonly feeds: FeedReaderPorts;
   readonly contention: ContentionTracker;
-  readonly gate: ContentionGate;
   readonly bulkWindow: BulkWindow;
   readonly snapshots: OpenSnapshots;
   readonly transport: Transport;

@@ -30,3 +30,6 @@ export interface SnapshotView {
   readonly ts: Timestamp | undefined;
   read(): MaybePromise<Timestamp>;
 }
+
+/** `aborted` means a serialization conflict or a deadlock. `abandoned` is any other end without a commit. */
+export type TxnEnd = 'committed' | 'aborted' | 'abandoned';

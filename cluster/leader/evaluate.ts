@@ -16,7 +16,14 @@ import type { RangeReply } from '../protocol/replies.ts';
 import { describeRange, splitRange, transferLeadership } from './eval-admin.ts';
 import { recordReads } from './commit/backdated-commit.ts';
 import { prepareTxn } from './commit/eval-commit.ts';
-import { blockersOf, checkGrant, lockRows, releaseLocks, unlockKeys } from './locks/eval-lock.ts';
+import {
+  asLockJob,
+  blockersOf,
+  checkGrant,
+  lockRows,
+  releaseLocks,
+  unlockKeys,
+} from './locks/eval-lock.ts';
 import { tryLock } from './locks/eval-try-lock.ts';
 import { forgetOutcome, resolveTxn, stagePart, voteOnTxn } from './commit/eval-outcome.ts';
 import { revalidate, readRows } from './reads/eval-read.ts';
@@ -27,6 +34,7 @@ import type { Replica } from '../replica/replica.ts';
 import { WAIT_MAX_MS, moved, notLeader } from './replies.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import { readFirst } from './reads/first-read.ts';
+import { reserveFirmly } from './reservations/eval-reserve.ts';
 
 export function evaluate(
   replica: Replica,
@@ -73,6 +81,12 @@ function dispatch(
       return revalidate(replica, leader, request, cancellation);
     case 'lock':
       return lockRows(replica, leader, request, cancellation);
+    case 'reserve':
+      return asLockJob(
+        leader,
+        request.txnId,
+        reserveFirmly(replica, leader, request, cancellation),
+      );
     case 'tryLock':
       return tryLock(replica, leader, request);
     case 'prepare':

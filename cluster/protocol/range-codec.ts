@@ -61,6 +61,7 @@ import type {
 } from './requests.ts';
 import type { EarlyReply, LockedValue, LogPosition, RangeReply, TracedReply } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
+import { CLAIM_RANK, FIRM_CLAIM, RESERVED_FILTER } from './reservations.ts';
 
 /** A node of version 6 sends lower tags until it learns that the cluster version is above 5. They do not decode. */
 const FIRST_TAG = 64;
@@ -109,9 +110,7 @@ const RESERVATION = record<Reservation>({
   isWholeTable: BOOL,
   isNoWait: BOOL,
   hasSnapshot: BOOL,
-  filter: optional(
-    record<NonNullable<Reservation['filter']>>({ id: TEXT, bytes: BYTES, isRestricted: BOOL }),
-  ),
+  filter: RESERVED_FILTER,
 });
 
 const ROUTE = { rangeId: UINT, generation: UINT };
@@ -203,6 +202,15 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   readLease: { ...ROUTE, tableId: UINT },
   describe: ROUTE,
   idle: { ...OF_TXN, idleMs: FLOAT },
+  reserve: {
+    ...OF_TXN,
+    claims: list(FIRM_CLAIM),
+    rank: CLAIM_RANK,
+    isAhead: BOOL,
+    timeoutMs: UINT,
+    waitMaxMs: MILLISECONDS,
+    readTs: TS,
+  },
 });
 
 /** Adds a range's id and generation to a request. It is several times faster than an object spread. */
@@ -264,6 +272,7 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     sizeBytes: FLOAT,
     isApplying: BOOL,
   },
+  reserved: { isChanged: BOOL, hasWaited: BOOL },
 });
 
 export const TRACED_REPLY = record<TracedReply>({ report: plain(), reply: REPLY });

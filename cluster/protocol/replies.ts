@@ -118,7 +118,14 @@ export interface LockedReply {
 }
 export interface LockRefusedReply {
   readonly kind: 'lockRefused';
-  readonly reason: 'timeout' | 'notAvailable' | 'tooMany';
+  /** With `cycle`, the transaction is in a cycle of waits with the third run of another one (TXN-43). */
+  readonly reason: 'timeout' | 'notAvailable' | 'tooMany' | 'cycle';
+}
+interface ReservedReply {
+  readonly kind: 'reserved';
+  /** False if the reserved rows have no version above the request's `readTs`. */
+  readonly isChanged: boolean;
+  readonly hasWaited: boolean;
 }
 export interface RevalidatedReply {
   readonly kind: 'revalidated';
@@ -180,6 +187,8 @@ export interface RefusedReply {
     | 'stagedLost'
     | 'splitDue'
     | 'late'
+    /** A rerun has firmly reserved `changedKey`, or a key of the staged part that begins there (TXN-43). */
+    | 'reserved'
     | 'elsewhere'
     | 'needsBody';
   readonly descriptors: readonly RangeDescriptor[];
@@ -261,6 +270,7 @@ export type RangeReply =
   | PackedReply
   | LockedReply
   | LockRefusedReply
+  | ReservedReply
   | RevalidatedReply
   | PreparedReply
   | CommittedReply

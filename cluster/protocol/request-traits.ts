@@ -24,6 +24,7 @@ export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits
   get: { generation: 'current', wakes: false, queues: false, role: 'read' },
   scan: { generation: 'current', wakes: false, queues: false, role: 'read' },
   lock: { generation: 'current', wakes: true, queues: true, role: 'lock' },
+  reserve: { generation: 'current', wakes: true, queues: true, role: 'lock' },
   tryLock: { generation: 'current', wakes: true, queues: false, role: 'lock' },
   revalidate: { generation: 'current', wakes: true, queues: false, role: 'read' },
   prepare: { generation: 'any', wakes: true, queues: false, role: 'commit' },

@@ -16,6 +16,7 @@ import type { FilteredRead } from '../../base/kv/read-filter.ts';
 import type { ReservationMode } from '../../base/kv/read-advisor.ts';
 import type { BoundProgram } from '../../base/kv/row-programs.ts';
 import type { RequestObserver } from './bodies/traces.ts';
+import type { ClaimRank, FirmClaim } from './reservations.ts';
 
 export interface Routed {
   readonly rangeId: number;
@@ -366,6 +367,21 @@ export interface ReleaseRequest extends Routed {
   readonly txnId: TxnId;
 }
 
+/** Takes firm reservations in this order, and then raises all of the transaction's in the range to `rank` (TXN-43). */
+export interface ReserveRequest extends Routed {
+  readonly kind: 'reserve';
+  readonly txnId: TxnId;
+  readonly claims: readonly FirmClaim[];
+  readonly rank: ClaimRank;
+  /** True if the rerun has not begun. Its claims are then `preparing` until all of them are granted. */
+  readonly isAhead: boolean;
+  /** See `HeldClaim.timeoutMs`. */
+  readonly timeoutMs: number;
+  /** The limit on each wait, or 0 for none. A reader is then granted its claim anyway, and a writer is refused. */
+  readonly waitMaxMs: number;
+  readonly readTs: Timestamp;
+}
+
 /** Reports that a transaction with reservations in this range is not idle (TXN-22). */
 interface ProgressRequest extends Routed {
   readonly kind: 'progress';
@@ -453,6 +469,7 @@ export type RangeRequest =
   | VoteRequest
   | ForgetRequest
   | ReleaseRequest
+  | ReserveRequest
   | ProgressRequest
   | IdleRequest
   | RecordReadsRequest

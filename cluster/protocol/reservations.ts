@@ -1,5 +1,21 @@
-/** What gateways and leaders must agree on about a read that carries a reservation (TXN-22). */
+/** What gateways and leaders must agree on about reservations (TXN-22, TXN-43). */
 import type { Key, Span } from '../../base/span.ts';
+import type { TxnId } from '../../base/ids.ts';
+import type { ReservationMode } from '../../base/kv/read-advisor.ts';
+import type { Rerun } from '../../base/kv/reruns.ts';
+import {
+  BOOL,
+  BYTES,
+  KEYS,
+  SPAN,
+  TEXT,
+  TXN_ID,
+  UINT,
+  choice,
+  list,
+  optional,
+  record,
+} from './fields.ts';
 
 /** A read waits for this many times `reservation_timeout` behind one holder that makes progress. */
 const WAIT_FACTOR = 10;
@@ -15,3 +31,48 @@ export function coveredPart(span: Span, resume: Key | undefined, isReverse: bool
   if (resume === undefined) return span;
   return isReverse ? { start: resume, end: span.end } : { start: span.start, end: resume };
 }
+
+/**
+ * Rows of one range to reserve firmly (TXN-43). With the mode `write`, a refused commit waits for the firm reservations of
+ * these rows, and keeps later ones behind it.
+ */
+export interface FirmClaim {
+  readonly mode: ReservationMode | 'write';
+  readonly span: Span;
+  /** The claimed keys within `span`, or none for the whole span. */
+  readonly keys: readonly Key[];
+  readonly filter: ReservedFilter | undefined;
+}
+
+/** A rerun is `preparing` while it reserves the reads of its failed runs. It can then let any writer finish first. */
+export type ClaimRank = 'preparing' | Rerun;
+
+/** A granted claim, as one leader passes it to the next. */
+export interface HeldClaim {
+  readonly txnId: TxnId;
+  readonly wanted: FirmClaim;
+  readonly rank: ClaimRank;
+  /** How long the holder may be idle while other transactions wait. */
+  readonly timeoutMs: number;
+}
+
+interface ReservedFilter {
+  readonly id: string;
+  readonly bytes: Uint8Array;
+  readonly isRestricted: boolean;
+}
+
+export const RESERVED_FILTER = optional(
+  record<ReservedFilter>({ id: TEXT, bytes: BYTES, isRestricted: BOOL }),
+);
+export const CLAIM_RANK = choice<ClaimRank>('preparing', 'second', 'third');
+export const FIRM_CLAIM = record<FirmClaim>({
+  mode: choice('shared', 'exclusive', 'write'),
+  span: SPAN,
+  keys: KEYS,
+  filter: RESERVED_FILTER,
+});
+/** This encoding is stored in Raft log entries. */
+export const HELD_CLAIMS = list(
+  record<HeldClaim>({ txnId: TXN_ID, wanted: FIRM_CLAIM, rank: CLAIM_RANK, timeoutMs: UINT }),
+);

@@ -382,7 +382,7 @@ export class Replica {
     if (command.kind === 'split') {
       leader.isSplitting = false;
       leader.locks.dropFrom(command.at);
-      leader.reservations.clear();
+      leader.reservations.noteSplit(command.at);
       leader.noteChange();
     }
     if (command.kind === 'ceiling' || command.kind === 'handover') leader.noteChange();

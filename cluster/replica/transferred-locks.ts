@@ -3,7 +3,7 @@
  * locks keep the epoch names under which they were granted, and waiters keep their positions in the lock queues.
  *
  * The first part of the encoding lists the holders, each with one epoch name. Transactions with span locks appear only
- * in the last part.
+ * in a later part. Firm reservations come last, and exist only from cluster version 7 on.
  */
 import { must } from '../../base/assert.ts';
 import { ByteDecodeError, type ByteReader, type ByteWriter } from '../../base/bytes.ts';
@@ -11,6 +11,7 @@ import type { TxnId } from '../../base/ids.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { readList, readSpan, writeSpans, readSpans, writeSpan } from '../../base/kv/field-codec.ts';
+import { HELD_CLAIMS, type HeldClaim } from '../protocol/reservations.ts';
 
 /**
  * Identifies a lock epoch, the period for which a transaction has held locks in a range without interruption. Grants
@@ -49,6 +50,8 @@ export interface TransferredLocks {
   readonly held: readonly HeldLocks[];
   /** The waiters, in queue order for each key. */
   readonly places: readonly QueuePosition[];
+  /** The firm reservations (TXN-43). */
+  readonly claims?: readonly HeldClaim[];
 }
 
 /** Lock strengths, indexed by their code in the log encoding. */
@@ -61,11 +64,14 @@ const STRENGTHS = [
 
 export const NO_LOCKS: TransferredLocks = { held: [], places: [] };
 
-export function encodeTransferredLocks(out: ByteWriter, { held, places }: TransferredLocks): void {
+export function encodeTransferredLocks(
+  out: ByteWriter,
+  { held, places, claims = [] }: TransferredLocks,
+): void {
   const plain = held.filter(({ spans }) => spans === undefined);
   out.varint(plain.length);
   for (const each of plain) writeHeld(out, each);
-  if (held.length + places.length === 0) return;
+  if (held.length + places.length + claims.length === 0) return;
   for (const { names } of plain) writeNames(out, names);
   out.varint(places.length);
   for (const { key, txnId, strength } of places) {
@@ -73,7 +79,7 @@ export function encodeTransferredLocks(out: ByteWriter, { held, places }: Transf
     out.key(txnId);
     out.u8(STRENGTHS.indexOf(strength));
   }
-  if (plain.length === held.length) return;
+  if (plain.length === held.length && claims.length === 0) return;
   out.varint(held.length - plain.length);
   for (const each of held) {
     if (each.spans === undefined) continue;
@@ -85,6 +91,7 @@ export function encodeTransferredLocks(out: ByteWriter, { held, places }: Transf
       out.u8(STRENGTHS.indexOf(span.strength));
     }
   }
+  if (claims.length > 0) HELD_CLAIMS.write(out, claims);
 }
 
 function writeHeld(out: ByteWriter, { txnId, names, keys }: HeldLocks): void {
@@ -117,7 +124,7 @@ export function decodeTransferredLocks(reader: ByteReader): TransferredLocks {
   if (hasMore(reader)) held.push(...readList(reader, readHeldWithSpans));
   if (held.some(({ names }) => names.length === 0))
     throw new ByteDecodeError('transferred locks have no name');
-  return { held, places };
+  return hasMore(reader) ? { held, places, claims: HELD_CLAIMS.read(reader) } : { held, places };
 }
 
 function hasMore(reader: ByteReader): boolean {

@@ -117,6 +117,19 @@ const plainRequests = fc.oneof(
     commitTs: number,
   }),
   fc.record({
+    kind: fc.constant('reserve'),
+    ...route,
+    txnId: latin1(13),
+    claims: list(
+      fc.record({ mode: fc.constantFrom('shared', 'exclusive', 'write'), span, keys: list(key) }),
+    ),
+    rank: fc.constantFrom('preparing', 'second', 'third'),
+    isAhead: fc.boolean(),
+    timeoutMs: number,
+    waitMaxMs: number,
+    readTs: number,
+  }),
+  fc.record({
     kind: fc.constant('recordReads'),
     ...route,
     txnId: latin1(13),

@@ -158,6 +158,8 @@ export function requestWords(
       return 'unlock all';
     case 'unlock':
       return `unlock ${list(request.keys.map(itemOf))}`;
+    case 'reserve':
+      return 'reserve the rows of a rerun';
     case 'idle':
     case 'progress':
     case 'stage':
@@ -188,6 +190,8 @@ export function replyWords(request: RangeRequest, reply: RangeReply): string | u
     }
     case 'lockRefused':
       return `lock refused: ${reply.reason}`;
+    case 'reserved':
+      return 'reserved';
     case 'revalidated':
       return reply.isUnchanged ? 'yes' : 'no';
     case 'prepared':
@@ -228,6 +232,7 @@ export function replyWords(request: RangeRequest, reply: RangeReply): string | u
 const REASONS = {
   conflict: 'serialization conflict',
   lockLost: 'the lock was lost',
+  reserved: 'a rerun has reserved a row',
   late: 'a read lease has ended',
   moved: 'the keys have moved to another range',
   unknown: 'the attempt is too old',

@@ -7,6 +7,7 @@
  *   a range has split or merged                    repeat, with the new ranges
  *   an older prepare record has read a key         repeat after a pause, with the same age (TXN-14)
  *   a large commit was aborted without a conflict  repeat, because a statement such as COPY cannot run again
+ *   a rerun has reserved a written key             repeat when that rerun has ended (TXN-43)
  *   a read lease has ended                         ask all ranges for their votes (TXN-38)
  *   an assumption may be wrong                     confirm it (assumptions.ts)
  *   an index entry has changed                     validate the scan's predicate read instead (TXN-20)
@@ -26,9 +27,12 @@ import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { RevalidatingTxn } from '../reads/revalidation.ts';
 import type { AttemptingTxn } from './attempt.ts';
+import { must } from '../../../base/assert.ts';
+import type { Protection } from '../reservations/protection.ts';
 
 type Txn = {
   readonly footprint: Pick<Footprint, 'assumptions' | 'presumed' | 'unwrittenLocks'>;
+  readonly reruns: Pick<Protection, 'sender'>;
   mayBackdate(): boolean;
 } & TxnContext<'ids'> &
   AttemptingTxn &
@@ -81,6 +85,9 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
       if (reason === 'moved') reached('commit: regrouped after a split');
       await txn.aborting;
       if (reason === 'blocked') await services.env.scheduler.sleep(repeats);
+    } else if (reason === 'reserved') {
+      await txn.aborting;
+      await txn.reruns.sender.waitToWrite(must(refusal.key), isLarge);
     } else if (reason === 'lease') {
       reached('read lease: ended before the commit');
       await txn.aborting;

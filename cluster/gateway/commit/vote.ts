@@ -33,6 +33,8 @@ const REASONS = [
   'invalid',
   /** A read is no longer valid, or a condition on `key` does not hold. */
   'conflict',
+  /** A rerun has reserved `key` (TXN-43). */
+  'reserved',
   /** The timestamp would be above a read lease on which the attempt relies (TXN-38). */
   'lease',
   /** The row programs cannot run at the leader. */
@@ -165,6 +167,8 @@ function refusalOf({ router, recovery }: VotingTxn['services'], reply: RefusedRe
     case 'elsewhere':
     case 'needsBody':
       return refusal('program');
+    case 'reserved':
+      return { kind: 'refused', reason: 'reserved', key: reply.changedKey };
     case 'late':
       return refusal('lease');
     case 'lockLost':

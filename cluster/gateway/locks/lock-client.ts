@@ -12,7 +12,7 @@ import type { LockOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockRequest, Unrouted, LockGrant } from '../../protocol/requests.ts';
-import type { LockedReply, RangeReply } from '../../protocol/replies.ts';
+import type { LockRefusedReply, LockedReply, RangeReply } from '../../protocol/replies.ts';
 import type { WaitEnd } from './lock-waiters.ts';
 import type { Grants } from './grants.ts';
 import { withRemainingTimeout } from '../routing/range-router.ts';
@@ -24,7 +24,7 @@ import type { LockStrength } from '../../../base/kv/lock-strength.ts';
  * The request timeout when there is no `lock_timeout`. It is the longest delay that a timer supports, so the wait is
  * effectively unlimited.
  */
-const LOCK_WAIT_MAX_MS = 0x7fffffff;
+export const LOCK_WAIT_MAX_MS = 0x7fffffff;
 const NO_TABLES: readonly number[] = [];
 const NO_KEYS: readonly Key[] = [];
 
@@ -179,7 +179,12 @@ export function ignoreNotAvailable(error: unknown): undefined {
 }
 
 /** Converts the leader's reason for refusing a lock into the error for the session. */
-function lockRefusal(reason: 'timeout' | 'notAvailable' | 'tooMany'): KvError {
+export function lockRefusal(reason: LockRefusedReply['reason']): KvError {
+  if (reason === 'cycle')
+    return new KvError(
+      'conflict',
+      'a transaction that has already failed twice needs rows of this one',
+    );
   if (reason === 'timeout') {
     return new KvError('lock_timeout', 'canceling statement due to lock timeout');
   }

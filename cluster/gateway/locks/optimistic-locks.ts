@@ -25,7 +25,7 @@ import type { LockedReply } from '../../protocol/replies.ts';
 import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
-import type { TxnEnd } from '../contention-gate.ts';
+import type { TxnEnd } from '../txn.ts';
 import type { RangeGroup } from '../routing/by-range.ts';
 import { groupByRange, placeByKey, atKey } from '../routing/by-range.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
@@ -44,6 +44,7 @@ export type OptimisticTxn = TxnContext<
   /** The monotonic time at which the transaction began, and the contention tracker's `remoteWriterSightings` then. */
   readonly beganMs: number;
   readonly sightingsAtBegin: number;
+  readonly protection: { readonly isActive: boolean } | undefined;
   mayCatchErrors(): boolean;
 };
 
@@ -126,6 +127,7 @@ export class OptimisticLocks implements Assumptions {
     const { shortcuts, env } = this.#services;
     const { snapshot, beganMs, footprint, options } = this.#txn;
     if (!shortcuts['optimistic-locks'] || this.#isStopped) return false;
+    if (this.#txn.protection?.isActive === true) return false;
     if (footprint.grants.hasReleasedLocks || snapshot.isPinned) return false;
     // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-34).
     if (footprint.presumed?.isEmpty === false || options.mayRunAgain?.() !== true) return false;

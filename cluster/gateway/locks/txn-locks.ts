@@ -45,7 +45,7 @@ import { OptimisticLocks } from './optimistic-locks.ts';
 import { lockFreeRows } from './skip-locked.ts';
 import type { WantedLocks, LockOwner, LockRequests } from './lock-client.ts';
 import { LockClient, lockedReplyOf, ignoreNotAvailable } from './lock-client.ts';
-import type { TxnEnd } from '../contention-gate.ts';
+import type { TxnEnd } from '../txn.ts';
 import { type KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';

@@ -28,9 +28,11 @@ import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { TxnSnapshot } from './txn-snapshot.ts';
 import type { FollowerReads } from './follower-reads.ts';
+import type { Protection } from '../reservations/protection.ts';
 
 type Txn = TxnContext<'router'> & {
-  readonly snapshot: Pick<TxnSnapshot, 'read'>;
+  readonly snapshot: Pick<TxnSnapshot, 'read' | 'ts'>;
+  readonly protection: Pick<Protection, 'beforeScan'> | undefined;
   readonly footprint: Pick<Footprint, 'reads' | 'fences' | 'deferred'>;
   readonly followerReads: Pick<FollowerReads, 'open' | 'send'>;
   readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
@@ -40,6 +42,8 @@ const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;
 /** After a small first batch, each batch may be this many times as large as the one before. */
 const BATCH_GROWTH = 4;
+/** The batches that a rerun reserves one by one (TXN-43). */
+const FIRM_BATCHES_MAX = 3;
 
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
@@ -57,6 +61,7 @@ export class TxnCursor implements KvCursor {
   #batchRows: number;
   /** Whether further batches are requested as packed rows. */
   #isPacked = false;
+  #firmBatches = 0;
   #decodedOf: DecodedColumns | undefined;
   readonly #ahead = new ReadAhead();
 
@@ -199,6 +204,13 @@ export class TxnCursor implements KvCursor {
       throw new KvError('unavailable', 'unexpected reply to a scan request');
     }
     const covered = coveredPart(span, reply.resume, this.#isReverse);
+    // A short scan reserves only what it has reached. One that keeps finding further rows reserves the rest at once.
+    const wanted = this.#firmBatches <= FIRM_BATCHES_MAX ? covered : this.#remaining;
+    const reserving = this.#txn.protection?.beforeScan(wanted, this.#filter);
+    if (reserving !== undefined) {
+      this.#firmBatches++;
+      return reserving.then(() => this.#fetch(must(this.#txn.snapshot.ts)));
+    }
     const writes = this.#writes();
     const own = writes.isEmpty ? [] : [...writes.iterate(covered)];
     if (own.length > 0 && reply.kind === 'packed' && reply.parts.some((part) => part.decoded)) {

@@ -3,7 +3,6 @@
  * can double as that gather, or travel beside it. `advance` moves it to a later timestamp at which all reads are still
  * valid (TXN-13).
  *
- * If the session has had a recent conflict, the transaction must pass admission control first (contention-gate.ts).
  * The versions that the snapshot can see are protected from garbage collection until it is closed.
  */
 import { must } from '../../../base/assert.ts';
@@ -11,7 +10,6 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { Admission, TxnEnd } from '../contention-gate.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
 import { meterRound } from '../routing/metering.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -21,10 +19,9 @@ import { type Key, pointSpan } from '../../../base/span.ts';
 import type { TxnContext } from '../txn.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 
-type Txn = TxnContext<'env' | 'hlc' | 'clock' | 'snapshots' | 'contention' | 'gate'> &
+type Txn = TxnContext<'env' | 'hlc' | 'clock' | 'snapshots'> &
   RevalidatingTxn & {
     readonly access: Pick<AccessExecutor, 'open'>;
-    waitCount: number;
   };
 
 /**
@@ -45,8 +42,6 @@ export class TxnSnapshot {
   #ts: Timestamp | undefined;
   #registration: SnapshotRegistration | undefined;
   #gathering: Promise<Timestamp> | undefined;
-  /** The transaction's slot in the contention gate, once it has been admitted. */
-  #admission: Admission | undefined;
   #isClosed = false;
   /** Why the snapshot cannot advance. */
   #pinnedBy: 'historical' | 'exported' | undefined;
@@ -78,7 +73,7 @@ export class TxnSnapshot {
 
   #take(open: Opener | undefined): MaybePromise<Timestamp> {
     this.#txn.checkActive();
-    const gathering = thenMaybe(this.enter(), () => this.#gather(open));
+    const gathering = this.#gather(open);
     if (!isPromise(gathering)) return this.#set(gathering);
     return (this.#gathering = gathering.then(
       (ts) => this.#set(ts),
@@ -128,21 +123,6 @@ export class TxnSnapshot {
     this.isHeld = isHeld;
   }
 
-  /** Waits for admission by the contention gate, if the transaction is subject to it. */
-  enter(): MaybePromise<void> {
-    const { services, options, cancellation } = this.#txn;
-    const isGated = options.hasRecentConflict === true && !services.contention.isOff('admission');
-    if (!isGated || this.#admission !== undefined) return undefined;
-    const entering = services.gate.enter(cancellation);
-    cancellation.meter?.trace?.watch({ name: 'admission wait' }, entering);
-    if (isPromise(entering)) this.#txn.waitCount++;
-    return thenMaybe(entering, (admission) => {
-      if (this.#isClosed) admission.end('abandoned');
-      this.#txn.checkActive();
-      this.#admission = admission;
-    });
-  }
-
   /** Takes the snapshot if there is none yet, and keeps it from advancing. */
   pin(): MaybePromise<Timestamp> {
     return thenMaybe(this.read(), (ts) => {
@@ -164,10 +144,9 @@ export class TxnSnapshot {
     throw new KvError('conflict', `${subject} cannot advance to a newer snapshot`);
   }
 
-  close(outcome: TxnEnd): void {
+  close(): void {
     this.#isClosed = true;
     if (this.#pinnedBy !== 'exported') this.#registration?.close();
     else this.#txn.services.env.scheduler.after(HANDOVER_MS, () => this.#registration?.close());
-    this.#admission?.end(outcome);
   }
 }

@@ -9,6 +9,8 @@ import type { IdleListener, Idleness } from '../../../base/kv/idleness.ts';
 import { SINCE } from '../../../base/version.ts';
 import type { Grants } from '../locks/grants.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
+import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
 
 /** Leaders are told that a holder makes progress after this part of its timeout. */
 const PROGRESS_SHARE = 0.25;
@@ -27,6 +29,8 @@ export class HolderReports implements IdleListener {
   readonly #idleness: Idleness | undefined;
   /** The ranges that may have reservations of the transaction, each with the time when its leader last heard of it. */
   readonly #ranges = new Map<number, number>();
+  /** The ranges of firm reservations, as they were at the request. Those outlast splits and merges (TXN-43). */
+  #firm: Set<RangeDescriptor> | undefined;
   #timeoutMs = 0;
   #timer: Timer | undefined;
 
@@ -46,10 +50,24 @@ export class HolderReports implements IdleListener {
     this.#reportLater();
   }
 
+  noteFirmRequest(range: RangeDescriptor, timeoutMs: number): void {
+    (this.#firm ??= new Set()).add(range);
+    this.noteRequest(range.rangeId, Math.min(timeoutMs, this.#timeoutMs || timeoutMs));
+  }
+
+  #followSplits(): void {
+    if (this.#firm === undefined) return;
+    for (const asked of this.#firm)
+      for (const { rangeId } of this.#ports.router.covering(asked))
+        if (rangeId !== asked.rangeId && !this.#ranges.has(rangeId))
+          this.#ranges.set(rangeId, -Infinity);
+  }
+
   /** Reports to the leaders that have not heard of the transaction for a while. Call it when a statement begins. */
   report(): void {
     if (this.#ranges.size === 0) return;
     this.#reportLater();
+    this.#followSplits();
     if (this.checkIdle()) return;
     const { env, router } = this.#ports;
     const now = env.clock.monotonicMs();
@@ -58,7 +76,17 @@ export class HolderReports implements IdleListener {
       this.#ranges.set(rangeId, now);
       const generation = router.byId(rangeId)?.generation ?? 0;
       router.cast({ kind: 'progress', rangeId, generation, txnId: this.#grants.txnId });
+      if (this.#firm !== undefined) this.#locate(rangeId).catch(ignoreKvError);
     }
+  }
+
+  /** A report gets no reply, so it would not notice that the reservations have moved to another leader or range. */
+  async #locate(rangeId: number): Promise<void> {
+    const { router } = this.#ports;
+    const range = router.byId(rangeId);
+    const reply =
+      range && (await router.send(range, { kind: 'describe' }, { timeoutMs: this.#timeoutMs }));
+    if (reply?.kind === 'described') router.learn([reply.descriptor, ...reply.neighbours]);
   }
 
   checkIdle(): boolean {
@@ -90,6 +118,7 @@ export class HolderReports implements IdleListener {
 
   /** Releases the reservations. */
   end(): void {
+    this.#followSplits();
     for (const rangeId of this.#ranges.keys())
       this.#ports.router.castRelease(rangeId, this.#grants.txnId);
     this.#ranges.clear();

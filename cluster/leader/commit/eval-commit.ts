@@ -54,7 +54,11 @@ import { checkConditions } from './conditions.ts';
 import { unsettledReads } from './filtered-reads.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { WAIT_MAX_MS, blocked, moved, readConflict, refused } from '../replies.ts';
-import { leaveReservations, waitForReservations } from '../reservations/reservation-waits.ts';
+import {
+  leaveReservations,
+  refuseIfReserved,
+  waitForReservations,
+} from '../reservations/reservation-waits.ts';
 
 /**
  * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
@@ -172,6 +176,8 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const writes = mergeWrites(footprint.writes, changes);
   const leased = job.leader.keyLeases.whenFree(job.commit.stagedParts > 0 ? undefined : writes);
   if (leased !== undefined) return waitUntil(leased);
+  const reserved = refuseIfReserved(job, writes, footprint.stagedSpans);
+  if (reserved !== undefined) return reserved;
   const queued = waitForReservations(job, writes);
   if (queued !== undefined) {
     // The holder of the reservation may need the row lock that a row program has queued for.

@@ -85,11 +85,18 @@ export function lockRows(
   cancellation: Cancellation | undefined,
 ): MaybePromise<RangeReply> {
   const reply = lockOrWait(replica, leader, request, cancellation);
-  if (!isPromise(reply)) return reply;
-  const { lockJobs } = leader;
-  lockJobs.set(request.txnId, reply);
+  return isPromise(reply) ? asLockJob(leader, request.txnId, reply) : reply;
+}
+
+/** Records a request that may wait without a limit, so that its gateway can tell whether the leader still has it. */
+export function asLockJob(
+  { lockJobs }: LeaderState,
+  txnId: TxnId,
+  reply: Promise<RangeReply>,
+): Promise<RangeReply> {
+  lockJobs.set(txnId, reply);
   return reply.finally(() => {
-    if (lockJobs.get(request.txnId) === reply) lockJobs.delete(request.txnId);
+    if (lockJobs.get(txnId) === reply) lockJobs.delete(txnId);
   });
 }
 

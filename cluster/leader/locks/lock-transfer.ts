@@ -5,28 +5,31 @@
  */
 import type { TxnId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MIN, type Key, type Span } from '../../../base/span.ts';
 import { isFenceKey, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import { fenceBefore } from '../../replica/apply.ts';
 import type { TransferredLocks } from '../../replica/transferred-locks.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
 import type { MovedFence } from './lock-export.ts';
+import { adoptClaims } from '../reservations/eval-reserve.ts';
 
 /**
  * How long the new leader reserves a waiter's queue position for it to resend its request. A waiter that never returns
  * delays the queue by no more than this.
  */
 const QUEUE_PLACE_MS = 1000;
+/** The limit on the firm reservations that are passed on. The others are lost. */
+const CLAIM_BYTES_MAX = 1 << 20;
 
 export function locksForSuccessor(leader: LeaderState): TransferredLocks {
-  return leader.locks.exportAll(endingTxns(leader));
+  return withClaims(leader, leader.locks.exportAll(endingTxns(leader)));
 }
 
 export function locksRightOf(leader: LeaderState, range: Span, at: Key): TransferredLocks {
   const key = fenceBefore(at, range.start);
   const fence = key === undefined ? undefined : { key, as: at };
-  return leader.locks.exportRightHalf(at, range, endingTxns(leader), fence);
+  return withClaims(leader, leader.locks.exportRightHalf(at, range, endingTxns(leader), fence), at);
 }
 
 /**
@@ -34,7 +37,25 @@ export function locksRightOf(leader: LeaderState, range: Span, at: Key): Transfe
  * range was frozen are never reported to a gateway.
  */
 export function locksForMerge(right: LeaderState, halves: readonly [Span, Span]): TransferredLocks {
-  return right.locks.exportAll(endingTxns(right), sharedFence(halves));
+  return withClaims(right, right.locks.exportAll(endingTxns(right), sharedFence(halves)));
+}
+
+/** Adds the firm reservations that reach beyond `from`. */
+function withClaims(
+  leader: LeaderState,
+  locks: TransferredLocks,
+  from = KEY_MIN,
+): TransferredLocks {
+  const ending = endingTxns(leader);
+  let bytes = 0;
+  const claims = leader.reservations.firmClaims().filter(({ txnId, wanted }) => {
+    const { span, keys, filter } = wanted;
+    if (span.end <= from || ending.has(txnId)) return false;
+    for (const key of [span.start, span.end, ...keys]) bytes += key.length;
+    if (filter !== undefined) bytes += filter.bytes.length + 2 * filter.id.length;
+    return bytes <= CLAIM_BYTES_MAX;
+  });
+  return claims.length === 0 ? locks : { ...locks, claims };
 }
 
 /**
@@ -87,7 +108,8 @@ export function installTransferredLocks(
   };
   if (halves === undefined) locks.adopt(transferred, tableOf);
   else locks.join(transferred, halves, tableOf);
-  const { held, places } = transferred;
+  const { held, places, claims = [] } = transferred;
+  adoptClaims(replica, leader, claims);
   if (held.length + places.length === 0) return;
   reached(
     halves === undefined

@@ -1,33 +1,37 @@
 /**
  * The reservations of a range (TXN-22), held in its leader's memory. A reservation makes other transactions wait before
- * they read or write what its holder has read. It only makes validation fail less often, so it is never replicated or
- * transferred, and may be dropped at any time.
+ * they read or write what its holder has read. It only makes validation fail less often, so dropping it is always
+ * safe.
  *
  * A claim waits for the conflicting claims that are granted, and for those that arrived earlier. A reader also waits
  * for the holders of row locks on its keys. A writer joins the queue only if it has to wait, and leaves the table once
  * it has its row lock or has proposed its commit.
  *
- * Every wait ends with a grant, and never with an error:
+ * A wait for an ordinary claim ends with a grant, and never with an error:
  * - A holder that is idle for too long loses its reservations.
  * - A cycle of waits, which may include waits for row locks, drops a reservation. The leader sees a cycle within its
  *   range at once. Gateways find the others (deadlock.ts).
  * - A claim that has waited for `waitMaxMs` is granted in spite of its conflicts. For a read, that time starts again
  *   whenever its queue advances.
+ *
+ * The *firm* claims of a rerun (TXN-43) outlast that time, splits and leadership transfers. In a cycle, their rank decides
+ * (claim-ranks.ts).
  */
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Span } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import { FILTER_STEPS_MAX } from '../../../base/kv/read-filter.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
-import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
+import { type ClaimRank, type HeldClaim, WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { LockTable } from '../locks/lock-table.ts';
-import type { Claim } from './reservation-claims.ts';
+import type { RankedClaim as Claim } from './claim-ranks.ts';
+import { harmOf, rankOfHarm } from './claim-ranks.ts';
 import { claimsConflict, hasKey, mayConflict, passesFilter } from './reservation-claims.ts';
 import { WaitGraph } from './wait-graph.ts';
 
-/** The limit on the granted and waiting claims of a range. Further requests proceed without one. */
+/** The limit on the granted and waiting claims of a range. Only `reserve` requests, which have their own, exceed it. */
 const CLAIMS_MAX = 1024;
 /**
  * A waiter records only this many of the claims that block it, which bounds the work of a check. It has to outwait
@@ -51,6 +55,8 @@ interface Waiter {
   readonly rivals: Set<Claim>;
   /** The transactions whose granted claims or row locks blocked the claim at the last check. */
   holders: readonly TxnId[];
+  /** Whether one of those claims is firm. */
+  isBehindFirm: boolean;
   /** The transaction of an earlier waiter that the claim was queued behind at the last check. */
   behind: TxnId | undefined;
   /** The transactions that the claim no longer waits for, because they wait for it. */
@@ -85,13 +91,14 @@ export class ReservationTable {
    * it may. A writer that got a promise must call `remove` later.
    */
   acquire(claim: Claim, cancellation: Cancellation | undefined): Promise<void> | undefined {
-    if (this.#granted.size + this.#queue.length >= CLAIMS_MAX) return undefined;
+    const isFull = this.#granted.size + this.#queue.length >= CLAIMS_MAX;
+    if (isFull && claim.held === undefined) return undefined;
     if (cancellation?.isCancelled === true) return undefined;
     const sinceMs = this.#env.clock.monotonicMs();
     this.noteProgress(claim.txnId);
     const waiter = this.#waiterOf(claim, sinceMs);
     if (claim.waitMaxMs === 0 || !this.#isBlocked(waiter, sinceMs)) {
-      if (claim.mode !== 'write') this.#grant(claim, sinceMs);
+      if (claim.mode !== 'write' || claim.held !== undefined) this.#grant(claim, sinceMs);
       return undefined;
     }
     reached('reservation: a request waited');
@@ -113,6 +120,33 @@ export class ReservationTable {
     return this.#isBlocked(this.#waiterOf(claim, now), now);
   }
 
+  get hasFirmClaims(): boolean {
+    for (const { isFirm } of this.#granted) if (isFirm === true) return true;
+    return false;
+  }
+
+  /** Returns the first key at which a write meets a firm claim. */
+  firmObstacle(claim: Claim): Key | undefined {
+    const held = this.#blocking(this.#waiterOf(claim, 0)).find(({ isFirm }) => isFirm);
+    if (held === undefined) return undefined;
+    const keys = [...(claim.keys?.keys() ?? [])].filter((key) => hasKey(held, key));
+    const isMet = (key: Key): boolean => passesFilter(held, key, this.#budget, claim.keys);
+    return keys.find(isMet) ?? keys[0] ?? claim.span.start;
+  }
+
+  firmClaims(): HeldClaim[] {
+    return [...this.#granted].flatMap(({ isFirm, held }) => (isFirm === true && held) || []);
+  }
+
+  /** Gives this rank to all firm claims of a transaction. A rank never falls. */
+  raise(txnId: TxnId, rank: ClaimRank): void {
+    for (const claim of rank === 'preparing' ? [] : this.#granted) {
+      if (claim.txnId !== txnId || claim.held === undefined) continue;
+      claim.held = { ...claim.held, rank };
+      claim.passedBy = undefined;
+    }
+  }
+
   #waiterOf(claim: Claim, sinceMs: number): Waiter {
     this.#budget.stepsLeft = FILTER_STEPS_MAX;
     const waiter: Waiter = {
@@ -122,6 +156,7 @@ export class ReservationTable {
       wake: () => undefined,
       rivals: new Set(),
       holders: [],
+      isBehindFirm: false,
       behind: undefined,
       passed: [],
     };
@@ -152,7 +187,14 @@ export class ReservationTable {
     if (!this.isEmpty) this.#removeAll((claim) => claim.txnId === txnId);
   }
 
-  /** Drops all claims, when the range splits or leadership ends. */
+  /** Keeps only the firm claims of the left half. The waiters are woken, and find that the range has split. */
+  noteSplit(at: Key): void {
+    this.#removeAll(
+      (claim) => !this.#granted.has(claim) || claim.isFirm !== true || claim.span.start >= at,
+    );
+  }
+
+  /** Drops all claims when leadership ends. */
   clear(): void {
     this.#activeMs.clear();
     this.#removeAll(() => true);
@@ -182,7 +224,7 @@ export class ReservationTable {
         return {
           waiters: [waiter.claim.txnId],
           holders: [...graph.reachedFrom(blockersOf(waiter))],
-          harm: harmOfPassing(waiter),
+          harm: this.#harmOf(waiter),
         };
       });
   }
@@ -193,7 +235,8 @@ export class ReservationTable {
     if (waiter === undefined) return;
     const graph = this.#graph();
     for (const blocker of blockersOf(waiter)) {
-      if (graph.reachedFrom([blocker]).has(next)) this.#pass(waiter, blocker);
+      if (waiter.claim.refusal === undefined && graph.reachedFrom([blocker]).has(next))
+        this.#pass(waiter, blocker);
     }
     this.recheck();
   }
@@ -238,16 +281,46 @@ export class ReservationTable {
         if (claim.mode !== 'write' && before.some((txnId) => !waiter.holders.includes(txnId))) {
           waiter.advancedMs = now;
         }
-        const isLate = now - waiter.sinceMs >= WAIT_MAX_MS;
+        const { firmWaitMaxMs = 0 } = claim;
+        if (claim.mode === 'write' && waiter.isBehindFirm) {
+          waiter.advancedMs = now;
+          if (now - waiter.sinceMs >= firmWaitMaxMs) this.#refuse(waiter, 'timeout');
+          continue;
+        }
+        const isLate = claim.held === undefined && now - waiter.sinceMs >= WAIT_MAX_MS;
         if (!isLate && now - waiter.advancedMs < claim.waitMaxMs) continue;
         this.#env.counters.reservationTimeouts++;
         // The write invalidates what the holders have read, so later writers need not wait for them.
-        if (claim.mode === 'write') this.#drop((held) => claimsConflict(claim, held, this.#budget));
+        for (const held of claim.mode === 'write' ? this.#blocking(waiter) : [])
+          if (held.isFirm !== true) this.#granted.delete(held);
       }
       this.#queue.splice(this.#queue.indexOf(waiter), 1);
       this.#grant(claim, now);
       waiter.wake();
     }
+  }
+
+  #refuse(waiter: Waiter, why: NonNullable<Claim['refusal']>): void {
+    waiter.claim.refusal = why;
+    this.#queue.splice(this.#queue.indexOf(waiter), 1);
+    waiter.wake();
+  }
+
+  /** Returns the granted claims that the waiter must not pass. */
+  #blocking(waiter: Waiter): Claim[] {
+    return [...waiter.rivals].filter(
+      (held) => this.#granted.has(held) && this.#blocks(held, waiter),
+    );
+  }
+
+  #blocks(held: Claim, { claim, passed }: Waiter): boolean {
+    if (passed.includes(held.txnId) || held.passedBy?.includes(claim.txnId) === true) return false;
+    if (claim.mode !== 'write' || claim.held === undefined)
+      return claimsConflict(claim, held, this.#budget);
+    // A refused commit has met a firm claim with values that its request does not repeat.
+    return (
+      held.isFirm === true && claimsConflict(claim, { ...held, filter: undefined }, this.#budget)
+    );
   }
 
   #drop(isDropped: (held: Claim) => boolean): void {
@@ -278,7 +351,9 @@ export class ReservationTable {
   }
 
   /** Returns the transactions with conflicting granted claims. Those that have been idle for too long lose them. */
-  #claimHolders({ claim, passed, rivals }: Waiter, now: number): TxnId[] {
+  #claimHolders(waiter: Waiter, now: number): TxnId[] {
+    const { claim, rivals } = waiter;
+    waiter.isBehindFirm = false;
     const holders: TxnId[] = [];
     for (const held of rivals) {
       if (holders.length === HOLDERS_MAX) break;
@@ -286,10 +361,12 @@ export class ReservationTable {
         rivals.delete(held);
         continue;
       }
-      if (!claimsConflict(claim, held, this.#budget) || passed.includes(held.txnId)) continue;
+      if (!this.#blocks(held, waiter)) continue;
       const idleMs = now - (this.#activeMs.get(held.txnId) ?? now);
-      if (idleMs < Math.min(claim.idleMaxMs, held.idleMaxMs)) holders.push(held.txnId);
-      else {
+      if (idleMs < Math.min(claim.idleMaxMs, held.idleMaxMs)) {
+        holders.push(held.txnId);
+        waiter.isBehindFirm ||= held.isFirm === true;
+      } else {
         reached('reservation: an idle holder lost it');
         this.#env.counters.reservationTimeouts++;
         this.#drop(({ txnId }) => txnId === held.txnId);
@@ -338,13 +415,32 @@ export class ReservationTable {
     });
     if (holding.length === 0) return false;
     const graph = this.#graph();
-    for (const waiter of holding.sort((a, b) => harmOfPassing(a) - harmOfPassing(b))) {
+    const edges = holding.flatMap((waiter) => {
       const next = graph.blockerInCycle(waiter.claim.txnId, blockersOf(waiter));
-      if (next === undefined) continue;
-      this.#pass(waiter, next);
-      return true;
-    }
-    return false;
+      return next === undefined ? [] : { waiter, next, harm: this.#harmOf(waiter, next) };
+    });
+    const [least] = edges.sort((a, b) => a.harm - b.harm);
+    if (least !== undefined) this.#pass(least.waiter, least.next);
+    return least !== undefined;
+  }
+
+  /** Ranks the harm if the waiter passes this holder, or all of them. */
+  #harmOf(waiter: Waiter, holder?: TxnId): number {
+    if (waiter.behind !== undefined) return rankOfHarm('overtakes');
+    const { claim } = waiter;
+    const blocking = waiter.isBehindFirm ? this.#blocking(waiter) : [];
+    const isThird =
+      blocking.length > 0 &&
+      [claim, ...this.#granted].some(
+        ({ txnId, held }) => txnId === claim.txnId && held?.rank === 'third',
+      );
+    return rankOfHarm(
+      harmOf(
+        claim,
+        blocking.filter(({ txnId }) => txnId === (holder ?? txnId)),
+        isThird,
+      ),
+    );
   }
 
   #graph(): WaitGraph {
@@ -355,29 +451,28 @@ export class ReservationTable {
     });
   }
 
-  /** Makes the waiter stop waiting for a transaction, which loses its conflicting claims. */
+  /** Ends the waiter's wait for a transaction, which loses its conflicting claims unless they are firm. */
   #pass(waiter: Waiter, txnId: TxnId): void {
+    const { claim } = waiter;
+    if (this.#harmOf(waiter, txnId) === rankOfHarm('aborts')) {
+      this.#refuse(waiter, 'cycle');
+      return;
+    }
+    const blocking = this.#blocking(waiter).filter((held) => held.txnId === txnId);
     waiter.passed.push(txnId);
     if (waiter.behind === txnId) return;
     reached('reservation: a cycle dropped it');
     this.#env.counters.reservationCycles++;
-    this.#drop((held) => held.txnId === txnId && claimsConflict(waiter.claim, held, this.#budget));
+    for (const each of blocking) {
+      if (each.isFirm === true && each.held?.rank === 'preparing')
+        (each.passedBy ??= []).push(claim.txnId);
+      else if (each.isFirm !== true || claim.mode === 'write') this.#granted.delete(each);
+    }
   }
 }
 
 function blockersOf({ holders, behind }: Waiter): readonly TxnId[] {
   return behind === undefined ? holders : [behind];
-}
-
-/**
- * Ranks the waiters of a cycle. One that only leaves its place in the queue drops no reservation. A reader of rows can
- * still be serialized before the holder. Two readers of one span usually both add to it, and one of them then aborts. A
- * writer always invalidates the holder's read.
- */
-function harmOfPassing({ claim, behind }: Waiter): number {
-  if (behind !== undefined) return 0;
-  if (claim.mode === 'write') return 3;
-  return claim.keys === undefined ? 2 : 1;
 }
 
 function isUrgentAt({ claim, sinceMs }: Waiter, now: number): boolean {

@@ -1,15 +1,17 @@
 /** Makes writers wait for reservations (TXN-22): before they lock a row, and before they commit. */
 import type { Cancellation } from '../../../base/cancellation.ts';
+import type { Span } from '../../../base/span.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { isConstraintLockKey } from '../../../base/kv/keyspace.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockRequest, RowLock, Write } from '../../protocol/requests.ts';
-import type { RangeReply } from '../../protocol/replies.ts';
+import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob, CommitWait } from '../commit/commit-job.ts';
 import { waitUntil } from '../commit/commit-job.ts';
 import type { LeaderState } from '../leader-state.ts';
-import type { Claim } from './reservation-claims.ts';
+import { refused } from '../replies.ts';
+import type { RankedClaim as Claim } from './claim-ranks.ts';
 import { claimedKeys } from './reservation-claims.ts';
 
 /** How long a lock request waits behind holders that make progress. */
@@ -43,11 +45,16 @@ export function lockAfterReservations(
   const claim = writeClaim(new Map(keys.map((key) => [key, undefined])), {
     txnId,
     waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : LOCK_WAIT_MAX_MS,
+    firmWaitMaxMs: timeoutMs > 0 ? timeoutMs : Infinity,
   });
   const queued = reservations.acquire(claim, cancellation);
   request.observer?.watch('reservation wait', queued);
   return queued
-    ?.then(() => replica.handle(request, cancellation))
+    ?.then(() =>
+      claim.refusal === undefined
+        ? replica.handle(request, cancellation)
+        : ({ kind: 'lockRefused', reason: claim.refusal } as const),
+    )
     .finally(() => reservations.remove(claim));
 }
 
@@ -57,6 +64,32 @@ export function isReserved({ reservations }: LeaderState, txnId: TxnId, lock: Ro
     return false;
   const written = new Map([[lock.key, undefined]]);
   return reservations.wouldWait(writeClaim(written, { txnId, waitMaxMs: LOCK_WAIT_MAX_MS }));
+}
+
+/**
+ * Refuses a commit that would invalidate a firm reservation (TXN-43). That wait has no limit, so the gateway must first
+ * remove its prepare records, and tell the deadlock detector.
+ */
+export function refuseIfReserved(
+  { leader: { reservations }, commit: { txnId }, isAutocommit }: CommitJob,
+  writes: readonly Write[],
+  stagedSpans: readonly Span[],
+): RefusedReply | undefined {
+  if (reservations.isEmpty || !reservations.hasFirmClaims) return undefined;
+  const unstaged = writeClaim(valuesByKey(writes), { txnId, waitMaxMs: 0 });
+  for (const claim of [
+    unstaged,
+    ...stagedSpans.map((span) => ({ ...unstaged, span, keys: undefined })),
+  ]) {
+    const changedKey = reservations.firmObstacle(claim);
+    if (changedKey !== undefined)
+      return { ...refused(isAutocommit ? 'elsewhere' : 'reserved'), changedKey };
+  }
+  return undefined;
+}
+
+function valuesByKey(writes: readonly Write[]): Parameters<typeof claimedKeys>[0] {
+  return new Map(writes.map(({ key, value }) => [key, value ?? undefined]));
 }
 
 /**
@@ -74,7 +107,7 @@ export function waitForReservations(
   const awaited = commit.onePhase
     ? writes
     : writes.filter(({ key }) => !leader.locks.holdsKey(key, commit.txnId));
-  const claim = writeClaim(new Map(awaited.map(({ key, value }) => [key, value ?? undefined])), {
+  const claim = writeClaim(valuesByKey(awaited), {
     txnId: commit.txnId,
     waitMaxMs: commit.onePhase ? WRITE_WAIT_MAX_MS : VOTE_WAIT_MAX_MS,
   });
@@ -102,9 +135,9 @@ export function leaveReservations(job: CommitJob): void {
 
 function writeClaim(
   written: Parameters<typeof claimedKeys>[0],
-  { txnId, waitMaxMs }: Pick<Claim, 'txnId' | 'waitMaxMs'>,
+  { txnId, waitMaxMs, firmWaitMaxMs }: Pick<Claim, 'txnId' | 'waitMaxMs' | 'firmWaitMaxMs'>,
 ): Claim {
   const { span, keys, filter } = claimedKeys(written);
   const idleMaxMs = WRITE_WAIT_MAX_MS;
-  return { txnId, mode: 'write', span, keys, filter, idleMaxMs, waitMaxMs };
+  return { txnId, mode: 'write', span, keys, filter, idleMaxMs, waitMaxMs, firmWaitMaxMs };
 }

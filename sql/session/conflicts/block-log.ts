@@ -86,6 +86,8 @@ export class BlockLog {
   refusal: string | undefined;
   /** The number of replays so far, and the time that they took. */
   replays = 0;
+  /** The replays that a changed row has forced. */
+  conflicts = 0;
   replayMs = 0;
   /** True once a replay has failed. Another one is then tried only for a conflict that would otherwise be reported. */
   hasFailedReplay = false;

@@ -56,6 +56,10 @@ export class BlockStatement {
   horizon: Horizon | undefined;
   /** True once it has parsed a text such as 'now'. That can precede its transaction block and its plan's run. */
   hasTimeLiteral = false;
+  /** True if it may depend on rows that it does not lock. */
+  readsOtherRows = false;
+  /** If it uses NOWAIT or SKIP LOCKED, the only tables in which its reads may wait. */
+  waitingTableIds: readonly number[] | undefined;
   #mergedScans: Map<number, Key | undefined> | undefined;
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */

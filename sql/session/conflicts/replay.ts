@@ -146,6 +146,9 @@ export class Replayer implements BlockReplayer {
       counters.txnReplays++;
       recordConflict(this.#ctx, 'replays', cause);
       const event = this.#ctx.tracer?.noteRerun('replay', cause);
+      // An offer has no conflict to report, and follows every wait for a reservation.
+      if (conflict !== this.#offered && !(cause instanceof SchemaMismatch))
+        yield* wait(this.#ctx.reruns.protectReplay(++log.conflicts));
       const startMs = clock.monotonicMs();
       const allowedMs = Math.max(REPLAY_MS, clock.wallMs() - block.startMs - log.replayMs);
       try {

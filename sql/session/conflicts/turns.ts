@@ -34,8 +34,6 @@ interface TurnSession {
 export class Turn implements IdleListener {
   /** Whether the transaction has asked for a turn. It may have lost it since. */
   isWanted = false;
-  /** How long the session has waited for all its turns. */
-  waitedMs = 0;
   readonly #ctx: TurnSession;
   /** The keys that the transaction needs, and whether it has or may skip each. */
   readonly #keys = new Map<Key, boolean>();
@@ -58,7 +56,6 @@ export class Turn implements IdleListener {
     const { shared, signal, advisory, settings, idleness } = this.#ctx;
     const { lockTimeoutMs: timeoutMs, txnMaxBytes } = settings.config;
     const { group } = advisory;
-    const sinceMs = shared.env.clock.monotonicMs();
     const helper = shared.kv.begin({ txnMaxBytes, signal, group });
     group.isWaitingForTurn = true;
     try {
@@ -71,7 +68,6 @@ export class Turn implements IdleListener {
       signal.throwIfAborted();
     } finally {
       group.isWaitingForTurn = false;
-      this.waitedMs += shared.env.clock.monotonicMs() - sinceMs;
     }
     for (const key of keys) this.#keys.set(key, true);
     idleness.listeners.add(this);

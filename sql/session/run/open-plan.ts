@@ -25,6 +25,7 @@ import type { Horizon } from '../conflicts/block-statement.ts';
 import { checkFailure, checkStatement, postponeNow } from '../conflicts/newer-rows.ts';
 import type { EffectCounts } from '../state/effects.ts';
 import { noteFill } from '../conflicts/copies.ts';
+import { protectRerun } from '../conflicts/protect-rerun.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -63,6 +64,10 @@ export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = fals
   const running = ctx.recorder.replayed?.statement ?? ctx.statement;
   const statement = isOwn ? running : undefined;
   running?.addScans(plan.drawUses.scans);
+  if (ctx.statement !== undefined) {
+    ctx.statement.readsOtherRows ||= plan.drawUses.readsOtherRows || ctx.routines.isRunning;
+    ctx.statement.waitingTableIds ??= plan.noWaitLocking?.otherTableIds;
+  }
   ctx.block?.drawOrder.uses.add(plan.columnUses, statement);
   if (statement !== undefined) statement.isPure ??= plan.drawUses.isPure;
 }
@@ -84,6 +89,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const { followsLocks, readsOtherRows } = plan.drawUses;
   if (followsLocks && block?.txn.hasDeferred === true) yield* endDeferral(ctx);
   if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
+  if (ctx.reruns.isDue) yield* protectRerun(ctx, plan.tables);
   const before: BeforeRun | undefined = block && {
     ts: readsOtherRows ? ctx.shared.kv.now() : TS_MAX,
     lockCount: block.txn.lockCount,

@@ -145,6 +145,7 @@ export class StatementLifecycle {
     maxRows: number,
   ): Steps<void> {
     const job = jobs[0];
+    this.#ctx.reruns.beginMessage();
     if (job === undefined || jobs.length > 1 || this.#ctx.block?.isFresh !== false)
       return this.#runWithRetries(jobs, sink, endsTransaction, maxRows);
     // A transaction that has read data in an earlier message cannot be retried.
@@ -170,6 +171,7 @@ export class StatementLifecycle {
       if (isNewTransaction) {
         isNewTransaction = false;
         sink.beginResults();
+        ctx.reruns.beginMessage();
         unit = unitAt(ctx, i);
       }
       this.replayer.unit = unit;

@@ -36,7 +36,7 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   if (failure instanceof SqlError && failure.sqlState === SQLSTATE.DEADLOCK_DETECTED)
     ctx.databaseCounts.deadlocks++;
   ctx.tracer?.noteError(failure);
-  if (failure instanceof SqlError && failure.retry === 'transaction') ctx.contention.noteConflict();
+  if (failure instanceof SqlError && failure.retry === 'transaction') ctx.reruns.noteFailure();
   if (ctx.block?.isExplicit === true) ctx.block.fail();
   else abandonBlock(ctx);
   if (isSerializationFailure(failure)) {

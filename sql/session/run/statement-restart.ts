@@ -6,7 +6,7 @@
  * After a schema mismatch, the newest schema is tried first, because the node's cache may simply be stale. The schema
  * at the snapshot is tried next. If a lock or a write requires the newest schema, the snapshot advances instead.
  */
-import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { type MaybePromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { KvMark } from '../../../base/kv/kv-txn.ts';
 import {
@@ -37,6 +37,7 @@ type RestartContext = RewindableSession &
     | 'advisory'
     | 'block'
     | 'recorder'
+    | 'reruns'
     | 'statement'
     | 'time'
     | 'signal'
@@ -140,7 +141,9 @@ export function restartOrThrow(
   if (meter !== undefined) meter.retries++;
   ctx.tracer?.noteRerun('restart', error);
   const schema = restarts === 0 ? 'newest' : isWriting ? 'moved' : 'snapshot';
-  return rewind(ctx, error, schema, isOfBlock ? point : undefined);
+  const protecting =
+    isWriting && isSnapshotMoved(error) ? ctx.reruns.protectRestart(restarts + 1) : undefined;
+  return thenMaybe(protecting, () => rewind(ctx, error, schema, isOfBlock ? point : undefined));
 }
 
 export function canRestart(error: unknown): error is KvError {

@@ -4,10 +4,10 @@
  * A retry unit is an autocommit statement, or a transaction block that either began in the current message or has so
  * far run only statements that read no data, such as BEGIN, SET and SAVEPOINT. A unit that aborts with a serialization
  * conflict runs again from its first statement, provided that none of its results has left the node, and that the
- * session can be rewound (TXN-25). It is retried at most 10 times, and for at most 5 seconds.
+ * session can be rewound (TXN-25). A retry is protected against other writers (TXN-43), so it needs no time limit. The
+ * limit of 10 retries is for the conflicts that protection does not prevent.
  *
- * Those limits are for contention. An abort by a failover or a delay gets 10 more retries, however long the unit has
- * run. Each follows a pause, which gives the cluster time to recover.
+ * An abort by a failover or a delay gets 10 more retries. Each follows a pause, which gives the cluster time to recover.
  */
 import { SqlError, isSerializationFailure } from '../../errors/sql-error.ts';
 import { recordConflict, type ConflictRecords } from '../stats/record-conflict.ts';
@@ -27,9 +27,9 @@ type RetryContext = RewindableSession &
     SessionContext,
     | 'beginBlock'
     | 'block'
-    | 'contention'
     | 'effects'
     | 'leaveBlock'
+    | 'reruns'
     | 'signal'
     | 'statement'
     | 'time'
@@ -37,7 +37,6 @@ type RetryContext = RewindableSession &
   > & { readonly shared: ConflictRecords };
 
 const RETRIES_MAX = 10;
-const RETRY_MS = 5000;
 const FAULT_RETRIES_MAX = 10;
 /** The pause grows by this much with each retry. Their sum exceeds the time after which a leader starts recovery. */
 const FAULT_PAUSE_MS = 100;
@@ -53,8 +52,6 @@ export class RetryUnit {
   readonly #block: TransactionBlock | undefined;
   /** The modes and savepoints that `#block` had when the unit began. A failed attempt does not keep them. */
   readonly #start: BlockStart | undefined;
-  /** On a clock that stands still while the session waits for a turn. */
-  #startMs: number;
   #retries = 0;
   #faultRetries = 0;
 
@@ -64,34 +61,25 @@ export class RetryUnit {
     this.#mark = markSession(ctx);
     this.#block = ctx.block;
     this.#start = ctx.block?.start();
-    this.#startMs = ctx.shared.env.clock.monotonicMs() - ctx.turn.waitedMs;
   }
 
   canRetry(error: unknown, sink: ResultSink): boolean {
     if (!(error instanceof SqlError) || error.retry !== 'transaction') return false;
     if (sink.hasSentResults()) return false;
     if (this.#ctx.signal.aborted || !canRewindSession(this.#ctx, this.#mark, 'retry')) return false;
-    if (this.#isWithinLimits()) return true;
+    if (this.#retries < RETRIES_MAX) return true;
     return isFaultAbort(error.cause) && this.#faultRetries < FAULT_RETRIES_MAX;
-  }
-
-  #isWithinLimits(): boolean {
-    const elapsedMs =
-      this.#ctx.shared.env.clock.monotonicMs() - this.#ctx.turn.waitedMs - this.#startMs;
-    return this.#retries < RETRIES_MAX && elapsedMs < RETRY_MS;
   }
 
   /** Counts a retry, and returns a promise for the moment at which it may begin. */
   countRetry(error: unknown): Promise<void> {
-    const { clock, scheduler } = this.#ctx.shared.env;
+    const { scheduler } = this.#ctx.shared.env;
     const isFault = error instanceof SqlError && isFaultAbort(error.cause);
-    if (!isFault || this.#isWithinLimits()) {
+    if (!isFault || this.#retries < RETRIES_MAX) {
       this.#retries++;
       return new Promise((resolve) => scheduler.defer(resolve));
     }
     const pauseMs = ++this.#faultRetries * FAULT_PAUSE_MS;
-    // The time that the fault has cost must not prevent a retry after a later conflict.
-    this.#startMs = clock.monotonicMs() - this.#ctx.turn.waitedMs + pauseMs;
     return untilAborted(
       new Promise((resolve) => scheduler.after(pauseMs, resolve)),
       this.#ctx.signal,
@@ -105,13 +93,13 @@ export class RetryUnit {
     this.needsReplay ||= error instanceof SqlError && error.cause instanceof OutdatedDraws;
     ctx.shared.env.counters.txnRetries++;
     sink.discardResults();
+    ctx.reruns.noteRetry();
     const failed = ctx.block;
     failed?.rollback();
     // After a deadlock, the turn may be what the other transaction waits for.
     if (!isSerializationFailure(error)) ctx.turn.end();
     rewindSession(ctx, this.#mark);
     const now = ctx.time.renew();
-    ctx.contention.noteConflict();
     const [before, start] = [this.#block, this.#start];
     if (before === undefined || start === undefined) {
       failed?.releaseMemory();

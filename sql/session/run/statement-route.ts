@@ -17,6 +17,7 @@ import { applyModes } from '../conflicts/table-modes.ts';
 export type RouteContext = SessionWith<
   | 'block'
   | 'recorder'
+  | 'reruns'
   | 'roles'
   | 'routines'
   | 'settings'
@@ -74,8 +75,9 @@ export function rowRouteOf(
   const { block, settings, shared } = ctx;
   const { isDefaultReadOnly, encoding, rowPrograms, txnMaxBytes } = settings.config;
   if (program === undefined || rowPrograms === 'off') return undefined;
-  // Only the operators wait for a turn.
+  // Only the operators wait for a turn, and protect a rerun.
   if (applyModes(ctx, plan)) return undefined;
+  if (ctx.reruns.isDue) return undefined;
   const write = program.kind === 'change' ? program : undefined;
   if (write?.hasTriggers === true && !mayFireAtLeader(ctx)) return undefined;
   if (block === undefined) {

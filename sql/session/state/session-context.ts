@@ -14,7 +14,7 @@ import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
 import type { AdvisoryLocks } from '../transaction/advisory-locks.ts';
 import type { StatementRecorder } from '../conflicts/statement-recorder.ts';
-import type { ContentionRecord } from '../run/contention-record.ts';
+import type { Reruns } from '../conflicts/reruns.ts';
 import type { Notifications } from './notifications.ts';
 import type { SessionPortals } from './session-portals.ts';
 import type { SequenceAllocator } from '../../sequences/sequence-allocator.ts';
@@ -112,7 +112,7 @@ export interface SessionContext {
   // -- the transaction ----------------------------------------------------------------------------------------
 
   readonly block: TransactionBlock | undefined;
-  readonly contention: ContentionRecord;
+  readonly reruns: Reruns;
   readonly recorder: StatementRecorder;
   /** Undefined in a session without a client. */
   readonly replayer: BlockReplayer | undefined;
@@ -234,7 +234,7 @@ type OfOneRun =
 type Unobservable =
   | 'keptMemory'
   | 'kept'
-  | 'contention'
+  | 'reruns'
   | 'turn'
   | 'tracker'
   | 'waited'

@@ -16,7 +16,7 @@ import { INITIAL_ROLES, NO_ROLE, ROLES_ID } from '../../catalog/roles/roles-desc
 import type { RelatedTables } from '../../exec/constraints/referential-ports.ts';
 import { AdvisoryLocks } from '../transaction/advisory-locks.ts';
 import { StatementRecorder } from '../conflicts/statement-recorder.ts';
-import { ContentionRecord } from '../run/contention-record.ts';
+import { Reruns } from '../conflicts/reruns.ts';
 import { Notifications } from './notifications.ts';
 import { SessionPortals } from './session-portals.ts';
 import { relatedTables } from '../run/related-tables.ts';
@@ -123,8 +123,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly startedMs: number;
   readonly random = new SessionRandom();
   readonly inputEnd = new Cancellation();
-  readonly contention = new ContentionRecord();
   readonly idleness: Idleness;
+  readonly reruns: Reruns = new Reruns(this);
   readonly turn: Turn = new Turn(this);
   readonly openSystemRows = (reads: RowSource | undefined): RowSource =>
     openSystemRows(this, reads);
@@ -346,6 +346,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.block = undefined;
     if (reason !== 'ended') return;
     if (this.turn.isWanted) this.turn.end();
+    this.reruns.noteEnd();
     this.#ctids?.endTransaction();
     this.onTransactionEnd?.();
   }
@@ -376,7 +377,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     const { kv, catalogCache } = this.shared;
     const { isDefaultReadOnly } = this.settings.config;
     const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
-    const hasRecentConflict = !isQuery && !isReadOnly && this.contention.hasRecentConflict;
+    const hasRecentConflict = !isQuery && !isReadOnly && this.reruns.isAfterFailure;
     const { group } = this.advisory;
     const { signal } = this;
     const mayBackdate = this.#mayBackdate;
@@ -391,7 +392,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         skipsRowLocks,
         mayBackdate,
         // A replay does not set presumed checks aside.
-        mayPresume: mayPresume === true && this.recorder.response === undefined,
+        mayPresume:
+          mayPresume === true && !this.reruns.isDue && this.recorder.response === undefined,
         mayRunAgain: this.#mayRunAgain,
         hasSavepoints: this.#hasSavepoints,
         isInBlock: this.#isInBlock,

@@ -34,6 +34,7 @@ import { findSnapshot } from '../transaction/exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { forgetSources } from '../conflicts/copies.ts';
+import { isAbort } from '../../../base/kv/kv-errors.ts';
 
 type RollbackContext = Pick<
   SessionContext,
@@ -251,6 +252,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
     if (ctx.turn.isWanted && block.txn.hasWrites) yield* wait(ctx.turn.take([]));
     while (!(yield* tryCommit(ctx, block)));
   } catch (error) {
+    if (isAbort(error)) ctx.reruns.noteRefusedCommit();
     yield* rollBackAndWait(ctx);
     throw yield* blameStaleToken(ctx, block.fencingTokens, error);
   }
@@ -311,7 +313,6 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
 export function endCommitted(
   ctx: SessionWith<
     | 'advisory'
-    | 'contention'
     | 'effects'
     | 'leaveBlock'
     | 'portals'
@@ -329,7 +330,6 @@ export function endCommitted(
   ctx.databaseCounts.commits++;
   block.releaseMemory();
   ctx.leaveBlock('ended');
-  ctx.contention.noteCommitted();
   ctx.portals.onCommitted();
   ctx.settings.endBlock();
   ctx.advisory.releaseSince(0);

@@ -233,6 +233,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.hasSeveralRanges;
   }
 
+  get reruns(): SessionTxn['reruns'] {
+    return this.#txn.reruns;
+  }
+
   get hasMissedLockWait(): boolean | undefined {
     return this.#txn.hasMissedLockWait;
   }

@@ -9,7 +9,6 @@ import type { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { FeedServer } from '../../../cluster/feed/feed-server.ts';
 import { ClusterKvClient } from '../../../cluster/gateway/cluster-kv-client.ts';
 import { ContentionTracker } from '../../../base/contention/contention-tracker.ts';
-import { ContentionGate } from '../../../cluster/gateway/contention-gate.ts';
 import { DeadlockDetector } from '../../../cluster/gateway/locks/deadlock.ts';
 import { AdvisoryLockMonitor } from '../../../cluster/gateway/locks/advisory-lock-monitor.ts';
 import { LockCensus } from '../../../cluster/gateway/locks/lock-census.ts';
@@ -145,7 +144,6 @@ export function makeGateway(parts: GatewayParts): Gateway {
     },
     disks: parts.disks,
     contention,
-    gate: new ContentionGate(env),
     bulkWindow: new BulkWindow(env),
     snapshots: parts.snapshots,
     replicas: store,

@@ -253,6 +253,17 @@ export const ISOLATION = {
     intact: '0',
     broken: '1',
   },
+  'TXN-43': {
+    violation: 'a statement that reads for longer than the pauses of a writer never commits',
+    play: onStage(async (stage) => {
+      const writes = Array.from({ length: 40 }, () => [increment(1), 'SELECT pg_sleep(0.02)']);
+      const [writer, slow] = [await stage.connect(1), await stage.connect(3)];
+      void writer.send(...writes.flat());
+      return slow.run(`INSERT INTO t SELECT 103, sum(n), pg_sleep(0.04)::text FROM t`);
+    }),
+    intact: 'INSERT 0 1',
+    broken: '40001',
+  },
   'TXN-42 replay': {
     violation: 'a number that was drawn after a missed lock wait commits after a later one',
     play: onStage(async (stage) => {

@@ -1,0 +1,179 @@
+/**
+ * Protects a transaction that runs again after a conflict, so that it finishes (TXN-43).
+ *
+ * It first reserves what the failed runs have read. From then on it reserves every other read before that joins the read
+ * set, and moves the snapshot if the rows are newer. The earlier reads are reserved, so the snapshot can always move, and
+ * the commit finds them unchanged. The commit still validates them, so a lost reservation only costs another run.
+ */
+import { must } from '../../../base/assert.ts';
+import { isConstraintLockKey, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import type {
+  FailedRead,
+  FailedRuns,
+  Rerun,
+  RerunSession,
+  TxnReruns,
+} from '../../../base/kv/reruns.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { reached } from '../../../base/sim-hooks/probe.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { isExistenceCheck, pointSpan } from '../../../base/span.ts';
+import { SINCE } from '../../../base/version.ts';
+import type { FirmClaim } from '../../protocol/reservations.ts';
+import type { ReadSet } from '../reads/read-set.ts';
+import type { TxnFences } from '../txn-fences.ts';
+import type { TxnContext } from '../txn.ts';
+import type { ClaimingTxn } from './claim-sender.ts';
+import { ClaimSender } from './claim-sender.ts';
+import type { ClaimRule } from './firm-claims.ts';
+import { EXACT_KEYS_MAX, FirmClaims, compacted } from './firm-claims.ts';
+
+/** Follows a table's prefix in the key at which its third runs queue. It sorts before every index. */
+const THIRD_RUNS_SUFFIX = '\x00\x01';
+
+type ProtectedTxn = ClaimingTxn &
+  TxnContext<'version' | 'contention'> & {
+    readonly footprint: {
+      readonly reads: Pick<ReadSet, 'spans' | 'count'>;
+      readonly writes: { readonly isLarge: boolean };
+      readonly fences: Pick<TxnFences, 'planned'>;
+    };
+    readonly snapshot: { readonly isPinned: boolean };
+    tryAdvance(): Promise<unknown>;
+  };
+
+interface ProtectedRun {
+  readonly failed: FailedRuns;
+  readonly rerun: Rerun;
+  readonly session: RerunSession;
+  readonly claims: FirmClaims;
+}
+
+export class Protection implements TxnReruns {
+  readonly sender: ClaimSender;
+  readonly #txn: ProtectedTxn;
+  #run: ProtectedRun | undefined;
+
+  constructor(txn: ProtectedTxn) {
+    this.#txn = txn;
+    this.sender = new ClaimSender(txn);
+  }
+
+  get isActive(): boolean {
+    return this.#run !== undefined;
+  }
+
+  get isLarge(): boolean {
+    const { reads, grants, writes } = this.#txn.footprint;
+    const isMany = Math.max(reads.count, grants.locks.size) > EXACT_KEYS_MAX;
+    return isMany || writes.isLarge || this.#run?.failed.isLarge === true;
+  }
+
+  failed(): FailedRuns {
+    const { reads, grants, fences } = this.#txn.footprint;
+    const earlier = this.#run?.failed;
+    const own: FailedRead[] = [];
+    for (const read of reads.spans()) {
+      const filter = read.filter as Partial<ReadFilter> | undefined;
+      if (!isExistenceCheck(read) && filter?.candidates === undefined)
+        own.push({ start: read.start, end: read.end, rows: filter?.forReservation?.() });
+    }
+    const writtenIds = new Set(earlier?.writtenIds);
+    for (const { tableId } of fences.planned()) writtenIds.add(tableId);
+    // A lock that has found a newer row is not among the reads.
+    for (const key of grants.locks.keys()) {
+      const tableId = isConstraintLockKey(key) ? undefined : tableIdOf(key);
+      if (tableId === undefined || key === tableSpan(tableId).start) continue;
+      writtenIds.add(tableId);
+      own.push(pointRead(key));
+    }
+    return {
+      reads: compacted(own.concat(earlier?.reads ?? [])),
+      writtenIds: [...writtenIds],
+      isLarge: this.isLarge,
+    };
+  }
+
+  async protect(failed: FailedRuns, wanted: Rerun, session: RerunSession): Promise<void> {
+    const { version, contention } = this.#txn.services;
+    const isOff = contention.isOff('reruns') || contention.isOff('admission');
+    if (version.current < SINCE.firmReservations || isOff || isBroken('TXN-43')) return;
+    const rerun = this.#run?.rerun === 'third' ? 'third' : wanted;
+    if (rerun === 'third') reached('rerun: a third run was protected');
+    // The claims of the failed run are requested again, because one may have been lost.
+    this.#run = { failed, rerun, session, claims: new FirmClaims() };
+    const ofReads = this.#run.claims.add(failed.reads, this.#ruleOf);
+    if (rerun === 'third') await this.sender.sendAhead(this.#queueClaims(failed), rerun, session);
+    await this.sender.sendAhead(ofReads, rerun, session);
+    // The deadlock detector does not watch a read that takes the snapshot, so that read must not hold anything.
+    if (rerun === 'third' || ofReads.length > 0) await this.#txn.snapshot.read();
+  }
+
+  /** Two third runs in one cycle cannot both win, so those that use a table run one after the other if one writes it. */
+  #queueClaims({ reads, writtenIds }: FailedRuns): FirmClaim[] {
+    const tableIds = new Set(reads.map(({ start }) => must(tableIdOf(start))).concat(writtenIds));
+    return [...tableIds]
+      .sort((a, b) => a - b)
+      .flatMap((tableId) => {
+        const rule = this.#ruleOf(tableId);
+        if (rule === undefined || rule.policyRole !== undefined) return [];
+        const key = (tableSpan(tableId).start + THIRD_RUNS_SUFFIX) as Key;
+        return { mode: rule.mode, span: pointSpan(key), keys: [key], filter: undefined };
+      });
+  }
+
+  /** Validation gives up on a filter if the rows are many or the snapshot is old, so a third run cannot rely on one. */
+  readonly #ruleOf = (tableId: number): ClaimRule | undefined => {
+    const { failed, rerun, session } = must(this.#run);
+    const right = session.rightOf(tableId);
+    return (
+      right && {
+        mode: failed.writtenIds.includes(tableId) ? 'exclusive' : 'shared',
+        policyRole: right.policyRole,
+        usesFilters: rerun === 'second' && !failed.isLarge,
+      }
+    );
+  };
+
+  /** Returns a promise if the keys must be reserved before they are read. The snapshot may then move. */
+  beforeGet(keys: readonly Key[], filter?: ReadFilter): Promise<void> | undefined {
+    if (this.#run === undefined || filter?.candidates !== undefined) return undefined;
+    const rows = filter?.forReservation();
+    return this.#reserve(keys.map((key) => pointRead(key, rows)));
+  }
+
+  beforeScan({ start, end }: Span, filter: ReadFilter | undefined): Promise<void> | undefined {
+    if (this.#run === undefined || filter?.candidates !== undefined || start >= end)
+      return undefined;
+    return this.#reserve([{ start, end, rows: filter?.forReservation() }]);
+  }
+
+  /** A second run relies on the locks, unless they are many. A third cannot, because a lock can end before its read. */
+  beforeLock(keys: readonly Key[], alsoRead: readonly Key[] = []): Promise<void> | undefined {
+    if (this.#run === undefined) return undefined;
+    return (
+      this.beforeGet(alsoRead) ??
+      this.#reserve(
+        keys.map((key) => pointRead(key)),
+        this.#run.rerun === 'second',
+      )
+    );
+  }
+
+  #reserve(reads: readonly FailedRead[], areLocked = false): Promise<void> | undefined {
+    const { claims, rerun, session } = must(this.#run);
+    const missing = claims.add(reads, this.#ruleOf, areLocked);
+    if (missing.length === 0) return undefined;
+    return this.sender.send(missing, rerun, session).then(async (isChanged) => {
+      const { ts, isPinned } = this.#txn.snapshot;
+      // If the snapshot cannot move, the read is still correct, and a transaction that writes nothing still commits.
+      if (isChanged && ts !== undefined && !isPinned) await this.#txn.tryAdvance();
+    });
+  }
+}
+
+function pointRead(key: Key, rows?: FailedRead['rows']): FailedRead {
+  const { start, end } = pointSpan(key);
+  return { start, end, rows };
+}

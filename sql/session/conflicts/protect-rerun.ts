@@ -1,0 +1,22 @@
+/** Protects a new transaction that repeats a failed one, before its first statement uses a table (TXN-43). */
+import { type Steps, wait } from '../../../base/steps.ts';
+import { type TableDescriptor, storageIdOf } from '../../catalog/descriptors.ts';
+import { canAdvance, tryNewerSnapshot } from '../run/newer-snapshot.ts';
+import type { SessionWith } from '../state/session-context.ts';
+import { noDraws } from './draws.ts';
+import { ownsDraws } from './newer-rows.ts';
+
+export function* protectRerun(
+  ctx: SessionWith<'block' | 'recorder' | 'reruns' | 'statement' | 'time'>,
+  tables: readonly TableDescriptor[],
+): Steps<void> {
+  const { block } = ctx;
+  const hasOlderSnapshot = block !== undefined && canAdvance(block);
+  const protecting = block && ctx.reruns.protect(tables.map(storageIdOf));
+  if (block === undefined || protecting === undefined) return;
+  block.sequences?.release();
+  yield* wait(protecting);
+  if (hasOlderSnapshot) yield* tryNewerSnapshot(block);
+  // TXN-41: `now()` must not be older than the rows of the writers that the transaction has waited for.
+  if (ownsDraws(ctx)) block.drawOrder.draws = noDraws(ctx.time.renew());
+}

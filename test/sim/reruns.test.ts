@@ -1,0 +1,203 @@
+/** Tests that work which runs again after a conflict finishes, and delays only the writers of its rows (TXN-43). */
+import { describe, expect, it } from 'vitest';
+import { must } from '../../base/assert.ts';
+import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
+import type { Actor } from './mutants/stage.ts';
+import { Stage, increment, read } from './mutants/stage.ts';
+import { LEFT } from './reshaping.ts';
+
+/** A table in a set mode learns no reservations, so every wait of a read is that of a rerun. */
+async function start() {
+  const stage = await Stage.start(3);
+  await stage.sql(
+    3,
+    `ALTER TABLE t SET (concurrency_mode = 'locking')`,
+    'CREATE TABLE totals (id serial PRIMARY KEY, n bigint, at timestamptz)',
+    'CREATE FUNCTION pause(s float) RETURNS int LANGUAGE sql AS $$ SELECT 0 FROM pg_sleep(s) $$',
+  );
+  return stage;
+}
+
+/** Returns the number of runs that node 3 has repeated. */
+function reruns(stage: Stage) {
+  const { counters } = must(stage.cluster.at(3).node).status();
+  return ['txnRetries', 'txnReplays', 'statementRestarts'].reduce(
+    (sum, name) => sum + must(counters[name]),
+    0,
+  );
+}
+
+/** Runs `work` while clients of nodes 1 and 2 keep sending these transactions, none of which may fail. */
+async function beside<T>(stage: Stage, writers: string[][], work: () => Promise<T>) {
+  const state = { isOver: false };
+  const actors = [];
+  for (const i of writers.keys()) actors.push(await stage.connect(1 + (i % 2)));
+  const loops = actors.map(async (actor, i) => {
+    const results = new Set<string>();
+    while (!state.isOver) {
+      results.add(await actor.send(...must(writers[i])));
+      await actor.send('ROLLBACK', 'SELECT pg_sleep(0.02)');
+    }
+    return [...results];
+  });
+  await stage.world.run(50);
+  const result = await work();
+  state.isOver = true;
+  const results = (await stage.world.settle(Promise.all(loops))).flat();
+  expect(results.filter((each) => /^\d/.test(each))).toEqual([]);
+  expect(stage.cluster.fatal).toEqual([]);
+  return result;
+}
+
+async function triesOf(actor: Actor, texts: string[]) {
+  for (let tries = 1; ; tries++) {
+    if ((await actor.send('BEGIN', ...texts, 'COMMIT')) === 'COMMIT' || tries > 10) return tries;
+    await actor.send('ROLLBACK');
+  }
+}
+
+/** Returns a session whose last blocks have failed because of row 1, which they read. */
+async function failed(stage: Stage, times: number, query = read(1)) {
+  const actor = await stage.connect(3);
+  for (let i = 0; i < times; i++) {
+    await actor.run('BEGIN', query, increment(102));
+    await stage.sql(1, increment(1), read(102));
+    expect(await actor.run('COMMIT')).toBe('40001');
+  }
+  return actor;
+}
+
+async function isBlocked(stage: Stage, sent: Promise<string>) {
+  await stage.untilBlocked();
+  return (await Promise.race([sent, Promise.resolve('blocked')])) === 'blocked';
+}
+
+const WRITERS = [
+  [increment(1)],
+  ['BEGIN', increment(2), 'SELECT pg_sleep(0.03)', increment(101), 'COMMIT'],
+  [`INSERT INTO t SELECT 1000 + nextval('totals_id_seq'), 1, 'x' FROM generate_series(1, 2)`],
+];
+
+describe('a statement beside steady writers', () => {
+  const SLOW = '(SELECT pause(0.2))';
+  it.each([
+    `INSERT INTO totals (n) SELECT sum(n) + ${SLOW} FROM t`,
+    `INSERT INTO totals (n, at) SELECT sum(n) + ${SLOW}, now() FROM t`,
+    `UPDATE t SET pad = n + ${SLOW}`,
+    `UPDATE t SET pad = (SELECT max(n) + ${SLOW} FROM t) || now()::text WHERE id = 102`,
+    `INSERT INTO t SELECT id, n + ${SLOW}, 'y' FROM t ON CONFLICT (id) DO UPDATE SET pad = excluded.n`,
+    `DELETE FROM t WHERE id > 1000 AND n > ${SLOW}`,
+    `DO $$ DECLARE r t; BEGIN FOR i IN 1..2 LOOP SELECT * INTO r FROM t WHERE id = i;
+       PERFORM pause(0.1); UPDATE t SET n = r.n + 1 WHERE id = i; END LOOP; END $$`,
+  ])('runs at most three times: %s', async (text) => {
+    const stage = await start();
+    const actor = await stage.connect(3);
+    const result = await beside(stage, WRITERS, () => actor.run(text));
+    expect(result).toMatch(/^[A-Z]/);
+    expect(reruns(stage)).toBeOneOf([1, 2]);
+  });
+
+  it('makes them wait for as long as it runs, also across a split and a leadership transfer', async () => {
+    const stage = await start();
+    const [actor, writer] = [await stage.connect(3), await stage.connect(1)];
+    const copying = actor.send('INSERT INTO totals (n) SELECT sum(n) + pause(15) FROM t');
+    await stage.untilBlocked();
+    await writer.run(increment(1));
+    await stage.world.run(15_000);
+    const result = await beside(stage, WRITERS, async () => {
+      await stage.at.lead(LEFT, 2);
+      await stage.sql(1, 'ALTER TABLE t SPLIT AT VALUES (2)');
+      return stage.world.settle(copying);
+    });
+    expect([result, reruns(stage)]).toEqual(['INSERT 0 1', 1]);
+  });
+
+  it('commits staged writes beside a writer that uses the ranges in the opposite order', () =>
+    withBulkSizes({ partBytes: 4000 }, async () => {
+      const stage = await start();
+      await stage.sql(1, `INSERT INTO t SELECT generate_series(200, 1500), 0, 'x'`);
+      const actor = await stage.connect(3);
+      const backward = ['BEGIN', increment(101), 'SELECT pg_sleep(0.2)', increment(1), 'COMMIT'];
+      const copy = 'INSERT INTO totals (n) SELECT n + (SELECT pause(0.3)) FROM t';
+      expect(await beside(stage, [backward], () => actor.run(copy))).toBe('INSERT 0 1306');
+      expect(reruns(stage)).toBe(1);
+    }));
+});
+
+describe('a block that its client repeats', () => {
+  it('commits by the third try among many that read and write rows in different orders', async () => {
+    const stage = await start();
+    const ids = [-1, 1, 2, 101, 102];
+    const id = (n: number) => must(ids[n % ids.length]);
+    const actors = [];
+    for (let i = 0; i < 12; i++) actors.push(await stage.connect(1 + (i % 3)));
+    const tries: number[] = [];
+    const loops = actors.map(async (actor, i) => {
+      for (let n = i; n < i + 6; n++)
+        tries.push(await triesOf(actor, [read(id(n)), read(id(n + i)), increment(id(3 * n + i))]));
+    });
+    await stage.world.settle(Promise.all(loops));
+    expect(Math.max(...tries)).toBe(3);
+    expect(await stage.sql(1, 'SELECT sum(n) FROM t')).toBe('72');
+  });
+
+  it('delays only the writers of the rows that it reads, and only once', async () => {
+    const stage = await start();
+    const query = 'SELECT sum(n) FROM t WHERE id % 100 = 1';
+    const [actor, writer] = [await failed(stage, 1, query), await stage.connect(2)];
+    await actor.run('SELECT 1', 'BEGIN', query);
+    expect(
+      await isBlocked(stage, writer.send(increment(2), read(1), `${read(1)} FOR UPDATE NOWAIT`)),
+    ).toBe(false);
+    const writing = writer.send(increment(1));
+    expect(await isBlocked(stage, writing)).toBe(true);
+    expect(await actor.run(increment(102), 'COMMIT')).toBe('COMMIT');
+    expect(await stage.finish(writing)).toBe('UPDATE 1');
+    await actor.run('BEGIN', query);
+    expect(await isBlocked(stage, writer.send(increment(1)))).toBe(false);
+  });
+
+  it.each([
+    [1, 'COMMIT', '40001'],
+    [2, '40001', 'COMMIT'],
+  ])(
+    'after %i failures, ends a cycle with %s for the writer and %s for itself',
+    async (times, ...ends) => {
+      const stage = await start();
+      const actor = await failed(stage, times);
+      const writer = await stage.connect(2, 'BEGIN', increment(101));
+      await actor.run('BEGIN', read(1));
+      const both = [writer.send(increment(1), 'COMMIT'), actor.send(increment(101), 'COMMIT')];
+      expect(await stage.finish(Promise.all(both))).toEqual(ends);
+    },
+  );
+
+  it('lets lock_timeout and statement_timeout end the wait of a writer', async () => {
+    const stage = await start();
+    const actor = await failed(stage, 1);
+    await actor.run('BEGIN', 'TABLE t');
+    void actor.send('SELECT pause(5)');
+    const writer = await stage.connect(2, 'SET lock_timeout = 100');
+    expect(await writer.run(increment(1))).toBe('55P03');
+    const insert = `INSERT INTO t VALUES (7, 0, 'x'), (107, 0, 'x')`;
+    expect(await writer.run('SET lock_timeout = 0', 'SET statement_timeout = 100', insert)).toBe(
+      '57014',
+    );
+  });
+
+  it('reserves no row that row security hides from it', async () => {
+    const stage = await start();
+    await stage.sql(
+      1,
+      'CREATE ROLE tenant',
+      'GRANT ALL ON t TO tenant',
+      'ALTER TABLE t ENABLE ROW LEVEL SECURITY',
+      'CREATE POLICY own ON t USING (id % 101 = 1)',
+    );
+    const actor = await failed(stage, 2, 'SET LOCAL ROLE tenant; TABLE t');
+    await actor.run('BEGIN', 'SET LOCAL ROLE tenant', 'TABLE t');
+    const writer = await stage.connect(2);
+    expect(await isBlocked(stage, writer.send(increment(2)))).toBe(false);
+    expect(await isBlocked(stage, writer.send(increment(1)))).toBe(true);
+  });
+});
