@@ -124,12 +124,14 @@ export const NO_RETRY_FLAGS = {
   clients: {
     value: 'n,...',
     description: 'Client counts of the warm phases. The cold phase uses the first.',
-    shownDefault: '8,32, or 15 for comment',
+    shownDefault: "8,32, or the pattern's own count",
   },
   'cold-operations': integer('Number of operations in the cold phase.', 800),
   operations: integer('Number of operations in each warm phase.', 2000),
   seconds: integer('Time after which a phase stops early.', 30, 1, 3600),
   pause: integer('Milliseconds that a client waits after each statement.', 1, 0, 1000),
+  bystanders: integer('Number of bystanders, in the patterns that have them.', 12, 1, 40),
+  'bystander-pause': integer('Replaces `--pause` for all clients of those patterns.', 20, 0, 1000),
   without: text('name,...', 'Mechanisms to switch off, as for `quorate start --contention-off`.'),
   mode: {
     value: 'name',

@@ -17,15 +17,21 @@ import { SERIALIZABLE, whyNoPostgres } from '../peers/postgres.ts';
 import { withRunner } from '../runner.ts';
 import { print } from '../table.ts';
 import { BASIC_PATTERNS } from './basic-patterns.ts';
+import { BYSTANDER_PATTERNS } from './bystander-patterns.ts';
+import { Bystanders } from './bystanders.ts';
 import { MECHANISM_PATTERNS } from './mechanism-patterns.ts';
 import { ORM_PATTERNS } from './orm-patterns.ts';
-import type { IsolationLevel, Pattern } from './pattern.ts';
+import type { IsolationLevel, Outcome, Pattern } from './pattern.ts';
 import { PatternRun } from './pattern.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
 import { splitTables } from './split-tables.ts';
 
-export const PATTERNS: readonly Pattern[] = [...BASIC_PATTERNS, ...ORM_PATTERNS];
+export const PATTERNS: readonly Pattern[] = [
+  ...BASIC_PATTERNS,
+  ...ORM_PATTERNS,
+  ...BYSTANDER_PATTERNS,
+];
 const CLIENTS_MAX = 250;
 
 export async function runNoRetryCommand(
@@ -95,21 +101,29 @@ async function measurePattern(
     const run = new PatternRun(pattern, admin);
     await run.load(flags.mode);
     if (flags.split) await splitTables(database, admin);
+    const hasBystanders = pattern.bystander !== undefined;
+    const pauseMs = hasBystanders ? flags['bystander-pause'] : flags.pause;
+    const connect = async (count: number): Promise<Sql[]> => {
+      for (let i = 0; i < count; i++) connections.push(await database.connect(i));
+      return connections.slice(-count).map(({ sql }) => withPause(sql, database, pauseMs));
+    };
+    const bystanders = hasBystanders
+      ? new Bystanders(run, await connect(flags.bystanders), database)
+      : undefined;
     const phases: Phase[] = [];
     for (const clients of [...counts.slice(0, 1), ...counts]) {
       const isCold = phases.length === 0;
-      for (let i = 0; i < clients; i++) connections.push(await database.connect(i));
-      const startMs = database.nowMs();
-      const elapsed = (): number => (database.nowMs() - startMs) / 1000;
-      const outcome = await run.run(
-        connections.slice(1).map(({ sql }) => withPause(sql, database, flags.pause)),
-        isCold ? flags['cold-operations'] : flags.operations,
-        () => elapsed() > flags.seconds,
-      );
-      const seconds = elapsed();
-      const isInvariantTrue = await run.isInvariantTrue();
-      phases.push({ ...outcome, isCold, clients, seconds, isInvariantTrue });
-      for (const connection of connections.splice(1)) connection.close();
+      const sessions = await connect(clients);
+      const measure = async (): Promise<Outcome & { seconds: number }> => {
+        const startMs = database.nowMs();
+        const elapsed = (): number => (database.nowMs() - startMs) / 1000;
+        const operations = isCold ? flags['cold-operations'] : flags.operations;
+        const outcome = await run.run(sessions, operations, () => elapsed() > flags.seconds);
+        return { ...outcome, seconds: elapsed() };
+      };
+      const outcome = await (bystanders?.around(measure) ?? measure());
+      phases.push({ ...outcome, isCold, clients, isInvariantTrue: await run.isInvariantTrue() });
+      for (const connection of connections.splice(-clients)) connection.close();
     }
     await run.drop();
     return phases;

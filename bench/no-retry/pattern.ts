@@ -3,6 +3,7 @@
  * This file defines patterns and runs them. It needs only a function that executes SQL, so the same patterns run
  * against a server and against `createCluster`.
  */
+import { must } from '../../base/assert.ts';
 import type { Sql, Value } from '../driver/database.ts';
 import { sqlStateOf } from '../driver/database.ts';
 import { SeededRandom } from '../driver/random.ts';
@@ -33,7 +34,9 @@ export interface Pattern {
   readonly name: string;
   /** Statements that create and fill the tables. */
   readonly setup: string;
-  operation(sql: Queries, call: Call): Promise<unknown>;
+  readonly operation: (sql: Queries, call: Call) => Promise<unknown>;
+  /** The operation of further clients, each of which uses only rows of its own. */
+  readonly bystander?: Pattern['operation'];
   /** A query that returns true if the data is correct. */
   readonly invariant: string;
   /** The number of clients, if the pattern is defined for only one number. */
@@ -85,7 +88,20 @@ export class PatternRun {
   }
 
   /** Runs `operations` operations, divided evenly among the clients. The clients stop early once `isOver` is true. */
-  async run(clients: readonly Sql[], operations: number, isOver = () => false): Promise<Outcome> {
+  run(clients: readonly Sql[], operations: number, isOver = () => false): Promise<Outcome> {
+    return this.#repeat(this.#pattern.operation, clients, operations, isOver);
+  }
+
+  runBystanders(clients: readonly Sql[], isOver: () => boolean): Promise<Outcome> {
+    return this.#repeat(must(this.#pattern.bystander), clients, Infinity, isOver);
+  }
+
+  async #repeat(
+    operation: Pattern['operation'],
+    clients: readonly Sql[],
+    operations: number,
+    isOver: () => boolean,
+  ): Promise<Outcome> {
     const outcome = { succeeded: 0, failed: 0, errors: {} as Record<string, number> };
     const seed = this.#serial;
     const runClient = async (sql: Queries, client: number): Promise<void> => {
@@ -93,7 +109,7 @@ export class PatternRun {
       await sql(`SET search_path = ${SCHEMA}`);
       for (let i = client; i < operations && !isOver(); i += clients.length) {
         try {
-          await this.#pattern.operation(sql, { serial: this.#serial++, client, random });
+          await operation(sql, { serial: this.#serial++, client, random });
           outcome.succeeded++;
         } catch (error) {
           const state = sqlStateOf(error);

@@ -1,16 +1,20 @@
 /** Formats the measurements of one pattern, and compares them with the benchmark targets. */
 import { aligned, formatErrors } from '../table.ts';
+import type { BystanderRates } from './bystanders.ts';
 import type { IsolationLevel, Outcome, Pattern } from './pattern.ts';
 
 /** The highest acceptable shares of failed operations, before and after the cluster has seen the pattern. */
 const COLD_FAILURE_TARGET = 0.01;
 const WARM_FAILURE_TARGET = 0.001;
+/** The lowest acceptable share of their earlier rate that bystanders keep, during a phase and after it. */
+const BYSTANDER_TARGET = 0.8;
 
 export interface Phase extends Outcome {
   readonly isCold: boolean;
   readonly clients: number;
   readonly seconds: number;
   readonly isInvariantTrue: boolean;
+  readonly bystanders?: BystanderRates;
 }
 
 export interface PatternResult {
@@ -21,6 +25,15 @@ export interface PatternResult {
 }
 
 const HEADER = ['phase', 'system', 'failed', 'ok/s', 'ratio', 'invariant', 'target', 'errors'];
+const BYSTANDER_HEADER = [
+  'bystanders',
+  'system',
+  'ok/s before',
+  'during',
+  'after',
+  'failed',
+  'target',
+];
 
 /** Returns a table that ends with a newline. A ratio is Quorate's rate divided by the rate in that row. */
 export function formatPattern({ pattern, quorate, postgres }: PatternResult): string {
@@ -37,10 +50,35 @@ export function formatPattern({ pattern, quorate, postgres }: PatternResult): st
       const rateTarget = targetLevel === level ? verdict(`ratio >= ${least}`, ratio >= least) : '';
       return [['', `PostgreSQL, ${level}`, ...cellsOf(theirs, ratio.toFixed(2), rateTarget)]];
     });
-    const phase = `${ours.isCold ? 'cold' : 'warm'}, ${ours.clients} clients`;
-    return [[phase, 'Quorate', ...cellsOf(ours, '', target)], ...others];
+    return [[nameOf(ours), 'Quorate', ...cellsOf(ours, '', target)], ...others];
   });
-  return `${pattern.name}\n${aligned([HEADER, ...rows])}`;
+  return `${pattern.name}\n${aligned([HEADER, ...rows])}${formatBystanders(quorate, postgres)}`;
+}
+
+/** Returns a second table, or nothing if the pattern has no bystanders. */
+function formatBystanders(quorate: readonly Phase[], postgres: PatternResult['postgres']): string {
+  const cells = ({ before, during, after, failed }: BystanderRates): string[] => [
+    before.toFixed(0),
+    (during / before).toFixed(2),
+    (after / before).toFixed(2),
+    String(failed),
+  ];
+  const rows = quorate.flatMap((ours, i) => {
+    if (ours.bystanders === undefined) return [];
+    const { before, during, after, failed } = ours.bystanders;
+    const isMet = failed === 0 && Math.min(during, after) >= BYSTANDER_TARGET * before;
+    const target = verdict(`none failed, share >= ${BYSTANDER_TARGET}`, isMet);
+    const others = [...postgres].flatMap(([level, phases]) => {
+      const theirs = phases[i]?.bystanders;
+      return theirs === undefined ? [] : [['', `PostgreSQL, ${level}`, ...cells(theirs)]];
+    });
+    return [[nameOf(ours), 'Quorate', ...cells(ours.bystanders), target], ...others];
+  });
+  return rows.length === 0 ? '' : `\n${aligned([BYSTANDER_HEADER, ...rows])}`;
+}
+
+function nameOf({ isCold, clients }: Phase): string {
+  return `${isCold ? 'cold' : 'warm'}, ${clients} clients`;
 }
 
 function cellsOf(phase: Phase, ratio: string, target: string): string[] {

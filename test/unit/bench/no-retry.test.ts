@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Sql, Value } from '../../../bench/driver/database.ts';
 import { PatternRun } from '../../../bench/no-retry/pattern.ts';
+import { Bystanders } from '../../../bench/no-retry/bystanders.ts';
 import { PATTERNS } from '../../../bench/no-retry/no-retry-command.ts';
 import { MECHANISM_PATTERNS } from '../../../bench/no-retry/mechanism-patterns.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
@@ -62,6 +63,38 @@ it('the simulator shows that reservations prevent failures, unless they are swit
     });
   expect(await failures([])).toBe(0);
   expect(await failures(['write', 'writer', 'reader', 'contention'])).toBeGreaterThan(4);
+});
+
+it('reports bystanders that a phase has blocked, and their recovery', async () => {
+  const pattern = must(PATTERNS.find(({ name }) => name === 'mutual'));
+  const { bystanders } = await simulate(1, {}, async (database) => {
+    const [{ sql: admin }, { sql }] = [await database.connect(0), await database.connect(1)];
+    const pausing: Sql = (...call) => database.sleep(50).then(() => sql(...call));
+    const run = new PatternRun(pattern, admin);
+    await run.load();
+    return new Bystanders(run, [pausing], database).around(async () => {
+      await admin('BEGIN; LOCK TABLE wallets; SELECT pg_sleep(2); COMMIT');
+      return {};
+    });
+  });
+  expect(bystanders.during / bystanders.before).toBeLessThan(0.3);
+  expect(bystanders.after / bystanders.before).toBeCloseTo(1, 1);
+  const phase = {
+    isCold: true,
+    clients: 1,
+    seconds: 2,
+    succeeded: 1,
+    failed: 0,
+    errors: {},
+    isInvariantTrue: true,
+  };
+  const quorate = [bystanders, { ...bystanders, during: bystanders.after }].map((each) => ({
+    ...phase,
+    bystanders: each,
+  }));
+  expect(
+    formatPattern({ pattern, quorate, postgres: new Map() }).match(/share >= \S+ \w+/g),
+  ).toEqual(['share >= 0.8: MISSED', 'share >= 0.8: met']);
 });
 
 it('the report compares failures and rates with the targets', () => {
