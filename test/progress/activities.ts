@@ -140,6 +140,38 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
       return { score: countOf(await sql(bump(id))) };
     });
   }),
+  // As in sysbench, every try reads and writes other rows.
+  'random-rows': pausing(3, (dice) =>
+    block('random rows', rows(...HOT), async ({ sql }) => {
+      await sql(`SELECT score FROM account WHERE id IN (${twoOf(dice, HOT).join(', ')})`);
+      return { score: countOf(await sql(bump(dice.pick(...HOT)))) };
+    }),
+  ),
+  savepoints: pausing(2, (dice) => {
+    const id = dice.pick(0, 0, 110);
+    return block('savepoint', rows(id), async (steps) => {
+      await steps.sql('SAVEPOINT s');
+      await readThenWrite(steps, id);
+      await steps.sql('ROLLBACK TO s');
+      return readThenWrite(steps, id);
+    });
+  }),
+  lists: pausing(3, (dice) => {
+    const code = dice.int(1, 3);
+    return block('append to a list', [`board:${code}`], async ({ sql }) => {
+      let board = await sql(`SELECT id FROM board WHERE code = ${code}`);
+      if (board.rows.length === 0)
+        board = await sql(
+          `INSERT INTO board (code) VALUES (${code}) ON CONFLICT (code) DO UPDATE SET code = excluded.code RETURNING id`,
+        );
+      const last = await sql(
+        `SELECT coalesce(max(rank), 0) FROM card WHERE board = ${valueOf(board)}`,
+      );
+      await sql(
+        `INSERT INTO card (board, rank) VALUES (${valueOf(board)}, ${valueOf(last) + 1}) RETURNING id`,
+      );
+    });
+  }),
   // No client adds or removes an account, so the count conflicts with nothing.
   counts: pausing(1, () => ({
     scans: 'account',
@@ -203,6 +235,21 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
       'ON CONFLICT (id) DO UPDATE SET score = excluded.score + 1';
     return single('upsert', bulk, text, (score) => ({ score }));
   }),
+  joins: large((dice, work) => {
+    const source = `(SELECT id, max(score) + ${work} AS score FROM account WHERE team >= 5 GROUP BY id) s`;
+    const text = dice.pick(
+      `UPDATE account a SET score = s.score + 1 FROM ${source} WHERE a.id = s.id RETURNING a.id`,
+      `MERGE INTO account a USING ${source} ON a.id = s.id WHEN MATCHED THEN UPDATE SET score = s.score + 1`,
+    );
+    return single('join', ['account'], text, (score) => ({ score }));
+  }),
+  reports: occasional(() =>
+    block('report', rows(...BULK), async ({ sql }) => {
+      const score = valueOf(await sql('SELECT sum(score) FROM account WHERE team >= 5'));
+      const money = valueOf(await sql('SELECT sum(balance) FROM account WHERE team IN (5, 6)'));
+      return { audits: countOf(await sql(`INSERT INTO audit (n) VALUES (${score + money})`)) };
+    }),
+  ),
   'insert-select': large((dice, work) =>
     single(
       'archive',

@@ -1,8 +1,8 @@
 /** What the clients of a generated application do, and what they observe. All times are virtual milliseconds. */
 import type { Response } from '../sql-checker/connection.ts';
 
-export type Table = 'account' | 'event' | 'job' | 'audit';
-/** One row, all rows of a table, or an advisory lock. */
+export type Table = 'account' | 'event' | 'job' | 'audit' | 'board' | 'card';
+/** One row or group of rows, all rows of a table, or an advisory lock. */
 export type Resource = `${Table}:${number}` | Table | `advisory:${number}`;
 /** The changes that a commit makes to the totals that the final data must have. */
 export type Totals = Partial<Record<'score' | 'events' | 'jobs' | 'audits', number>>;
@@ -24,7 +24,7 @@ export interface Transaction {
   readonly locksTable?: boolean;
   /** The time that one run of a statement spends in `pg_sleep`, which stands for the work on many rows. */
   readonly workMs?: number;
-  readonly run: (steps: Steps) => Promise<Totals | void>;
+  readonly run: (steps: Steps) => Promise<Totals | undefined>;
 }
 
 export interface Interval {

@@ -1,7 +1,7 @@
 /** The tables of the generated applications, and the invariants of their data. */
 import type { Table, Totals } from './history.ts';
 
-export const TABLES: readonly Table[] = ['account', 'event', 'job', 'audit'];
+export const TABLES: readonly Table[] = ['account', 'event', 'job', 'audit', 'board', 'card'];
 export const ACCOUNTS = 120;
 export const EVENTS = 60;
 const BALANCE = 100;
@@ -18,6 +18,9 @@ export const SCHEMA: readonly string[] = [
   'CREATE TABLE event (id int PRIMARY KEY, n int)',
   'CREATE TABLE job (id serial PRIMARY KEY)',
   'CREATE TABLE audit (id serial PRIMARY KEY, n bigint)',
+  'CREATE TABLE board (id serial PRIMARY KEY, code int UNIQUE)',
+  'CREATE TABLE card (id serial PRIMARY KEY, board int REFERENCES board, rank int)',
+  'CREATE INDEX ON card (board, rank)',
   'CREATE TABLE archive (batch int, id int, balance int, score int, PRIMARY KEY (batch, id))',
   `INSERT INTO account SELECT g, g % 10, ${BALANCE}, 0 FROM generate_series(0, ${ACCOUNTS - 1}) g`,
   `INSERT INTO event SELECT g, 0 FROM generate_series(1, ${EVENTS}) g`,
@@ -44,6 +47,7 @@ export function invariantsOf(totals: Required<Totals>): (readonly [string, numbe
       `SELECT count(*) FROM (SELECT FROM archive GROUP BY batch HAVING sum(balance) <> ${MONEY}) t`,
       0,
     ],
+    ['SELECT count(*) - count(DISTINCT (board, rank)) FROM card', 0],
     ['SELECT sum(score) FROM account', totals.score],
     ['SELECT count(*) FROM event', EVENTS + totals.events],
     ['SELECT count(*) FROM job', JOBS + totals.jobs],
