@@ -30,4 +30,6 @@ export const SINCE = {
   idleHolders: 7,
   /** The range request `reserve`, its refusals, and its claims in the log entry of a split or transfer. */
   firmReservations: 7,
+  /** The refusal `tableLock`, and the request `awaitCommit`. */
+  commitWaits: 7,
 } as const;

@@ -267,6 +267,8 @@ export interface BeginOptions {
   readonly hasSavepoints?: (() => boolean) | undefined;
   /** Tells whether this is a transaction block, whose commit may come much later than its statements. */
   readonly isInBlock?: (() => boolean) | undefined;
+  /** Returns how long the commit may wait for a table lock. 0 means no limit. */
+  readonly lockTimeoutMs?: (() => number) | undefined;
 }
 
 /** Pushes a transaction's scans down to the leaders of the scanned ranges. See `scan-programs.ts`. */

@@ -112,6 +112,7 @@ export const RULES = [
   'TXN-13 catalog',
   'TXN-48',
   'TXN-48 order',
+  'TXN-49',
   'XID-1',
 ] as const;
 export type Rule = (typeof RULES)[number];

@@ -100,6 +100,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.footprint.deferred.needsFlush(before)) {
       return thenMaybe(this.flush(before), () => this.lock(keys, table, options));
     }
+    if (table !== undefined && !this.#parents().tryAddWriter(table.tableId))
+      return this.#parents()
+        .queueAsWriter(table.tableId, options)
+        .then(() => this.lock(keys, table, options));
     this.reservations?.tracker.noteLock(this.advisor, table, keys, options);
     const reserving = this.protection?.beforeLock(keys, options.alsoRead);
     if (isPromise(reserving)) return reserving.then(() => this.lock(keys, table, options));
@@ -116,6 +120,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.footprint.deferred.needsFlush('any')) {
       return thenMaybe(this.flush('any'), () => this.lockSkipLocked(keys, table, options));
     }
+    if (table !== undefined && !this.#parents().tryAddWriter(table.tableId))
+      return this.#parents()
+        .queueAsWriter(table.tableId, { timeoutMs: this.options.lockTimeoutMs?.() ?? 0 })
+        .then(() => this.lockSkipLocked(keys, table, options));
     return this.#locks.lockSkipLocked(keys, table, options);
   }
 
@@ -274,6 +282,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       this.footprint.fences.notePlanned(table, this.footprint.writes.seq)
     ) {
       this.footprint.reads.addTable(table.tableId);
+      if (this.options.skipsRowLocks !== true) this.#parents().tryAddWriter(table.tableId);
     }
   }
 
@@ -302,6 +311,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   async lockTable(tableId: number, options: LockOptions): Promise<void> {
     await this.flush('any');
     await this.tableLocks.lockTable(tableId, options);
+    if (options.strength !== 'key share' && this.services.parentLocks.isClosed(tableId))
+      this.#parents().tryAddWriter(tableId, true);
   }
 
   shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void> {
@@ -320,7 +331,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   async waitForTable(tableId: number, options: LockOptions): Promise<void> {
     await this.flush('any');
-    await this.tableLocks.lockFences(tableId, options, 'never');
+    await this.tableLocks.waitForTable(tableId, options);
   }
 
   async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
@@ -354,7 +365,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   tryDefer(program: DeferrableProgram): boolean {
     this.checkActive();
-    return this.footprint.deferred.tryAdd(program);
+    return (
+      this.#parents().tryAddWriter(program.table.tableId) && this.footprint.deferred.tryAdd(program)
+    );
   }
 
   /* ---------- savepoints, statement restarts and replays ---------- */

@@ -217,7 +217,7 @@ export const MESSAGES = {
     name: 'lock.parent',
     timeoutMs: 1000,
     route: 'gateway to all',
-    purpose: 'Announce or confirm a lock on a partitioned table.',
+    purpose: 'Announce or confirm a table lock.',
   }),
   holdBeat: call<null, number>({
     name: 'hold.beat',

@@ -182,6 +182,8 @@ export interface RefusedReply {
   readonly reason:
     | 'conflict'
     | 'lockLost'
+    /** Another transaction has locked the schema fence `changedKey` (TXN-49). */
+    | 'tableLock'
     | 'moved'
     | 'unknown'
     | 'stagedLost'

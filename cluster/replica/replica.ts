@@ -85,6 +85,8 @@ export interface ReplicaHost {
   readonly settings: ReplicaSettings;
   readonly suspendWatch: SuspendDetector;
   readonly ages: VersionAges;
+  /** The cluster version. */
+  readonly version: { readonly current: number };
   /**
    * Starts commit recovery in the background. It determines an undecided attempt's outcome and resolves it in `span`
    * (TXN-11).

@@ -3,6 +3,7 @@
  * real MVCC store on the in-memory engine, and a quorum clock with one acceptor. Tests use it to step through the
  * leader's side of a range (cluster/replica).
  */
+import { RELEASE_VERSION } from '../../base/version.ts';
 import { ClockCeiling } from '../../cluster/clock/clock-ceiling.ts';
 import { Hlc } from '../../cluster/clock/hlc.ts';
 import { QuorumClock } from '../../cluster/clock/quorum-clock.ts';
@@ -122,6 +123,7 @@ export class ReplicaBench {
         announcePrepare: () => undefined,
         neighbours: () => [],
         wake: () => undefined,
+        version: { current: RELEASE_VERSION },
         takeCensus: () => undefined,
       },
       new RangeState(descriptor),

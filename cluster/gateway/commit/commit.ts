@@ -10,8 +10,10 @@
  *   a rerun has reserved a written key             repeat when that rerun has ended (TXN-43)
  *   a read lease has ended                         ask all ranges for their votes (TXN-38)
  *   an assumption may be wrong                     confirm it (assumptions.ts)
+ *   a table is locked                              wait in its queue, and repeat (TXN-49)
  *   an index entry has changed                     validate the scan's predicate read instead (TXN-20)
  */
+import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { AttemptId } from '../../../base/ids.ts';
 import type { KvError } from '../../../base/kv/kv-errors.ts';
@@ -20,6 +22,7 @@ import { isPromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { tryPredicateReads } from '../reads/revalidation.ts';
+import type { TableLocks } from '../locks/table-locks.ts';
 import { attemptCommit } from './attempt.ts';
 import type { AttemptPlan } from './participants.ts';
 import type { Refusal } from './vote.ts';
@@ -27,12 +30,12 @@ import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { RevalidatingTxn } from '../reads/revalidation.ts';
 import type { AttemptingTxn } from './attempt.ts';
-import { must } from '../../../base/assert.ts';
 import type { Protection } from '../reservations/protection.ts';
 
 type Txn = {
   readonly footprint: Pick<Footprint, 'assumptions' | 'presumed' | 'unwrittenLocks'>;
   readonly reruns: Pick<Protection, 'sender'>;
+  readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
   mayBackdate(): boolean;
 } & TxnContext<'ids'> &
   AttemptingTxn &
@@ -95,6 +98,9 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     } else if (suspect !== undefined) {
       await txn.aborting;
       await suspect.confirm(refusal);
+    } else if (reason === 'tableLock') {
+      await txn.aborting;
+      await txn.tableLocks.waitAtCommit(must(refusal.key));
     } else if (!mayRepeat || !(await tryPredicateReads(txn, refusal.key)))
       throw errorOf(txn, refusal);
   }

@@ -35,6 +35,8 @@ const REASONS = [
   'conflict',
   /** A rerun has reserved `key` (TXN-43). */
   'reserved',
+  /** Another transaction has locked the schema fence `key` (TXN-49). */
+  'tableLock',
   /** The timestamp would be above a read lease on which the attempt relies (TXN-38). */
   'lease',
   /** The row programs cannot run at the leader. */
@@ -171,6 +173,8 @@ function refusalOf({ router, recovery }: VotingTxn['services'], reply: RefusedRe
       return { kind: 'refused', reason: 'reserved', key: reply.changedKey };
     case 'late':
       return refusal('lease');
+    case 'tableLock':
+      return { kind: 'refused', reason: 'tableLock', key: reply.changedKey };
     case 'lockLost':
       return refusal('invalid', new LeaderChange(LOCKS_LOST));
     case 'unknown':

@@ -239,7 +239,7 @@ export class Grants {
     if (last === undefined || skipped.size === 0 || this.#lastRequest?.inSpans === true) return;
     this.#removeFromRequest(last, skipped);
     // The range has granted nothing, so forget it. The next request to that range counts as the first again.
-    if (last.isFirst && last.keys.length === 0) {
+    if (last.isFirst && last.keys.length === 0 && !this.#hasUnanswered) {
       this.#requests.pop();
       this.#ranges.splice(this.#ranges.indexOf(last.rangeId), 1);
     }

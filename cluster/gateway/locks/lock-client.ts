@@ -25,6 +25,8 @@ import type { LockStrength } from '../../../base/kv/lock-strength.ts';
  * effectively unlimited.
  */
 export const LOCK_WAIT_MAX_MS = 0x7fffffff;
+/** How much longer than its lock timeout a request may take before it is resent. */
+const REPLY_MS = 2000;
 const NO_TABLES: readonly number[] = [];
 const NO_KEYS: readonly Key[] = [];
 
@@ -47,6 +49,8 @@ export interface WantedLocks {
   readonly limitRows?: number;
   readonly isAhead?: boolean;
   readonly skipsValues?: boolean;
+  /** True if the request ends by itself in a moment. The deadlock detector then ignores it, so several may overlap. */
+  readonly isBrief?: boolean;
   /**
    * The gateway's clock reading, set if this request should double as the transaction's gather
    * (`LockRequest.isOpening`).
@@ -110,6 +114,7 @@ export class LockClient {
       isAhead: wanted.isAhead,
       skipsValues: wanted.skipsValues,
     };
+    if (wanted.isBrief === true) return this.#sendBrief(range, request);
     const waitedMs = this.#waitedMs;
     this.#waitedMs = 0;
     if (options.timeoutMs === 0) return this.#send(range, request);
@@ -119,6 +124,19 @@ export class LockClient {
       if (reply.kind === 'moved') this.#waitedMs = clock.monotonicMs() - sinceMs;
       return reply;
     });
+  }
+
+  async #sendBrief(range: RangeDescriptor, request: Unrouted<LockRequest>): Promise<RangeReply> {
+    const { services, cancellation } = this.#owner;
+    this.#owner.checkActive();
+    this.#grants.recordRequest(range.rangeId, request);
+    try {
+      const timeoutMs = request.timeoutMs + REPLY_MS;
+      return await services.router.send(range, request, { timeoutMs, cancellation });
+    } catch (error) {
+      this.#grants.noteUnanswered();
+      throw error;
+    }
   }
 
   #send(descriptor: RangeDescriptor, request: Unrouted<LockRequest>): MaybePromise<RangeReply> {
@@ -131,7 +149,7 @@ export class LockClient {
     const given = new Cancellation();
     let why: WaitEnd | undefined;
     const onCancel = (): void => given.cancel();
-    const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + 2000 : LOCK_WAIT_MAX_MS;
+    const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;
     grants.recordRequest(descriptor.rangeId, request);
     const meter = cancellation.meter;
     const sent = router.send(descriptor, request, { timeoutMs, cancellation: given, meter });

@@ -10,15 +10,20 @@
  * - Once it has the lock, it *confirms* with all gateways that no fast-path lock was missed.
  *
  * The fast path stays closed until the next probe succeeds, so a gateway that restarts needs no state.
+ *
+ * The writers of other tables use the same fast path, so that one range has the table's whole queue (TXN-49). Their row
+ * locks already *imply* the shared lock in the ranges of those rows. So such a path is open until an announcement, and a
+ * missed writer costs only time (table-locks.ts).
  */
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { TxnId } from '../../../base/ids.ts';
-import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
+import { indexPrefix, tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { appended } from '../../../base/short-list.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Key } from '../../../base/span.ts';
 import type { ParentLockNotice } from '../../protocol/bodies/locks.ts';
@@ -56,7 +61,7 @@ interface FastPath {
 /** The fast paths of one gateway. */
 export class ParentLocks {
   readonly ports: GatewayLockPorts;
-  /** The open transactions that have locked a parent. */
+  /** The open transactions that write a table or have locked one. */
   readonly holders = new ChurnMap<TxnId, TxnParentLocks>();
   readonly #paths = new Map<number, FastPath>();
 
@@ -67,6 +72,16 @@ export class ParentLocks {
 
   isOpen(tableId: number): boolean {
     return this.#paths.get(tableId)?.isOpen === true;
+  }
+
+  /** Returns whether a table lock has been announced, and may still be held or awaited. */
+  isClosed(tableId: number): boolean {
+    return this.#paths.get(tableId)?.isOpen === false;
+  }
+
+  isClosedAt(key: Key): boolean {
+    const tableId = this.#paths.size === 0 ? undefined : tableIdOf(key);
+    return tableId !== undefined && this.isClosed(tableId);
   }
 
   /** Returns whether the fast paths of all these tables are open, after probing the closed ones. Never rejects. */
@@ -133,9 +148,11 @@ interface ParentLock {
   readonly isConfirmed?: Promise<boolean>;
   /** The number of lock requests before this one. Undefined for a fast-path lock. */
   readonly lockCount?: number;
+  /** True if no probe has preceded this fast-path lock, so that it does not count for a parent. */
+  readonly isImplied?: boolean;
 }
 
-/** The locks of one transaction on parents. */
+/** The locks of one transaction on parents, and its shared locks on the tables that it writes. */
 export class TxnParentLocks {
   readonly txnId: TxnId;
   /** Set while the transaction commits. Its leaders then release its locks before it learns of the commit. */
@@ -156,11 +173,13 @@ export class TxnParentLocks {
   }
 
   get sharedTableIds(): readonly number[] {
-    return this.#locks.flatMap(({ tableId, strength }) => (strength === 'share' ? tableId : []));
+    return this.#locks.flatMap(({ tableId, strength, isImplied }) =>
+      strength === 'share' && !isImplied ? tableId : [],
+    );
   }
 
   #has(tableId: number): boolean {
-    for (const lock of this.#locks) if (lock.tableId === tableId) return true;
+    for (const lock of this.#locks) if (lock.tableId === tableId && !lock.isImplied) return true;
     return false;
   }
 
@@ -173,14 +192,26 @@ export class TxnParentLocks {
     for (const tableId of tableIds) {
       if (this.#has(tableId)) continue;
       if (!this.#node.isOpen(tableId))
-        return this.#shareSlowly(tableId, options).then(() => this.share(tableIds, options));
+        return this.queueAsWriter(tableId, options).then(() => this.share(tableIds, options));
       this.#locks.push({ tableId, strength: 'share', isMoved: false });
     }
     return undefined;
   }
 
+  /** Records the transaction as a writer of a table. Returns false if it must call `queueAsWriter` instead. */
+  tryAddWriter(tableId: number, hasTableLock = false): boolean {
+    for (const lock of this.#locks) if (lock.tableId === tableId) return true;
+    if (!hasTableLock && this.#node.isClosed(tableId)) return false;
+    const lock = { tableId, strength: 'share', isMoved: false, isImplied: true } as const;
+    this.#locks = appended(this.#locks, lock);
+    return true;
+  }
+
   /** Opens the fast path, or else takes the lock at the leader. */
-  async #shareSlowly(tableId: number, { timeoutMs }: LockOptions): Promise<void> {
+  async queueAsWriter(
+    tableId: number,
+    { timeoutMs }: Pick<LockOptions, 'timeoutMs'>,
+  ): Promise<void> {
     const isOpen = await this.#node.tryOpen([tableId]);
     this.#txn.checkActive();
     if (isOpen) return;
@@ -223,7 +254,7 @@ export class TxnParentLocks {
       return;
     }
     this.#txn.footprint.grants.noteUnrecordedLock(range.rangeId);
-    if (!this.#has(tableId)) await this.#unlockMoved(tableId);
+    if (!this.#locks.some((each) => each.tableId === tableId)) await this.#unlockMoved(tableId);
   }
 
   #unlockMoved(tableId: number): MaybePromise<void> {
@@ -246,9 +277,9 @@ export class TxnParentLocks {
   }
 }
 
-/** Returns a key of the table that no row has. A row lock on it implies the table's shared lock. */
+/** Returns a key in the table's first range that no row has. A row lock on it implies the table's shared lock. */
 function keyOf(tableId: number): Key {
-  return (indexPrefix(tableId, 1) + ROW_END) as Key;
+  return indexPrefix(tableId, 0);
 }
 
 /** Takes the table's shared lock if that needs no wait. Without a reply, `range` may have granted it all the same. */

@@ -191,7 +191,9 @@ export class DeferredPrograms implements Assumptions {
       }
     } catch (error) {
       // The statement has ended and cannot be planned again, so a change of the schema is a conflict.
-      throw error instanceof SchemaMismatch ? mispredicted() : error;
+      throw error instanceof SchemaMismatch
+        ? this.#txn.footprint.reads.conflictAt(undefined)
+        : error;
     } finally {
       this.#isFlushing = false;
     }

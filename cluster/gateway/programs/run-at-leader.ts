@@ -9,7 +9,7 @@ import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { AttemptId, TxnId } from '../../../base/ids.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { spanCovers, spanHasAll } from '../../../base/span.ts';
+import { type Key, spanCovers, spanHasAll } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
 import type { BoundProgram, ProgramCommit } from '../../../base/kv/row-programs.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
@@ -34,6 +34,7 @@ type Services = Pick<
   | 'census'
   | 'deadlocks'
   | 'disks'
+  | 'parentLocks'
   | 'bulkWindow'
 >;
 
@@ -107,6 +108,8 @@ function attemptOf(
   if (program.lockTimeoutMs > LOCK_TIMEOUT_MAX_MS) return undefined;
   // Only an ordinary transaction checks its writes against the free disk space.
   if (services.disks.isTight) return undefined;
+  // Only an ordinary transaction can queue behind a table lock in another range (TXN-49).
+  if (services.parentLocks.isClosedAt(program.keys[0] as Key)) return undefined;
   const descriptor = rangeOf(services, program);
   const readTs = descriptor && clock.reading();
   if (descriptor === undefined || readTs === undefined) return undefined;

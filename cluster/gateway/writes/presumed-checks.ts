@@ -20,7 +20,9 @@ import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Values } from '../reads/known-rows.ts';
 import type { WriteBuffer } from './write-buffer.ts';
 
-export type PresumingTxn = TxnContext<'self' | 'clock' | 'router' | 'commits' | 'nodes'> &
+export type PresumingTxn = TxnContext<
+  'self' | 'clock' | 'router' | 'commits' | 'nodes' | 'parentLocks'
+> &
   Pick<KvTxn, 'lock' | 'haveRows'> & {
     readonly snapshot: SnapshotView;
     readonly footprint: { readonly writes: WriteBuffer };
@@ -50,9 +52,14 @@ export class PresumedChecks implements Presumptions, Assumptions {
 
   tryAdd(checks: readonly Presumption[]): boolean {
     const { writes } = this.#txn.footprint;
+    const { parentLocks } = this.#txn.services;
     this.#isOpen &&=
       this.#checks.length + checks.length <= PRESUMED_MAX &&
-      checks.every(({ key, expects }) => expects === 'row' || writes.get(key) === undefined);
+      checks.every(
+        ({ key, table, expects }) =>
+          expects === 'row' ||
+          (writes.get(key) === undefined && !parentLocks.isClosed(table.tableId)),
+      );
     if (this.#isOpen) this.#checks.push(...checks);
     return this.#isOpen;
   }

@@ -1,40 +1,24 @@
 /**
  * Finds the transactions that block a commit (TXN-7): a pending write to a key that it reads or writes, a prepare
- * record that has read a key that it writes, an existence check on a row that it deletes (TXN-18), or a schema change.
+ * record that has read a key that it writes, or an existence check on a row that it deletes (TXN-18).
  * The commit waits if waiting can help and cannot deadlock (TXN-14). Otherwise it is refused at once.
  */
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
-import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key } from '../../../base/span.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import { isOnlyParticipant } from '../../protocol/requests.ts';
 import type { CommitJob, CommitWait, CommitKeys } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
-import { waitInQueue } from '../locks/eval-lock.ts';
 import type { PendingCommit } from './pending-writes.ts';
-import { blocked, readConflict, refused } from '../replies.ts';
+import { readConflict, refused } from '../replies.ts';
 import { isPromise, type MaybePromise } from '../../../base/maybe-promise.ts';
-
-/**
- * How long a commit waits for a schema change if its transaction may hold locks, and so could be part of a deadlock.
- */
-const SCHEMA_WAIT_MS = 500;
 
 export function findObstacle(
   job: CommitJob,
   { writes, reads, stagedSpans }: CommitKeys,
 ): RefusedReply | CommitWait | undefined {
-  const { replica, leader, commit } = job;
-  const { pending, locks } = leader;
-  for (const tableId of commit.fences) {
-    const fence = replica.fences.keyOf(tableId);
-    if (!locks.isHeldExclusivelyByOther(fence, commit.txnId)) continue;
-    // A one-phase commit that only reads the table need not wait. It leaves no prepare record, and is serialized before
-    // the schema change.
-    const isWritten = commit.planned.some((planned) => planned.tableId === tableId);
-    if (isWritten || !commit.onePhase) return waitUntil(waitForSchema(job, fence));
-  }
+  const { commit } = job;
+  const { pending } = job.leader;
   if (pending.size === 0) return undefined;
   const { attemptId } = commit;
   // A pending write to the read set will invalidate the read when it commits, so waiting seldom helps.
@@ -86,33 +70,6 @@ export function waitForPlannedFence(
   const holder = job.leader.pending.writerOfKey(job.replica.fences.keyOf(refusal.tableId), TS_MAX);
   const step = holder && waitOrRefuse(job, holder);
   return step?.kind === 'wait' ? step : undefined;
-}
-
-/**
- * Waits for a schema change of the table to finish. A transaction that may hold locks waits only briefly, because the
- * schema change could be waiting for it on another table.
- */
-async function waitForSchema(job: CommitJob, fence: Key): Promise<RangeReply | undefined> {
-  reached('prepare: waited for a schema change');
-  const { replica, leader } = job;
-  const deadlineMs = replica.host.env.responsive.toMonotonicMs(job.deadlineMs);
-  const { txnId } = job.commit;
-  const { locks } = leader;
-  const holdsLocks = !isOnlyParticipant(job.commit) || locks.heldCount(txnId) > 0;
-  const now = replica.host.env.clock.monotonicMs();
-  const untilMs = holdsLocks ? Math.min(deadlineMs, now + SCHEMA_WAIT_MS) : deadlineMs;
-  const wanted = { key: fence, txnId, strength: 'share' } as const;
-  const outcome = await waitInQueue(
-    replica,
-    leader,
-    wanted,
-    untilMs,
-    job.cancellation,
-    job.asked.observer,
-  );
-  if (outcome !== 'granted') return blocked('tableLock');
-  locks.releaseKeys(txnId, [fence]);
-  return undefined;
 }
 
 /**

@@ -6,7 +6,7 @@
  * 1. If the range already knows the attempt, reply with what it knows (TXN-11).
  * 2. Check the preconditions. The range is the one that the request names. The attempt is not below the outcome
  *    horizon. Its lock grants are still valid, and its schema versions are current. A pipelined statement's
- *    predecessor is in this log (TXN-15).
+ *    predecessor is in this log (TXN-15). No table lock conflicts with it (table-lock-conflicts.ts).
  * 3. Check what the gateway has assumed, and run the row programs (conditions.ts).
  * 4. Check for conflicts. No other transaction has a pending write to a key that the commit reads or writes, and no
  *    prepare record has read a key that it writes (commit-obstacles.ts). Nothing that it read has a newer version. Rows
@@ -42,6 +42,7 @@ import { proposeCommit } from './commit-entry.ts';
 import type { CommitJob, CommitStep, CommitWait, CommitKeys } from './commit-job.ts';
 import { isWait, waitUntil } from './commit-job.ts';
 import { findObstacle, waitForPlannedFence } from './commit-obstacles.ts';
+import { findTableLock } from './table-lock-conflicts.ts';
 import { leaveQueue } from './commit-programs.ts';
 import { isGrantValid } from '../locks/eval-lock.ts';
 import {
@@ -155,6 +156,8 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   if (refusal !== undefined) return waitForPlannedFence(job, refusal) ?? refusal;
   const footprint = footprintOf(job);
   if (footprint === undefined) return refused('stagedLost');
+  const locked = job.leader.locks.hasClaims ? findTableLock(job) : undefined;
+  if (locked !== undefined) return locked;
   const changes = checkConditions(job);
   if ('kind' in changes) return changes;
   const filtered = applyFilters(job, footprint);

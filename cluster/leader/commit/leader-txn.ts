@@ -179,7 +179,7 @@ export class LeaderTxn implements RowTxn {
     // Like a lock request, a new statement does not pass a schema change that is still waiting. A deferred one may.
     const isLocked = this.#isAutocommit
       ? !locks.isFree(fence, this.#txnId, 'share')
-      : locks.isHeldExclusivelyByOther(fence, this.#txnId);
+      : locks.hasConflictingHolder(fence, this.#txnId, 'share');
     const isChanging = isLocked || pending.writerOfKey(fence, TS_MAX) !== undefined;
     if (isChanging || fences.newest(table.tableId) !== table.version) throw STOPPED;
     this.#checked = table;

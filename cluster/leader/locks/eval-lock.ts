@@ -26,6 +26,7 @@ import { txnNode } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { coveringSpan, pointSpan, spanCovers, spanHasAll } from '../../../base/span.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import type {
   BlockersRequest,
@@ -197,6 +198,8 @@ interface LockJob {
   taken: Key[];
   readonly hasWaited: boolean;
   hasCollided: boolean;
+  /** For a table lock, a responsive time at which it was already granted. */
+  grantedMs?: number;
   /** The result of validating the earlier reads on disk, and the memtable freeze count when that validation began. */
   readonly disk?: { readonly isSame: boolean; readonly freezes: number };
 }
@@ -503,13 +506,8 @@ function readAgain(job: LockJob): MaybePromise<RangeReply> {
  * Returns a transaction that the locking read must wait for: one with an undecided or unpublished write to a key that
  * is being read.
  */
-function findBlockingCommit({
-  replica,
-  leader,
-  request,
-  keys,
-  skipped,
-}: LockJob): PendingCommit | undefined {
+function findBlockingCommit(job: LockJob): PendingCommit | undefined {
+  const { replica, leader, request, keys, skipped } = job;
   const { pending } = leader;
   if (pending.size === 0) return undefined;
   const locked = skipped === undefined ? keys : keys.filter((key) => !skipped.has(key));
@@ -519,10 +517,12 @@ function findBlockingCommit({
     fenceWriter(replica, leader, request.fences, TS_MAX);
   if (writer !== undefined) return writer;
   // A table lock also waits for prepared transactions that use the table without holding locks, so that the schema
-  // change is ordered after them.
+  // change is ordered after them. Those that prepare after the grant only read the table, and might never stop coming.
   for (const tableId of request.fenceLocks) {
-    const holder = pending.readerOfKey(replica.fences.keyOf(tableId));
-    if (holder !== undefined) return holder;
+    if (!excludes(request.strength, 'share')) break;
+    job.grantedMs ??= replica.host.env.responsive.nowMs();
+    const oldest = pending.readerOfKey(replica.fences.keyOf(tableId));
+    if (oldest !== undefined && oldest.sinceMs <= job.grantedMs) return oldest;
   }
   return undefined;
 }
@@ -579,9 +579,16 @@ export function blockersOf(leader: LeaderState, request: BlockersRequest): Range
   const { txnId, all, inCycleWith } = request;
   const { locks, lockJobs, reservations } = leader;
   if (inCycleWith !== undefined) reservations.leaveCycle(txnId, inCycleWith);
+  if (inCycleWith !== undefined) locks.overtake(txnId);
   const reply = { kind: 'blockers', blockers: locks.blockersOf(txnId) } as const;
   if (all === undefined) return reply;
-  const reservationWaits = reservations.waitsOf(all);
+  // Like a wait for a reservation, a wait behind a waiting table lock can be ended without an abort.
+  const queued = locks.queuedBehindWaiters();
+  const waits = locks.waitsOf(all.filter((each) => !queued.has(each)));
+  const reservationWaits = [
+    ...reservations.waitsOf(all),
+    ...locks.waitsOf(all.filter((each) => queued.has(each))).map((each) => ({ ...each, harm: 0 })),
+  ];
   const unknown = all.filter((each) => !lockJobs.has(each));
-  return { ...reply, all: { waits: locks.waitsOf(all), reservationWaits, unknown } };
+  return { ...reply, all: { waits, reservationWaits, unknown } };
 }

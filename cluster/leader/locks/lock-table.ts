@@ -72,6 +72,7 @@ export interface LockEpoch {
    * next leader gets them as plain row locks, and keeps them until the transaction ends.
    */
   spanKeys?: Set<Key>;
+  isCommitting?: boolean;
 }
 
 /** Returns the span of the table whose schema fence is at this key, or undefined if the key is not a fence. */
@@ -461,14 +462,41 @@ export class LockTable {
     return false;
   }
 
-  /** Returns whether another transaction holds the key with strength `update`. */
-  isHeldExclusivelyByOther(key: Key, txnId: TxnId): boolean {
+  /** Unlike `isFree`, this ignores waiters and span locks. */
+  hasConflictingHolder(key: Key, txnId: TxnId, strength: LockStrength): boolean {
     const lock = this.#locks.get(key);
-    if (lock === undefined) return false;
-    for (const [holder, strength] of lock.holders) {
-      if (holder !== txnId && strength === 'update') return true;
+    return lock !== undefined && !compatible(lock, txnId, strength);
+  }
+
+  noteCommitting(txnId: TxnId): void {
+    const epoch = this.#txns.get(txnId);
+    if (epoch !== undefined) epoch.isCommitting = true;
+  }
+
+  /** Returns whether another transaction holds the key with strength `update`, and has asked for this range's vote. */
+  isOwnerCommitting(key: Key, txnId: TxnId): boolean {
+    const owner = this.ownerOf(key) ?? txnId;
+    return owner !== txnId && this.#txns.get(owner)?.isCommitting === true;
+  }
+
+  /** Returns the transactions that wait for a schema fence only because an earlier request does, each with that fence. */
+  queuedBehindWaiters(): Map<TxnId, Key> {
+    const found = new Map<TxnId, Key>();
+    for (const fence of this.#claimed.keys()) {
+      for (const { txnId, strength, grant } of this.#locks.get(fence)?.queue ?? [])
+        if (grant && !this.hasConflictingHolder(fence, txnId, strength)) found.set(txnId, fence);
     }
-    return false;
+    return found;
+  }
+
+  /** Grants such a request out of order. As in PostgreSQL, that breaks a cycle without an abort (TXN-49). */
+  overtake(txnId: TxnId): void {
+    const fence = this.queuedBehindWaiters().get(txnId);
+    if (fence === undefined) return;
+    const lock = must(this.#locks.get(fence));
+    const at = lock.queue.findIndex((each) => each.txnId === txnId);
+    lock.queue.unshift(...lock.queue.splice(at, 1));
+    this.#grantNext(fence, lock);
   }
 
   /**

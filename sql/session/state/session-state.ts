@@ -170,6 +170,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     !this.advisory.isInUse &&
     this.settings.config.backdatesCommits;
   readonly #isInBlock = (): boolean => this.block?.isExplicit === true;
+  readonly #lockTimeoutMs = (): number => this.settings.config.lockTimeoutMs;
   readonly #hasSavepoints = (): boolean => this.block?.hasSavepoints === true;
   /** The holder of an advisory lock expects no conflict, even if its snapshot is older than that lock. */
   readonly #mayRunAgain = (): boolean => {
@@ -397,6 +398,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         mayRunAgain: this.#mayRunAgain,
         hasSavepoints: this.#hasSavepoints,
         isInBlock: this.#isInBlock,
+        lockTimeoutMs: this.#lockTimeoutMs,
       });
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);

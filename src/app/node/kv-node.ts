@@ -494,6 +494,7 @@ export abstract class KvNode {
           shortcuts: shortcutsWithout(settings.shortcutsOff),
           readLeaseAfterMs: settings.readLeaseAfterMs,
         },
+        version: this.version,
         ages: new VersionAges(settings.retentionMs, settings.historyMs),
         suspendWatch: new SuspendDetector(env.clock, SUSPEND_TOLERANCE_MS),
         takeCensus: (gateway, range, txnIds) => {
