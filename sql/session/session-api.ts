@@ -17,6 +17,7 @@ import type { SubscriptionStatus } from '../../base/subscription-status.ts';
 import type { ReplicationChannel } from './replication-channel.ts';
 import type { ClientWait, SessionEncryption } from '../activity/known-session.ts';
 import type { Notification } from '../notifications/notification-queue.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */
 export type TransactionStatus = 'I' | 'T' | 'E';
@@ -62,6 +63,9 @@ export interface ResultSink {
    * false.
    */
   discardResults(): void;
+  /** True if large results are held back because of `Session.mayRetry`. The retry unit must end with `sendHeld`. */
+  readonly isHolding?: boolean;
+  sendHeld?(): Promise<void>;
   /**
    * COPY ... FROM STDIN: sends CopyInResponse and yields the client's CopyData until CopyDone. CopyFail throws 57014.
    */
@@ -162,6 +166,9 @@ export interface Session {
    * SET can change.
    */
   format(): FormatContext;
+  /** Whether the running transaction can have a conflict, and would be retried if its results are held back. */
+  mayRetry?(): boolean;
+  readonly scratch?: ScratchFiles | undefined;
 
   /** Returns the context for decoding parameters. It is valid only for the current message. */
   reading(): ReadContext;

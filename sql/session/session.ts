@@ -53,6 +53,7 @@ import { StatementLifecycle, type ClientJob } from './run/run-statement.ts';
 import { failureOf } from './run/statement-failure.ts';
 import type { Notification } from '../notifications/notification-queue.ts';
 import { portalOfCall } from './run/function-call.ts';
+import type { ScratchFiles } from '../../base/scratch.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
 
@@ -127,6 +128,16 @@ export class QuorateSession implements Session {
 
   format(): FormatContext {
     return this.#ctx.settings.config.format;
+  }
+
+  mayRetry(): boolean {
+    const { block, effects } = this.#ctx;
+    if (this.#statements.replayer.unit === undefined || !effects.allowsRetry) return false;
+    return block?.isReadOnly === false && (block.txn.hasWrites || block.txn.lockCount > 0);
+  }
+
+  get scratch(): ScratchFiles | undefined {
+    return this.#ctx.scratch;
   }
 
   reading(): ReadContext {
@@ -382,6 +393,7 @@ export class QuorateSession implements Session {
     this.#ctx.tracer?.endStatement(false);
     this.#statements.replayer.unit = undefined;
     this.#statements.replayer.isFirstOfMessage = false;
+    this.#ctx.copyInputs.release();
     this.#ctx.renewSignal();
     this.#armIdleTimer();
     if (this.#ctx.block !== undefined || this.#ctx.advisory.isInUse)

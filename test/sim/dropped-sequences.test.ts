@@ -64,13 +64,14 @@ describe.each([
   });
 });
 
-it('COPY, which cannot read its data again, gets a serialization failure', async () => {
+it('COPY runs again with its kept data', async () => {
   await createTable();
   changeBeforeNextval(DROP);
   const sink = new CollectingSink(() => client.session.format());
   sink.copyInput = [Buffer.from('1\n')];
   const copy = async () => client.session.simpleQuery('COPY t (id) FROM STDIN', sink);
-  await expect(at.world.settle(copy())).rejects.toMatchObject({ sqlState: '40001' });
+  await at.world.settle(copy());
+  expect([sink.events, sink.results[0]?.tag]).toEqual([['retry'], 'COPY 1']);
 });
 
 it('a sequence that never existed is reported, also for a table that the block has changed', async () => {

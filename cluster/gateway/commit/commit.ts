@@ -6,7 +6,7 @@
  *   a read is stale, but valid a little earlier    commit at that earlier timestamp (TXN-24)
  *   a range has split or merged                    repeat, with the new ranges
  *   an older prepare record has read a key         repeat after a pause, with the same age (TXN-14)
- *   a large commit was aborted without a conflict  repeat, because a statement such as COPY cannot run again
+ *   a large commit was aborted without a conflict  repeat, which is cheaper than running the statements again
  *   a rerun has reserved a written key             repeat when that rerun has ended (TXN-43)
  *   a read lease has ended                         ask all ranges for their votes (TXN-38)
  *   an assumption may be wrong                     confirm it (assumptions.ts)

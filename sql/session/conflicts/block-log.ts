@@ -72,6 +72,8 @@ export interface Drawn {
   /** The value of `statement_timestamp()`. */
   readonly arrival: Moment;
   readonly values: readonly Draw[] | undefined;
+  /** True if the values were too many to keep. */
+  readonly isLost: boolean;
   /** True if the statement used a sequence, the transaction id or any clock, including `now()`. */
   readonly hasOrdered: boolean;
   /** True if it drew a sequence number or a time other than `now()`, which must be in the order of its locks (TXN-42). */

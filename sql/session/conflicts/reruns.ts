@@ -135,7 +135,9 @@ export class Reruns implements RerunSession {
     const reruns = block?.isReadOnly === false ? block.txn.reruns : undefined;
     if (reruns === undefined || (failures === 1 && areLocksEnough && !reruns.isLarge))
       return undefined;
-    return reruns.protect(reruns.failed(), rerunAfter(failures), this);
+    const failed = reruns.failed();
+    this.#usedIds = new Set([...this.#usedIds, ...tablesOf(failed)]);
+    return reruns.protect(failed, rerunAfter(failures), this);
   }
 
   /** Records that the client gets `40001` or `40P01`. Call this before the transaction is rolled back. */

@@ -46,6 +46,10 @@ class Recording implements ResultSink {
   readonly client: ResultSink | undefined;
   draws: DrawnValues | undefined;
   drawBytes = 0;
+  /** True once the drawn values have outgrown the log. */
+  hasLostDraws = false;
+  /** False in a replay that must draw the ordered values of the earlier run. */
+  mayLoseDraws = true;
   hasOrdered = false;
   followsLocks = false;
   /** False once the block has turned out not to be replayable. The response is then only passed on. */
@@ -62,8 +66,11 @@ class Recording implements ResultSink {
 
   /** Returns whether the run is still recorded after it has grown by `bytes`. */
   hasRoomFor(bytes: number): boolean {
-    const isFull = this.response.bytes + this.drawBytes + bytes > this.#bytesMax;
-    if (isFull && this.isOn) this.#ctx.recorder.forbidReplay(TOO_LARGE);
+    const room = this.#bytesMax - this.response.bytes - bytes;
+    if (this.drawBytes <= room || !this.isOn) return this.isOn;
+    if (room < 0 || !this.mayLoseDraws) this.#ctx.recorder.forbidReplay(TOO_LARGE);
+    // A bulk insert can still be replayed with new values.
+    [this.draws, this.drawBytes, this.hasLostDraws] = [undefined, 0, true];
     return this.isOn;
   }
 
@@ -125,7 +132,7 @@ class Recording implements ResultSink {
     this.client?.discardResults();
   }
 
-  // COPY is never replayed, so these methods always have a client.
+  // COPY TO is never replayed, and a replay of COPY FROM reads the kept input. So these methods always have a client.
 
   copyIn(...format: Parameters<ResultSink['copyIn']>): AsyncIterable<Uint8Array> {
     return must(this.client).copyIn(...format);
@@ -144,7 +151,10 @@ class Recording implements ResultSink {
   }
 }
 
-type Recorded = Pick<Recording, 'response' | 'draws' | 'drawBytes' | 'hasOrdered' | 'followsLocks'>;
+type Recorded = Pick<
+  Recording,
+  'response' | 'draws' | 'drawBytes' | 'hasLostDraws' | 'hasOrdered' | 'followsLocks'
+>;
 
 export class StatementRecorder {
   readonly #ctx: RecordedSession;
@@ -223,9 +233,15 @@ export class StatementRecorder {
     renews: boolean,
   ): ResultSink {
     const draws = drawn.values;
+    // New numbers or times of one statement would be out of order with the old ones of the others.
+    const mayLoseDraws = renews || !drawn.followsLocks;
+    if (drawn.isLost && !mayLoseDraws)
+      throw new ReplayStopped({ kind: 'refused', reason: TOO_LARGE });
     this.#replayed = source;
     const bytesMax = log.bytesLeft + response.bytes + DRAW_BYTES * (draws?.length ?? 0);
     const recording = new Recording(this.#ctx, undefined, bytesMax);
+    recording.mayLoseDraws = mayLoseDraws;
+    recording.hasLostDraws = drawn.isLost;
     if (draws !== undefined) recording.draws = new DrawnValues(draws, renews);
     return (this.#recording = recording);
   }
@@ -245,6 +261,7 @@ export class StatementRecorder {
     return {
       arrival: this.#ctx.time.statement,
       values: recording?.draws?.list,
+      isLost: recording?.hasLostDraws === true,
       hasOrdered,
       followsLocks,
     };
@@ -316,7 +333,8 @@ export class StatementRecorder {
   /** Returns the value that the replayed statement drew from `source` at this point, or else calls `fresh`. */
   draw<T>(source: string, fresh: () => T, bytes = 0, isOrdered = false): T {
     const recording = this.#recording;
-    if (recording?.hasRoomFor(DRAW_BYTES + bytes) !== true) return fresh();
+    if (recording?.hasRoomFor(DRAW_BYTES + bytes) !== true || recording.hasLostDraws)
+      return fresh();
     recording.drawBytes += DRAW_BYTES + bytes;
     return (recording.draws ??= new DrawnValues()).draw(source, fresh, isOrdered);
   }

@@ -170,6 +170,7 @@ export class StatementLifecycle {
       const job = must(jobs[i]);
       if (isNewTransaction) {
         isNewTransaction = false;
+        ctx.copyInputs.release();
         sink.beginResults();
         ctx.reruns.beginMessage();
         unit = unitAt(ctx, i);
@@ -183,9 +184,16 @@ export class StatementLifecycle {
         yield* this.runStatement(job, traits, { sink, maxRows, isLast, isAlone });
         isNewTransaction = ctx.block === undefined || traits.endsBlock;
         i++;
+        if (sink.isHolding === true && (isNewTransaction || i === jobs.length)) {
+          yield* wait(sink.sendHeld?.());
+          if (!isNewTransaction) ctx.throwIfAborted();
+        }
       } catch (error) {
         const failure = translateError(ctx, error);
-        if (unit === undefined || !unit.canRetry(failure, sink)) throw failure;
+        if (unit === undefined || !unit.canRetry(failure, sink)) {
+          if (sink.isHolding === true) yield* wait(sink.sendHeld?.());
+          throw failure;
+        }
         ctx.tracer?.noteRerun('retry', failure);
         unit.restart(failure, sink);
         job.portal?.restart();
@@ -241,10 +249,15 @@ export class StatementLifecycle {
       if (ctx.block !== undefined) {
         if (!traits.keepsBlockFresh) ctx.block.isFresh = false;
         // The command tag of a message's last statement implies that it has committed, so commit before sending it.
+        // The Sync would close a suspended portal and commit too, but could not retry.
         const presumptions = openPresumptions(ctx);
         if (presumptions !== undefined)
           yield* finishPresuming(ctx, presumptions, mode.sink, tag !== undefined);
-        else if (mode.isLast && !ctx.block.isExplicit && tag !== undefined) {
+        else if (
+          mode.isLast &&
+          !ctx.block.isExplicit &&
+          (tag !== undefined || ctx.block.txn.hasWrites)
+        ) {
           this.replayer.isFirstOfMessage = false;
           yield* commitBlock(ctx);
         }
@@ -404,7 +417,7 @@ function startsTurn(ctx: SessionState, traits: StatementTraits): boolean {
   return ctx.block?.isExplicit === true && databaseMode(ctx.roles) === 'serial';
 }
 
-/** COPY, FETCH and a resumed portal evaluate expressions although they open no plan and call no routine (TXN-42). */
+/** FETCH and a resumed portal evaluate expressions although they open no plan and call no routine (TXN-42). */
 function mayDrawWithoutPlan({ portal }: ClientJob, traits: StatementTraits): boolean {
   if (traits.keepsBlockFresh || traits.isAllowedInFailedBlock) return false;
   return traits.replay === 'forbidden' || portal?.rows !== undefined;

@@ -51,6 +51,7 @@ import type { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
 import type { Turn } from '../conflicts/turns.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';
+import type { CopyInputs } from '../conflicts/copy-inputs.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -114,6 +115,7 @@ export interface SessionContext {
   readonly block: TransactionBlock | undefined;
   readonly reruns: Reruns;
   readonly recorder: StatementRecorder;
+  readonly copyInputs: CopyInputs;
   /** Undefined in a session without a client. */
   readonly replayer: BlockReplayer | undefined;
   /** The timestamp of the session's last commit that wrote something. */
@@ -215,7 +217,13 @@ export type WithoutRerunRule = Exclude<
 /** A rollback of the transaction or of the statement restores these. */
 type Transactional = 'block' | 'notifications' | 'roles' | 'clientPrivileges' | 'temporary';
 /** These report to `effects` every change that a rollback does not undo. */
-type ReportsEffects = 'advisory' | 'prepared' | 'replication' | 'lastCommitTs' | 'noteCommit';
+type ReportsEffects =
+  | 'advisory'
+  | 'copyInputs'
+  | 'prepared'
+  | 'replication'
+  | 'lastCommitTs'
+  | 'noteCommit';
 /** These describe the running message or statement, and each run sets them up again. */
 type OfOneRun =
   | 'time'

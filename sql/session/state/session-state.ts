@@ -76,6 +76,7 @@ import { Idleness } from '../../../base/kv/idleness.ts';
 import { Turn } from '../conflicts/turns.ts';
 import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';
+import { CopyInputs } from '../conflicts/copy-inputs.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -108,6 +109,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   block: TransactionBlock | undefined;
   readonly triggers: SessionTriggers = new TriggerRunner(this);
   readonly recorder: StatementRecorder = new StatementRecorder(this);
+  readonly copyInputs: CopyInputs = new CopyInputs(this);
   readonly effects: Effects;
   readonly tracker: StatementTracker = new StatementTracker(this);
   readonly waited: WaitTime;
@@ -227,6 +229,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   /** Releases the session's memory after it has ended. */
   releaseMemory(): void {
     this.tracer?.discard();
+    this.copyInputs.release();
     this.prepared.clear();
     this.temporary.close();
     if (this.kept !== this.shared) clearPlans(this.kept);

@@ -59,6 +59,8 @@ import type { ExecutionContext } from '../run/execution.ts';
 import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
 import { insertUsesOf } from '../../plan/column-uses.ts';
 import { applyModes, takePlanTurn, takeTurn } from '../conflicts/table-modes.ts';
+import { endDeferral } from '../conflicts/end-deferral.ts';
+import { protectRerun } from '../conflicts/protect-rerun.ts';
 
 interface CopyCall {
   readonly job: Job;
@@ -91,7 +93,9 @@ function* copy(ctx: SessionContext, planned: PlannedRunner, call: CopyCall): Ste
   }
   const { encoding } = ctx.settings.config;
   const format = resolveCopyOptions(statement.options, statement.direction, encoding);
-  ctx.ensureBlock();
+  if (statement.direction === 'to') ctx.recorder.forbidReplay('it ran COPY TO');
+  // TXN-42: COPY evaluates expressions although it opens no plan.
+  if (ctx.ensureBlock().txn.hasDeferred === true) yield* endDeferral(ctx);
   ctx.sequences.begin(sequenceNames(ctx));
   if (statement.direction === 'to') {
     const past = planned.historicalReadsOf(call.job);
@@ -213,6 +217,7 @@ function* copyIn(
     throw notSupported(message, 'Use INSERT statements instead.');
   }
   yield* takeTurn(ctx, tablesOf(into));
+  if (ctx.reruns.isDue) yield* protectRerun(ctx, tablesOf(into));
   const hasMarker = statement.options.default !== undefined;
   yield* requireExecuteOnInsert(ctx, into, hasMarker ? [] : ordinals, evalContext.userPrivileges);
   // The parsers of COPY cannot wait for the catalog, which a value such as a `regrole` needs.
@@ -250,9 +255,7 @@ function* copyIn(
   const scope = references.scopeOf({ table, tree, events: ['insert'], columns: [] });
   yield* scope.begin();
   const writer = yield* writerInto(ctx, { ...into, scope }, ordinals, evalContext);
-  // The client sends the data only once, so the transaction can no longer be retried automatically.
-  ctx.effects.noteLasting('it read COPY data');
-  const input = mode.sink.copyIn(format.format, ordinals.length);
+  const input = ctx.copyInputs.open(job, () => mode.sink.copyIn(format.format, ordinals.length));
   const target = {
     writer,
     ordinals,
@@ -410,6 +413,7 @@ function* copySource(
   }
   const { columns } = plan;
   if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
+  if (ctx.reruns.isDue) yield* protectRerun(ctx, plan.tables);
   if (plan.asksForNames) yield* evalContext.findObjects();
   const memory = ctx.keptMemory.forStatement();
   let rows: Operator | undefined;

@@ -234,6 +234,7 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   merge: CHANGE,
   copy: define({
     inRoutine: 'copy',
+    replay: 'repeated',
     run: ({ ctx, planned }, statement, job, mode) =>
       runCopy(ctx, planned, { job, statement, mode }),
   }),

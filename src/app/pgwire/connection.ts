@@ -221,6 +221,7 @@ export class Connection {
 
   /** Flushes pending output and closes the connection. */
   #flushAndClose(): void {
+    this.#sink.dropHeld();
     this.#flush();
     this.#socket.end();
     this.#onClose();
@@ -533,6 +534,7 @@ export class Connection {
     if (!this.#isClosed && this.#socket.isUntracked?.() !== true)
       this.#host.statistics.countError(fields.sqlState, this.#login.names(!isLogin), isLogin);
     this.#encoder.abandon();
+    this.#sink.dropHeld();
     if (fields.severity !== 'FATAL') this.#sink.beginResults();
     this.#encoder.report('E', fields);
     if (fields.severity === 'FATAL') this.#flushAndClose();
@@ -540,7 +542,7 @@ export class Connection {
 
   #flush(): boolean {
     this.#isFlushDue = false;
-    if (this.#isClosed || this.#encoder.length === 0) return true;
+    if (this.#isClosed || this.#encoder.length === 0 || this.#sink.isHolding) return true;
     if (!this.#isHandling && !Number.isNaN(this.#requestStartMs)) this.#countAnswer();
     const isRoom = this.#write(this.#encoder.take());
     if (this.#socket.bufferedBytes() === 0) this.#encoder.giveBack();

@@ -2,6 +2,9 @@
  * The `ResultSink` that sends a session's results to the client through the connection's encoder and socket. Rows are
  * encoded as they are produced, and flushed when the buffer is large. If the client does not read, the producer waits
  * (backpressure). Notices are sent as soon as the statement waits or yields (notice-writer.ts).
+ *
+ * A flush would prevent an automatic retry. So while a transaction that writes or locks can be retried, its full buffers
+ * are *held* in a spool instead. They precede the encoder's output, which must not be flushed until they are sent.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Work } from '../../../base/work.ts';
@@ -20,11 +23,14 @@ import { requireHeap } from '../../../sql/errors/out-of-memory.ts';
 import { rowBytes } from '../../../sql/types/datum-size.ts';
 import { CopyBoth } from './copy-both.ts';
 import { NoticeWriter } from './notice-writer.ts';
+import { ByteSpool, type SpooledBlock } from '../../../sql/exec/spill/byte-spool.ts';
 
 /** Buffered output is flushed in the middle of a result once it reaches this size. */
 const OUTPUT_BYTES_HIGH = 64 * 1024;
 /** Format codes that select binary for all columns. */
 const ALL_BINARY = [1];
+/** A result mark that lies before all output. */
+const SENT = -1;
 
 export interface WireSinkPorts {
   readonly encoder: BackendEncoder;
@@ -47,6 +53,7 @@ export interface WireSinkPorts {
 }
 
 export class WireSink implements ResultSink {
+  isHolding = false;
   readonly #ports: WireSinkPorts;
   readonly #out: BackendEncoder;
   #session: Session | undefined;
@@ -57,6 +64,7 @@ export class WireSink implements ResultSink {
   #isFunctionCall = false;
   #formats: readonly number[] = [];
   #resultMark = 0;
+  #held: { readonly spool: ByteSpool; readonly blocks: SpooledBlock[] } | undefined;
   /** Set if there has been a notice since `#resultMark`. */
   #notices: NoticeWriter | undefined;
   #areNoticesDue = false;
@@ -116,6 +124,7 @@ export class WireSink implements ResultSink {
 
   onClose(): void {
     this.#isClosed = true;
+    this.dropHeld();
     this.onDrain();
     this.onInput();
   }
@@ -214,14 +223,71 @@ export class WireSink implements ResultSink {
     this.sendNotices();
     this.#notices?.beginRerun();
     this.#out.truncate(this.#resultMark);
+    this.#endHold();
+  }
+
+  async #hold(): Promise<void> {
+    this.#areNoticesDue = true;
+    this.sendNotices();
+    const held = (this.#held ??= { spool: new ByteSpool(this.#session?.scratch), blocks: [] });
+    this.isHolding = true;
+    const bytes = this.#out.take();
+    this.#resultMark = this.#out.mark();
+    held.blocks.push(await held.spool.add(bytes));
+    if (held.spool.isFull || this.#session?.mayRetry?.() !== true) await this.sendHeld();
+  }
+
+  async sendHeld(): Promise<void> {
+    const held = this.#held;
+    if (held === undefined) return;
+    const ports = this.#ports;
+    this.#out.abandon();
+    try {
+      for (const block of held.blocks) {
+        const { buffer, byteOffset, length } = await held.spool.read(block);
+        if (this.#held !== held) return;
+        ports.write(Buffer.from(buffer, byteOffset, length));
+        if (ports.isSocketFull()) await new Promise<void>((wake) => this.#drainWaiters.push(wake));
+      }
+    } catch (error) {
+      if (this.#held !== held) return;
+      // The transaction may have committed, which an error response would deny.
+      ports.log.warn(
+        { error: String(error) },
+        'sql: closing a connection whose results could not be read from disk',
+      );
+      ports.disconnect();
+    }
+    this.#endHold();
+    this.#resultMark = SENT;
+  }
+
+  /** Before the connection ends: drops the held results, and the buffered ones that would make them look complete. */
+  dropHeld(): void {
+    if (!this.isHolding) return;
+    this.#out.abandon();
+    this.#out.truncate(this.#resultMark);
+    this.#notices = undefined;
+    this.#endHold();
+  }
+
+  #endHold(): void {
+    this.#held?.spool.close();
+    this.#held = undefined;
+    this.isHolding = false;
   }
 
   async *copyIn(
     format: 'text' | 'csv' | 'binary',
     columnCount: number,
   ): AsyncGenerator<Uint8Array, void> {
+    if (this.isHolding) await this.sendHeld();
+    this.sendNotices();
+    const isFirstResult = this.#out.mark() === this.#resultMark;
     this.#out.copyResponse('G', format === 'binary', columnCount);
     this.#ports.flush();
+    // A retry does not ask for the data again, so it need not withdraw this message.
+    if (isFirstResult) this.#resultMark = this.#out.mark();
     for (;;) {
       if (this.#isClosed) throw endOfInput();
       const message = this.#ports.nextMessage();
@@ -269,6 +335,8 @@ export class WireSink implements ResultSink {
 
   #afterOutput(minBytes = OUTPUT_BYTES_HIGH): Promise<void> | undefined {
     if (this.#out.length < minBytes || this.#isClosed) return undefined;
+    if (this.isHolding || (!this.hasSentResults() && this.#session?.mayRetry?.() === true))
+      return this.#hold();
     if (this.#ports.flush()) return undefined;
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }

@@ -121,7 +121,7 @@ describe('a replay', () => {
     ['its statements and results are too large', [`SELECT repeat('x', 5000000)`]],
     [
       'its statements and results are too large',
-      ['SELECT sum(random()) FROM generate_series(1, 60000)'],
+      ['SELECT max(clock_timestamp()) FROM generate_series(1, 60000)'],
     ],
     ['it has more than 1000 statements', Array<string>(1000).fill('SELECT 1')],
     ['it called pg_advisory_unlock()', ['SELECT pg_advisory_unlock(1)']],
