@@ -8,12 +8,13 @@ import process from 'node:process';
 import type { Browser } from 'playwright-core';
 import { chromium } from 'playwright-core';
 
-const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
+/** In order of preference. The headless shell has no browser interface to draw, and needs less CPU time. */
+const NAMES = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'];
 const MISSING = 'Chromium, which is not on the PATH (CHROMIUM may name it)';
 
 function findChromium(): string | undefined {
   const dirs = (process.env.PATH ?? '').split(path.delimiter);
-  const candidates = dirs.flatMap((dir) => NAMES.map((name) => path.join(dir, name)));
+  const candidates = NAMES.flatMap((name) => dirs.map((dir) => path.join(dir, name)));
   return process.env.CHROMIUM ?? candidates.find((file) => fs.existsSync(file));
 }
 
