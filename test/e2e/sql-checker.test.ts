@@ -7,6 +7,7 @@ import { RealPostgres, SUPERUSER, wantsProgram } from '../support/real-postgres.
 import { Connection } from '../sql-checker/connection.ts';
 import { PATTERNS } from '../sql-checker/patterns/patterns.ts';
 import { type Server, playSchedule } from '../sql-checker/patterns/schedule.ts';
+import { scaledRuns } from '../support/property-runs.ts';
 
 /** These do not depend on timing, or occur many times in such a run. */
 const USED = [
@@ -24,7 +25,8 @@ const USED = [
 describe.runIf(wantsProgram('the SQL checker', whyNoPostgres('15')))('the SQL checker', () => {
   it('finds a serial order of every round in PostgreSQL', { timeout: 600_000 }, async () => {
     const coverage = new Coverage();
-    expect(await checkProcesses({ seed: 1, rounds: 80, shrinksMax: 20 }, coverage)).toBeUndefined();
+    const options = { seed: 1, rounds: scaledRuns(80), shrinksMax: 20, untilUsed: USED };
+    expect(await checkProcesses(options, coverage)).toBeUndefined();
     expect(coverage.missing(USED)).toEqual([]);
   });
 
@@ -43,7 +45,7 @@ describe.runIf(wantsProgram('the SQL checker', whyNoPostgres('15')))('the SQL ch
     };
     try {
       for (const pattern of PATTERNS) {
-        for (let seed = 1; seed <= 8 * Number(process.env['PROPERTY_SCALE'] ?? 1); seed++)
+        for (let seed = 1; seed <= scaledRuns(8); seed++)
           expect((await playSchedule(server, pattern, seed)).failure).toBeUndefined();
       }
     } finally {

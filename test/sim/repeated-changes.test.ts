@@ -1,7 +1,7 @@
 /**
  * Interrupts schema changes at evenly spaced points, and repeats them through another node. A statement that succeeds
  * must have its effect, also after the first attempt has woken up and the garbage sweeper has run.
- * `PROPERTY_SCALE` multiplies the number of points.
+ * A `PROPERTY_SCALE` above 1 multiplies the number of points.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { assert, must } from '../../base/assert.ts';
@@ -12,8 +12,9 @@ import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.
 import { BuildLock } from '../../sql/objects/table/indexes/index-build.ts';
 import { QuorateSession } from '../../sql/session/session.ts';
 import { Setting, type Client } from './setting.ts';
+import { PROPERTY_SCALE } from '../support/property-runs.ts';
 
-const SCALE = Number(process.env['PROPERTY_SCALE'] ?? 1);
+const SCALE = Math.max(1, PROPERTY_SCALE);
 const ROWS = 'SELECT g, g FROM generate_series(1, 40) g';
 const DROP = 'DROP TABLE IF EXISTS t, r CASCADE';
 const TABLE = `CREATE TABLE t (id int PRIMARY KEY, u int); INSERT INTO t ${ROWS}`;

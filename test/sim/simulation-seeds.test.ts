@@ -4,9 +4,11 @@ import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
 import { drawWorkloads, simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
+import { scaledRuns } from '../support/property-runs.ts';
 
-const FROM = Number(process.env['SIM_SEED'] ?? 9);
-const COUNT = Number(process.env['SIM_COUNT'] ?? 4);
+const COUNT = Number(process.env['SIM_COUNT'] ?? scaledRuns(4));
+/** Seed 12 always runs, because it has the short-lived settings. */
+const FROM = Number(process.env['SIM_SEED'] ?? Math.max(1, 13 - COUNT));
 /** The clients think long, because several workloads run at once, some with dozens of clients. */
 const RUN = { minutes: 0.25, calmMs: 3000, thinkMs: 1500 };
 /** In one of this many runs, old versions are collected within seconds. */

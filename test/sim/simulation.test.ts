@@ -2,6 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Probe } from '../../base/sim-hooks/probe.ts';
 import { PROBES } from '../../base/sim-hooks/probe.ts';
+import type { Fault } from '../../src/app/sim/fault-kinds.ts';
+import { FAULTS, LASTING_FAULTS, LOSSES } from '../../src/app/sim/fault-kinds.ts';
 import { RESHAPES } from '../../src/app/sim/reshaper.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
@@ -9,8 +11,10 @@ import { loads } from '../../src/app/sim/workloads/loads.ts';
 import { slots } from '../../src/app/sim/workloads/slots.ts';
 import { tableChanges } from '../../src/app/sim/workloads/table-changes.ts';
 import { deferredUpdates } from '../../src/app/sim/workloads/deferred-updates.ts';
+import { PROPERTY_SCALE } from '../support/property-runs.ts';
 
 const DURATION = { minutes: 0.25, calmMs: 3000 };
+const SCALED_DURATION = { minutes: 0.25 * PROPERTY_SCALE, calmMs: 3000 * PROPERTY_SCALE };
 /** A shorter think time makes a run several times as expensive, but exercises the same faults. */
 const THINK_MS = 300;
 /** Think time in the runs with feeds or backups, which cost much for each write. */
@@ -42,17 +46,35 @@ describe('the simulator', () => {
   });
 
   it.each(Object.entries(WORKLOADS))('runs %s', async (_name, create) => {
-    const options = { seed: 7001, ...DURATION, workloads: [create()], thinkMs: THINK_MS };
-    const { failure, setting, story } = await simulate(options);
+    const options = { seed: 7001, ...SCALED_DURATION, workloads: [create()], thinkMs: THINK_MS };
+    const { failure, setting, story, steps } = await simulate(options);
     expect(failure, `${setting}\n${story.join('\n')}`).toBeUndefined();
+    expect(steps).toBeGreaterThan(0);
+  });
+
+  it('finds no violation with any kind of fault', async () => {
+    const missed = new Set<Fault>([...FAULTS, ...LASTING_FAULTS]);
+    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+      const losesData = [...missed].some((kind) => LOSSES.includes(kind));
+      const kinds = [...missed].filter((kind) => !losesData || kind !== 'flipped value');
+      const workloads = ['bank', 'lists'].flatMap((name) => WORKLOADS[name]?.() ?? []);
+      const options = { seed, ...DURATION, nodes: 3, thinkMs: LONG_THINK_MS, workloads };
+      const { failure, story, faults } = await simulate({ ...options, faults: kinds });
+      expect(failure, story.join('\n')).toBeUndefined();
+      for (const kind of faults.keys()) missed.delete(kind);
+      // This fault is a setting of the whole run, so the report does not count it.
+      missed.delete('short outcome horizon');
+    }
+    expect([...missed]).toEqual([]);
   });
 
   it('reaches every bulk write and index build coverage probe with few rows', async () => {
     const missed = new Set(PROBES.filter((probe) => /^(bulk|index):/.test(probe)));
-    // The first seed is one that is known to reach the rarest probe.
-    for (let seed = 7; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+    // The first seed has reached every probe in a small run. A change of the product only makes the search longer.
+    for (let seed = 12; seed <= 12 + BULK_SEEDS_MAX && missed.size > 0; seed++) {
       const workloads = [loads()];
-      const options = { seed, ...DURATION, thinkMs: THINK_MS, workloads, reshapes: [] };
+      const size = PROPERTY_SCALE < 1 ? { minutes: 0.1, calmMs: 1000, nodes: 3 } : DURATION;
+      const options = { seed, ...size, thinkMs: THINK_MS, workloads, reshapes: [] };
       const { failure, story, reached } = await simulate(options);
       expect(failure, story.join('\n')).toBeUndefined();
       for (const probe of reached) missed.delete(probe);

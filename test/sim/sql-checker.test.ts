@@ -2,11 +2,23 @@
 import { describe, expect, it } from 'vitest';
 import { Coverage, MECHANISMS } from '../sql-checker/coverage.ts';
 import { THEMES } from '../sql-checker/generator.ts';
-import { checkSimulated } from '../sql-checker/simulated.ts';
+import { type SimulatedOptions, checkSimulated } from '../sql-checker/simulated.ts';
+import { PROPERTY_SCALE } from '../support/property-runs.ts';
 
-const LENGTH = 0.4;
+const LENGTH = 0.4 * PROPERTY_SCALE;
 /** Further seeds run only until every mechanism has been used. */
-const SEEDS_MAX = 60;
+const SEEDS_MAX = 200;
+/** Mechanisms that few runs use, and the options under which most runs of `items` use them. */
+const RARE: readonly (readonly [readonly string[], Partial<SimulatedOptions>])[] = [
+  [
+    ['routeRowWithCommit', 'deferralsUndone', 'sqlPipelined'],
+    { moves: ['update a counter'], settings: { deferAfterWaits: 0, shortcutsOff: [] } },
+  ],
+  [
+    ['txnsOptimisticFailed'],
+    { moves: ['update a row'], settings: { contentionOff: ['lock-history'], shortcutsOff: [] } },
+  ],
+];
 
 describe('the SQL checker, on 3 and 6 nodes, with and without faults', () => {
   const coverage = new Coverage();
@@ -20,10 +32,21 @@ describe('the SQL checker, on 3 and 6 nodes, with and without faults', () => {
     'finds no violation in %s',
     async (theme, seed) => {
       const before = coverage.count('committed');
-      await check(seed, theme);
+      // Faults can prevent every commit of a short run.
+      for (let i = 0; i < 3 && coverage.count('committed') === before; i++)
+        await check(seed + i * THEMES.length, theme);
       expect(coverage.count('committed')).toBeGreaterThan(before);
     },
   );
+
+  it.each(RARE)('finds no violation in runs that aim at %j', async (mechanisms, aim) => {
+    // These seeds have three nodes and no faults. The next test searches for whatever they miss.
+    for (const seed of [1, 5, 9, 13, 17]) {
+      const options = { seed, theme: 'items', length: LENGTH, shrinksMax: 0, ...aim };
+      expect(await checkSimulated(options, coverage)).toBeUndefined();
+      if (coverage.missing(mechanisms).length === 0) break;
+    }
+  });
 
   it('uses every mechanism', async () => {
     for (let seed = 1; seed <= SEEDS_MAX && coverage.missing(MECHANISMS).length > 0; seed++) {

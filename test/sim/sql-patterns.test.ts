@@ -2,8 +2,9 @@
 import { expect, it } from 'vitest';
 import { PATTERNS } from '../sql-checker/patterns/patterns.ts';
 import { checkPatterns } from '../sql-checker/patterns/simulated.ts';
+import { scaledRuns } from '../support/property-runs.ts';
 
-const SCHEDULES = 8;
+const SCHEDULES = scaledRuns(8);
 
 it.each(PATTERNS.map((pattern) => [pattern.name, pattern] as const))(
   'keeps the invariant of %s with and without shortcuts',

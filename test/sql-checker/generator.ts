@@ -49,6 +49,8 @@ export interface Conditions {
   readonly isOraclePostgres15?: boolean;
   /** The name of the only theme to use. */
   readonly theme?: string | undefined;
+  /** The names of the only moves of that theme to use. */
+  readonly moves?: readonly string[] | undefined;
 }
 
 export function* drawRounds(random: Random, conditions: Conditions): Generator<Round, never> {
@@ -62,7 +64,9 @@ export function* drawRounds(random: Random, conditions: Conditions): Generator<R
   for (;;) {
     const picked = dice.pick(...themes);
     const theme = picked.variant?.(dice) ?? picked;
-    const all = Object.entries(theme.moves);
+    const all = Object.entries(theme.moves).filter(
+      ([name]) => conditions.moves?.includes(name) ?? true,
+    );
     const series: Series = {
       theme,
       moves: Array.from({ length: dice.int(2, 7) }, () => dice.pick(...all)),

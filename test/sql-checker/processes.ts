@@ -9,7 +9,7 @@ import { ProcessCluster } from '../support/process-cluster.ts';
 import { RealPostgres, SUPERUSER } from '../support/real-postgres.ts';
 import type { Endpoint } from './connection.ts';
 import { errorOf } from './connection.ts';
-import type { Coverage } from './coverage.ts';
+import { Coverage } from './coverage.ts';
 import { drawRounds } from './generator.ts';
 import { Oracle } from './oracle.ts';
 import { FAULT_ERRORS, Player } from './player.ts';
@@ -20,11 +20,14 @@ import { REPETITIONS, SHRINKS_MAX, reportOf, shrink } from './shrink.ts';
 export interface ProcessOptions {
   readonly seed: number;
   readonly rounds: number;
+  /** Further rounds follow until each of these counters has risen at some node, up to `EXTRA_ROUNDS_MAX`. */
+  readonly untilUsed?: readonly string[];
   readonly theme?: string | undefined;
   readonly shrinksMax?: number | undefined;
 }
 
 const NODES = 3;
+const EXTRA_ROUNDS_MAX = 100;
 
 /** Returns the report of the first failure, or undefined if every round is strictly serializable. */
 export async function checkProcesses(
@@ -37,8 +40,7 @@ export async function checkProcesses(
   try {
     cluster = await ProcessCluster.start({ nodes: NODES });
     const report = await checkRounds(cluster, oracle, options, coverage);
-    for (const { id } of cluster.nodes)
-      coverage.addCounters((await cluster.status(id))?.counters ?? {});
+    await addCounters(cluster, coverage);
     return report;
   } finally {
     oracle.close();
@@ -47,10 +49,21 @@ export async function checkProcesses(
   }
 }
 
+async function addCounters(cluster: ProcessCluster, coverage: Coverage): Promise<void> {
+  for (const { id } of cluster.nodes)
+    coverage.addCounters((await cluster.status(id))?.counters ?? {});
+}
+
+async function hasUsed(cluster: ProcessCluster, counters: readonly string[]): Promise<boolean> {
+  const coverage = new Coverage();
+  await addCounters(cluster, coverage);
+  return coverage.missing(counters).length === 0;
+}
+
 async function checkRounds(
   cluster: ProcessCluster,
   oracle: Oracle,
-  { seed, rounds, theme, shrinksMax = SHRINKS_MAX }: ProcessOptions,
+  { seed, rounds, untilUsed = [], theme, shrinksMax = SHRINKS_MAX }: ProcessOptions,
   coverage: Coverage,
 ): Promise<string | undefined> {
   const conditions = { nodes: NODES, hasFaults: false, hasExactClocks: true, theme };
@@ -78,7 +91,8 @@ async function checkRounds(
     return failure;
   };
   const drawn = drawRounds(seededRandom(seed), { ...conditions, isOraclePostgres15: true });
-  for (let number = 1; number <= rounds; number++) {
+  for (let number = 1; number <= rounds + EXTRA_ROUNDS_MAX; number++) {
+    if (number > rounds && (await hasUsed(cluster, untilUsed))) break;
     const failure = await play(drawn.next().value);
     if (failure !== undefined)
       return reportOf(number, failure, await shrink(failure, reproduce, shrinksMax));

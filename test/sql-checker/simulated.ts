@@ -25,6 +25,8 @@ import { FAULTS } from '../../src/app/sim/fault-kinds.ts';
 export interface SimulatedOptions {
   readonly seed: number;
   readonly theme?: string | undefined;
+  readonly moves?: Conditions['moves'];
+  readonly settings?: SimulationOptions['settings'];
   readonly broken?: Rule | undefined;
   readonly shrinksMax?: number | undefined;
   /** The fraction of a whole run's virtual time to simulate. */
@@ -37,11 +39,11 @@ const PLAYERS = 2;
 const MINUTES = { calm: 0.06, faulty: 0.25 };
 
 /** Every four consecutive seeds cover 3 and 6 nodes, with and without faults. */
-function conditionsOf({ seed, theme }: SimulatedOptions): Conditions {
+function conditionsOf({ seed, theme, moves }: SimulatedOptions): Conditions {
   const hasFaults = seed % 2 === 0;
   const needsExactClocks = THEMES.some((each) => each.name === theme && each.needsExactClocks);
   const nodes = seed % 4 < 2 ? 3 : 6;
-  return { nodes, hasFaults, hasExactClocks: needsExactClocks || seed % 3 === 0, theme };
+  return { nodes, hasFaults, hasExactClocks: needsExactClocks || seed % 3 === 0, theme, moves };
 }
 
 /** Returns the report of the first failure, or undefined if every round is strictly serializable. */
@@ -50,7 +52,7 @@ export async function checkSimulated(
   coverage = new Coverage(),
 ): Promise<string | undefined> {
   const conditions = conditionsOf(options);
-  const { seed, broken, length, shrinksMax = SHRINKS_MAX } = options;
+  const { seed, broken, settings, length, shrinksMax = SHRINKS_MAX } = options;
   const players = Array.from({ length: PLAYERS }, (_, i) =>
     drawRounds(seededRandom(seed * PLAYERS + i), conditions),
   );
@@ -59,12 +61,17 @@ export async function checkSimulated(
     number = 0,
     crash,
     story,
-  } = await run({ seed, broken, conditions, players, length }, coverage);
+  } = await run({ seed, broken, settings, conditions, players, length }, coverage);
   if (failure === undefined) return crash && `${story}\n${crash}`;
   let tries = 0;
   const reproduceWith = (hasFaults: boolean) => async (round: Round) => {
     const rounds = Array.from({ length: hasFaults ? 5 * REPETITIONS : REPETITIONS }, () => round);
-    const again = { seed: seed + ++tries, broken, conditions: { ...conditions, hasFaults } };
+    const again = {
+      seed: seed + ++tries,
+      broken,
+      settings,
+      conditions: { ...conditions, hasFaults },
+    };
     return (await run({ ...again, players: [rounds.values()] })).failure;
   };
   // A failure rarely depends on the faults, and runs without them are much cheaper.
@@ -77,6 +84,7 @@ export async function checkSimulated(
 interface Run {
   readonly seed: number;
   readonly broken: Rule | undefined;
+  readonly settings: SimulationOptions['settings'];
   readonly conditions: Conditions;
   /** The rounds of each player. */
   readonly players: readonly Iterator<Round>[];
@@ -93,7 +101,7 @@ interface Result {
 }
 
 async function run(
-  { seed, broken, conditions, players, length = 1 }: Run,
+  { seed, broken, settings, conditions, players, length = 1 }: Run,
   coverage = new Coverage(),
 ): Promise<Result> {
   const recordings: Recording[] = [];
@@ -107,7 +115,7 @@ async function run(
   };
   const simulation = simulationOf(seed, conditions);
   const report = await withBroken(broken, () =>
-    simulate({ ...simulation, minutes: simulation.minutes * length, workloads, watcher }),
+    simulate({ ...simulation, minutes: simulation.minutes * length, settings, workloads, watcher }),
   );
   coverage.addProbes(report.reached);
   for (const each of counters) coverage.addCounters(each);

@@ -6,6 +6,7 @@ import { TransactionCollector } from '../../../src/app/check/history.ts';
 import type { Shape } from '../../support/history-generator.ts';
 import { makeHistory, makeCorruptedHistory } from '../../support/history-generator.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const TINY: Shape = {
   kind: 'list',
@@ -70,7 +71,7 @@ function execute(
 describe('a history', () => {
   it('of lists gets the same verdict as a brute-force search of all orders', () => {
     const counts = { right: 0, wrong: 0 };
-    for (let seed = 1; seed <= 30_000; seed++) {
+    for (let seed = 1; seed <= scaledRuns(30_000); seed++) {
       const random = seededRandom(seed);
       const shape = { ...TINY, transactions: random.int(2, 6), keys: random.int(1, 3) };
       const events = makeCorruptedHistory(random, shape);
@@ -81,12 +82,12 @@ describe('a history', () => {
         expect({ seed, events, verdict }, `should be ${isRight ? 'right' : 'wrong'}`).toBe(0);
       }
     }
-    expect(Math.min(counts.right, counts.wrong)).toBeGreaterThan(3000);
+    expect(Math.min(counts.right, counts.wrong)).toBeGreaterThan(scaledRuns(3000));
   });
 
   it('of registers is never rejected if valid, and is usually rejected if invalid', () => {
     const counts = { right: 0, wrong: 0, found: 0 };
-    for (let seed = 1; seed <= 30_000; seed++) {
+    for (let seed = 1; seed <= scaledRuns(30_000); seed++) {
       const random = seededRandom(seed);
       const events = makeCorruptedHistory(random, {
         ...TINY,
@@ -101,14 +102,14 @@ describe('a history', () => {
         counts.found++;
       }
     }
-    expect(Math.min(counts.right, counts.wrong)).toBeGreaterThan(3000);
+    expect(Math.min(counts.right, counts.wrong)).toBeGreaterThan(scaledRuns(3000));
     expect(counts.found / counts.wrong).toBeGreaterThan(0.9);
   });
 
   it.each(['list', 'register'] as const)(
     'of %ss that is long and valid shows no anomalies',
     (kind) => {
-      for (let seed = 1; seed <= 20; seed++) {
+      for (let seed = 1; seed <= scaledRuns(20); seed++) {
         const shape: Shape = {
           kind,
           transactions: 2000,

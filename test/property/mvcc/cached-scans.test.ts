@@ -23,6 +23,7 @@ import type { MvccScanResult } from '../../../storage/mvcc/mvcc-types.ts';
 import { SlowEngine } from '../../support/slow-engine.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
 import { MvccModel } from './mvcc-model.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const KEY_COUNT = 24;
 
@@ -345,7 +346,7 @@ describe('scans over cached newest versions and row pages', () => {
         syncPackedScans += bench.syncPackedScans;
         pagesWithoutRows += bench.pagesWithoutRows;
       }),
-      { numRuns: 250 },
+      { numRuns: scaledRuns(250) },
     );
     expect(syncScans).toBeGreaterThanOrEqual(syncMin);
     expect(syncPackedScans).toBeGreaterThanOrEqual(syncMin);
@@ -423,7 +424,7 @@ describe('HeadCache', () => {
           expect(cache.bytes > 0).toBe(cache.runCount > 0);
         }
       }),
-      { numRuns: 300 },
+      { numRuns: scaledRuns(300) },
     );
     expect(found).toBeGreaterThan(0);
   });

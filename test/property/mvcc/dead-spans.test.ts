@@ -22,6 +22,7 @@ import type { MvccWrite } from '../../../storage/mvcc/mvcc-types.ts';
 import { SlowEngine } from '../../support/slow-engine.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
 import { MvccModel } from './mvcc-model.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const KEYS = 40;
 const ALL: Span = { start: KEY_MIN, end: KEY_MAX };
@@ -189,7 +190,7 @@ describe('dead spans (runs of deleted keys)', () => {
           await walk.drain();
         }),
       ),
-      { numRuns: 120 },
+      { numRuns: scaledRuns(120) },
     );
   });
 
@@ -242,7 +243,7 @@ describe('dead spans (runs of deleted keys)', () => {
         const found = [table.firstNewer(span, before), table.lastNewer(span, before)];
         expect(found).toEqual([keys[0], keys.at(-1)]);
       }),
-      { numRuns: 500 },
+      { numRuns: scaledRuns(500) },
     );
   });
 });

@@ -210,6 +210,6 @@ it('gives the same reads as a checkpoint of single rows, and leaks nothing', asy
     }),
     { numRuns: scaledRuns(60), seed: 1 },
   );
-  expect(replacedCount).toBeGreaterThan(100);
-  expect(receivedCount).toBeGreaterThan(100);
+  expect(replacedCount).toBeGreaterThan(scaledRuns(100));
+  expect(receivedCount).toBeGreaterThan(scaledRuns(100));
 });

@@ -14,6 +14,7 @@ import { withBroken } from '../../../src/app/sim/mutants.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import type { ClusterOptions } from '../../../src/app/sim/raft-cluster.ts';
 import { RaftCluster, encodeConfigChange } from '../../../src/app/sim/raft-cluster.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 /**
  * The relative frequency of each event. Weights are drawn for each run, so that rare events are common in some runs.
@@ -256,13 +257,13 @@ function runMany(count: number, run: (seed: number) => RaftCluster): RaftCluster
 
 describe('raft', () => {
   it('keeps its safety properties on three nodes', () => {
-    const seen = runMany(600, (seed) => runFree(seed, { size: 3 }));
-    expect(seen.snapshots).toBeGreaterThan(100);
-    expect(seen.transfers).toBeGreaterThan(20);
+    const seen = runMany(scaledRuns(600), (seed) => runFree(seed, { size: 3 }));
+    expect(seen.snapshots).toBeGreaterThan(scaledRuns(100));
+    expect(seen.transfers).toBeGreaterThan(scaledRuns(20));
   });
 
   it('keeps its safety properties on five nodes', () => {
-    runMany(300, (seed) => runFree(seed, { size: 5 }));
+    runMany(scaledRuns(300), (seed) => runFree(seed, { size: 5 }));
   });
 
   it('keeps its safety properties when older entries are read from the log', () => {
@@ -273,12 +274,16 @@ describe('raft', () => {
 
   it('keeps its safety properties without pipelining and batching', () => {
     const raft = { inflightMax: 1, appendEntriesMax: 1 };
-    runMany(200, (seed) => runFree(seed, { size: 3, raft }));
+    runMany(scaledRuns(200), (seed) => runFree(seed, { size: 3, raft }));
   });
 
   it('keeps its safety properties when appends to followers outside the quorum are delayed', () => {
-    runMany(300, (seed) => runFree(seed, { size: 3, raft: { spareDelayMs: 5 * (seed % 8) } }));
-    runMany(200, (seed) => runFree(seed, { size: 5, raft: { spareDelayMs: 5 * (seed % 8) } }));
+    runMany(scaledRuns(300), (seed) =>
+      runFree(seed, { size: 3, raft: { spareDelayMs: 5 * (seed % 8) } }),
+    );
+    runMany(scaledRuns(200), (seed) =>
+      runFree(seed, { size: 5, raft: { spareDelayMs: 5 * (seed % 8) } }),
+    );
   });
 
   it('keeps its safety properties, and one lease at a time, while voters change (RAFT-6)', () => {
@@ -303,9 +308,9 @@ describe('raft', () => {
   });
 
   it('has one lease at a time when clocks run at the same rate (LEASE)', () => {
-    const three = runMany(500, (seed) => runTimed(seed, { size: 3 }));
-    const five = runMany(200, (seed) => runTimed(seed, { size: 5 }));
-    expect(three.leases + five.leases).toBeGreaterThan(10_000);
+    const three = runMany(scaledRuns(500), (seed) => runTimed(seed, { size: 3 }));
+    const five = runMany(scaledRuns(200), (seed) => runTimed(seed, { size: 5 }));
+    expect(three.leases + five.leases).toBeGreaterThan(scaledRuns(10_000));
   });
 });
 

@@ -14,6 +14,7 @@ import { SEGMENT_HEADER_BYTES } from '../../../storage/raftlog/segment-header.ts
 import { SimDisk } from '../../../src/app/sim/disk.ts';
 import { nodeClock } from '../../../base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../src/app/sim/world.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const OPTIONS: Partial<LogOptions> = { segmentBytes: 2048, segmentsMax: 3 };
 const ports = {
@@ -219,7 +220,7 @@ function prefixesOf(base: Model, steps: readonly LogAppend[]): Model[] {
 
 describe('raft log', () => {
   it('recovers every acknowledged write after any crash', async () => {
-    for (let seed = 1; seed <= 150; seed++) await runRandom(seed);
+    for (let seed = 1; seed <= scaledRuns(150); seed++) await runRandom(seed);
   });
 
   const one = (index: number): LogAppend => ({

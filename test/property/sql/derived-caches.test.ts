@@ -6,6 +6,7 @@ import type { Session } from '../../../sql/session/session-api.ts';
 import { Settings } from '../../../sql/session/settings/settings.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { harnessOver, makeHarness } from '../../support/sql-harness.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const ASSIGNMENTS = [
   ['transaction_isolation', 'read committed'],
@@ -38,7 +39,7 @@ it('keeps the configuration of a session equal to a newly resolved one', () => {
       expect(kept).toEqual(settings.config);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 30 });
+  fc.assert(property, { seed: 1, numRuns: scaledRuns(30) });
 });
 
 const SCHEMA = `
@@ -88,5 +89,5 @@ it('checks foreign keys with cached partition trees as a node with empty caches 
       expect(await outcomeOf(isSecond ? second : first, text), text).toEqual(expected);
     }
   });
-  await fc.assert(property, { seed: 1, numRuns: 5, endOnFailure: true });
+  await fc.assert(property, { seed: 1, numRuns: scaledRuns(5), endOnFailure: true });
 });

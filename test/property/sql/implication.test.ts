@@ -214,7 +214,7 @@ describe('a partial index', () => {
           for (const condition of conditions) await check(condition);
         }),
       ),
-      { numRuns: scaledRuns(12) },
+      { numRuns: Math.max(12, scaledRuns(12)) },
     );
     expect(uses).toBeGreaterThan(10);
   });

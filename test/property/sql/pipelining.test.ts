@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient } from '../../e2e/raw-client.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const STATEMENTS: Readonly<Record<string, string>> = {
   insert: 'INSERT INTO t VALUES ($1, $2)',
@@ -134,9 +135,9 @@ describe('pipelined statements', () => {
           expect(together).toEqual(alone);
         },
       ),
-      { numRuns: 80 },
+      { numRuns: scaledRuns(80) },
     );
-    expect(server.counters.sqlPipelined).toBeGreaterThan(100);
+    expect(server.counters.sqlPipelined).toBeGreaterThan(scaledRuns(100));
   });
 
   it('are executed up to the first malformed message', async () => {

@@ -238,6 +238,6 @@ describe('a row program gives the result of the operators', () => {
       }),
       { numRuns: scaledRuns(10) },
     );
-    expect(atLeader).toBeGreaterThan(25);
+    expect(atLeader).toBeGreaterThan(scaledRuns(25));
   });
 });

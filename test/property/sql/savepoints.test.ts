@@ -8,6 +8,7 @@ import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { clusterHost } from '../../support/cluster-host.ts';
 import type { ScriptHost } from '../../support/script-host.ts';
 import { localHost } from '../../support/script-host.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 /**
  * Compares savepoints with a model that copies the whole state for each one. After every step, checks which rows the
@@ -191,7 +192,7 @@ describe('savepoints', () => {
     const host = await makeHost();
     await fc.assert(
       fc.asyncProperty(steps, fc.boolean(), (script, isKept) => check(host, script, isKept)),
-      { numRuns, seed: 1 },
+      { numRuns: scaledRuns(numRuns), seed: 1 },
     );
   });
 });

@@ -26,6 +26,7 @@ import type { Datum, Row } from '../../../sql/types/datum.ts';
 import { makeDecimal } from '../../../sql/types/numeric/decimal.ts';
 import { FLOAT8, INT4 } from '../../../sql/types/sql-type.ts';
 import { MemoryScratch } from '../../../src/app/sim/memory-scratch.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
 const KINDS: readonly JoinKind[] = [
   'inner',
@@ -110,7 +111,7 @@ describe('with little memory', () => {
           );
           spilled += bytes;
         }),
-        { numRuns: 60 },
+        { numRuns: scaledRuns(60) },
       );
       if (limit > 7) expect(spilled).toBeGreaterThan(0);
     },
@@ -234,7 +235,7 @@ describe('with little memory', () => {
         expect(inAnyOrder(found)).toEqual(inAnyOrder(expected));
         spilled += bytes;
       }),
-      { numRuns: 300 },
+      { numRuns: scaledRuns(300) },
     );
     expect(spilled).toBeGreaterThan(0);
   });
@@ -269,7 +270,7 @@ describe('with little memory', () => {
         expect(inAnyOrder(found)).toEqual(inAnyOrder(expected));
         spilled += bytes;
       }),
-      { numRuns: 40 },
+      { numRuns: scaledRuns(40) },
     );
     expect(spilled).toBeGreaterThan(0);
   });
@@ -306,7 +307,7 @@ describe('with little memory', () => {
           expect(inAnyOrder(found)).toEqual(inAnyOrder(expected));
           spilled += bytes;
         }),
-        { numRuns: 25 },
+        { numRuns: scaledRuns(25) },
       );
       expect(spilled).toBeGreaterThan(0);
     },

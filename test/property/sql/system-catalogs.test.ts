@@ -13,8 +13,10 @@ import { seededRandom } from '../../../src/app/sim/world.ts';
 import { harnessOver, linesOf, makeHarness } from '../../support/sql-harness.ts';
 import { DUPLICATE_KEYS, randomCatalogQuery } from './catalog-queries.ts';
 import { NodeMemory } from '../../../sql/exec/node-memory.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
 
-const ROUNDS = 4;
+/** Every second round is a transaction block. */
+const ROUNDS = 2 * scaledRuns(2);
 const CHANGES_PER_ROUND = 50;
 const QUERIES_PER_ROUND = 20;
 
