@@ -3,10 +3,14 @@
  * microseconds, mostly for event and exception objects that are never used.
  */
 import type { Meter } from './meter.ts';
+import type { Wait } from './waits.ts';
 
 export class Cancellation {
   /** Set on a session's token while its work is measured or traced. */
   declare meter: Meter | undefined;
+  /** On a session's token, its waits at the gateway, and its requests in flight that name no transaction (TXN-46). */
+  declare openWaits: Set<Wait> | undefined;
+  declare openRequests: object[] | undefined;
   #isCancelled = false;
   /** Allocated with the first listener, because most tokens never get one. */
   #listeners: (() => void)[] | undefined;

@@ -37,6 +37,7 @@ export interface LockGroup {
   /** True while the session holds or requests an advisory lock. */
   hasAdvisoryLocks?: boolean;
   readonly idleness?: Idleness;
+  readonly processId?: number;
 }
 
 export interface AdvisoryLockOptions {

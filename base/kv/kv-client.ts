@@ -41,6 +41,7 @@ import type { KvPeers } from './peer-question.ts';
 import type { Protections } from './protections.ts';
 import type { BoundProgram, ProgramCommit, ProgramRunner } from './row-programs.ts';
 import type { ClockHistory } from './clock-history.ts';
+import type { RequestWait } from '../waits.ts';
 
 export type SchemaListener = (table: TableFence | 'in doubt' | undefined) => Promise<void>;
 
@@ -214,6 +215,10 @@ export interface KvClient {
 
   /** Lists the locks that have waiters, in the ranges that this node leads. */
   lockQueues(): readonly LockQueue[];
+  /** Returns the waits of requests in the ranges that this node leads. */
+  requestWaits?(): readonly RequestWait[];
+  /** Returns the ids under which the session's requests without a transaction id can appear there. */
+  requestIds?(session: { readonly openRequests: readonly object[] | undefined }): readonly string[];
   /**
    * Returns the ids under which this node's sessions hold or await locks. The map's key is the session's `group`, or
    * for a `runAtLeader` request the `Cancellation` of its signal.

@@ -109,6 +109,7 @@ export const RULES = [
   'TXN-45',
   'TXN-42 replay',
   'TXN-43',
+  'TXN-46',
   'TXN-13 catalog',
   'TXN-48',
   'TXN-48 order',

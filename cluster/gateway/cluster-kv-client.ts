@@ -61,6 +61,9 @@ import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { ClockHistory } from '../../base/kv/clock-history.ts';
 import type { SendResult } from './routing/range-sender.ts';
+import type { RequestWait } from '../../base/waits.ts';
+import { waiterIdOf } from '../protocol/request-traits.ts';
+import type { RangeRequest } from '../protocol/requests.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -310,6 +313,18 @@ export class ClusterKvClient implements KvClient {
 
   listAdvisoryLocks(): Promise<readonly HeldAdvisoryLock[]> {
     return this.#records.list();
+  }
+
+  requestWaits(): readonly RequestWait[] {
+    return this.#services.replicas.requestWaits();
+  }
+
+  requestIds({
+    openRequests = [],
+  }: {
+    readonly openRequests: readonly object[] | undefined;
+  }): readonly string[] {
+    return openRequests.map((request) => waiterIdOf(request as RangeRequest));
   }
 
   lockQueues(): readonly LockQueue[] {

@@ -524,6 +524,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     const { writes, firstPut } = this.footprint;
     if (firstPut === undefined || !disks.isCounted(writes.sizeBytes)) return commitWrites(this);
     return disks.admit(router.find(firstPut.key).replicas, writes.sizeBytes, {
+      session: this.cancellation,
       checkLive: () => {
         this.checkActive();
         if (this.cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');

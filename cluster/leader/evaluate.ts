@@ -35,6 +35,7 @@ import { WAIT_MAX_MS, moved, notLeader } from './replies.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import { readFirst } from './reads/first-read.ts';
 import { reserveFirmly } from './reservations/eval-reserve.ts';
+import { leaderWait } from './leader-waits.ts';
 
 export function evaluate(
   replica: Replica,
@@ -146,9 +147,7 @@ async function waitForLeader(
   });
   const isWaiting = (): boolean => !leader.isClosed && (!leader.isServing || leader.isSplitting);
   while (isWaiting() && !wait.isOver) {
-    const changed = leader.whenChanged();
-    request.observer?.watch('leader wait', changed);
-    await changed;
+    await leaderWait(leader, request, 'leader wait', leader.whenChanged());
   }
   timer.cancel();
   if (isWaiting()) return { kind: 'unavailable', reason: 'its leader is not serving requests yet' };

@@ -33,6 +33,7 @@ import { DelayedProposals } from './delayed-proposals.ts';
 import { ReadLeaseTable } from './reads/read-lease-table.ts';
 import { KeyLeases } from './reads/key-leases.ts';
 import { SparseReads } from './reads/sparse-reads.ts';
+import type { LeaderWait } from './leader-waits.ts';
 
 /** How many transactions a leader remembers in order to ignore their late lock requests. The census finds the rest. */
 const LATE_LOCKERS_MAX = 256;
@@ -117,6 +118,7 @@ export class LeaderState {
   #head = 0;
   #changed: (() => void)[] = [];
   #lateLockers: LruCache<TxnId, true> | undefined;
+  openWaits: Set<LeaderWait> | undefined;
 
   constructor(term: number, rangeId: number, env: ReservationEnv) {
     this.term = term;

@@ -213,6 +213,13 @@ export const MESSAGES = {
     route: 'leader to gateway',
     purpose: 'Check that lock holders are still running.',
   }),
+  lockSession: call<TxnId, number | null>({
+    name: 'lock.session',
+    since: 7,
+    timeoutMs: 1000,
+    route: 'leader to gateway',
+    purpose: 'Ask for the session of a transaction that blocks a traced one.',
+  }),
   parentLock: call<ParentLockNotice, boolean>({
     name: 'lock.parent',
     timeoutMs: 1000,

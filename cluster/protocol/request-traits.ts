@@ -63,3 +63,18 @@ export function waitsForLocks(request: Unrouted): boolean {
 export function confirmsCommit(request: RangeRequest, reply: RangeReply): boolean {
   return request.kind === 'resolve' && reply.kind === 'committed' && !isPoint(request.span);
 }
+
+/**
+ * Returns the id under which a request waits at its leader (TXN-46). A plain read names no transaction, so its gateway
+ * and its leader both identify it by its range and its first key.
+ */
+export function waiterIdOf(request: RangeRequest): string {
+  if ('txnId' in request) return request.txnId;
+  const { kind, rangeId } = request;
+  if (kind === 'get' || kind === 'scan') {
+    const first = kind === 'get' ? request.keys[0] : request.span.start;
+    return request.reservation?.txnId ?? `${kind} ${rangeId} ${first ?? ''}`;
+  }
+  if (kind === 'revalidate') return `${kind} ${rangeId} ${request.toTs}`;
+  return 'attemptId' in request ? request.attemptId : `${kind} ${rangeId}`;
+}

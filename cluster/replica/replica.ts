@@ -48,7 +48,7 @@ import type { RangeState } from './range-state.ts';
 import type { FilterDecoder } from '../../base/kv/read-filter.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import { KEY_MIN } from '../../base/span.ts';
-import type { RequestObserver } from '../protocol/bodies/traces.ts';
+import { leaderWait } from '../leader/leader-waits.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {
@@ -621,17 +621,19 @@ export class Replica {
    * Waits until a pending write releases its keys. If it is a prepare record that stays undecided for too long, starts
    * commit recovery.
    */
-  async waitForHolder(holder: PendingCommit, observer?: RequestObserver): Promise<void> {
+  async waitForHolder(holder: PendingCommit, request: RangeRequest): Promise<void> {
     const { env } = this.host;
     const leader = this.#leaderState;
     if (leader?.deciding.has(holder.attemptId) === true) this.#proposeDelayed(leader);
     const released = whenReleased(holder);
-    observer?.watch('commit wait', released);
+    const { txnId } = holder;
     const timer = env.responsive.after(SUSPECT_WAIT_MS, () => {
-      if (holder.isPrepare) observer?.watch('recovery', released);
+      if (holder.isPrepare) request.observer?.watch({ name: 'recovery' }, released);
       this.#startRecovery(holder);
     });
-    await released;
+    await leaderWait(leader, request, 'commit wait', released, () =>
+      txnId === undefined ? [] : [txnId],
+    );
     timer.cancel();
   }
 

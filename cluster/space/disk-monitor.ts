@@ -16,6 +16,7 @@ import type { Transport } from '../transport/transport.ts';
 import { reserveOf } from './disk-shares.ts';
 import type { SpaceReport } from '../protocol/bodies/placement.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
+import { type WaitingSession, sessionWait } from '../../base/waits.ts';
 
 const MIB = 2 ** 20;
 /** With more available disk space than this, a node measures rarely and sends no reports. */
@@ -155,7 +156,11 @@ export class DiskMonitor {
   async admit<T>(
     replicas: readonly NodeId[],
     txnBytes: number,
-    { checkLive, commit }: { checkLive: () => void; commit: () => T | Promise<T> },
+    {
+      session,
+      checkLive,
+      commit,
+    }: { session?: WaitingSession; checkLive: () => void; commit: () => T | Promise<T> },
   ): Promise<T> {
     const { scheduler, clock } = this.#ports.env;
     const cost = txnBytes * COPIES;
@@ -168,7 +173,7 @@ export class DiskMonitor {
       const full = replicas.find((node) => cost >= roomAt(node));
       const maxMs = full === undefined ? QUEUE_MAX_MS : WAIT_MAX_MS;
       if (clock.monotonicMs() - startMs > maxMs) throw diskFullError(full ?? crowded, 'put');
-      await scheduler.sleep(MEASURE_MS);
+      await sessionWait(session, 'disk wait', scheduler.sleep(MEASURE_MS));
       checkLive();
     }
     this.#admittedBytes += cost;

@@ -20,6 +20,7 @@ import type { RangeRequest } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import { isOnlyParticipant } from '../protocol/requests.ts';
 import type { RaftGroup } from './raft-group.ts';
+import { leaderWait } from '../leader/leader-waits.ts';
 
 const WAIT_MAX_MS = 2000;
 /**
@@ -82,13 +83,16 @@ export class FlowControl {
     counters.bulkWritesPaced++;
     const sinceMs = clock.monotonicMs();
     const untilMs = sinceMs + this.#waitMaxMs(request);
-    return new Promise<void>((resolve) => {
+    const started = new Promise<void>((resolve) => {
       const start = (): void => {
         this.#usedBytes += bytes;
         resolve();
       };
       this.#waiting.add({ group, isStage: request.kind === 'stage', sinceMs, untilMs, start });
-    }).then(() => this.#track(group, bytes, evaluate));
+    });
+    return leaderWait(group.replica.leaderState, request, 'bulk wait', started).then(() =>
+      this.#track(group, bytes, evaluate),
+    );
   }
 
   /** Starts the writes that need not wait any longer. The store calls it after each `Ready` pass and each tick. */

@@ -46,6 +46,8 @@ import type { KeyLease } from '../../base/kv/key-lease.ts';
 import { leaseKeys } from '../leader/reads/lease-keys.ts';
 import { FlowControl, bulkBytesOf } from './flow-control.ts';
 import { TICK_MS } from '../../base/responsive-clock.ts';
+import type { RequestWait } from '../../base/waits.ts';
+import { reportWaits } from '../leader/leader-waits.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -401,6 +403,12 @@ export class Store {
     return Array.from(this.quiet.awake(), ({ replica, state }) => {
       return replica.leaderState?.locks.queues(state.descriptor.start) ?? [];
     }).flat();
+  }
+
+  requestWaits(): readonly RequestWait[] {
+    return Array.from(this.#groups.values(), ({ replica }) =>
+      reportWaits(replica.leaderState ?? {}),
+    ).flat();
   }
 
   sizeOf(span: Span): Promise<number> {

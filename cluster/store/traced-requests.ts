@@ -1,32 +1,41 @@
 /** Evaluates a request of a traced transaction, and reports its waits, its sync and its replication with the reply. */
 import type { Cancellation } from '../../base/cancellation.ts';
 import type { Clock } from '../../base/env/env.ts';
-import type { NodeId } from '../../base/ids.ts';
-import { rangeId } from '../../base/ids.ts';
+import type { NodeId, TxnId } from '../../base/ids.ts';
+import { rangeId, txnNode } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
 import type {
   LeaderEvent,
   LeaderReport,
-  LeaderWait,
+  Blocker,
+  LeaderStep,
   RequestObserver,
 } from '../protocol/bodies/traces.ts';
 import type { RangeRequest } from '../protocol/requests.ts';
 import type { TracedReply } from '../protocol/replies.ts';
 import type { RaftGroup } from './raft-group.ts';
 import type { Store } from './store.ts';
+import { MESSAGES } from '../protocol/peer-messages.ts';
+import type { Transport } from '../transport/transport.ts';
 
 /** Further waits of one request are only counted. */
 const WAITS_MAX = 64;
+const BLOCKERS_MAX = 8;
+
+interface TracePorts {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly transport: Transport;
+}
 
 export function handleTraced(
-  store: Store,
-  clock: Clock,
+  { store, clock, transport }: TracePorts,
   request: RangeRequest,
   cancellation: Cancellation | undefined,
   from?: NodeId,
 ): MaybePromise<TracedReply> {
-  const observer = new Observer(clock, store.group(rangeId(request.rangeId)));
+  const observer = new Observer(clock, transport, store.group(rangeId(request.rangeId)));
   const observed = Object.assign({}, request, { observer });
   return thenMaybe(store.handle(observed, cancellation, from), (reply) => ({
     reply,
@@ -36,29 +45,46 @@ export function handleTraced(
 
 class Observer implements RequestObserver {
   readonly #clock: Clock;
+  readonly #transport: Transport;
   readonly #group: RaftGroup | undefined;
   readonly #arrivalMs: number;
-  readonly #events: { name: LeaderEvent['name']; startMs: number; endMs?: number }[] = [];
+  readonly #events: (Pick<LeaderEvent, 'name' | 'blockers'> & {
+    startMs: number;
+    endMs?: number;
+  })[] = [];
   #droppedCount = 0;
   #proposedMs = 0;
   #hasReplied = false;
 
-  constructor(clock: Clock, group: RaftGroup | undefined) {
+  constructor(clock: Clock, transport: Transport, group: RaftGroup | undefined) {
     this.#clock = clock;
+    this.#transport = transport;
     this.#group = group;
     this.#arrivalMs = clock.monotonicMs();
   }
 
-  watch(name: LeaderWait, work: unknown): void {
+  watch({ name, blockers: blockersOf }: LeaderStep, work: unknown): void {
     if (!(work instanceof Promise)) return;
     if (this.#events.length >= WAITS_MAX) {
       this.#droppedCount++;
       return;
     }
-    const event = { name, startMs: this.#clock.monotonicMs() };
+    const blockers =
+      blockersOf &&
+      [...new Set(blockersOf())].slice(0, BLOCKERS_MAX).map((id) => this.#identify(id as TxnId));
+    const event = { name, blockers, startMs: this.#clock.monotonicMs() };
     this.#events.push(event);
     const end = (): unknown => Object.assign(event, { endMs: this.#clock.monotonicMs() });
     work.then(end, end);
+  }
+
+  /** Only its gateway knows a transaction's session. The request does not wait for that answer. */
+  #identify(txnId: TxnId): Blocker {
+    const blocker: Blocker = { node: txnNode(txnId) };
+    void this.#transport
+      .askAll([txnNode(txnId)], MESSAGES.lockSession, txnId)
+      .then(([processId]) => (blocker.processId = processId ?? undefined));
+    return blocker;
   }
 
   onProposal(command: object): void {
@@ -87,8 +113,9 @@ class Observer implements RequestObserver {
     const nowMs = this.#clock.monotonicMs();
     return {
       elapsedMs: nowMs - this.#arrivalMs,
-      events: this.#events.map(({ name, startMs, endMs = nowMs }) => ({
+      events: this.#events.map(({ name, blockers, startMs, endMs = nowMs }) => ({
         name,
+        blockers,
         offsetMs: startMs - this.#arrivalMs,
         durationMs: endMs - startMs,
       })),

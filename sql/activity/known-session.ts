@@ -3,6 +3,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
 import type { CopyCounts } from '../exec/copy/copy-counts.ts';
 import type { CopyProgress } from '../exec/online/copy-ports.ts';
+import type { Cancellation } from '../../base/cancellation.ts';
 
 /** The TLS details that `pg_stat_ssl` shows. */
 export interface SessionEncryption {
@@ -27,6 +28,8 @@ export interface KnownSession {
   readonly activity: () => SessionActivity;
   /** Returns the objects that own the session's locks, as keys for `KvClient.txnIds`. */
   readonly lockOwners: () => readonly unknown[];
+  /** Returns the token of its statements, which lists their waits. */
+  readonly cancellation: () => Cancellation;
   /** Makes the session resolve its user again, after roles or privileges have changed. */
   readonly renewUser: () => void;
 }

@@ -1,7 +1,6 @@
 /**
- * Presents the locks of all sessions as PostgreSQL's `pg_locks` would, and computes which sessions block which. Nothing
- * is recorded for this while statements run. The view is derived from the state of transactions and from the lock
- * queues at the leaders.
+ * Presents the locks of all sessions as PostgreSQL's `pg_locks` would, and computes which sessions block which. The view
+ * is derived from the state of transactions, the lock queues at the leaders, and the open waits (TXN-46).
  *
  * As in PostgreSQL, a row lock appears as a lock on the id of the transaction that holds it. The first waiter waits for
  * that transaction and holds the `tuple` lock. Later waiters wait for the `tuple` lock.
@@ -16,6 +15,8 @@ import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { NodeView, ReportedSession } from './peer-sessions.ts';
 import { LONG_NAMES } from '../../base/kv/kv-advisory-lock.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
+import { type ReportedWait, WAITS } from '../../base/waits.ts';
 
 const TABLE_MODES: Readonly<Record<LockStrength, string>> = {
   'key share': 'RowShareLock',
@@ -56,6 +57,8 @@ export class LockView {
   readonly #sessions: readonly ReportedSession[];
   readonly #queues: readonly LockQueue[];
   readonly #byTxnId: ReadonlyMap<string, ReportedSession>;
+  /** The waits of each session by process id, with those at its gateway first. */
+  readonly #waits = new Map<number, readonly ReportedWait[]>();
 
   constructor(nodes: readonly NodeView[]) {
     this.#sessions = nodes.flatMap((node) => node.sessions);
@@ -63,11 +66,24 @@ export class LockView {
     this.#byTxnId = new Map(
       this.#sessions.flatMap((session) => session.lockIds.map((id) => [id, session] as const)),
     );
+    const atLeaders = groupBy(
+      nodes.flatMap((node) => node.waits ?? []),
+      ({ waiter }) => waiter,
+    );
+    for (const { pid, state, lockIds, requestIds, waits = [] } of this.#sessions) {
+      const ofRequests = lockIds.concat(requestIds ?? []).flatMap((id) => atLeaders.get(id) ?? []);
+      // A newer release may have further kinds.
+      if (state === 'active')
+        this.#waits.set(
+          pid,
+          waits.concat(ofRequests).filter(({ name }) => name in WAITS),
+        );
+    }
   }
 
   /**
    * Returns the process ids of the sessions that block `pid`: those that hold a conflicting lock, or are queued ahead
-   * of it for one.
+   * of it for one, or else those that its other waits name.
    */
   blockersOf(pid: number): readonly number[] {
     const found = new Set<number>();
@@ -84,17 +100,21 @@ export class LockView {
         if (session !== undefined && session.pid !== pid && isInTheWay) found.add(session.pid);
       }
     }
+    for (const { blockers } of found.size > 0 ? [] : (this.#waits.get(pid) ?? [])) {
+      for (const id of blockers) found.add(this.#byTxnId.get(id)?.pid ?? pid);
+      found.delete(pid);
+    }
     return [...found];
   }
 
-  /**
-   * Returns the `wait_event` that `pg_stat_activity` shows for a session, or undefined if it is not waiting for a lock.
-   */
-  waitsFor(pid: number): string | undefined {
+  /** Returns the wait that `pg_stat_activity` shows for a session. A turn is also a lock, but has its own name. */
+  waitOf(pid: number): { readonly type: string; readonly event: string } | undefined {
+    const name = this.#waits.get(pid)?.[0]?.name;
     const queue = this.#queues.find((each) => this.#placeOf(each, pid) >= 0);
-    if (queue === undefined) return undefined;
+    if (queue === undefined || name === 'turn wait') return name && WAITS[name];
     const kind = kindOf(queue);
-    return kind === 'transactionid' && this.#placeOf(queue, pid) > 0 ? 'tuple' : kind;
+    const isTuple = kind === 'transactionid' && this.#placeOf(queue, pid) > 0;
+    return { type: 'Lock', event: isTuple ? 'tuple' : kind };
   }
 
   #placeOf({ waiting }: LockQueue, pid: number): number {

@@ -17,6 +17,7 @@ import type { SessionEncryption, KnownSession, SessionActivity } from './known-s
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { CatalogCache } from '../catalog/store/catalog-cache.ts';
 import { question } from '../../base/kv/peer-question.ts';
+import { type ReportedWait, type RequestWait, reportWait } from '../../base/waits.ts';
 
 /** A session as reported by its node. */
 export interface ReportedSession extends SessionActivity {
@@ -29,12 +30,16 @@ export interface ReportedSession extends SessionActivity {
   readonly role: number;
   /** The ids under which the session's locks appear in lock queues. */
   readonly lockIds: readonly string[];
+  /** The ids of its requests that name no transaction, and its waits at the gateway. Release 6 sends neither. */
+  readonly requestIds?: readonly string[] | undefined;
+  readonly waits?: readonly ReportedWait[];
 }
 
 export interface NodeView {
   readonly sessions: readonly ReportedSession[];
   /** Lock queues with waiters, in the ranges that the node leads. */
   readonly queues: readonly LockQueue[];
+  readonly waits?: readonly RequestWait[] | undefined;
 }
 
 export interface SignalRequest {
@@ -70,7 +75,7 @@ export function localNodeView({ sessions, kv }: NodeSessions): NodeView {
     sessions,
     ([
       pid,
-      { database, user, remote, encryption, role, activity, lockOwners },
+      { database, user, remote, encryption, role, activity, lockOwners, cancellation },
     ]): ReportedSession => {
       const seen = activity();
       const ids = lockOwners().flatMap((owner) => txnIds.get(owner) ?? []);
@@ -84,10 +89,12 @@ export function localNodeView({ sessions, kv }: NodeSessions): NodeView {
         role: role().oid,
         ...seen,
         lockIds: [...new Set([...own, ...ids])],
+        requestIds: kv.requestIds?.(cancellation()),
+        waits: Array.from(cancellation().openWaits ?? [], reportWait),
       };
     },
   );
-  return { sessions: here, queues: kv.lockQueues() };
+  return { sessions: here, queues: kv.lockQueues(), waits: kv.requestWaits?.() };
 }
 
 /** Returns the sessions and lock queues of this node and of every peer that responds in time. */

@@ -126,7 +126,7 @@ async function activityRows(
   return nodes
     .flatMap((node) => node.sessions)
     .map((session) => {
-      const lockWait = locks.waitsFor(session.pid);
+      const waiting = locks.waitOf(session.pid);
       const { pid, user, role, remote, state, query, applicationName } = session;
       const id = { datid: session.database ?? FIRST_DATABASE, pid, usesysid: role, usename: user };
       if (!isSeen(role)) return { ...id, query: '<insufficient privilege>' };
@@ -140,8 +140,8 @@ async function activityRows(
         backend_type: session.isReplication === true ? 'walsender' : 'client backend',
         client_addr: inetOfHost(client?.host),
         client_port: client?.port,
-        wait_event: lockWait ?? session.clientWait,
-        wait_event_type: lockWait === undefined ? session.clientWait && 'Client' : 'Lock',
+        wait_event: waiting?.event ?? session.clientWait,
+        wait_event_type: waiting?.type ?? (session.clientWait && 'Client'),
         ...encryptionOf(session.encryption),
         gss_auth: false,
         gss_enc: false,

@@ -325,6 +325,7 @@ export class SqlSessionFactory implements SessionFactory {
       cancel: () => session.cancel(),
       terminate: () => options.onFatal(terminated()),
       activity: () => session.activity(),
+      cancellation: () => cancellationOf(ctx.signal),
       lockOwners: () => [ctx.advisory.group, cancellationOf(ctx.signal)],
       renewUser: () => ctx.settings.renewUser(),
     });

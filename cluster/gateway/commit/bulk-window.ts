@@ -9,6 +9,7 @@ import type { Env } from '../../../base/env/env.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { Slots } from '../../../base/slots.ts';
+import { type WaitingSession, sessionWait } from '../../../base/waits.ts';
 
 /** Half of the outcome horizon, which limits the life of an attempt that is staging its parts (TXN-12). */
 const WAIT_MAX_MS = 30_000;
@@ -28,17 +29,21 @@ export class BulkWindow {
   }
 
   /** Calls `send` once the window has room. Throws `overloaded`, without calling it, after `WAIT_MAX_MS`. */
-  run<T>(bytes: number, send: () => MaybePromise<T>): Promise<T> {
+  run<T>(bytes: number, send: () => MaybePromise<T>, session?: WaitingSession): Promise<T> {
     if (this.hasRoom) return this.#bytes.run(send, undefined, bytes);
     const { scheduler, counters } = this.#env;
     counters.bulkWritesQueued++;
     const abort = new AbortController();
+    let endWait = (): void => undefined;
+    void sessionWait(session, 'bulk wait', new Promise<void>((resolve) => (endWait = resolve)));
     const timer = scheduler.after(WAIT_MAX_MS, () => {
+      endWait();
       counters.bulkWritesRejected++;
       const why = `the commit waited ${WAIT_MAX_MS / 1000} s behind other large writes`;
       abort.abort(new KvError('overloaded', why));
     });
     const start = (): MaybePromise<T> => {
+      endWait();
       timer.cancel();
       return send();
     };

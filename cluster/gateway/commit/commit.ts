@@ -31,6 +31,7 @@ import type { Footprint } from '../footprint.ts';
 import type { RevalidatingTxn } from '../reads/revalidation.ts';
 import type { AttemptingTxn } from './attempt.ts';
 import type { Protection } from '../reservations/protection.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 type Txn = {
   readonly footprint: Pick<Footprint, 'assumptions' | 'presumed' | 'unwrittenLocks'>;
@@ -87,7 +88,8 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     else if (isTransient && mayRepeat) {
       if (reason === 'moved') reached('commit: regrouped after a split');
       await txn.aborting;
-      if (reason === 'blocked') await services.env.scheduler.sleep(repeats);
+      if (reason === 'blocked')
+        await sessionWait(txn.cancellation, 'retry wait', services.env.scheduler.sleep(repeats));
     } else if (reason === 'reserved') {
       await txn.aborting;
       await txn.reruns.sender.waitToWrite(must(refusal.key), isLarge);
@@ -120,7 +122,7 @@ function admit(txn: Txn, plan: AttemptPlan): Promise<Timestamp | Refusal> {
     return attemptCommit(txn, plan);
   };
   if (sizeBytes < bulkSizes.writeBytesMin || isLarge) return attempt();
-  return txn.services.bulkWindow.run(sizeBytes, attempt);
+  return txn.services.bulkWindow.run(sizeBytes, attempt, txn.cancellation);
 }
 
 function errorOf({ footprint }: Txn, { error, key, obstacle }: Refusal): KvError {

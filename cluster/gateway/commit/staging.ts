@@ -11,6 +11,7 @@ import type { Refusal } from './vote.ts';
 import { aborted, rangeMoved } from './vote.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 export type StagingTxn = TxnContext<'env' | 'router' | 'bulkWindow'> & {
   readonly footprint: Pick<Footprint, 'writes'>;
@@ -44,7 +45,11 @@ async function stageParts(
   const { attemptId } = prepare;
   const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: txn.cancellation.meter };
   const send = (request: Unrouted<StageRequest>): Promise<RangeReply> =>
-    bulkWindow.run(request.chunk.length, () => router.send(range, request, options));
+    bulkWindow.run(
+      request.chunk.length,
+      () => router.send(range, request, options),
+      txn.cancellation,
+    );
   const sent: { readonly request: Unrouted<StageRequest>; readonly answer: Promise<RangeReply> }[] =
     [];
   const settle = async (left: number): Promise<Refusal | undefined> => {
@@ -55,7 +60,7 @@ async function stageParts(
         reply = await send(request);
       }
       while (reply.kind === 'refused' && reply.reason === 'splitDue') {
-        await env.scheduler.sleep(SPLIT_PAUSE_MS);
+        await sessionWait(txn.cancellation, 'leader wait', env.scheduler.sleep(SPLIT_PAUSE_MS));
         txn.checkActive();
         reply = await send(request);
       }

@@ -19,6 +19,7 @@ import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Participant } from './participants.ts';
 import type { TxnContext } from '../txn.ts';
 import type { SendResult } from '../routing/range-sender.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 export type VotingTxn = TxnContext<'env' | 'router' | 'commits' | 'recovery' | 'deadlocks'>;
 
@@ -122,7 +123,12 @@ export async function requestVote(
       const why = 'a range of this transaction is unavailable; nothing was committed';
       return refusal('unavailable', new KvError('unavailable', why));
     }
-    if (!isHinted) await env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * (tries + 1)));
+    if (!isHinted)
+      await sessionWait(
+        cancellation,
+        'leader wait',
+        env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * (tries + 1))),
+      );
   }
 }
 

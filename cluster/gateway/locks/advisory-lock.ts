@@ -30,6 +30,7 @@ import { partitionedError } from './advisory-lock-monitor.ts';
 import { LockClient, lockedReplyOf } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 type Services = Pick<
   TxnServices,
@@ -95,7 +96,13 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
       if (gone.length === rivals.length) continue;
       if (how.wait === 'nowait') throw notAvailable();
       if (clock.monotonicMs() >= endMs) throw timedOut();
-      await scheduler.sleep(RETRY_MS);
+      const holders = (): string[] => rivals.map(({ txnId }) => txnId);
+      await sessionWait(
+        cancellationOf(how.signal),
+        'lock record wait',
+        scheduler.sleep(RETRY_MS),
+        holders,
+      );
       if (how.signal.aborted) throw new KvError('cancelled', 'cancelled');
     }
   }

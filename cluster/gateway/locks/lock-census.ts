@@ -45,6 +45,10 @@ export class LockCensus {
   constructor(ports: CensusPorts) {
     this.#ports = ports;
     ports.transport.register(MESSAGES.lockCensus, (body, { from }) => this.#onCensus(from, body));
+    ports.transport.register(
+      MESSAGES.lockSession,
+      (txnId) => this.groupOf(txnId)?.processId ?? null,
+    );
   }
 
   /** Registers a transaction. Must be called before its first lock request is sent. */

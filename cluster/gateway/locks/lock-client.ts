@@ -147,6 +147,7 @@ export class LockClient {
     if (cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
     const { router, deadlocks, env } = services;
     const given = new Cancellation();
+    given.openWaits = cancellation.openWaits ??= new Set();
     let why: WaitEnd | undefined;
     const onCancel = (): void => given.cancel();
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;

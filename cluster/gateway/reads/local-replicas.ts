@@ -7,6 +7,7 @@ import type { KeyLease } from '../../../base/kv/key-lease.ts';
 import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { RangeReply, LogPosition } from '../../protocol/replies.ts';
 import type { SnapshotRead, ClosedAt } from '../../replica/closed-read.ts';
+import type { RequestWait } from '../../../base/waits.ts';
 
 export interface LocalReplicas {
   readClosed(
@@ -25,4 +26,5 @@ export interface LocalReplicas {
   leaseKeys(range: RangeId, keys: readonly Key[], onWanted: () => void): KeyLease | undefined;
   /** Returns the lock queues of the ranges that this node leads. */
   lockQueues(): readonly LockQueue[];
+  requestWaits(): readonly RequestWait[];
 }

@@ -98,6 +98,7 @@ export class ClaimSender {
     this.reports.noteFirmRequest(range, terms.timeoutMs);
     if (claims.length === 0) return services.router.send(range, request, txn.sendOptions());
     const given = new Cancellation();
+    given.openWaits = cancellation.openWaits ??= new Set();
     const stop = (): void => given.cancel();
     cancellation.onCancel(stop);
     const unwatch = services.deadlocks.watch(txn.footprint.grants, range, stop);

@@ -25,6 +25,7 @@ import type { RangeReply } from '../../protocol/replies.ts';
 import type { RangeSender, SendOptions, SendResult } from './range-sender.ts';
 import { waitsForLocks } from '../../protocol/request-traits.ts';
 import type { Trace } from '../../../base/trace.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 /** How long a statement looks for a leader before it fails with `unavailable`. */
 export const FIND_LEADER_MS = 4000;
@@ -190,7 +191,11 @@ export class RangeRouter extends RangeDirectory {
       const isHinted = isApplying || this.noteFailure(descriptor, attempted);
       if (this.hasGivenUp(deadline)) throw this.#unavailable(descriptor, attempted);
       if (!isHinted) {
-        await this.#env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * tries));
+        await sessionWait(
+          options.cancellation,
+          'leader wait',
+          this.#env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * tries)),
+        );
       }
       askedMs = responsive.nowMs();
       const again =

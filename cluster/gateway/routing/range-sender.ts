@@ -116,14 +116,14 @@ export class RangeSender {
         unwrap === undefined
           ? this.#transport.call(to, MESSAGES.range, request, options)
           : this.#transport.call(to, MESSAGES.tracedRange, request, options).then(unwrap);
-      return called.then(onAnswer, onFailure);
+      return listed(called.then(onAnswer, onFailure), request, options);
     }
     const ending = waitsForLocks(request) ? new Cancellation() : undefined;
     const reply =
       unwrap === undefined
         ? this.#local.handle(request, ending)
         : thenMaybe(this.#handleTraced(request, ending), unwrap);
-    if (isPromise(reply)) return this.#bounded(reply, options, ending);
+    if (isPromise(reply)) return listed(this.#bounded(reply, options, ending), request, options);
     return { kind: 'reply', reply };
   }
 
@@ -203,6 +203,20 @@ export class RangeSender {
     if (to === this.self) void this.#local.handle(request, undefined);
     else this.#transport.cast(to, MESSAGES.range, request);
   }
+}
+
+/** Lets monitoring find the session of a request that may wait at its leader, but names no transaction. */
+function listed(
+  sent: Promise<SendResult>,
+  request: RangeRequest,
+  { cancellation }: SendOptions,
+): Promise<SendResult> {
+  if (cancellation === undefined || 'txnId' in request) return sent;
+  const open = (cancellation.openRequests ??= []);
+  const end = (): unknown => open.splice(open.indexOf(request), 1);
+  open.push(request);
+  sent.then(end, end);
+  return sent;
 }
 
 function idOf(request: RangeRequest): string | undefined {

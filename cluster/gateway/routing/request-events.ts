@@ -78,7 +78,7 @@ export function traceReply(
       durationMs: event.durationMs,
       node,
       rangeId,
-      detail: LEADER_DETAILS[event.name],
+      detail: detailOf(event),
     });
   }
   if (report !== undefined && report.droppedCount > 0)
@@ -86,6 +86,13 @@ export function traceReply(
   const detail = sent.name === 'prepare' || sent.name === 'commit' ? voteOf(reply) : undefined;
   if (detail !== undefined)
     trace.add({ name: 'vote', startMs: startMs + durationMs - travelMs, node, rangeId, detail });
+}
+
+function detailOf({ name, blockers }: LeaderEvent): string | undefined {
+  const names = (blockers ?? []).map(({ node, processId }) =>
+    typeof processId === 'number' ? `session ${processId}` : `a transaction of node ${node}`,
+  );
+  return names.length === 0 ? LEADER_DETAILS[name] : `blocked by ${[...new Set(names)].join(', ')}`;
 }
 
 function voteOf({ kind }: RangeReply): string | undefined {
@@ -128,6 +135,8 @@ function keysOf(request: Unrouted): readonly Key[] {
       return request.keys;
     case 'lock':
       return [...request.keys, ...request.alsoRead];
+    case 'reserve':
+      return request.claims.map(({ span }) => span.start);
     case 'tryLock':
       return request.locks.map(({ key }) => key);
     case 'scan':

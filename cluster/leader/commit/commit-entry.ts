@@ -99,7 +99,7 @@ export function proposeCommit(
       }
       const reply = answerApplied(replica, attemptId, result);
       job.asked.observer?.onApplied();
-      job.asked.observer?.watch('clock round', reply);
+      job.asked.observer?.watch({ name: 'clock round' }, reply);
       resolve(reply);
     };
     job.asked.observer?.onProposal(command);

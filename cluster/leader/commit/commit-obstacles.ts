@@ -102,5 +102,5 @@ function dueTo(
 }
 
 function waitForHolder({ replica, asked }: CommitJob, holder: PendingCommit): CommitWait {
-  return waitUntil(replica.waitForHolder(holder, asked.observer).then(() => undefined));
+  return waitUntil(replica.waitForHolder(holder, asked).then(() => undefined));
 }

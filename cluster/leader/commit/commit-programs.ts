@@ -97,14 +97,7 @@ async function waitForTurn(job: CommitJob, key: Key): Promise<RangeReply | undef
   // Register before waiting, because other programs can run between the grant and the moment when this function
   // resumes.
   leader.turns.set(commit.txnId, key);
-  const outcome = await waitInQueue(
-    replica,
-    leader,
-    wanted,
-    untilMs,
-    cancellation,
-    job.asked.observer,
-  );
+  const outcome = await waitInQueue(replica, leader, wanted, untilMs, cancellation, job.asked);
   if (outcome !== 'granted') leader.turns.delete(commit.txnId);
   if (outcome === 'timeout' && untilMs < deadlineMs) return job.queueTimeout;
   if (outcome !== 'granted') return refused('elsewhere');

@@ -60,6 +60,7 @@ import {
   refuseIfReserved,
   waitForReservations,
 } from '../reservations/reservation-waits.ts';
+import { leaderWait } from '../leader-waits.ts';
 
 /**
  * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
@@ -178,7 +179,8 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   if (!holds) return withBackdateHint(job, invalidReads(job, reads));
   const writes = mergeWrites(footprint.writes, changes);
   const leased = job.leader.keyLeases.whenFree(job.commit.stagedParts > 0 ? undefined : writes);
-  if (leased !== undefined) return waitUntil(leased);
+  if (leased !== undefined)
+    return waitUntil(leaderWait(job.leader, job.asked, 'sequence wait', leased));
   const reserved = refuseIfReserved(job, writes, footprint.stagedSpans);
   if (reserved !== undefined) return reserved;
   const queued = waitForReservations(job, writes);
@@ -237,7 +239,7 @@ function knownAttempt({
         kind: 'unavailable',
         reason: 'the prepare record of the transaction is still being replicated',
       };
-    return replica.waitForHolder(inFlight).then(() => replica.handle(asked, undefined));
+    return replica.waitForHolder(inFlight, asked).then(() => replica.handle(asked, undefined));
   }
   return undefined;
 }
@@ -417,7 +419,7 @@ export async function gather(job: CommitJob, ticket?: number): Promise<RangeRepl
       ticket === undefined
         ? job.leader.guard.gather(clock)
         : relays.whenGathered(txnNode(job.commit.txnId), ticket);
-    job.asked.observer?.watch('clock round', gathered);
+    job.asked.observer?.watch({ name: 'clock round' }, gathered);
     await gathered;
   } catch (error) {
     if (!(error instanceof KvError) || error.code !== 'unavailable') throw error;

@@ -43,7 +43,7 @@ async function waitAtLeader(job: CommitJob, key: Key): Promise<RangeReply | unde
   const limitMs = holdsLocks ? clock.monotonicMs() + OLDER_WAIT_MS : Infinity;
   const untilMs = Math.min(responsive.toMonotonicMs(job.deadlineMs), limitMs);
   const wanted = { key, txnId, strength: 'share' } as const;
-  const outcome = await waitInQueue(replica, leader, wanted, untilMs, cancellation, asked.observer);
+  const outcome = await waitInQueue(replica, leader, wanted, untilMs, cancellation, asked);
   if (outcome !== 'granted') return blocked('tableLock');
   leader.locks.releaseKeys(txnId, [key]);
   return undefined;

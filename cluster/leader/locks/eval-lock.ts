@@ -33,6 +33,7 @@ import type {
   CheckGrantRequest,
   LockGrant,
   LockRequest,
+  RangeRequest,
   ReleaseRequest,
   UnlockRequest,
 } from '../../protocol/requests.ts';
@@ -57,7 +58,7 @@ import type { LeaderState } from '../leader-state.ts';
 import { whenReleased } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
-import type { RequestObserver } from '../../protocol/bodies/traces.ts';
+import { leaderWait } from '../leader-waits.ts';
 
 /**
  * The reply to a request that was cancelled, or whose gateway has been silent for a while. If that gateway is back and
@@ -116,8 +117,10 @@ function lockOrWait(
   const answered = leader.earlyReplies.awaitedBy(request);
   if (answered !== undefined) {
     const released = Promise.all(answered.map(whenReleased));
-    request.observer?.watch('commit wait', released);
-    return released.then(() => replica.handle(request, cancellation));
+    const committing = (): TxnId[] => answered.flatMap(({ txnId }) => txnId ?? []);
+    return leaderWait(leader, request, 'commit wait', released, committing).then(() =>
+      replica.handle(request, cancellation),
+    );
   }
   for (const { tableId } of leader.locks.hasClaims ? request.fences : []) {
     const fence = replica.fences.keyOf(tableId);
@@ -133,7 +136,7 @@ function lockOrWait(
       wanted,
       deadlineOf(replica, request),
       cancellation,
-      request.observer,
+      request,
     );
     return waiting.then((outcome) => REFUSALS[outcome] ?? replica.handle(request, cancellation));
   }
@@ -265,15 +268,13 @@ function retryWhenDecided(
 ): Promise<RangeReply> | undefined {
   if (holder?.isPrepare !== true) return undefined;
   if (leader.deciding.has(holder.attemptId))
-    return replica
-      .waitForHolder(holder, request.observer)
-      .then(() => replica.handle(request, cancellation));
+    return replica.waitForHolder(holder, request).then(() => replica.handle(request, cancellation));
   const { responsive, scheduler } = replica.host.env;
   const leftMs = holder.sinceMs + DECIDED_WITHIN_MS - responsive.nowMs();
   if (leftMs <= 0) return undefined;
   const decided = new Promise<void>((resolve) => {
     const timer = scheduler.after(leftMs, resolve);
-    void replica.waitForHolder(holder, request.observer).then(() => {
+    void replica.waitForHolder(holder, request).then(() => {
       timer.cancel();
       resolve();
     });
@@ -294,14 +295,7 @@ async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
     const wanted = { key, txnId, strength };
     const wasHeld = leader.locks.holdsKey(key, txnId);
     job.hasCollided ||= leader.pending.writerOfKey(key, TS_MAX) === undefined;
-    const outcome = await waitInQueue(
-      replica,
-      leader,
-      wanted,
-      deadline,
-      job.cancellation,
-      request.observer,
-    );
+    const outcome = await waitInQueue(replica, leader, wanted, deadline, job.cancellation, request);
     if (outcome !== 'granted') return REFUSALS[outcome];
     if (leader.isClosed) return notLeader(replica);
     // A split may have ended this wait without granting the lock, or moved some remaining keys to the other half.
@@ -329,7 +323,7 @@ export function waitInQueue(
   { key, txnId, strength }: WantedLock,
   deadlineMs: number,
   cancellation: Cancellation | undefined,
-  observer: RequestObserver | undefined,
+  request: RangeRequest,
 ): Promise<'granted' | 'timeout' | 'cancelled'> {
   if (cancellation?.isCancelled === true) return Promise.resolve('cancelled');
   replica.host.env.counters.lockWaits++;
@@ -354,8 +348,7 @@ export function waitInQueue(
     // This wait may close a cycle that includes a reservation.
     leader.reservations.recheck();
   });
-  observer?.watch('lock wait', waiting);
-  return waiting;
+  return leaderWait(leader, request, 'lock wait', waiting, () => leader.locks.blockersOf(txnId));
 }
 
 /** Waits for pending writes to the locked keys, and then reads their newest values. Starts over after every wait. */
@@ -406,8 +399,12 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   // below it.
   const snapshot = isMoving ? now : request.readTs;
   if (!replica.admitSnapshot(leader, snapshot)) {
-    const raised = raiseCeiling(replica, leader, snapshot);
-    request.observer?.watch('ceiling wait', raised);
+    const raised = leaderWait(
+      leader,
+      request,
+      'ceiling wait',
+      raiseCeiling(replica, leader, snapshot),
+    );
     return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
   }
   if (leader.recentReads !== undefined) {
@@ -426,7 +423,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     for (const fence of replica.fences.spansOf(fences)) {
       const changing = leader.pending.writerOfSpan(fence, TS_MAX);
       if (changing !== undefined)
-        return replica.waitForHolder(changing, request.observer).then(() => readAgain(job));
+        return replica.waitForHolder(changing, request).then(() => readAgain(job));
     }
     const freezes = mvcc.freezeCount();
     const same = validateReads(job, reads, fences);
@@ -475,7 +472,7 @@ function readAfter(job: LockJob, holder: PendingCommit): MaybePromise<RangeReply
   const isLong = job.request.wait === 'nowait' && holder.isPrepare;
   if (isLong) return retryWhenDecided(job, holder) ?? refuseNowait(job);
   return job.replica
-    .waitForHolder(holder, job.request.observer)
+    .waitForHolder(holder, job.request)
     .then(() => readAgain({ ...job, hasWaited: true }));
 }
 
@@ -498,7 +495,10 @@ function readAgain(job: LockJob): MaybePromise<RangeReply> {
   const { replica, leader, request } = job;
   if (leader.isClosed || leader.isTransferring) return notLeader(replica);
   if (request.generation !== replica.state.descriptor.generation) return moved(replica);
-  if (!leader.isOpen) return leader.whenChanged().then(() => readAgain(job));
+  if (!leader.isOpen)
+    return leaderWait(leader, request, 'leader wait', leader.whenChanged()).then(() =>
+      readAgain(job),
+    );
   return readLocked(job);
 }
 

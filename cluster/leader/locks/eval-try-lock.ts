@@ -44,7 +44,7 @@ export function tryLock(
       // The client may already know that the holder has committed.
       const holder = isAwaited ? leader.pending.writerOfKey(lock.key, TS_MAX) : undefined;
       if (holder === undefined) return NOT_AVAILABLE;
-      return replica.waitForHolder(holder, request.observer).then(() => {
+      return replica.waitForHolder(holder, request).then(() => {
         return leader.isClosedToLateLocks(txnId)
           ? NOT_AVAILABLE
           : replica.handle(request, undefined);

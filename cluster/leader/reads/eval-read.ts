@@ -29,7 +29,8 @@ import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { ReadAt } from '../../replica/state-read.ts';
 import { ifStillReadable, keysAt, rowsAt } from '../../replica/state-read.ts';
-import type { RequestObserver } from '../../protocol/bodies/traces.ts';
+import type { RangeRequest } from '../../protocol/requests.ts';
+import { leaderWait } from '../leader-waits.ts';
 
 type Read = GetRequest | ScanRequest;
 
@@ -49,8 +50,8 @@ export function readRows(
   const blocked =
     ts === 0
       ? admitLatest(replica, leader, request)
-      : (admitAt(replica, leader, ts, request.observer) ??
-        waitFor(replica, writerOf(replica, leader, request, ts), request.observer));
+      : (admitAt(replica, leader, ts, request) ??
+        waitFor(replica, writerOf(replica, leader, request, ts), request));
   if (isPromise(blocked)) return blocked.then(() => replica.handle(request, cancellation));
   if (blocked !== undefined) return blocked;
 
@@ -104,8 +105,8 @@ export function revalidate(
   const reads = unsettledReads(replica, leader.pending, asked, indexedRows);
   const spans = [...reads, ...replica.fences.spansOf(fences)];
   const blocked =
-    admitAt(replica, leader, toTs, request.observer) ??
-    waitFor(replica, firstSpanWriter(leader, spans, toTs), request.observer);
+    admitAt(replica, leader, toTs, request) ??
+    waitFor(replica, firstSpanWriter(leader, spans, toTs), request);
   if (isPromise(blocked)) return blocked.then(() => replica.handle(request, cancellation));
   if (blocked !== undefined) return blocked;
   if (fromTs < replica.state.threshold) return { kind: 'tooOld' };
@@ -261,22 +262,21 @@ function admitAt(
   replica: Replica,
   leader: LeaderState,
   ts: Timestamp,
-  observer: RequestObserver | undefined,
+  request: RangeRequest,
 ): Blocked {
   replica.host.hlc.forward(ts);
   if (ts < replica.state.threshold) return { kind: 'tooOld' };
   if (replica.admitSnapshot(leader, ts)) return undefined;
   const raised = raiseCeiling(replica, leader, ts);
-  observer?.watch('ceiling wait', raised);
-  return raised;
+  return leaderWait(leader, request, 'ceiling wait', raised);
 }
 
 function waitFor(
   replica: Replica,
   writer: PendingCommit | undefined,
-  observer: RequestObserver | undefined,
+  request: RangeRequest,
 ): Blocked {
-  if (writer !== undefined && !isBroken('TXN-4')) return replica.waitForHolder(writer, observer);
+  if (writer !== undefined && !isBroken('TXN-4')) return replica.waitForHolder(writer, request);
   return undefined;
 }
 
@@ -300,14 +300,9 @@ function admitLatest(replica: Replica, leader: LeaderState, read: Read): Blocked
     return { kind: 'unavailable', reason: 'its leader has no valid lease' };
   }
   const { guard } = leader;
-  if (guard.blocks(read)) {
-    const unguarded = guard.whenUnguarded();
-    read.observer?.watch('commit wait', unguarded);
-    return unguarded;
-  }
+  if (guard.blocks(read)) return leaderWait(leader, read, 'commit wait', guard.whenUnguarded());
   const writer = writerOf(replica, leader, read, TS_MAX);
-  if (writer !== undefined && !isBroken('TXN-3'))
-    return replica.waitForHolder(writer, read.observer);
+  if (writer !== undefined && !isBroken('TXN-3')) return replica.waitForHolder(writer, read);
   if (read.kind === 'scan' || read.isNonTransactional !== true)
     guard.noteRead(read, replica.host.clock);
   return undefined;

@@ -22,6 +22,7 @@ import { moved } from '../replies.ts';
 import { claimFilterOf } from './claim-filter.ts';
 import type { Claim, ClaimedKeys } from './reservation-claims.ts';
 import { claimedKeys, hasKey } from './reservation-claims.ts';
+import { acquireClaim } from './reservation-waits.ts';
 
 type Read = GetRequest | ScanRequest;
 
@@ -42,8 +43,7 @@ export async function reserveAndRead(
   const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs };
   const { clock } = replica.host.env;
   const sinceMs = clock.monotonicMs();
-  const queued = reservations.acquire(claim, cancellation);
-  request.observer?.watch('reservation wait', queued);
+  const queued = acquireClaim(leader, request, claim, cancellation);
   if (queued !== undefined) await queued;
   const waitedMs = queued === undefined ? 0 : Math.max(1, Math.ceil(clock.monotonicMs() - sinceMs));
   const deciding = whenDecided(replica, leader, claim, request);
@@ -87,13 +87,13 @@ function whenDecided(
   replica: Replica,
   { pending }: LeaderState,
   claim: Claim,
-  { observer }: Read,
+  request: Read,
 ): Promise<unknown> | undefined {
   const writers = [...pending.values()].filter(({ isPrepare, keys }) => {
     return isPrepare && keys.some((key) => hasKey(claim, key));
   });
   if (writers.length === 0) return undefined;
-  return Promise.all(writers.map((holder) => replica.waitForHolder(holder, observer)));
+  return Promise.all(writers.map((holder) => replica.waitForHolder(holder, request)));
 }
 
 /** Returns the leader's clock if the spans have a write above `snapshot`, and otherwise `snapshot`. */

@@ -14,6 +14,7 @@ import type { LeaderState } from '../leader-state.ts';
 import { moved } from '../replies.ts';
 import { claimFilterOf } from './claim-filter.ts';
 import type { RankedClaim } from './claim-ranks.ts';
+import { acquireClaim } from './reservation-waits.ts';
 
 const CANCELLED: RangeReply = { kind: 'unavailable', reason: 'the reservation was canceled' };
 
@@ -23,7 +24,7 @@ export async function reserveFirmly(
   request: ReserveRequest,
   cancellation: Cancellation | undefined,
 ): Promise<RangeReply> {
-  const { txnId, claims, rank, timeoutMs, waitMaxMs, readTs, observer } = request;
+  const { txnId, claims, rank, timeoutMs, waitMaxMs, readTs } = request;
   const { reservations, pending } = leader;
   if (!claims.every(({ span }) => spanCovers(replica.state.descriptor, span)))
     return moved(replica);
@@ -33,9 +34,8 @@ export async function reserveFirmly(
   for (const wanted of claims) {
     const held = { txnId, wanted, timeoutMs, rank: request.isAhead ? 'preparing' : rank } as const;
     const claim = claimOf(replica, held, waitMaxMs > 0 ? waitMaxMs : Infinity);
-    const queued = reservations.acquire(claim, cancellation);
+    const queued = acquireClaim(leader, request, claim, cancellation);
     if (queued === undefined) continue;
-    observer?.watch('reservation wait', queued);
     await queued;
     hasWaited = true;
     if (cancellation?.isCancelled === true) return CANCELLED;
@@ -47,7 +47,7 @@ export async function reserveFirmly(
   reservations.raise(txnId, rank);
   const spans = claims.filter(({ mode }) => mode !== 'write').flatMap(spansOf);
   const writers = new Set(spans.flatMap((span) => pending.writersOf(span, TS_MAX)));
-  await Promise.all(Array.from(writers, (writer) => replica.waitForHolder(writer, observer)));
+  await Promise.all(Array.from(writers, (writer) => replica.waitForHolder(writer, request)));
   if (leader.isClosed) return replica.handle(request, cancellation);
   const { mvcc } = replica.host;
   const isChanged =

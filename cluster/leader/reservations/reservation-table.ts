@@ -115,6 +115,11 @@ export class ReservationTable {
     });
   }
 
+  blockersOf(claim: Claim): readonly TxnId[] {
+    const waiter = this.#queue.find((each) => each.claim === claim);
+    return waiter === undefined ? [] : blockersOf(waiter);
+  }
+
   wouldWait(claim: Claim): boolean {
     const now = this.#env.clock.monotonicMs();
     return this.#isBlocked(this.#waiterOf(claim, now), now);

@@ -4,7 +4,7 @@ import type { Span } from '../../../base/span.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { isConstraintLockKey } from '../../../base/kv/keyspace.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
-import type { LockRequest, RowLock, Write } from '../../protocol/requests.ts';
+import type { LockRequest, RangeRequest, RowLock, Write } from '../../protocol/requests.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { CommitJob, CommitWait } from '../commit/commit-job.ts';
@@ -13,6 +13,7 @@ import type { LeaderState } from '../leader-state.ts';
 import { refused } from '../replies.ts';
 import type { RankedClaim as Claim } from './claim-ranks.ts';
 import { claimedKeys } from './reservation-claims.ts';
+import { leaderWait } from '../leader-waits.ts';
 
 /** How long a lock request waits behind holders that make progress. */
 const LOCK_WAIT_MAX_MS = 10_000;
@@ -23,16 +24,32 @@ const TIMED_LOCK_WAIT_MAX_MS = 1500;
 /** How long a vote in a two-phase commit waits. Its prepare records may already block keys in other ranges. */
 const VOTE_WAIT_MAX_MS = 400;
 
+/** Like `ReservationTable.acquire`, for a request whose wait must be visible. */
+export function acquireClaim(
+  leader: LeaderState,
+  request: RangeRequest,
+  claim: Claim,
+  cancellation: Cancellation | undefined,
+): Promise<void> | undefined {
+  const { reservations } = leader;
+  const queued = reservations.acquire(claim, cancellation);
+  return (
+    queued &&
+    leaderWait(leader, request, 'reservation wait', queued, () => reservations.blockersOf(claim))
+  );
+}
+
 /**
  * Makes a request that locks rows in order to write them wait for their reservations, and then evaluates it again.
  * Returns undefined if it need not wait. NOWAIT and SKIP LOCKED never do.
  */
 export function lockAfterReservations(
   replica: Replica,
-  { reservations, locks }: LeaderState,
+  leader: LeaderState,
   request: LockRequest,
   cancellation: Cancellation | undefined,
 ): Promise<RangeReply> | undefined {
+  const { reservations, locks } = leader;
   if (reservations.isEmpty) return undefined;
   const { txnId, strength, wait, timeoutMs } = request;
   reservations.noteProgress(txnId);
@@ -47,8 +64,7 @@ export function lockAfterReservations(
     waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : LOCK_WAIT_MAX_MS,
     firmWaitMaxMs: timeoutMs > 0 ? timeoutMs : Infinity,
   });
-  const queued = reservations.acquire(claim, cancellation);
-  request.observer?.watch('reservation wait', queued);
+  const queued = acquireClaim(leader, request, claim, cancellation);
   return queued
     ?.then(() =>
       claim.refusal === undefined
@@ -111,9 +127,8 @@ export function waitForReservations(
     txnId: commit.txnId,
     waitMaxMs: commit.onePhase ? WRITE_WAIT_MAX_MS : VOTE_WAIT_MAX_MS,
   });
-  const queued = leader.reservations.acquire(claim, cancellation);
+  const queued = acquireClaim(leader, job.asked, claim, cancellation);
   if (queued === undefined) return undefined;
-  job.asked.observer?.watch('reservation wait', queued);
   job.claim = claim;
   // Latest reads must not wait for the holder. The commit guards its keys and gathers again after the wait.
   if (job.guarded !== undefined) leader.guard.leave(job.guarded);

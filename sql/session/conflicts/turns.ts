@@ -17,6 +17,8 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Key } from '../../../base/span.ts';
 import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
 import type { Settings } from '../settings/settings.ts';
+import { sessionWait } from '../../../base/waits.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
 
 /** The idle timeout of a session that has switched reservations off. */
 const IDLE_MS = 1000;
@@ -59,7 +61,12 @@ export class Turn implements IdleListener {
     const helper = shared.kv.begin({ txnMaxBytes, signal, group });
     group.isWaitingForTurn = true;
     try {
-      await helper.lock(keys, undefined, { strength: 'update', wait: 'block', timeoutMs });
+      const locking = helper.lock(keys, undefined, {
+        strength: 'update',
+        wait: 'block',
+        timeoutMs,
+      });
+      await sessionWait(cancellationOf(signal), 'turn wait', locking);
       signal.throwIfAborted();
       this.#helpers.push(helper);
     } catch (error) {

@@ -75,6 +75,8 @@ import { afterCall, beforeCall } from '../conflicts/rule-enforcement.ts';
 import { versionHooks } from '../versions/version-hooks.ts';
 import type { Collation } from '../../types/text/collation.ts';
 import { defaultCollationIn } from '../../catalog/roles/database-locale.ts';
+import { sessionWait } from '../../../base/waits.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -516,19 +518,18 @@ export class SessionEvalContext implements EvalContext {
     const delayMs = Math.min(Math.max(seconds * 1000, 0), SLEEP_MAX_MS);
     this.#hasSlept = recorder.isReplaying;
     if (this.#hasSlept) return;
-    yield* wait(
-      new Promise<void>((resolve, reject) => {
-        const onAbort = (): void => {
-          timer.cancel();
-          reject(signal.reason as Error);
-        };
-        const timer = this.#env.scheduler.after(delayMs, () => {
-          signal.removeEventListener('abort', onAbort);
-          resolve();
-        });
-        signal.addEventListener('abort', onAbort, { once: true });
-      }),
-    );
+    const slept = new Promise<void>((resolve, reject) => {
+      const onAbort = (): void => {
+        timer.cancel();
+        reject(signal.reason as Error);
+      };
+      const timer = this.#env.scheduler.after(delayMs, () => {
+        signal.removeEventListener('abort', onAbort);
+        resolve();
+      });
+      signal.addEventListener('abort', onAbort, { once: true });
+    });
+    yield* wait(sessionWait(cancellationOf(signal), 'sleep', slept));
     this.#hasSlept = true;
   }
 }

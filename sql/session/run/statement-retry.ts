@@ -20,7 +20,8 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { OutdatedDraws } from '../conflicts/draw-order.ts';
 import { noDraws } from '../conflicts/draws.ts';
 import { isFaultAbort } from '../../../base/kv/kv-errors.ts';
-import { untilAborted } from '../../../base/cancellation.ts';
+import { cancellationOf, untilAborted } from '../../../base/cancellation.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 type RetryContext = RewindableSession &
   Pick<
@@ -80,10 +81,9 @@ export class RetryUnit {
       return new Promise((resolve) => scheduler.defer(resolve));
     }
     const pauseMs = ++this.#faultRetries * FAULT_PAUSE_MS;
-    return untilAborted(
-      new Promise((resolve) => scheduler.after(pauseMs, resolve)),
-      this.#ctx.signal,
-    );
+    const { signal } = this.#ctx;
+    const paused = new Promise<void>((resolve) => scheduler.after(pauseMs, resolve));
+    return sessionWait(cancellationOf(signal), 'retry wait', untilAborted(paused, signal));
   }
 
   /** Rolls the session back to the start of the unit, so that the unit runs again in a new transaction. */

@@ -28,7 +28,8 @@ import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import { type Timestamp, minTimestamp } from '../../../base/timestamp.ts';
 import { must } from '../../../base/assert.ts';
-import type { Trace } from '../../../base/trace.ts';
+import { sessionWait } from '../../../base/waits.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
 
 /**
  * Resolves sequence names for the running statement. Fails with 42P01 for a missing relation, and 42809 for one that is
@@ -81,7 +82,7 @@ const TAKE_MAX = 1024;
 const LOOKUPS_MAX = 100;
 
 interface DrawingSession {
-  readonly tracer?: { readonly trace: Trace | undefined } | undefined;
+  readonly signal: AbortSignal;
   readonly shared: { readonly kv: Pick<KvClient, 'now'> };
   readonly block:
     | {
@@ -341,8 +342,7 @@ export class SequenceState implements SequenceHooks {
     const opening = isRemote && !hasSnapshot ? this.#openAhead(block.txn) : undefined;
     pool.taken = yield* this.#retryIfChanged(name, pool, () => {
       const taking = this.#ctx.allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count);
-      this.#ctx.tracer?.trace?.watch({ name: 'sequence wait' }, taking);
-      return taking;
+      return sessionWait(cancellationOf(this.#ctx.signal), 'sequence wait', taking);
     });
     if (opening !== undefined) yield* wait(opening);
     const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);

@@ -83,6 +83,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
       isWaitingForTurn: false,
       hasAdvisoryLocks: false,
       idleness: ctx.idleness,
+      processId: ctx.options.processId,
     };
   }
 

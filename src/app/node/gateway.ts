@@ -95,7 +95,8 @@ export function makeGateway(parts: GatewayParts): Gateway {
   const shortcuts = shortcutsWithout(settings.shortcutsOff);
   const sender = new RangeSender(env, self, {
     local: store,
-    handleTraced: (request, cancellation) => handleTraced(store, env.clock, request, cancellation),
+    handleTraced: (request, cancellation) =>
+      handleTraced({ store, clock: env.clock, transport }, request, cancellation),
     transport,
   });
   const router = makeRouter(parts, sender);

@@ -530,7 +530,12 @@ export abstract class KvNode {
     transport.register(MESSAGES.range, handle, mayDelay);
     transport.register(MESSAGES.tracedRange, (request, context) => {
       const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
-      return handleTraced(store, env.clock, request, cancellation, context.from);
+      return handleTraced(
+        { store, clock: env.clock, transport },
+        request,
+        cancellation,
+        context.from,
+      );
     });
     transport.onPeerChange((peer, isUp) => {
       if (!isUp) store.onPeerDown(peer);

@@ -264,6 +264,18 @@ export const ISOLATION = {
     intact: 'INSERT 0 1',
     broken: '40001',
   },
+  'TXN-46': {
+    violation: 'a writer waits for a reservation, and no view shows it',
+    play: onStage(async (stage) => {
+      await stage.sql(3, `ALTER TABLE t SET (concurrency_mode = 'reserving')`);
+      await stage.connect(3, 'BEGIN', read(1));
+      void (await stage.connect(2)).send(increment(1));
+      await stage.untilBlocked();
+      return stage.sql(1, 'SELECT wait_event FROM pg_stat_activity WHERE wait_event IS NOT NULL');
+    }),
+    intact: 'reservation',
+    broken: '',
+  },
   'TXN-42 replay': {
     violation: 'a number that was drawn after a missed lock wait commits after a later one',
     play: onStage(async (stage) => {

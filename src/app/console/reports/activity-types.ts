@@ -69,6 +69,8 @@ export interface SessionActivity {
   readonly ms: number;
   readonly transactionMs?: number | undefined;
   readonly application: string;
+  /** The `wait_event` of `pg_stat_activity`. */
+  readonly wait?: string | undefined;
   /** Set while the statement rewrites, indexes or copies tables online. */
   readonly progress?: StatementProgress | undefined;
   /** The start times of the statement and of the session, as `Signal.startedMs` expects them. */

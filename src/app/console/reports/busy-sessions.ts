@@ -24,7 +24,8 @@ function sessionsQuery(involved: readonly number[]): string {
   const isInvolved = `pid = ANY ('{${involved.join()}}'::int[])`;
   return `
     SELECT count(*) OVER (), pid, usename, rolname, datname, state, left(query, ${QUERY_READ_MAX}), application_name,
-      ${unixMs('clock_timestamp()')}, ${unixMs('query_start')}, ${unixMs('xact_start')}, ${unixMs('backend_start')}
+      ${unixMs('clock_timestamp()')}, ${unixMs('query_start')}, ${unixMs('xact_start')}, ${unixMs('backend_start')},
+      wait_event, array_to_string(pg_blocking_pids(pid), ' ')
     FROM pg_stat_activity LEFT JOIN pg_roles r ON r.oid = usesysid
     WHERE (state <> 'idle' OR ${isInvolved}) AND pid <> pg_backend_pid()
     ORDER BY ${isInvolved} DESC, least(xact_start, query_start) LIMIT ${SESSIONS_LISTED_MAX}`;
@@ -78,10 +79,12 @@ export async function busySessions(
 }
 
 function sessionOf(
-  [, id, user, role, database, state, query, application, now, queryStart, txnStart, start]: Row,
+  row: Row,
   holdersByWaiter: ReadonlyMap<number, readonly number[]>,
   progress: ReadonlyMap<number, StatementProgress>,
 ): BusySession {
+  const [, id, user, role, database, state, query, application, ...rest] = row;
+  const [now, queryStart, txnStart, start, wait, blockers] = rest;
   const pid = Number(id);
   const since = (ms: string | null | undefined): number => Math.max(0, Number(now) - Number(ms));
   return {
@@ -90,7 +93,9 @@ function sessionOf(
     user: user ?? '',
     role: role ?? user ?? '',
     database: database ?? '',
-    blockedBy: holdersByWaiter.get(pid)?.filter((holder) => holder !== pid) ?? [],
+    blockedBy:
+      holdersByWaiter.get(pid)?.filter((holder) => holder !== pid) ??
+      (blockers ?? '').split(' ').filter(Boolean).map(Number),
     activity:
       typeof state === 'string'
         ? {
@@ -99,6 +104,7 @@ function sessionOf(
             ms: since(queryStart),
             transactionMs: txnStart === null ? undefined : since(txnStart),
             application: application ?? '',
+            wait: wait ?? undefined,
             progress: progress.get(pid),
             queryStartedMs: Number(queryStart),
             sessionStartedMs: Number(start),

@@ -95,6 +95,7 @@ export function SessionList({ activity: { sessions, busyCount }, onSignal }: Pro
         { name: 'session', text: ({ pid }) => `${pid}` },
         { name: 'node', show: ({ node }) => node },
         { name: 'state', text: stateOf },
+        { name: 'wait', text: ({ activity }) => activity?.wait ?? '' },
         { name: 'time', amount: ({ activity }) => activity?.ms, format: formatMs },
         {
           name: 'transaction',

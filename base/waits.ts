@@ -1,0 +1,129 @@
+/**
+ * Every way in which a statement can wait, and the one function that performs a wait (TXN-46). `pg_stat_activity`,
+ * `pg_blocking_pids()`, traces, the console and the manual all take their waits from here.
+ *
+ * A round trip or a sync is not a wait, because it ends without the help of another transaction or a timer.
+ */
+import { isBroken } from './sim-hooks/mutant.ts';
+import type { Trace } from './trace.ts';
+
+interface WaitKind {
+  /** `wait_event_type` and `wait_event` in `pg_stat_activity`. */
+  readonly type: 'Lock' | 'IPC' | 'IO' | 'Timeout';
+  readonly event: string;
+  /** What the statement waits for. */
+  readonly awaited: string;
+}
+
+/** The keys are the names of trace events. Nodes send them to each other. */
+export const WAITS = {
+  'lock wait': {
+    type: 'Lock',
+    event: 'transactionid',
+    awaited:
+      'a row lock. As in PostgreSQL, later waiters show `tuple`, a table lock shows `relation`, and an advisory lock `advisory`',
+  },
+  'reservation wait': {
+    type: 'Lock',
+    event: 'reservation',
+    awaited:
+      'a transaction that has reserved the rows, or one that is writing rows which this one wants to reserve',
+  },
+  'turn wait': { type: 'Lock', event: 'turn', awaited: 'its turn in the mode `serial`' },
+  'commit wait': {
+    type: 'IPC',
+    event: 'commit',
+    awaited: 'a transaction that is committing changes to the rows',
+  },
+  'lock record wait': {
+    type: 'Lock',
+    event: 'advisory',
+    awaited: 'an advisory lock that was granted by an earlier leader',
+  },
+  'sequence wait': {
+    type: 'IPC',
+    event: 'sequence',
+    awaited: 'sequence numbers, or a node that is handing them out',
+  },
+  'leader wait': {
+    type: 'IPC',
+    event: 'leader',
+    awaited: 'a range that has no serving leader, as after a failure or during a split',
+  },
+  'ceiling wait': {
+    type: 'IPC',
+    event: 'ceiling',
+    awaited: 'a leader that raises its read ceiling',
+  },
+  'bulk wait': {
+    type: 'IO',
+    event: 'bulk write',
+    awaited: 'other large writes, or a replica that is behind',
+  },
+  'disk wait': { type: 'IO', event: 'disk space', awaited: 'free disk space at a replica' },
+  'retry wait': {
+    type: 'Timeout',
+    event: 'retry',
+    awaited: 'the end of the pause before another attempt',
+  },
+  sleep: { type: 'Timeout', event: 'PgSleep', awaited: 'the end of `pg_sleep()`' },
+} as const satisfies Record<string, WaitKind>;
+
+export type WaitName = keyof typeof WAITS;
+
+export interface Wait {
+  readonly name: WaitName;
+  /** Returns the ids of the transactions that block it now. */
+  readonly blockers?: (() => readonly string[]) | undefined;
+}
+
+/** A wait as one node reports it to another. */
+export interface ReportedWait {
+  readonly name: WaitName;
+  readonly blockers: readonly string[];
+}
+
+/** `waiter` is the id of a transaction, or of a read that carries none. */
+export interface RequestWait extends ReportedWait {
+  readonly waiter: string;
+}
+
+/** A session or a leader. */
+export interface WaitOwner<Each extends Wait = Wait> {
+  openWaits?: Set<Each> | undefined;
+}
+
+/** Lists the wait among those of its owner until `work` settles. A value that is no promise needs no wait. */
+export function performWait<Each extends Wait>(
+  owner: WaitOwner<Each>,
+  wait: Each,
+  work: unknown,
+  observer: { watch(wait: Wait, work: unknown): void } | undefined,
+): void {
+  if (!(work instanceof Promise) || isBroken('TXN-46')) return;
+  const waits = (owner.openWaits ??= new Set());
+  const end = (): unknown => waits.delete(wait);
+  waits.add(wait);
+  work.then(end, end);
+  observer?.watch(wait, work);
+}
+
+/** The cancellation of a session's statements. */
+export interface WaitingSession extends WaitOwner {
+  readonly meter?: { readonly trace?: Trace | undefined } | undefined;
+}
+
+/** Performs a wait at the gateway, and returns `work`. */
+export function sessionWait<Work>(
+  session: WaitingSession | undefined,
+  name: WaitName,
+  work: Work,
+  blockers?: Wait['blockers'],
+): Work {
+  if (session !== undefined) performWait(session, { name, blockers }, work, session.meter?.trace);
+  return work;
+}
+
+export function reportWait({ name, blockers }: Wait): ReportedWait {
+  return { name, blockers: blockers?.() ?? [] };
+}

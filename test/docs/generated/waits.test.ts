@@ -1,0 +1,30 @@
+/** Generates docs/reference/waits.md. */
+import { it } from 'vitest';
+import { WAITS } from '../../../base/waits.ts';
+import { expectPage, codeBlock, prose, table } from './page.ts';
+
+it('docs/reference/waits.md is up to date', async () => {
+  await expectPage('waits.md', {
+    title: 'Waits',
+    source: '`base/waits.ts`',
+    blocks: [
+      prose(`This query shows the waiting sessions of all nodes, and the sessions that block them. So does the console's
+        Activity tab. A [trace](../guide/tracing.md) shows each wait of a transaction, with the sessions that blocked it
+        when it began.`),
+      codeBlock(
+        'sql',
+        'SELECT pid, wait_event, pg_blocking_pids(pid), query FROM pg_stat_activity WHERE wait_event IS NOT NULL;',
+      ),
+      table(
+        ['trace event', '`wait_event_type`', '`wait_event`', 'the statement waits for'],
+        Object.entries(WAITS).map(([name, { type, event, awaited }]) => [
+          ...[name, type, event].map((each) => `\`${each}\``),
+          awaited,
+        ]),
+      ),
+      prose(`Only \`commit\` and the waits of type \`Lock\` have a blocking session. A statement that waits for its own
+        client shows \`ClientRead\` or \`ClientWrite\`. Round trips and syncs appear only in a trace. The page on
+        [transactions](transactions.md) says when locks, reservations and turns end.`),
+    ],
+  });
+});

@@ -1,0 +1,50 @@
+/** Tests that a wait appears with its name and its blocker, in the views and in the trace (TXN-46). */
+import { expect, it } from 'vitest';
+import { Stage, increment, read } from './mutants/stage.ts';
+
+const WAITING = `SELECT pid, wait_event_type, wait_event, pg_blocking_pids(pid) FROM pg_stat_activity
+  WHERE wait_event IS NOT NULL`;
+
+async function start(mode: string) {
+  const stage = await Stage.start(3);
+  await stage.sql(3, `ALTER TABLE t SET (concurrency_mode = '${mode}')`);
+  const holder = await stage.connect(3);
+  const waiter = await stage.connect(2, 'SET transaction_trace = on');
+  const holderPid = await holder.run('SELECT pg_backend_pid()');
+  return {
+    stage,
+    holder,
+    waiter,
+    holderPid,
+    waiterPid: await waiter.run('SELECT pg_backend_pid()'),
+  };
+}
+
+it.each([
+  ['transactionid', 'lock wait', 'locking', increment(1), [increment(1)]],
+  ['reservation', 'reservation wait', 'reserving', read(1), ['BEGIN', read(1), 'COMMIT']],
+  ['reservation', 'reservation wait', 'reserving', read(101), [increment(101)]],
+  ['turn', 'lock wait', 'serial', read(1), [increment(2)]],
+])('shows %s and %s in the mode %s, behind %s', async (event, traced, mode, held, texts) => {
+  const { stage, holder, waiter, holderPid, waiterPid } = await start(mode);
+  await holder.run('BEGIN', held);
+  const waiting = waiter.send(...texts);
+  await stage.untilBlocked();
+  expect(await stage.sql(1, WAITING)).toBe(`${waiterPid} Lock ${event} {${holderPid}}`);
+  await holder.run('COMMIT');
+  await stage.finish(waiting);
+  expect(await stage.sql(1, WAITING)).toBe('');
+  const detail = await waiter.run(`SELECT detail FROM quorate_trace WHERE event = '${traced}'`);
+  expect(detail).toBe(`blocked by session ${holderPid}`);
+});
+
+it('shows a plain read that waits for a commit', async () => {
+  const { stage, holder, waiter, holderPid, waiterPid } = await start('locking');
+  await holder.run('BEGIN', increment(1), increment(101));
+  stage.holdLinks([3], [2]);
+  void holder.send('COMMIT');
+  await stage.world.run(20);
+  void waiter.send(read(1));
+  await stage.world.run(20);
+  expect(await stage.sql(1, WAITING)).toBe(`${waiterPid} IPC commit {${holderPid}}`);
+});
