@@ -387,7 +387,7 @@ export class ReadSet {
         filter,
         statement: isKnown ? statement : undefined,
         isByLock: by === 'lock',
-        isFailedCheck: by === 'check',
+        isFailedCheck: isKnown && by === 'check',
       };
     });
   }

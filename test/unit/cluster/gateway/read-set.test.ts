@@ -20,6 +20,14 @@ describe('the read set', () => {
     expect(spans.some((span) => spanContains(span, keyOf(1001)))).toBe(false);
   });
 
+  it('does not report a failed existence check that a merge has joined with a read', () => {
+    const reads = new ReadSet();
+    reads.addExistenceChecks([keyOf(1, 2)], [undefined]);
+    reads.addSpan({ start: keyOf(1, 2), end: keyAfter(keyOf(1, 2)) });
+    for (let n = 0; n < 6000; n++) reads.addPoint(keyOf(n));
+    expect(reads.attributed().filter(({ isFailedCheck }) => isFailedCheck)).toEqual([]);
+  });
+
   it('covers every key that was read with a bounded number of spans', () => {
     const reads = new ReadSet();
     for (let n = 0; n < 12_000; n++) reads.addPoint(keyOf((n * 7919) % 12_000));
