@@ -5,7 +5,7 @@
  * `getSync` blocks the event loop for a few microseconds if the block is cached, and for one disk read if it is not. On
  * the hot path that is cheaper than a trip through the thread pool.
  *
- * Memory use is two write buffers, the block cache, and about 1 MiB for each open cursor. Nothing is retried: after one
+ * Memory use is two write buffers, the block cache, and about 1 MiB for each open cursor. No write is retried: after one
  * failed write LevelDB rejects all later writes, and the MVCC store above fails too.
  */
 import { asBuffer } from '../../base/bytes.ts';
@@ -22,6 +22,17 @@ import type {
 } from './engine.ts';
 import { EngineError } from './engine.ts';
 
+/**
+ * Waits out a shortage of file descriptors. A read by key is repeated, because LevelDB does not remember its failure.
+ * Batches, compactions and cursors cannot be repeated, so they wait before they begin.
+ */
+interface ShortageWaits {
+  isShortage(error: unknown): boolean;
+  despiteShortage<T>(call: () => Promise<T>): Promise<T>;
+  despiteShortageSync<T>(call: () => T): T;
+  whenFilesCanOpen(): Promise<void>;
+}
+
 export interface LevelEngineOptions {
   /** Size of LevelDB's cache of uncompressed blocks. */
   readonly cacheBytes: number;
@@ -34,8 +45,7 @@ export interface LevelEngineOptions {
    */
   readonly fileBytesMax: number;
   readonly openFilesMax: number;
-  /** Delays a batch or compaction, which may make LevelDB open files. It does not recover if that fails. */
-  readonly beforeWrite?: () => Promise<void>;
+  readonly shortages?: ShortageWaits;
   /** Called after each synced batch, for platforms on which LevelDB's own sync does not flush the drive's cache. */
   readonly afterSync?: (() => Promise<void>) | undefined;
 }
@@ -51,6 +61,10 @@ export const LEVEL_ENGINE_DEFAULTS: LevelEngineOptions = {
 const READ_AHEAD_SHORT_BYTES = 32 << 10;
 const READ_AHEAD_LONG_BYTES = 512 << 10;
 const SHORT_ENTRIES = 128;
+
+const LEVELS = 7;
+/** The table cache has 16 shards, so it begins to evict before it is full. */
+const CACHED_FRACTION = 1 / 2;
 
 /** A key that sorts after every span in use. */
 const AFTER_ALL_KEYS = Buffer.from([255, 255, 255, 255]);
@@ -69,6 +83,8 @@ export class LevelEngine implements Engine {
   readonly #options: LevelEngineOptions;
   /** Created in `open`, because the library's constructor starts opening the database immediately. */
   #opened: Level | undefined;
+  /** True once the table cache may lack a table. */
+  #mayOpenTables = false;
 
   constructor(directory: string, options: LevelEngineOptions = LEVEL_ENGINE_DEFAULTS) {
     this.#directory = directory;
@@ -95,6 +111,7 @@ export class LevelEngine implements Engine {
     try {
       await this.#opened.open();
       await this.#openTables();
+      this.#countTables();
     } catch (error) {
       if (codeOf(error) !== 'engine_locked') fail(error);
       const message = `another process has ${this.#directory} open`;
@@ -102,10 +119,14 @@ export class LevelEngine implements Engine {
     }
   }
 
-  /**
-   * Fills LevelDB's table cache, so that reads need no file descriptor. LevelDB adds the tables that it writes later.
-   * Repeating a failed read is no alternative: `getSync` cannot wait, and a cursor reports a skipped table only at its end.
-   */
+  #countTables(): void {
+    let count = 0;
+    for (let level = 0; level < LEVELS; level++)
+      count += Number(this.#level.getProperty(`leveldb.num-files-at-level${level}`));
+    this.#mayOpenTables ||= count > this.#options.openFilesMax * CACHED_FRACTION;
+  }
+
+  /** Fills LevelDB's table cache, so that reads need no file descriptor. LevelDB adds the tables that it writes later. */
   async #openTables(): Promise<void> {
     const keys = lastKeysIn(this.#level.getProperty('leveldb.sstables'));
     // A size estimate opens the tables that contain its bounds, and reads only their indexes.
@@ -121,24 +142,37 @@ export class LevelEngine implements Engine {
     try {
       return this.#level.getSync(Buffer.from(key, 'latin1'));
     } catch (error) {
+      return this.#getAgain(key, error);
+    }
+  }
+
+  #getAgain(key: string, failure: unknown): Buffer | undefined {
+    const { shortages } = this.#options;
+    if (shortages?.isShortage(failure) !== true) return fail(failure);
+    try {
+      return shortages.despiteShortageSync(() => this.#level.getSync(Buffer.from(key, 'latin1')));
+    } catch (error) {
       return fail(error);
     }
   }
 
   async getMany(keys: readonly string[]): Promise<readonly (Buffer | undefined)[]> {
-    return this.#level.getMany(keys.map((key) => Buffer.from(key, 'latin1'))).catch(fail);
+    const read = (): Promise<(Buffer | undefined)[]> =>
+      this.#level.getMany(keys.map((key) => Buffer.from(key, 'latin1')));
+    return (this.#options.shortages?.despiteShortage(read) ?? read()).catch(fail);
   }
 
   async batch(writes: readonly EngineWrite[], options: BatchOptions): Promise<void> {
     // A chained batch takes a fifth of the event-loop time of a batch that is passed as an array of objects.
     try {
       const batch = this.#level.batch();
+      this.#countTables();
       for (const { key, value } of writes) {
         const bytes = Buffer.from(key, 'latin1');
         if (value === undefined) batch.del(bytes);
         else batch.put(bytes, asBuffer(value));
       }
-      await this.#options.beforeWrite?.();
+      await this.#options.shortages?.whenFilesCanOpen();
       await batch.write({ sync: options.sync });
       if (options.sync) await this.#options.afterSync?.();
     } catch (error) {
@@ -170,6 +204,7 @@ export class LevelEngine implements Engine {
           ...(snapshot instanceof LevelEngineSnapshot ? { snapshot: snapshot.level } : {}),
         }),
         { limit, readAheadBytes },
+        this.#mayOpenTables ? this.#options.shortages : undefined,
       );
     } catch (error) {
       return fail(error);
@@ -183,7 +218,7 @@ export class LevelEngine implements Engine {
 
   async compact(start: string, end: string): Promise<void> {
     const from = Buffer.from(start, 'latin1');
-    await this.#options.beforeWrite?.();
+    await this.#options.shortages?.whenFilesCanOpen();
     await this.#level.compactRange(from, Buffer.from(end, 'latin1')).catch(fail);
   }
 }
@@ -211,6 +246,7 @@ class LevelCursor implements EngineCursor {
   #left: number;
   /** The library ends a batch early once it exceeds this size. */
   readonly #readAheadBytes: number;
+  readonly #shortages: ShortageWaits | undefined;
   #hasBegun = false;
   /** True once the iterator has reached its end without reporting an error. */
   #hasEnded = false;
@@ -218,7 +254,9 @@ class LevelCursor implements EngineCursor {
   constructor(
     source: LevelCursorSource,
     options: { readonly limit: number; readonly readAheadBytes: number },
+    shortages: ShortageWaits | undefined,
   ) {
+    this.#shortages = shortages;
     this.#source = source;
     this.#left = options.limit;
     this.#readAheadBytes = options.readAheadBytes;
@@ -227,6 +265,7 @@ class LevelCursor implements EngineCursor {
   async nextBatch(count: number): Promise<readonly EngineEntry[]> {
     if (this.#hasEnded) return [];
     this.#hasBegun = true;
+    if (this.#shortages !== undefined) await this.#shortages.whenFilesCanOpen();
     const size = count < this.#left ? count : this.#left + 1;
     const entries = await this.#source.nextv(size).catch(fail);
     this.#left -= entries.length;

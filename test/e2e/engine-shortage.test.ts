@@ -5,7 +5,11 @@ import os from 'node:os';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
-import { MAIN } from '../support/process-cluster.ts';
+import { WireClient } from '../../src/app/client/wire-client.ts';
+import { must } from '../../base/assert.ts';
+import { Command, nodesIn, statusOf } from '../support/command.ts';
+import { freePorts } from '../support/free-ports.ts';
+import { MAIN, until } from '../support/process-cluster.ts';
 
 const BUILD = new URL('../..', pathToFileURL(MAIN)).href;
 const PROGRAM = String.raw`
@@ -41,7 +45,9 @@ const PROGRAM = String.raw`
   console.log(JSON.stringify({ reads, isRestartable, recovered: await count() }));
 `;
 
-it.skipIf(spawnSync('prlimit').error !== undefined)(
+const LACKS_PRLIMIT = spawnSync('prlimit').error !== undefined;
+
+it.skipIf(LACKS_PRLIMIT)(
   'reads need no descriptor, and a failed compaction loses nothing',
   () => {
     const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-shortage-'));
@@ -51,3 +57,107 @@ it.skipIf(spawnSync('prlimit').error !== undefined)(
     expect(JSON.parse(output)).toEqual({ reads: ['v', 'v', 6], isRestartable: true, recovered: 7 });
   },
 );
+
+/** The table cache holds 64 of the 150 tables. Each shortage ends when a read has begun to wait. */
+const UNCACHED_READS = String.raw`
+  import fs from 'node:fs';
+  import { SHORTAGE_WAITS } from '${BUILD}base/env/node/shortage.js';
+  import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '${BUILD}storage/engine/level-engine.js';
+  import { readEntries } from '${BUILD}storage/engine/read-entries.js';
+
+  const taken = [];
+  const free = () => taken.splice(0).forEach((fd) => fs.closeSync(fd));
+  const afterFailure = (call) => () => {
+    try { return call(); } finally { free(); }
+  };
+  const shortages = {
+    ...SHORTAGE_WAITS,
+    despiteShortage: (call) => SHORTAGE_WAITS.despiteShortage(() => call().finally(free)),
+    despiteShortageSync: (call) => SHORTAGE_WAITS.despiteShortageSync(afterFailure(call)),
+    whenFilesCanOpen: afterFailure(SHORTAGE_WAITS.whenFilesCanOpen),
+  };
+  const engine = new LevelEngine(process.argv[1], { ...LEVEL_ENGINE_DEFAULTS, openFilesMax: 74, shortages });
+  await engine.open();
+  const keys = Array.from({ length: 150 }, (_, i) => String(100 + i));
+  for (const key of keys) {
+    await engine.batch([{ key, value: Buffer.from('v') }], { sync: false });
+    await engine.compact(key, key);
+  }
+  const reads = [
+    () => keys.map((key) => engine.getSync(key)),
+    () => engine.getMany(keys),
+    () => readEntries(engine.iterate('0', '9')),
+  ];
+  for (const read of reads) {
+    try {
+      for (;;) taken.push(fs.openSync('/dev/null'));
+    } catch {}
+    fs.writeSync(1, (await read()).filter(Boolean).length + ' ' + taken.length + ';');
+  }
+`;
+
+it.skipIf(LACKS_PRLIMIT)('reads that must open a table wait for a descriptor', () => {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-shortage-'));
+  onTestFinished(() => fs.rmSync(dir, { recursive: true }));
+  const command = [process.execPath, '--input-type=module', '--eval', UNCACHED_READS, dir];
+  const output = execFileSync('prlimit', ['--nofile=64:64', ...command], { encoding: 'utf8' });
+  expect(output).toBe('150 0;150 0;150 0;');
+});
+
+/** Loaded into a node. On SIGUSR2, LevelDB compacts while the process has no free descriptor. */
+const COMPACT_ON_SIGNAL = String.raw`
+  const fs = require('node:fs');
+  const { ClassicLevel } = require('node:module').createRequire(${JSON.stringify(MAIN)})('classic-level');
+  const open = ClassicLevel.prototype._open;
+  ClassicLevel.prototype._open = function (options) {
+    if (this.location.endsWith('state')) process.on('SIGUSR2', async () => {
+      const compact = () => this.compactRange(Buffer.of(0), Buffer.of(255, 255));
+      const taken = [];
+      try {
+        for (;;) taken.push(fs.openSync('/dev/null'));
+      } catch {}
+      await compact();
+      for (const fd of taken) fs.closeSync(fd);
+      fs.writeFileSync(__filename + '.done', '');
+    });
+    return open.call(this, options);
+  };
+`;
+
+it.skipIf(LACKS_PRLIMIT)('the supervisor restarts a node after a failed compaction, with all data', async () => {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-shortage-'));
+  const [hook, data] = [path.join(dir, 'hook.cjs'), path.join(dir, 'data')];
+  fs.writeFileSync(hook, COMPACT_ON_SIGNAL);
+  const [port = 0] = await freePorts(3);
+  const flags = `--sql-port ${port} --http-port ${port + 1} --peer-port ${port + 2} --nodes-per-host 1 --memory 512MiB --restart-after 1`;
+  const prefix = ['env', `NODE_OPTIONS=--require ${hook}`, 'prlimit', '--nofile=1024:1024'];
+  const start = new Command(['start', '--data', data, ...flags.split(' ')], prefix);
+  onTestFinished(async () => {
+    start.child.kill('SIGINT');
+    await start.exit;
+    fs.rmSync(dir, { recursive: true });
+  });
+  const pid = (): number => must(nodesIn(data)[0]).pid;
+  const connectAfter = async (line: string): Promise<WireClient> => {
+    const host = '127.0.0.1';
+    const isReady = async () => start.output.includes(line) && (await statusOf({ host, httpPort: port + 1 }))?.isReady;
+    await until(line, isReady, () => start.output);
+    const client = await WireClient.connect({ host, port, user: 'u', database: 'quorate' });
+    onTestFinished(() => client.close());
+    return client;
+  };
+  await (await connectAfter('Ctrl-C')).query('CREATE TABLE t (id int PRIMARY KEY, v text)');
+  // Recovery turns LevelDB's log into a table, which gives the compaction work to do.
+  process.kill(pid(), 'SIGKILL');
+  const client = await connectAfter('ended: SIGKILL');
+  process.kill(pid(), 'SIGUSR2');
+  await until('the compaction', () => fs.existsSync(`${hook}.done`));
+  let count = 0;
+  const fillMemtable = async (): Promise<void> => {
+    for (; count < 500; count++) await client.query(`INSERT INTO t VALUES (${count}, repeat('x', 200000))`);
+  };
+  await expect(fillMemtable()).rejects.toBeInstanceOf(Error);
+  const after = await connectAfter('ended: exit code 4');
+  const [result] = await after.query(`SELECT sum(length(v)) FROM t WHERE id < ${count}`);
+  expect(result?.rows).toEqual([[String(count * 200_000)]]);
+});

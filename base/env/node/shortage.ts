@@ -9,6 +9,7 @@ const WRITING_CALLS: readonly unknown[] = ['write', 'fsync', 'fdatasync', 'close
 /** LevelDB reports only the text of an error. A write or a sync cannot fail with these. */
 const NO_DESCRIPTOR = /Too many open files|No file descriptors available/;
 const RETRY_MS = 100;
+const BLOCK_MAX_MS = 10_000;
 /** LevelDB may open a log, a table to write, a table to read and its directory at once. */
 const PROBED_DESCRIPTORS = 4;
 
@@ -32,8 +33,23 @@ export async function despiteShortage<T>(call: () => Promise<T> | T): Promise<T>
   }
 }
 
+/**
+ * Like `despiteShortage`, but blocks the thread. It gives up after `BLOCK_MAX_MS`, because a blocked process frees none
+ * of its own descriptors.
+ */
+function despiteShortageSync<T>(call: () => T): T {
+  for (let waitedMs = 0; ; waitedMs += RETRY_MS) {
+    try {
+      return call();
+    } catch (error) {
+      if (!isShortage(error) || waitedMs >= BLOCK_MAX_MS) throw error;
+    }
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
+  }
+}
+
 /** Resolves once the process can open a few files. For a library that cannot recover from a failed open. */
-export function whenFilesCanOpen(): Promise<void> {
+function whenFilesCanOpen(): Promise<void> {
   return despiteShortage(() => {
     const opened: number[] = [];
     try {
@@ -46,6 +62,13 @@ export function whenFilesCanOpen(): Promise<void> {
     }
   });
 }
+
+export const SHORTAGE_WAITS = {
+  isShortage,
+  despiteShortage,
+  despiteShortageSync,
+  whenFilesCanOpen,
+};
 
 /** Returns a function that takes a measurement, or returns the previous one during a shortage. */
 export function lastKnown<T>(measure: () => T): () => T {

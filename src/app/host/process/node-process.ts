@@ -97,7 +97,7 @@ import { makeReplay } from './replay-process.ts';
 import { SavedMembership } from './saved-membership.ts';
 import type { ServiceNotifier } from './service-notifier.ts';
 import { ResponsiveClock } from '../../../../base/responsive-clock.ts';
-import { isShortage, whenFilesCanOpen } from '../../../../base/env/node/shortage.ts';
+import { SHORTAGE_WAITS, isShortage } from '../../../../base/env/node/shortage.ts';
 import { descriptors } from '../../../../base/env/node/descriptors.ts';
 import { PROCESS_CACHES } from '../../../../base/cache/process-cache.ts';
 
@@ -340,7 +340,7 @@ async function openNode(
     ...LEVEL_ENGINE_DEFAULTS,
     cacheBytes: blockCacheBytes,
     ...engineSizesOn(diskSpaceOf(dir), { ...LEVEL_ENGINE_DEFAULTS, writeBufferBytes }),
-    beforeWrite: whenFilesCanOpen,
+    shortages: SHORTAGE_WAITS,
     afterSync: driveCacheFlush(stateDir),
   });
   const usage = watchProcess(dir);
