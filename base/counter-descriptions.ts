@@ -185,7 +185,7 @@ export const COUNTER_DESCRIPTIONS = {
     etcdWatchEvents: 'Events sent to watches.',
   },
   Storage: {
-    stateStallMs: 'Time for which the current write to the storage engine has been waiting.',
+    stateStallMs: 'Time for which a read or write of the storage engine has been waiting.',
     memoryTableBytes:
       'Size of the memtables, which hold the changes that are not yet in a checkpoint.',
     diskUsedBytes: 'Size of the Raft log, the stored rows and the scratch files of this node.',

@@ -387,6 +387,14 @@ export const MESSAGES = {
 
   /* ---------- disk space ---------- */
 
+  diskHung: cast<null>({
+    name: 'disk.hung',
+    since: 7,
+    isUnanswered: true,
+    route: 'node to all',
+    purpose:
+      'Report that the storage engine does not respond, so that the sender is offered no leadership.',
+  }),
   diskRoom: cast<SpaceReport>({
     name: 'disk.room',
     route: 'node to all',

@@ -319,7 +319,7 @@ export class Store {
     const { role, wakes } = REQUEST_TRAITS[request.kind];
     const { mvcc } = this.#ports;
     // Backpressure: while the active memtable is over its limit, writes wait for a checkpoint to replace it.
-    if (role === 'commit' && mvcc.isFull()) {
+    if (role === 'commit' && mvcc.isFull() && group.raft.isLeader) {
       this.#ports.env.counters.memtableWaits++;
       return mvcc.whenNotFull().then(() => this.#evaluate(request, cancellation, from));
     }

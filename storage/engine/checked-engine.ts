@@ -56,6 +56,10 @@ export interface CheckedEngineOptions {
   readonly scheduleRepair?: (key: string) => boolean;
 }
 
+interface PendingCalls {
+  count: number;
+}
+
 export class CheckedEngine implements Engine {
   readonly #engine: Engine;
   readonly #mark: StateMark;
@@ -64,6 +68,8 @@ export class CheckedEngine implements Engine {
   /** Number of batches written in the lifetime of the database. */
   #batches = 0;
   #isWriting = false;
+  #watched: PendingCalls = { count: 0 };
+  #newer: PendingCalls = { count: 0 };
 
   constructor(engine: Engine, { disk, onDamage, scheduleRepair }: CheckedEngineOptions) {
     this.#engine = engine;
@@ -72,9 +78,18 @@ export class CheckedEngine implements Engine {
     this.#canRepair = scheduleRepair;
   }
 
-  /** A number that identifies the batch in progress, or undefined if there is none. */
-  get pendingWrite(): number | undefined {
-    return this.#isWriting ? this.#batches : undefined;
+  /**
+   * Returns an object that stays the same until all reads and batches that were pending at its first return have ended.
+   * Returns undefined if none is pending.
+   */
+  watchCalls(): object | undefined {
+    if (this.#watched.count === 0) [this.#watched, this.#newer] = [this.#newer, { count: 0 }];
+    return this.#watched.count === 0 ? undefined : this.#watched;
+  }
+
+  #beginCall(): PendingCalls {
+    this.#newer.count++;
+    return this.#newer;
   }
 
   get format(): StoredFormat {
@@ -117,11 +132,14 @@ export class CheckedEngine implements Engine {
   }
 
   async getMany(keys: readonly string[]): Promise<readonly (Buffer | undefined)[]> {
+    const calls = this.#beginCall();
     try {
       const values = await this.#engine.getMany(keys);
       return values.map((value, index) => this.#verifyIfPresent(keys[index] ?? '', value));
     } catch (error) {
       return this.#failed(error);
+    } finally {
+      calls.count--;
     }
   }
 
@@ -132,6 +150,7 @@ export class CheckedEngine implements Engine {
     const sealed = sealAll(writes);
     sealed.push({ key: markKey(number), value: NO_VALUE });
     sealed.push({ key: markKey(number - 1), value: undefined });
+    const calls = this.#beginCall();
     try {
       await this.#engine.batch(sealed, options);
       if (options.isReliedOn === true) await this.#mark.setBatches(number);
@@ -139,6 +158,8 @@ export class CheckedEngine implements Engine {
       // No batch may follow a failed one, so the node must stop even if the caller handles the error.
       if (error instanceof DiskError) this.#onDamage(error);
       this.#failed(error);
+    } finally {
+      calls.count--;
     }
     this.#batches = number;
     this.#isWriting = false;
@@ -152,11 +173,14 @@ export class CheckedEngine implements Engine {
     const cursor = this.#engine.iterate(start, end, options);
     return {
       nextBatch: async (count) => {
+        const calls = this.#beginCall();
         try {
           const entries = await cursor.nextBatch(count);
           return entries.map(([key, value]): EngineEntry => [key, this.#verify(key, value)]);
         } catch (error) {
           return this.#failed(error);
+        } finally {
+          calls.count--;
         }
       },
       close: () => cursor.close().catch((error: unknown) => this.#failed(error)),

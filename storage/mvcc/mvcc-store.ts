@@ -180,7 +180,7 @@ export class MvccStore implements Mvcc {
   /** True once `onCheckpointNeeded` has been called for the active memtable. */
   #isCheckpointRequested = false;
   #damageHandler: ((span: Span) => boolean) | undefined;
-  #waiters: { resolve: () => void; reject: (error: unknown) => void }[] = [];
+  #waiters: { resolve: () => void; reject: (error: unknown) => void; isWakeable: boolean }[] = [];
 
   /** Opens the store. The engine must already be open, and the store takes ownership of it. */
   static async open(
@@ -418,12 +418,18 @@ export class MvccStore implements Mvcc {
   }
 
   whenNotFull(): Promise<void> {
-    return this.isFull() ? this.#whenSpaceIsFreed() : Promise.resolve();
+    return this.isFull() ? this.#whenSpaceIsFreed(true) : Promise.resolve();
   }
 
-  #whenSpaceIsFreed(): Promise<void> {
+  /** Ends the waits of `whenNotFull` early. */
+  wakeWaiters(): void {
+    for (const { resolve, isWakeable } of this.#waiters) if (isWakeable) resolve();
+    this.#waiters = this.#waiters.filter(({ isWakeable }) => !isWakeable);
+  }
+
+  #whenSpaceIsFreed(isWakeable = false): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#waiters.push({ resolve, reject });
+      this.#waiters.push({ resolve, reject, isWakeable });
     });
   }
 

@@ -3,6 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { diagnose } from '../../src/app/admin/diagnose.ts';
 import type { NodeStatus } from '../../src/app/admin/status.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
@@ -11,10 +12,11 @@ const HANG_MS = 60_000;
 const UPDATE = 'UPDATE t SET n = n + 1';
 
 /** Node 1 is the preferred leader of the table, and the client uses node 2. */
-async function start() {
+async function start(settings: Partial<NodeSettings> = {}) {
   const world = new SimWorld(Number(process.env.SIM_SEED ?? 1));
   const cluster = new EmbeddedCluster(world, {
     size: 3,
+    settings,
   });
   await cluster.start();
   const client = await world.settle(SimClient.connect(world, cluster, 2));
@@ -90,4 +92,85 @@ it('doctor reports a write to the storage engine that does not return', async ()
   expect(findings()).not.toContain('hung-disk');
   await world.run(30_000);
   expect(findings()).toContain('hung-disk');
+});
+
+/** Holds back the batches or the reads of some engines. Returns the function that ends the hang. */
+function hangEngines(
+  cluster: EmbeddedCluster,
+  ids: number[],
+  call: 'batch' | 'iterate',
+): () => void {
+  let end: (() => void) | undefined;
+  const ended = new Promise<void>((resolve) => (end = resolve));
+  for (const id of ids) {
+    const { engine } = cluster.at(id);
+    const [batch, iterate] = [engine.batch.bind(engine), engine.iterate.bind(engine)];
+    if (call === 'batch') engine.batch = (...args) => ended.then(() => batch(...args));
+    else
+      engine.iterate = (...args) => {
+        const cursor = iterate(...args);
+        return {
+          nextBatch: (count) => ended.then(() => cursor.nextBatch(count)),
+          close: () => cursor.close(),
+        };
+      };
+  }
+  return must(end);
+}
+
+const SMALL_MEMTABLE = { memoryTableBytes: 1 << 16 };
+const fill = (id: number): string => `INSERT INTO t VALUES (${id}, 0, repeat('x', 70000))`;
+
+it.each(['batch', 'iterate'] as const)(
+  'the node leads nothing while its engine hangs in %s',
+  async (call) => {
+    const { world, cluster, query, status, ledCount, terms } = await start(SMALL_MEMTABLE);
+    await query('ALTER TABLE t ADD v text');
+    const end = hangEngines(cluster, [1], call);
+    // These commits fill the memtable, and then wait for room.
+    const answered: number[] = [];
+    for (let id = 10; id < 16; id++) {
+      const client = await world.settle(SimClient.connect(world, cluster, 1 + (id % 3)));
+      const note = (): void => void answered.push(id);
+      client.query(fill(id)).then(note, note);
+      await world.run(100);
+    }
+    await world.run(35_000);
+    expect(ledCount()).toBe(0);
+    expect(answered).toHaveLength(6);
+    expect(status(1).whyNotReady).toContain('disk');
+    const before = terms();
+    await world.run(20_000);
+    await query('UPDATE t SET n = 1 WHERE id = 1');
+    expect(terms()).toEqual(before);
+
+    end();
+    await world.run(20_000);
+    expect(status(1).isReady).toBe(true);
+    expect(ledCount()).toBeGreaterThan(1);
+    expect(await query('SELECT sum(n) FROM t')).toEqual([['1']]);
+  },
+);
+
+it('leaderships do not circulate if all engines hang', async () => {
+  const { world, cluster, query, status, terms } = await start(SMALL_MEMTABLE);
+  await query('ALTER TABLE t ADD v text');
+  hangEngines(cluster, [1, 2, 3], 'batch');
+  await query(fill(10));
+  await world.run(35_000);
+  const before = terms();
+  await world.run(15_000);
+  expect(terms()).toEqual(before);
+  expect(status(1).counters.stateStallMs).toBeGreaterThan(30_000);
+  expect(status(1).isReady).toBe(true);
+});
+
+it('a leader whose engine hangs steps down if its transfers do not finish', async () => {
+  const { world, cluster, query, ledCount } = await start(SMALL_MEMTABLE);
+  await query('ALTER TABLE t ADD v text');
+  hangEngines(cluster, [1], 'batch');
+  vi.spyOn(must(cluster.at(1).node).store, 'transferLeadership').mockReturnValue();
+  await query(fill(10));
+  await world.run(50_000);
+  expect(ledCount()).toBe(0);
 });

@@ -2,11 +2,14 @@
 import { isOwnMachine } from '../../../base/ip-address.ts';
 import type { Finding } from './findings.ts';
 import { aboutNode } from './findings.ts';
-import type { NodeStatus, QueriedNode } from './status.ts';
+import type { Blockage, NodeStatus, QueriedNode } from './status.ts';
 import { NO_RESPONSE } from './status.ts';
 
 /** A fast disk is synced in the event loop (sync-mode.ts), so a sudden hang can block the whole process. */
-function frozenAdvice(dataDir = 'its data directory'): string {
+function frozenAdvice(blockage: Blockage | undefined, dataDir = 'its data directory'): string {
+  if (blockage?.kind === 'disk') return ', because its disk hangs';
+  if (blockage?.kind === 'stopped')
+    return `, because its process is stopped: resume it with kill -CONT ${blockage.pid}`;
   return `, although its port is open: the process is blocked by a hung disk, paused or overloaded; check the disk of ${dataDir}, and its CPU load`;
 }
 
@@ -30,16 +33,21 @@ export function availabilityFindings(asked: readonly QueriedNode[]): readonly Fi
   const severity = isServing ? 'warning' : 'critical';
   return [
     ...silent.map(
-      ({ address, nodeId: node, problem = NO_RESPONSE, isFrozen, dataDir }): Finding => {
+      ({ address, nodeId: node, problem = NO_RESPONSE, isFrozen, dataDir, blockage }): Finding => {
         const advice =
           node !== undefined && isHeard(node)
             ? ', although its peers reach it: check its CPU load, the address and the network from here'
             : ': start the node, or check the address and the network';
         const remedy =
-          isFrozen === true ? frozenAdvice(dataDir) : problem === NO_RESPONSE ? advice : '';
+          isFrozen === true
+            ? frozenAdvice(blockage, dataDir)
+            : problem === NO_RESPONSE
+              ? advice
+              : '';
         return { id: 'node-down', severity, node, text: `${address} ${problem}${remedy}` };
       },
     ),
+    ...silent.flatMap(blockedDiskFindings),
     ...unreachable.map((node): Finding => {
       const text = `node ${node} is not responding: start it, or check its network connection`;
       return { id: 'node-down', severity, node, text };
@@ -52,6 +60,13 @@ export function availabilityFindings(asked: readonly QueriedNode[]): readonly Fi
     ...nodes.flatMap(replicaFindings),
     ...hostFindings(nodes),
   ];
+}
+
+function blockedDiskFindings({ address, nodeId: node, dataDir, blockage }: QueriedNode): Finding[] {
+  if (blockage?.kind !== 'disk') return [];
+  const place = blockage.file ?? `the disk of ${dataDir ?? 'its data directory'}, or for swap`;
+  const text = `${address}: its disk hangs: process ${blockage.pid} waits in the kernel for ${place}: check the disk and the kernel's log`;
+  return [{ id: 'hung-disk', severity: 'warning', node, text }];
 }
 
 /** Returns the distinct voter sets of all ranges. A leader's report of its range takes precedence. */

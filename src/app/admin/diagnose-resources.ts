@@ -19,7 +19,8 @@ function hungDiskFindings({ nodeId, host, dataDir, counters }: NodeStatus): read
   const { logStallMs = 0, stateStallMs = 0 } = counters;
   if (logStallMs < THRESHOLDS.diskStallMs && stateStallMs < THRESHOLDS.stateStallMs) return [];
   const stallMs = Math.max(logStallMs, stateStallMs);
-  const text = `its disk hangs: a write to ${dataDir ?? 'its data directory'} on ${host} has not returned for ${formatDuration(stallMs)}: check the disk and the kernel's log, or stop the node`;
+  const access = logStallMs >= THRESHOLDS.diskStallMs ? 'a write to' : 'an access to state/ in';
+  const text = `its disk hangs: ${access} ${dataDir ?? 'its data directory'} on ${host} has not returned for ${formatDuration(stallMs)}: check the disk and the kernel's log, or stop the node`;
   return [aboutNode(nodeId, 'hung-disk', text)];
 }
 

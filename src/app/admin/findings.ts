@@ -70,7 +70,7 @@ export const THRESHOLDS = {
   clockGapMs: CLOCK_GAP_MAX_MS,
   /** A disk hangs if one write to the Raft log has waited this long. */
   diskStallMs: 3000,
-  /** A write to the storage engine gets more time, because it can wait for a compaction. */
+  /** The storage engine gets more time, because a write can wait for a compaction. */
   stateStallMs: 30_000,
   /** A disk is slow from this median sync time. Shared and rotating disks stay below it. */
   syncMs: 25,

@@ -204,7 +204,16 @@ export interface ProcessUsage {
   readonly counters: Readonly<Record<string, number>>;
 }
 
+/** Why the main thread of a process does not run, according to the kernel. */
+export interface Blockage {
+  readonly kind: 'disk' | 'stopped';
+  readonly pid: number;
+  readonly file?: string | undefined;
+}
+
 export interface QueriedNode {
+  /** Known only for a frozen node on this host. */
+  readonly blockage?: Blockage | undefined;
   /** True if the node's port accepted a connection, but the process did not answer in time. */
   readonly isFrozen?: boolean;
   /** The data directory of a frozen node, if the command was given it. */

@@ -216,7 +216,7 @@ export abstract class KvNode {
     this.#transfers = this.#makeTransfers();
     this.#disks = this.#makeDiskMonitor();
     this.store = this.#makeStore(ceiling, durable.recovered);
-    this.diskStalls = new DiskStallMonitor(env, durable, this.store);
+    this.diskStalls = new DiskStallMonitor(env, durable, this.store, transport);
     this.#closedTimes = new ClosedTimestamps({
       env,
       transport,
@@ -478,7 +478,11 @@ export abstract class KvNode {
         sendSnapshot: (group, to) => snapshots.send(group, to),
         requestSnapshot: (range, leader) => snapshots.request(range, leader),
         locate: (keys) => this.#locator.locate(keys),
-        successorOf: (group, able) => this.placement.leaders.successorOf(group, able),
+        successorOf: (group, able) =>
+          this.placement.leaders.successorOf(
+            group,
+            able.filter((peer) => !this.diskStalls.isHungAt(peer)),
+          ),
         isVotingMember: () => this.ownMembership.isVotingMember,
         onFatal: this.#onFatal,
       },
@@ -587,7 +591,10 @@ export abstract class KvNode {
       wholeSpans: () => this.space.follower.spans(),
       onFatal: this.#onFatal,
       localityOf: (node) => this.ownMembership.localityOf(node),
-      isFit: (peer) => transport.isAsConnected(peer) && !this.#guard.isTooFarAhead(peer),
+      isFit: (peer) =>
+        transport.isAsConnected(peer) &&
+        !this.#guard.isTooFarAhead(peer) &&
+        !this.diskStalls.isHungAt(peer),
       distances: new Distances({
         transport,
         gossip: this.gossip,

@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import process from 'node:process';
 import type { CatalogProblem } from '../../../../sql/monitoring/catalog-check.ts';
+import { blockageOf } from '../../../app/admin/blocked-process.ts';
 import type { HttpAddress } from '../../../app/admin/query-node.ts';
 import { queryNode, queryStatus } from '../../../app/admin/query-node.ts';
 import type { WireClient } from '../../../app/client/wire-client.ts';
@@ -44,7 +45,8 @@ export class HttpSource implements StatusSource {
           host,
           nodeId,
           ...answer,
-          ...(answer.isFrozen === true && { dataDir }),
+          ...(answer.isFrozen === true &&
+            dataDir !== undefined && { dataDir, blockage: await blockageOf(dataDir) }),
         };
       }),
     );
