@@ -320,7 +320,10 @@ export class Grants {
       kept.spanned = widened(kept.spanned, keys);
       return;
     }
-    if (fenceLocks.length > 0) kept.fences = [...new Set([...kept.fences, ...fenceLocks])];
+    // A dump locks thousands of tables one by one, and building a set for each would dominate its time.
+    if (fenceLocks.length > 1) kept.fences = [...new Set([...kept.fences, ...fenceLocks])];
+    else if (fenceLocks[0] !== undefined && !kept.fences.includes(fenceLocks[0]))
+      kept.fences = kept.fences.concat(fenceLocks);
     const given = (this.#grantByKey ??= new Map());
     for (const key of keys) {
       // A key stays with the grant that first locked it, because COMMIT must verify that the lock was held without a

@@ -151,10 +151,12 @@ export class LockTable {
   claimTable(fence: Key, span: Span): void {
     if (this.#claimed.has(fence)) return;
     this.#claimed.set(fence, span);
-    for (const [key, { holders }] of [...this.#locks]) {
+    const holding = new Set<TxnId>();
+    for (const key of this.#locks.keys()) {
       if (!spanContains(span, key) || key === fence || isConstraintLockKey(key)) continue;
-      for (const txnId of holders.keys()) this.tryAcquire(fence, txnId, 'share');
+      for (const txnId of this.#locks.get(key)?.holders.keys() ?? []) holding.add(txnId);
     }
+    for (const txnId of holding) this.tryAcquire(fence, txnId, 'share');
     for (const held of this.#spans.all()) {
       if (spansOverlap(span, held)) this.tryAcquire(fence, held.txnId, 'share');
     }
