@@ -12,6 +12,8 @@ export interface HeapGauge {
    * collection to find out.
    */
   isExhausted(): boolean;
+  /** Returns whether the heap is so full that data should spill to disk. It may run a garbage collection to find out. */
+  isTight?(): boolean;
 }
 
 /** The gauge is read only once per this many requested bytes, so that a small request costs one addition. */
@@ -33,4 +35,8 @@ export function heapHasRoomFor(bytes: number): boolean {
 
 export function isHeapExhausted(): boolean {
   return gauge?.isExhausted() === true;
+}
+
+export function isHeapTight(): boolean {
+  return gauge?.isTight?.() === true;
 }

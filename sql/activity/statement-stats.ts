@@ -11,6 +11,9 @@ import { StatementNames } from './statement-names.ts';
 import { CachePool } from '../../base/cache/cache-pool.ts';
 
 const BYTES_MAX = 16 << 20;
+/** On a small node, the limit is this fraction of the SQL budget, but at least `BYTES_MIN`. */
+const BUDGET_FRACTION = 1 / 20;
+const BYTES_MIN = 4 << 20;
 /** Fraction of the limit that one eviction frees. */
 const FREED_SHARE = 0.1;
 /** The least time that an execution counts for in an eviction, because a virtual clock measures none. */
@@ -32,6 +35,10 @@ export interface StatementStatsFilter {
   readonly user: number | undefined;
   readonly database: number | undefined;
   readonly id: string | undefined;
+}
+
+export function statementStatsBytes(budgetBytes: number): number {
+  return Math.min(BYTES_MAX, Math.max(BYTES_MIN, budgetBytes * BUDGET_FRACTION));
 }
 
 export class StatementStats {

@@ -7,6 +7,7 @@
  * structures that hold them, which for narrow rows are larger than the values.
  */
 import { must } from '../../base/assert.ts';
+import { isHeapTight } from '../../base/heap-gauge.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Row } from '../types/datum.ts';
@@ -22,6 +23,8 @@ const ROW_OVERHEAD_BYTES = 128;
 const UNRESERVED_BYTES = 64 * 1024;
 /** Memory is reserved from the node's budget in multiples of this size. */
 const STEP_BYTES = 1024 * 1024;
+/** An operator may hold this much even if the heap is tight, so that its runs and partitions do not become tiny. */
+const TIGHT_HEAP_BYTES = 2 * 1024 * 1024;
 const MARK_STEP_BYTES = 4096;
 /** While the result of a list aggregate is built, two extra copies exist briefly: its parts and the joined whole. */
 const LIST_COPIES = 2;
@@ -115,6 +118,8 @@ export class MemoryBudget {
     if (bytes <= this.#grantedBytes || this.#memory === undefined) return true;
     const more = Math.ceil((bytes - this.#grantedBytes) / STEP_BYTES) * STEP_BYTES;
     if (canSpill && this.#memory.node.shouldSpill(more)) return false;
+    // The budget does not see all of the heap. For example, a statement keeps using a catalog that has been evicted.
+    if (canSpill && this.#grantedBytes > TIGHT_HEAP_BYTES && isHeapTight()) return false;
     if (!this.#memory.take(more)) return false;
     this.#grantedBytes += more;
     return true;

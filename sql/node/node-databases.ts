@@ -16,6 +16,7 @@ import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import type { KnownDatabases, SharedState } from '../session/node/shared-state.ts';
 import type { CacheMemory } from '../../base/cache/cache-memory.ts';
 import type { StatisticsCache } from '../catalog/store/statistics-cache.ts';
+import { clearProgramTriggers } from '../session/run/program-triggers.ts';
 import { clearPlans } from '../session/run/temporary-plans.ts';
 
 /** Maximum number of database states kept without a session. */
@@ -108,6 +109,7 @@ export class NodeDatabases implements KnownDatabases {
     if (state === undefined) return;
     this.#states.delete(oid);
     clearPlans(state);
+    clearProgramTriggers(state);
     for (const each of Object.values(state.systemCatalogs)) each.clear();
     state.catalogCache.evictAll();
   }

@@ -58,7 +58,7 @@ import { databasesOf, rolesIn } from '../catalog/roles/databases.ts';
 import { SystemTables } from '../pg-catalog/system-catalog.ts';
 import { NodeDatabases } from './node-databases.ts';
 import { ConflictStats } from '../session/stats/conflict-stats.ts';
-import { StatementStats } from '../activity/statement-stats.ts';
+import { StatementStats, statementStatsBytes } from '../activity/statement-stats.ts';
 import { SqlInspector } from '../monitoring/sql-inspector.ts';
 import { KeyCatalog } from '../coord-extension/key-catalog.ts';
 import type { CallRunner } from '../functions/offloaded-call.ts';
@@ -162,7 +162,7 @@ export class SqlSessionFactory implements SessionFactory {
       runQueue: env.scheduler.runQueue ?? new RunQueue(env),
       startedMs: env.clock.wallMs(),
       statements: new StatementCache(pool),
-      statementCounts: new StatementStats(env.clock, undefined, pool),
+      statementCounts: new StatementStats(env.clock, statementStatsBytes(memory.bytesMax), pool),
       conflictCounts: new ConflictStats(),
       fingerprints: new Fingerprints(pool),
       firstRuns: new FirstRuns(kv, env),

@@ -24,7 +24,7 @@ import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import type { CachedBinding, MemoryCharge, RoutineHost } from '../../routines/host.ts';
 import { DEFAULT_OPTIONS } from '../../routines/language-options.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import { LruCache } from '../../../base/lru-cache.ts';
+import { SizedCache } from '../../../base/cache/sized-cache.ts';
 import { type ProgramClock, programContext } from '../../programs/no-session.ts';
 import { bindCacheable, isBindingValid, isBuiltIn } from '../routines/cached-bindings.ts';
 import {
@@ -43,10 +43,17 @@ import { noSession } from '../../compile/fold-context.ts';
 const INSTRUCTIONS_MAX = 500;
 const VARIABLE_BYTES_MAX = 1 << 20;
 const SEARCH_PATHS_MAX = 64;
+/** The estimated size of a session's state. */
+const CONTEXT_BYTES = 48 << 10;
 
 const CONDITIONS = new TriggerConditions();
 /** The contexts in which names are resolved, by database and search path. They run no statements. */
-const resolvers = new WeakMap<SharedState, LruCache<string, SessionContext>>();
+const resolvers = new WeakMap<SharedState, SizedCache<SessionContext>>();
+
+/** Frees what is cached for a database whose state is discarded. */
+export function clearProgramTriggers(shared: SharedState): void {
+  resolvers.get(shared)?.clear();
+}
 
 /** Returns the host for the triggers of one execution of a row program. */
 export function programTriggers(
@@ -56,12 +63,16 @@ export function programTriggers(
 ): RowTriggerHost {
   const path = searchPath.map((name) => `"${name.replaceAll('"', '""')}"`).join(', ');
   let byPath = resolvers.get(shared);
-  if (byPath === undefined) resolvers.set(shared, (byPath = new LruCache(SEARCH_PATHS_MAX)));
+  if (byPath === undefined)
+    resolvers.set(
+      shared,
+      (byPath = new SizedCache(SEARCH_PATHS_MAX, shared.memory.caches.statements)),
+    );
   let ctx = byPath.get(path);
   if (ctx === undefined) {
     ctx = SessionState.withoutClient(shared, { roleOid: undefined });
     ctx.settings.setDefaults(new Map([['search_path', path]]));
-    byPath.set(path, ctx);
+    byPath.set(path, ctx, CONTEXT_BYTES + path.length);
   }
   return new ProgramTriggers(
     ctx,

@@ -15,6 +15,9 @@ interface Thresholds {
   readonly refuseAbove: number;
 }
 
+const FOR_SPILLABLE: Thresholds = { collectAbove: 0.72, refuseAbove: 0.64 };
+/** The heap counts as tight for this long, so that not every spill costs a collection. */
+const TIGHT_MS = 5000;
 const FOR_ALLOCATIONS: Thresholds = { collectAbove: 0.8, refuseAbove: 0.72 };
 /** V8 may terminate the process when several collections in a row leave the heap more than 80 % full. */
 const FOR_RUNNING: Thresholds = { collectAbove: 0.86, refuseAbove: 0.78 };
@@ -35,6 +38,7 @@ export class V8HeapGauge implements HeapGauge {
   readonly #caches: CacheMemory | undefined;
   #collect: (() => void) | undefined;
   #exhaustedUntilMs = 0;
+  #tightUntilMs = 0;
 
   constructor(limits: HeapLimits, caches?: CacheMemory) {
     this.#caches = caches;
@@ -50,6 +54,15 @@ export class V8HeapGauge implements HeapGauge {
     if (performance.now() < this.#exhaustedUntilMs) return true;
     if (this.#fits(0, FOR_RUNNING)) return false;
     this.#exhaustedUntilMs = performance.now() + EXHAUSTED_MS;
+    return true;
+  }
+
+  isTight(): boolean {
+    if (this.#fractionWith(0) <= FOR_SPILLABLE.collectAbove) return false;
+    if (performance.now() < this.#tightUntilMs) return true;
+    (this.#collect ??= garbageCollector())();
+    if (this.#fractionWith(0) <= FOR_SPILLABLE.refuseAbove) return false;
+    this.#tightUntilMs = performance.now() + TIGHT_MS;
     return true;
   }
 

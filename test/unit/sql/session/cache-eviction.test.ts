@@ -1,11 +1,12 @@
 /** Caches count against the SQL budget, and their eviction changes no result. */
 import v8 from 'node:v8';
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { must } from '../../../../base/assert.ts';
 import { CacheMemory } from '../../../../base/cache/cache-memory.ts';
 import { CachePool } from '../../../../base/cache/cache-pool.ts';
 import { SizedCache } from '../../../../base/cache/sized-cache.ts';
 import { V8HeapGauge } from '../../../../base/env/node/heap/v8-heap-gauge.ts';
+import { installHeapGauge } from '../../../../base/heap-gauge.ts';
 import type { TableDescriptor } from '../../../../sql/catalog/descriptors.ts';
 import { CatalogCache } from '../../../../sql/catalog/store/catalog-cache.ts';
 import { StatisticsCache } from '../../../../sql/catalog/store/statistics-cache.ts';
@@ -62,6 +63,29 @@ it('evicts caches before it reports a full heap', () => {
   expect(gauge.hasRoomFor(MIB)).toBe(true);
   expect(caches.bytes).toBe(0);
 });
+
+it.each([
+  [50, false],
+  [75, true],
+])(
+  'a sort within its budget spills only if the heap is tight: %i %% full',
+  async (percent, spills) => {
+    const scratch = new MemoryScratch();
+    const opened = vi.spyOn(scratch, 'open');
+    const session = await open(new NodeMemory(100 * MIB), scratch);
+    const statistics = { ...v8.getHeapStatistics(), used_heap_size: percent * MIB };
+    const heap = vi.spyOn(v8, 'getHeapStatistics').mockReturnValue(statistics);
+    installHeapGauge(new V8HeapGauge({ heapBytes: 100 * MIB, totalBytes: Infinity }));
+    onTestFinished(() => {
+      installHeapGauge(undefined);
+      heap.mockRestore();
+    });
+    const sorted =
+      "SELECT g, repeat('x', 1000) || g AS v FROM generate_series(1, 6000) g ORDER BY v OFFSET 5999";
+    expect(await linesOf(session, `SELECT g FROM (${sorted}) s`)).toEqual(['999']);
+    expect(opened.mock.calls.length > 0).toBe(spills);
+  },
+);
 
 it('releases the caches of a dropped database', async () => {
   const node = makeHarness();
