@@ -23,7 +23,7 @@ import type { NodePorts } from './node-ports.ts';
 
 export interface DurableState {
   readonly mvcc: MvccStore;
-  readonly engine: Pick<CheckedEngine, 'pendingWrite'>;
+  readonly engine: Pick<CheckedEngine, 'watchCalls'>;
   readonly log: RaftLogStore;
   readonly floor: Timestamp;
   readonly recovered: Map<RangeId, GroupLog>;
