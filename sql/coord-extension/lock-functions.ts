@@ -74,7 +74,11 @@ function* acquire(
   const value = valueArgument(args[2]);
   const timeoutMs = timeoutArgument(args[3]);
   const block = writableBlock(ctx, fn);
-  if (fn === 'lock') requireUnused(block);
+  if (fn === 'lock') {
+    requireUnused(block);
+    // The lock's owner may need further turns before it unlocks.
+    ctx.turn.end();
+  }
   const role = yield* currentRole(ctx);
   const row = [name, 0n, lease, value, null];
   const fence = yield* requireLockAllowed(ctx, row);

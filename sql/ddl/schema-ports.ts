@@ -96,6 +96,8 @@ export interface SchemaPorts {
   notice(sqlState: string, message: string, detail?: string): void;
   warn(sqlState: SqlState, message: string, hint?: string): void;
   readonly user: ActingUser;
+  /** Waits for the turn at the serial ones of these tables, whose rows the statement is about to replace. */
+  takeTurn(tables: readonly TableDescriptor[]): Steps<void>;
   /** Runs `truncate` between the BEFORE and AFTER TRUNCATE triggers of the tables. */
   truncating(tables: readonly TableDescriptor[], truncate: () => Steps<void>): Steps<void>;
   /** Validates the body of a routine that has just been written to the catalog, and throws if it is invalid. */

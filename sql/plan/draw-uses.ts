@@ -19,6 +19,8 @@ export interface DrawUses {
   readonly handlesTimes: boolean;
   /** True if its only effects are its response and its locks. */
   readonly isPure: boolean;
+  /** True if it only inspects the server or signals sessions, so that it needs no turn. */
+  readonly isMonitoring: boolean;
   /** The scanned tables by storage id. If it locks every row that it takes from one, the value is the prefix of its rows. */
   readonly scans: ReadonlyMap<number, Key | undefined>;
 }
@@ -42,8 +44,21 @@ export function drawUsesOf(rel: Rel, tables: readonly TableDescriptor[], calls: 
     readsOtherRows,
     handlesTimes: readsOtherRows && someInRel(rel, (each) => someScalar(each, isComputedTime)),
     isPure: !isChange && !runsRoutines && !isVolatileRel(rel),
+    isMonitoring: tables.length === 0 && !runsRoutines && isMonitoring(rel, parts),
     scans: scansOf(parts),
   };
+}
+
+const SERVER_FUNCTIONS = /^(pg_(?!sleep)|quorate_|version$)/;
+/** The functions that take locks or numbers, or use stored data. */
+const ORDERED_FUNCTIONS = /advisory|^(lo_|loread$|lowrite$|nextval$|setval$|txid_current$|pg_current_xact_id$)/;
+
+/** The statement has no user's table, so its scans are of system catalogs. */
+function isMonitoring(rel: Rel, parts: readonly Rel[]): boolean {
+  const calls = (names: RegExp): boolean =>
+    parts.some((part) => part.kind === 'function' && part.calls.some(({ fn }) => names.test(fn.name))) ||
+    someInRel(rel, (each) => someScalar(each, (part) => part.kind === 'call' && names.test(part.fn.name)));
+  return (parts.some(({ kind }) => kind === 'scan') || calls(SERVER_FUNCTIONS)) && !calls(ORDERED_FUNCTIONS);
 }
 
 function scansOf(parts: readonly Rel[]): DrawUses['scans'] {

@@ -82,6 +82,46 @@ describe('a turn', () => {
     expect((await attempt(three, add('a'))).now).toBe('UPDATE 1');
   });
 
+  it('is awaited by every kind of write, which then does not fail the holder', async () => {
+    const { one, two, run, attempt } = await start([
+      'CREATE MATERIALIZED VIEW m AS TABLE a; CREATE UNIQUE INDEX ON m (id); SELECT lo_create(7)',
+      'CREATE TABLE p (id int PRIMARY KEY) WITH (concurrency_mode = locking); INSERT INTO p VALUES (1)',
+      'CREATE TABLE c (id int REFERENCES p ON UPDATE CASCADE); INSERT INTO c VALUES (1)',
+      SERIAL,
+    ]);
+    const lock = 'pg_advisory_xact_lock(1)';
+    for (const [seen, write, next = ''] of [
+      ['TABLE m', 'REFRESH MATERIALIZED VIEW m'],
+      ['TABLE m', 'REFRESH MATERIALIZED VIEW CONCURRENTLY m'],
+      ['TABLE b', `DO $$ BEGIN PERFORM ${lock}; ${add('b')}; END $$`, `SELECT ${lock}`],
+      ['TABLE b', 'TRUNCATE b', 'ALTER TABLE b ADD extra int'],
+      ['SELECT lo_get(7)', "SELECT lo_put(7, 0, 'x')", "SELECT lo_put(7, 0, 'y')"],
+      ['SELECT lo_get(7)', 'SELECT lo_create(8)'],
+      ['TABLE c', 'UPDATE p SET id = 2'],
+    ] as const) {
+      await run(one, `BEGIN; ${seen}`);
+      const { now, later } = await attempt(two, write);
+      const commit = await run(one, `${next}; ${add('a')}; COMMIT`);
+      expect([write, now, isError(commit), isError(await later())]).toEqual([write, 'waits', false, false]);
+    }
+    expect(await run(one, 'SELECT extra FROM b; SELECT sum(n) FROM m')).toBe('SELECT 0; SELECT 1 2');
+  });
+
+  it('is not needed to monitor or cancel its holder', async () => {
+    const { one, two, run, attempt } = await start([SERIAL]);
+    const { later } = await attempt(one, `BEGIN; ${read('a')}; SELECT pg_sleep(60)`);
+    await run(two, 'BEGIN');
+    for (const text of [
+      'SELECT now() - query_start, pg_blocking_pids(pid) FROM pg_stat_activity',
+      'SELECT count(*) FROM pg_locks; SELECT count(*) FROM pg_class',
+      'PREPARE p AS TABLE pg_stat_database; EXECUTE p',
+      'SHOW NODES; EXPLAIN TABLE a',
+      'SELECT pg_cancel_backend(1)',
+    ])
+      expect((await attempt(two, text)).now).toMatch(/^[A-Z]/);
+    expect(await later()).toBe('57014');
+  });
+
   it('is kept by a busy holder, and shows as a lock', async () => {
     const { one, two, three, run, attempt } = await start([SERIAL]);
     await run(one, `BEGIN; ${read('a')}`);

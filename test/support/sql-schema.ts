@@ -80,6 +80,7 @@ export function schemaBench(kv: LocalKv, cache = new CatalogCache()): SchemaBenc
     buildLater: undefined,
     hasPendingEvents: () => false,
     isChanging: () => false,
+    takeTurn: () => wait(undefined),
     truncating: (_tables, truncate) => truncate(),
     kinds: KINDS,
     checkBody: () => wait(undefined),

@@ -18,6 +18,7 @@ import { restartSequence, sequencesOf } from '../sequence/stored-sequences.ts';
  */
 export function* truncate(editor: SchemaEditor, statement: Truncate): Steps<void> {
   const tables = yield* tablesToEmpty(editor, statement);
+  yield* editor.ports.takeTurn(tables);
   yield* editor.ports.truncating(tables, () => empty(editor, tables, statement));
 }
 

@@ -91,6 +91,7 @@ function* beginRefresh(
   }
   yield* editor.requireOwner(view);
   editor.ports.copy?.refreshedIds.add(view.id);
+  yield* editor.ports.takeTurn([view]);
   if (isConcurrent) {
     checkConcurrentRefresh(view, materialized.isPopulated, withData);
     yield* editor.lockOutWriters(view);

@@ -1,11 +1,15 @@
-/** Applies the concurrency modes that users have set, before a statement uses its tables. */
+/**
+ * Applies the concurrency modes that users have set, before a statement uses its tables.
+ *
+ * Every commit calls `takeCommitTurn`, so no write of a row can invalidate the reads of a turn's holder, whichever path
+ * made it. Statements take the turn earlier, so that their own reads stay valid and their locks follow the same order.
+ */
 import type { Mode } from '../../../base/contention/contention-policy.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
-import { databaseMode, modeSetting } from '../../catalog/tables/concurrency-mode.ts';
+import { CONCURRENCY_MODE, databaseMode, modeSetting } from '../../catalog/tables/concurrency-mode.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { canAdvance, tryNewerSnapshot } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
@@ -14,7 +18,6 @@ import { turnKey, usersOf } from './turn-keys.ts';
 
 export type TurnContext = SessionWith<
   | 'block'
-  | 'isRunning'
   | 'recorder'
   | 'related'
   | 'roles'
@@ -23,6 +26,8 @@ export type TurnContext = SessionWith<
   | 'turn'
   | 'shared.catalogCache'
 >;
+
+type Block = NonNullable<TurnContext['block']>;
 
 interface PlanModes {
   readonly roles: RolesDescriptor;
@@ -49,7 +54,7 @@ export function applyModes(
     // A query without tables can take an advisory lock or a sequence number, which must follow the order of the turns.
     const isSerial =
       plan.tables.length + plan.views.length === 0
-        ? databaseMode(roles) === 'serial'
+        ? databaseMode(roles) === 'serial' && !plan.drawUses.isMonitoring
         : settings.some(([, mode]) => mode === 'serial');
     planModes.set(plan, (modes = { roles, settings, isSerial }));
   }
@@ -76,11 +81,45 @@ export function* takeTurn(
   tables: readonly TableDescriptor[],
   mayDelete = false,
 ): Steps<void> {
-  const { block, roles, related } = ctx;
-  // Internal sessions run no client's message, and may work for the holder of a turn.
-  if (block === undefined || block.isReadOnly || !ctx.isRunning) return;
-  const { sessionUser } = ctx.settings.config;
-  const role = sessionUser.isSuperuser ? BOOTSTRAP : sessionUser.oid;
+  const { block } = ctx;
+  if (block === undefined || !(yield* waitForTurn(ctx, tables, mayDelete))) return;
+  if (canAdvance(block)) yield* tryNewerSnapshot(block);
+  renewTime(ctx, block);
+}
+
+/** Like `takeTurn`, but leaves the snapshot to the table lock that follows. */
+export function* takeTurnBeforeLock(ctx: TurnContext, tables: readonly TableDescriptor[]): Steps<void> {
+  const { block } = ctx;
+  if (block !== undefined && (yield* waitForTurn(ctx, tables))) renewTime(ctx, block);
+}
+
+/** Returns false if `takeCommitTurn` has nothing to do. Every commit asks, so this must be cheap. */
+export function mayNeedCommitTurn(ctx: TurnContext, { txn, changes }: Block): boolean {
+  if (!txn.hasWrites) return false;
+  const { roles, related, turn } = ctx;
+  if (turn.isWanted || databaseMode(roles) === 'serial') return true;
+  for (const id of changes.byTable.keys())
+    if (related.cached(id)?.parameters?.[CONCURRENCY_MODE] !== undefined) return true;
+  return false;
+}
+
+/** Takes the turn for all tables in which the transaction has written rows, and any turn that it has lost. */
+export function* takeCommitTurn(ctx: TurnContext, { txn }: Block): Steps<void> {
+  const written: TableDescriptor[] = [];
+  for (const { tableId, how } of txn.tableUses()) {
+    if (how !== 'written') continue;
+    const table = yield* ctx.related.byId(ctx.shared.catalogCache.oidOf(tableId));
+    if (table !== undefined) written.push(table);
+  }
+  if (written.length > 0) yield* waitForTurn(ctx, written);
+  if (ctx.turn.isWanted) yield* wait(ctx.turn.take([]));
+}
+
+/** Returns false if the transaction needs no turn, or had it already. */
+function* waitForTurn(ctx: TurnContext, tables: readonly TableDescriptor[], mayDelete = false): Steps<boolean> {
+  const { block, roles, related, turn } = ctx;
+  const { role } = turn;
+  if (block === undefined || role === undefined) return false;
   const rivals = new Set<number>(tables.length === 0 ? [role] : []);
   // The loop also visits the tables that it adds.
   const reached = new Map(tables.map((table) => [table.id, table]));
@@ -94,14 +133,17 @@ export function* takeTurn(
       if (referrer !== undefined) reached.set(tableId, referrer);
     }
   }
-  if (rivals.size === 0) return;
+  if (rivals.size === 0) return false;
   const { database } = ctx.shared.catalogCache;
-  const waiting = ctx.turn.take(Array.from(rivals, (rival) => turnKey(database, role, rival)));
-  if (waiting === undefined) return;
+  const waiting = turn.take(Array.from(rivals, (rival) => turnKey(database, role, rival)));
+  if (waiting === undefined) return false;
   block.sequences?.release();
   yield* wait(waiting);
-  if (canAdvance(block)) yield* tryNewerSnapshot(block);
-  // TXN-27: `now()` must not be older than the rows of the previous holder.
+  return true;
+}
+
+/** TXN-27: `now()` must not be older than the rows of the previous holder. */
+function renewTime(ctx: TurnContext, block: Block): void {
   if (!block.drawOrder.hasDrawn && !ctx.recorder.isReplaying)
     block.drawOrder.draws = noDraws(ctx.time.renew());
 }

@@ -15,8 +15,11 @@ import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Key } from '../../../base/span.ts';
+import { BOOTSTRAP, type RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
+import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
 import type { Settings } from '../settings/settings.ts';
+import { turnKey } from './turn-keys.ts';
 import { sessionWait } from '../../../base/waits.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
 
@@ -26,9 +29,12 @@ const IDLE_MS = 1000;
 const CHECK_MIN_MS = 10;
 
 interface TurnSession {
-  readonly shared: { readonly kv: KvClient; readonly env: SessionEnv };
+  readonly shared: { readonly kv: KvClient; readonly env: SessionEnv; readonly catalogCache: { readonly database: number } };
   readonly advisory: { readonly group: LockGroup };
   readonly idleness: Idleness;
+  readonly block: { readonly isReadOnly: boolean } | undefined;
+  readonly isRunning: boolean;
+  readonly roles: RolesDescriptor;
   readonly settings: Settings;
   readonly signal: AbortSignal;
 }
@@ -44,6 +50,22 @@ export class Turn implements IdleListener {
 
   constructor(ctx: TurnSession) {
     this.#ctx = ctx;
+  }
+
+  /** The role as which the transaction takes turns, or undefined if it takes none. */
+  get role(): number | undefined {
+    const { block, isRunning, settings } = this.#ctx;
+    // Internal sessions run no client's message, and may work for the holder of a turn.
+    if (block === undefined || block.isReadOnly || !isRunning) return undefined;
+    const { sessionUser } = settings.config;
+    return sessionUser.isSuperuser ? BOOTSTRAP : sessionUser.oid;
+  }
+
+  /** In a serial database, takes the turn of the session's role. Call it before a lock that is not on a user's table. */
+  takeOfRole(): Promise<void> | undefined {
+    const { role } = this;
+    if (role === undefined || databaseMode(this.#ctx.roles) !== 'serial') return undefined;
+    return this.take([turnKey(this.#ctx.shared.catalogCache.database, role, role)]);
   }
 
   /** Locks these keys and any that were lost. Returns undefined if it has them all. */

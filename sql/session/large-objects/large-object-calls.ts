@@ -163,6 +163,7 @@ function* find(ctx: SessionContext, oid: number, view?: OpenObject['view']): Ste
 
 function* lock(ctx: SessionContext, oid: number): Steps<Found> {
   const store = (yield* existingStore(ctx)) ?? noLargeObject(oid);
+  yield* wait(ctx.turn.takeOfRole());
   return { store, object: (yield* store.lock(oid)) ?? noLargeObject(oid) };
 }
 

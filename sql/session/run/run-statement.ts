@@ -209,7 +209,7 @@ export class StatementLifecycle {
     const timer = this.#timeout.start(job);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
-      if (traits.dataStatement === undefined && startsTurn(ctx, traits)) yield* takeTurn(ctx, []);
+      if (traits.dataStatement === undefined && startsTurn(ctx, job, traits)) yield* takeTurn(ctx, []);
       if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
         yield* tryNewerSnapshot(must(ctx.block));
       const source = this.#joinBlock(statement, traits, job, mode);
@@ -412,9 +412,12 @@ export class StatementLifecycle {
 }
 
 /** In a serial database, a block takes its turn before a statement such as TRUNCATE can lock anything. */
-function startsTurn(ctx: SessionState, traits: StatementTraits): boolean {
+function startsTurn(ctx: SessionState, { parsed }: ClientJob, traits: StatementTraits): boolean {
   if (traits.keepsBlockFresh || traits.isAllowedInFailedBlock) return false;
-  return ctx.block?.isExplicit === true && databaseMode(ctx.roles) === 'serial';
+  if (ctx.block?.isExplicit !== true || databaseMode(ctx.roles) !== 'serial') return false;
+  // These lock nothing themselves. A plan that one of them opens takes its own turn.
+  if (traits.isReadOnly || traits.replay === 'left out') return false;
+  return parsed?.statement.kind.startsWith('show') !== true;
 }
 
 /** FETCH and a resumed portal evaluate expressions although they open no plan and call no routine (TXN-42). */

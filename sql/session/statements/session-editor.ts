@@ -14,6 +14,7 @@ import type { SchemaRows } from '../../exec/tables/schema-rows.ts';
 import { TableRewrite, type RewritePorts } from '../../exec/tables/table-rewrite.ts';
 import { KINDS } from '../../objects/all-kinds.ts';
 import { parseTimestamptz } from '../../types/datetime/temporal-parse.ts';
+import { takeTurnBeforeLock } from '../conflicts/table-modes.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { checkBody } from '../routines/routine-statements.ts';
 import { execPorts, schemaLockOptions } from '../run/execution.ts';
@@ -70,6 +71,7 @@ export function makeEditor(
     warn: (sqlState, message, hint) =>
       note({ severity: 'WARNING', sqlState, message, ...(hint === undefined ? {} : { hint }) }),
     user: { oid: user.oid, sessionOid: sessionUser.oid, login: ctx.options.user },
+    takeTurn: (tables) => takeTurnBeforeLock(ctx, tables),
     truncating: (tables, truncate) => truncating(ctx, block, tables, truncate),
     lockGuard: ctx.related.lockGuard,
     runCoordScript: ctx.shared.features.runCoordScript,

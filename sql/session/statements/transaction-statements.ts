@@ -27,6 +27,7 @@ import { changeSetting, joinMessage } from './setting-statements.ts';
 import { lockChangedMembers } from './member-commit.ts';
 import { commitIfRolesAllow, writeRoleEdits } from './role-commit.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { mayNeedCommitTurn, takeCommitTurn } from '../conflicts/table-modes.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
 import { dropAtCommit } from './temporary-statements.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -248,8 +249,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
   // A borrowed value counts as drawn before the snapshot, so scans that TXN-27 checks would need a round trip instead.
   block.sequences?.beforeCommit(() => !block.drawOrder.checksScans && !ctx.turn.isWanted);
   try {
-    // A block that has lost its turn must not invalidate the reads of the present holder.
-    if (ctx.turn.isWanted && block.txn.hasWrites) yield* wait(ctx.turn.take([]));
+    if (mayNeedCommitTurn(ctx, block)) yield* takeCommitTurn(ctx, block);
     while (!(yield* tryCommit(ctx, block)));
   } catch (error) {
     if (isAbort(error)) ctx.reruns.noteRefusedCommit();

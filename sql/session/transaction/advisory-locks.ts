@@ -50,7 +50,8 @@ interface LockingSession {
   readonly signal: AbortSignal;
   readonly effects: Effects;
   readonly idleness: Idleness;
-  readonly turn: { end(): void };
+  readonly turn: { end(): void; takeOfRole(): Promise<void> | undefined };
+  readonly runner: { readonly isRunning: boolean } | undefined;
   readonly block:
     | {
         hasNewAdvisoryLock: boolean;
@@ -220,6 +221,8 @@ export class AdvisoryLocks implements AdvisoryHooks {
     const ctx = this.#ctx;
     // The lock's owner may need further turns before it unlocks.
     if (scope === 'session' && ctx.block?.txn.hasUsedTables === false) ctx.turn.end();
+    // Blocks take their turn before such a lock, so a statement that may go on to write must use the same order.
+    if (scope === 'transaction' && (!isTry || ctx.runner?.isRunning === true)) yield* wait(ctx.turn.takeOfRole());
     // Wait for pending releases first. Otherwise the request could conflict with a lock that this session has just
     // released.
     yield* wait(this.#pendingReleases);
