@@ -131,6 +131,8 @@ export interface LockOptions {
    * the snapshot's values before the lock is granted (TXN-34).
    */
   readonly isImplicit?: boolean | undefined;
+  /** True if the caller may reject the rows. Their new locks are then spare until it keeps them (`KvSpareLocks`). */
+  readonly isTentative?: boolean | undefined;
   /** Set if the caller has already read the rows at the snapshot. The returned values may then be missing. */
   readonly ignoresValues?: boolean | undefined;
   /** Switches the transaction to span locks now, without waiting until it has too many row locks. */
@@ -205,6 +207,17 @@ export interface LockedRow {
    * the absence is added to the read set.
    */
   readonly value: Uint8Array | undefined;
+}
+
+/** The locks that `releaseSpareLocks` releases, unless their rows have been written or locked again by then. */
+export interface KvSpareLocks {
+  /** The `lockCount` that a mark taken now would have. */
+  readonly lockCount: number;
+  /** How often spare locks have been released. */
+  readonly releaseCount: number;
+  /** Makes those locks of the keys spare that were requested since `lockCount` was `since`. */
+  add(keys: readonly Key[], since: number): void;
+  keep(keys: readonly Key[]): void;
 }
 
 /** A position in a transaction's writes, reads and locks that it can roll back to. */
@@ -386,6 +399,8 @@ export interface KvTxn {
    * backdated (TXN-24). Absent in implementations that never backdate.
    */
   noteLockingScan?(): void;
+  /** Absent in implementations that keep all locks. */
+  readonly spareLocks?: KvSpareLocks | undefined;
 
   /**
    * Takes the `share` table locks of the partitioned tables through which a statement writes or locks rows (RANGE-8).
@@ -521,6 +536,8 @@ export interface SessionTxn extends KvTxn {
    * `lock`. Absent in implementations that have no cluster behind them.
    */
   confirmLocks?(): MaybePromise<void>;
+  /** Call this when a statement has ended and the transaction continues. */
+  releaseSpareLocks?(): MaybePromise<void>;
   /** Whether a statement would have waited, or seen a newer row, if its lock had not been optimistic (TXN-34). */
   readonly hasMissedLockWait?: boolean | undefined;
   readonly reruns?: TxnReruns | undefined;

@@ -49,6 +49,7 @@ import { unchangedRows } from './writes/unchanged-rows.ts';
 import { meterRound } from './routing/metering.ts';
 import { ReadingTxn } from './reading-txn.ts';
 import { TableLocks } from './locks/table-locks.ts';
+import { SpareLocks } from './locks/spare-locks.ts';
 import { TxnLocks } from './locks/txn-locks.ts';
 import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { TxnParentLocks } from './locks/parent-locks.ts';
@@ -70,6 +71,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   aborting: Promise<void> | undefined;
   /** Created on the first lock request, because many transactions lock nothing. */
   #createdLocks: TxnLocks | undefined;
+  #spareLocks: SpareLocks | undefined;
   #constraintLocks: ConstraintLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
   #backdating: Backdating | undefined;
@@ -107,8 +109,34 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.reservations?.tracker.noteLock(this.advisor, table, keys, options);
     const reserving = this.protection?.beforeLock(keys, options.alsoRead);
     if (isPromise(reserving)) return reserving.then(() => this.lock(keys, table, options));
+    if (options.isTentative === true) return this.#lockTentatively(keys, table, options);
+    this.#spareLocks?.keep(keys);
     if (options.prefetch === undefined) return this.#locks.lock(keys, table, options);
     return prefetchWhile(this, options.prefetch, () => this.#locks.lock(keys, table, options));
+  }
+
+  #lockTentatively(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]> {
+    const { spareLocks } = this;
+    spareLocks.add(keys, this.lockCount);
+    return thenMaybe(this.#locks.lock(keys, table, options), (rows) => {
+      spareLocks.keepMissing(rows);
+      return rows;
+    });
+  }
+
+  get spareLocks(): SpareLocks {
+    return (this.#spareLocks ??= new SpareLocks(this.footprint));
+  }
+
+  releaseSpareLocks(): MaybePromise<void> {
+    if (this.#spareLocks === undefined || this.isEnded || !this.#spareLocks.release())
+      return undefined;
+    this.#locks.optimistic.forgetReleased();
+    return this.whenUnlocked();
   }
 
   lockSkipLocked(
@@ -124,6 +152,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       return this.#parents()
         .queueAsWriter(table.tableId, { timeoutMs: this.options.lockTimeoutMs?.() ?? 0 })
         .then(() => this.lockSkipLocked(keys, table, options));
+    this.#spareLocks?.keep(keys);
     return this.#locks.lockSkipLocked(keys, table, options);
   }
 

@@ -51,14 +51,22 @@ export function drawUsesOf(rel: Rel, tables: readonly TableDescriptor[], calls: 
 
 const SERVER_FUNCTIONS = /^(pg_(?!sleep)|quorate_|version$)/;
 /** The functions that take locks or numbers, or use stored data. */
-const ORDERED_FUNCTIONS = /advisory|^(lo_|loread$|lowrite$|nextval$|setval$|txid_current$|pg_current_xact_id$)/;
+const ORDERED_FUNCTIONS =
+  /advisory|^(lo_|loread$|lowrite$|nextval$|setval$|txid_current$|pg_current_xact_id$)/;
 
 /** The statement has no user's table, so its scans are of system catalogs. */
 function isMonitoring(rel: Rel, parts: readonly Rel[]): boolean {
   const calls = (names: RegExp): boolean =>
-    parts.some((part) => part.kind === 'function' && part.calls.some(({ fn }) => names.test(fn.name))) ||
-    someInRel(rel, (each) => someScalar(each, (part) => part.kind === 'call' && names.test(part.fn.name)));
-  return (parts.some(({ kind }) => kind === 'scan') || calls(SERVER_FUNCTIONS)) && !calls(ORDERED_FUNCTIONS);
+    parts.some(
+      (part) => part.kind === 'function' && part.calls.some(({ fn }) => names.test(fn.name)),
+    ) ||
+    someInRel(rel, (each) =>
+      someScalar(each, (part) => part.kind === 'call' && names.test(part.fn.name)),
+    );
+  return (
+    (parts.some(({ kind }) => kind === 'scan') || calls(SERVER_FUNCTIONS)) &&
+    !calls(ORDERED_FUNCTIONS)
+  );
 }
 
 function scansOf(parts: readonly Rel[]): DrawUses['scans'] {

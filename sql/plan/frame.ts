@@ -44,9 +44,13 @@ export function txnOf({ execution }: Frame): KvTxn {
   return execution.txn;
 }
 
-export function lockOptionsOf(target: LockTarget, { execution }: Frame): LockOptions {
+export function lockOptionsOf(
+  target: LockTarget,
+  { execution }: Frame,
+  isTentative = false,
+): LockOptions {
   const { strength, wait, isImplicit } = target;
-  return { strength, wait, timeoutMs: execution.lock.timeoutMs, isImplicit };
+  return { strength, wait, timeoutMs: execution.lock.timeoutMs, isImplicit, isTentative };
 }
 
 /** Returns the frame for a row program, which has no subqueries and so needs no memo. */

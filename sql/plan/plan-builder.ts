@@ -48,7 +48,13 @@ import type { RequestedOrder } from '../optimize/access-path.ts';
 import { buildAggregate, precomputed } from './build/build-aggregate.ts';
 import { buildJoin } from './build/build-join.ts';
 import { buildChangeNode } from './changes/change-plan.ts';
-import { addLockColumns, buildLock, candidatesGoal, isSkipping } from './build/build-lock.ts';
+import {
+  addLockColumns,
+  buildLock,
+  keepingLocks,
+  candidatesGoal,
+  isSkipping,
+} from './build/build-lock.ts';
 import { oneTimeFilter } from './build/one-time-filter.ts';
 import { buildProjectSet } from './build/build-project-set.ts';
 import { buildKeyed } from './build/build-keyed.ts';
@@ -605,7 +611,8 @@ export class PlanBuilder {
         (isOne || needs.limitOf === undefined)
       );
     };
-    if (this.found.scans.slice(scan.tree === undefined ? -1 : kept).every(isKnown)) return node;
+    if (this.found.scans.slice(scan.tree === undefined ? -1 : kept).every(isKnown))
+      return keepingLocks(node, target);
     this.found.scans.length = kept;
     return undefined;
   }

@@ -102,9 +102,16 @@ describe('a turn', () => {
       await run(one, `BEGIN; ${seen}`);
       const { now, later } = await attempt(two, write);
       const commit = await run(one, `${next}; ${add('a')}; COMMIT`);
-      expect([write, now, isError(commit), isError(await later())]).toEqual([write, 'waits', false, false]);
+      expect([write, now, isError(commit), isError(await later())]).toEqual([
+        write,
+        'waits',
+        false,
+        false,
+      ]);
     }
-    expect(await run(one, 'SELECT extra FROM b; SELECT sum(n) FROM m')).toBe('SELECT 0; SELECT 1 2');
+    expect(await run(one, 'SELECT extra FROM b; SELECT sum(n) FROM m')).toBe(
+      'SELECT 0; SELECT 1 2',
+    );
   });
 
   it('is not needed to monitor or cancel its holder', async () => {

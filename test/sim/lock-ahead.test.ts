@@ -10,6 +10,7 @@ const STATEMENTS = {
   read: 'SELECT n FROM item WHERE id = $1',
   note: 'INSERT INTO note VALUES ($1, 1)',
   claim: 'UPDATE wide SET body = body WHERE id = $1',
+  take: 'UPDATE item SET n = n - 1 WHERE id = $1 AND n > 0 RETURNING n',
   sum: 'SELECT sum(n) FROM item WHERE id < $1',
 };
 type Call = readonly [name: keyof typeof STATEMENTS, id: number];
@@ -80,6 +81,17 @@ describe('pipelined single-row statements in a block', () => {
     expect(await setting.all(client, ['COMMIT', 'SELECT sum(n) FROM item WHERE id < 9'])).toEqual([
       'COMMIT',
       'SELECT 1 4',
+    ]);
+  });
+
+  it('release the rows that they reject', async () => {
+    const { counted, tryLock } = await open();
+    const calls = [2, 99, 3].map((id): Call => ['take', id]);
+    expect((await counted(calls))[0]).toEqual(['', '98', '']);
+    expect([await tryLock(2), await tryLock(99), await tryLock(3)]).toEqual([
+      'SELECT 1',
+      '55P03',
+      'SELECT 1',
     ]);
   });
 

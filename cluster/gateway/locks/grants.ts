@@ -269,6 +269,23 @@ export class Grants {
     this.noteUnlocking(this.unlock(taken));
   }
 
+  /** Undoes the requests for each key after the mark that it maps to. Returns false if there were none. */
+  releaseKeys(marks: ReadonlyMap<Key, number>): boolean {
+    let first = this.count;
+    for (const mark of marks.values()) first = Math.min(first, mark);
+    const undone: Pick<UnlockRequest, 'keys' | 'weakened'>[] = [];
+    for (let at = this.count - 1; at >= first; at--) {
+      const asked = must(this.#requests[at]);
+      const all = [...asked.keys, ...asked.strengthened.map(({ key }) => key)];
+      const back = new Set(all.filter((key) => (marks.get(key) ?? Infinity) <= at));
+      if (back.size > 0) undone.push(this.#removeFromRequest(asked, back));
+    }
+    if (undone.length === 0) return false;
+    const keys = undone.flatMap((each) => each.keys);
+    this.noteUnlocking(this.unlock({ keys, weakened: undone.flatMap((each) => each.weakened) }));
+    return true;
+  }
+
   /**
    * Removes the keys in `back` from a recorded request. Returns the locks to release and to downgrade at the leader.
    */

@@ -102,7 +102,10 @@ export class OptimisticLocks implements Assumptions {
   }
 
   rollbackTo(_: KvMark, hasReleasedLocks: boolean): void {
-    if (!hasReleasedLocks) return;
+    if (hasReleasedLocks) this.forgetReleased();
+  }
+
+  forgetReleased(): void {
     for (const key of this.#unconfirmed?.keys() ?? [])
       if (!this.#txn.footprint.grants.locks.has(key)) this.#remove(key);
   }

@@ -42,6 +42,7 @@ import type { Opener, TxnSnapshot } from '../reads/txn-snapshot.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
 import { keysWithUpcoming } from './lock-ahead.ts';
 import { OptimisticLocks } from './optimistic-locks.ts';
+import type { SpareLocks } from './spare-locks.ts';
 import { lockFreeRows } from './skip-locked.ts';
 import type { WantedLocks, LockOwner, LockRequests } from './lock-client.ts';
 import { LockClient, lockedReplyOf, ignoreNotAvailable } from './lock-client.ts';
@@ -65,6 +66,7 @@ type Txn = TxnContext<'clock' | 'openingRounds'> &
     readonly followerReads: Pick<FollowerReads, 'isLocal'>;
     readonly access: AccessExecutor;
     readonly statement: TxnStatement | undefined;
+    readonly spareLocks: Pick<SpareLocks, 'noteAhead'>;
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
     /** Returns the error for a snapshot that cannot advance, because a read has changed. */
@@ -320,6 +322,7 @@ export class TxnLocks implements LockRequests {
     const { strength } = options;
     const tables = keysWithUpcoming({ keys, table, strength }, upcoming(), range, grants.locks);
     if (tables === undefined || grants.needsSpans([...tables.keys()])) return undefined;
+    this.#txn.spareLocks.noteAhead([...tables.keys()].filter((key) => !keys.includes(key)));
     return this.#tryLockAll(range, tables, options).then((values) =>
       values === undefined
         ? this.#lock(call)

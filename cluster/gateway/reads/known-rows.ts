@@ -86,6 +86,10 @@ export class KnownRows {
     return values;
   }
 
+  forget(keys: Iterable<Key>): void {
+    for (const key of keys) this.#delete(key);
+  }
+
   clear(): void {
     this.#rows = undefined;
     this.#bytes = 0;

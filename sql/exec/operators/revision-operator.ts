@@ -9,7 +9,7 @@ import { wait, type Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
-import { endOfTable, type CodecAt } from './scan-operators.ts';
+import { endOfTable, type CodecAt } from './lock-operators.ts';
 import { holdsVersion, versionOf } from '../../algebra/row-version.ts';
 import type { RelColumn } from '../../algebra/rel.ts';
 

@@ -26,8 +26,8 @@ import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { RowKeySet } from '../spill/row-key-set.ts';
-import type { CodecAt } from './scan-operators.ts';
-import { endOfTable, lockRowsAt } from './scan-operators.ts';
+import type { CodecAt } from './lock-operators.ts';
+import { endOfTable, lockRowsAt } from './lock-operators.ts';
 import { must } from '../../../base/assert.ts';
 
 /** A table whose rows are locked. */

@@ -11,9 +11,9 @@ import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { LockRel, LockTarget, Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { columnsIn, freeColumns, mayWait, relsIn } from '../../algebra/walk.ts';
-import { must } from '../../../base/assert.ts';
+import { assert, must } from '../../../base/assert.ts';
 import { and } from '../../binder/expressions/predicates.ts';
-import { LockOperator } from '../../exec/operators/scan-operators.ts';
+import { KeepLocksOperator, LockOperator } from '../../exec/operators/lock-operators.ts';
 import type {
   Contention,
   SkipLockedTarget,
@@ -120,6 +120,20 @@ export function buildLock(
     details: [],
     children: [input],
     open,
+  };
+}
+
+/** Completes a node that locks rows by key before it tests them. */
+export function keepingLocks(node: PlanNode, target: LockRel['targets'][number]): PlanNode {
+  const slot = node.columns.indexOf(target.keyColumn.id);
+  assert(slot >= 0, 'a locking lookup returns the keys of its rows');
+  const codecAt = codecsOf(target);
+  return {
+    ...node,
+    open: (frame) => {
+      const lock = lockOptionsOf(target, frame);
+      return new KeepLocksOperator(node.open(frame), { slot, codecAt, lock }, txnOf(frame));
+    },
   };
 }
 

@@ -15,7 +15,8 @@ import type { Operator } from '../../exec/operator.ts';
 import { decodePoints, fetchPoints } from '../../exec/operators/point-lookups.ts';
 import { FilterOperator } from '../../exec/operators/row-operators.ts';
 import { LatestSource, NeedsSnapshot } from '../../exec/operators/latest-source.ts';
-import { LockedPointsOperator, ScanOperator } from '../../exec/operators/scan-operators.ts';
+import { LockedPointsOperator } from '../../exec/operators/lock-operators.ts';
+import { ScanOperator } from '../../exec/operators/scan-operators.ts';
 import type {
   PendingAccess,
   RowSource,
@@ -533,7 +534,7 @@ function openScan(
     const written = frame.execution.together?.written;
     const locking = {
       txn: txnOf(frame),
-      lock: lockOptionsOf(lock, frame),
+      lock: lockOptionsOf(lock, frame, true),
       written,
       reads: execution.reads,
     };

@@ -22,7 +22,7 @@ import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
 import { evaluatingWhile } from '../../exec/evaluation-wait.ts';
 import type { Batch, Operator } from '../../exec/operator.ts';
 import { ROWS_PER_WRITE, Yielder } from '../../exec/operator.ts';
-import { LockOperator } from '../../exec/operators/scan-operators.ts';
+import { LockOperator } from '../../exec/operators/lock-operators.ts';
 import type { RowStore } from '../../exec/spill/row-store.ts';
 import type { RowUpdate } from '../../exec/tables/batch-update.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';

@@ -59,7 +59,8 @@ export class ReadProgram {
   /** Returns the row, if there is one. Without a transaction, it performs a latest read. */
   run(frame: Frame): MaybePromise<Row | undefined> {
     const { lookup } = this;
-    if (lookup === undefined) return this.#isEmpty(frame) ? undefined : this.#result(NO_ROW, frame);
+    if (lookup === undefined)
+      return this.#isEmpty(frame) ? undefined : this.#result(undefined, NO_ROW, frame);
     const key = this.keyOf(frame);
     if (key === undefined) return undefined;
     const { txn, kv, signal } = frame.execution;
@@ -89,9 +90,9 @@ export class ReadProgram {
     if (this.lookup !== undefined) related.countReads(this.lookup.codec.table.id, 'fetch', 1);
     if (tally !== undefined) tally.rows++;
     const row = must(this.#read)({ key, value });
-    if (!this.#readsRevision) return this.#result(row, frame);
+    if (!this.#readsRevision) return this.#result(key, row, frame);
     const revision = readRevision(frame, key, must(this.lookup).codec.fence);
-    return thenMaybe(revision, (found) => this.#result([...row, found], frame));
+    return thenMaybe(revision, (found) => this.#result(key, [...row, found], frame));
   }
 
   upcomingLock(frame: Frame): UpcomingLock | undefined {
@@ -102,15 +103,22 @@ export class ReadProgram {
     return this.#limit !== undefined && rowCounts(this.#limit, frame, undefined).limit === 0;
   }
 
-  #result(row: Row, frame: Frame): MaybePromise<Row | undefined> {
+  #result(key: Key | undefined, row: Row, frame: Frame): MaybePromise<Row | undefined> {
     const holds = this.#conditions.holdFor(row, frame);
     return holds instanceof Promise
-      ? holds.then(this.#output.bind(this, row, frame))
-      : this.#output(row, frame, holds);
+      ? holds.then(this.#output.bind(this, key, row, frame))
+      : this.#output(key, row, frame, holds);
   }
 
-  #output(row: Row, frame: Frame, holds: boolean): MaybePromise<Row | undefined> {
+  #output(
+    key: Key | undefined,
+    row: Row,
+    frame: Frame,
+    holds: boolean,
+  ): MaybePromise<Row | undefined> {
     if (!holds) return undefined;
+    if (this.lookup?.lock !== undefined && this.lookup.isTentative)
+      frame.execution.txn?.spareLocks?.keep([must(key)]);
     const values = this.#outputs.valuesOf(row, frame);
     const isSkipped = this.#limit && rowCounts(this.#limit, frame, undefined).offset > 0;
     return isSkipped ? thenMaybe(values, () => undefined) : values;

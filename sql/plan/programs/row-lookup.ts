@@ -9,7 +9,7 @@ import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { rewriteScalar } from '../../algebra/walk.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import { keysToLockAfter } from '../../exec/operators/failed-locks.ts';
-import { lockFailure } from '../../exec/operators/scan-operators.ts';
+import { lockFailure } from '../../exec/operators/lock-operators.ts';
 import { codecOf, type TableCodec } from '../../exec/tables/table-codec.ts';
 import { BY_SLOT, SlotExpressions } from '../../programs/slot-expressions.ts';
 import { lockOptionsOf, txnOf, type Frame } from '../frame.ts';
@@ -27,14 +27,17 @@ export class RowLookup {
   readonly codec: TableCodec;
   /** Set if the row is locked before it is read. */
   readonly lock: LockTarget | undefined;
+  /** True if the row must meet further conditions. Its lock then lasts only if the program writes or keeps it. */
+  readonly isTentative: boolean;
   readonly #preconditions: SlotExpressions;
   readonly #access: CompiledAccess;
   readonly #indexOid: number | undefined;
 
-  constructor({ lookup, preconditions }: RowSource) {
+  constructor({ lookup, preconditions, conditions }: RowSource) {
     const { scan, node } = must(lookup);
     this.codec = codecOf(scan.table);
     this.lock = node.byKey?.lock;
+    this.isTentative = conditions.length > 0;
     this.#preconditions = new SlotExpressions(preconditions);
     this.#access = compileAccess(scan.table, node.path, BY_SLOT);
     this.#indexOid = node.path.index.oid;
@@ -75,7 +78,11 @@ export class RowLookup {
       return thenMaybe(run(keysToLockAfter(lockFailure(error, table), lookup)), () => undefined);
     };
     try {
-      const locked = txn.lock([key], fence, lockOptionsOf(must(this.lock), frame));
+      const locked = txn.lock(
+        [key],
+        fence,
+        lockOptionsOf(must(this.lock), frame, this.isTentative),
+      );
       return locked instanceof Promise ? locked.then(([row]) => row, failed) : locked[0];
     } catch (error) {
       return failed(error);

@@ -9,7 +9,11 @@ import { type Steps, wait } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import { CONCURRENCY_MODE, databaseMode, modeSetting } from '../../catalog/tables/concurrency-mode.ts';
+import {
+  CONCURRENCY_MODE,
+  databaseMode,
+  modeSetting,
+} from '../../catalog/tables/concurrency-mode.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { canAdvance, tryNewerSnapshot } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
@@ -17,14 +21,7 @@ import { noDraws } from './draws.ts';
 import { turnKey, usersOf } from './turn-keys.ts';
 
 export type TurnContext = SessionWith<
-  | 'block'
-  | 'recorder'
-  | 'related'
-  | 'roles'
-  | 'settings'
-  | 'time'
-  | 'turn'
-  | 'shared.catalogCache'
+  'block' | 'recorder' | 'related' | 'roles' | 'settings' | 'time' | 'turn' | 'shared.catalogCache'
 >;
 
 type Block = NonNullable<TurnContext['block']>;
@@ -88,7 +85,10 @@ export function* takeTurn(
 }
 
 /** Like `takeTurn`, but leaves the snapshot to the table lock that follows. */
-export function* takeTurnBeforeLock(ctx: TurnContext, tables: readonly TableDescriptor[]): Steps<void> {
+export function* takeTurnBeforeLock(
+  ctx: TurnContext,
+  tables: readonly TableDescriptor[],
+): Steps<void> {
   const { block } = ctx;
   if (block !== undefined && (yield* waitForTurn(ctx, tables))) renewTime(ctx, block);
 }
@@ -116,7 +116,11 @@ export function* takeCommitTurn(ctx: TurnContext, { txn }: Block): Steps<void> {
 }
 
 /** Returns false if the transaction needs no turn, or had it already. */
-function* waitForTurn(ctx: TurnContext, tables: readonly TableDescriptor[], mayDelete = false): Steps<boolean> {
+function* waitForTurn(
+  ctx: TurnContext,
+  tables: readonly TableDescriptor[],
+  mayDelete = false,
+): Steps<boolean> {
   const { block, roles, related, turn } = ctx;
   const { role } = turn;
   if (block === undefined || role === undefined) return false;

@@ -29,7 +29,11 @@ const IDLE_MS = 1000;
 const CHECK_MIN_MS = 10;
 
 interface TurnSession {
-  readonly shared: { readonly kv: KvClient; readonly env: SessionEnv; readonly catalogCache: { readonly database: number } };
+  readonly shared: {
+    readonly kv: KvClient;
+    readonly env: SessionEnv;
+    readonly catalogCache: { readonly database: number };
+  };
   readonly advisory: { readonly group: LockGroup };
   readonly idleness: Idleness;
   readonly block: { readonly isReadOnly: boolean } | undefined;

@@ -209,7 +209,8 @@ export class StatementLifecycle {
     const timer = this.#timeout.start(job);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
-      if (traits.dataStatement === undefined && startsTurn(ctx, job, traits)) yield* takeTurn(ctx, []);
+      if (traits.dataStatement === undefined && startsTurn(ctx, job, traits))
+        yield* takeTurn(ctx, []);
       if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
         yield* tryNewerSnapshot(must(ctx.block));
       const source = this.#joinBlock(statement, traits, job, mode);
@@ -260,6 +261,9 @@ export class StatementLifecycle {
         ) {
           this.replayer.isFirstOfMessage = false;
           yield* commitBlock(ctx);
+        } else {
+          const releasing = ctx.block.txn.releaseSpareLocks?.();
+          if (releasing !== undefined) yield* wait(releasing);
         }
       }
       if (tag !== undefined) {

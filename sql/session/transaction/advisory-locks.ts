@@ -222,7 +222,8 @@ export class AdvisoryLocks implements AdvisoryHooks {
     // The lock's owner may need further turns before it unlocks.
     if (scope === 'session' && ctx.block?.txn.hasUsedTables === false) ctx.turn.end();
     // Blocks take their turn before such a lock, so a statement that may go on to write must use the same order.
-    if (scope === 'transaction' && (!isTry || ctx.runner?.isRunning === true)) yield* wait(ctx.turn.takeOfRole());
+    if (scope === 'transaction' && (!isTry || ctx.runner?.isRunning === true))
+      yield* wait(ctx.turn.takeOfRole());
     // Wait for pending releases first. Otherwise the request could conflict with a lock that this session has just
     // released.
     yield* wait(this.#pendingReleases);

@@ -241,6 +241,14 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.hasMissedLockWait;
   }
 
+  get spareLocks(): SessionTxn['spareLocks'] {
+    return this.#txn.spareLocks;
+  }
+
+  releaseSpareLocks(): MaybePromise<void> {
+    return this.#txn.releaseSpareLocks?.();
+  }
+
   confirmLocks(): MaybePromise<void> {
     return this.#txn.confirmLocks?.();
   }

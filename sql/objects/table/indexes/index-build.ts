@@ -259,6 +259,7 @@ function editorOf(
     searchPath: [],
     checkBody: none,
     kinds: KINDS,
+    takeTurn: none,
     truncating: none,
     isChanging: () => false,
     currentSetting: none,

@@ -1,0 +1,70 @@
+/**
+ * Releases the locks of rows that a statement has locked and then rejected. A lookup by key locks its rows in the
+ * request that reads them, so it tests its other conditions only afterwards.
+ *
+ * Such a lock is *spare* until the statement accepts or writes the row, or locks it again for another reason. The locks
+ * that are still spare when the statement ends return to their earlier strength. Their rows stay in the read set, so
+ * serializability does not depend on any of this. A key without a row stays locked, since an INSERT often follows.
+ */
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { KvSpareLocks, LockedRow } from '../../../base/kv/kv-txn.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Footprint } from '../footprint.ts';
+
+type Parts = Pick<Footprint, 'grants' | 'writes' | 'rows'>;
+
+export class SpareLocks implements KvSpareLocks {
+  releaseCount = 0;
+  readonly #footprint: Parts;
+  /** Each key has the `lockCount` from which its requests may be undone. */
+  #spare: Map<Key, number> | undefined;
+  /** Likewise, the keys that were locked for statements that have not run yet (lock-ahead.ts). */
+  #ahead: Map<Key, number> | undefined;
+
+  constructor(footprint: Parts) {
+    this.#footprint = footprint;
+  }
+
+  get lockCount(): number {
+    return this.#footprint.grants.count;
+  }
+
+  add(keys: readonly Key[], since: number): void {
+    const spare = (this.#spare ??= new Map<Key, number>());
+    for (const key of keys) {
+      // Further rows have span locks, which cannot be released one by one.
+      if (spare.size >= bulkSizes.rowLocks) return;
+      spare.set(key, Math.min(since, spare.get(key) ?? this.#ahead?.get(key) ?? since));
+    }
+  }
+
+  /** Call this before the request. The keys replace those of the previous one, whose statements have run. */
+  noteAhead(keys: readonly Key[]): void {
+    this.#ahead = new Map(keys.map((key) => [key, this.lockCount]));
+  }
+
+  keep(keys: readonly Key[]): void {
+    if (this.#spare === undefined && this.#ahead === undefined) return;
+    for (const key of keys) {
+      this.#spare?.delete(key);
+      this.#ahead?.delete(key);
+    }
+  }
+
+  keepMissing(rows: readonly LockedRow[]): void {
+    for (const { key, value } of rows) if (value === undefined) this.keep([key]);
+  }
+
+  /** Returns whether there was a lock to release. */
+  release(): boolean {
+    const spare = this.#spare;
+    if (spare === undefined) return false;
+    this.#spare = undefined;
+    const { grants, writes, rows } = this.#footprint;
+    for (const key of spare.keys()) if (writes.get(key) !== undefined) spare.delete(key);
+    if (spare.size === 0 || !grants.releaseKeys(spare)) return false;
+    this.releaseCount++;
+    rows.forget(spare.keys());
+    return true;
+  }
+}

@@ -1,0 +1,295 @@
+/** Operators that lock table rows, either before or after reading them. */
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { wait } from '../../../base/steps.ts';
+import type { KvReads, KvRow, KvTxn, LockedRow, LockOptions } from '../../../base/kv/kv-txn.ts';
+import { KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { evaluating } from '../evaluation-wait.ts';
+import type { Batch, ExecPorts, Operator } from '../operator.ts';
+import { Yielder } from '../operator.ts';
+import type { TableCodec } from '../tables/table-codec.ts';
+import type { RowKeySet } from '../spill/row-key-set.ts';
+import { must } from '../../../base/assert.ts';
+import type { ScanTally } from '../scan-tally.ts';
+import { keysToLockAfter } from './failed-locks.ts';
+import { sortStrings } from '../../../base/collections/merge-sort.ts';
+import { decodeRow, type ScanInput, type ScanSpec } from './scan-operators.ts';
+
+const LOCKS_AT_ONCE = 2048;
+
+/**
+ * Locks rows by primary key and then reads them. The statement thus sees the newest version, and waits for a row that
+ * another transaction has locked instead of finding it changed later. The locks are tentative, so a
+ * `KeepLocksOperator` must follow.
+ */
+export class LockedPointsOperator implements Operator {
+  readonly #spec: ScanSpec;
+  readonly #input: Omit<ScanInput, 'limit' | 'source'>;
+  readonly #txn: KvTxn;
+  readonly #lock: LockOptions;
+  readonly #written: RowKeySet | undefined;
+  readonly #reads: KvReads | undefined;
+  readonly #yielder: Yielder;
+  readonly #tally: ScanTally | undefined;
+  #isDone = false;
+
+  constructor(
+    spec: ScanSpec,
+    input: Omit<ScanInput, 'limit' | 'source'>,
+    locking: LockPorts & { readonly lock: LockOptions; readonly reads: KvReads | undefined },
+    ports: ExecPorts,
+  ) {
+    this.#yielder = new Yielder(ports);
+    this.#tally = ports.tally;
+    this.#spec = spec;
+    this.#input = input;
+    this.#txn = locking.txn;
+    this.#lock = locking.lock;
+    this.#written = locking.written;
+    this.#reads = locking.reads;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#isDone) return undefined;
+    this.#isDone = true;
+    const asked = yield* evaluating(this.#input.access);
+    const access = asked.kind === 'pending' ? yield* asked.finish(this.#yielder) : asked;
+    if (access.kind !== 'points') return undefined;
+    // Return a single batch, so that all rows are read before the statement writes any. An update could otherwise move
+    // a row to one of the later keys.
+    const batch: Batch = [];
+    for (let at = 0; at < access.keys.length; at += LOCKS_AT_ONCE) {
+      if (at > 0) yield* this.#yielder.yieldNow();
+      yield* this.#lockAndRead(access.keys.slice(at, at + LOCKS_AT_ONCE), batch);
+    }
+    return batch.length === 0 ? undefined : batch;
+  }
+
+  *#lockAndRead(keys: readonly Key[], batch: Batch): Steps<void> {
+    const { predicate } = this.#input;
+    const { codec } = this.#spec;
+    let locked: readonly LockedRow[];
+    try {
+      locked = yield* lockRows(this.#txn, keys, codec, this.#lock);
+    } catch (error) {
+      const matches = predicate && ((row: KvRow): boolean => predicate(decodeRow(this.#spec, row)));
+      const lookup = { txn: this.#txn, fence: codec.fence, keys, matches };
+      const fewer = yield* keysToLockAfter(error, lookup);
+      locked = fewer.length === 0 ? [] : yield* lockRows(this.#txn, fewer, codec, this.#lock);
+    }
+    const reads = this.#reads;
+    for (const { key, value: latest } of locked) {
+      // The statement must not see what its own triggers and functions have written.
+      const isOwn = reads !== undefined && this.#txn.wrote(key);
+      const value = isOwn ? yield* wait(reads.get(key, this.#spec.codec.fence)) : latest;
+      if (value === undefined || this.#written?.has(key) === true) continue;
+      if (this.#tally !== undefined) this.#tally.rows++;
+      this.#input.countReads?.(1);
+      const row = decodeRow(this.#spec, { key, value });
+      if (predicate === undefined || (yield* evaluating(() => predicate(row)))) batch.push(row);
+    }
+  }
+
+  close(): void {
+    this.#isDone = true;
+  }
+}
+
+/** Keeps the tentative locks of the rows that have passed all conditions above a `LockedPointsOperator`. */
+export class KeepLocksOperator implements Operator {
+  readonly #input: Operator;
+  readonly #target: LockSlot;
+  readonly #txn: KvTxn;
+  readonly #releaseCount: number | undefined;
+
+  constructor(input: Operator, target: LockSlot, txn: KvTxn) {
+    this.#input = input;
+    this.#target = target;
+    this.#txn = txn;
+    this.#releaseCount = txn.spareLocks?.releaseCount;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    const rows = yield* this.#input.next();
+    const { spareLocks } = this.#txn;
+    if (rows === undefined || spareLocks === undefined) return rows;
+    const { slot, codecAt, lock } = this.#target;
+    const keys = rows.map((row) => row[slot] as Key);
+    // A cursor can accept a row after the statement that locked it has ended.
+    if (spareLocks.releaseCount === this.#releaseCount) spareLocks.keep(keys);
+    else yield* lockRowsAt(this.#txn, sortedKeys(keys), codecAt, lock);
+    return rows;
+  }
+
+  close(): void {
+    this.#input.close();
+  }
+}
+
+export interface LockPorts {
+  readonly txn: KvTxn;
+  /** Keys of the rows that this statement has already written. These rows are skipped. */
+  readonly written: RowKeySet | undefined;
+}
+
+/** A table whose rows are locked. `slot` is the position of its row key in the input rows. */
+export interface LockSlot {
+  readonly slot: number;
+  readonly codecAt: CodecAt;
+  readonly lock: LockOptions;
+}
+
+/**
+ * Locks its input rows, which have already been read. If a row has changed since it was read, the transaction throws
+ * `snapshot_moved` and the statement restarts. A restart may use new versions only of rows that the first run has
+ * locked (TXN-41). So the operator first locks the joined rows of the other tables, and all remaining rows of a change.
+ */
+export class LockOperator implements Operator {
+  readonly #input: Operator;
+  readonly #targets: readonly LockSlot[];
+  readonly #txn: KvTxn;
+  /** The number of rows that the statement will consume. No more than that are locked at a time. */
+  readonly #limit: () => number;
+  readonly #written: RowKeySet | undefined;
+  #chunk = 0;
+  #batch: Batch = [];
+  #inSpans = false;
+
+  constructor(
+    input: Operator,
+    targets: readonly LockSlot[],
+    options: LockPorts & { readonly limit: () => number },
+  ) {
+    this.#input = input;
+    this.#targets = targets;
+    this.#txn = options.txn;
+    this.#written = options.written;
+    this.#limit = options.limit;
+  }
+
+  /** Takes span locks from now on, in larger requests. The caller knows that the input skips no row of its span. */
+  useSpanLocks(): void {
+    this.#inSpans = true;
+    this.#chunk = LOCKS_AT_ONCE;
+  }
+
+  *next(): Steps<Batch | undefined> {
+    if (this.#chunk === 0) {
+      this.#chunk = Math.max(1, Math.min(yield* evaluating(this.#limit), CHUNK_MAX));
+    }
+    let moved: KvError | undefined;
+    for (;;) {
+      if (this.#batch.length === 0) {
+        const batch = yield* this.#input.next();
+        this.#txn.noteLockingScan?.();
+        if (batch === undefined && moved !== undefined) throw moved;
+        if (batch === undefined) return undefined;
+        this.#batch = batch;
+      }
+      const rows = this.#unwritten(this.#batch.splice(0, this.#chunk));
+      if (rows.length === 0) continue;
+      const lockCount = this.#txn.spareLocks?.lockCount ?? 0;
+      for (const { slot, codecAt, lock } of this.#targets) {
+        const keys = sortedKeys(rows.map((row) => row[slot] as Key));
+        const { strength, timeoutMs, isImplicit } = lock;
+        const options = {
+          strength,
+          wait: lock.wait,
+          timeoutMs,
+          isImplicit,
+          ignoresValues: true,
+          inSpans: this.#inSpans,
+        };
+        try {
+          yield* lockRowsAt(this.#txn, keys, codecAt, options);
+        } catch (error) {
+          if (!isSnapshotMoved(error)) throw error;
+          moved ??= error;
+        }
+      }
+      if (moved === undefined) return rows;
+      // The restart locks those rows again that still qualify.
+      for (const { slot } of this.#targets)
+        this.#txn.spareLocks?.add(
+          rows.map((row) => row[slot] as Key),
+          lockCount,
+        );
+      // A query may not need its remaining rows.
+      if (this.#targets.some(({ lock }) => lock.isImplicit !== true)) throw moved;
+    }
+  }
+
+  #unwritten(rows: Batch): Batch {
+    const written = this.#written;
+    if (written === undefined || written.isEmpty) return rows;
+    return rows.filter((row) => !this.#targets.some(({ slot }) => written.has(row[slot] as Key)));
+  }
+
+  close(): void {
+    this.#input.close();
+    this.#batch = [];
+  }
+}
+
+const CHUNK_MAX = 500;
+
+/** Returns the distinct keys in ascending order, in which a scan of the primary index already has them. */
+function sortedKeys(keys: Key[]): Key[] {
+  const areRising = keys.every((key, i) => i === 0 || must(keys[i - 1]) < key);
+  return areRising ? keys : sortStrings([...new Set(keys)]);
+}
+
+export function* lockRows(
+  txn: KvTxn,
+  keys: readonly Key[],
+  { fence, table }: TableCodec,
+  lock: LockOptions,
+): Steps<LockedRow[]> {
+  try {
+    return yield* wait(txn.lock(keys, fence, lock));
+  } catch (error) {
+    throw lockFailure(error, table);
+  }
+}
+
+/** Returns the codec of the table that a row key belongs to. */
+export type CodecAt = (key: Key) => TableCodec;
+
+/** Returns the end of the run of keys that belong to the same table as `keys[from]`. */
+export function endOfTable(keys: readonly Key[], codecAt: CodecAt, from: number): number {
+  const codec = codecAt(must(keys[from]));
+  let to = from + 1;
+  while (to < keys.length && codecAt(must(keys[to])) === codec) to++;
+  return to;
+}
+
+/** Locks rows that may belong to several tables, all of them even if one has changed. `keys` must be sorted. */
+export function* lockRowsAt(
+  txn: KvTxn,
+  keys: readonly Key[],
+  codecAt: CodecAt,
+  lock: LockOptions,
+): Steps<void> {
+  let moved: KvError | undefined;
+  for (let from = 0; from < keys.length;) {
+    const to = endOfTable(keys, codecAt, from);
+    try {
+      yield* lockRows(txn, keys.slice(from, to), codecAt(must(keys[from])), lock);
+    } catch (error) {
+      if (!isSnapshotMoved(error)) throw error;
+      moved ??= error;
+    }
+    from = to;
+  }
+  if (moved !== undefined) throw moved;
+}
+
+/** Converts a `lock_not_available` error to an SQL error that names the table. Other errors are returned unchanged. */
+export function lockFailure(error: unknown, table: TableDescriptor): unknown {
+  if (!(error instanceof KvError) || error.code !== 'lock_not_available') return error;
+  const message = `could not obtain lock on row in relation "${table.name}"`;
+  return new SqlError(SQLSTATE.LOCK_NOT_AVAILABLE, message, { cause: error });
+}
