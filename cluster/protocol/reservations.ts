@@ -76,3 +76,22 @@ export const FIRM_CLAIM = record<FirmClaim>({
 export const HELD_CLAIMS = list(
   record<HeldClaim>({ txnId: TXN_ID, wanted: FIRM_CLAIM, rank: CLAIM_RANK, timeoutMs: UINT }),
 );
+
+/** The ways to end a wait, from the least harmful to the most. */
+export const HARMS = [
+  /** The waiter only leaves its place in the queue. */
+  'overtakes',
+  /** The holder has read nothing yet, and lets the waiter finish first. */
+  'precedes a rerun',
+  /** The waiter has read nothing yet. */
+  'starts a rerun',
+  /** A reader of rows can still be serialized before the holder. */
+  'reads rows',
+  /** Two readers of one span usually both add to it, and one of them then aborts. */
+  'reads a span',
+  /** A writer invalidates the holder's read, but that holder is known to run again. */
+  'invalidates a rerun',
+  'invalidates',
+  /** The holder is in its third run. */
+  'aborts',
+] as const;

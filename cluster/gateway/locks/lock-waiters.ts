@@ -13,6 +13,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { BlockersRequest } from '../../protocol/requests.ts';
 import type { BlockersReply, LockWaits } from '../../protocol/replies.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
+import { HARMS } from '../../protocol/reservations.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
 import type { Idleness } from '../../../base/kv/idleness.ts';
@@ -30,7 +31,7 @@ const CHECK_AGAIN_MS = 500;
 const UNKNOWN_MAX = 2;
 const OPTIONS = { timeoutMs: 2000 };
 /** A transaction that skips its turn may invalidate the holder's reads, like a writer that passes a reservation. */
-const TURN_HARM = 3;
+const TURN_HARM = HARMS.indexOf('invalidates');
 
 export interface WaitingTxn {
   readonly txnId: TxnId;

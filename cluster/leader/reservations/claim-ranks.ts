@@ -1,6 +1,6 @@
 /** Decides which wait of a cycle ends, and what that does to the claims in its way (TXN-22, TXN-43). */
 import type { TxnId } from '../../../base/ids.ts';
-import type { HeldClaim } from '../../protocol/reservations.ts';
+import { HARMS, type HeldClaim } from '../../protocol/reservations.ts';
 import type { Claim } from './reservation-claims.ts';
 
 export interface RankedClaim extends Claim {
@@ -13,25 +13,6 @@ export interface RankedClaim extends Claim {
   /** The transactions that may ignore this claim while its rank is `preparing`. */
   passedBy?: TxnId[] | undefined;
 }
-
-/** The ways to end a wait, from the least harmful to the most. */
-const HARMS = [
-  /** The waiter only leaves its place in the queue. */
-  'overtakes',
-  /** The holder has read nothing yet, and lets the waiter finish first. */
-  'precedes a rerun',
-  /** The waiter has read nothing yet. */
-  'starts a rerun',
-  /** A reader of rows can still be serialized before the holder. */
-  'reads rows',
-  /** Two readers of one span usually both add to it, and one of them then aborts. */
-  'reads a span',
-  /** A writer invalidates the holder's read, but that holder is known to run again. */
-  'invalidates a rerun',
-  'invalidates',
-  /** The holder is in its third run. */
-  'aborts',
-] as const;
 
 type Harm = (typeof HARMS)[number];
 
