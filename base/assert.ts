@@ -1,6 +1,7 @@
 /**
  * Assertions, which stay enabled in production. A failed assertion is a bug in Quorate and throws `InvariantViolation`.
- * If that reaches the top-level handler, the node logs it and exits. Do not use assertions for bad input or I/O errors.
+ * That fails the running statement with XX000, or the request of a peer. Anywhere else, the node logs it and exits. So
+ * assert before changing shared state. Do not use assertions for bad input or I/O errors.
  */
 export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation';

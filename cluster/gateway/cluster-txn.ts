@@ -8,8 +8,10 @@
  *   locks/txn-locks.ts     locks
  *   commit/commit.ts       commits
  *
- * Calls must not overlap, except that `rollback` may be called at any time. A call that resumes after the transaction
- * has ended throws `cancelled`.
+ * A call that commits, moves the snapshot, rolls back to a mark or waits for a lock must not overlap another such call.
+ * That is asserted (txn-lifecycle.ts, lock-client.ts). Reads can overlap anything, because they are sent ahead, and a
+ * commit itself reads, locks and writes to confirm its assumptions. `rollback` may be called at any time. A call that
+ * resumes after the transaction has ended throws `cancelled`.
  */
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
@@ -56,6 +58,8 @@ import { TxnParentLocks } from './locks/parent-locks.ts';
 import { ConstraintLocks } from './locks/constraint-locks.ts';
 import type { ReadSelection } from '../../base/kv/selected-reads.ts';
 import { Protection } from './reservations/protection.ts';
+import { InvariantViolation, assert } from '../../base/assert.ts';
+import type { TxnState } from './txn-lifecycle.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -168,7 +172,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   async catchUp(isNeeded: boolean): Promise<void> {
     if (this.snapshot.isPinned || this.snapshot.isHeld) return;
-    const change = await this.#advance();
+    const change = await this.advanceSnapshot();
     // A backdated commit may still succeed in spite of the change (TXN-24).
     if (change !== undefined && (isNeeded || this.#backdating === undefined))
       throw this.movedError(change.key);
@@ -187,7 +191,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   noteLockingScan(): void {
     const { ts } = this.snapshot;
-    if (ts === undefined || this.isEnded) return;
+    if (ts === undefined || this.lifecycle.isEnded) return;
     if (this.footprint.reads.count > BACKDATED_READS_MAX || this.options.mayBackdate?.() !== true)
       return;
     // A further opening round closes ranges above the snapshot, which could rule out a backdated commit.
@@ -410,6 +414,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   rollbackTo(mark: KvMark): void {
+    this.#assertIdle('rollbackTo');
     this.footprint.rollbackTo(mark, 'savepoint');
   }
 
@@ -439,8 +444,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   async restart(mark: KvMark): Promise<void> {
     this.snapshot.requireMovable();
-    this.footprint.rollbackTo(mark, 'restart');
-    const change = await this.#advance();
+    const change = await this.#whileAdvancing('restart', () => {
+      this.footprint.rollbackTo(mark, 'restart');
+      return this.advanceSnapshot();
+    });
     if (change !== undefined) throw this.#conflictAt(change.key);
   }
 
@@ -454,12 +461,32 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   async tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined> {
     this.snapshot.requireMovable();
-    const change = await this.#advance(to);
+    const change = await this.#whileAdvancing('tryAdvance', () => this.advanceSnapshot(to));
     return change && this.footprint.reads.conflictAt(change.key);
   }
 
-  /** Moves the snapshot to `target` or the present, unless a read has changed. */
-  async #advance(target?: Timestamp): Promise<Change | undefined> {
+  #assertIdle(call: string): void {
+    this.lifecycle.assertIdle(call);
+    if (!this.lifecycle.isEnded && this.#createdLocks?.client.isWaiting === true)
+      throw new InvariantViolation(`${call} was called while the transaction waits for a lock`);
+  }
+
+  /** Runs `work` in the state `advancing`. The earlier state returns, unless it succeeds and there is a `next` one. */
+  async #whileAdvancing<T>(call: string, work: () => Promise<T>, next?: TxnState): Promise<T> {
+    this.#assertIdle(call);
+    let after = this.lifecycle.state;
+    this.lifecycle.enter('advancing');
+    try {
+      const result = await work();
+      after = next ?? after;
+      return result;
+    } finally {
+      this.lifecycle.enter(after);
+    }
+  }
+
+  /** Moves the snapshot to `target` or the present, unless a read has changed. Parts call this in any state. */
+  async advanceSnapshot(target?: Timestamp): Promise<Change | undefined> {
     await this.snapshot.read();
     await this.aborting;
     return this.snapshot.advance(target ?? (await this.#present()));
@@ -492,6 +519,18 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.options.asOf !== undefined) {
       throw new KvError('conflict', 'a historical read cannot advance to a newer snapshot');
     }
+    const { lifecycle } = this;
+    assert(lifecycle.state !== 'replaying', 'a replay began within a replay');
+    const before = await this.#whileAdvancing('beginReplay', () => this.#setAside(), 'replaying');
+    const end = (how: keyof StateBeforeReplay): void => {
+      this.#assertIdle(how);
+      lifecycle.enter('open');
+      before[how]();
+    };
+    return { keep: () => end('keep'), undo: () => end('undo') };
+  }
+
+  async #setAside(): Promise<StateBeforeReplay> {
     await this.snapshot.read();
     await this.aborting;
     this.#locks.optimistic.stop();
@@ -503,6 +542,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   commit(mayReplay = false): MaybePromise<Timestamp> {
     this.checkActive();
+    this.#assertIdle('commit');
+    this.lifecycle.enter('committing');
     if (this.footprint.parents !== undefined) this.footprint.parents.isCommitting = true;
     return this.hasWrites ? this.#commitWrites(mayReplay) : this.#commitReadOnly();
   }
@@ -521,12 +562,13 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       if (code === 'conflict') this.#outcome = 'aborted';
       if (code === 'ambiguous' && fences.hasBumps) schemaInvalidations.broadcastDoubt();
       this.reservations?.noteFailure(error);
-      if (!mayReplay || !isStaleSnapshot(error)) this.#end(true);
+      if (!mayReplay || !isStaleSnapshot(error)) this.#end('abandoned', true);
+      else this.lifecycle.enter('open');
       throw error;
     }
     this.#outcome = 'committed';
     this.footprint.deferred.noteSent(true);
-    this.#end();
+    this.#end('committed');
     if (fences.hasBumps) {
       const announced = schemaInvalidations.broadcast(fences.invalidations());
       this.cancellation.meter?.trace?.watch({ name: 'schema broadcast' }, announced);
@@ -585,21 +627,22 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     const { counters } = this.services.env;
     if (this.footprint.grants.isEmpty) {
       counters.txnsReadOnly++;
-      this.#end();
+      this.#end('committed');
       return readTs;
     }
     const held = this.footprint.grants.check(this.sendOptions()).then(() => {
       counters.txnsReadOnly++;
+      this.#end('committed', true);
       return readTs;
     });
     return held.finally(() => {
-      this.#end(true);
+      this.#end('abandoned', true);
       return this.whenUnlocked();
     });
   }
 
   rollback(): void {
-    this.#end(true);
+    this.#end('abandoned', true);
   }
 
   listenTo(signal: AbortSignal): void {
@@ -610,9 +653,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
    * Ends the transaction and releases its locks. If `isAwaited` is true, `whenUnlocked` waits for the leaders to
    * confirm the release.
    */
-  #end(isAwaited = false): void {
-    if (this.isEnded) return;
-    this.isEnded = true;
+  #end(state: 'committed' | 'abandoned', isAwaited = false): void {
+    if (this.lifecycle.isEnded) return;
+    this.lifecycle.enter(state);
     this.services.env.counters.txnsEnded++;
     this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
     this.protection?.sender.reports.end();

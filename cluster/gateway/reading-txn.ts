@@ -47,6 +47,7 @@ import type { Values } from './reads/known-rows.ts';
 import type { SendOptions } from './routing/range-sender.ts';
 import { AccessExecutor } from './access/access-executor.ts';
 import type { Protection } from './reservations/protection.ts';
+import { TxnLifecycle } from './txn-lifecycle.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
@@ -66,7 +67,7 @@ export abstract class ReadingTxn {
   /** Created when the transaction fails, repeats a failed one, or waits for one that does. */
   protection: Protection | undefined;
   waitCount = 0;
-  protected isEnded = false;
+  protected readonly lifecycle = new TxnLifecycle();
 
   constructor(services: TxnServices, options: BeginOptions) {
     this.services = services;
@@ -78,6 +79,7 @@ export abstract class ReadingTxn {
   }
 
   beginStatement(statement: TxnStatement): void {
+    this.lifecycle.assertIdle('beginStatement');
     const trace = this.cancellation.meter?.trace;
     if (trace !== undefined) this.services.router.follow(this.txnId, trace);
     this.statement = statement;
@@ -402,7 +404,7 @@ export abstract class ReadingTxn {
   }
 
   checkActive(): void {
-    if (this.isEnded) throw new KvError('cancelled', 'the transaction has ended');
+    if (this.lifecycle.isEnded) throw new KvError('cancelled', 'the transaction has ended');
   }
 
   /** Like `checkActive`, but also throws if the reply reports a changed schema, or a snapshot that is too old. */

@@ -157,6 +157,8 @@ export class Transport {
   introduction: Introduction = { own: () => '', refusalOf: () => undefined };
   /** Set by tools that trace the traffic. Raft messages go to `watchRaft` instead. */
   onSent: ((message: SentMessage) => void) | undefined;
+  /** Set by the simulator. The caller of a failed handler only sees an unknown outcome, and would hide a bug. */
+  onHandlerError: ((error: unknown) => void) | undefined;
   #onRaft: ((from: NodeId, range: RangeId, bytes: Uint8Array) => void) | undefined;
   #raftWatchers: readonly RaftWatcher[] = [];
   readonly #peerWatchers: ((peer: NodeId, isUp: boolean) => void)[] = [];
@@ -550,7 +552,7 @@ export class Transport {
     try {
       answer = method.handler(request, call);
     } catch (error) {
-      this.#fail(from, id, String(error));
+      this.#fail(from, id, error);
       return;
     }
     if (!isPromise(answer)) {
@@ -566,7 +568,7 @@ export class Transport {
       },
       (error: unknown) => {
         calls.delete(id);
-        this.#fail(from, id, String(error));
+        this.#fail(from, id, error);
       },
     );
   }
@@ -585,7 +587,9 @@ export class Transport {
     this.#frames.end(frame, mayDelay);
   }
 
-  #fail(to: NodeId, id: number, message: string): void {
+  #fail(to: NodeId, id: number, error: unknown): void {
+    this.onHandlerError?.(error);
+    const message = String(error);
     this.#env.log.error({ to, message }, 'transport: a handler failed');
     const frame = this.#frames.begin(to, KIND_FAILURE);
     frame.out.varint(id);

@@ -12,7 +12,7 @@
  * A participant that votes alone, or after all others, can decide by itself. It commits in *one phase*, with one log
  * entry and no prepare record. The range of a hot row votes last for that reason (TXN-34).
  */
-import { must } from '../../../base/assert.ts';
+import { must, assert } from '../../../base/assert.ts';
 import type { Counters } from '../../../base/counters.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
@@ -40,6 +40,7 @@ import {
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { StagingTxn } from './staging.ts';
+import { spanContains } from '../../../base/span.ts';
 
 export type AttemptingTxn = TxnContext<'clock' | 'notices' | 'shortcuts'> &
   PreparingTxn &
@@ -73,6 +74,8 @@ export async function attemptCommit(
     anchor: firstKeyOf(txn, anchor),
     spans: list.map(({ prepare }) => prepare.span),
   };
+  // Recovery looks for the list of participants in the range of this key (TXN-11).
+  assert(spanContains(anchor.range, attempt.anchor), 'the anchor key is outside its range');
   for (const { prepare } of list) prepare.anchor = attempt.anchor;
   if (list.length > 1) anchor.prepare.participants = attempt.spans;
 

@@ -19,6 +19,7 @@ import { withRemainingTimeout } from '../routing/range-router.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Values } from '../reads/known-rows.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import { assert } from '../../../base/assert.ts';
 
 /**
  * The request timeout when there is no `lock_timeout`. It is the longest delay that a timer supports, so the wait is
@@ -79,6 +80,8 @@ export class LockClient {
    * `lock_timeout`.
    */
   #waitedMs = 0;
+  /** Whether a request may be in a lock queue. The deadlock detector knows only one wait for each owner. */
+  isWaiting = false;
 
   constructor(owner: LockOwner, grants: Grants) {
     this.#owner = owner;
@@ -145,6 +148,7 @@ export class LockClient {
     // The transaction may have ended during an earlier wait. A lock taken after that would never be released.
     this.#owner.checkActive();
     if (cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
+    assert(!this.isWaiting, 'a lock was requested while another request waits');
     const { router, deadlocks, env } = services;
     const given = new Cancellation();
     given.openWaits = cancellation.openWaits ??= new Set();
@@ -155,12 +159,14 @@ export class LockClient {
     const meter = cancellation.meter;
     const sent = router.send(descriptor, request, { timeoutMs, cancellation: given, meter });
     if (!isPromise(sent)) return sent;
+    this.isWaiting = true;
     cancellation.onCancel(onCancel);
     const unwatch = deadlocks.watch(grants, descriptor, (reason) => {
       why = reason;
       given.cancel();
     });
     const end = (): void => {
+      this.isWaiting = false;
       unwatch();
       cancellation.offCancel(onCancel);
     };

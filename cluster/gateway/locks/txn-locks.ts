@@ -7,7 +7,7 @@
  * - TXN-31: the first lock request can also travel beside the opening round.
  * - TXN-34: a write to an uncontended table need not wait for its locks (optimistic-locks.ts).
  */
-import { must } from '../../../base/assert.ts';
+import { must, assert } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
@@ -94,7 +94,7 @@ export class TxnLocks implements LockRequests {
   readonly optimistic: OptimisticLocks;
   readonly #services: Txn['services'];
   readonly #txn: Txn;
-  readonly #client: LockClient;
+  readonly client: LockClient;
   /** False once a request for the locks of several statements has been refused. */
   #mayLockAhead = true;
   /** Whether the last lock request included the read set for validation. */
@@ -107,7 +107,7 @@ export class TxnLocks implements LockRequests {
   constructor(txn: Txn) {
     this.#services = txn.services;
     this.#txn = txn;
-    this.#client = new LockClient(txn, txn.footprint.grants);
+    this.client = new LockClient(txn, txn.footprint.grants);
     this.optimistic = new OptimisticLocks(txn, this);
   }
 
@@ -405,10 +405,15 @@ export class TxnLocks implements LockRequests {
     return thenMaybe(reply, (answer): MaybePromise<LockedRow[] | undefined> => {
       if (answer === undefined) return undefined;
       return thenMaybe(this.onLocked(descriptor, answer), () => {
+        assert(
+          answer.newestTs <= must(this.#txn.snapshot.ts),
+          'a locked row is above the snapshot',
+        );
         if (skipsValues) {
           if (!isBroken('TXN-6')) this.#addLockedReads(keys, options);
           return keys.map((key) => ({ key, value: undefined }));
         }
+        assert(answer.rows.length === wanted.length, 'a lock reply has the wrong number of rows');
         const values = answer.rows.map(({ value }) => value);
         this.keepRows(keys, values, table, options.strength);
         return this.#rowsOf(wanted, values, options);
@@ -455,7 +460,7 @@ export class TxnLocks implements LockRequests {
     const readTs = opening ?? this.#txn.snapshot.ts ?? TS_ZERO;
     this.#hasSentReads = reads.spans().length <= SENT_READS_MAX;
     const revalidate = this.#hasSentReads ? reads.within(range) : [];
-    return thenMaybe(this.#client.send(range, wanted, readTs, revalidate), (answer) => {
+    return thenMaybe(this.client.send(range, wanted, readTs, revalidate), (answer) => {
       this.#txn.check(answer);
       const reply = lockedReplyOf(answer);
       if (reply === undefined) return undefined;

@@ -12,6 +12,7 @@ import { PARALLEL_RANGES_MAX, byRange, placeKey } from '../routing/by-range.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Values } from './known-rows.ts';
 import type { FollowerReads } from './follower-reads.ts';
+import { assert } from '../../../base/assert.ts';
 
 export type GettingTxn = TxnContext<'env' | 'router' | 'readLeases'> & {
   readonly followerReads: Pick<FollowerReads, 'send'>;
@@ -52,6 +53,8 @@ function getInRange(
   return thenMaybe(sent, (reply) => {
     txn.check(reply);
     if (reply.kind !== 'values') return undefined;
+    // A missing value would be taken for a missing row.
+    assert(reply.values.length === keys.length, 'a read reply has the wrong number of values');
     if (leased !== undefined) readLeases.rows.keep(leased, reply.values);
     return reply.values;
   });

@@ -5,7 +5,7 @@
  *
  * The versions that the snapshot can see are protected from garbage collection until it is closed.
  */
-import { must } from '../../../base/assert.ts';
+import { must, assert } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
@@ -106,11 +106,13 @@ export class TxnSnapshot {
     // TXN-13: a result describes the present snapshot.
     if (this.isHeld) return { key: undefined };
     const from = must(this.#ts);
+    assert(to >= from, 'a snapshot cannot move backwards');
     const guarded = this.guards && revalidate(this.#txn, this.guards.map(pointSpan), from, to);
     const checked = isValidated
       ? guarded
       : thenMaybe(guarded, (change) => change ?? revalidateReads(this.#txn, from, to));
     return thenMaybe(checked, (change) => {
+      assert(this.#ts === from, 'the snapshot moved while its reads were validated');
       if (change === undefined) this.#set(to);
       return change;
     });

@@ -40,7 +40,7 @@ type ProtectedTxn = ClaimingTxn &
       readonly fences: Pick<TxnFences, 'planned'>;
     };
     readonly snapshot: { readonly isPinned: boolean };
-    tryAdvance(): Promise<unknown>;
+    advanceSnapshot(): Promise<unknown>;
   };
 
 interface ProtectedRun {
@@ -168,7 +168,7 @@ export class Protection implements TxnReruns {
     return this.sender.send(missing, rerun, session).then(async (isChanged) => {
       const { ts, isPinned } = this.#txn.snapshot;
       // If the snapshot cannot move, the read is still correct, and a transaction that writes nothing still commits.
-      if (isChanged && ts !== undefined && !isPinned) await this.#txn.tryAdvance();
+      if (isChanged && ts !== undefined && !isPinned) await this.#txn.advanceSnapshot();
     });
   }
 }

@@ -19,6 +19,7 @@ import type { PendingCommit } from './pending-writes.ts';
 import { deletesOf, holderKeys } from './pending-writes.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import { refused } from '../replies.ts';
+import { assert } from '../../../base/assert.ts';
 
 /**
  * Assigns the timestamp and proposes the entry. `writes` are all unstaged writes in ascending key order, including
@@ -39,6 +40,7 @@ export function proposeCommit(
   if (ts > (commit.notAfter ?? TS_MAX) && !isBroken('TXN-38 late commit')) {
     return Promise.resolve(refused('late'));
   }
+  assertMayPropose(job, ts);
   const { attemptId, txnId, onePhase, stagedParts, lockedKeys } = commit;
   leader.watch.noteCommit(writes, commit.reads);
   const holder: PendingCommit = {
@@ -107,6 +109,19 @@ export function proposeCommit(
       resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
     } else if (job.asked.acceptsEarlyReply === true) planEarlyReply(job, holder, resolve);
   });
+}
+
+/** These come before the proposal. A violation then fails one attempt, and leaves the log and the leader intact. */
+function assertMayPropose(
+  { leader, commit, snapshot, programs, isGathered }: CommitJob,
+  ts: Timestamp,
+): void {
+  assert(leader.isServing && !leader.isTransferring, 'a leader that does not serve cannot vote');
+  assert(leader.pending.get(commit.attemptId) === undefined, 'an attempt was proposed twice');
+  assert(isGathered, 'a commit must follow a gather');
+  assert(snapshot === undefined || ts > snapshot, 'a commit must be above its snapshot');
+  assert(ts >= (commit.othersTs ?? ts), 'a last vote must not be below the other votes');
+  assert(commit.onePhase || programs.length === 0, 'row programs need a one-phase commit');
 }
 
 /**

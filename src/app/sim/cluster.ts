@@ -9,7 +9,7 @@ import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { Admission } from '../node/node-ports.ts';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
 import type { NodeConfig, NodeSettings } from '../node/config.ts';
-import { must } from '../../../base/assert.ts';
+import { must, InvariantViolation } from '../../../base/assert.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import { nodeId } from '../../../base/ids.ts';
 import type { Network } from '../../../base/env/env.ts';
@@ -308,6 +308,9 @@ export class EmbeddedCluster {
       return undefined;
     });
     if (node === undefined) return false;
+    node.transport.onHandlerError = (error) => {
+      if (process.isAlive && error instanceof InvariantViolation) this.fatal.push(error);
+    };
     this.onStart?.(node);
     await this.world.settle(node.start());
     machine.process = process;
