@@ -55,7 +55,7 @@ export interface ReadAccess {
   readonly closure: 'past' | 'closed' | 'closable' | 'no replica' | 'open';
 }
 
-/** The row locks that a write implies. */
+/** The row locks that a write implies. `isMajority` and the forecast matter only without a snapshot. */
 export interface WriteAccess
   extends
     Pick<Layout, 'leader' | 'isOnlyRange' | 'isMajority'>,
