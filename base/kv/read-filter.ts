@@ -59,6 +59,10 @@ export interface FilterBudget {
 
 /** A decoded filter. Its methods are synchronous, do a bounded amount of work, and may throw. */
 export interface RowMatcher {
+  /** True if the statement only needs to know which rows match, as `count(*)` does. Validation does not rely on it. */
+  readonly isCount?: boolean;
+  /** True if the filter has only the used columns, and no conditions. */
+  readonly matchesAll?: boolean;
   /** Returns the key of the row that a stored entry belongs to. That is `key` itself, except in a secondary index. */
   rowKeyOf(key: Key, value: Uint8Array): Key;
   /** Returns false only if the row has no effect on the statement's result, and undefined if the budget is too small. */

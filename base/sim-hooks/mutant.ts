@@ -114,6 +114,8 @@ export const RULES = [
   'TXN-48',
   'TXN-48 order',
   'TXN-49',
+  'TXN-44',
+  'TXN-47',
   'XID-1',
 ] as const;
 export type Rule = (typeof RULES)[number];

@@ -1,45 +1,95 @@
-/** Tests the rows of a range against the filter of a reserved read (TXN-22). */
+/**
+ * Decides whether a write, or the intention to write a row, concerns a reserved read (TXN-22, TXN-44).
+ *
+ * A commit brings its values, and is judged by the test that validation uses (`isUnaffected`). A lock or an exclusive
+ * reservation names only the row. It usually conflicts if that row passes the filter. But most updates do not affect a
+ * count, or a long scan of a few columns, so those claims stop a writer only at its commit.
+ */
 import { lazy } from '../../../base/lazy.ts';
-import type { Key } from '../../../base/span.ts';
-import { attempt } from '../../../base/kv/read-filter.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { prefixSpan } from '../../../base/span.ts';
+import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
+import type { RowMatcher, VersionsOf } from '../../../base/kv/read-filter.ts';
+import { attempt, isUnaffected } from '../../../base/kv/read-filter.ts';
 import type { Reservation } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
-import type { ClaimFilter, ClaimedKeys } from './reservation-claims.ts';
+import type { Claim, ClaimFilter } from './reservation-claims.ts';
 
-/** The work of one claim's filter in its whole life, because waiters test the same rows again and again. */
+/**
+ * The work of a claim's filter in its whole life, because waiters test the same rows again and again. Each test adds
+ * `CHEAP_STEPS`, so an ordinary filter never runs out, however many other rows are written.
+ */
 const CLAIM_STEPS_MAX = 200_000;
+const CHEAP_STEPS = 200;
 
+/** `scanned` is the span that the scan has asked for, if the claim may shrink to a part of it. */
 export function claimFilterOf(
-  { host }: Replica,
+  replica: Replica,
   { id, bytes, isRestricted }: NonNullable<Reservation['filter']>,
+  scanned?: Span,
 ): ClaimFilter {
   const own = { stepsLeft: CLAIM_STEPS_MAX };
-  const decoded = lazy(() => ({ matcher: attempt(() => host.decodeFilter(bytes, own)) }));
+  const decoded = lazy(() => ({ matcher: attempt(() => replica.host.decodeFilter(bytes, own)) }));
   const inDoubt = !isRestricted;
-  const test = (key: Key, written: ClaimedKeys['keys']): boolean | undefined => {
-    const valuesOf = (each: Key): Uint8Array[] => {
-      return [host.mvcc.newest(each)?.value, written?.get(each)].filter(
-        (value) => value !== undefined,
-      );
-    };
-    const values = valuesOf(key);
-    if (values.length === 0) return undefined;
+
+  const judgesAtCommit = ({ mode, keys, span, isFirm }: Claim): boolean => {
+    const { matcher } = decoded();
+    if (matcher === undefined || isBroken('TXN-44')) return false;
+    // The holder of an exclusive claim may need the row's lock itself.
+    if (mode !== 'shared') return matcher.isCount === true && keys === undefined && isFirm !== true;
+    if (matcher.isCount === true) return true;
+    return matcher.matchesAll === true && keys === undefined && isOpenEnded(replica, scanned ?? span);
+  };
+
+  /** An entry of a secondary index is judged by its row. That row is unknown if it lies in another range. */
+  const passes = (matcher: RowMatcher, key: Key, versionsOf: VersionsOf): boolean =>
+    (versionsOf(key) ?? []).some((value) => {
+      if (value === undefined) return false;
+      const rowKey = matcher.rowKeyOf(key, value);
+      const rows = rowKey === key ? [value] : versionsOf(rowKey)?.filter((row) => row !== undefined);
+      if (rows === undefined || rows.length === 0) return inDoubt;
+      return rows.some((row) => matcher.matches(rowKey, row) ?? inDoubt);
+    });
+
+  const test = (claim: Claim, key: Key, written: Claim['keys']): boolean | undefined => {
+    const isCommit = written?.get(key) !== undefined;
+    if (!isCommit && judgesAtCommit(claim)) return false;
+    const ofKey = versionsAfter(replica, key, written);
+    if (ofKey === undefined) return inDoubt;
+    if (ofKey.every((value) => value === undefined)) return undefined;
     const { matcher } = decoded();
     if (matcher === undefined) return inDoubt;
-    // An entry of a secondary index is judged by its row. That row is unknown if it lies in another range.
-    const passes = (value: Uint8Array): boolean => {
-      const rowKey = matcher.rowKeyOf(key, value);
-      const rows = rowKey === key ? [value] : valuesOf(rowKey);
-      if (rows.length === 0) return inDoubt;
-      return rows.some((row) => matcher.matches(rowKey, row) ?? inDoubt);
-    };
-    return attempt(() => values.some(passes)) ?? inDoubt;
+    const versionsOf: VersionsOf = (each) => each === key ? ofKey : versionsAfter(replica, each, written);
+    // A rerun that is going to lock the row would run again after a change to any column.
+    if (isCommit && (claim.isFirm !== true || claim.mode === 'shared')) {
+      // A firm claim does not cover the row by which validation would judge an index entry.
+      if (isUnaffected(matcher, key, versionsOf, claim.isFirm === true ? undefined : new Set())) return false;
+      if (inDoubt) return true;
+    }
+    return attempt(() => passes(matcher, key, versionsOf)) ?? inDoubt;
   };
-  const matches: ClaimFilter['matches'] = (key, written, budget) => {
-    const before = own.stepsLeft;
-    const isMatch = test(key, written);
+
+  const matches: ClaimFilter['matches'] = (claim, key, written, budget) => {
+    const before = (own.stepsLeft = Math.min(own.stepsLeft + CHEAP_STEPS, CLAIM_STEPS_MAX));
+    const isMatch = test(claim, key, written);
     budget.stepsLeft -= 1 + Math.min(before - own.stepsLeft, CLAIM_STEPS_MAX);
     return isMatch;
   };
-  return { id, isRestricted, matches };
+  return { id, isRestricted, judgesAtCommit, matches };
+}
+
+/** Returns the key's applied value, those in flight, and the one in `written`. */
+function versionsAfter(replica: Replica, key: Key, written: Claim['keys']): ReturnType<VersionsOf> {
+  const pending = replica.owns(key) ? replica.leaderState?.pending.valuesOf(key) : undefined;
+  if (pending === undefined) return undefined;
+  const value = written?.get(key);
+  if (value !== undefined) pending.push(value ?? undefined);
+  return [replica.host.mvcc.newest(key)?.value, ...pending];
+}
+
+/** Returns whether a scan reaches an end of its index, or of the range. */
+function isOpenEnded({ state: { descriptor } }: Replica, { start, end }: Span): boolean {
+  const index = prefixSpan(indexPrefixOf(start) ?? start);
+  return [index, descriptor].some((whole) => start <= whole.start || end >= whole.end);
 }

@@ -24,6 +24,9 @@ import type { Claim, ClaimedKeys } from './reservation-claims.ts';
 import { claimedKeys, hasKey } from './reservation-claims.ts';
 import { acquireClaim } from './reservation-waits.ts';
 
+/** A scan with at most this limit finds out how far it reaches before it waits. */
+const SHORT_SCAN_ROWS = 512;
+
 type Read = GetRequest | ScanRequest;
 
 export async function reserveAndRead(
@@ -41,6 +44,11 @@ export async function reserveAndRead(
   const waitMaxMs = reservation.isNoWait ? 0 : readWaitMaxMs(timeoutMs);
   const idleMaxMs = timeoutMs;
   const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs };
+  const isShort = request.kind === 'scan' && request.limitRows <= SHORT_SCAN_ROWS;
+  if (isShort && !reservation.isWholeTable && reservations.wouldWait(claim)) {
+    claim.span = await reachOf(replica, request);
+    if (replica.leaderState !== leader) return replica.handle(request, cancellation);
+  }
   const { clock } = replica.host.env;
   const sinceMs = clock.monotonicMs();
   const queued = acquireClaim(leader, request, claim, cancellation);
@@ -74,9 +82,18 @@ function keysOf(
       ? claimedKeys(new Map(request.keys.map((key) => [key, undefined])))
       : { span: request.span, keys: undefined, filter: undefined };
   const tableId = isWholeTable ? tableIdOf(read.span.start) : undefined;
-  if (tableId === undefined) return { ...read, filter: filter && claimFilterOf(replica, filter) };
+  if (tableId === undefined) return { ...read, filter: filter && claimFilterOf(replica, filter, read.span) };
   const span = intersectSpans(tableSpan(tableId), replica.state.descriptor) ?? read.span;
   return { span, keys: undefined, filter: undefined };
+}
+
+/**
+ * Returns the part of its span that a scan with a small limit would cover now, so that it does not wait for later rows.
+ * The claim is corrected after the read.
+ */
+async function reachOf({ host: { mvcc, hlc } }: Replica, { span, reverse, limitRows, limitBytes }: ScanRequest): Promise<Span> {
+  const batch = await mvcc.scan(span, hlc.read(), { reverse, limitRows, limitBytes });
+  return coveredPart(span, batch.resume, reverse);
 }
 
 /**

@@ -16,19 +16,21 @@ export interface ClaimFilter {
    * Any other claim also covers those that could not be tested.
    */
   readonly isRestricted: boolean;
+  /** Returns whether the claim lets rows be locked and reserved, and stops only the commits that affect it. */
+  judgesAtCommit(claim: Claim): boolean;
   /**
-   * Returns whether the key's row passes the filter, now or after the writes in `written`. Returns undefined if it has
-   * no row in either state. The work is charged to `budget`.
+   * Returns whether a write to the key may affect the claim's read. `written` may have the value. Returns undefined if
+   * the key has no row before or after. The work is charged to `budget`.
    */
-  matches(key: Key, written: ClaimedKeys['keys'], budget: FilterBudget): boolean | undefined;
+  matches(claim: Claim, key: Key, written: ClaimedKeys['keys'], budget: FilterBudget): boolean | undefined;
 }
 
 /** The keys that a claim covers. */
 export interface ClaimedKeys {
   /** The claimed span, or the smallest span that contains `keys`. */
   span: Span;
-  /** The claimed keys, each with the value that is about to be written, if that is known. Undefined for a span. */
-  readonly keys: ReadonlyMap<Key, Uint8Array | undefined> | undefined;
+  /** The claimed keys, or undefined for a span. A commit adds their new values, with null for a deletion. */
+  readonly keys: ReadonlyMap<Key, Uint8Array | null | undefined> | undefined;
   readonly filter: ClaimFilter | undefined;
   /** True if the claim must stop every commit that would invalidate its read, even when the budget is exhausted. */
   readonly isFirm?: boolean;
@@ -37,6 +39,8 @@ export interface ClaimedKeys {
 /** A reservation, or a writer's place in the queue for reserved keys. */
 export interface Claim extends ClaimedKeys {
   readonly txnId: TxnId;
+  /** The keys for which a writer has already waited, when it locked them. */
+  readonly isLocked?: (key: Key) => boolean;
   readonly mode: ReservationMode | 'write';
   /** How long this transaction, or one that it waits for, may be idle. */
   readonly idleMaxMs: number;
@@ -44,7 +48,7 @@ export interface Claim extends ClaimedKeys {
   readonly waitMaxMs: number;
 }
 
-export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | undefined>): ClaimedKeys {
+export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | null | undefined>): ClaimedKeys {
   return { span: coveringSpan(keys.keys()), keys, filter: undefined };
 }
 
@@ -67,11 +71,12 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
     if (one.filter === undefined || other.filter === undefined) return !isRestricted;
     return one.filter.id === other.filter.id;
   }
-  const writer = one.mode === 'write' ? one : other;
+  const [writer, reader] = one.mode === 'write' ? [one, other] : [other, one];
   const written = writer.mode === 'write' ? writer.keys : undefined;
   let tested = 0;
   for (const key of keys.keys()) {
     if (!hasKey(larger, key)) continue;
+    if (writer.isLocked?.(key) === true && reader.filter?.judgesAtCommit(reader) !== true) continue;
     if (++tested > FILTERED_KEYS_MAX) return !isRestricted;
     if (passesFilter(one, key, budget, written) && passesFilter(other, key, budget, written))
       return true;
@@ -88,12 +93,13 @@ export function hasKey({ span, keys }: ClaimedKeys, key: Key): boolean {
  * Without a budget only the rows of a firm claim pass, so that a costly filter cannot widen the other claims.
  */
 export function passesFilter(
-  { keys, filter, isFirm }: ClaimedKeys,
+  claim: Claim,
   key: Key,
   budget: FilterBudget,
   written?: ClaimedKeys['keys'],
 ): boolean {
+  const { keys, filter, isFirm } = claim;
   if (filter === undefined) return true;
   if (budget.stepsLeft <= 0) return isFirm === true && !filter.isRestricted;
-  return filter.matches(key, written, budget) ?? (keys !== undefined && !filter.isRestricted);
+  return filter.matches(claim, key, written, budget) ?? (keys !== undefined && !filter.isRestricted);
 }

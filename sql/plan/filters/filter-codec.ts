@@ -49,6 +49,8 @@ export interface FilterShape {
   readonly prefix: string;
   /** Ids of the columns that the statement uses, in ascending order. */
   readonly used: readonly number[];
+  /** Set if the statement uses only the columns that the filter tests, or only those of the primary key. */
+  readonly isCount?: true;
   /** The leading primary key columns, up to the last one that is tested. A slot of -1 skips a column. */
   readonly keyColumns: readonly (KeyColumn & { readonly slot: number })[];
   /** The tested columns that are stored in the row's value. `missingAt` is the parameter with `ValueColumn.missing`. */
@@ -164,6 +166,8 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
       return keys.length === 0 || isWithinCutoff(row);
     };
     return {
+      isCount: shape.isCount === true,
+      matchesAll: conditions.length === 0,
       rowKeyOf: (key, value) => {
         if (key.startsWith(prefix)) return key;
         return (prefix + IndexCodec.primaryPieces({ key, value }) + ROW_END) as Key;

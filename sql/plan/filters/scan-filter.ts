@@ -282,8 +282,13 @@ class ShapeBuilder {
   finish(): Template {
     const { table, ordinals, guard, restriction } = this.#scan;
     const role = this.#hasWholeGuard ? restriction?.policyRole : undefined;
+    const { prefix, primaryOrdinals } = codecOf(table);
+    const isCount =
+      (this.#order.length === 0 && this.#slots.size === ordinals.length) ||
+      ordinals.every((ordinal) => primaryOrdinals.includes(ordinal));
     const shape: FilterShape = {
-      prefix: codecOf(table).prefix,
+      prefix,
+      ...(isCount && ordinals.length < table.columns.length && { isCount }),
       used: ordinals.map((ordinal) => must(table.columns[ordinal]).id).sort((a, b) => a - b),
       ...this.#storedColumns(this.#slots, this.#parameters),
       conditions: this.#conditions,
