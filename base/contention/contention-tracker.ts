@@ -8,30 +8,26 @@
  * write stops reserving. New evidence is sent to the other nodes at once, and each node keeps its own counts.
  */
 import type { Clock, Scheduler } from '../env/env.ts';
-import type { ConflictRole, ReadOutcome } from '../kv/read-advisor.ts';
+import type { ConflictRole, ReadOutcome, ReservationMode } from '../kv/read-advisor.ts';
 import { LruCache } from '../lru-cache.ts';
 import type {
   Evidence,
   ExplainedMode,
   Mode,
-  Outcomes,
-  ReadReservation,
   SiteRecord,
   TableRecord,
 } from './contention-policy.ts';
 import {
-  AVERAGED_RUNS,
   FREE_COMMITS,
   LASTS_MS,
-  NO_OUTCOMES,
-  REMEDY_MS,
+  USUAL_SHARE,
+  DEFERRED_MS,
   automaticMode,
   has,
-  mayReserve,
-  needsSuspension,
+  isAutomatic,
   reservationOf,
-  withOutcome,
 } from './contention-policy.ts';
+import { HotRows } from './hot-rows.ts';
 import type { Mechanism } from './mechanisms.ts';
 
 /** The limit on the sites, and also on the tables. The least recently used is forgotten. */
@@ -43,14 +39,13 @@ const OLDER_EVIDENCE: Readonly<Record<string, Evidence>> = {
   abort: 'collision',
   explicit: 'collision',
 };
+/** The shares of a site are averages over about this many executions. */
+const AVERAGED_RUNS = 64;
 /** A new site stops reserving missed keys after three misses without a write. */
 const MISSES_WRITTEN_MIN = 0.3;
-/**
- * Conflicts in spite of reservations make a site reserve its whole table, if there are two within about this many
- * executions, or one within the first so many.
- */
-const ORDER_RUNS = 100;
-const QUEUED_SHARE = 0.2;
+/** A site queues for hot rows if this share of about its last `CYCLIC_RUNS` uses of one could have formed a cycle. */
+const CYCLIC_SHARE = 0.3;
+const CYCLIC_RUNS = 8;
 const WAITS_WINDOW_MS = 1000;
 
 /** A table's own evidence is sent and stored as a site with this statement. */
@@ -64,21 +59,14 @@ export interface ReadSite extends SiteRecord {
 
 interface Site extends ReadSite {
   runs: number;
-  /** The number of executions at the last conflict with the role `order`. */
-  orderConflictAt: number | undefined;
+  /** Among the executions that read a hot row, the share that could have formed a cycle. */
+  cyclic: number | undefined;
 }
 
 interface Table extends TableRecord, ReadSite {
   waits: number;
   waitsSinceMs: number;
   deferredUntilMs: number;
-  /** The writing transactions that read the table with reservations, and those that read it during a suspension. */
-  reserved: Outcomes;
-  suspended: Outcomes;
-  lastAbortMs: number;
-  /** The writers that took reservations, and the share of the recent ones that waited. */
-  writers: number;
-  queued: number;
   /** Resolves when the other nodes have learned that the table's writers must wait for their locks. */
   withdrawal: Promise<void> | undefined;
 }
@@ -90,7 +78,7 @@ export interface ContentionSettings {
 }
 
 interface TrackerEnv {
-  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
   readonly scheduler: Pick<Scheduler, 'defer'>;
 }
 
@@ -106,6 +94,7 @@ export class ContentionTracker {
   openWriters = 0;
   /** How many replies that took a snapshot have reported such a transaction on another node. */
   remoteWriterSightings = 0;
+  readonly hotRows: HotRows;
   readonly #env: TrackerEnv;
   readonly #settings: ContentionSettings;
   readonly #tables = new LruCache<number, Table>(SITES_MAX);
@@ -118,6 +107,7 @@ export class ContentionTracker {
 
   constructor(env: TrackerEnv, settings: ContentionSettings) {
     this.#env = env;
+    this.hotRows = new HotRows(env);
     this.#settings = settings;
   }
 
@@ -130,9 +120,13 @@ export class ContentionTracker {
     return this.#tables.get(tableId) !== undefined;
   }
 
-  isSuspended(tableId: number): boolean {
-    const table = this.#tables.get(tableId);
-    return table !== undefined && has(table, 'suspension', this.#env.clock.wallMs());
+  /** Every learned wait depends on this (TXN-47). */
+  isAutomatic(tableId: number): boolean {
+    return isAutomatic(this.#tables.get(tableId));
+  }
+
+  hasSite(statement: string, tableId: number): boolean {
+    return this.#sites.get(keyOf(statement, tableId)) !== undefined;
   }
 
   /** Records the mode that the user has set. A statement calls this before it uses the table. */
@@ -165,6 +159,7 @@ export class ContentionTracker {
   /** Returns whether there is no sign that the table's transactions wait for each other. */
   isUncontended(tableId: number): boolean {
     const table = this.#tables.get(tableId);
+    if (table?.setting === 'reserving') return false;
     return table === undefined || !isContended(table, this.#env.clock.wallMs());
   }
 
@@ -176,7 +171,7 @@ export class ContentionTracker {
     tableId: number,
     cause: 'overlap' | 'collision' | 'explicit',
   ): Promise<void> | undefined {
-    if (this.isOff('lock-history')) return undefined;
+    if (this.isOff('lock-history') || !this.isAutomatic(tableId)) return undefined;
     const table = this.#table(tableId);
     const now = this.#env.clock.wallMs();
     const evidence = cause === 'overlap' ? cause : 'collision';
@@ -202,7 +197,11 @@ export class ContentionTracker {
     if (table.freeCommits >= FREE_COMMITS) this.#share(table, 'free');
   }
 
-  reservationOf(statement: string, tableId: number, isLocking = false): ReadReservation {
+  reservationOf(
+    statement: string,
+    tableId: number,
+    isLocking = false,
+  ): ReservationMode | undefined {
     const table = this.#tables.get(tableId);
     const site = this.#sites.get(keyOf(statement, tableId));
     return table && reservationOf(table, site, isLocking, this.#env.clock.wallMs());
@@ -210,9 +209,7 @@ export class ContentionTracker {
 
   /** A new site reserves a unique key that has no row, because even the first race to create that row should queue. */
   reservesMissedKey(statement: string, tableId: number): boolean {
-    if (this.isOff('missed-keys')) return false;
-    const table = this.#tables.get(tableId);
-    if (table !== undefined && !mayReserve(table, this.#env.clock.wallMs())) return false;
+    if (this.isOff('missed-keys') || !this.isAutomatic(tableId)) return false;
     const written = this.#misses.get(keyOf(statement, tableId))?.written ?? 1;
     return written >= MISSES_WRITTEN_MIN;
   }
@@ -231,7 +228,7 @@ export class ContentionTracker {
     const now = this.#env.clock.wallMs();
     if (now - table.waitsSinceMs > WAITS_WINDOW_MS) [table.waits, table.waitsSinceMs] = [0, now];
     if (++table.waits < this.#settings.deferAfterWaits) return;
-    table.deferredUntilMs = now + REMEDY_MS;
+    table.deferredUntilMs = now + DEFERRED_MS;
     void this.noteLocking(tableId, 'collision');
   }
 
@@ -241,50 +238,51 @@ export class ContentionTracker {
       this.onLearned();
   }
 
-  /** Records whether a writing transaction has waited for a reservation of some of the table's rows. */
-  noteQueueing(tableId: number, hasQueued: boolean): void {
-    const table = this.#table(tableId);
-    table.queued += (Number(hasQueued) - table.queued) / Math.min(++table.writers, AVERAGED_RUNS);
+  /** Returns whether a site queues before it reads a hot row. One that only consults that row need not. */
+  queuesForHotRows(statement: string, tableId: number): boolean {
+    const {
+      writing = 1,
+      written = 0,
+      cyclic = written,
+    } = this.#sites.get(keyOf(statement, tableId)) ?? {};
+    return writing >= USUAL_SHARE && (cyclic >= CYCLIC_SHARE || this.hotRows.isCrowded(tableId));
   }
 
-  hasQueues(tableId: number): boolean {
-    return !this.isUncontended(tableId) && this.#table(tableId).queued > QUEUED_SHARE;
+  trustsQueue(statement: string, tableId: number): boolean {
+    const site = this.#sites.get(keyOf(statement, tableId));
+    return (
+      this.isAutomatic(tableId) &&
+      (site === undefined || !has(site, 'outsider', this.#env.clock.wallMs()))
+    );
+  }
+
+  noteOutsider(statement: string, tableId: number): void {
+    this.#share(this.#site(statement, tableId, 0, 1), 'outsider');
+  }
+
+  noteHotEnd(statement: string, tableId: number, isCyclic: boolean): void {
+    const site = this.#site(statement, tableId, 0, 1);
+    site.cyclic ??= isCyclic ? 1 : site.written;
+    site.cyclic += (Number(isCyclic) - site.cyclic) / CYCLIC_RUNS;
   }
 
   learn(statement: string, tableId: number, evidence: 'write' | ConflictRole): void {
     if (this.isOff(evidence)) return;
     const written = evidence === 'reader' ? 0 : 1;
     const site = this.#site(statement, tableId, written, 1);
-    if (evidence === 'order' && !isFrequent(site)) return;
     // A site that was only being scored starts afresh, like a new one.
-    if (Object.keys(site.until).length === 0) site.written = written;
-    if (this.#share(site, evidence === 'order' ? evidence : 'write')) this.onLearned();
+    if (Object.keys(site.until).length === 0) [site.written, site.writing] = [written, 1];
+    if (this.#share(site, 'write')) this.onLearned();
   }
 
   noteReadEnd(statement: string, tableId: number, outcome: ReadOutcome): void {
     const isKnown = this.#sites.get(keyOf(statement, tableId)) !== undefined;
     if (!isKnown && !has(this.#table(tableId), 'contention', this.#env.clock.wallMs())) return;
-    const site = this.#site(statement, tableId, 0, 1);
+    const site = this.#site(statement, tableId, 0, outcome === 'read only' ? 0 : 1);
     // The evidence that created the site counts as an execution.
     const weight = 1 / Math.min(++site.runs + 1, AVERAGED_RUNS);
     site.written += weight * ((outcome === 'written' ? 1 : 0) - site.written);
     site.writing += weight * ((outcome === 'read only' ? 0 : 1) - site.writing);
-  }
-
-  /**
-   * Counts a writing transaction that has read the table with reservations, or during a suspension. One that began
-   * before the last abort is left out, so that a burst of aborts counts once, and what it taught gets a chance to work.
-   */
-  noteWriterEnd(tableId: number, isAborted: boolean, beganMs: number): void {
-    const table = this.#table(tableId);
-    const now = this.#env.clock.wallMs();
-    // After the clock was set back, the last abort may seem to lie in the future.
-    if (beganMs < table.lastAbortMs && table.lastAbortMs <= now) return;
-    if (isAborted) table.lastAbortMs = now;
-    const kind = has(table, 'suspension', now) ? 'suspended' : 'reserved';
-    table[kind] = withOutcome(table[kind], isAborted, now);
-    if (!this.isOff('suspension') && needsSuspension(table.reserved, table.suspended, now))
-      this.#share(table, 'suspension');
   }
 
   /** Adds the evidence of another node, or that which was stored. Known sites keep this node's scores. */
@@ -294,10 +292,12 @@ export class ContentionTracker {
         statement === ANY_STATEMENT
           ? this.#table(table)
           : this.#site(statement, table, written, writing);
-      if (Object.keys(own.until).length === 0) own.written = written;
+      if (Object.keys(own.until).length === 0) [own.written, own.writing] = [written, writing];
       for (const [name, untilMs] of Object.entries(until)) {
         const evidence = OLDER_EVIDENCE[name] ?? (name as Evidence);
-        if (untilMs > (own.until[evidence] ?? 0)) own.until[evidence] = untilMs;
+        // Release 6 also sends remedies for whole tables.
+        if (evidence in LASTS_MS && untilMs > (own.until[evidence] ?? 0))
+          own.until[evidence] = untilMs;
       }
     }
   }
@@ -341,12 +341,7 @@ export class ContentionTracker {
       waits: 0,
       waitsSinceMs: 0,
       deferredUntilMs: 0,
-      reserved: NO_OUTCOMES,
-      suspended: NO_OUTCOMES,
-      lastAbortMs: 0,
       freeCommits: 0,
-      writers: 0,
-      queued: 0,
       setting: undefined,
       withdrawal: undefined,
     };
@@ -366,7 +361,7 @@ export class ContentionTracker {
       written,
       writing,
       runs: 0,
-      orderConflictAt: undefined,
+      cyclic: undefined,
     };
     this.#sites.set(keyOf(statement, table), site);
     return site;
@@ -383,13 +378,4 @@ function keyOf(statement: string, tableId: number): string {
 
 function sharedPartOf({ statement, table, until, written, writing }: ReadSite): ReadSite {
   return { statement, table, until, written, writing };
-}
-
-/** Records a conflict with the role `order`, and returns whether they are frequent enough to reserve the table. */
-function isFrequent(site: Site): boolean {
-  const { runs, orderConflictAt } = site;
-  site.orderConflictAt = runs;
-  // A statement in a loop reports one conflict several times.
-  if (orderConflictAt === runs) return false;
-  return runs - (orderConflictAt ?? 0) < ORDER_RUNS;
 }

@@ -11,6 +11,7 @@ export const MECHANISMS = [
   'first-run',
   'missed-keys',
   'lock-history',
+  // Accepted for older configurations. It has no effect.
   'suspension',
   'write',
   'writer',

@@ -7,10 +7,13 @@ import type { ReadConflict } from './kv-errors.ts';
 /** `exclusive` is for a read that is usually followed by a write, and `shared` for one that other writers invalidate. */
 export type ReservationMode = 'shared' | 'exclusive';
 
+/** A `trial` is for a read about which nothing is known yet. It delays only the same read of the same rows. */
+export type AdvisedMode = ReservationMode | 'trial';
+
 export interface ReservationAdvice {
-  readonly mode: ReservationMode;
-  /** Reserves the whole table instead of the keys that are read. */
-  readonly isWholeTable: boolean;
+  readonly mode: AdvisedMode;
+  /** True if only the table's other reads suggest the reservation. That does not justify one of a long scan. */
+  readonly isGuess: boolean;
   /** Takes the reservation at once, in spite of other holders. */
   readonly isNoWait: boolean;
   /** How long the holder of a reservation may be idle while other transactions wait for it. */
@@ -21,18 +24,26 @@ export interface ReservationAdvice {
 
 /**
  * Why a read has caused a serialization conflict. With `writer`, its transaction wrote to what it had read, and with
- * `reader` it did not. With `order`, the transaction had reserved parts of the table in several statements, and another
- * one probably did so in the opposite order.
+ * `reader` it did not.
  */
-export type ConflictRole = 'writer' | 'reader' | 'order';
+export type ConflictRole = 'writer' | 'reader';
 
 /** How a transaction has ended for one read: it wrote to what was read, wrote only other keys, or wrote nothing. */
 export type ReadOutcome = 'written' | 'unwritten' | 'read only';
 
 /** Advises on the reads of one statement. Each call concerns the statement's reads of one table. */
 export interface ReadAdvisor {
-  /** Called before the first read. Returns a promise if the advice will be better after a short wait. */
-  noteStart(tableId: number): Promise<void> | undefined;
+  /** Returns the advice for a trial, if no transaction with this read has ended yet. */
+  adviceForTrial(tableId: number): ReservationAdvice | undefined;
+  /** Returns the advice for the common key of the table's hot rows, which lies in the table `queueId`. */
+  adviceForQueue(tableId: number, queueId: number): ReservationAdvice | undefined;
+  /** False once a writer outside that queue, such as a statement in autocommit mode, has invalidated the read. */
+  trustsQueue(tableId: number): boolean;
+  noteOutsider(tableId: number): void;
+  /** Returns whether the session may make rows of the table hot. */
+  mayHeat(tableId: number): boolean;
+  /** Called when a transaction that has read a hot row ends. `isCyclic` is true if it could have been in a cycle. */
+  noteHotEnd(tableId: number, isCyclic: boolean): void;
   adviceFor(tableId: number): ReservationAdvice | undefined;
   /** Returns the advice for a lookup of one key that has found no row. */
   adviceForMiss(tableId: number): ReservationAdvice | undefined;

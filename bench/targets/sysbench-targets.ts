@@ -1,6 +1,6 @@
 /**
- * Runs sysbench's `oltp_read_write` on Quorate and on PostgreSQL with two standbys at SERIALIZABLE. It has its default
- * prepared statements, 18-statement transactions and key distribution. One process is started per node.
+ * Runs sysbench's `oltp_read_write` on Quorate and on PostgreSQL with two standbys at READ COMMITTED. It has its
+ * default prepared statements, 18-statement transactions and key distribution. One process is started per node.
  *
  * After 40001, 40P01 or 23505, sysbench rolls back, counts the error, and continues with a new transaction instead of
  * retrying. Any other error ends the run.
@@ -10,12 +10,11 @@ import { endpointOf } from '../driver/queries.ts';
 import type { Endpoint } from '../driver/target.ts';
 import { libpqEnvironment } from '../peers/client-programs.ts';
 import { onEachNode, sumOutcomes, summaryParser } from '../peers/pgbench.ts';
-import { SERIALIZABLE } from '../peers/postgres.ts';
 import { runProgram } from '../peers/programs.ts';
 import type { Data } from '../runner.ts';
 import type { BenchmarkTarget, Group, Limits } from './benchmark-target.ts';
 import { toolSample } from './benchmark-target.ts';
-import { SERIALIZABLE_PEER, againstPostgres, serverOf } from './postgres-comparison.ts';
+import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
 const SCRIPT = 'oltp_read_write';
 const SIZE = ['--tables=4', '--table-size=50000'];
@@ -50,9 +49,9 @@ function withThreads(threads: number, limits: Limits): BenchmarkTarget {
   const name = `sysbench-${threads}`;
   const title = `sysbench oltp_read_write, ${threads} threads`;
   return againstPostgres(
-    { name, title, limits, peer: SERIALIZABLE_PEER, unit: 'per second', needs: ['sysbench'] },
+    { name, title, limits, unit: 'per second', needs: ['sysbench'] },
     async (runner, system, run) => {
-      const { endpoints } = await runner.load(await serverOf(runner, system, SERIALIZABLE), TABLES);
+      const { endpoints } = await runner.load(await serverOf(runner, system), TABLES);
       return toolSample(run, (seconds) => runSysbench(endpoints, threads, seconds));
     },
   );

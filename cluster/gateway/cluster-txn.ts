@@ -556,6 +556,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       // TXN-1: a transaction that has presumed everything needs no snapshot.
       if (this.snapshot.ts === undefined && presumed === undefined) await this.snapshot.read();
       if (reads.skippingScans !== undefined) await this.#endVoidClaims(reads.skippingScans);
+      this.reservations?.hotQueue.beforeCommit();
       ts = await this.#commitWithDiskCheck();
     } catch (error) {
       const code = error instanceof KvError ? error.code : undefined;

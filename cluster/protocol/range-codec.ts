@@ -105,7 +105,7 @@ const READS: Field<readonly FilteredRead[]> = {
 
 const RESERVATION = record<Reservation>({
   txnId: TXN_ID,
-  mode: choice('shared', 'exclusive'),
+  mode: choice('shared', 'exclusive', 'trial'),
   timeoutMs: UINT,
   isWholeTable: BOOL,
   isNoWait: BOOL,

@@ -13,7 +13,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import type { LockWait, NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
-import type { ReservationMode } from '../../base/kv/read-advisor.ts';
+import type { AdvisedMode } from '../../base/kv/read-advisor.ts';
 import type { BoundProgram } from '../../base/kv/row-programs.ts';
 import type { RequestObserver } from './bodies/traces.ts';
 import type { ClaimRank, FirmClaim } from './reservations.ts';
@@ -28,8 +28,9 @@ export interface Routed {
 /** Asks the leader to reserve what a read covers before it reads (TXN-22). The read must have `openedBy` or `isEarly`. */
 export interface Reservation {
   readonly txnId: TxnId;
-  readonly mode: ReservationMode;
+  readonly mode: AdvisedMode;
   readonly timeoutMs: number;
+  /** Only gateways of version 6 set this. */
   readonly isWholeTable: boolean;
   /** Grants the reservation at once. */
   readonly isNoWait: boolean;

@@ -36,6 +36,10 @@ export function answerPeers(shared: SharedState): void {
   );
   acknowledge(QUESTIONS.readSites, ({ sites }) => contention.merge(sites));
   contention.onEvidence = (sites) => peers.askPeers(QUESTIONS.readSites, { sites });
+  acknowledge(QUESTIONS.hotRows, ({ reports }) => {
+    for (const report of reports) contention.hotRows.merge(report);
+  });
+  contention.hotRows.onReports = (reports) => void peers.askPeers(QUESTIONS.hotRows, { reports });
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());

@@ -1,5 +1,6 @@
 /** The questions with which nodes exchange their status and statistics. answer-peers.ts answers most of them. */
 import type { NodeUsage, UsagePart } from '../statistics/usage-counts.ts';
+import type { HotReport } from '../../base/contention/hot-rows.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { ReadSite } from '../../base/contention/contention-tracker.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
@@ -54,6 +55,11 @@ export const QUESTIONS = {
   }),
   firstRuns: question<FirstRunsQuestion, true>({
     kind: 'first runs',
-    purpose: 'Announce that first executions of statements have begun or ended.',
+    purpose: 'Announce that first executions of statements have ended.',
+  }),
+  hotRows: question<{ readonly reports: readonly HotReport[] }, true>({
+    kind: 'hot rows',
+    since: 7,
+    purpose: 'Share the rows whose transactions have formed cycles.',
   }),
 };

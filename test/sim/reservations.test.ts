@@ -94,37 +94,26 @@ describe('a read that no transaction has run before', () => {
     expect(await shop.after(100, third)).toBe('SELECT 1 11');
   });
 
-  it('waits for a first execution on another node, for at most the timeout', async () => {
+  it('delays neither other rows nor writers, and does not wait for a lock', async () => {
     const shop = await begun();
-    for (const client of [1, 2]) await shop.run(client, 'begin');
-    await shop.at.world.run(20);
-    const second = await shop.start(1, read(1));
-    await shop.run(0, write(1, 10), 'commit');
-    expect(await shop.after(20, second)).toBe('SELECT 1 10');
-    expect(await shop.run(1, write(1, 11), 'commit')).toBe('COMMIT');
-
-    await shop.run(0, 'begin', 'select k from t where k = 1');
-    await shop.at.world.run(20);
-    const third = await shop.start(2, 'select k from t where k = 1');
-    expect([await shop.after(800, third), await shop.after(150, third)]).toEqual([
-      undefined,
-      'SELECT 1 1',
-    ]);
+    await shop.run(3, read(2));
+    await shop.run(1, 'begin', write(1, 1), write(4, 1));
+    await shop.run(6, read(4));
+    expect([await shop.run(1, 'commit'), shop.count('reservationWaits')]).toEqual(['COMMIT', 0]);
   });
 
-  it('keeps waiting for a first execution on another node that reaches further new reads', async () => {
-    const shop = await Shop.open();
-    await shop.run(0, 'begin', read(1));
-    await shop.at.world.run(50);
-    await shop.run(1, 'begin');
-    const waiting = await shop.start(1, read(1));
-    await shop.at.world.run(600);
-    await shop.run(0, 'select v from log');
-    expect(await shop.after(600, waiting)).toBeUndefined();
-    expect(await shop.after(600, waiting)).toBe('SELECT 1 0');
+  it('lets blocks on all nodes add to a list and count it at the same time', async () => {
+    const shop = await Shop.open(5);
+    const add = async (client: Client): Promise<string> => {
+      for (const text of ['begin', 'insert into log values (1)']) await client.run(text);
+      const count = await client.run('select count(*) from log where v = 1');
+      return `${count} ${await client.run('commit')}`;
+    };
+    const results = await shop.at.world.settle(Promise.all(shop.clients.map(add)));
+    expect(results.sort()).toEqual([1, 2, 3, 4, 5].map((n) => `SELECT 1 ${n} COMMIT`));
   });
 
-  it('reserves its scan as soon as the first execution inserts into it', async () => {
+  it('makes a scan wait that has meanwhile learned to reserve', async () => {
     const shop = await Shop.open();
     const count = 'select count(*) from t where v = 7';
     await shop.run(0, 'create index on t (v)', 'begin', count, 'insert into t values (10, 7)');
@@ -159,7 +148,7 @@ describe('a read that no transaction has run before', () => {
       await shop.run(0, 'select 1');
       await shop.at.world.run(250);
     }
-    expect(waitedMs).toBe(5000);
+    expect(waitedMs).toBe(1000);
   });
 
   it("waits according to its own session's timeout, whatever other waiters have set", async () => {
@@ -521,40 +510,6 @@ describe('a reservation', () => {
     expect(await shop.after(100, writer)).toBe('UPDATE 1');
   });
 
-  it('is not suspended by reads that abort before they have learned to reserve', async () => {
-    const shop = await Shop.open();
-    const note = 'insert into log values (1)';
-    // A locking clause on another table keeps each new statement from taking a shared reservation at once.
-    await shop.run(0, 'create table u (k int primary key)', 'insert into u values (1)');
-    const readAs = (i: number): string =>
-      `select v from t t${i}, u where t${i}.k = 1 for share of u`;
-    for (let i = 1; i <= 5; i++) {
-      await shop.run(0, 'begin', readAs(i), note);
-      await shop.run(2, write(1, i), read(1), 'select * from log');
-      expect(await shop.run(0, 'commit')).toBe('40001');
-    }
-    await shop.run(0, 'begin', readAs(1), note);
-    expect((await shop.start(2, write(1, 0))).output).toBeUndefined();
-  });
-
-  it('is suspended on all nodes after a few aborts in spite of it', async () => {
-    const shop = await Shop.open();
-    await shop.teach(read(0), write(0, 1));
-    const hasWaited: boolean[] = [];
-    for (let i = 1; i <= 5; i++) {
-      await shop.run(0, 'begin', read(1));
-      // The holder stays idle until it has lost its reservation.
-      const writer = await shop.start(1, write(1, i));
-      hasWaited.push(writer.output === undefined);
-      await shop.at.world.run(1500);
-      expect(await shop.run(0, write(1, 0))).toBe('40001');
-      await shop.run(0, 'rollback');
-    }
-    expect(hasWaited).toEqual([true, true, true, false, false]);
-    await shop.run(2, 'begin', read(1));
-    expect((await shop.start(1, write(1, 9))).output).toBe('UPDATE 1');
-  });
-
   it('holds up only one writer for the longest wait, if its holder stays busy', async () => {
     const shop = await reserved();
     const first = await shop.start(1, write(1, 1));
@@ -568,18 +523,108 @@ describe('a reservation', () => {
     await shop.run(0, 'select 1');
     expect((await shop.start(2, write(1, 2))).output).toBe('UPDATE 1');
   });
+});
 
-  it('covers the table after rows were read in opposite orders, in all its ranges', async () => {
-    const shop = await Shop.open(3, true);
-    await shop.teach(read(0), read(1), write(0, 1), write(1, 1));
-    await shop.run(0, 'begin', read(1));
-    await shop.run(1, 'begin', read(2));
-    await shop.start(0, read(2));
-    await shop.start(1, read(1));
-    await shop.run(0, write(1, 2), write(2, 2), 'commit');
-    expect(await shop.run(1, write(2, 3))).toBe('40001');
-    await shop.run(1, 'rollback', 'begin', read(3));
-    await shop.run(2, 'begin');
-    expect((await shop.start(2, read(7))).output).toBeUndefined();
+describe('only conflicts wait (TXN-44)', () => {
+  it.each([
+    ['select count(*) from w', 'delete from w where k in (1, 7)'],
+    ['select count(*) from w where a = 0', 'update w set a = 1 where k in (1, 7)'],
+    ['select sum(a) from w', 'update w set a = 1 where k = 1'],
+  ])('`%s` delays `%s`, but no update of another column', async (query, change) => {
+    const shop = await Shop.open();
+    await shop.run(
+      0,
+      'create table w (k int primary key, a int, b int)',
+      'insert into w select k, 0, 0 from t',
+      'alter table w split at values (5)',
+    );
+    const block = ['begin', query, 'insert into log values (1)'];
+    await shop.run(2, ...block);
+    await shop.run(1, 'insert into w values (10, 0, 0), (11, 1, 0)');
+    expect(await shop.run(2, 'commit')).toBe('40001');
+    await shop.at.world.run(50);
+    await shop.run(0, ...block);
+    const waits = shop.count('reservationWaits');
+    for (let i = 0; i < 2; i++)
+      await shop.run(
+        1,
+        'begin',
+        'select b from w where k = 2',
+        'update w set b = b + 1 where k = 2',
+        'commit',
+      );
+    expect(shop.count('reservationWaits')).toBe(waits);
+    await shop.run(1, 'begin', change);
+    const commit = await shop.start(1, 'commit');
+    expect([commit.output, await shop.run(0, 'commit')]).toEqual([undefined, 'COMMIT']);
+    expect(await shop.after(100, commit)).toBe('COMMIT');
   });
+
+  it('a scan with a limit waits only for the rows that it reaches', async () => {
+    const shop = await Shop.open();
+    await shop.run(0, 'alter table t set (concurrency_mode = reserving)', 'begin', read(9));
+    await shop.run(1, 'begin');
+    expect((await shop.start(1, 'select v from t order by k limit 1')).output).toBe('SELECT 1 0');
+    expect((await shop.start(1, 'select v from t order by k desc limit 1')).output).toBeUndefined();
+  });
+
+  it.each([false, true])(
+    'opposite orders queue only their rows, while they go on (split: %s)',
+    async (isSplit) => {
+      const shop = await Shop.open(3, isSplit);
+      const { world } = shop.at;
+      await shop.teach(read(0), read(1), write(0, 1), write(1, 1));
+      let value = 1;
+      /** Returns the number of aborts, and the duration of the slowest block. */
+      const pay = async (client: number, from: number, to: number): Promise<[number, number]> => {
+        let [aborts, slowestMs] = [0, 0];
+        for (const untilMs = world.nowMs + 12_000; world.nowMs < untilMs;) {
+          const beganMs = world.nowMs;
+          for (const text of [
+            'begin',
+            read(from),
+            read(to),
+            write(from, ++value),
+            write(to, value),
+            'commit',
+          ]) {
+            const output = await must(shop.clients[client]).run(text);
+            if (text === 'commit' && output !== 'COMMIT') aborts++;
+            if (text.startsWith('select'))
+              await new Promise<void>((resolve) => world.after(150, resolve));
+          }
+          slowestMs = Math.max(slowestMs, world.nowMs - beganMs);
+        }
+        return [aborts, slowestMs];
+      };
+      const [one, other, bystander] = await world.settle(
+        Promise.all([pay(0, 1, 7), pay(1, 7, 1), pay(2, 2, 8)]),
+      );
+      expect(one[0] + other[0]).toBeLessThanOrEqual(2);
+      expect(bystander[0]).toBe(0);
+      expect(bystander[1]).toBeLessThan(350);
+      await world.run(5000);
+      await shop.run(0, 'begin', read(1));
+      await shop.run(1, 'begin');
+      expect((await shop.start(1, read(7))).output).toMatch(/^SELECT/);
+    },
+  );
+});
+
+describe('a set mode holds (TXN-47)', () => {
+  it.each(['optimistic', 'locking'])(
+    'no read waits in the mode %s, whatever was learned',
+    async (mode) => {
+      const shop = await Shop.open();
+      await shop.teach(read(0), write(0, 1));
+      await shop.run(0, `alter table t set (concurrency_mode = ${mode})`);
+      await shop.at.world.run(50);
+      for (const client of [0, 1])
+        await shop.run(client, 'begin', read(1), read(99), 'select sum(v) from t');
+      expect([await shop.run(2, write(1, 1)), shop.count('reservationWaits')]).toEqual([
+        'UPDATE 1',
+        0,
+      ]);
+    },
+  );
 });

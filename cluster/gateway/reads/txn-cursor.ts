@@ -103,7 +103,8 @@ export class TxnCursor implements KvCursor {
     const ready = thenMaybe(
       this.#txn.footprint.deferred.flush(this.#table),
       () =>
-        this.#reader && this.#txn.reservations?.beforeBatch(this.#reader, () => this.#nextRead()),
+        this.#reader &&
+        this.#txn.reservations?.beforeBatch(this.#reader, this.#remaining, () => this.#nextRead()),
     );
     const ts = thenMaybe(ready, () => this.#txn.snapshot.read(() => this.#open()));
     return thenMaybe(ts, (readTs) => this.#fetch(readTs));

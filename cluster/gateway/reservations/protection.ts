@@ -26,6 +26,7 @@ import type { TxnFences } from '../txn-fences.ts';
 import type { TxnContext } from '../txn.ts';
 import type { ClaimingTxn } from './claim-sender.ts';
 import { ClaimSender } from './claim-sender.ts';
+import { commonKeyOf } from './hot-queue.ts';
 import type { ClaimRule } from './firm-claims.ts';
 import { EXACT_KEYS_MAX, FirmClaims, compacted } from './firm-claims.ts';
 
@@ -104,10 +105,28 @@ export class Protection implements TxnReruns {
     // The claims of the failed run are requested again, because one may have been lost.
     this.#run = { failed, rerun, session, claims: new FirmClaims() };
     const ofReads = this.#run.claims.add(failed.reads, this.#ruleOf);
-    if (rerun === 'third') await this.sender.sendAhead(this.#queueClaims(failed), rerun, session);
+    if (rerun === 'third') {
+      for (const claims of [this.#hotClaims(failed), this.#queueClaims(failed)])
+        await this.sender.sendAhead(claims, rerun, session);
+    }
     await this.sender.sendAhead(ofReads, rerun, session);
-    // The deadlock detector does not watch a read that takes the snapshot, so that read must not hold anything.
     if (rerun === 'third' || ofReads.length > 0) await this.#txn.snapshot.read();
+  }
+
+  /** A rerun that reserved hot rows before it entered their queue would form a cycle with the block at its head. */
+  #hotClaims({ reads }: FailedRuns): FirmClaim[] {
+    const { hotRows } = this.#txn.services.contention;
+    for (const { start } of reads) {
+      const tableId = must(tableIdOf(start));
+      const queueId = hotRows.queueOf(tableId);
+      if (queueId === undefined || !(hotRows.isCrowded(tableId) || hotRows.isHot(tableId, start)))
+        continue;
+      const rule = this.#ruleOf(queueId);
+      if (rule === undefined || rule.policyRole !== undefined) continue;
+      const key = commonKeyOf(queueId);
+      return [{ mode: 'exclusive', span: pointSpan(key), keys: [key], filter: undefined }];
+    }
+    return [];
   }
 
   /** Two third runs in one cycle cannot both win, so those that use a table run one after the other if one writes it. */

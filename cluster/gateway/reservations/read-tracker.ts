@@ -1,11 +1,9 @@
 /**
  * Tracks what becomes of a transaction's reads, and reports it to the advisors of their statements (`ReadAdvisor`). The
- * reads of one statement in one table form a `TrackedRead`. The transaction's own outcome goes to the records of the
- * tables.
+ * reads of one statement in one table form a `TrackedRead`.
  */
-import type { ContentionTracker } from '../../../base/contention/contention-tracker.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains, spanCovers } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { LockOptions, TableFence, TxnStatement } from '../../../base/kv/kv-txn.ts';
 import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
@@ -17,29 +15,33 @@ import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 const READS_MAX = 256;
 const KEYS_MAX = 256;
 const SPANS_MAX = 16;
+const LOCKED_KEYS_MAX = 16;
 
 export interface TrackedRead {
   readonly advisor: ReadAdvisor;
   readonly tableId: number;
   readonly keys: Set<Key>;
-  readonly spans: (Span & { readonly filter: ReadFilter | undefined })[];
-  /** True once the advisor has been told of the read. */
-  isStarted: boolean;
+  readonly spans: Span[];
+  /** What its first scan has asked for. */
+  scan: { readonly span: Span; readonly filter: ReadFilter | undefined } | undefined;
   /** False if the statement itself has locked or written rows of the table. Its row locks already make others queue. */
   isPlain: boolean;
   isWritten: boolean;
   /** True if the transaction had already written in a span when it scanned it. */
   wasWritten: boolean;
-  /** True if the transaction wrote one of `keys` in a later statement. */
-  isKeyWritten: boolean;
-  /** True if it has waited for a reservation of less than the whole table. */
+  /** True if it has waited for a reservation of its rows. */
   hasQueued: boolean;
-  hasConflict: boolean;
+  /** The key at which it has had a conflict, and whether that was in spite of a reservation. */
+  changedKey: Key | undefined;
+  wasReserved: boolean;
+  /** True if it has relied on the queue of a crowded table instead. */
+  isLeftToQueue: boolean;
   /** True if a lookup of one key has found no row. */
   hasMissed: boolean;
   /** True if the read was advised to reserve. `reserved` is set only if no earlier reservation covered it. */
   isAdvised: boolean;
   reserved: ReservationMode | undefined;
+  hasTrial: boolean;
 }
 
 function isInAny(spans: readonly Span[], key: Key): boolean {
@@ -49,21 +51,11 @@ function isInAny(spans: readonly Span[], key: Key): boolean {
 
 export class ReadTracker {
   readonly #reads: TrackedRead[] = [];
-  readonly #contention: ContentionTracker;
-  readonly #beganMs: number;
-  /** Called when the transaction first writes to what a plain read has read. */
-  readonly #onWritten: (read: TrackedRead) => void;
-  /** True if a read had a conflict before it had learned to reserve. A replay may reserve it, but too late. */
-  #isLearning = false;
+  /** The first keys that the transaction has locked in order to write them. */
+  readonly lockedKeys: Key[] = [];
 
-  constructor(
-    contention: ContentionTracker,
-    beganMs: number,
-    onWritten: (read: TrackedRead) => void,
-  ) {
-    this.#contention = contention;
-    this.#beganMs = beganMs;
-    this.#onWritten = onWritten;
+  get reads(): readonly TrackedRead[] {
+    return this.#reads;
   }
 
   /** Returns the record of a statement's reads in a table, or undefined if too many are tracked. */
@@ -75,15 +67,17 @@ export class ReadTracker {
       tableId,
       keys: new Set(),
       spans: [],
-      isStarted: false,
+      scan: undefined,
       isPlain: true,
       isWritten: false,
       wasWritten: false,
-      isKeyWritten: false,
       hasQueued: false,
-      hasConflict: false,
+      changedKey: undefined,
+      wasReserved: false,
+      isLeftToQueue: false,
       hasMissed: false,
       isAdvised: false,
+      hasTrial: false,
       reserved: undefined,
     };
     this.#reads.push(read);
@@ -102,28 +96,18 @@ export class ReadTracker {
     for (const key of keys.slice(0, KEYS_MAX - read.keys.size)) read.keys.add(key);
   }
 
-  noteSpan({ spans }: TrackedRead, span: Span, filter: ReadFilter | undefined): void {
+  noteSpan({ spans }: TrackedRead, span: Span): void {
     const last = spans.at(-1);
-    if (last?.end === span.start)
-      spans[spans.length - 1] = { start: last.start, end: span.end, filter };
+    if (last?.end === span.start) spans[spans.length - 1] = { start: last.start, end: span.end };
     else if (last?.start === span.end)
-      spans[spans.length - 1] = { start: span.start, end: last.end, filter };
-    else if (spans.length < SPANS_MAX) spans.push({ start: span.start, end: span.end, filter });
+      spans[spans.length - 1] = { start: span.start, end: last.end };
+    else if (spans.length < SPANS_MAX) spans.push(span);
   }
 
-  /**
-   * Records that a scanned span contains the transaction's own writes. Changing a row and then scanning a list that
-   * contains it is a lock upgrade: two transactions that do so in one list wait for each other. If the table's readers
-   * often queue, that would soon happen, so the first read of the table learns to reserve all of it.
-   */
-  noteOwnWritesIn(read: TrackedRead, span: Span): void {
+  /** Records that a scanned span contains the transaction's own writes. Two such scans of one list must not overlap. */
+  noteOwnWritesIn(read: TrackedRead): void {
     read.wasWritten = true;
-    const { tableId } = read;
-    if (!this.#contention.hasQueues(tableId)) return;
-    const earlier = this.#reads.filter((each) => each.tableId === tableId && each !== read);
-    if (earlier.some(({ spans }) => spans.some((each) => spanCovers(each, span)))) return;
-    if (earlier.some(({ isKeyWritten }) => isKeyWritten))
-      earlier[0]?.advisor.noteConflict(tableId, 'order');
+    if (read.hasQueued) read.advisor.noteWrite(read.tableId);
   }
 
   /** Records that the statement of `advisor` is about to write the key, or to lock it for that purpose. */
@@ -131,12 +115,9 @@ export class ReadTracker {
     for (const read of this.#reads) {
       if (read.tableId !== tableId) continue;
       if (read.advisor === advisor) read.isPlain = false;
-      read.isKeyWritten ||= read.isPlain && read.keys.has(key);
       if (read.isWritten) continue;
       read.isWritten = read.keys.has(key) || isInAny(read.spans, key);
-      if (!read.isWritten || !read.isPlain) continue;
-      read.advisor.noteWrite(tableId);
-      this.#onWritten(read);
+      if (read.isWritten && read.isPlain) read.advisor.noteWrite(tableId);
     }
   }
 
@@ -147,21 +128,24 @@ export class ReadTracker {
     { strength }: LockOptions,
   ): void {
     if (table === undefined || !excludes(strength, 'share')) return;
-    for (const key of keys) this.noteWrite(advisor, table.tableId, key);
+    for (const key of keys) {
+      this.noteWrite(advisor, table.tableId, key);
+      if (this.lockedKeys.length < LOCKED_KEYS_MAX) this.lockedKeys.push(key);
+    }
   }
 
   noteConflict({ key, statement }: ReadConflict): void {
     const { advisor } = (statement ?? {}) as TxnStatement;
     const read = key === undefined ? undefined : this.#find(advisor, tableIdOf(key));
-    if (read === undefined || read.hasConflict) return;
-    read.hasConflict = true;
-    this.#isLearning ||= !this.#counts(read);
-    const { tableId } = read;
-    read.advisor.noteConflict(tableId, read.isWritten || read.wasWritten ? 'writer' : 'reader');
-    const reserved = this.#reads.filter((each) => each.tableId === tableId && each.reserved);
-    if (read.reserved === undefined || reserved.length < 2) return;
-    if (!reserved.some((each) => each.reserved === 'exclusive')) return;
-    for (const each of reserved) each.advisor.noteConflict(tableId, 'order');
+    if (read === undefined || read.changedKey !== undefined) return;
+    read.changedKey = key;
+    if (read.isLeftToQueue) read.advisor.noteOutsider(read.tableId);
+    read.wasReserved =
+      read.isAdvised || (read.hasTrial && this.#reads.some(({ hasQueued }) => hasQueued));
+    read.advisor.noteConflict(
+      read.tableId,
+      read.isWritten || read.wasWritten ? 'writer' : 'reader',
+    );
   }
 
   /** A transaction that has had a conflict reports only its writes, because it may not have reached the others. */
@@ -173,18 +157,5 @@ export class ReadTracker {
       else if (isAborted) advisor.noteEnd(tableId, undefined);
       else advisor.noteEnd(tableId, hasWrites ? 'unwritten' : 'read only');
     }
-    if (isAborted ? this.#isLearning : !hasWrites) return;
-    const counted = this.#reads.filter((read) => this.#counts(read));
-    if (counted.length === 0) return;
-    for (const tableId of new Set(counted.map((read) => read.tableId))) {
-      this.#contention.noteWriterEnd(tableId, isAborted, this.#beganMs);
-      const hasQueued = counted.some((read) => read.tableId === tableId && read.hasQueued);
-      this.#contention.noteQueueing(tableId, hasQueued);
-    }
-  }
-
-  /** Returns whether the outcome of the read says something about the benefit of its table's reservations. */
-  #counts({ isAdvised, tableId }: TrackedRead): boolean {
-    return isAdvised || this.#contention.isSuspended(tableId);
   }
 }

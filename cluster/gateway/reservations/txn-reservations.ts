@@ -10,31 +10,23 @@
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import {
-  intersectSpans,
-  keyAfter,
-  pointSpan,
-  spanContains,
-  spanCovers,
-  KEY_MIN,
-} from '../../../base/span.ts';
+import { pointSpan, spanCovers, KEY_MIN } from '../../../base/span.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import { tableSpan } from '../../../base/kv/keyspace.ts';
+import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
-import type {
-  ReadAdvisor,
-  ReservationAdvice,
-  ReservationMode,
-} from '../../../base/kv/read-advisor.ts';
+import type { ReadAdvisor, ReservationAdvice, AdvisedMode } from '../../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { Reservation } from '../../protocol/requests.ts';
-import type { RangeReply, ReadReply } from '../../protocol/replies.ts';
+import type { ReadReply } from '../../protocol/replies.ts';
 import { isRead } from '../../protocol/replies.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
+import { meterRound } from '../routing/metering.ts';
+import type { QueueingTxn } from './hot-queue.ts';
+import { HotQueue } from './hot-queue.ts';
 import type { TrackedRead } from './read-tracker.ts';
 import { HolderReports } from './holder-reports.ts';
 import { ReadTracker } from './read-tracker.ts';
@@ -46,19 +38,21 @@ import type { Values } from '../reads/known-rows.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { FollowerReads } from '../reads/follower-reads.ts';
 
-type Txn = TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'version'> & {
-  readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
-  readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
-  readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
-  waitCount: number;
-};
+type Txn = QueueingTxn &
+  TxnContext<'self' | 'clock' | 'env' | 'router' | 'contention' | 'deadlocks' | 'version'> & {
+    readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
+    readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
+    readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
+    readonly protection: { readonly isActive: boolean } | undefined;
+    waitCount: number;
+  };
 
 /** The limits on a transaction's reservations, on the keys of each, and on the bytes of a key. */
 const RESERVATIONS_MAX = 192;
 const KEYS_MAX = 64;
 const KEY_BYTES_MAX = 512;
-/** A reservation that is taken after its scan covers at most this much of each span. */
-const LATE_SCAN = { limitRows: 1000, limitBytes: 512 << 10 };
+/** Only the first reads of a transaction take trials, because each may cost a round trip. */
+const TRIALS_MAX = 32;
 
 /** The request that the ordinary read path is about to send. Its `ts` is not set yet. */
 export interface NextRead {
@@ -78,40 +72,45 @@ interface Wanted {
   readonly read: TrackedRead;
   readonly advice: ReservationAdvice;
   readonly filter: Reservation['filter'];
+  /** True for the common key of hot rows. */
+  readonly isQueue?: boolean;
 }
 
 interface Held {
   readonly filterId: string | undefined;
-  readonly mode: ReservationMode;
+  readonly mode: AdvisedMode;
   readonly spans: readonly Span[];
 }
 
 export class TxnReservations {
-  readonly tracker: ReadTracker;
+  readonly tracker = new ReadTracker();
+  readonly hotQueue: HotQueue;
   readonly #services: Txn['services'];
   readonly #txn: Txn;
   #held: Held[] = [];
   readonly #reports: HolderReports;
   #requestCount = 0;
+  #trialCount = 0;
 
   constructor(txn: Txn) {
     const { services } = txn;
     this.#services = services;
     this.#txn = txn;
     this.#reports = new HolderReports(services, txn.footprint.grants);
-    this.tracker = new ReadTracker(services.contention, services.env.clock.wallMs(), (read) =>
-      this.#reserveLate(read),
-    );
+    this.hotQueue = new HotQueue(txn, this.tracker);
   }
 
   /** Tracks a read of keys. Returns a promise if it has to reserve them first. */
   beforeGet(reader: Reader, keys: readonly Key[]): Promise<void> | undefined {
     const read = this.tracker.readOf(reader.advisor, reader.tableId);
     if (read === undefined) return undefined;
-    const starting = this.#start(read);
-    if (starting !== undefined) return starting.then(() => this.beforeGet(reader, keys));
+    const isFirst = keys.length > 0 && read.keys.size === 0 && read.scan === undefined;
     this.tracker.noteKeys(read, keys);
-    const wanted = keys.length > KEYS_MAX ? undefined : wantedBy(read, reader.filter);
+    if (keys.length > KEYS_MAX || this.hotQueue.protects(read)) return undefined;
+    const trial = isFirst ? this.#trialOf(read, reader) : undefined;
+    const ahead = this.#enterQueue(read) ?? (trial && this.#reserveKeys(trial, keys, reader.table));
+    if (ahead !== undefined) return ahead.then(() => this.beforeGet(reader, keys));
+    const wanted = wantedBy(read, reader.filter);
     return wanted && this.#reserveKeys(wanted, keys, reader.table);
   }
 
@@ -138,13 +137,25 @@ export class TxnReservations {
   }
 
   /** Returns a promise if a scan has to reserve its next batch first. */
-  beforeBatch(reader: Reader, next: () => NextRead | undefined): Promise<void> | undefined {
+  beforeBatch(
+    reader: Reader,
+    remaining: Span,
+    next: () => NextRead | undefined,
+  ): Promise<void> | undefined {
     const read = this.tracker.readOf(reader.advisor, reader.tableId);
     if (read === undefined) return undefined;
-    const starting = this.#start(read);
-    if (starting !== undefined) return starting.then(() => this.beforeBatch(reader, next));
+    const trial = read.scan === undefined ? this.#trialOf(read, reader) : undefined;
+    read.scan ??= { span: remaining, filter: reader.filter };
+    if (this.hotQueue.protects(read)) return undefined;
+    const ahead = this.#enterQueue(read) ?? (trial && this.#reserveBatch(trial, next));
+    if (ahead !== undefined) return ahead.then(() => this.beforeBatch(reader, remaining, next));
     const wanted = wantedBy(read, reader.filter);
-    if (wanted === undefined) return undefined;
+    if (wanted === undefined || (wanted.advice.isGuess && isLongScan(read, reader, remaining)))
+      return undefined;
+    return this.#reserveBatch(wanted, next);
+  }
+
+  #reserveBatch(wanted: Wanted, next: () => NextRead | undefined): Promise<void> {
     const visit = (): MaybePromise<boolean> => {
       const batch = next();
       return batch === undefined || this.#reserve(wanted, batch);
@@ -153,25 +164,36 @@ export class TxnReservations {
     return Promise.resolve(byRange(this.#services.router, [KEY_MIN], placeKey, visit));
   }
 
-  #start(read: TrackedRead): Promise<void> | undefined {
-    if (read.isStarted) return undefined;
-    read.isStarted = true;
-    const waiting = read.advisor.noteStart(read.tableId);
-    this.#txn.cancellation.meter?.trace?.watch({ name: 'first-run wait' }, waiting);
-    return waiting?.then(() => {
-      this.#txn.waitCount++;
+  #trialOf(read: TrackedRead, { filter }: Reader): Wanted | undefined {
+    const advice = read.advisor.adviceForTrial(read.tableId);
+    if (advice === undefined || this.#trialCount++ >= TRIALS_MAX) return undefined;
+    return wantedBy(read, filter, advice);
+  }
+
+  #enterQueue(read: TrackedRead): Promise<void> | undefined {
+    const entry = this.hotQueue.enter(read);
+    if (entry === undefined) return undefined;
+    const wanted = { read, advice: entry.advice, filter: undefined, isQueue: true };
+    return this.#reserveKeys(wanted, [entry.key], undefined).then(async () => {
+      if (!this.hotQueue.isInCrowd) return;
+      // Most reads will not go to their leaders, so the snapshot must include the commit of the previous holder.
+      const now = await meterRound(
+        this.#txn.cancellation.meter,
+        this.#services.clock.tryGather(),
+        'gather',
+      );
       this.#txn.checkActive();
-      if (this.#txn.cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
+      await this.#advance(read, now);
     });
   }
 
-  afterBatch({ advisor, tableId, filter }: Reader, span: Span): void {
+  afterBatch({ advisor, tableId }: Reader, span: Span): void {
     const read = this.tracker.readOf(advisor, tableId);
     if (read === undefined) return;
-    this.tracker.noteSpan(read, span, filter);
+    this.tracker.noteSpan(read, span);
     const { writes } = this.#txn.footprint;
     if (!read.wasWritten && !writes.isEmpty && writes.touches(span))
-      this.tracker.noteOwnWritesIn(read, span);
+      this.tracker.noteOwnWritesIn(read);
   }
 
   /**
@@ -180,11 +202,16 @@ export class TxnReservations {
   noteFailure(error: unknown): void {
     if (!(error instanceof ReadConflict)) return;
     this.tracker.noteConflict(error);
+    this.hotQueue.noteConflict();
     this.#held = [];
   }
 
   /** Reserves keys in the order of their ranges. */
-  async #reserveKeys(wanted: Wanted, keys: readonly Key[], table: TableFence): Promise<void> {
+  async #reserveKeys(
+    wanted: Wanted,
+    keys: readonly Key[],
+    table: TableFence | undefined,
+  ): Promise<void> {
     const fences = this.#txn.footprint.fences.fencesToCheck(table);
     await byRange(this.#services.router, [...keys].sort(), placeKey, (range, some) => {
       const here = some.length === keys.length ? keys : some;
@@ -200,11 +227,16 @@ export class TxnReservations {
    * false if the range has split or merged.
    */
   async #reserve(wanted: Wanted, next: NextRead): Promise<boolean> {
-    wanted.read.isAdvised = true;
+    const {
+      read,
+      advice: { mode },
+    } = wanted;
+    const isOfRows = mode !== 'trial' && wanted.isQueue !== true;
+    read.isAdvised ||= isOfRows;
+    read.hasTrial ||= mode === 'trial';
     try {
-      if (wanted.advice.isWholeTable) await this.#reserveFirstRange(wanted, next);
       if (!this.#isNeeded(next.request, wanted)) return true;
-      wanted.read.reserved = wanted.advice.mode;
+      if (isOfRows) read.reserved = mode;
       return await this.#send(wanted, next);
     } catch (error) {
       // The ordinary read reports this error, if it applies there too.
@@ -213,25 +245,13 @@ export class TxnReservations {
     }
   }
 
-  /**
-   * A table is reserved one range at a time, so its readers could still form a cycle across ranges. They therefore all
-   * queue in its first range, with a read of a key that has no row.
-   */
-  async #reserveFirstRange(wanted: Wanted, next: NextRead): Promise<void> {
-    const key = keyAfter(tableSpan(wanted.read.tableId).start);
-    if (spanContains(next.range, key)) return;
-    const request = { kind: 'get', keys: [key], ts: TS_ZERO, fences: next.request.fences } as const;
-    if (!this.#isNeeded(request, wanted)) return;
-    await this.#send(wanted, { range: this.#services.router.find(key), request });
-  }
-
   #isNeeded(request: SnapshotRead, { advice, filter }: Wanted): boolean {
     if (this.#requestCount >= RESERVATIONS_MAX) return false;
     const spans = spansOf(request);
     if (spans.some(({ start, end }) => Math.max(start.length, end.length) > KEY_BYTES_MAX))
       return false;
     const held = this.#held.filter(({ mode, filterId }) => {
-      const isAsStrong = mode === 'exclusive' || advice.mode === 'shared';
+      const isAsStrong = mode === 'exclusive' || mode === advice.mode;
       return isAsStrong && (filterId === undefined || filterId === filter?.id);
     });
     return !spans.every((span) => held.some((h) => h.spans.some((each) => spanCovers(each, span))));
@@ -243,13 +263,18 @@ export class TxnReservations {
     const { snapshot, followerReads: reads } = this.#txn;
 
     const { tableId } = wanted.read;
+    let isSent = false;
     const ts = await snapshot.read(() => {
+      isSent = true;
       const reservation = this.#begin(range, wanted, false);
-      const mayWait = !this.#services.contention.isUncontended(tableId);
-      return reads.open(range, { ...request, reservation }, mayWait);
+      const mayWait = wanted.isQueue === true || !this.#services.contention.isUncontended(tableId);
+      const opening = reads.open(range, { ...request, reservation }, mayWait);
+      // Only a rerun holds reservations before its first read.
+      return this.#txn.protection?.isActive === true ? this.#watch(opening, range) : opening;
     });
     this.#txn.checkActive();
-    const opened = reads.savedReply(request, ts);
+    // Otherwise the saved reply may be that of the same read's trial.
+    const opened = isSent ? reads.savedReply(request, ts) : undefined;
     if (opened !== undefined) {
       this.#keep(wanted, next, opened, ts);
       return true;
@@ -261,64 +286,54 @@ export class TxnReservations {
     if (!isRead(reply)) return reply.kind !== 'moved';
     const { openedAt = ts } = reply;
     this.#keep(wanted, next, reply, openedAt);
-    if (openedAt <= ts || snapshot.isPinned || snapshot.isHeld) return true;
-    const change = await snapshot.advance(openedAt);
-    if (change === undefined) {
-      reached('reservation: the snapshot was advanced');
-      return true;
-    }
-    const conflict = this.#txn.footprint.reads.conflictAt(change.key);
-    this.tracker.noteConflict(conflict);
-    if (wanted.read.advisor.offerReplay(conflict)) throw conflict;
+    if (openedAt > ts) await this.#advance(wanted.read, openedAt);
     return true;
   }
 
-  /**
-   * Reserves the spans of a read that has only just learned to do so, without waiting. Other sessions now skip the
-   * first-run gate, and no row lock would keep them from missing the rows that this transaction inserts.
-   */
-  #reserveLate(read: TrackedRead): void {
-    const { ts } = this.#txn.snapshot;
-    if (read.isAdvised || ts === undefined) return;
-    const { router, self } = this.#services;
-    for (const { start, end, filter } of read.spans) {
-      const wanted = wantedBy(read, filter);
-      if (wanted?.advice.mode !== 'exclusive') return;
-      const range = router.find(start);
-      const span = intersectSpans({ start, end }, range);
-      if (span === undefined) continue;
-      const scan = { kind: 'scan', span, ts, reverse: false, fences: [], ...LATE_SCAN } as const;
-      if (!this.#isNeeded(scan, wanted)) continue;
-      const { rangeId, generation } = range;
-      const reservation = { ...this.#begin(range, wanted, true), isNoWait: true };
-      router.cast({ ...scan, rangeId, generation, openedBy: self, reservation });
+  async #advance({ advisor }: TrackedRead, to: Timestamp): Promise<void> {
+    const { snapshot, footprint } = this.#txn;
+    if (snapshot.isPinned || snapshot.isHeld || to <= (snapshot.ts ?? to)) return;
+    const change = await snapshot.advance(to);
+    if (change === undefined) {
+      reached('reservation: the snapshot was advanced');
+      return;
     }
+    const conflict = footprint.reads.conflictAt(change.key);
+    this.tracker.noteConflict(conflict);
+    this.hotQueue.noteConflict();
+    if (advisor.offerReplay(conflict)) throw conflict;
   }
 
   /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
   #begin(range: RangeDescriptor, { advice, filter }: Wanted, hasSnapshot: boolean): Reservation {
     const { txnId } = this.#txn;
     this.#txn.checkActive();
-    const { mode, timeoutMs, isWholeTable, isNoWait } = advice;
+    const { mode, timeoutMs, isNoWait } = advice;
     this.#requestCount++;
     this.#reports.noteRequest(range.rangeId, timeoutMs);
-    return { txnId, mode, timeoutMs, isWholeTable, isNoWait, hasSnapshot, filter };
+    return { txnId, mode, timeoutMs, isWholeTable: false, isNoWait, hasSnapshot, filter };
   }
 
-  #keep({ read, advice, filter }: Wanted, next: NextRead, reply: ReadReply, ts: Timestamp): void {
-    const { range, request } = next;
-    const { mode, isWholeTable } = advice;
+  #keep(
+    { read, advice, filter, isQueue }: Wanted,
+    next: NextRead,
+    reply: ReadReply,
+    ts: Timestamp,
+  ): void {
+    const { request } = next;
+    const { mode } = advice;
     if (reply.waitedMs !== undefined && reply.waitedMs > 0) {
       this.#txn.waitCount++;
-      read.advisor.noteWait(read.tableId);
-      read.hasQueued ||= !isWholeTable;
+      // A trial may have waited for another reader, which is no sign of contention.
+      if (mode !== 'trial') read.advisor.noteWait(read.tableId);
+      if (isQueue === true) this.hotQueue.noteWait();
+      else read.hasQueued = true;
     }
     const [table] = request.fences;
     if (request.kind === 'get' && reply.kind === 'values' && table !== undefined)
       this.#txn.footprint.rows.add(request.keys, reply.values, table, ts);
     let spans = spansOf(request);
-    if (isWholeTable) spans = [intersectSpans(tableSpan(read.tableId), range) ?? range];
-    else if (request.kind === 'scan' && reply.kind !== 'values') {
+    if (request.kind === 'scan' && reply.kind !== 'values') {
       spans = [coveredPart(request.span, reply.resume, request.reverse)];
     }
     this.#held.push({ mode, spans, filterId: filter?.id });
@@ -333,7 +348,7 @@ export class TxnReservations {
    * Awaits a read that may queue while the transaction holds other reservations or locks. The deadlock detector finds a
    * cycle across ranges, or through the session's advisory locks.
    */
-  async #watch(sent: MaybePromise<RangeReply>, range: RangeDescriptor): Promise<RangeReply> {
+  async #watch<T>(sent: MaybePromise<T>, range: RangeDescriptor): Promise<T> {
     const unwatch = this.#services.deadlocks.watch(
       this.#txn.footprint.grants,
       range,
@@ -354,6 +369,7 @@ export class TxnReservations {
   /** `isAborted` is true if the transaction has ended with a conflict or a deadlock. */
   end(hasWrites: boolean, isAborted: boolean): void {
     this.tracker.noteEnd(hasWrites, isAborted);
+    if (hasWrites || isAborted) this.hotQueue.end(isAborted);
     this.#reports.end();
   }
 }
@@ -364,8 +380,15 @@ function wantedBy(
   advice = read.advisor.adviceFor(read.tableId),
 ): Wanted | undefined {
   if (advice === undefined) return undefined;
-  const rows = reservedRowsOf(advice.isWholeTable ? undefined : filter, advice.policyRole);
+  const rows = reservedRowsOf(filter, advice.policyRole);
   return rows && { read, advice, filter: rows.filter };
+}
+
+/** Returns whether a scan uses all rows of a whole index, or of more than one batch. */
+function isLongScan({ spans }: TrackedRead, { filter }: Reader, { start, end }: Span): boolean {
+  if (filter?.rejectsRows === true) return false;
+  const last = spans.at(-1);
+  return start === indexPrefixOf(start) || last?.end === start || last?.start === end;
 }
 
 function spansOf(request: SnapshotRead): readonly Span[] {

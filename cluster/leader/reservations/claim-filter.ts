@@ -39,7 +39,9 @@ export function claimFilterOf(
     // The holder of an exclusive claim may need the row's lock itself.
     if (mode !== 'shared') return matcher.isCount === true && keys === undefined && isFirm !== true;
     if (matcher.isCount === true) return true;
-    return matcher.matchesAll === true && keys === undefined && isOpenEnded(replica, scanned ?? span);
+    return (
+      matcher.matchesAll === true && keys === undefined && isOpenEnded(replica, scanned ?? span)
+    );
   };
 
   /** An entry of a secondary index is judged by its row. That row is unknown if it lies in another range. */
@@ -47,7 +49,8 @@ export function claimFilterOf(
     (versionsOf(key) ?? []).some((value) => {
       if (value === undefined) return false;
       const rowKey = matcher.rowKeyOf(key, value);
-      const rows = rowKey === key ? [value] : versionsOf(rowKey)?.filter((row) => row !== undefined);
+      const rows =
+        rowKey === key ? [value] : versionsOf(rowKey)?.filter((row) => row !== undefined);
       if (rows === undefined || rows.length === 0) return inDoubt;
       return rows.some((row) => matcher.matches(rowKey, row) ?? inDoubt);
     });
@@ -60,11 +63,13 @@ export function claimFilterOf(
     if (ofKey.every((value) => value === undefined)) return undefined;
     const { matcher } = decoded();
     if (matcher === undefined) return inDoubt;
-    const versionsOf: VersionsOf = (each) => each === key ? ofKey : versionsAfter(replica, each, written);
+    const versionsOf: VersionsOf = (each) =>
+      each === key ? ofKey : versionsAfter(replica, each, written);
     // A rerun that is going to lock the row would run again after a change to any column.
     if (isCommit && (claim.isFirm !== true || claim.mode === 'shared')) {
       // A firm claim does not cover the row by which validation would judge an index entry.
-      if (isUnaffected(matcher, key, versionsOf, claim.isFirm === true ? undefined : new Set())) return false;
+      if (isUnaffected(matcher, key, versionsOf, claim.isFirm === true ? undefined : new Set()))
+        return false;
       if (inDoubt) return true;
     }
     return attempt(() => passes(matcher, key, versionsOf)) ?? inDoubt;
@@ -79,13 +84,22 @@ export function claimFilterOf(
   return { id, isRestricted, judgesAtCommit, matches };
 }
 
+/**
+ * The row that each waiting value was going to replace. A row program computes its value again after the wait, so an
+ * increment still changes its column if an earlier writer has meanwhile stored the same number.
+ */
+const bases = new WeakMap<Uint8Array, Uint8Array | undefined>();
+
 /** Returns the key's applied value, those in flight, and the one in `written`. */
 function versionsAfter(replica: Replica, key: Key, written: Claim['keys']): ReturnType<VersionsOf> {
   const pending = replica.owns(key) ? replica.leaderState?.pending.valuesOf(key) : undefined;
   if (pending === undefined) return undefined;
   const value = written?.get(key);
-  if (value !== undefined) pending.push(value ?? undefined);
-  return [replica.host.mvcc.newest(key)?.value, ...pending];
+  const applied = replica.host.mvcc.newest(key)?.value;
+  if (value === undefined) return [applied, ...pending];
+  if (value === null) return [applied, ...pending, undefined];
+  if (!bases.has(value)) bases.set(value, applied);
+  return [applied, ...pending, bases.get(value), value];
 }
 
 /** Returns whether a scan reaches an end of its index, or of the range. */

@@ -26,6 +26,8 @@ import { acquireClaim } from './reservation-waits.ts';
 
 /** A scan with at most this limit finds out how far it reaches before it waits. */
 const SHORT_SCAN_ROWS = 512;
+/** The holder of a trial may be idle for this part of the timeout, and busy for all of it. */
+const TRIAL_IDLE_SHARE = 0.5;
 
 type Read = GetRequest | ScanRequest;
 
@@ -41,8 +43,9 @@ export async function reserveAndRead(
   const spans = request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
   if (!spans.every((span) => spanCovers(replica.state.descriptor, span))) return moved(replica);
   const { span, keys, filter } = keysOf(replica, request, reservation);
-  const waitMaxMs = reservation.isNoWait ? 0 : readWaitMaxMs(timeoutMs);
-  const idleMaxMs = timeoutMs;
+  const isTrial = mode === 'trial';
+  const waitMaxMs = reservation.isNoWait ? 0 : isTrial ? timeoutMs : readWaitMaxMs(timeoutMs);
+  const idleMaxMs = isTrial ? timeoutMs * TRIAL_IDLE_SHARE : timeoutMs;
   const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs };
   const isShort = request.kind === 'scan' && request.limitRows <= SHORT_SCAN_ROWS;
   if (isShort && !reservation.isWholeTable && reservations.wouldWait(claim)) {
@@ -51,14 +54,28 @@ export async function reserveAndRead(
   }
   const { clock } = replica.host.env;
   const sinceMs = clock.monotonicMs();
+  const arrivedAt = replica.host.hlc.read();
   const queued = acquireClaim(leader, request, claim, cancellation);
+  const followsCommit =
+    queued !== undefined &&
+    spans.some((each) => leader.pending.writerOfSpan(each, request.ts) !== undefined);
   if (queued !== undefined) await queued;
-  const waitedMs = queued === undefined ? 0 : Math.max(1, Math.ceil(clock.monotonicMs() - sinceMs));
-  const deciding = whenDecided(replica, leader, claim, request);
+  // A session can overtake the release of its own last commit. Such a wait says nothing about contention.
+  const hasMetRival =
+    queued !== undefined &&
+    (!followsCommit || freshTimestamp(replica, leader, spans, request.ts) > request.ts);
+  const waitedMs = hasMetRival ? Math.max(1, Math.ceil(clock.monotonicMs() - sinceMs)) : 0;
+  // Nothing suggests that a trial will be followed by a write, unless it has met another or follows one.
+  const needsNewest = !isTrial || waitedMs > 0 || leader.locks.heldCount(txnId) > 0;
+  const deciding = needsNewest ? whenDecided(replica, leader, claim, request) : undefined;
   if (deciding !== undefined) await deciding;
   // Later reads of a reserved table do not come here, so the snapshot must be fresh for all of it.
-  const claimed = keys === undefined ? [span] : spans;
-  const ts = hasSnapshot ? freshTimestamp(replica, leader, claimed, request.ts) : request.ts;
+  const claimed = reservation.isWholeTable ? [span] : spans;
+  // The previous holder has only read, so the other trials need not run one after the other.
+  if (isTrial && waitedMs > 0 && freshTimestamp(replica, leader, claimed, arrivedAt) === arrivedAt)
+    reservations.remove(claim);
+  const ts =
+    hasSnapshot && needsNewest ? freshTimestamp(replica, leader, claimed, request.ts) : request.ts;
   const openedBy = hasSnapshot ? undefined : request.openedBy;
   const plain = { ...request, ts, openedBy, reservation: undefined };
   const reply = await replica.handle(plain, cancellation);
@@ -82,7 +99,8 @@ function keysOf(
       ? claimedKeys(new Map(request.keys.map((key) => [key, undefined])))
       : { span: request.span, keys: undefined, filter: undefined };
   const tableId = isWholeTable ? tableIdOf(read.span.start) : undefined;
-  if (tableId === undefined) return { ...read, filter: filter && claimFilterOf(replica, filter, read.span) };
+  if (tableId === undefined)
+    return { ...read, filter: filter && claimFilterOf(replica, filter, read.span) };
   const span = intersectSpans(tableSpan(tableId), replica.state.descriptor) ?? read.span;
   return { span, keys: undefined, filter: undefined };
 }
@@ -91,7 +109,10 @@ function keysOf(
  * Returns the part of its span that a scan with a small limit would cover now, so that it does not wait for later rows.
  * The claim is corrected after the read.
  */
-async function reachOf({ host: { mvcc, hlc } }: Replica, { span, reverse, limitRows, limitBytes }: ScanRequest): Promise<Span> {
+async function reachOf(
+  { host: { mvcc, hlc } }: Replica,
+  { span, reverse, limitRows, limitBytes }: ScanRequest,
+): Promise<Span> {
   const batch = await mvcc.scan(span, hlc.read(), { reverse, limitRows, limitBytes });
   return coveredPart(span, batch.resume, reverse);
 }

@@ -1,9 +1,9 @@
-/** Defines what a transaction can claim in the reservation table, and when two claims conflict (TXN-22). */
+/** Defines what a transaction can claim in the reservation table, and when two claims conflict (TXN-22, TXN-44). */
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { spanContains, spansOverlap, coveringSpan } from '../../../base/span.ts';
 import type { FilterBudget } from '../../../base/kv/read-filter.ts';
-import type { ReservationMode } from '../../../base/kv/read-advisor.ts';
+import type { AdvisedMode } from '../../../base/kv/read-advisor.ts';
 
 /** Two claims that share more keys than this conflict whatever their filters say, unless one is restricted. */
 const FILTERED_KEYS_MAX = 256;
@@ -22,7 +22,12 @@ export interface ClaimFilter {
    * Returns whether a write to the key may affect the claim's read. `written` may have the value. Returns undefined if
    * the key has no row before or after. The work is charged to `budget`.
    */
-  matches(claim: Claim, key: Key, written: ClaimedKeys['keys'], budget: FilterBudget): boolean | undefined;
+  matches(
+    claim: Claim,
+    key: Key,
+    written: ClaimedKeys['keys'],
+    budget: FilterBudget,
+  ): boolean | undefined;
 }
 
 /** The keys that a claim covers. */
@@ -40,8 +45,8 @@ export interface ClaimedKeys {
 export interface Claim extends ClaimedKeys {
   readonly txnId: TxnId;
   /** The keys for which a writer has already waited, when it locked them. */
-  readonly isLocked?: (key: Key) => boolean;
-  readonly mode: ReservationMode | 'write';
+  isLocked?: (key: Key) => boolean;
+  readonly mode: AdvisedMode | 'write';
   /** How long this transaction, or one that it waits for, may be idle. */
   readonly idleMaxMs: number;
   /** The limit on the whole wait, even behind transactions that make progress. */
@@ -57,8 +62,18 @@ export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | null | undefined
  * because row locks and validation order them.
  */
 export function mayConflict(one: Claim, other: Claim): boolean {
-  if (one.mode === other.mode && one.mode !== 'exclusive') return false;
+  if (one.mode === 'trial' || other.mode === 'trial') {
+    if (!areAlike(one, other)) return false;
+  } else if (one.mode === other.mode && one.mode !== 'exclusive') return false;
   return one.txnId !== other.txnId && spansOverlap(one.span, other.span);
+}
+
+/** A trial conflicts only with the same kind of read, which is a trial too or has since learned to reserve. */
+function areAlike(one: Claim, other: Claim): boolean {
+  const mayWrite = ({ mode, isFirm }: Claim): boolean =>
+    mode === 'trial' || (mode === 'exclusive' && isFirm !== true);
+  const isSameKind = (one.keys === undefined) === (other.keys === undefined);
+  return mayWrite(one) && mayWrite(other) && isSameKind && one.filter?.id === other.filter?.id;
 }
 
 export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): boolean {
@@ -101,5 +116,7 @@ export function passesFilter(
   const { keys, filter, isFirm } = claim;
   if (filter === undefined) return true;
   if (budget.stepsLeft <= 0) return isFirm === true && !filter.isRestricted;
-  return filter.matches(claim, key, written, budget) ?? (keys !== undefined && !filter.isRestricted);
+  return (
+    filter.matches(claim, key, written, budget) ?? (keys !== undefined && !filter.isRestricted)
+  );
 }

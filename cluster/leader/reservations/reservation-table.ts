@@ -382,7 +382,7 @@ export class ReservationTable {
 
   /** Returns the transactions that have locked a reader's rows in order to write them, except for idle ones. */
   #lockHolders({ claim, passed }: Waiter, now: number): TxnId[] {
-    if (claim.mode === 'write') return [];
+    if (claim.mode === 'write' || claim.mode === 'trial') return [];
     const writers = this.#locks.writersOf(
       claim.keys?.keys(),
       (key) => hasKey(claim, key) && passesFilter(claim, key, this.#budget),

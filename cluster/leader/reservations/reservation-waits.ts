@@ -105,7 +105,7 @@ export function refuseIfReserved(
 }
 
 function valuesByKey(writes: readonly Write[]): Parameters<typeof claimedKeys>[0] {
-  return new Map(writes.map(({ key, value }) => [key, value ?? undefined]));
+  return new Map(writes.map(({ key, value }) => [key, value]));
 }
 
 /**
@@ -118,15 +118,13 @@ export function waitForReservations(
 ): CommitWait | undefined {
   const { replica, leader, commit, cancellation } = job;
   if (leader.reservations.isEmpty || job.claim !== undefined) return undefined;
-  // A reader that got past the writer's row lock was probably in a cycle with it. If a vote waited for that reader, the
-  // cycle could form again through a prepare record, where nothing detects it.
-  const awaited = commit.onePhase
-    ? writes
-    : writes.filter(({ key }) => !leader.locks.holdsKey(key, commit.txnId));
-  const claim = writeClaim(valuesByKey(awaited), {
+  const claim = writeClaim(valuesByKey(writes), {
     txnId: commit.txnId,
     waitMaxMs: commit.onePhase ? WRITE_WAIT_MAX_MS : VOTE_WAIT_MAX_MS,
   });
+  // A reader that got past the writer's row lock was probably in a cycle with it. If a vote waited for that reader, the
+  // cycle could form again through a prepare record, where nothing detects it.
+  if (!commit.onePhase) claim.isLocked = (key) => leader.locks.holdsKey(key, commit.txnId);
   const queued = acquireClaim(leader, job.asked, claim, cancellation);
   if (queued === undefined) return undefined;
   job.claim = claim;

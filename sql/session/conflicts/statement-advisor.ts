@@ -12,8 +12,6 @@ import type {
 } from '../../../base/kv/read-advisor.ts';
 import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
-import type { RowAccess } from '../../catalog/roles/row-access.ts';
-import { inheritedRowAccessOf } from '../../catalog/roles/row-access.ts';
 import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import { recordReservationWait } from '../stats/record-conflict.ts';
 import type { BlockStatement, PlanAwareAdvisor } from './block-statement.ts';
@@ -21,7 +19,6 @@ import type { StatementTraits } from '../statements/statement-traits.ts';
 import type { BlockReplayer } from './block-replayer.ts';
 import type { ConflictRecords } from '../stats/record-conflict.ts';
 import type { Fingerprint } from './fingerprints.ts';
-import type { RunningSession } from './first-runs.ts';
 import { reservationRightOf } from './reservation-right.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { SharedState } from '../node/shared-state.ts';
@@ -31,8 +28,9 @@ const STATEMENTS_MAX = 256;
 /** A longer statement is identified by its first `HEAD_LENGTH` characters. */
 const TEXT_MAX = 8192;
 const HEAD_LENGTH = 32;
+const COMMITTING = /;\s*(?:commit|end)[\s;]*$/i;
 
-interface AdvisedSession extends RunningSession {
+interface AdvisedSession {
   readonly shared: ConflictRecords &
     Pick<SharedState, 'catalogCache' | 'kv' | 'firstRuns' | 'fingerprints'>;
   readonly clientPrivileges: RolePrivileges | undefined;
@@ -72,6 +70,8 @@ export function attachAdvisor(
     text = source.length <= TEXT_MAX ? source.slice(start, end) : headOf(text);
   }
   statement.advisor = block.lastAdvisor = new StatementAdvisor(ctx, statement, text, previous);
+  block.lastAdvisor.endsWithMessage =
+    end < source.length && COMMITTING.test(source.slice(-HEAD_LENGTH));
   if (dataStatement !== 'query') statement.advisor.noteEffects();
 }
 
@@ -83,6 +83,8 @@ function headOf(text: string): string {
 export class StatementAdvisor implements PlanAwareAdvisor {
   /** The number of the statement among the data statements of its block, from 1. */
   readonly position: number;
+  /** True if the statement's message also commits. The client cannot have used its result, so it needs no trial. */
+  endsWithMessage = false;
   readonly #ctx: AdvisedSession;
   readonly #statement: BlockStatement;
   readonly #text: string;
@@ -133,15 +135,51 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     return this.#ctx.replayer?.acceptsOffer(conflict) === true;
   }
 
-  noteStart(tableId: number): Promise<void> | undefined {
-    const ctx = this.#ctx;
-    if (!this.#mayWait(tableId) || ctx.turn.isWanted) return undefined;
-    if (this.#ownFingerprint().isLocking || ctx.block?.isReadOnly !== false) return undefined;
-    if (this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
-    const { reservationTimeoutMs } = ctx.settings.config;
-    // The waiters may be about to write any row of the table.
-    const mayBeFirst = (): boolean => this.#accessTo(tableId) === 'all';
-    return ctx.shared.firstRuns.enter(this.#siteOf(tableId), ctx, reservationTimeoutMs, mayBeFirst);
+  adviceForTrial(tableId: number): ReservationAdvice | undefined {
+    if (this.endsWithMessage || this.#ownFingerprint().isLocking) return undefined;
+    if (!this.#ctx.shared.firstRuns.needsTrial(this.#siteOf(tableId))) return undefined;
+    if (!this.#mayQueue(tableId) || this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
+    return this.#adviceOf(tableId, 'trial', false);
+  }
+
+  adviceForQueue(tableId: number, queueId: number): ReservationAdvice | undefined {
+    if (!this.#mayQueue(tableId) || !this.mayHeat(tableId) || !this.#seesAllRows(queueId))
+      return undefined;
+    if (!this.#ctx.shared.kv.contention.queuesForHotRows(this.#idInContext(), tableId))
+      return undefined;
+    return this.#adviceOf(tableId, 'exclusive', false);
+  }
+
+  /** A block that takes turns is already alone. */
+  #mayQueue(tableId: number): boolean {
+    const { turn, block, shared } = this.#ctx;
+    if (turn.isWanted || block?.isReadOnly !== false) return false;
+    return this.#mayWait(tableId) && shared.kv.contention.isAutomatic(tableId);
+  }
+
+  mayHeat(tableId: number): boolean {
+    const { contention } = this.#ctx.shared.kv;
+    return (
+      !contention.isOff('order') && contention.isAutomatic(tableId) && this.#seesAllRows(tableId)
+    );
+  }
+
+  /** The common key of hot rows delays the writers of all of them, so it is not for a role that may see only some. */
+  #seesAllRows(tableId: number): boolean {
+    const right = reservationRightOf(this.#ctx, tableId);
+    return right !== undefined && right.policyRole === undefined;
+  }
+
+  trustsQueue(tableId: number): boolean {
+    return this.#ctx.shared.kv.contention.trustsQueue(this.#idInContext(), tableId);
+  }
+
+  noteOutsider(tableId: number): void {
+    this.#ctx.shared.kv.contention.noteOutsider(this.#idInContext(), tableId);
+  }
+
+  noteHotEnd(tableId: number, isCyclic: boolean): void {
+    this.#ctx.shared.kv.contention.noteHotEnd(this.#idInContext(), tableId, isCyclic);
   }
 
   adviceFor(tableId: number): ReservationAdvice | undefined {
@@ -167,32 +205,16 @@ export class StatementAdvisor implements PlanAwareAdvisor {
 
   #adviceOf(
     tableId: number,
-    mode: ReservationAdvice['mode'] | 'table',
+    mode: ReservationAdvice['mode'],
     isNoWait: boolean,
   ): ReservationAdvice | undefined {
     const right = reservationRightOf(this.#ctx, tableId);
     if (right === undefined) return undefined;
-    const { policyRole } = right;
-    const isWholeTable = mode === 'table' && policyRole === undefined;
-    const timeoutMs = this.#ctx.settings.config.reservationTimeoutMs;
-    return {
-      mode: mode === 'table' ? 'exclusive' : mode,
-      isWholeTable,
-      isNoWait,
-      timeoutMs,
-      policyRole,
-    };
-  }
-
-  /** The client's own access counts, even if a view or a SECURITY DEFINER function reads the table for it. */
-  #accessTo(tableId: number): RowAccess {
-    const { clientPrivileges, shared } = this.#ctx;
-    if (clientPrivileges === undefined) return 'all';
-    return inheritedRowAccessOf(
-      shared.catalogCache.oidOf(tableId),
-      clientPrivileges,
-      shared.catalogCache,
-    );
+    const { shared, settings } = this.#ctx;
+    const isGuess =
+      mode === 'shared' && !shared.kv.contention.hasSite(this.#idInContext(), tableId);
+    const timeoutMs = settings.config.reservationTimeoutMs;
+    return { mode, isGuess, isNoWait, timeoutMs, policyRole: right.policyRole };
   }
 
   noteWrite(tableId: number): void {
@@ -201,8 +223,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
 
   noteConflict(tableId: number, role: ConflictRole): void {
     if (!this.#mayReserve(tableId)) return;
-    // Evidence of `order` makes other roles reserve the whole table too.
-    if (role !== 'order' || this.#accessTo(tableId) === 'all') this.#learn(tableId, role);
+    this.#learn(tableId, role);
     this.#ctx.shared.kv.contention.noteContention(tableId);
   }
 
@@ -216,7 +237,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     if (outcome !== undefined && kv.contention.hasTable(tableId)) {
       kv.contention.noteReadEnd(this.#idInContext(), tableId, outcome);
     }
-    if (!this.#ownFingerprint().isLocking) firstRuns.leave(this.#siteOf(tableId), this.#ctx);
+    if (!this.#ownFingerprint().isLocking) firstRuns.noteEnd(this.#siteOf(tableId));
   }
 
   #siteOf(tableId: number): string {

@@ -18,6 +18,17 @@ async function writeSkew(stage: Stage, query: string): Promise<string> {
   return ann.run(increment(2), 'COMMIT');
 }
 
+/** Returns whether an update of row 1 waits for an open block that has run `query`. */
+async function delaysUpdate(stage: Stage, query: string): Promise<boolean> {
+  await stage.connect(3, 'BEGIN', query);
+  let isWaiting = true;
+  void (await stage.connect(2))
+    .send('BEGIN', increment(1), 'COMMIT')
+    .then(() => (isWaiting = false));
+  await stage.untilBlocked();
+  return isWaiting;
+}
+
 const MUST_ABORT = { intact: '40001', broken: 'COMMIT' };
 
 export const ISOLATION = {
@@ -193,6 +204,25 @@ export const ISOLATION = {
       return writeSkew(stage, read(1));
     }),
     ...MUST_ABORT,
+  },
+  'TXN-44': {
+    violation: 'an update waits for a block that has only counted the rows',
+    play: onStage(async (stage) => {
+      await stage.sql(3, 'ALTER TABLE t SET (concurrency_mode = reserving)');
+      return delaysUpdate(stage, 'SELECT count(*) FROM t');
+    }),
+    intact: false,
+    broken: true,
+  },
+  'TXN-47': {
+    violation: 'an update waits for a reader, although the mode is set to locking',
+    play: onStage(async (stage) => {
+      await stage.sql(3, 'ALTER TABLE t SET (concurrency_mode = locking)');
+      await stage.sql(3, 'BEGIN', read(1), increment(1), 'COMMIT');
+      return delaysUpdate(stage, read(1));
+    }),
+    intact: false,
+    broken: true,
   },
   'TXN-23': {
     violation: 'write skew through a SKIP LOCKED scan that found no row',

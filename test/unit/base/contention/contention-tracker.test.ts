@@ -8,59 +8,14 @@ function start(
   settings: Partial<ContentionSettings> = {},
   time = { ms: 1e9 },
 ): { tracker: ContentionTracker; time: { ms: number } } {
-  const env = { clock: { wallMs: () => time.ms }, scheduler: { defer: queueMicrotask } };
+  const env = {
+    clock: { wallMs: () => time.ms, monotonicMs: () => time.ms },
+    scheduler: { defer: queueMicrotask },
+  };
   return { tracker: new ContentionTracker(env, { deferAfterWaits: 4, ...settings }), time };
 }
 
 type Node = ReturnType<typeof start>;
-
-/** Runs `count` transactions of 50 ms in a row, of which `aborts` in 10 abort. Returns how many ran in a suspension. */
-function run({ tracker, time }: Node, count: number, aborts: number): number {
-  let suspended = 0;
-  for (let i = 0; i < count; i++) {
-    if (tracker.isSuspended(1)) suspended++;
-    time.ms += 50;
-    tracker.noteWriterEnd(1, (i * 3) % 10 < aborts, time.ms - 50);
-  }
-  return suspended;
-}
-
-describe('a suspension', () => {
-  it('begins after a few aborts on all nodes, and lasts for two minutes', async () => {
-    const node = start();
-    const peer = start({}, node.time);
-    node.tracker.onEvidence = (sites) => peer.tracker.merge(sites);
-    peer.tracker.noteContention(1);
-    expect(run(node, 20, 3)).toBeGreaterThan(5);
-    await Promise.resolve();
-    expect(peer.tracker.reservationOf('s', 1)).toBeUndefined();
-    // Aborts without reservations are no reason for the peer to extend the suspension.
-    run(peer, 170, 4);
-    node.time.ms += 1500;
-    expect(peer.tracker.reservationOf('s', 1)).toBe('shared');
-    run(node, 1, 10);
-    expect(run(node, 2300, 4)).toBe(2300);
-    run(node, 400, 0);
-    expect(node.tracker.isSuspended(1)).toBe(false);
-  });
-
-  it('ends if aborts become much more frequent, and is not repeated', () => {
-    const node = start();
-    expect(run(node, 20, 2)).toBeGreaterThan(0);
-    expect(run(node, 190, 8)).toBe(190);
-    expect(run(node, 2000, 2)).toBeLessThan(10);
-  });
-
-  it('is not caused by one burst of aborts', () => {
-    const { tracker, time } = start();
-    const beganMs = time.ms;
-    for (let i = 0; i < 100; i++) {
-      time.ms++;
-      tracker.noteWriterEnd(1, true, beganMs);
-    }
-    expect(tracker.isSuspended(1)).toBe(false);
-  });
-});
 
 describe('deferral', () => {
   const wait = ({ tracker, time }: Node, tableId: number, times: number, everyMs: number): void => {

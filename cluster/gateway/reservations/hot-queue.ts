@@ -1,0 +1,226 @@
+/**
+ * A transaction's part in the remedy for cycles (TXN-44, hot-rows.ts): it finds out whether a read must queue, and
+ * reports the rows of a cycle that has aborted it.
+ *
+ * The queue hides the conflicts that justify it. So a transaction that has waited in it asks the leaders, beside its
+ * commit, whether what it has read was changed during that wait. Nothing waits for the answer.
+ */
+import { must } from '../../../base/assert.ts';
+import { crc32Text } from '../../../base/checksum.ts';
+import type { HotRows } from '../../../base/contention/hot-rows.ts';
+import { tableIdOf, tablePrefix } from '../../../base/kv/keyspace.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import type { ReservationAdvice } from '../../../base/kv/read-advisor.ts';
+import type { Key } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import type { Footprint } from '../footprint.ts';
+import { revalidate } from '../reads/revalidation.ts';
+import type { SnapshotView, TxnContext } from '../txn.ts';
+import type { ReadTracker, TrackedRead } from './read-tracker.ts';
+
+/** The most reads whose changes a transaction asks for. */
+const PROBED_READS_MAX = 64;
+const NO_KEYS: readonly Key[] = [];
+
+export type QueueingTxn = TxnContext<
+  'env' | 'hlc' | 'contention' | 'router' | 'readLeases' | 'shortcuts'
+> & {
+  readonly snapshot: Pick<SnapshotView, 'ts'>;
+  readonly footprint: Pick<Footprint, 'reads'>;
+};
+
+/** The common key has no row, and lies before all indexes of its table. */
+export function commonKeyOf(queueId: number): Key {
+  return keyAfter(tablePrefix(queueId));
+}
+
+interface QueueEntry {
+  readonly key: Key;
+  readonly advice: ReservationAdvice;
+}
+
+export class HotQueue {
+  /** True if the transaction has entered the queue because a table is crowded. */
+  isInCrowd = false;
+  readonly #txn: QueueingTxn;
+  readonly #tracker: ReadTracker;
+  readonly #hot: HotRows;
+  readonly #beganMs: number;
+  #enteredAt: Timestamp | undefined;
+  #hasWaited = false;
+  #isCounted = false;
+  #wouldConflict: Promise<boolean> | undefined;
+
+  constructor(txn: QueueingTxn, tracker: ReadTracker) {
+    this.#txn = txn;
+    this.#tracker = tracker;
+    this.#hot = txn.services.contention.hotRows;
+    this.#beganMs = txn.services.env.clock.monotonicMs();
+  }
+
+  /** Returns what to reserve before the read goes on. A transaction enters only one queue, because two could cross. */
+  enter(read: TrackedRead): QueueEntry | undefined {
+    const { tableId } = read;
+    const queueId = this.#enteredAt === undefined ? this.#hot.queueOf(tableId) : undefined;
+    if (queueId === undefined) return undefined;
+    const advice = this.#adviceFor(read, queueId);
+    if (advice === undefined) return undefined;
+    // If rows have become hot since the transaction read them, those ahead of it in the queue would change them.
+    const isTooLate = this.#tracker.reads.some((earlier) => {
+      const isExposed = earlier.reserved === 'exclusive' || earlier.scan !== undefined;
+      return earlier !== read && isExposed && this.#adviceFor(earlier, queueId) !== undefined;
+    });
+    if (isTooLate) return undefined;
+    this.isInCrowd = this.#hot.isCrowded(tableId);
+    this.#enteredAt = this.#txn.services.hlc.read();
+    return { key: commonKeyOf(queueId), advice };
+  }
+
+  #adviceFor(read: TrackedRead, queueId: number): ReservationAdvice | undefined {
+    const isHot = this.#hot.isCrowded(read.tableId) || this.#hotKeysOf(read).length > 0;
+    return isHot ? read.advisor.adviceForQueue(read.tableId, queueId) : undefined;
+  }
+
+  /** Returns whether the read can do without a reservation of its own, because all its rivals are in the queue. */
+  protects(read: TrackedRead): boolean {
+    const { tableId, advisor } = read;
+    if (!this.isInCrowd || !this.#hot.isCrowded(tableId) || !advisor.trustsQueue(tableId))
+      return false;
+    return (read.isLeftToQueue = true);
+  }
+
+  noteWait(): void {
+    this.#hasWaited = true;
+  }
+
+  /** Reports a cycle before the transaction has aborted, because each block that begins meanwhile can form another. */
+  noteConflict(): void {
+    if (!this.#tracker.reads.some(({ wasReserved }) => wasReserved)) return;
+    this.#count(true, this.#txn.services.env.clock.monotonicMs() - this.#beganMs);
+    this.#reportCycle();
+  }
+
+  /** The question must precede the commit, whose own writes would count as changes. */
+  beforeCommit(): void {
+    if (!this.#hasWaited || this.#wouldConflict !== undefined) return;
+    const { services, snapshot, footprint } = this.#txn;
+    const from = must(this.#enteredAt);
+    if (snapshot.ts === undefined || snapshot.ts <= from) return;
+    const spans = footprint.reads
+      .spans()
+      .filter(({ start }) => this.#hot.queueOf(tableIdOf(start) ?? 0) !== undefined);
+    // The answer may arrive after the transaction has ended.
+    const { timeoutMs } = this.#txn.sendOptions();
+    const asker = { services, sendOptions: () => ({ timeoutMs }), check: () => undefined };
+    this.#wouldConflict = revalidate(
+      asker,
+      spans.slice(0, PROBED_READS_MAX),
+      from,
+      snapshot.ts,
+      true,
+    ).then(
+      (change) => change !== undefined,
+      (error: unknown) => {
+        if (error instanceof KvError) return false;
+        throw error;
+      },
+    );
+  }
+
+  /** Called for a transaction that has written or aborted. Those that only read take no part. */
+  end(isAborted: boolean): void {
+    const { reads } = this.#tracker;
+    const durationMs = this.#txn.services.env.clock.monotonicMs() - this.#beganMs;
+    const cyclicKeys = isAborted ? [] : this.#noteHotUse();
+    if (this.#wouldConflict === undefined || isAborted) {
+      this.#count(isAborted || reads.some(({ hasQueued }) => hasQueued), durationMs);
+      if (isAborted) this.#reportCycle();
+      return;
+    }
+    const renewed = this.#byTable(cyclicKeys);
+    void this.#wouldConflict.then((hasConflict) => {
+      this.#count(hasConflict, durationMs);
+      if (hasConflict) this.#hot.heat(renewed, 'prevented');
+    });
+  }
+
+  #count(hasConflict: boolean, durationMs: number): void {
+    if (this.#isCounted) return;
+    this.#isCounted = true;
+    const counted: number[] = [];
+    for (const { tableId } of this.#tracker.reads) {
+      if (counted.includes(tableId)) continue;
+      counted.push(tableId);
+      this.#hot.noteEnd(tableId, hasConflict, durationMs);
+    }
+  }
+
+  /**
+   * Tells the sites that have read hot rows whether the transaction could have been in a cycle, and returns its hot keys
+   * if so. That needs a write to a hot row and the use of another, or a hot scan of a table that it writes.
+   */
+  #noteHotUse(): readonly Key[] {
+    const { reads, lockedKeys } = this.#tracker;
+    const hotReads = reads.filter((read) => this.#hotKeysOf(read).length > 0);
+    if (hotReads.length === 0) return [];
+    const written = lockedKeys.filter((key) => this.#hot.isHot(must(tableIdOf(key)), key));
+    const used = new Set(written.concat(hotReads.flatMap((read) => this.#hotKeysOf(read))));
+    const isCyclic =
+      (written.length > 0 && used.size > 1) ||
+      hotReads.some(
+        (read) => read.scan !== undefined && (read.isWritten || this.#writesTableOf(read)),
+      );
+    for (const { advisor, tableId } of hotReads) advisor.noteHotEnd(tableId, isCyclic);
+    return isCyclic ? [...used] : [];
+  }
+
+  /** The rows of a cycle are those that changed in spite of a reservation, and those that the transaction wanted next. */
+  #reportCycle(): void {
+    const { reads, lockedKeys } = this.#tracker;
+    const changed = reads.filter(({ changedKey }) => changedKey !== undefined);
+    const keys = new Set(lockedKeys);
+    for (const read of reads) {
+      const { changedKey, hasQueued } = read;
+      if (changedKey !== undefined) keys.add(changedKey);
+      else if (!hasQueued) continue;
+      if (read.scan !== undefined) keys.add(nameOf(read));
+      else if (read.keys.size === 1) for (const key of read.keys) keys.add(key);
+    }
+    // If a transaction scans some rows and writes others, the reservations that it is about to learn will form cycles.
+    const isCyclic = (read: TrackedRead): boolean =>
+      read.wasReserved ||
+      (read.scan !== undefined && !read.isWritten && !read.wasWritten && this.#writesTableOf(read));
+    if (keys.size > 1 && changed.some(isCyclic)) this.#hot.heat(this.#byTable(keys), 'cycle');
+  }
+
+  #writesTableOf({ tableId }: TrackedRead): boolean {
+    return this.#tracker.lockedKeys.some((key) => tableIdOf(key) === tableId);
+  }
+
+  /** Groups the keys by table, and adds the other tables that the transaction has read. */
+  #byTable(keys: Iterable<Key>): Map<number, Key[]> {
+    const { reads } = this.#tracker;
+    const groups = new Map<number, Key[]>(reads.map(({ tableId }) => [tableId, []]));
+    for (const key of keys) {
+      const tableId = must(tableIdOf(key));
+      groups.set(tableId, [...(groups.get(tableId) ?? []), key]);
+    }
+    for (const tableId of groups.keys())
+      if (!must(reads[0]).advisor.mayHeat(tableId)) groups.delete(tableId);
+    return groups;
+  }
+
+  #hotKeysOf(read: TrackedRead): readonly Key[] {
+    if (this.#hot.queueOf(read.tableId) === undefined) return NO_KEYS;
+    const keys = read.scan === undefined ? [...read.keys] : [nameOf(read), ...read.keys];
+    return keys.filter((key) => this.#hot.isHot(read.tableId, key));
+  }
+}
+
+/** A scan is hot by its bounds and its filter, because its span can contain many rows that it does not use. */
+function nameOf({ tableId, scan }: TrackedRead): Key {
+  const { span, filter } = must(scan);
+  const hash = crc32Text(span.start + span.end + (filter?.forReservation()?.id ?? ''));
+  return `${tablePrefix(tableId)}scan ${hash}` as Key;
+}

@@ -1,0 +1,59 @@
+import { describe, expect, it } from 'vitest';
+import { HotRows } from '../../../../base/contention/hot-rows.ts';
+import type { Key } from '../../../../base/span.ts';
+
+const keys = (count: number): Key[] => Array.from({ length: count }, (_, i) => `row ${i}` as Key);
+
+function start(time = { ms: 1 }): HotRows {
+  return new HotRows({
+    clock: { monotonicMs: () => time.ms },
+    scheduler: { defer: queueMicrotask },
+  });
+}
+
+function run(hot: HotRows, count: number, hasConflict: boolean, durationMs: number): void {
+  for (let i = 0; i < count; i++) hot.noteEnd(1, hasConflict, durationMs);
+}
+
+describe('hot rows', () => {
+  it.each([
+    ['most transactions conflict', 90, 10, 8, true],
+    ['they conflict on two rows', 90, 10, 2, false],
+    ['a few fast clients conflict', 90, 1, 8, false],
+    ['a few transactions wait for long', 5, 1000, 8, false],
+  ])('decide on a crowd if %s', (_, conflicts, durationMs, rows, isCrowded) => {
+    const hot = start();
+    run(hot, 10, false, 10);
+    run(hot, conflicts, true, durationMs);
+    hot.heat(new Map([[1, keys(rows)]]), 'cycle');
+    expect(hot.isCrowded(1)).toBe(isCrowded);
+  });
+
+  it('crowd a table on all nodes except calm ones, and only while most transactions conflict', async () => {
+    const time = { ms: 1 };
+    const [hot, idle, calm] = [start(time), start(time), start(time)];
+    hot.onReports = (reports) => {
+      for (const report of reports) for (const peer of [idle, calm]) peer.merge(report);
+    };
+    run(calm, 20, false, 10);
+    run(hot, 20, true, 10);
+    hot.heat(new Map([[1, keys(8)]]), 'cycle');
+    await Promise.resolve();
+    expect([idle.isCrowded(1), calm.isCrowded(1)]).toEqual([true, false]);
+    const states = [9, 9, 9, 9, 4, 4, 4, 4, 4].map((conflicts) => {
+      time.ms += 1000;
+      run(hot, conflicts, true, 10);
+      run(hot, 10 - conflicts, false, 10);
+      hot.heat(new Map([[1, []]]), 'prevented');
+      return hot.isCrowded(1);
+    });
+    expect(states.indexOf(false)).toBe(7);
+  });
+
+  it('of the tables in one cycle share a queue, and are bounded', () => {
+    const hot = start();
+    hot.heat(new Map([3, 2].map((id) => [id, keys(200)])), 'cycle');
+    expect([1, 2, 3].map((id) => hot.queueOf(id))).toEqual([undefined, 2, 2]);
+    expect(keys(200).filter((key) => hot.isHot(3, key))).toHaveLength(128);
+  });
+});
