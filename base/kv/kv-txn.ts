@@ -107,6 +107,8 @@ export interface KvCursor {
 export type LockWait = 'block' | 'nowait';
 
 export interface LockOptions {
+  /** For a table lock, lets `timeoutMs` count only the time for which a blocker has been idle (TXN-45). */
+  readonly isIdleTimeout?: boolean;
   readonly strength: LockStrength;
   readonly wait: LockWait;
   /**

@@ -23,6 +23,9 @@ import { moved, LOG_REFUSED } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
 
+/** A large commit that is undecided for longer has lost a range. Requests behind it then fail as unavailable. */
+const LARGE_DECISION_MS = 120_000;
+
 export function splitRange(
   replica: Replica,
   leader: LeaderState,
@@ -111,6 +114,14 @@ export function describeRange(replica: Replica): MaybePromise<RangeReply> {
     neighbours: replica.host.neighbours(descriptor),
     leader: replica.raft.leader(),
     sizeBytes,
-    isApplying: replica.isApplyingLarge,
+    isApplying: replica.isApplyingLarge || hasLargeCommit(replica),
   }));
+}
+
+/** Returns whether a large commit is pending. Its other ranges may still be validating its reads. */
+function hasLargeCommit({ leaderState, host }: Replica): boolean {
+  const nowMs = host.env.responsive.nowMs();
+  return [...(leaderState?.pending.values() ?? [])].some(
+    ({ spans, sinceMs }) => spans.length > 0 && nowMs - sinceMs < LARGE_DECISION_MS,
+  );
 }

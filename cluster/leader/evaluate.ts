@@ -25,7 +25,13 @@ import {
   unlockKeys,
 } from './locks/eval-lock.ts';
 import { tryLock } from './locks/eval-try-lock.ts';
-import { forgetOutcome, resolveTxn, stagePart, voteOnTxn } from './commit/eval-outcome.ts';
+import {
+  awaitCommit,
+  forgetOutcome,
+  resolveTxn,
+  stagePart,
+  voteOnTxn,
+} from './commit/eval-outcome.ts';
 import { revalidate, readRows } from './reads/eval-read.ts';
 import { reserveAndRead } from './reservations/eval-reservation.ts';
 import { runAndCommit } from './commit/eval-run.ts';
@@ -102,6 +108,8 @@ function dispatch(
       return voteOnTxn(replica, leader, request);
     case 'forget':
       return forgetOutcome(replica, leader, request);
+    case 'awaitCommit':
+      return awaitCommit(replica, leader, request);
     case 'release':
       return releaseLocks(leader, request);
     case 'idle':

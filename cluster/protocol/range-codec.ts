@@ -211,6 +211,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     waitMaxMs: MILLISECONDS,
     readTs: TS,
   },
+  awaitCommit: { ...OF_TXN, blockedBy: ATTEMPT_ID },
 });
 
 /** Adds a range's id and generation to a request. It is several times faster than an object spread. */

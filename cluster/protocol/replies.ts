@@ -198,13 +198,13 @@ export interface RefusedReply {
   readonly changedKey?: Key | undefined;
   /**
    * True if an older prepare record has read a key that the commit writes, or has a key between its staged writes
-   * (TXN-14). A later attempt may succeed.
+   * (TXN-14). Also true if a key lies between the staged writes of another commit. A later attempt may succeed.
    */
   readonly isBlocked?: boolean;
-  /** Set if a `conflict` is not due to a concurrent write. It and `blockedBy` only choose the client's error. */
+  /** Set if a `conflict` is not due to a concurrent write. It only chooses the client's error. */
   readonly obstacle?: CommitObstacle | undefined;
-  /** The undecided attempt that has caused a `conflict`. Its gateway may know that it is aborted. */
-  readonly blockedBy?: AttemptId;
+  /** The unfinished attempt that has caused a `conflict`. Its gateway may know that it is aborted. */
+  readonly blockedBy?: AttemptId | undefined;
   /** The highest timestamp at which the range would accept the commit (TXN-24). */
   readonly backdateTo?: Timestamp | undefined;
 }

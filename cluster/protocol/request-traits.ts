@@ -33,6 +33,7 @@ export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits
   resolve: { generation: 'any', wakes: true, queues: false, role: 'other' },
   vote: { generation: 'any', wakes: true, queues: false, role: 'other' },
   forget: { generation: 'any', wakes: true, queues: false, role: 'other' },
+  awaitCommit: { generation: 'any', wakes: true, queues: false, role: 'other' },
   release: { generation: 'any', wakes: true, queues: false, role: 'other' },
   idle: { generation: 'any', wakes: false, queues: false, role: 'other' },
   progress: { generation: 'any', wakes: false, queues: false, role: 'other' },

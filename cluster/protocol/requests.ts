@@ -353,6 +353,13 @@ export interface ForgetRequest extends Routed {
   readonly span: Span;
 }
 
+/** Waits until the attempt of another transaction no longer blocks keys in this range (TXN-14). */
+export interface AwaitCommitRequest extends Routed {
+  readonly kind: 'awaitCommit';
+  readonly txnId: TxnId;
+  readonly blockedBy: AttemptId;
+}
+
 /** How far ahead of its leader's wall clock a read lease ends. It is less than the usual lead of the read ceiling. */
 export const READ_LEASE_MS = 800;
 
@@ -469,6 +476,7 @@ export type RangeRequest =
   | ResolveRequest
   | VoteRequest
   | ForgetRequest
+  | AwaitCommitRequest
   | ReleaseRequest
   | ReserveRequest
   | ProgressRequest

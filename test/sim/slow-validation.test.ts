@@ -6,6 +6,7 @@ import { expect, it, vi } from 'vitest';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { LEFT, RIGHT, Reshaping } from './reshaping.ts';
+import type { Client } from './setting.ts';
 
 const VALIDATION_MS = 45_000;
 
@@ -59,4 +60,37 @@ it('a write that commits during the validation is still a conflict', async () =>
   await test.world.run(1000);
   expect(await test.sql(1, 'insert into t values (500, 1)')).toBe('INSERT 0 1');
   expect(await test.world.settle(committing)).toBe('40001');
+});
+
+it('readers and writers between the rows of a slow large commit wait, and then succeed', async () => {
+  const test = await Reshaping.start({ joining: 0 });
+  await test.lead(LEFT, 1);
+  await test.lead(RIGHT, 2);
+  await test.sql(1, 'create table other (id int primary key)');
+  const begin = async (text: string): Promise<Client> => {
+    const client = await test.connect(3);
+    await test.setting.all(client, ['set transaction_replay = off', 'begin', text]);
+    return client;
+  };
+  const small = [
+    await begin('update t set n = 5 where id = 3'),
+    await begin('update t set n = 5 where id = 5; insert into other values (1)'),
+    await begin('select from t where id = 7; insert into other values (2)'),
+  ];
+  const large = await begin(
+    `update t set n = 2 where id >= 100; update t set pad = repeat('y', 300000) where id in (2, 10, 12, 14)`,
+  );
+  const [reader, writer] = [await test.connect(1), await test.connect(2)];
+  const slowChecks = slowDownValidation(test);
+  const answers = [large.run('commit')];
+  await test.world.run(500);
+  answers.push(...small.map((client) => client.run('commit')));
+  answers.push(
+    reader.run('select n from t where id = 9'),
+    writer.run('update t set n = 5 where id = 10'),
+  );
+  expect((await test.world.settle(Promise.all(answers))).join()).toBe(
+    'COMMIT,COMMIT,COMMIT,COMMIT,SELECT 1 1,UPDATE 1',
+  );
+  expect(slowChecks()).toBe(1);
 });

@@ -170,6 +170,30 @@ describe.each([false, true])('a table lock, split: %s', (isSplit) => {
   });
 });
 
+it('a schema change waits for a working writer, and gives up on an idle one', async () => {
+  const output = await play(true, [
+    [0, `BEGIN; ${add('t', 15)}; SELECT pg_sleep(12)`],
+    [1, ALTER, 20_000],
+    [2, add('t', 25), 3000],
+  ]);
+  expect(output).toEqual(['', '0', '1:55P03 2']);
+});
+
+it('a table lock keeps its queue through leadership transfers', async () => {
+  const transfers = (to: number): string => `ALTER RANGE 1 TRANSFER LEADER TO ${to}`;
+  const shared = setting;
+  setting = await Setting.start(50);
+  const output = await play(true, [
+    [0, `BEGIN; ${add('t', 15)}`],
+    [1, ALTER],
+    [2, add('t', 25)],
+    [3, transfers(2), 1000],
+    [3, transfers(3), 1000],
+    [0, `${add('t', 1)}; COMMIT`],
+  ]).finally(() => (setting = shared));
+  expect(output).toEqual(['0', '', '', '3', '3', '0 1 2']);
+});
+
 it('mutant TXN-49: without the announcement, later writers pass a waiting table lock', async () => {
   expect((await withBroken('TXN-49', () => queue(true, ALTER))).join()).toBe('0,,2,3,4,0,0 1');
 });
@@ -198,7 +222,7 @@ it('changes the schema beside transfers, quickly and without a failure', async (
   const workers = clients.map((client, i) => work(client, i + 1));
   const change = async (client: Client, ...texts: string[]): Promise<void> => {
     for (const text of texts) {
-      const answer = await client.run(`${text}`);
+      const answer = await client.run(text);
       if (isError(answer)) failures.push(`${text}: ${answer}`);
     }
   };

@@ -149,6 +149,7 @@ const plainRequests = fc.oneof(
     acceptsEarlyReply: fc.boolean(),
     ticket: openedAt,
   }),
+  fc.record({ kind: fc.constant('awaitCommit'), ...route, txnId: key, blockedBy: key }),
   fc.record({ kind: fc.constant('idle'), ...route, txnId: key, idleMs: fc.nat() }),
   fc.record({ kind: fc.constant('progress'), ...route, txnId: key }),
   fc.record({ kind: fc.constant('stage'), ...route, attemptId: key, part: number, chunk: bytes }),

@@ -148,6 +148,8 @@ export function requestWords(
       return `what is the status of ${subject}?`;
     case 'recordReads':
       return 'record the reads of the range';
+    case 'awaitCommit':
+      return 'wait for the commit in the way';
     case 'checkGrant':
       return 'are the locks still held?';
     case 'split':
@@ -231,6 +233,7 @@ export function replyWords(request: RangeRequest, reply: RangeReply): string | u
 
 const REASONS = {
   conflict: 'serialization conflict',
+  tableLock: 'a table is locked',
   lockLost: 'the lock was lost',
   reserved: 'a rerun has reserved a row',
   late: 'a read lease has ended',

@@ -5,7 +5,8 @@
  *   refusal                                        remedy
  *   a read is stale, but valid a little earlier    commit at that earlier timestamp (TXN-24)
  *   a range has split or merged                    repeat, with the new ranges
- *   an older prepare record has read a key         repeat after a pause, with the same age (TXN-14)
+ *   an older prepare record has read a key         wait for it, and repeat with the same age (TXN-14)
+ *   a large commit covers a key                    the same
  *   a large commit was aborted without a conflict  repeat, which is cheaper than running the statements again
  *   a rerun has reserved a written key             repeat when that rerun has ended (TXN-43)
  *   a read lease has ended                         ask all ranges for their votes (TXN-38)
@@ -15,12 +16,13 @@
  */
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
-import type { AttemptId } from '../../../base/ids.ts';
+import { type AttemptId, attemptTime } from '../../../base/ids.ts';
 import type { KvError } from '../../../base/kv/kv-errors.ts';
 import { BlockedCommit } from '../../../base/kv/kv-errors.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import { type Timestamp, addMs } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import { tryPredicateReads } from '../reads/revalidation.ts';
 import type { TableLocks } from '../locks/table-locks.ts';
 import { attemptCommit } from './attempt.ts';
@@ -38,7 +40,7 @@ type Txn = {
   readonly reruns: Pick<Protection, 'sender'>;
   readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
   mayBackdate(): boolean;
-} & TxnContext<'ids'> &
+} & TxnContext<'ids' | 'hlc' | 'version'> &
   AttemptingTxn &
   RevalidatingTxn;
 
@@ -47,6 +49,8 @@ const TRANSIENT = new Set<Refusal['reason']>(['moved', 'lookup', 'blocked']);
 const REPEATS_MAX = 40;
 /** A large commit sends all its writes again. */
 const LARGE_REPEATS_MAX = 10;
+/** An older attempt is repeated with a new age, so that it stays above the outcome horizon (TXN-12). */
+const KEPT_AGE_MAX_MS = 10_000;
 /**
  * `STAGING_PART_MS` is the time allowed for staging one part. At that rate, `PARTS_WITHIN_HORIZON` parts take half of
  * the 60 s outcome horizon. An attempt with more parts gets an id dated in the future (TXN-12).
@@ -88,8 +92,8 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     else if (isTransient && mayRepeat) {
       if (reason === 'moved') reached('commit: regrouped after a split');
       await txn.aborting;
-      if (reason === 'blocked')
-        await sessionWait(txn.cancellation, 'retry wait', services.env.scheduler.sleep(repeats));
+      if (reason === 'blocked') await waitForBlocker(txn, refusal, repeats);
+      if (addMs(attemptTime(attemptId), KEPT_AGE_MAX_MS) < services.hlc.read()) blocked = undefined;
     } else if (reason === 'reserved') {
       await txn.aborting;
       await txn.reruns.sender.waitToWrite(must(refusal.key), isLarge);
@@ -106,6 +110,23 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     } else if (!mayRepeat || !(await tryPredicateReads(txn, refusal.key)))
       throw errorOf(txn, refusal);
   }
+}
+
+/** The blocker is committing, so its own waits for this transaction are brief, and no cycle can last. */
+async function waitForBlocker(txn: Txn, refusal: Refusal, repeats: number): Promise<void> {
+  const { env, router, version } = txn.services;
+  const { range, blockedBy } = refusal;
+  const mayAsk =
+    range !== undefined && blockedBy !== undefined && version.current >= SINCE.commitWaits;
+  // A small blocker is usually gone by the time that the refused attempt has been removed.
+  if (!mayAsk || (repeats === 0 && !txn.footprint.writes.isLarge))
+    await sessionWait(txn.cancellation, 'retry wait', env.scheduler.sleep(repeats));
+  else
+    await router.send(
+      range,
+      { kind: 'awaitCommit', txnId: txn.txnId, blockedBy },
+      txn.sendOptions(),
+    );
 }
 
 function newAttemptId({ footprint, services }: Txn): AttemptId {

@@ -53,12 +53,14 @@ const REASONS = [
 ] as const;
 
 /** A final no vote. */
-export interface Refusal extends Pick<RefusedReply, 'obstacle' | 'backdateTo'> {
+export interface Refusal extends Pick<RefusedReply, 'obstacle' | 'backdateTo' | 'blockedBy'> {
   readonly kind: 'refused';
   readonly reason: (typeof REASONS)[number];
   /** The client's error if there is no remedy. Undefined for a conflict at `key`. */
   readonly error?: KvError | undefined;
   readonly key?: Key | undefined;
+  /** The range that has refused. */
+  readonly range?: Participant['range'];
 }
 
 export type YesVote = PreparedReply | CommittedReply;
@@ -117,7 +119,7 @@ export async function requestVote(
     const sent = await sending;
     unwatch?.();
     const vote = voteOf(services, sent);
-    if (vote !== undefined) return vote;
+    if (vote !== undefined) return vote.kind === 'refused' ? { ...vote, range } : vote;
     const isHinted = router.noteFailure(range, sent);
     if (router.hasGivenUp(deadlineMs)) {
       const why = 'a range of this transaction is unavailable; nothing was committed';
@@ -167,7 +169,7 @@ function refusalOf({ router, recovery }: VotingTxn['services'], reply: RefusedRe
       const isLeftover = blockedBy !== undefined && recovery.hasAborted(blockedBy);
       const obstacle = isLeftover ? 'earlierCommit' : reply.obstacle;
       const reason = isBlocked === true ? 'blocked' : 'conflict';
-      return { kind: 'refused', reason, key, obstacle, backdateTo };
+      return { kind: 'refused', reason, key, obstacle, backdateTo, blockedBy };
     }
     case 'moved':
       router.learn(reply.descriptors);

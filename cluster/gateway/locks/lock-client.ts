@@ -52,6 +52,8 @@ export interface WantedLocks {
   readonly skipsValues?: boolean;
   /** True if the request ends by itself in a moment. The deadlock detector then ignores it, so several may overlap. */
   readonly isBrief?: boolean;
+  /** Ends a wait that has no timeout, with `cancelled`. */
+  readonly giveUp?: Cancellation | undefined;
   /**
    * The gateway's clock reading, set if this request should double as the transaction's gather
    * (`LockRequest.isOpening`).
@@ -120,7 +122,7 @@ export class LockClient {
     if (wanted.isBrief === true) return this.#sendBrief(range, request);
     const waitedMs = this.#waitedMs;
     this.#waitedMs = 0;
-    if (options.timeoutMs === 0) return this.#send(range, request);
+    if (options.timeoutMs === 0) return this.#send(range, request, wanted.giveUp);
     const { clock } = this.#owner.services.env;
     const sinceMs = clock.monotonicMs() - waitedMs;
     return thenMaybe(this.#send(range, withRemainingTimeout(request, waitedMs)), (reply) => {
@@ -142,12 +144,17 @@ export class LockClient {
     }
   }
 
-  #send(descriptor: RangeDescriptor, request: Unrouted<LockRequest>): MaybePromise<RangeReply> {
+  #send(
+    descriptor: RangeDescriptor,
+    request: Unrouted<LockRequest>,
+    giveUp?: Cancellation,
+  ): MaybePromise<RangeReply> {
     const grants = this.#grants;
     const { services, cancellation } = this.#owner;
     // The transaction may have ended during an earlier wait. A lock taken after that would never be released.
     this.#owner.checkActive();
-    if (cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
+    if (cancellation.isCancelled || giveUp?.isCancelled === true)
+      throw new KvError('cancelled', 'cancelled');
     assert(!this.isWaiting, 'a lock was requested while another request waits');
     const { router, deadlocks, env } = services;
     const given = new Cancellation();
@@ -161,6 +168,7 @@ export class LockClient {
     if (!isPromise(sent)) return sent;
     this.isWaiting = true;
     cancellation.onCancel(onCancel);
+    giveUp?.onCancel(onCancel);
     const unwatch = deadlocks.watch(grants, descriptor, (reason) => {
       why = reason;
       given.cancel();
@@ -184,7 +192,7 @@ export class LockClient {
           throw new KvError('deadlock', 'deadlock detected');
         }
         if (why === undefined || cancellation.isCancelled) throw error;
-        return this.#send(descriptor, request);
+        return this.#send(descriptor, request, giveUp);
       },
     );
   }

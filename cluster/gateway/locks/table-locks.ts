@@ -12,6 +12,7 @@
  * returns to step 2. It never keeps part of a table during a long wait, so it cannot deadlock with that writer.
  */
 import { must } from '../../../base/assert.ts';
+import { Cancellation } from '../../../base/cancellation.ts';
 import { TABLES_SPAN, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { LockOptions } from '../../../base/kv/kv-txn.ts';
@@ -20,6 +21,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
+import { SINCE } from '../../../base/version.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
 import type { Footprint } from '../footprint.ts';
@@ -28,7 +30,7 @@ import { PARALLEL_RANGES_MAX, atKey, byRange, placeSpan } from '../routing/by-ra
 import type { TxnContext } from '../txn.ts';
 import type { TxnLocks } from './txn-locks.ts';
 
-type Txn = TxnContext<'env' | 'router' | 'parentLocks' | 'contention'> & {
+type Txn = TxnContext<'env' | 'router' | 'parentLocks' | 'contention' | 'version'> & {
   readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned'>;
   readonly footprint: Pick<Footprint, 'reads' | 'grants' | 'fences' | 'mark'>;
   movedError(changedKey: Key): Error;
@@ -48,6 +50,7 @@ interface LockedFence {
 export class TableLocks {
   readonly #txn: Txn;
   readonly #locks: TxnLocks;
+  #giveUp: Cancellation | undefined;
 
   constructor(txn: Txn, locks: TxnLocks) {
     this.#txn = txn;
@@ -61,7 +64,7 @@ export class TableLocks {
     await this.#locks.confirmBefore([]);
     const locked =
       options.wait === 'block'
-        ? await this.#waitForAll(tableId, options)
+        ? await this.#waitUnlessIdle(tableId, options)
         : await this.#lockOthers(tableId, await this.#lockFirst(tableId, options), options);
     if (locked === undefined)
       throw new KvError('lock_not_available', 'could not obtain lock on table');
@@ -110,6 +113,37 @@ export class TableLocks {
     await this.waitForTable(tableId, options());
     if (!spanContains(services.router.find(fence), tableSpan(tableId).start))
       await this.#lockAt(fence, tableId, options());
+  }
+
+  /** Implements `LockOptions.isIdleTimeout`. */
+  async #waitUnlessIdle(tableId: number, options: LockOptions): Promise<LockedFence> {
+    const { env, version } = this.#txn.services;
+    const idleness = this.#txn.options.group?.idleness;
+    if (
+      options.isIdleTimeout !== true ||
+      idleness === undefined ||
+      version.current < SINCE.idleHolders
+    )
+      return this.#waitForAll(tableId, options);
+    const giveUp = (this.#giveUp = new Cancellation());
+    const sinceMs = env.clock.monotonicMs();
+    const listener = {
+      checkIdle: (): boolean => {
+        const waitedMs = env.clock.monotonicMs() - sinceMs;
+        if (Math.min(waitedMs, idleness.blockerMs) >= options.timeoutMs) giveUp.cancel();
+        return giveUp.isCancelled;
+      },
+    };
+    idleness.listeners.add(listener);
+    try {
+      return await this.#waitForAll(tableId, { ...options, timeoutMs: 0 });
+    } catch (error) {
+      if (!giveUp.isCancelled) throw error;
+      throw new KvError('lock_timeout', 'canceling statement due to lock timeout');
+    } finally {
+      idleness.listeners.delete(listener);
+      this.#giveUp = undefined;
+    }
   }
 
   async #waitForAll(tableId: number, asked: LockOptions): Promise<LockedFence> {
@@ -203,7 +237,14 @@ export class TableLocks {
     options: LockOptions,
     isBrief = options.timeoutMs === TRY_MS,
   ): Promise<LockedFence | undefined> {
-    const wanted = { keys: [], fences: [], fenceLocks: [tableId], options, isBrief };
+    const wanted = {
+      keys: [],
+      fences: [],
+      fenceLocks: [tableId],
+      options,
+      isBrief,
+      giveUp: this.#giveUp,
+    };
     const reply = await this.#locks.request(range, wanted);
     if (reply !== undefined) this.#locks.keepGrant(reply.grant, range);
     return reply && { range, reply };

@@ -13,6 +13,7 @@ const NAMES: Partial<Record<RangeRequest['kind'], string>> = {
   run: 'row program',
   vote: 'recovery',
   checkGrant: 'check locks',
+  awaitCommit: 'await commit',
   recordReads: 'record reads',
 };
 
@@ -31,6 +32,7 @@ const REPLIES: Partial<Record<RangeReply['kind'], string>> = {
 
 const REFUSALS: Record<RefusedReply['reason'], string> = {
   conflict: 'conflict',
+  tableLock: 'a table is locked',
   lockLost: 'locks were lost',
   moved: 'the range has split or merged',
   unknown: 'the attempt is too old',

@@ -5,6 +5,7 @@
  */
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import { isOnlyParticipant } from '../../protocol/requests.ts';
 import type { CommitJob, CommitWait, CommitKeys } from './commit-job.ts';
@@ -25,6 +26,7 @@ export function findObstacle(
   for (const span of reads) {
     const holder = pending.invalidatorOf(span, TS_MAX, attemptId);
     if (holder === undefined) continue;
+    if (isBehindLarge(job, holder)) return waitOrRefuse(job, holder);
     const mayWait = isBroken('TXN-14') || mayBeInSnapshot(job, holder);
     return mayWait ? waitForHolder(job, holder) : dueTo(job, holder, readConflict(span.start));
   }
@@ -82,12 +84,23 @@ export function waitOrRefuse(
   holder: PendingCommit,
   mayRepeat = false,
 ): RefusedReply | CommitWait {
+  if (isBehindLarge(job, holder))
+    return { ...refused('conflict'), isBlocked: true, blockedBy: holder.attemptId };
   const mayBeWaiting = holder.isPrepare && !job.leader.deciding.has(holder.attemptId);
   const mayWait =
     isOnlyParticipant(job.commit) || !mayBeWaiting || holder.attemptId > job.commit.attemptId;
   if (mayWait || isBroken('TXN-14')) return waitForHolder(job, holder);
   const refusal = dueTo(job, holder, refused('conflict'));
   return mayRepeat ? { ...refusal, isBlocked: true } : refusal;
+}
+
+/**
+ * A large commit blocks the whole spans of its staged parts, and may do so for longer than a vote can wait. The gateway
+ * of a small commit waits for it instead. Another large one would have to stage its writes again.
+ */
+function isBehindLarge({ replica, commit }: CommitJob, holder: PendingCommit): boolean {
+  if (holder.spans.length === 0 || commit.stagedParts > 0) return false;
+  return replica.host.version.current >= SINCE.commitWaits;
 }
 
 /** Names the prepare record behind a refusal. It may be left from the same client's previous transaction. */

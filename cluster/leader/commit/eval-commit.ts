@@ -63,10 +63,12 @@ import {
 import { leaderWait } from '../leader-waits.ts';
 
 /**
- * How long a deferred program waits for a row lock. The lock's holder may be waiting for a lock of this transaction,
- * and this timeout breaks such a deadlock.
+ * How long a deferred program waits here for a row lock. Its gateway then requests the lock like any other, without a
+ * time limit and in sight of the deadlock detector. A last vote leaves sooner, because its prepare records block others.
+ * Without any wait, one transaction that locks a hot row would make all later ones lock it too.
  */
 const DEFERRED_QUEUE_MAX_MS = 500;
+const LAST_VOTE_QUEUE_MAX_MS = 100;
 const ELSEWHERE = refused('elsewhere');
 
 /** Handles a `prepare` request, which asks for a participant's vote or for a one-phase commit. */
@@ -86,7 +88,7 @@ export function prepareTxn(
     programs: request.deferred,
     after: undefined,
     isAutocommit: false,
-    queueMaxMs: DEFERRED_QUEUE_MAX_MS,
+    queueMaxMs: request.othersTs === undefined ? DEFERRED_QUEUE_MAX_MS : LAST_VOTE_QUEUE_MAX_MS,
     queueTimeout: ELSEWHERE,
     deadlineMs: replica.host.env.responsive.nowMs() + WAIT_MAX_MS,
     isGathered: request.presumed?.needsGather !== true || isGatherByItself(replica, request),

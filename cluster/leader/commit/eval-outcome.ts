@@ -14,6 +14,7 @@ import { spanCovers } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type {
+  AwaitCommitRequest,
   ForgetRequest,
   ResolveRequest,
   StageRequest,
@@ -147,6 +148,16 @@ function outcomeOf(replica: Replica, attemptId: AttemptId): RangeReply | undefin
   if (outcome === undefined) return undefined;
   if (outcome.commitTs === 0) return { kind: 'aborted' };
   return { kind: 'committed', ts: outcome.commitTs };
+}
+
+export async function awaitCommit(
+  replica: Replica,
+  leader: LeaderState,
+  request: AwaitCommitRequest,
+): Promise<RangeReply> {
+  const holder = leader.pending.get(request.blockedBy);
+  if (holder !== undefined) await replica.waitForHolder(holder, request);
+  return { kind: 'done' };
 }
 
 export function forgetOutcome(

@@ -26,7 +26,7 @@ export type ExecutionContext = CatalogContext &
     | 'shared.systemCatalogs'
   >;
 
-/** How long DDL waits for other schema changes when `lock_timeout` is not set. */
+/** How long DDL waits for an idle session, or for a name, when `lock_timeout` is not set. Writers queue behind it. */
 const DDL_LOCK_TIMEOUT_MS = 10000;
 
 export function executionOf(
@@ -103,5 +103,6 @@ export function schemaLockOptions(ctx: Pick<SessionContext, 'settings'>): LockOp
   return {
     ...lockOptions(ctx),
     timeoutMs: lockTimeoutMs === 0 ? DDL_LOCK_TIMEOUT_MS : lockTimeoutMs,
+    isIdleTimeout: lockTimeoutMs === 0,
   };
 }
