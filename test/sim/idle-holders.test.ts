@@ -1,6 +1,9 @@
 /** Tests that turns and reservations end when their holders are idle, and that cycles through them end (TXN-45). */
+import { serialize } from 'pg-protocol';
 import { describe, expect, it } from 'vitest';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
+import { SimClock, SimProcess } from '../../src/app/sim/world.ts';
+import { Connection } from '../sql-checker/connection.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
@@ -79,6 +82,21 @@ describe.each([
     expect(await within(600, write)).toBe('BEGIN; SELECT 1 0');
   });
 
+  it('is idle while its client sends no COPY data', async () => {
+    const { at, world, admin, within } = await start(mode);
+    const process = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
+    const ports = {
+      dialer: at.cluster.dialers.dialerOf(process),
+      scheduler: process.env.scheduler,
+    };
+    const endpoint = { ...ports, host: 'sim2', port: 1, user: 'u', database: 'quorate' };
+    const client = await world.settle(Connection.open(endpoint, 'public'));
+    await world.settle(client.query(`BEGIN; ${READ}`));
+    void client.send([serialize.query('SELECT pg_sleep(0.7); COPY b FROM STDIN')]);
+    const write = admin.run(add('a'));
+    expect([await within(1500, write), await within(600, write)]).toEqual(['waits', 'UPDATE 1']);
+  });
+
   it('and a writer with an advisory lock leave their cycle without an error', async () => {
     for (const write of [add('a', 1), 'INSERT INTO a SELECT generate_series(3, 2000), 0']) {
       const { open, within } = await start(mode);
@@ -119,4 +137,24 @@ it('a row program that waits at its leader is part of a deadlock', async () => {
     expect(await within(900, Promise.race([locking, owner.run(add('b'))]))).toBe('40P01');
     for (const { session } of [holder, owner]) session.close();
   }
+});
+
+it('blocks that reload a version on a second connection neither stall nor fail', async () => {
+  const { open, within } = await start();
+  const versionOn = async (side: Client): Promise<number> =>
+    Number(/SELECT 1 (\d+)/.exec(await side.run(`BEGIN; ${READ}; ROLLBACK`))?.[1]);
+  const claim = async ([main, side]: readonly [Client, Client]): Promise<string> => {
+    await main.run('BEGIN');
+    let output = 'UPDATE 0';
+    while (output === 'UPDATE 0') {
+      const version = await versionOn(side);
+      await main.run('SELECT id, n FROM a WHERE id = 1');
+      output = await main.run(`${add('a')} AND n = ${version}`);
+    }
+    return main.run('COMMIT');
+  };
+  const pairs: [Client, Client][] = [];
+  while (pairs.length < 4) pairs.push([await open(''), await open('')]);
+  const all = Promise.all(pairs.map(claim)).then((outputs) => outputs.join(' '));
+  expect(await within(500, all)).toBe('COMMIT COMMIT COMMIT COMMIT');
 });

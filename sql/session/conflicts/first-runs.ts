@@ -4,6 +4,9 @@
  * Nothing is known about any other site, so a burst of clients would all read a row before one of them writes it, and all
  * but one would abort. Such a read therefore takes a *trial* reservation, which only the same read of the same rows
  * waits for.
+ *
+ * It also remembers the sites whose transactions have never written. They need no reservation when their table becomes
+ * contended. One of them may run on a second connection of the holder's client, and would make that holder idle.
  */
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
@@ -18,6 +21,8 @@ export interface FirstRunsQuestion {
   readonly begun: readonly string[];
   /** The sites whose first execution has ended on the sending node. */
   readonly ended: readonly string[];
+  /** Those of `ended` whose transactions wrote nothing. Such a site is sent again when one does. */
+  readonly readOnly?: readonly string[];
 }
 
 type Kv = Pick<KvClient, 'peers' | 'contention' | 'clusterVersion'>;
@@ -25,7 +30,8 @@ type Kv = Pick<KvClient, 'peers' | 'contention' | 'clusterVersion'>;
 export class FirstRuns {
   readonly #kv: Kv;
   readonly #env: Pick<SessionEnv, 'scheduler'>;
-  readonly #ended = new LruCache<string, true>(SITES_MAX);
+  /** The value is true while no transaction of the site has written. */
+  readonly #ended = new LruCache<string, boolean>(SITES_MAX);
   readonly #unsent: string[] = [];
 
   constructor(kv: Kv, env: Pick<SessionEnv, 'scheduler'>) {
@@ -38,20 +44,30 @@ export class FirstRuns {
     return this.#kv.clusterVersion() >= SINCE.trialReservations;
   }
 
-  noteEnd(site: string): void {
-    if (this.#ended.get(site) !== undefined) return;
-    this.#ended.set(site, true);
-    if (this.#unsent.push(site) > 1) return;
+  isReadOnly(site: string): boolean {
+    return this.#ended.get(site) === true;
+  }
+
+  noteEnd(site: string, isReadOnly: boolean): void {
+    if (!this.#record(site, isReadOnly) || this.#unsent.push(site) > 1) return;
     // The message follows the one with what the execution has learned.
     this.#env.scheduler.defer(() => {
-      void this.#kv.peers.askPeers(QUESTIONS.firstRuns, {
-        begun: [],
-        ended: this.#unsent.splice(0),
-      });
+      const ended = this.#unsent.splice(0);
+      const readOnly = ended.filter((each) => this.isReadOnly(each));
+      void this.#kv.peers.askPeers(QUESTIONS.firstRuns, { begun: [], ended, readOnly });
     });
   }
 
-  merge({ ended }: FirstRunsQuestion): void {
-    for (const site of ended) this.#ended.set(site, true);
+  merge({ ended, readOnly }: FirstRunsQuestion): void {
+    const readers = new Set(readOnly);
+    for (const site of ended) this.#record(site, readers.has(site));
+  }
+
+  /** Returns whether the record has changed. */
+  #record(site: string, isReadOnly: boolean): boolean {
+    const known = this.#ended.get(site);
+    if (known === false || known === isReadOnly) return false;
+    this.#ended.set(site, isReadOnly);
+    return true;
   }
 }

@@ -213,6 +213,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     const { shared, settings } = this.#ctx;
     const isGuess =
       mode === 'shared' && !shared.kv.contention.hasSite(this.#idInContext(), tableId);
+    if (isGuess && shared.firstRuns.isReadOnly(this.#siteOf(tableId))) return undefined;
     const timeoutMs = settings.config.reservationTimeoutMs;
     return { mode, isGuess, isNoWait, timeoutMs, policyRole: right.policyRole };
   }
@@ -237,7 +238,8 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     if (outcome !== undefined && kv.contention.hasTable(tableId)) {
       kv.contention.noteReadEnd(this.#idInContext(), tableId, outcome);
     }
-    if (!this.#ownFingerprint().isLocking) firstRuns.noteEnd(this.#siteOf(tableId));
+    if (!this.#ownFingerprint().isLocking)
+      firstRuns.noteEnd(this.#siteOf(tableId), outcome === 'read only');
   }
 
   #siteOf(tableId: number): string {
