@@ -8,13 +8,16 @@ import type { Dice } from '../sql-checker/themes/theme.ts';
 import type { Resource, Steps, Totals, Transaction } from './history.ts';
 import { EVENTS, teamOf } from './schema.ts';
 
+/** With `small`, a few dozen rows take the code paths of millions. With `spans`, they also take span locks. */
+export type Bulk = 'default' | 'small' | 'spans';
+
 /** The behavior of one client. */
 export interface Role {
   /** The longest time between two transactions. */
   readonly thinkMs: number;
   /** The longest pause in a block. */
   readonly pauseMs: number;
-  readonly next: (dice: Dice, hasSpanLocks: boolean) => Transaction;
+  readonly next: (dice: Dice, bulk: Bulk) => Transaction;
 }
 
 const HOT = [0, 50, 110];
@@ -30,6 +33,10 @@ const bump = (id: number): string => `UPDATE account SET score = score + 1 WHERE
 
 function block(name: string, uses: readonly Resource[], run: Transaction['run']): Transaction {
   return { name, uses, run, isBlock: true };
+}
+
+function scanning(transaction: Transaction): Transaction {
+  return { ...transaction, scans: 'account' };
 }
 
 /** `effect` gets the number of rows that the statement has changed. */
@@ -106,9 +113,10 @@ function large(
   make: (dice: Dice, work: string, bulk: readonly Resource[]) => Transaction,
   writers = WRITERS,
 ): Role[] {
-  const next: Role['next'] = (dice, hasSpanLocks) => ({
-    ...make(dice, dice.pick(WORK, WORK, '0'), hasSpanLocks ? ['account'] : rows(...BULK)),
+  const next: Role['next'] = (dice, bulk) => ({
+    ...make(dice, dice.pick(WORK, WORK, '0'), bulk === 'spans' ? ['account'] : rows(...BULK)),
     isBlock: dice.chance(0.3),
+    isLarge: bulk !== 'default',
   });
   return [...writers, { thinkMs: 1500, pauseMs: 400, next }];
 }
@@ -135,10 +143,12 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
   }),
   scans: pausing(3, (dice) => {
     const id = dice.pick(...teamOf(0));
-    return block('sum of a team', rows(...teamOf(0)), async ({ sql }) => {
-      await sql('SELECT sum(score) FROM account WHERE team = 0');
-      return { score: countOf(await sql(bump(id))) };
-    });
+    return scanning(
+      block('sum of a team', rows(...teamOf(0)), async ({ sql }) => {
+        await sql('SELECT sum(score) FROM account WHERE team = 0');
+        return { score: countOf(await sql(bump(id))) };
+      }),
+    );
   }),
   // As in sysbench, every try reads and writes other rows.
   'random-rows': pausing(3, (dice) =>
@@ -173,13 +183,14 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
     });
   }),
   // No client adds or removes an account, so the count conflicts with nothing.
-  counts: pausing(1, () => ({
-    scans: 'account',
-    ...block('count', [], async (steps) => {
-      await steps.sql('SELECT count(*) FROM account');
-      return AUDIT.run(steps);
-    }),
-  })),
+  counts: pausing(1, () =>
+    scanning(
+      block('count', [], async (steps) => {
+        await steps.sql('SELECT count(*) FROM account');
+        return AUDIT.run(steps);
+      }),
+    ),
+  ),
   readers: pausing(2, (dice) => {
     const ids = twoOf(dice, teamOf(3));
     return block('reader', rows(...ids), async ({ sql }) => {
@@ -225,15 +236,17 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
     const [uses, rest] = dice.chance(0.3)
       ? [['account' as const], `WHERE id >= ${work}`]
       : [bulk, `+ ${work} WHERE team >= 5`];
-    return single('backfill', uses, `UPDATE account SET score = score + 1 ${rest}`, (score) => ({
-      score,
-    }));
+    return scanning(
+      single('backfill', uses, `UPDATE account SET score = score + 1 ${rest}`, (score) => ({
+        score,
+      })),
+    );
   }),
   upsert: large((_, work, bulk) => {
     const text =
       `INSERT INTO account (id, balance, score) SELECT id, ${work}, score FROM account WHERE team >= 5 ` +
       'ON CONFLICT (id) DO UPDATE SET score = excluded.score + 1';
-    return single('upsert', bulk, text, (score) => ({ score }));
+    return scanning(single('upsert', bulk, text, (score) => ({ score })));
   }),
   joins: large((dice, work) => {
     const source = `(SELECT id, max(score) + ${work} AS score FROM account WHERE team >= 5 GROUP BY id) s`;
@@ -244,11 +257,13 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
     return single('join', ['account'], text, (score) => ({ score }));
   }),
   reports: occasional(() =>
-    block('report', rows(...BULK), async ({ sql }) => {
-      const score = valueOf(await sql('SELECT sum(score) FROM account WHERE team >= 5'));
-      const money = valueOf(await sql('SELECT sum(balance) FROM account WHERE team IN (5, 6)'));
-      return { audits: countOf(await sql(`INSERT INTO audit (n) VALUES (${score + money})`)) };
-    }),
+    scanning(
+      block('report', rows(...BULK), async ({ sql }) => {
+        const score = valueOf(await sql('SELECT sum(score) FROM account WHERE team >= 5'));
+        const money = valueOf(await sql('SELECT sum(balance) FROM account WHERE team IN (5, 6)'));
+        return { audits: countOf(await sql(`INSERT INTO audit (n) VALUES (${score + money})`)) };
+      }),
+    ),
   ),
   'insert-select': large((dice, work) =>
     single(
@@ -282,11 +297,11 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
   ),
   copy: occasional((dice) => {
     const text = `CREATE TABLE copy${dice.fresh()} AS SELECT id, balance, score FROM account WHERE id >= ${dice.pick(WORK, '0')}`;
-    return { ...single('copy', [], text), scans: 'account' };
+    return { ...single('copy', [], text), scans: 'account', isCopy: true };
   }),
   refresh: occasional((dice) => {
     const text = `REFRESH MATERIALIZED VIEW ${dice.pick('', 'CONCURRENTLY ')}standing`;
-    return { ...single('refresh', [], text), scans: 'account', workMs: WORK_MS };
+    return { ...single('refresh', [], text), scans: 'account', isCopy: true, workMs: WORK_MS };
   }),
   migration: occasional((dice) => {
     const column = `c${dice.fresh()}`;

@@ -1,5 +1,6 @@
 /** Draws an application and the layout of its cluster. */
 import type { Dice } from '../sql-checker/themes/theme.ts';
+import type { Bulk } from './activities.ts';
 import { ACTIVITIES } from './activities.ts';
 
 export interface Application {
@@ -9,8 +10,7 @@ export interface Application {
   readonly nodes: 3 | 6;
   /** `changing` ranges are split, and change their leaders, while the clients run. */
   readonly ranges: 'one' | 'several' | 'changing';
-  /** With `small`, a few dozen rows take the code paths of millions. With `spans`, they also take span locks. */
-  readonly bulk: 'default' | 'small' | 'spans';
+  readonly bulk: Bulk;
   /** Only traces show how often a statement ran. Some applications run without them, as most real ones do. */
   readonly isTraced: boolean;
 }

@@ -71,7 +71,7 @@ async function play(stage: Stage): Promise<void> {
     for (;;) {
       await stage.sleep(dice.int(1, thinkMs));
       if (world.nowMs > untilMs) return;
-      await client.run(next(dice, application.bulk === 'spans'));
+      await client.run(next(dice, application.bulk));
     }
   };
   const endMs = world.nowMs + ACTIVE_MS;

@@ -4,7 +4,7 @@ import { must } from '../../base/assert.ts';
 import type { Connection, Response } from '../sql-checker/connection.ts';
 import { errorOf } from '../sql-checker/connection.ts';
 import type { Attempt, Request, Totals, TraceEvent, Transaction } from './history.ts';
-import { NO_REPLY, RUNS_MAX, SLOW_MS, failureOf, lengthOf } from './history.ts';
+import { NO_REPLY, SLOW_MS, failureOf, isRerun, lengthOf } from './history.ts';
 import type { Stage } from './stage.ts';
 import { rowsOf } from './stage.ts';
 
@@ -50,6 +50,7 @@ export class Client {
         node,
         earlier,
         requests: [],
+        reruns: 0,
         startMs: world.nowMs,
         endMs: Infinity,
       };
@@ -57,17 +58,15 @@ export class Client {
       history.attempts.push(attempt);
       await this.#try(attempt);
       attempt.endMs = world.nowMs;
+      attempt.reruns = this.#rerunsOfNode() - rerunsBefore;
       const code = failureOf(attempt)?.error?.code;
-      if (code === '40001' || code === '40P01') {
-        earlier = [...earlier, attempt];
-        continue;
-      }
-      const isSuspect =
-        this.#rerunsOfNode() - rerunsBefore >= RUNS_MAX ||
-        attempt.requests.some((request) => lengthOf(request) > SLOW_MS);
-      if (application.isTraced && isSuspect && code !== NO_REPLY)
+      const isSlow = attempt.requests.some((request) => lengthOf(request) > SLOW_MS);
+      if (application.isTraced && (isSlow || attempt.reruns > 1) && code !== NO_REPLY) {
         attempt.trace = await this.#readTrace();
-      return;
+        attempt.reruns = attempt.trace.filter(isRerun).length;
+      }
+      if (code !== '40001' && code !== '40P01') return;
+      earlier = [...earlier, attempt];
     }
   }
 

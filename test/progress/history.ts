@@ -19,8 +19,11 @@ export interface Transaction {
   readonly isBlock: boolean;
   /** Two transactions may wait for each other only if these overlap. */
   readonly uses: readonly Resource[];
-  /** A table that it copies or counts, which is no conflict with the writers of its rows. */
+  /** A table that it reads whole, although it depends only on what it `uses`. */
   readonly scans?: Table;
+  readonly isCopy?: boolean;
+  /** Whether it counts as large under the bulk sizes of the run. */
+  readonly isLarge?: boolean;
   readonly locksTable?: boolean;
   /** The time that one run of a statement spends in `pg_sleep`, which stands for the work on many rows. */
   readonly workMs?: number;
@@ -61,6 +64,8 @@ export interface Attempt extends Interval {
   readonly node: number;
   readonly earlier: readonly Attempt[];
   readonly requests: Request[];
+  /** How often the node ran a part of it again. Without a trace, this includes the node's other sessions. */
+  reruns: number;
   trace?: readonly TraceEvent[];
 }
 

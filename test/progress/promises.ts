@@ -4,7 +4,7 @@
  */
 import type { Application } from './application.ts';
 import { TRIES_MAX } from './client.ts';
-import type { Attempt, History, Interval, Request, Resource, Transaction } from './history.ts';
+import type { Attempt, History, Interval, Request } from './history.ts';
 import {
   NO_REPLY,
   RUNS_MAX,
@@ -144,7 +144,7 @@ export class Judge {
       (other) =>
         other.pid !== attempt.pid &&
         overlaps(other, attempt) &&
-        (this.#mode === 'serial' || mayWaitFor(attempt.transaction, other.transaction)),
+        (this.#mode === 'serial' || mayWaitFor(attempt, other)),
     );
   }
 
@@ -209,14 +209,31 @@ function isPlainRead({ text }: Request): boolean {
   return text === 'BEGIN' || (/^SELECT .* FROM /.test(text) && !text.includes(' FOR '));
 }
 
-function mayWaitFor(waiter: Transaction, holder: Transaction): boolean {
+function mayWaitFor(waiter: Attempt, holder: Attempt): boolean {
+  const both = [waiter, holder];
   // As in PostgreSQL, a table lock and any reader of its table may wait for each other.
-  const hasTableLock = waiter.locksTable === true || holder.locksTable === true;
-  const usedBy = ({ uses, scans }: Transaction): readonly Resource[] =>
-    hasTableLock && scans !== undefined ? [...uses, scans] : uses;
+  const hasTableLock = both.some(({ transaction }) => transaction.locksTable === true);
+  const areThirdRuns = both.every((each) => runsOf(each) >= RUNS_MAX);
+  const usedBy = (attempt: Attempt): readonly string[] => {
+    const { uses, scans } = attempt.transaction;
+    const all =
+      scans !== undefined && (hasTableLock || reservesSpans(attempt)) ? [...uses, scans] : uses;
+    // The third runs of a table take turns.
+    return areThirdRuns ? all.map((used) => used.replace(/:.*/, '')) : all;
+  };
   return usedBy(waiter).some((a) => usedBy(holder).some((b) => isShared(a, b)));
 }
 
-function isShared(a: Resource, b: Resource): boolean {
+/** A third run reserves all rows that it scans, and so does a large second run. */
+function reservesSpans(attempt: Attempt): boolean {
+  const { isCopy = false, isLarge = false } = attempt.transaction;
+  return !isCopy && runsOf(attempt) >= (isLarge ? 2 : RUNS_MAX);
+}
+
+function runsOf({ earlier, reruns }: Attempt): number {
+  return 1 + earlier.length + reruns;
+}
+
+function isShared(a: string, b: string): boolean {
   return a === b || a.startsWith(`${b}:`) || b.startsWith(`${a}:`);
 }
