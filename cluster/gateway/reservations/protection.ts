@@ -110,7 +110,6 @@ export class Protection implements TxnReruns {
         await this.sender.sendAhead(claims, rerun, session);
     }
     await this.sender.sendAhead(ofReads, rerun, session);
-    if (rerun === 'third' || ofReads.length > 0) await this.#txn.snapshot.read();
   }
 
   /** A rerun that reserved hot rows before it entered their queue would form a cycle with the block at its head. */
