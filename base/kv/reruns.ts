@@ -26,6 +26,8 @@ export interface RerunSession {
 }
 
 export interface TxnReruns {
+  /** True once `protect` has taken effect. */
+  readonly isActive: boolean;
   /** See `FailedRuns.isLarge`. */
   readonly isLarge: boolean;
   /** Returns what this run and the earlier ones have used. It may be called after the transaction has ended. */

@@ -79,12 +79,13 @@ const DECLARATIONS: readonly (readonly [ReplayRule, names: string])[] = [
      pg_stat_statements_reset pg_logical_slot_get_binary_changes pg_logical_slot_get_changes
      pg_logical_slot_peek_binary_changes pg_logical_slot_peek_changes`,
   ],
-  // These report their own effect to `Effects`, because it depends on the call or a restart undoes it.
+  // A restart releases these locks, but a rollback does not.
   [
-    REPEATABLE,
-    `pg_advisory_lock pg_advisory_lock_shared pg_try_advisory_lock pg_try_advisory_lock_shared
-     pg_logical_emit_message`,
+    RESTARTABLE,
+    `pg_advisory_lock pg_advisory_lock_shared pg_try_advisory_lock pg_try_advisory_lock_shared`,
   ],
+  // This reports its own effect to `Effects`, because that depends on the call.
+  [REPEATABLE, `pg_logical_emit_message`],
   // Effects that a rerun undoes. A replay does not sleep.
   [
     REPEATABLE,

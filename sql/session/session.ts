@@ -393,7 +393,7 @@ export class QuorateSession implements Session {
     this.#ctx.tracer?.endStatement(false);
     this.#statements.replayer.unit = undefined;
     this.#statements.replayer.isFirstOfMessage = false;
-    this.#ctx.copyInputs.release();
+    if (this.#ctx.copyInputs.isInUse) this.#ctx.copyInputs.release();
     this.#ctx.renewSignal();
     this.#armIdleTimer();
     if (this.#ctx.block !== undefined || this.#ctx.advisory.isInUse)

@@ -1,6 +1,7 @@
 /** Tests that copies and refreshes commit beside the writers of their sources, and that nothing else does (TXN-48). */
 import { expect, it } from 'vitest';
 import { withBroken } from '../../src/app/sim/mutants.ts';
+import { seededRandom } from '../../src/app/sim/world.ts';
 import { Stage, increment } from './mutants/stage.ts';
 
 /** A query during which the writers commit several times. */
@@ -152,3 +153,36 @@ it('a new view conflicts with a schema change of its source', async () => {
   await stage.sql(2, 'DROP TABLE log');
   expect(await client.run('COMMIT')).toBe('40001');
 });
+
+it.each(['on', 'off'])(
+  'random blocks store one snapshot, with backdate_commits %s',
+  async (setting) => {
+    const stage = await start();
+    const random = seededRandom(Number(process.env['SIM_SEED'] ?? 1));
+    const client = await stage.connect(3, `SET backdate_commits = ${setting}`);
+    const steps = Object.entries({
+      c: COPY,
+      d: 'CREATE TABLE d (LIKE t); INSERT INTO d TABLE t',
+      v: `${REFRESH} CONCURRENTLY v`,
+      w: `${REFRESH} w`,
+      log: 'INSERT INTO log SELECT n FROM t',
+    });
+    let newest = 0;
+    for (let round = 0; round < 12; round++) {
+      const left = [...steps];
+      const chosen = [0, 1].flatMap(() => left.splice(random.int(0, left.length - 1), 1));
+      const isCopy = setting === 'on' && chosen.every(([name]) => name !== 'log');
+      const first = newest;
+      await client.run('DROP TABLE IF EXISTS c, d; TRUNCATE log', 'BEGIN');
+      for (const [, text] of chosen) {
+        await client.run(text);
+        if (random.int(0, 2) === 0) await stage.sql(2, `UPDATE t SET n = ${++newest}`);
+      }
+      const label = `round ${round}: ${chosen.join('; ')}`;
+      const isCommitted = (await client.run('COMMIT')) === 'COMMIT';
+      expect(isCommitted || (!isCopy && newest > first), label).toBe(true);
+      const stored = chosen.map(([name]) => `SELECT n FROM ${name}`).join(' UNION ');
+      if (isCommitted) expect(await client.run(stored), label).toBe(`${isCopy ? first : newest}`);
+    }
+  },
+);

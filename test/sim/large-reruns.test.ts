@@ -1,4 +1,4 @@
-/** Tests that large results and the input of COPY FROM do not keep a statement from running again (TXN-25). */
+/** Tests that statements finish in spite of large results, the input of COPY FROM and lasting effects (TXN-25). */
 import { serialize } from 'pg-protocol';
 import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
@@ -166,4 +166,15 @@ it('a block with more drawn values than its log keeps is replayed only with new 
   expect(await race(['BEGIN', stale, fill, `SELECT nextval('load_s_seq')`, 'COMMIT'])).toMatch(
     /40001$/,
   );
+});
+
+it('a write with a lasting effect finishes, and has that effect once', async () => {
+  const { race, sql } = await start();
+  await race(['RESET read_reservations']);
+  const write = 'UPDATE t SET n = (SELECT n FROM rate) + slow(id)';
+  const effect = `setval('load_s_seq', nextval('load_s_seq') / 100 * 100 + 100)`;
+  const bodies = [`${write}; PERFORM ${effect}`, `PERFORM ${effect}; ${write}`, `COMMIT; ${write}`];
+  for (const body of bodies) expect(await race([`DO $$ BEGIN ${body}; END $$`]), body).toBe('DO');
+  expect(await sql('SELECT last_value FROM load_s_seq')).toBe('SELECT 1 (1 of 200)');
+  expect(await race([`${write} WHERE id > 1 OR pg_try_advisory_lock(id)`])).toBe('UPDATE 100');
 });

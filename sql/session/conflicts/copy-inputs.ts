@@ -31,6 +31,8 @@ interface Input {
 }
 
 export class CopyInputs {
+  /** False if `release` has nothing to do. */
+  isInUse = false;
   readonly #ctx: CopyingSession;
   /** A retry finds an input by the job of its message, and a replay by the statement of its block. */
   #kept: { readonly spool: ByteSpool; readonly inputs: WeakMap<object, Input> } | undefined;
@@ -52,6 +54,7 @@ export class CopyInputs {
       effects.noteLasting(NOT_KEPT);
       return request();
     }
+    this.isInUse = true;
     const { spool, inputs } = (this.#kept ??= {
       spool: new ByteSpool(scratch),
       inputs: new WeakMap(),
@@ -102,6 +105,7 @@ export class CopyInputs {
     if (this.#kept === undefined || this.#mayReplay) return;
     this.#kept.spool.close();
     this.#kept = undefined;
+    this.isInUse = false;
   }
 }
 

@@ -77,6 +77,7 @@ import type { Collation } from '../../types/text/collation.ts';
 import { defaultCollationIn } from '../../catalog/roles/database-locale.ts';
 import { sessionWait } from '../../../base/waits.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
+import { protectBeforeEffect } from '../conflicts/only-run.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -237,6 +238,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   beforeCall(name: string, rule: ReplayRule): void {
+    protectBeforeEffect(this.#ctx, rule);
     beforeCall(this.#ctx, name, rule);
   }
 

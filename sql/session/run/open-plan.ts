@@ -26,6 +26,7 @@ import { checkFailure, checkStatement, postponeNow } from '../conflicts/newer-ro
 import type { EffectCounts } from '../state/effects.ts';
 import { noteFill } from '../conflicts/copies.ts';
 import { protectRerun } from '../conflicts/protect-rerun.ts';
+import { protectAfterEffect } from '../conflicts/only-run.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -90,6 +91,10 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   if (followsLocks && block?.txn.hasDeferred === true) yield* endDeferral(ctx);
   if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
   if (ctx.reruns.isDue) yield* protectRerun(ctx, plan.tables);
+  if (block !== undefined && !plan.isReadOnly && !plan.changesOnlyTemporary) {
+    block.hasOpenedChange = true;
+    if (block.isFresh && !ctx.effects.allowsRetry) yield* protectAfterEffect(ctx, plan);
+  }
   const before: BeforeRun | undefined = block && {
     ts: readsOtherRows ? ctx.shared.kv.now() : TS_MAX,
     lockCount: block.txn.lockCount,

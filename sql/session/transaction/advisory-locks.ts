@@ -26,7 +26,6 @@ import type { SessionOptions } from '../session-api.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { SharedState } from '../node/shared-state.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
-import type { Effects } from '../state/effects.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 
 type Scope = 'session' | 'transaction';
@@ -48,7 +47,6 @@ interface LockingSession {
   readonly options: SessionOptions;
   readonly settings: Settings;
   readonly signal: AbortSignal;
-  readonly effects: Effects;
   readonly idleness: Idleness;
   readonly turn: { end(): void; takeOfRole(): Promise<void> | undefined };
   readonly runner: { readonly isRunning: boolean } | undefined;
@@ -110,8 +108,6 @@ export class AdvisoryLocks implements AdvisoryHooks {
   lock(name: string, lock: AdvisoryLock): boolean {
     const strength = lock.isShared ? 'share' : 'update';
     const scope = lock.isOfTransaction ? 'transaction' : 'session';
-    if (scope === 'session')
-      this.#ctx.effects.noteRestartable('it took a session-level advisory lock');
     return this.#once(`lock ${scope} ${strength} ${name}`, {
       now: () => {
         const held = this.#held.get(name)?.strength;

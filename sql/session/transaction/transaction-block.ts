@@ -77,6 +77,10 @@ export class TransactionBlock {
   changes: TransactionChanges;
   /** Set once the block fills a new table or a materialized view (conflicts/copies.ts). */
   copy: { readonly refreshedIds: Set<number> } | undefined;
+  /** True once a plan that writes or locks rows of the cluster has started. */
+  hasOpenedChange = false;
+  /** True once conflicts/only-run.ts has asked for protection. */
+  isOnlyRun = false;
   /** Locks taken with LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** Undefined until the block calls `coord.fence`. */
