@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { Stage, increment } from './mutants/stage.ts';
+import { RIGHT } from './reshaping.ts';
 
 /** A query during which the writers commit several times. */
 const SLOW = 'SELECT id, n FROM t WHERE pg_sleep(0.1) IS NOT NULL';
@@ -186,3 +187,17 @@ it.each(['on', 'off'])(
     }
   },
 );
+
+it('a copy whose commit is undecided delays neither writers nor sequences', async () => {
+  const stage = await start();
+  const writer = await stage.connect(2);
+  const view = 'CREATE MATERIALIZED VIEW c AS TABLE t; CREATE UNIQUE INDEX ON c (id)';
+  const client = await stage.connect(1, 'BEGIN', view);
+  stage.holdPrepares(RIGHT);
+  const committing = client.send('COMMIT');
+  await stage.untilBlocked();
+  const startMs = stage.world.nowMs;
+  expect(await writer.run(`UPDATE t SET n = nextval('runs') WHERE id = -1`)).toBe('UPDATE 1');
+  expect(stage.world.nowMs - startMs).toBeLessThan(200);
+  expect(await stage.finish(committing)).toBe('COMMIT');
+});
