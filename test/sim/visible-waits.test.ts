@@ -48,3 +48,23 @@ it('shows a plain read that waits for a commit', async () => {
   await stage.world.run(20);
   expect(await stage.sql(1, WAITING)).toBe(`${waiterPid} IPC commit {${holderPid}}`);
 });
+
+it('traces the wait of a deadlock victim', async () => {
+  const { stage, holder, waiter } = await start('locking');
+  await holder.run('BEGIN', increment(1));
+  await waiter.run('BEGIN', increment(101));
+  await stage.finish(Promise.all([holder.send(increment(101)), waiter.send(increment(1))]));
+  await waiter.run('ROLLBACK');
+  const detail = await waiter.run("SELECT detail FROM quorate_trace WHERE event = 'lock wait'");
+  expect(detail).toBe('ended to break a cycle');
+});
+
+it('ends the wait of a first read that is in a cycle with an advisory lock', async () => {
+  const { stage, holder, waiter, holderPid, waiterPid } = await start('reserving');
+  await holder.run('BEGIN', read(1));
+  await waiter.run('BEGIN', 'SELECT pg_advisory_xact_lock(1)');
+  void holder.send('SELECT pg_advisory_xact_lock(1)');
+  void waiter.send(read(1));
+  await stage.world.run(900);
+  expect(await stage.sql(1, WAITING)).toBe(`${holderPid} Lock advisory {${waiterPid}}`);
+});

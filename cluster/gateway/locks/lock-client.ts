@@ -164,6 +164,7 @@ export class LockClient {
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;
     grants.recordRequest(descriptor.rangeId, request);
     const meter = cancellation.meter;
+    const startMs = meter?.trace?.clock.monotonicMs() ?? 0;
     const sent = router.send(descriptor, request, { timeoutMs, cancellation: given, meter });
     if (!isPromise(sent)) return sent;
     this.isWaiting = true;
@@ -187,6 +188,10 @@ export class LockClient {
         end();
         grants.noteUnanswered();
         if (why === 'deadlock') {
+          // TXN-46: the leader would have reported the wait with its reply.
+          meter?.trace?.finish(
+            meter.trace.add({ name: 'lock wait', startMs, detail: 'ended to break a cycle' }),
+          );
           if (grants.group?.isWaitingForTurn !== true) env.counters.deadlocks++;
           this.#owner.noteAborted();
           throw new KvError('deadlock', 'deadlock detected');

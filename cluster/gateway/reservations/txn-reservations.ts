@@ -43,7 +43,6 @@ type Txn = QueueingTxn &
     readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
     readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
     readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
-    readonly protection: { readonly isActive: boolean } | undefined;
     waitCount: number;
   };
 
@@ -269,8 +268,8 @@ export class TxnReservations {
       const reservation = this.#begin(range, wanted, false);
       const mayWait = wanted.isQueue === true || !this.#services.contention.isUncontended(tableId);
       const opening = reads.open(range, { ...request, reservation }, mayWait);
-      // Only a rerun holds reservations before its first read.
-      return this.#txn.protection?.isActive === true ? this.#watch(opening, range) : opening;
+      // TXN-45: before its first read, a session can already hold a turn, locks or the reservations of a rerun.
+      return this.#watch(opening, range);
     });
     this.#txn.checkActive();
     // Otherwise the saved reply may be that of the same read's trial.
