@@ -9,7 +9,7 @@ import type { Application } from './application.ts';
 import { drawApplication, formatApplication } from './application.ts';
 import { Client } from './client.ts';
 import type { History } from './history.ts';
-import { NO_REPLY, failureOf, formatAttempt, formatInterval, overlaps } from './history.ts';
+import { NO_REPLY, failureOf, formatAttempt, formatChange, overlaps } from './history.ts';
 import { monitor } from './monitor.ts';
 import type { Violation } from './promises.ts';
 import { Judge } from './promises.ts';
@@ -117,7 +117,7 @@ export function reportOf({ application, history, violations }: Outcome): string 
     );
     if (blocker !== undefined) lines.push(`blocked by: ${formatAttempt(blocker)}`);
     for (const change of history.rangeChanges.filter((each) => overlaps(each, attempt)))
-      lines.push(`meanwhile: ${formatInterval(change)} ${change.name}`);
+      lines.push(`meanwhile: ${formatChange(change)}`);
   }
   return lines.join('\n');
 }

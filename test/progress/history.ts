@@ -69,10 +69,14 @@ export interface Attempt extends Interval {
   trace?: readonly TraceEvent[];
 }
 
+/** A split or a leadership transfer. */
+interface RangeChange extends Interval {
+  readonly name: string;
+}
+
 export interface History {
   readonly attempts: Attempt[];
-  /** Splits and leadership transfers. */
-  readonly rangeChanges: (Interval & { readonly name: string })[];
+  readonly rangeChanges: RangeChange[];
   readonly totals: Required<Totals>;
 }
 
@@ -106,7 +110,11 @@ export function failureOf({ requests }: Attempt): Request | undefined {
   return requests.find(({ error }) => error !== undefined);
 }
 
-export function formatInterval({ startMs, endMs }: Interval): string {
+export function formatChange(change: RangeChange): string {
+  return `${formatInterval(change)} ${change.name}`;
+}
+
+function formatInterval({ startMs, endMs }: Interval): string {
   return `${Math.round(startMs)}..${Math.round(endMs)}`;
 }
 

@@ -9,7 +9,7 @@ import { withBroken } from '../../src/app/sim/mutants.ts';
 import { ACTIVITIES } from './activities.ts';
 import type { Application } from './application.ts';
 import { checkProgress, reportOf } from './checker.ts';
-import { formatAttempt } from './history.ts';
+import { formatAttempt, formatChange } from './history.ts';
 
 interface Flags extends Partial<Pick<Application, 'activities' | 'mode' | 'ranges'>> {
   readonly seed: number;
@@ -63,8 +63,9 @@ function fail(seed: number, kinds: readonly string[], report: string): void {
 for (let seed = first; seed < first + count; seed++) {
   try {
     const outcome = await withBroken(broken, () => checkProgress(seed, fixed));
-    const { attempts } = outcome.history;
-    if (history === true) console.log(attempts.map(formatAttempt).join('\n'));
+    const { attempts, rangeChanges } = outcome.history;
+    if (history === true)
+      console.log([...attempts.map(formatAttempt), ...rangeChanges.map(formatChange)].join('\n'));
     const report = reportOf(outcome);
     if (report === undefined) console.log(`seed ${seed}: ok, ${attempts.length} transactions`);
     else

@@ -35,6 +35,8 @@ const IDLE_MS = 1000;
 const CYCLE_MS = 1000;
 /** A remedy for a whole table may last this long after most of its transactions have conflicted. */
 const REMEDY_SECONDS = 3;
+/** Schema changes and deadlocks of row locks can cause any number of runs. */
+const UNCOUNTED_CAUSES = /^another transaction changed the schema|^40P01/;
 
 export class Judge {
   readonly #history: History;
@@ -86,7 +88,10 @@ export class Judge {
   *#checkRuns(attempt: Attempt): Iterable<Violation> {
     const untilMs = (firstStatementOf(attempt)?.endMs ?? 0) - attempt.startMs;
     const reruns =
-      attempt.trace?.filter((event) => isRerun(event) && event.startMs < untilMs) ?? [];
+      attempt.trace?.filter(
+        (event) =>
+          isRerun(event) && event.startMs < untilMs && !UNCOUNTED_CAUSES.test(event.detail),
+      ) ?? [];
     if (reruns.length >= RUNS_MAX && !this.#isExcused(attempt))
       yield {
         promise: 'a statement finishes',
@@ -177,7 +182,9 @@ function* checkVisibility(attempt: Attempt, request: Request): Iterable<Violatio
   let unseenFromMs = Infinity;
   for (const { atMs, wait, blockers } of request.sightings) {
     unseenFromMs =
-      wait === undefined || blockers.length === 0 ? Math.min(unseenFromMs, atMs) : Infinity;
+      wait === undefined || (blockers.length === 0 && wait !== 'leader')
+        ? Math.min(unseenFromMs, atMs)
+        : Infinity;
     if (atMs - unseenFromMs <= ownMs(attempt)) continue;
     yield {
       promise,

@@ -13,6 +13,7 @@ import { ACCOUNTS, SCHEMA, TABLES } from './schema.ts';
 
 const FOUNDERS = 3;
 const SETTLE_MS = 1500;
+const POLL_MS = 10;
 
 export class Stage {
   readonly world: SimWorld;
@@ -75,8 +76,16 @@ export class Stage {
       const change = { name, startMs: world.nowMs, endMs: Infinity };
       this.history.rangeChanges.push(change);
       await (isSplit ? rowsOf(admin, name) : kv.transferLeader(rangeId, to, signal));
+      // A split lasts until the new range has elected its leader.
+      while (!this.#areRangesServed()) await this.sleep(POLL_MS);
       change.endMs = world.nowMs;
     }
+  }
+
+  #areRangesServed(): boolean {
+    const groups = this.cluster.machines.flatMap(({ node }) => [...must(node).store.groups()]);
+    const serving = groups.filter(({ replica }) => replica.leaderState?.isServing === true);
+    return groups.every(({ rangeId }) => serving.some((each) => each.rangeId === rangeId));
   }
 
   async #load(): Promise<void> {

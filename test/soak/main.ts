@@ -188,7 +188,7 @@ function progress(): number {
 async function soak(): Promise<boolean> {
   const parts: readonly Part[] =
     flags.only === undefined
-      ? ['sql', 'patterns', 'simulator', 'services', 'mutants']
+      ? ['sql', 'patterns', 'progress', 'simulator', 'services', 'mutants']
       : [flags.only];
   if (flags.seed !== undefined) {
     for (const part of parts) if ((await runSeed(part, flags.seed)) !== 'ok') return false;

@@ -10,6 +10,8 @@ import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
 import { THINK_MIN_MS, simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
+import { checkProgress, reportOf } from '../progress/checker.ts';
+import { PROGRESS_MUTANTS } from '../progress/mutants.ts';
 import { checkSimulated } from '../sql-checker/simulated.ts';
 import { CHECKER_THEMES, SEARCHES } from './mutant-workloads.ts';
 
@@ -46,6 +48,14 @@ export interface MutantSearch {
 }
 
 export function searchesFor(rule: Rule): MutantSearch[] {
+  const ofProgress = PROGRESS_MUTANTS.find((each) => each.rule === rule);
+  if (ofProgress !== undefined) {
+    const { promise, application } = ofProgress;
+    const run: MutantSearch['run'] = async (seed, broken) => ({
+      failure: reportOf(await withBroken(broken, () => checkProgress(seed, application))),
+    });
+    return [{ name: rule, rule, violation: new RegExp(`^broken: ${promise}`, 'm'), run }];
+  }
   const inSimulator: MutantSearch = {
     name: rule,
     rule,
