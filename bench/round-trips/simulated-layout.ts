@@ -49,7 +49,11 @@ export async function simulateLayout(
   rttMs: number,
 ): Promise<SimulatedLayout> {
   const { nodes, isSplit } = layout;
-  const simulated = await SimulatedCluster.start(1, nodes, { autovacuum: false });
+  // Trials occur only during the warm-up, where they would shift the runs to another phase of the periodic traffic.
+  const simulated = await SimulatedCluster.start(1, nodes, {
+    autovacuum: false,
+    contentionOff: ['first-run'],
+  });
   simulated.stopPlacement();
   const tables: [string, string][] = [];
   const arrange = async () => {

@@ -8,7 +8,7 @@
 import { must } from '../../../base/assert.ts';
 import { crc32Text } from '../../../base/checksum.ts';
 import type { HotRows } from '../../../base/contention/hot-rows.ts';
-import { tableIdOf, tablePrefix } from '../../../base/kv/keyspace.ts';
+import { indexPrefixOf, tableIdOf, tablePrefix } from '../../../base/kv/keyspace.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { ReservationAdvice } from '../../../base/kv/read-advisor.ts';
 import type { Key } from '../../../base/span.ts';
@@ -78,7 +78,8 @@ export class HotQueue {
   }
 
   #adviceFor(read: TrackedRead, queueId: number): ReservationAdvice | undefined {
-    const isHot = this.#hot.isCrowded(read.tableId) || this.#hotKeysOf(read).length > 0;
+    const isHot =
+      (this.#hot.isCrowded(read.tableId) && !isReport(read)) || this.#hotKeysOf(read).length > 0;
     return isHot ? read.advisor.adviceForQueue(read.tableId, queueId) : undefined;
   }
 
@@ -216,6 +217,14 @@ export class HotQueue {
     const keys = read.scan === undefined ? [...read.keys] : [nameOf(read), ...read.keys];
     return keys.filter((key) => this.#hot.isHot(read.tableId, key));
   }
+}
+
+/** A block that scans a whole index and writes elsewhere is no part of the crowd, and would hold it up for long. */
+function isReport({ scan, advisor, tableId }: TrackedRead): boolean {
+  if (scan === undefined || scan.filter?.rejectsRows === true) return false;
+  const { start, end } = scan.span;
+  const isWhole = start === indexPrefixOf(start) && !end.startsWith(start);
+  return isWhole && advisor.adviceFor(tableId)?.mode !== 'exclusive';
 }
 
 /** A scan is hot by its bounds and its filter, because its span can contain many rows that it does not use. */

@@ -262,9 +262,8 @@ export class TxnReservations {
     const { snapshot, followerReads: reads } = this.#txn;
 
     const { tableId } = wanted.read;
-    let isSent = false;
+    const isOpening = snapshot.ts === undefined;
     const ts = await snapshot.read(() => {
-      isSent = true;
       const reservation = this.#begin(range, wanted, false);
       const mayWait = wanted.isQueue === true || !this.#services.contention.isUncontended(tableId);
       const opening = reads.open(range, { ...request, reservation }, mayWait);
@@ -273,7 +272,7 @@ export class TxnReservations {
     });
     this.#txn.checkActive();
     // Otherwise the saved reply may be that of the same read's trial.
-    const opened = isSent ? reads.savedReply(request, ts) : undefined;
+    const opened = isOpening ? reads.savedReply(request, ts) : undefined;
     if (opened !== undefined) {
       this.#keep(wanted, next, opened, ts);
       return true;

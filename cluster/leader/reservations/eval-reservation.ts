@@ -54,7 +54,6 @@ export async function reserveAndRead(
   }
   const { clock } = replica.host.env;
   const sinceMs = clock.monotonicMs();
-  const arrivedAt = replica.host.hlc.read();
   const queued = acquireClaim(leader, request, claim, cancellation);
   const followsCommit =
     queued !== undefined &&
@@ -65,14 +64,20 @@ export async function reserveAndRead(
     queued !== undefined &&
     (!followsCommit || freshTimestamp(replica, leader, spans, request.ts) > request.ts);
   const waitedMs = hasMetRival ? Math.max(1, Math.ceil(clock.monotonicMs() - sinceMs)) : 0;
+  const isWriter = leader.locks.heldCount(txnId) > 0;
   // Nothing suggests that a trial will be followed by a write, unless it has met another or follows one.
-  const needsNewest = !isTrial || waitedMs > 0 || leader.locks.heldCount(txnId) > 0;
+  const needsNewest = !isTrial || waitedMs > 0 || isWriter;
   const deciding = needsNewest ? whenDecided(replica, leader, claim, request) : undefined;
   if (deciding !== undefined) await deciding;
   // Later reads of a reserved table do not come here, so the snapshot must be fresh for all of it.
   const claimed = reservation.isWholeTable ? [span] : spans;
   // The previous holder has only read, so the other trials need not run one after the other.
-  if (isTrial && waitedMs > 0 && freshTimestamp(replica, leader, claimed, arrivedAt) === arrivedAt)
+  if (
+    isTrial &&
+    waitedMs > 0 &&
+    !isWriter &&
+    freshTimestamp(replica, leader, claimed, request.ts) === request.ts
+  )
     reservations.remove(claim);
   const ts =
     hasSnapshot && needsNewest ? freshTimestamp(replica, leader, claimed, request.ts) : request.ts;

@@ -25,27 +25,36 @@ export interface FirstRunsQuestion {
   readonly readOnly?: readonly string[];
 }
 
+interface Ended {
+  /** True while no transaction of the site has written. */
+  readonly isReadOnly: boolean;
+  /** The Unix time in milliseconds at which this node learned of the first end. */
+  readonly sinceMs: number;
+}
+
 type Kv = Pick<KvClient, 'peers' | 'contention' | 'clusterVersion'>;
 
 export class FirstRuns {
   readonly #kv: Kv;
-  readonly #env: Pick<SessionEnv, 'scheduler'>;
-  /** The value is true while no transaction of the site has written. */
-  readonly #ended = new LruCache<string, boolean>(SITES_MAX);
+  readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
+  readonly #ended = new LruCache<string, Ended>(SITES_MAX);
   readonly #unsent: string[] = [];
 
-  constructor(kv: Kv, env: Pick<SessionEnv, 'scheduler'>) {
+  constructor(kv: Kv, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
     this.#kv = kv;
     this.#env = env;
   }
 
-  needsTrial(site: string): boolean {
-    if (this.#ended.get(site) !== undefined || this.#kv.contention.isOff('first-run')) return false;
+  /** The blocks that were open beside the first writer belong to its burst, although they reach the site later. */
+  needsTrial(site: string, blockStartMs: number): boolean {
+    const ended = this.#ended.get(site);
+    if (ended !== undefined && (ended.isReadOnly || ended.sinceMs <= blockStartMs)) return false;
+    if (this.#kv.contention.isOff('first-run')) return false;
     return this.#kv.clusterVersion() >= SINCE.trialReservations;
   }
 
   isReadOnly(site: string): boolean {
-    return this.#ended.get(site) === true;
+    return this.#ended.get(site)?.isReadOnly === true;
   }
 
   noteEnd(site: string, isReadOnly: boolean): void {
@@ -66,8 +75,11 @@ export class FirstRuns {
   /** Returns whether the record has changed. */
   #record(site: string, isReadOnly: boolean): boolean {
     const known = this.#ended.get(site);
-    if (known === false || known === isReadOnly) return false;
-    this.#ended.set(site, isReadOnly);
+    if (known !== undefined && (!known.isReadOnly || isReadOnly)) return false;
+    this.#ended.set(site, {
+      isReadOnly,
+      sinceMs: known?.sinceMs ?? Math.floor(this.#env.clock.wallMs()),
+    });
     return true;
   }
 }

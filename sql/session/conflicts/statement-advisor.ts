@@ -40,6 +40,7 @@ interface AdvisedSession {
     | {
         readonly isExplicit: boolean;
         readonly isReadOnly: boolean;
+        readonly startMs: number;
         readonly revision: number | undefined;
         lastAdvisor: StatementAdvisor | undefined;
       }
@@ -137,7 +138,9 @@ export class StatementAdvisor implements PlanAwareAdvisor {
 
   adviceForTrial(tableId: number): ReservationAdvice | undefined {
     if (this.endsWithMessage || this.#ownFingerprint().isLocking) return undefined;
-    if (!this.#ctx.shared.firstRuns.needsTrial(this.#siteOf(tableId))) return undefined;
+    const { shared, block } = this.#ctx;
+    if (block === undefined || !shared.firstRuns.needsTrial(this.#siteOf(tableId), block.startMs))
+      return undefined;
     if (!this.#mayQueue(tableId) || this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
     return this.#adviceOf(tableId, 'trial', false);
   }
