@@ -21,7 +21,7 @@ const HOT_KEYS_MAX = 128;
 const HOT_KEY_BYTES_MAX = 256;
 /** The weight of a transaction halves in this time. */
 const HALF_LIFE_MS = 700;
-/** The shares of conflicting transactions above which a table becomes crowded, and stays so. */
+/** The share of conflicting transactions above which a node proposes a crowd, and that which all nodes together need. */
 const CROWDED_SHARE = 0.65;
 const STILL_CROWDED_SHARE = 0.5;
 /** A single conflict makes no crowd, and neither do conflicts on so few rows that they can all be hot. */
@@ -50,7 +50,7 @@ interface HotTable {
 }
 
 /** The recent transactions of a table on this node, and the time that they took. */
-interface Tally {
+export interface Tally {
   count: number;
   conflicts: number;
   ms: number;
@@ -66,6 +66,9 @@ export interface HotRowsEnv {
 export class HotRows {
   /** Called with news for the other nodes, at most once in each event-loop iteration. */
   onReports: (reports: readonly HotReport[]) => void = () => undefined;
+  /** Returns the tallies of the other nodes that reply. */
+  askTallies: (tableId: number) => Promise<readonly Tally[]> = () => Promise.resolve([]);
+  readonly #confirming = new Set<number>();
   readonly #env: HotRowsEnv;
   readonly #tables = new LruCache<number, HotTable>(HOT_TABLES_MAX);
   readonly #tallies = new LruCache<number, Tally>(COUNTED_TABLES_MAX);
@@ -83,7 +86,7 @@ export class HotRows {
   isCrowded(tableId: number): boolean {
     const table = this.#table(tableId);
     if (table === undefined || table.crowdedUntilMs <= this.#env.clock.monotonicMs()) return false;
-    const tally = this.#tally(tableId);
+    const tally = this.tallyOf(tableId);
     return tally.count < CALM_COUNT || tally.conflictMs >= CALM_SHARE * tally.ms;
   }
 
@@ -93,7 +96,7 @@ export class HotRows {
 
   /** Counts a transaction that has used the table. */
   noteEnd(tableId: number, hasConflict: boolean, durationMs: number): void {
-    const tally = this.#tally(tableId);
+    const tally = this.tallyOf(tableId);
     tally.count++;
     tally.ms += durationMs;
     if (!hasConflict) return;
@@ -116,18 +119,33 @@ export class HotRows {
     const isBesideCrowd = [...keysByTable.keys()].some((id) => this.isCrowded(id));
     for (const [tableId, used] of keysByTable) {
       const table = this.#table(tableId);
-      const tally = this.#tally(tableId);
+      const tally = this.tallyOf(tableId);
       const isCrowd = isBesideCrowd
         ? shareOf(tally) > STILL_CROWDED_SHARE
         : isWide && tally.conflicts >= CROWD_CONFLICTS_MIN && shareOf(tally) > CROWDED_SHARE;
-      const isCrowded = isCrowd && (table?.crowdedUntilMs ?? 0) < now + RENEWED_SHARE * CROWDED_MS;
+      if (isCrowd && (table?.crowdedUntilMs ?? 0) < now + RENEWED_SHARE * CROWDED_MS)
+        void this.#confirmCrowd(tableId, queueId);
       const keys = used.filter((key) => {
         const untilMs = table?.keys.get(key) ?? 0;
         return key.length <= HOT_KEY_BYTES_MAX && untilMs < now + RENEWED_SHARE * HOT_MS;
       });
-      if (isCrowded || keys.length > 0 || queueId < (table?.queueId ?? 0))
-        this.#share({ tableId, queueId, keys, isCrowded });
+      if (keys.length > 0 || queueId < (table?.queueId ?? 0))
+        this.#share({ tableId, queueId, keys, isCrowded: false });
     }
+  }
+
+  /** The clients that conflict may all use this node, so the transactions of all nodes decide. */
+  async #confirmCrowd(tableId: number, queueId: number): Promise<void> {
+    if (this.#confirming.has(tableId)) return;
+    this.#confirming.add(tableId);
+    const others = await this.askTallies(tableId);
+    this.#confirming.delete(tableId);
+    const total = { ...this.tallyOf(tableId) };
+    for (const tally of others)
+      for (const field of ['count', 'conflicts', 'ms', 'conflictMs'] as const)
+        total[field] += tally[field];
+    if (shareOf(total) > STILL_CROWDED_SHARE)
+      this.#share({ tableId, queueId, keys: [], isCrowded: true });
   }
 
   merge({ tableId, queueId, keys, isCrowded }: HotReport): void {
@@ -160,7 +178,7 @@ export class HotRows {
     return undefined;
   }
 
-  #tally(tableId: number): Tally {
+  tallyOf(tableId: number): Tally {
     const atMs = this.#env.clock.monotonicMs();
     let tally = this.#tallies.get(tableId);
     if (tally === undefined)

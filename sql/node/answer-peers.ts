@@ -40,6 +40,8 @@ export function answerPeers(shared: SharedState): void {
     for (const report of reports) contention.hotRows.merge(report);
   });
   contention.hotRows.onReports = (reports) => void peers.askPeers(QUESTIONS.hotRows, { reports });
+  peers.onQuestion(QUESTIONS.conflictTally, ({ tableId }) => contention.hotRows.tallyOf(tableId));
+  contention.hotRows.askTallies = (tableId) => peers.askPeers(QUESTIONS.conflictTally, { tableId });
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());

@@ -1,6 +1,6 @@
 /** The questions with which nodes exchange their status and statistics. answer-peers.ts answers most of them. */
 import type { NodeUsage, UsagePart } from '../statistics/usage-counts.ts';
-import type { HotReport } from '../../base/contention/hot-rows.ts';
+import type { HotReport, Tally } from '../../base/contention/hot-rows.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { ReadSite } from '../../base/contention/contention-tracker.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
@@ -56,6 +56,11 @@ export const QUESTIONS = {
   firstRuns: question<FirstRunsQuestion, true>({
     kind: 'first runs',
     purpose: 'Announce that first executions of statements have ended.',
+  }),
+  conflictTally: question<{ readonly tableId: number }, Tally>({
+    kind: 'conflict tally',
+    since: 7,
+    purpose: 'Report how many recent transactions of a table have conflicted.',
   }),
   hotRows: question<{ readonly reports: readonly HotReport[] }, true>({
     kind: 'hot rows',

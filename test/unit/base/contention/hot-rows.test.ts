@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { HotRows } from '../../../../base/contention/hot-rows.ts';
 import type { Key } from '../../../../base/span.ts';
@@ -21,12 +22,23 @@ describe('hot rows', () => {
     ['they conflict on two rows', 90, 10, 2, false],
     ['a few fast clients conflict', 90, 1, 8, false],
     ['a few transactions wait for long', 5, 1000, 8, false],
-  ])('decide on a crowd if %s', (_, conflicts, durationMs, rows, isCrowded) => {
+  ])('decide on a crowd if %s', async (_, conflicts, durationMs, rows, isCrowded) => {
     const hot = start();
     run(hot, 10, false, 10);
     run(hot, conflicts, true, durationMs);
     hot.heat(new Map([[1, keys(rows)]]), 'cycle');
+    await setImmediate();
     expect(hot.isCrowded(1)).toBe(isCrowded);
+  });
+
+  it('see no crowd if most transactions run on other nodes without conflicts', async () => {
+    const [hot, peer] = [start(), start()];
+    hot.askTallies = (id) => Promise.resolve([peer.tallyOf(id)]);
+    run(peer, 6, false, 10);
+    run(hot, 4, true, 10);
+    hot.heat(new Map([[1, keys(8)]]), 'cycle');
+    await setImmediate();
+    expect(hot.isCrowded(1)).toBe(false);
   });
 
   it('crowd a table on all nodes except calm ones, and only while most transactions conflict', async () => {
@@ -38,15 +50,17 @@ describe('hot rows', () => {
     run(calm, 20, false, 10);
     run(hot, 20, true, 10);
     hot.heat(new Map([[1, keys(8)]]), 'cycle');
-    await Promise.resolve();
+    await setImmediate();
     expect([idle.isCrowded(1), calm.isCrowded(1)]).toEqual([true, false]);
-    const states = [9, 9, 9, 9, 4, 4, 4, 4, 4].map((conflicts) => {
+    const states: boolean[] = [];
+    for (const conflicts of [9, 9, 9, 9, 4, 4, 4, 4, 4]) {
       time.ms += 1000;
       run(hot, conflicts, true, 10);
       run(hot, 10 - conflicts, false, 10);
       hot.heat(new Map([[1, []]]), 'prevented');
-      return hot.isCrowded(1);
-    });
+      await setImmediate();
+      states.push(hot.isCrowded(1));
+    }
     expect(states.indexOf(false)).toBe(7);
   });
 
