@@ -9,7 +9,7 @@ import type { Trace } from './trace.ts';
 
 interface WaitKind {
   /** `wait_event_type` and `wait_event` in `pg_stat_activity`. */
-  readonly type: 'Lock' | 'IPC' | 'IO' | 'Timeout';
+  readonly type: 'Lock' | 'IPC' | 'IO' | 'Extension' | 'Timeout';
   readonly event: string;
   /** What the statement waits for. */
   readonly awaited: string;
@@ -40,6 +40,16 @@ export const WAITS = {
     event: 'advisory',
     awaited: 'an advisory lock that was granted by an earlier leader',
   },
+  'coord wait': {
+    type: 'Extension',
+    event: 'coord lock',
+    awaited: '`coord.lock()`. The holder is a lease, which `coord.locks` shows',
+  },
+  'session wait': {
+    type: 'IPC',
+    event: 'session',
+    awaited: 'the other sessions of a database that it drops, renames or copies',
+  },
   'sequence wait': {
     type: 'IPC',
     event: 'sequence',
@@ -65,6 +75,11 @@ export const WAITS = {
     type: 'Timeout',
     event: 'retry',
     awaited: 'the end of the pause before another attempt',
+  },
+  'snapshot wait': {
+    type: 'Timeout',
+    event: 'snapshot',
+    awaited: 'a snapshot that can be compared with a change stream, for up to a second',
   },
   sleep: { type: 'Timeout', event: 'PgSleep', awaited: 'the end of `pg_sleep()`' },
 } as const satisfies Record<string, WaitKind>;

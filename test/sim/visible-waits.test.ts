@@ -68,3 +68,14 @@ it('ends the wait of a first read that is in a cycle with an advisory lock', asy
   await stage.world.run(900);
   expect(await stage.sql(1, WAITING)).toBe(`${holderPid} Lock advisory {${waiterPid}}`);
 });
+
+it('shows a wait for the lock of a lease', async () => {
+  const { stage, holder, waiter, waiterPid } = await start('locking');
+  await holder.run('CREATE EXTENSION coord');
+  const lock = async () =>
+    `SELECT coord.lock('a', ${await holder.run(`SELECT coord.grant_lease('1 min')`)})`;
+  await holder.run(await lock());
+  void waiter.send(await lock());
+  await stage.untilBlocked();
+  expect(await stage.sql(1, WAITING)).toBe(`${waiterPid} Extension coord lock {}`);
+});

@@ -3,7 +3,7 @@
  * from the snapshot at which it joined the queue, and gets its token from there without another request.
  */
 import { must } from '../../../base/assert.ts';
-import { untilAborted } from '../../../base/cancellation.ts';
+import { cancellationOf, untilAborted } from '../../../base/cancellation.ts';
 import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
@@ -19,6 +19,7 @@ import { commitOnce, inOwnTransaction, retrying } from '../leases/lease-tables.t
 import { lockFeed, vacancySpan, waiterSpan, type LockEvent } from './lock-feed.ts';
 import type { LockRequest, RequestMode, RequestOutcome } from './lock-queue.ts';
 import { grantIfFree, requestLock, withdrawRequest } from './lock-queue.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 /** How long the error of a cancelled call waits for the call to be undone. That then goes on in the background. */
 const WITHDRAW_WAIT_MS = 1000;
@@ -73,7 +74,8 @@ export class DatabaseLocks {
         waitSignal = AbortSignal.any([waitSignal, timedOut.signal]);
       }
       while (decision.outcome === 'queued') {
-        const token = await this.#waitForChange(request, decision, waitSignal);
+        const changed = this.#waitForChange(request, decision, waitSignal);
+        const token = await sessionWait(cancellationOf(signal), 'coord wait', changed);
         const roleNow = await call.recheck();
         if (token !== undefined && roleNow === request.role) return token;
         // The transaction checks that the role may still use the lease.

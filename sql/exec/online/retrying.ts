@@ -2,6 +2,8 @@
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { CopyPorts } from './copy-ports.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 export type RetryPorts = Pick<CopyPorts, 'signal' | 'scheduler'>;
 
@@ -33,6 +35,7 @@ export function* retrying<T>(ports: RetryPorts, work: () => Steps<T>): Steps<T> 
 export function* backOff({ signal, scheduler }: RetryPorts, tries: number): Steps<void> {
   signal.throwIfAborted();
   const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** (tries - 1), PAUSE_MS_MAX);
-  yield* wait(new Promise<void>((resolve) => scheduler.after(pauseMs, resolve)));
+  const paused = new Promise<void>((resolve) => scheduler.after(pauseMs, resolve));
+  yield* wait(sessionWait(cancellationOf(signal), 'retry wait', paused));
   signal.throwIfAborted();
 }

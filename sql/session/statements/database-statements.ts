@@ -21,6 +21,8 @@ import { insideTransactionBlock } from './block-checks.ts';
 import { must } from '../../../base/assert.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import { deleteSlotsOf } from '../../catalog/replication/slot-cleanup.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 /**
  * How long to wait for other sessions to leave, polling with exponential backoff. A client that has just disconnected
@@ -85,7 +87,8 @@ function* waitForOtherSessions(
     });
     if (others.length === 0 || clock.monotonicMs() >= untilMs) return others.length;
     if (isForced) yield* terminate(ctx, others);
-    yield* wait(new Promise<void>((resolve) => scheduler.after(pauseMs, resolve)));
+    const paused = new Promise<void>((resolve) => scheduler.after(pauseMs, resolve));
+    yield* wait(sessionWait(cancellationOf(ctx.signal), 'session wait', paused));
     ctx.signal.throwIfAborted();
   }
 }

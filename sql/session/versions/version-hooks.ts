@@ -1,5 +1,5 @@
 /** Gives SQL functions the id and the snapshot of the session's transaction, and the `xmin` of its own rows. */
-import { untilAborted } from '../../../base/cancellation.ts';
+import { cancellationOf, untilAborted } from '../../../base/cancellation.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
 import { wait } from '../../../base/steps.ts';
 import { TICKS_PER_MS, type Timestamp } from '../../../base/timestamp.ts';
@@ -13,6 +13,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { BlockVersions } from './block-versions.ts';
 import { alignedSnapshotAt, nextAlignedSnapshot, snapshotAt } from './id-numbers.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 /** `readsPast` tells whether the statement has an AS OF SYSTEM TIME clause. */
 export function versionHooks(ctx: SessionContext, readsPast: () => boolean): VersionHooks {
@@ -90,7 +91,7 @@ async function alignSnapshot(
   const due = new Promise<void>((resolve) =>
     shared.env.scheduler.after((ts - now) / TICKS_PER_MS, resolve),
   );
-  await untilAborted(due, signal);
+  await sessionWait(cancellationOf(signal), 'snapshot wait', untilAborted(due, signal));
   await shared.kv.advanceClock(ts);
   const conflict = await txn.tryAdvance(ts);
   if (conflict !== undefined) throw conflict;
