@@ -22,6 +22,9 @@ const WAIT_FACTOR = 10;
 /** The limit on a read's whole wait, in a queue that keeps advancing. */
 export const WAIT_MAX_MS = 60_000;
 
+/** A waiter allows the holder of a firm claim this much silence, even if its own `reservation_timeout` is shorter. */
+export const FIRM_IDLE_MS = 1000;
+
 export function readWaitMaxMs(timeoutMs: number): number {
   return Math.min(WAIT_FACTOR * timeoutMs, WAIT_MAX_MS);
 }

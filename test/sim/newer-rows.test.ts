@@ -117,13 +117,16 @@ it.each([
   expect(await race('SELECT now()', text, ORDER_NOW)).toBe('40001');
 });
 
-it.each([
-  'EXECUTE bill(now())',
-  "EXECUTE bill('now')",
-  `DO $$ DECLARE t timestamptz := now(); BEGIN RAISE NOTICE 'billing'; ${bill('t')}; ${ORDER_NOW}; COMMIT; END $$`,
-  `DO $$ BEGIN COMMIT; ${bill('now()')}; ${ORDER_NOW}; END $$`,
-])('an autocommit statement gets a new time after each wait: %s', async (text) => {
+it.each(
+  [
+    'EXECUTE bill(now())',
+    "EXECUTE bill('now')",
+    `DO $$ DECLARE t timestamptz := now(); BEGIN RAISE NOTICE 'billing'; ${bill('t')}; ${ORDER_NOW}; COMMIT; END $$`,
+    `DO $$ BEGIN COMMIT; ${bill('now()')}; ${ORDER_NOW}; END $$`,
+  ].flatMap((text) => ['auto', 'serial'].map((mode) => [mode, text] as const)),
+)('an autocommit statement gets a new time after each wait: %s, %s', async (mode, text) => {
   const { at, sql } = await start();
+  await sql(`ALTER TABLE stock SET (concurrency_mode = '${mode}')`);
   await sql('ALTER TABLE stock ADD CHECK (changed IS NULL OR changed >= name::timestamptz)');
   const results = new Set<string>();
   const clients = [1, 2, 3, 1, 2, 3].map(async (node) => {

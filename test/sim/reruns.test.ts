@@ -5,6 +5,7 @@ import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { Actor } from './mutants/stage.ts';
 import { Stage, increment, read } from './mutants/stage.ts';
 import { LEFT } from './reshaping.ts';
+import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 
 /** A table in a set mode learns no reservations, so every wait of a read is that of a rerun. */
 async function start() {
@@ -72,6 +73,14 @@ async function isBlocked(stage: Stage, sent: Promise<string>) {
   return (await Promise.race([sent, Promise.resolve('blocked')])) === 'blocked';
 }
 
+/** Creates the role `tenant`, which sees the rows of `t` that satisfy the condition. */
+function withPolicy(condition: string) {
+  return `CREATE ROLE tenant; GRANT ALL ON t, totals, totals_id_seq TO tenant;
+    ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON t USING (${condition})`;
+}
+
+const FILL = `INSERT INTO t SELECT generate_series(200, 1500), 0, 'x'`;
+
 const WRITERS = [
   [increment(1)],
   ['BEGIN', increment(2), 'SELECT pg_sleep(0.03)', increment(101), 'COMMIT'],
@@ -86,6 +95,10 @@ describe('a statement beside steady writers', () => {
     `UPDATE t SET pad = n + ${SLOW}`,
     `UPDATE t SET pad = (SELECT max(n) + ${SLOW} FROM t) || now()::text WHERE id = 102`,
     `INSERT INTO t SELECT id, n + ${SLOW}, 'y' FROM t ON CONFLICT (id) DO UPDATE SET pad = excluded.n`,
+    `DO $$ BEGIN PERFORM FROM totals FOR UPDATE SKIP LOCKED;
+       INSERT INTO totals (n) SELECT sum(n) + ${SLOW} FROM t; END $$`,
+    `DO $$ DECLARE v int; BEGIN FOR i IN 1..100 LOOP SELECT n INTO v FROM t WHERE id = i; END LOOP;
+       UPDATE t SET n = n + 1 WHERE id = 102; END $$`,
     `DELETE FROM t WHERE id > 1000 AND n > ${SLOW}`,
     `DO $$ DECLARE r t; BEGIN FOR i IN 1..2 LOOP SELECT * INTO r FROM t WHERE id = i;
        PERFORM pause(0.1); UPDATE t SET n = r.n + 1 WHERE id = i; END LOOP; END $$`,
@@ -95,6 +108,31 @@ describe('a statement beside steady writers', () => {
     const result = await beside(stage, WRITERS, () => actor.run(text));
     expect(result).toMatch(/^[A-Z]/);
     expect(reruns(stage)).toBeOneOf([1, 2]);
+  });
+
+  it.each([
+    ['30s', '1s'],
+    ['1s', '50ms'],
+  ])('keeps its reservations with a timeout of %s, if theirs is %s', async (own, theirs) => {
+    const stage = await start();
+    await stage.sql(1, `ALTER TABLE t SET (concurrency_mode = 'reserving')`);
+    const actor = await stage.connect(3, `SET reservation_timeout = '${own}'`);
+    const block = ['BEGIN', read(1), increment(1), 'COMMIT', 'SELECT pg_sleep(0.3)'];
+    const result = await beside(stage, [[`SET reservation_timeout = '${theirs}'`, ...block]], () =>
+      actor.run('INSERT INTO totals (n) SELECT sum(n) + pause(1.5) FROM t'),
+    );
+    expect([result, reruns(stage)]).toEqual(['INSERT 0 1', 1]);
+  });
+
+  it('finishes an index scan of many rows under row security, and reserves no hidden row', async () => {
+    const stage = await start();
+    await stage.sql(1, FILL, 'CREATE INDEX ON t (pad)', withPolicy('id <> 2'));
+    const actor = await stage.connect(3, 'SET ROLE tenant', 'SET enable_seqscan = off');
+    const hidden = ['SET statement_timeout = 100', increment(2)];
+    const result = await beside(stage, [[increment(1400)], hidden], () =>
+      actor.run(`INSERT INTO totals (n) SELECT sum(n) + ${SLOW} FROM t WHERE pad = 'x'`),
+    );
+    expect([result, reruns(stage)]).toEqual(['INSERT 0 1', 1]);
   });
 
   it('makes them wait for as long as it runs, also across a split and a leadership transfer', async () => {
@@ -115,7 +153,7 @@ describe('a statement beside steady writers', () => {
   it('commits staged writes beside a writer that uses the ranges in the opposite order', () =>
     withBulkSizes({ partBytes: 4000 }, async () => {
       const stage = await start();
-      await stage.sql(1, `INSERT INTO t SELECT generate_series(200, 1500), 0, 'x'`);
+      await stage.sql(1, FILL);
       const actor = await stage.connect(3);
       const backward = ['BEGIN', increment(101), 'SELECT pg_sleep(0.2)', increment(1), 'COMMIT'];
       const copy = 'INSERT INTO totals (n) SELECT n + (SELECT pause(0.3)) FROM t';
@@ -172,6 +210,67 @@ describe('a block that its client repeats', () => {
     },
   );
 
+  it('is protected as a pipeline without BEGIN too', async () => {
+    const stage = await start();
+    const { session } = await stage.connect(3);
+    const sink = new CollectingSink(() => session.format());
+    const pipeline = async () => {
+      for (const text of [read(1), 'SELECT pause(0.1)', increment(102)]) {
+        await session.parse('', text, []);
+        session.bind('', '', []);
+        await session.execute('', 0, false, sink);
+      }
+      await session.sync();
+    };
+    await beside(stage, [[read(102), increment(1)]], async () => {
+      await expect(stage.world.settle(pipeline())).rejects.toMatchObject({ sqlState: '40001' });
+      await stage.world.settle(pipeline());
+    });
+  });
+
+  it('does not reserve the source of a copy because the failed block has read it', async () => {
+    const stage = await start();
+    const [actor, writer] = [await failed(stage, 1), await stage.connect(2)];
+    await actor.run('BEGIN', 'CREATE TABLE copied AS TABLE t');
+    expect(await isBlocked(stage, writer.send(increment(1)))).toBe(false);
+  });
+
+  it('counts a row once, however many failed runs have read it', async () => {
+    const stage = await start();
+    await stage.sql(1, FILL);
+    const query = `SET enable_seqscan = off; ${read(1, ...Array.from({ length: 600 }, (_, i) => 200 + 2 * i))}`;
+    const [actor, writer] = [await failed(stage, 3, query), await stage.connect(2)];
+    await actor.run('BEGIN', query);
+    expect(await isBlocked(stage, writer.send(increment(201)))).toBe(false);
+  });
+
+  it('makes a commit wait only if its new row matches', async () => {
+    const stage = await start();
+    const [matching, other] = [await failed(stage, 1), await failed(stage, 1)];
+    await matching.run('BEGIN', `SELECT * FROM t WHERE pad = 'a'`);
+    await other.run('BEGIN', `SELECT * FROM t WHERE pad = 'b'`);
+    const writing = (await stage.connect(2)).send(`INSERT INTO t VALUES (7, 0, 'a')`);
+    expect(await isBlocked(stage, writing)).toBe(true);
+    await matching.run('COMMIT');
+    expect(await isBlocked(stage, writing)).toBe(false);
+  });
+
+  it('makes a large commit wait, also in an index that starts inside a staged part', () =>
+    withBulkSizes({ partBytes: 4000 }, async () => {
+      const stage = await start();
+      // Only the first 32 indexes of a range get parts of their own.
+      await stage.sql(1, 'CREATE INDEX ON totals (at);'.repeat(32), 'CREATE INDEX ON totals (n)');
+      const actor = await failed(stage, 1);
+      await actor.run('SET enable_seqscan = off', 'BEGIN', 'SELECT * FROM totals WHERE n = 1');
+      void actor.send('SELECT pause(1)', 'COMMIT');
+      let attempts = 0;
+      stage.watchRequests((request) => {
+        if (request.kind === 'stage' && request.part === 0) attempts++;
+      });
+      await stage.sql(1, 'INSERT INTO totals (n) SELECT generate_series(1, 30)');
+      expect(attempts).toBe(2);
+    }));
+
   it('lets lock_timeout and statement_timeout end the wait of a writer', async () => {
     const stage = await start();
     const actor = await failed(stage, 1);
@@ -187,13 +286,7 @@ describe('a block that its client repeats', () => {
 
   it('reserves no row that row security hides from it', async () => {
     const stage = await start();
-    await stage.sql(
-      1,
-      'CREATE ROLE tenant',
-      'GRANT ALL ON t TO tenant',
-      'ALTER TABLE t ENABLE ROW LEVEL SECURITY',
-      'CREATE POLICY own ON t USING (id % 101 = 1)',
-    );
+    await stage.sql(1, withPolicy('id % 101 = 1'));
     const actor = await failed(stage, 2, 'SET LOCAL ROLE tenant; TABLE t');
     await actor.run('BEGIN', 'SET LOCAL ROLE tenant', 'TABLE t');
     const writer = await stage.connect(2);

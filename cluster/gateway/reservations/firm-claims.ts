@@ -83,11 +83,26 @@ export class FirmClaims {
 
 /** Replaces the reads of each index by one span if there are too many, and leaves out those outside tables. */
 export function compacted(reads: readonly FailedRead[]): FailedRead[] {
-  return [...groupBy(reads, indexOf).values()].flatMap((here) => {
+  return [...groupBy(reads, indexOf).values()].flatMap((all) => {
+    const here = distinct(all);
     if (here.length <= EXACT_KEYS_MAX) return here;
     const scans = here.filter((read) => read.rows !== undefined && !isPoint(read));
     return [{ ...hullOf(here), rows: undefined }, ...scans.slice(0, EXACT_CLAIMS_MAX)];
   });
+}
+
+/** Each failed run reads the same rows, and may lock them too. It stops looking once there are too many. */
+function distinct(reads: FailedRead[]): FailedRead[] {
+  const byStart = new Map<Key, FailedRead[]>();
+  let count = 0;
+  for (const read of reads) {
+    const known = byStart.get(read.start) ?? [];
+    if (known.some(({ end, rows }) => end === read.end && rows?.id === read.rows?.id)) continue;
+    if (++count > EXACT_KEYS_MAX) return reads;
+    known.push(read);
+    byStart.set(read.start, known);
+  }
+  return [...byStart.values()].flat();
 }
 
 /** A read of a whole table starts before its first index, and gets the table's prefix. */

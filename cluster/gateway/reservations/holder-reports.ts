@@ -11,6 +11,7 @@ import type { Grants } from '../locks/grants.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
+import { FIRM_IDLE_MS } from '../../protocol/reservations.ts';
 
 /** Leaders are told that a holder makes progress after this part of its timeout. */
 const PROGRESS_SHARE = 0.25;
@@ -72,7 +73,7 @@ export class HolderReports implements IdleListener {
     const { env, router } = this.#ports;
     const now = env.clock.monotonicMs();
     for (const [rangeId, contactMs] of this.#ranges) {
-      if (now - contactMs < this.#timeoutMs * PROGRESS_SHARE) continue;
+      if (now - contactMs < this.#intervalMs) continue;
       this.#ranges.set(rangeId, now);
       const generation = router.byId(rangeId)?.generation ?? 0;
       router.cast({ kind: 'progress', rangeId, generation, txnId: this.#grants.txnId });
@@ -102,8 +103,13 @@ export class HolderReports implements IdleListener {
     return true;
   }
 
+  /** A waiter's timeout may be shorter than the holder's. */
+  get #intervalMs(): number {
+    return Math.min(this.#timeoutMs, FIRM_IDLE_MS) * PROGRESS_SHARE;
+  }
+
   #reportLater(): void {
-    const pauseMs = Math.max(REPORT_MIN_MS, this.#timeoutMs * PROGRESS_SHARE);
+    const pauseMs = Math.max(REPORT_MIN_MS, this.#intervalMs);
     this.#timer ??= this.#ports.env.scheduler.after(pauseMs, () => {
       this.#timer = undefined;
       const phase = this.#idleness?.phase();

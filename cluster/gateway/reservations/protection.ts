@@ -29,6 +29,7 @@ import { ClaimSender } from './claim-sender.ts';
 import { commonKeyOf } from './hot-queue.ts';
 import type { ClaimRule } from './firm-claims.ts';
 import { EXACT_KEYS_MAX, FirmClaims, compacted } from './firm-claims.ts';
+import { reservedRowsOf } from './reserved-rows.ts';
 
 /** Follows a table's prefix in the key at which its third runs queue. It sorts before every index. */
 const THIRD_RUNS_SUFFIX = '\x00\x01';
@@ -158,13 +159,27 @@ export class Protection implements TxnReruns {
   beforeGet(keys: readonly Key[], filter?: ReadFilter): Promise<void> | undefined {
     if (this.#run === undefined || filter?.candidates !== undefined) return undefined;
     const rows = filter?.forReservation();
-    return this.#reserve(keys.map((key) => pointRead(key, rows)));
+    return this.#reserve(this.#visibleRows(filter) ?? keys.map((key) => pointRead(key, rows)));
   }
 
   beforeScan({ start, end }: Span, filter: ReadFilter | undefined): Promise<void> | undefined {
     if (this.#run === undefined || filter?.candidates !== undefined || start >= end)
       return undefined;
-    return this.#reserve([{ start, end, rows: filter?.forReservation() }]);
+    return this.#reserve(
+      this.#visibleRows(filter) ?? [{ start, end, rows: filter?.forReservation() }],
+    );
+  }
+
+  /**
+   * Under row security, neither index entries nor a span around many rows may be reserved. A scan through an index then
+   * reserves its predicate read, to which validation falls back (TXN-20).
+   */
+  #visibleRows(filter: ReadFilter | undefined): FailedRead[] | undefined {
+    if (filter?.predicateRead === undefined) return undefined;
+    const { start, end, filter: whole } = filter.predicateRead;
+    const rule = this.#ruleOf(must(tableIdOf(start)));
+    if (rule?.policyRole === undefined || rule.usesFilters) return undefined;
+    return reservedRowsOf(whole, rule.policyRole) && [{ start, end, rows: whole.forReservation() }];
   }
 
   /** A second run relies on the locks, unless they are many. A third cannot, because a lock can end before its read. */

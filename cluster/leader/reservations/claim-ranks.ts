@@ -12,6 +12,8 @@ export interface RankedClaim extends Claim {
   refusal?: 'timeout' | 'cycle';
   /** The transactions that may ignore this claim while its rank is `preparing`. */
   passedBy?: TxnId[] | undefined;
+  /** The transactions whose commits this firm claim has refused. */
+  refused?: Set<TxnId>;
 }
 
 type Harm = (typeof HARMS)[number];

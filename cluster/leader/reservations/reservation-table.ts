@@ -17,14 +17,20 @@
  * The *firm* claims of a rerun (TXN-43) outlast that time, splits and leadership transfers. In a cycle, their rank decides
  * (claim-ranks.ts).
  */
+import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key, Span } from '../../../base/span.ts';
+import { type Key, type Span, intersectSpans } from '../../../base/span.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import { FILTER_STEPS_MAX } from '../../../base/kv/read-filter.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
-import { type ClaimRank, type HeldClaim, WAIT_MAX_MS } from '../../protocol/reservations.ts';
+import {
+  type ClaimRank,
+  FIRM_IDLE_MS,
+  type HeldClaim,
+  WAIT_MAX_MS,
+} from '../../protocol/reservations.ts';
 import type { LockTable } from '../locks/lock-table.ts';
 import type { RankedClaim as Claim } from './claim-ranks.ts';
 import { harmOf, rankOfHarm } from './claim-ranks.ts';
@@ -130,13 +136,16 @@ export class ReservationTable {
     return false;
   }
 
-  /** Returns the first key at which a write meets a firm claim. */
+  /** Returns a key at which a commit meets a firm claim. That claim covers the key, so the commit can wait there. */
   firmObstacle(claim: Claim): Key | undefined {
     const held = this.#blocking(this.#waiterOf(claim, 0)).find(({ isFirm }) => isFirm);
     if (held === undefined) return undefined;
-    const keys = [...(claim.keys?.keys() ?? [])].filter((key) => hasKey(held, key));
+    if ((held.refused ??= new Set()).size < CLAIMS_MAX) held.refused.add(claim.txnId);
+    const keys = [...((claim.keys ?? held.keys)?.keys() ?? [])].filter(
+      (key) => hasKey(held, key) && hasKey(claim, key),
+    );
     const isMet = (key: Key): boolean => passesFilter(held, key, this.#budget, claim.keys);
-    return keys.find(isMet) ?? keys[0] ?? claim.span.start;
+    return keys.find(isMet) ?? keys[0] ?? must(intersectSpans(claim.span, held.span)).start;
   }
 
   firmClaims(): HeldClaim[] {
@@ -322,10 +331,10 @@ export class ReservationTable {
     if (passed.includes(held.txnId) || held.passedBy?.includes(claim.txnId) === true) return false;
     if (claim.mode !== 'write' || claim.held === undefined)
       return claimsConflict(claim, held, this.#budget);
-    // A refused commit has met a firm claim with values that its request does not repeat.
-    return (
-      held.isFirm === true && claimsConflict(claim, { ...held, filter: undefined }, this.#budget)
-    );
+    if (held.isFirm !== true) return false;
+    // A refused commit has passed the filter with values that its request does not repeat.
+    const isMet = held.refused?.has(claim.txnId) === true || held.refused?.size === CLAIMS_MAX;
+    return claimsConflict(claim, isMet ? { ...held, filter: undefined } : held, this.#budget);
   }
 
   #drop(isDropped: (held: Claim) => boolean): void {
@@ -368,7 +377,8 @@ export class ReservationTable {
       }
       if (!this.#blocks(held, waiter)) continue;
       const idleMs = now - (this.#activeMs.get(held.txnId) ?? now);
-      if (idleMs < Math.min(claim.idleMaxMs, held.idleMaxMs)) {
+      const allowedMs = Math.max(claim.idleMaxMs, held.isFirm === true ? FIRM_IDLE_MS : 0);
+      if (idleMs < Math.min(allowedMs, held.idleMaxMs)) {
         holders.push(held.txnId);
         waiter.isBehindFirm ||= held.isFirm === true;
       } else {

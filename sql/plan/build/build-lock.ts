@@ -42,6 +42,8 @@ export interface NoWaitLocking {
    * locked rows to their children.
    */
   readonly otherTableIds: readonly number[];
+  /** The storage ids of the tables that the locking parts read. */
+  readonly tableIds: readonly number[];
 }
 
 /** Returns undefined if the statement has neither NOWAIT nor SKIP LOCKED. */
@@ -56,6 +58,7 @@ export function noWaitLockingOf(rel: Rel): NoWaitLocking | undefined {
   const belowLocks = new Set(scannedTables(locks.flatMap((lock) => relsIn(lock))));
   return {
     sharesRows: locks.some(isSkipping) && parts.some(({ kind }) => kind === 'limit'),
+    tableIds: [...belowLocks],
     otherTableIds: scannedTables(parts).filter((id) => !belowLocks.has(id)),
   };
 }

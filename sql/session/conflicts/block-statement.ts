@@ -58,8 +58,8 @@ export class BlockStatement {
   hasTimeLiteral = false;
   /** True if it may depend on rows that it does not lock. */
   readsOtherRows = false;
-  /** If it uses NOWAIT or SKIP LOCKED, the only tables in which its reads may wait. */
-  waitingTableIds: readonly number[] | undefined;
+  /** The tables that it or its routines have read for NOWAIT or SKIP LOCKED. */
+  noWaitTableIds: Set<number> | undefined;
   #mergedScans: Map<number, Key | undefined> | undefined;
 
   /** The statement lies between `start` and `end` in `source`, the text of the client's message. */

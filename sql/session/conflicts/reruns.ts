@@ -2,7 +2,7 @@
  * Counts the failed runs of a session's work, and has the next one protected (TXN-43). That next run is a restart or a
  * retry of a statement, a replay of a block, or the block that the client begins after a serialization failure.
  */
-import type { FailedRuns, Rerun, RerunSession } from '../../../base/kv/reruns.ts';
+import type { FailedRuns, RerunSession } from '../../../base/kv/reruns.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -20,6 +20,8 @@ type RerunContext = Parameters<typeof reservationRightOf>[0] & {
 interface Failures {
   readonly count: number;
   readonly failed: FailedRuns;
+  /** True if the last one had no BEGIN, like a pipeline that ends with a Sync. */
+  readonly isImplicit: boolean;
 }
 
 export class Reruns implements RerunSession {
@@ -33,8 +35,12 @@ export class Reruns implements RerunSession {
   #retried: FailedRuns | undefined;
   /** The blocks that have failed in a row, and whether the open one repeats them. */
   #blocks: (Failures & { isRepeated?: true }) | undefined;
-  /** The tables of the last transaction that has failed. */
-  #usedIds: ReadonlySet<number | undefined> = new Set();
+  /** Whether the last transaction that has failed had no BEGIN. */
+  #wasImplicit = false;
+  /** Whether the client's current message is one statement that would end an implicit transaction. */
+  #isAlone = false;
+  /** The tables of the failed reads that the open transaction has reserved. */
+  #reservedIds: ReadonlySet<number | undefined> | undefined;
 
   constructor(ctx: RerunContext) {
     this.#ctx = ctx;
@@ -51,8 +57,8 @@ export class Reruns implements RerunSession {
   rightOf(tableId: number): ReturnType<RerunSession['rightOf']> {
     const { statement } = this.#ctx;
     // The sources of a copy are among the failed reads only if its commit had to validate them (TXN-48).
-    if (statement?.isCopy === true && !this.#usedIds.has(tableId)) return undefined;
-    const mayWait = statement?.waitingTableIds?.includes(tableId) !== false;
+    if (statement?.isCopy === true && this.#reservedIds?.has(tableId) !== true) return undefined;
+    const mayWait = statement?.noWaitTableIds?.has(tableId) !== true;
     return mayWait && this.reservationTimeoutMs > 0
       ? reservationRightOf(this.#ctx, tableId)
       : undefined;
@@ -67,31 +73,41 @@ export class Reruns implements RerunSession {
   get isDue(): boolean {
     if (this.#retried !== undefined) return true;
     if (this.#blocks === undefined || this.#blocks.isRepeated === true) return false;
-    const { block } = this.#ctx;
-    return block?.isExplicit === true && !block.isReadOnly;
+    return this.#mayRepeat;
   }
 
-  beginMessage(): void {
+  /** A statement that is a whole transaction has its own retries. */
+  get #mayRepeat(): boolean {
+    const { block } = this.#ctx;
+    if (block === undefined || block.isReadOnly) return false;
+    return block.isExplicit || (this.#blocks?.isImplicit === true && !this.#isAlone);
+  }
+
+  beginMessage(isAlone: boolean): void {
+    this.#isAlone = isAlone;
     this.#runs = this.#restarts = 0;
     this.#retried = this.#refused = undefined;
   }
 
   /** Protects a new transaction, whose first statement uses these tables. */
   protect(tableIds: readonly number[]): Promise<void> | undefined {
-    const { block } = this.#ctx;
-    const reruns = block?.txn.reruns;
     const retried = this.#retried;
-    const blocks = block?.isExplicit === true ? this.#blocks : undefined;
+    const blocks = this.#mayRepeat ? this.#blocks : undefined;
     this.#retried = undefined;
     if (blocks !== undefined) blocks.isRepeated = true;
     if (retried !== undefined)
-      return reruns?.protect(retried, rerunAfter(Math.max(this.#runs, blocks?.count ?? 0)), this);
+      return this.#reserve(retried, Math.max(this.#runs, blocks?.count ?? 0));
     if (blocks === undefined) return undefined;
     const { count, failed } = blocks;
     // The client may have gone on to other work, which should not wait for the failed block's rows.
-    const isSame =
-      count > 1 && (tableIds.length === 0 || tableIds.some((id) => this.#usedIds.has(id)));
-    return reruns?.protect(isSame ? failed : { ...failed, reads: [] }, rerunAfter(count), this);
+    const usedIds = new Set([...failed.writtenIds, ...tablesRead(failed)]);
+    const isSame = tableIds.length === 0 || tableIds.some((id) => usedIds.has(id));
+    return this.#reserve(isSame ? failed : { ...failed, reads: [] }, count);
+  }
+
+  #reserve(failed: FailedRuns, failures: number): Promise<void> | undefined {
+    this.#reservedIds = tablesRead(failed);
+    return this.#ctx.block?.txn.reruns?.protect(failed, failures > 1 ? 'third' : 'second', this);
   }
 
   /** Call this before the failed transaction is rolled back. */
@@ -106,9 +122,10 @@ export class Reruns implements RerunSession {
   }
 
   #takeFailed(): FailedRuns | undefined {
-    const failed = this.#ctx.block?.txn.reruns?.failed() ?? this.#refused;
+    const { block } = this.#ctx;
+    const failed = block?.txn.reruns?.failed() ?? this.#refused;
     this.#refused = undefined;
-    if (failed !== undefined) this.#usedIds = tablesOf(failed);
+    if (block !== undefined) this.#wasImplicit = !block.isExplicit;
     return failed;
   }
 
@@ -135,27 +152,26 @@ export class Reruns implements RerunSession {
     const reruns = block?.isReadOnly === false ? block.txn.reruns : undefined;
     if (reruns === undefined || (failures === 1 && areLocksEnough && !reruns.isLarge))
       return undefined;
-    const failed = reruns.failed();
-    this.#usedIds = new Set([...this.#usedIds, ...tablesOf(failed)]);
-    return reruns.protect(failed, rerunAfter(failures), this);
+    return this.#reserve(reruns.failed(), failures);
   }
 
   /** Records that the client gets `40001` or `40P01`. Call this before the transaction is rolled back. */
   noteFailure(): void {
     const failed = this.#takeFailed();
-    if (failed !== undefined) this.#blocks = { count: (this.#blocks?.count ?? 0) + 1, failed };
+    if (failed === undefined) return;
+    const count = (this.#blocks?.count ?? 0) + 1;
+    // Many clients do not repeat a block, so a second try reserves nothing ahead.
+    const reads = count > 1 ? failed.reads : [];
+    this.#blocks = { count, failed: { ...failed, reads }, isImplicit: this.#wasImplicit };
   }
 
   /** Records the end of a transaction for which the node makes no retry. */
   noteEnd(): void {
+    this.#reservedIds = undefined;
     if (this.#blocks?.isRepeated === true && this.#refused === undefined) this.#blocks = undefined;
   }
 }
 
-function tablesOf({ reads, writtenIds }: FailedRuns): Set<number | undefined> {
-  return new Set([...writtenIds, ...reads.map(({ start }) => tableIdOf(start))]);
-}
-
-function rerunAfter(failures: number): Rerun {
-  return failures > 1 ? 'third' : 'second';
+function tablesRead({ reads }: FailedRuns): Set<number | undefined> {
+  return new Set(reads.map(({ start }) => tableIdOf(start)));
 }

@@ -95,7 +95,11 @@ function* attempt(
   // A query whose command is a function's name changes data only through that function.
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
-  if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
+  const needsTurn = applyModes(ctx, plan);
+  // Only the operators protect a rerun (TXN-43), and check a time that is older than the turn (TXN-41).
+  const hasOlderTime = needsTurn && !ctx.turn.isWanted && ctx.block?.drawOrder.hasTime === true;
+  if (hasOlderTime || ctx.reruns.isDue) return yield* byOperators(ctx, plan, statement, how);
+  if (needsTurn) yield* takePlanTurn(ctx, plan);
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   const isOff = ctx.settings.config.rowPrograms === 'off';
   try {

@@ -20,7 +20,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 import { must } from '../../../base/assert.ts';
-import { TS_MAX } from '../../../base/timestamp.ts';
+import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import type { Horizon } from '../conflicts/block-statement.ts';
 import { checkFailure, checkStatement, postponeNow } from '../conflicts/newer-rows.ts';
 import type { EffectCounts } from '../state/effects.ts';
@@ -67,7 +67,9 @@ export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = fals
   running?.addScans(plan.drawUses.scans);
   if (ctx.statement !== undefined) {
     ctx.statement.readsOtherRows ||= plan.drawUses.readsOtherRows || ctx.routines.isRunning;
-    ctx.statement.waitingTableIds ??= plan.noWaitLocking?.otherTableIds;
+    if (plan.noWaitLocking !== undefined)
+      for (const id of plan.noWaitLocking.tableIds)
+        (ctx.statement.noWaitTableIds ??= new Set()).add(id);
   }
   ctx.block?.drawOrder.uses.add(plan.columnUses, statement);
   if (statement !== undefined) statement.isPure ??= plan.drawUses.isPure;
@@ -89,16 +91,18 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const { block } = ctx;
   const { followsLocks, readsOtherRows } = plan.drawUses;
   if (followsLocks && block?.txn.hasDeferred === true) yield* endDeferral(ctx);
-  if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
-  if (ctx.reruns.isDue) yield* protectRerun(ctx, plan.tables);
+  const needsTurn = applyModes(ctx, plan);
+  const waitedFrom =
+    needsTurn || ctx.reruns.isDue ? yield* waitToBegin(ctx, plan, needsTurn) : undefined;
   if (block !== undefined && !plan.isReadOnly && !plan.changesOnlyTemporary) {
     block.hasOpenedChange = true;
     if (block.isFresh && !ctx.effects.allowsRetry) yield* protectAfterEffect(ctx, plan);
   }
   const before: BeforeRun | undefined = block && {
-    ts: readsOtherRows ? ctx.shared.kv.now() : TS_MAX,
+    ts: readsOtherRows ? (waitedFrom ?? ctx.shared.kv.now()) : TS_MAX,
     lockCount: block.txn.lockCount,
     waitCount: block.txn.waitCount,
+    hasWaited: waitedFrom !== undefined,
     timeUses: block.drawOrder.timeUses,
     effects: ctx.effects.mark(),
   };
@@ -152,9 +156,30 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   }
 }
 
+/**
+ * Waits for the plan's turn, and for the reservations of a rerun. Neither can postpone a `now()` that has been used, as in
+ * the arguments of EXECUTE. This then returns the node's clock before the wait, for the check of the reads (TXN-41).
+ */
+function* waitToBegin(
+  ctx: SessionContext,
+  plan: Plan,
+  needsTurn: boolean,
+): Steps<Timestamp | undefined> {
+  const { block, effects, shared } = ctx;
+  const [ts, waitCount] = [shared.kv.now(), block?.txn.waitCount];
+  if (needsTurn) yield* takePlanTurn(ctx, plan);
+  if (ctx.reruns.isDue) yield* protectRerun(ctx, plan.tables);
+  if (block?.drawOrder.hasTime !== true) return undefined;
+  // A turn must not fail its transaction, so it counts only while a retry, which keeps the turn, is possible.
+  const isAfterTurn = needsTurn && block.isFresh && effects.allowsRetry;
+  return isAfterTurn || block.txn.waitCount !== waitCount ? ts : undefined;
+}
+
 /** The transaction's state before a plan runs. `ts` is the node's clock, if the plan reads rows that it does not change. */
 interface BeforeRun extends Horizon {
   readonly waitCount: number;
+  /** True if `ts` precedes a wait in `waitToBegin`. */
+  readonly hasWaited: boolean;
   readonly timeUses: number;
   readonly effects: EffectCounts;
 }
@@ -174,7 +199,7 @@ function timeHorizon(
   before: BeforeRun,
 ): Horizon | undefined {
   const { txn, drawOrder } = must(ctx.block);
-  const hasWaited = txn.waitCount > before.waitCount;
+  const hasWaited = before.hasWaited || txn.waitCount > before.waitCount;
   const mayHaveEarlierTime =
     drawOrder.hasTime && (plan.drawUses.handlesTimes || ctx.statement?.hasTimeLiteral === true);
   if (drawOrder.timeUses === before.timeUses && !mayHaveEarlierTime) return undefined;

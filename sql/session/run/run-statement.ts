@@ -145,7 +145,7 @@ export class StatementLifecycle {
     maxRows: number,
   ): Steps<void> {
     const job = jobs[0];
-    this.#ctx.reruns.beginMessage();
+    this.#ctx.reruns.beginMessage(endsTransaction && jobs.length === 1);
     if (job === undefined || jobs.length > 1 || this.#ctx.block?.isFresh !== false)
       return this.#runWithRetries(jobs, sink, endsTransaction, maxRows);
     // A transaction that has read data in an earlier message cannot be retried.
@@ -172,7 +172,7 @@ export class StatementLifecycle {
         isNewTransaction = false;
         ctx.copyInputs.release();
         sink.beginResults();
-        ctx.reruns.beginMessage();
+        ctx.reruns.beginMessage(isAlone);
         unit = unitAt(ctx, i);
       }
       this.replayer.unit = unit;
