@@ -79,3 +79,26 @@ it('shows a wait for the lock of a lease', async () => {
   await stage.untilBlocked();
   expect(await stage.sql(1, WAITING)).toBe(`${waiterPid} Extension coord lock {}`);
 });
+
+it('does not fill the trace with reports while it waits for an idle session', async () => {
+  const { stage, holder, waiter, holderPid } = await start('reserving');
+  // A deadlock makes the detector's rounds frequent.
+  await waiter.run('BEGIN', 'SELECT pg_advisory_xact_lock(1)');
+  await holder.run('BEGIN', 'SELECT pg_advisory_xact_lock(2)');
+  await stage.finish(
+    Promise.all([
+      holder.send('SELECT pg_advisory_xact_lock(1)'),
+      waiter.send('SELECT pg_advisory_xact_lock(2)'),
+    ]),
+  );
+  await waiter.run('ROLLBACK');
+  await holder.run('ROLLBACK', 'BEGIN', increment(1));
+  await waiter.run('BEGIN', read(101));
+  const waiting = waiter.send(increment(1), 'COMMIT');
+  await stage.world.run(3000);
+  await holder.run('COMMIT');
+  await stage.finish(waiting);
+  expect(Number(await waiter.run('SELECT count(*) FROM quorate_trace'))).toBeLessThan(300);
+  const detail = await waiter.run("SELECT detail FROM quorate_trace WHERE event = 'lock wait'");
+  expect(detail).toBe(`blocked by session ${holderPid}`);
+});

@@ -33,6 +33,7 @@ export class HolderReports implements IdleListener {
   /** The ranges of firm reservations, as they were at the request. Those outlast splits and merges (TXN-43). */
   #firm: Set<RangeDescriptor> | undefined;
   #timeoutMs = 0;
+  #idleReportMs = -Infinity;
   #timer: Timer | undefined;
 
   constructor(ports: ReportPorts, grants: Grants) {
@@ -93,8 +94,12 @@ export class HolderReports implements IdleListener {
   checkIdle(): boolean {
     const idleMs = this.#timeoutMs;
     if ((this.#idleness?.ms ?? 0) < idleMs) return false;
-    const { router, version } = this.#ports;
-    if (version.current < SINCE.idleHolders) return true;
+    const { env, router, version } = this.#ports;
+    const now = env.clock.monotonicMs();
+    // After a cycle, the deadlock detector asks every few milliseconds.
+    if (version.current < SINCE.idleHolders || now - this.#idleReportMs < REPORT_MIN_MS)
+      return true;
+    this.#idleReportMs = now;
     for (const rangeId of this.#ranges.keys()) {
       this.#ranges.set(rangeId, -Infinity);
       const generation = router.byId(rangeId)?.generation ?? 0;
