@@ -258,7 +258,7 @@ export interface BeginOptions {
    */
   readonly signal: AbortSignal;
   /** The lock group of the transaction's session, used for deadlock detection. */
-  readonly group?: LockGroup;
+  readonly group?: LockGroup | undefined;
   /**
    * Timestamp for a historical read. It must not be later than `KvClient.now`. The snapshot is protected from garbage
    * collection from the start of the transaction, and one that is already too old fails with `too_old`.

@@ -66,6 +66,8 @@ export function* fillSorted(ports: EntryPorts, index: IndexCodec): Steps<SortedF
 export function isRetryableAbort(error: unknown): error is KvError {
   return (
     error instanceof KvError &&
+    // The session keeps its other locks, so a retry would close the same cycle.
+    error.code !== 'deadlock' &&
     (error.retry !== 'never' || error.ambiguous || error.code === 'too_old')
   );
 }
@@ -151,8 +153,9 @@ class Batches {
   }
 
   async #commit(entries: readonly PackedPart[]): Promise<void> {
-    const { kv, signal } = this.#ports;
-    const txn = kv.begin({ txnMaxBytes: Infinity, signal, asOf: must(this.#reads.snapshotTs) });
+    const { kv, signal, group } = this.#ports;
+    const asOf = must(this.#reads.snapshotTs);
+    const txn = kv.begin({ txnMaxBytes: Infinity, signal, group, asOf });
     try {
       const isAll = await txn.putUnchanged(entries, codecOf(this.#index.table).fence);
       if (!isAll) this.hasLeftOut = true;

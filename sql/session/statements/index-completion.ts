@@ -37,7 +37,8 @@ function* isComplete(
 export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<void> {
   const { kv } = ctx.shared;
   const { signal } = ctx;
-  const hold = new BuildLock(kv, signal, buildKey(build.tableId, build.indexId));
+  const { group } = ctx.advisory;
+  const hold = new BuildLock(kv, signal, buildKey(build.tableId, build.indexId), group);
   let isCommitted = false;
   try {
     // The lock precedes the commit, so that another CREATE INDEX never finds the new build unlocked.
@@ -55,8 +56,11 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<vo
     const onProgress = (_: IndexCodec, rowCount: number): void => {
       ctx.reportProgress({ tableId: build.tableId, indexOid: build.oid, rowCount });
     };
-    const isFilled = yield* fillIndex({ ...execPorts(ctx), kv, format, pause, onProgress }, build);
-    if (isFilled && (yield* wait(publishIndex(kv, build)))) return;
+    const ports = { ...execPorts(ctx), kv, format, pause, onProgress, group };
+    const isFilled = yield* fillIndex(ports, build);
+    const isIdleTimeout = ctx.settings.config.lockTimeoutMs === 0;
+    if (isFilled && (yield* wait(publishIndex(kv, build, { group, signal, isIdleTimeout }))))
+      return;
     // A concurrent TRUNCATE, REINDEX or table rewrite may have completed the index.
     if (yield* isComplete(ctx, build)) return;
     throw new SqlError(
@@ -66,7 +70,7 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<vo
     );
   } catch (error) {
     // After a failed commit, the index id may belong to another transaction's index.
-    if (isCommitted) yield* wait(abandonIndex(kv, build).catch(() => false));
+    if (isCommitted) yield* wait(abandonIndex(kv, build, { group }).catch(() => false));
     throw error;
   } finally {
     ctx.reportProgress(undefined);

@@ -10,8 +10,9 @@
  * publishes and drops only its own index id, and a committed id is never reused. If another CREATE INDEX has replaced
  * its index meanwhile, it fails with 55000.
  */
+import type { LockGroup } from '../../../../base/kv/kv-advisory-lock.ts';
 import type { KvClient } from '../../../../base/kv/kv-client.ts';
-import type { KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-txn.ts';
+import type { BeginOptions, KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-txn.ts';
 import { KvError, isAbort } from '../../../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../../../base/kv/run-transaction.ts';
 import { type Steps, run, wait } from '../../../../base/steps.ts';
@@ -35,6 +36,14 @@ const TXN_BYTES = 64 << 20;
 const TRIES_MAX = 50;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
 
+/** The session for which an internal transaction runs. That transaction's waits count as the session's (TXN-45). */
+interface Builder {
+  readonly group?: LockGroup | undefined;
+  readonly signal?: AbortSignal;
+  /** See `LockOptions`. Such a wait has no limit, so it needs `signal`. */
+  readonly isIdleTimeout?: boolean;
+}
+
 /** Writes the build record for an index that the transaction has just created. */
 export function* noteBuild(editor: SchemaEditor, build: IndexBuild): Steps<void> {
   const key = buildKey(build.tableId, build.indexId);
@@ -57,13 +66,15 @@ export class BuildLock {
   readonly #kv: KvClient;
   readonly #signal: AbortSignal;
   readonly #key: Key;
+  readonly #group: LockGroup | undefined;
   #txn: KvTxn | undefined;
   #renewing: Promise<void> | undefined;
 
-  constructor(kv: KvClient, signal: AbortSignal, key: Key) {
+  constructor(kv: KvClient, signal: AbortSignal, key: Key, group?: LockGroup) {
     this.#kv = kv;
     this.#signal = signal;
     this.#key = key;
+    this.#group = group;
   }
 
   /**
@@ -81,7 +92,11 @@ export class BuildLock {
    */
   async #lock(): Promise<void> {
     for (let tries = 1; ; tries++) {
-      this.#txn ??= this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#signal });
+      this.#txn ??= this.#kv.begin({
+        txnMaxBytes: TXN_BYTES,
+        signal: this.#signal,
+        group: this.#group,
+      });
       try {
         const txn = this.#txn;
         await tryLockBuild(txn, this.#key);
@@ -105,8 +120,8 @@ export class BuildLock {
  * Marks the index as complete, which makes it visible to queries. Returns false if the index or its table has been
  * dropped.
  */
-export function publishIndex(kv: KvClient, build: IndexBuild): Promise<boolean> {
-  return changeIndex(kv, build, function* (editor, table, index): Steps<void> {
+export function publishIndex(kv: KvClient, build: IndexBuild, by: Builder): Promise<boolean> {
+  return changeIndex(kv, build, by, function* (editor, table, index): Steps<void> {
     const builder = TableBuilder.change(table);
     builder.indexes = builder.indexes.map((other) =>
       other.id === index.id ? { ...other, isBuilding: undefined } : other,
@@ -116,8 +131,8 @@ export function publishIndex(kv: KvClient, build: IndexBuild): Promise<boolean> 
 }
 
 /** Drops an index that will not be completed, if it still exists. */
-export function abandonIndex(kv: KvClient, build: IndexBuild): Promise<boolean> {
-  return changeIndex(kv, build, (editor, table, index) => dropIndex(editor, table, index));
+export function abandonIndex(kv: KvClient, build: IndexBuild, by: Builder = {}): Promise<boolean> {
+  return changeIndex(kv, build, by, (editor, table, index) => dropIndex(editor, table, index));
 }
 
 export function* dropIndex(
@@ -142,7 +157,7 @@ export function* dropWhenAbandoned(
   index: IndexDescriptor,
 ): Steps<void> {
   const { txn, lock, buildLater } = editor.ports;
-  // A larger transaction keeps its timeout. The builder may be waiting for its locks, which deadlock detection misses.
+  // A larger transaction keeps its timeout. Its locks may block other sessions meanwhile.
   const isUnlimited =
     buildLater !== undefined && editor.ports.currentSetting('lock_timeout') === '0';
   const key = buildKey(table.id, index.id);
@@ -153,7 +168,7 @@ export function* dropWhenAbandoned(
 
 /** Returns the unfinished indexes, both those being filled and those that were abandoned. */
 export function buildsIn(kv: KvClient, signal: AbortSignal): Promise<readonly IndexBuild[]> {
-  return inTxn(kv, signal, function* (txn): Steps<readonly IndexBuild[]> {
+  return inTxn(kv, { signal }, function* (txn): Steps<readonly IndexBuild[]> {
     const found: IndexBuild[] = [];
     const cursor = txn.scan(BUILD_SPAN, undefined);
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
@@ -188,9 +203,11 @@ export async function ifUnlocked(
 async function changeIndex(
   kv: KvClient,
   { tableId, indexId }: IndexBuild,
+  by: Builder,
   change: (editor: SchemaEditor, table: TableDescriptor, index: IndexDescriptor) => Steps<void>,
 ): Promise<boolean> {
-  const target = { tableId, lockTimeoutMs: LOCK.timeoutMs, record: buildKey(tableId, indexId) };
+  const record = buildKey(tableId, indexId);
+  const target = { ...by, tableId, lockTimeoutMs: LOCK.timeoutMs, record };
   const isChanged = await changeTable(kv, target, function* (editor, table): Steps<boolean> {
     const index = table.indexes.find(({ id }) => id === indexId);
     if (index?.isBuilding !== true) return false;
@@ -200,7 +217,7 @@ async function changeIndex(
   return isChanged === true;
 }
 
-interface ChangeTarget {
+interface ChangeTarget extends Builder {
   readonly tableId: number;
   readonly lockTimeoutMs: number;
   /** A key to delete, even if the table has been dropped. */
@@ -209,18 +226,19 @@ interface ChangeTarget {
 
 /**
  * Applies `change` in one transaction, which is retried after a conflict. Returns undefined if the table has been
- * dropped. It runs without a session, so canceling a statement that waits for it does not interrupt it.
+ * dropped.
  */
 export async function changeTable<T>(
   kv: KvClient,
-  { tableId, lockTimeoutMs, record }: ChangeTarget,
+  target: ChangeTarget,
   change: (editor: SchemaEditor, table: TableDescriptor) => Steps<T>,
 ): Promise<T | undefined> {
-  const { signal } = new AbortController();
-  const lock = { ...LOCK, timeoutMs: lockTimeoutMs };
+  const { tableId, record, group, isIdleTimeout = false } = target;
+  const signal = target.signal ?? new AbortController().signal;
+  const lock = { ...LOCK, timeoutMs: target.lockTimeoutMs, isIdleTimeout };
   for (let tries = 1; ; tries++) {
     try {
-      return await inTxn(kv, signal, function* (txn): Steps<T | undefined> {
+      return await inTxn(kv, { signal, group }, function* (txn): Steps<T | undefined> {
         if (record !== undefined) yield* wait(txn.delete(record, undefined));
         const found = yield* readAnywhere(txn, tableId);
         if (found?.descriptor.kind !== 'table') return undefined;
@@ -228,16 +246,18 @@ export async function changeTable<T>(
       });
     } catch (error) {
       if (!isAbort(error) || tries >= TRIES_MAX) throw error;
+      // The session keeps its other locks, so a retry would close the same cycle.
+      if (error.code === 'deadlock' && group !== undefined) throw error;
     }
   }
 }
 
 function inTxn<T>(
   kv: KvClient,
-  signal: AbortSignal,
+  owner: Pick<BeginOptions, 'signal' | 'group'>,
   work: (txn: SessionTxn) => Steps<T>,
 ): Promise<T> {
-  const options = { txnMaxBytes: TXN_BYTES, signal, retry: 'never' } as const;
+  const options = { ...owner, txnMaxBytes: TXN_BYTES, retry: 'never' } as const;
   return runTransaction(kv, options, async (txn) => run(work(txn)));
 }
 
