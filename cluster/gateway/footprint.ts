@@ -61,7 +61,7 @@ export class Footprint {
   readonly presumed: PresumedChecks | undefined;
   /** The deferred programs come first. Locks add no participant, so they must come last. */
   readonly assumptions: Assumptions[];
-  /** Created by the first lock on a partitioned table. */
+  /** Created by the first write or lock in a table. */
   parents: TxnParentLocks | undefined;
   /** The first row that was put. Its range's free disk space is checked at commit. */
   firstPut: { readonly key: Key; readonly seq: number } | undefined;

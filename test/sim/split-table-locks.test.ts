@@ -1,6 +1,8 @@
 /** Checks that a table lock behaves as in PostgreSQL, however many ranges its table has (TXN-49). */
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { ParentLocks } from '../../cluster/gateway/locks/parent-locks.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
+import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 
@@ -19,7 +21,9 @@ async function connect(count: number, isSplit: boolean): Promise<Client[]> {
   const schema = `s${++schemas}`;
   const clients: Client[] = [];
   for (let i = 0; i < count; i++) {
-    const client = await setting.world.settle(setting.connect((i % 3) + 1));
+    const client = await setting.world.settle(
+      setting.connect((i % 3) + 1, 'quorate', 'u', schemas * 100 + i),
+    );
     await setting.all(client, [`SET search_path = ${schema}`]);
     clients.push(client);
   }
@@ -177,6 +181,96 @@ it('a schema change waits for a working writer, and gives up on an idle one', as
     [2, add('t', 25), 3000],
   ]);
   expect(output).toEqual(['', '0', '1:55P03 2']);
+});
+
+it.each([
+  ['t', 'ALTER TABLE p ATTACH PARTITION t DEFAULT', ''],
+  ['t', 'ALTER TABLE p DETACH PARTITION t', 'ALTER TABLE p ATTACH PARTITION t DEFAULT'],
+  ['p', 'ALTER TABLE p DETACH PARTITION t', 'ALTER TABLE p ATTACH PARTITION t DEFAULT'],
+])('a split partition has one queue for the writers of %s: %s', async (table, change, before) => {
+  const output = await play(true, [
+    [1, `CREATE TABLE p (id int PRIMARY KEY, n int) PARTITION BY RANGE (id); ${before}`],
+    [0, `BEGIN; ${add(table, 15)}`],
+    [1, change],
+    [2, add(table, 26)],
+    [0, `${add(table, 1)}; ${add(table, 25)}`],
+    [0, 'COMMIT'],
+  ]);
+  expect(output).toEqual(['1', '0', '', '', '0', '0 1 2']);
+});
+
+it('inserts that take no lock return to their fast path after a table lock', async () => {
+  const [writer, locker] = (await connect(2, false)) as [Client, Client];
+  await setting.all(writer, ['CREATE TABLE bare (n int)']);
+  const insert = 'INSERT INTO bare VALUES (1)';
+  await setting.all(writer, ['BEGIN; LOCK bare']);
+  expect(await setting.all(locker, ['BEGIN; SET LOCAL lock_timeout = 50; LOCK bare'])).toEqual([
+    '55P03',
+  ]);
+  await setting.all(writer, ['COMMIT']);
+  await setting.world.run(50);
+  const isClosed = vi.spyOn(ParentLocks.prototype, 'isClosed');
+  for (let i = 0; i < 12; i++) await setting.all(writer, [insert]);
+  const last = isClosed.mock.results.at(-1);
+  isClosed.mockRestore();
+  expect(last?.value).toBe(false);
+});
+
+it('a table lock is granted although every announcement misses its writers', async () => {
+  const [locker, ...writers] = (await connect(3, true)) as [Client, ...Client[]];
+  let isOver = false;
+  const working = writers.map(async (writer, i) => {
+    await writer.run(`SELECT pg_sleep(${i})`);
+    while (!isOver) await writer.run(`BEGIN; ${add('t', 15 + 10 * i)}; SELECT pg_sleep(2); COMMIT`);
+  });
+  await setting.world.run(1100);
+  const lock = ['BEGIN; SET LOCAL lock_timeout = 15000; LOCK t', 'ROLLBACK'];
+  const [answer] = await withBroken('TXN-49', () => setting.all(locker, lock));
+  isOver = true;
+  await setting.world.settle(Promise.all(working));
+  expect(answer).toBe('BEGIN; SET; LOCK TABLE');
+});
+
+describe('an online index build', () => {
+  const CREATE = 'CREATE INDEX IF NOT EXISTS i ON t (n)';
+  const BLOCKERS = [add('t', 15), 'LOCK t IN SHARE MODE'];
+
+  /** Queues `text` behind the build's first transaction, so that a later one waits for it. */
+  function blockBuild(
+    text: string,
+  ): Promise<{ building: Promise<string>; blocker: Client; other: Client }> {
+    return withBulkSizes({ indexRowsMin: 10 }, async () => {
+      const [other, builder, blocker] = (await connect(3, true)) as [Client, Client, Client];
+      await setting.all(other, [`BEGIN; ${add('t', 1)}`]);
+      const building = builder.run(CREATE);
+      await setting.world.run(1000);
+      void blocker.run(`BEGIN; ${text}`);
+      await setting.world.run(1000);
+      await setting.all(other, ['COMMIT']);
+      await setting.world.run(500);
+      const unfinished = "SELECT indisvalid FROM pg_index WHERE indexrelid = 'i'::regclass";
+      expect(await setting.all(other, [unfinished])).toEqual(['SELECT 1 f']);
+      return { building, blocker, other };
+    });
+  }
+
+  it.each(BLOCKERS)('shows its blocker, and waits while that works: %s', async (text) => {
+    const { building, blocker, other } = await blockBuild(text);
+    const shown = await setting.all(other, [
+      `SELECT wait_event, pg_blocking_pids(pid) FROM pg_stat_activity WHERE pid = ${schemas}01`,
+    ]);
+    await setting.all(blocker, ['SELECT pg_sleep(12)', 'COMMIT']);
+    expect([...shown, await setting.world.settle(building)]).toEqual([
+      `SELECT 1 relation {${schemas}02}`,
+      'CREATE INDEX',
+    ]);
+  });
+
+  it.each(BLOCKERS)('finds a deadlock with a block that waits for the build: %s', async (text) => {
+    const { building, blocker } = await blockBuild(text);
+    const both = Promise.all([building, blocker.run(`${CREATE}; COMMIT`)]);
+    expect(await setting.world.settle(both, 1000)).toEqual(['40P01', 'CREATE INDEX; COMMIT']);
+  });
 });
 
 it('a table lock keeps its queue through leadership transfers', async () => {

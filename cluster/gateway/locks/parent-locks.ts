@@ -15,7 +15,6 @@
  * locks already *imply* the shared lock in the ranges of those rows. So such a path is open until an announcement, and a
  * missed writer costs only time (table-locks.ts).
  */
-import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { indexPrefix, tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { LockOptions } from '../../../base/kv/kv-txn.ts';
@@ -61,8 +60,8 @@ interface FastPath {
 /** The fast paths of one gateway. */
 export class ParentLocks {
   readonly ports: GatewayLockPorts;
-  /** The open transactions that write a table or have locked one. */
-  readonly holders = new ChurnMap<TxnId, TxnParentLocks>();
+  /** Starts the list of the open transactions that write a table or have locked one. A map would allocate for each. */
+  newestHolder: TxnParentLocks | undefined;
   readonly #paths = new Map<number, FastPath>();
 
   constructor(ports: GatewayLockPorts) {
@@ -131,7 +130,8 @@ export class ParentLocks {
     path.announcedUntilMs = isGranted
       ? -Infinity
       : this.ports.env.clock.monotonicMs() + ANNOUNCED_MS;
-    const holders = [...this.holders.values()];
+    const holders: TxnParentLocks[] = [];
+    for (let each = this.newestHolder; each !== undefined; each = each.older) holders.push(each);
     if (isGranted) return !holders.some((each) => each.txnId !== txnId && each.mayWrite(tableId));
     // The lock of a probe must not make a NOWAIT request fail.
     await Promise.all([path.probe, ...holders.map((each) => each.moveToLeader(tableId))]);
@@ -152,20 +152,29 @@ interface ParentLock {
   readonly isImplied?: boolean;
 }
 
+/** Never modified, because `appended` replaces an empty list. */
+const NO_LOCKS: ParentLock[] = [];
+
 /** The locks of one transaction on parents, and its shared locks on the tables that it writes. */
 export class TxnParentLocks {
   readonly txnId: TxnId;
   /** Set while the transaction commits. Its leaders then release its locks before it learns of the commit. */
   isCommitting = false;
+  /** The next entry in the gateway's list of holders. */
+  older: TxnParentLocks | undefined;
   readonly #node: ParentLocks;
   readonly #txn: Txn;
-  #locks: ParentLock[] = [];
+  #locks = NO_LOCKS;
+  #newer: TxnParentLocks | undefined;
+  #isEnded = false;
 
   constructor(txn: Txn) {
     this.txnId = txn.txnId;
     this.#node = txn.services.parentLocks;
     this.#txn = txn;
-    this.#node.holders.set(txn.txnId, this);
+    this.older = this.#node.newestHolder;
+    if (this.older !== undefined) this.older.#newer = this;
+    this.#node.newestHolder = this;
   }
 
   get count(): number {
@@ -176,6 +185,10 @@ export class TxnParentLocks {
     return this.#locks.flatMap(({ tableId, strength, isImplied }) =>
       strength === 'share' && !isImplied ? tableId : [],
     );
+  }
+
+  #add(lock: ParentLock): void {
+    this.#locks = appended(this.#locks, lock);
   }
 
   #has(tableId: number): boolean {
@@ -193,7 +206,7 @@ export class TxnParentLocks {
       if (this.#has(tableId)) continue;
       if (!this.#node.isOpen(tableId))
         return this.queueAsWriter(tableId, options).then(() => this.share(tableIds, options));
-      this.#locks.push({ tableId, strength: 'share', isMoved: false });
+      this.#add({ tableId, strength: 'share', isMoved: false });
     }
     return undefined;
   }
@@ -201,9 +214,12 @@ export class TxnParentLocks {
   /** Records the transaction as a writer of a table. Returns false if it must call `queueAsWriter` instead. */
   tryAddWriter(tableId: number, hasTableLock = false): boolean {
     for (const lock of this.#locks) if (lock.tableId === tableId) return true;
-    if (!hasTableLock && this.#node.isClosed(tableId)) return false;
-    const lock = { tableId, strength: 'share', isMoved: false, isImplied: true } as const;
-    this.#locks = appended(this.#locks, lock);
+    if (!hasTableLock && this.#node.isClosed(tableId)) {
+      // A write without a row lock never queues, so nothing else might open the path again.
+      void Promise.resolve(this.#node.tryOpen([tableId])).catch(ignoreKvError);
+      return false;
+    }
+    this.#add({ tableId, strength: 'share', isMoved: false, isImplied: true });
     return true;
   }
 
@@ -217,7 +233,7 @@ export class TxnParentLocks {
     if (isOpen) return;
     const lockCount = this.#txn.footprint.grants.count;
     await this.#txn.waitForTable(tableId, { strength: 'share', wait: 'block', timeoutMs });
-    this.#locks.push({ tableId, strength: 'share', isMoved: false, lockCount });
+    this.#add({ tableId, strength: 'share', isMoved: false, lockCount });
   }
 
   /** Implements `SessionTxn.lockParent`. */
@@ -233,7 +249,7 @@ export class TxnParentLocks {
       await this.#txn.lockTable(tableId, options);
       confirmed ??= this.#node.notify({ tableId, txnId, isGranted: true });
       const { strength } = options;
-      this.#locks.push({ tableId, strength, isMoved: false, isConfirmed: confirmed, lockCount });
+      this.#add({ tableId, strength, isMoved: false, isConfirmed: confirmed, lockCount });
     }
     return async () => (await confirmed) === true;
   }
@@ -249,7 +265,7 @@ export class TxnParentLocks {
     const { txnId } = this;
     lock.isMoved = true;
     const { range } = await tryShare(router, txnId, tableId);
-    if (!this.#node.holders.has(txnId)) {
+    if (this.#isEnded) {
       await router.endLocks(range.rangeId, txnId);
       return;
     }
@@ -272,8 +288,14 @@ export class TxnParentLocks {
     this.#locks = this.#locks.filter(isKept);
   }
 
+  /** Must be called only once. */
   end(): void {
-    this.#node.holders.delete(this.txnId);
+    const { older } = this;
+    if (older !== undefined) older.#newer = this.#newer;
+    if (this.#newer === undefined) this.#node.newestHolder = older;
+    else this.#newer.older = older;
+    this.older = this.#newer = undefined;
+    this.#isEnded = true;
   }
 }
 

@@ -9,7 +9,8 @@
  * 4. Lock the other ranges, where only the releases of finished writers are outstanding.
  *
  * An announcement can miss a writer, for example at a gateway that does not reply. Step 4 then fails, and the request
- * returns to step 2. It never keeps part of a table during a long wait, so it cannot deadlock with that writer.
+ * returns to step 2. It keeps no part of the table during a long wait, so it cannot deadlock with that writer. But a
+ * stream of missed writers would starve it, so it finally waits range by range, and leaves cycles to the detector.
  */
 import { must } from '../../../base/assert.ts';
 import { Cancellation } from '../../../base/cancellation.ts';
@@ -40,7 +41,8 @@ type Txn = TxnContext<'env' | 'router' | 'parentLocks' | 'contention' | 'version
 const TRY_MS = 1;
 /** The timeout of step 4. It doubles after each failure, so that it comes to cover a slow network. */
 const RELEASE_MS = 50;
-const RELEASE_MAX_MS = 400;
+/** After this many failures of step 4, the request waits range by range. */
+const FAILURES_MAX = 4;
 
 interface LockedFence {
   readonly range: RangeDescriptor;
@@ -170,7 +172,8 @@ export class TableLocks {
       for (let failures = 0; ; failures++) {
         if (announces) await services.parentLocks.notify({ tableId, txnId, isGranted: false });
         const first = await this.#lockFirst(tableId, options());
-        const timeoutMs = Math.min(RELEASE_MS * 2 ** failures, RELEASE_MAX_MS);
+        if (failures === FAILURES_MAX) return await this.#lockInOrder(tableId, first, options);
+        const timeoutMs = RELEASE_MS * 2 ** failures;
         const busy: Key[] = [];
         const locked = await this.#lockOthers(tableId, first, { ...asked, timeoutMs }, busy);
         if (locked !== undefined) return locked;
@@ -220,6 +223,20 @@ export class TableLocks {
     if (rest.start < rest.end)
       await byRange(this.#txn.services.router, [rest], placeSpan, visit, PARALLEL_RANGES_MAX);
     return busy.length === 0 ? newest : undefined;
+  }
+
+  /** Like `#lockOthers`, but waits in each range, and keeps the earlier ones meanwhile. */
+  async #lockInOrder(
+    tableId: number,
+    first: LockedFence,
+    options: () => LockOptions,
+  ): Promise<LockedFence> {
+    let newest = first;
+    for (let last = first; last.range.end < tableSpan(tableId).end;) {
+      last = await this.#lockAt(last.range.end, tableId, options());
+      if (last.reply.hlc > newest.reply.hlc) newest = last;
+    }
+    return newest;
   }
 
   #lockFirst(tableId: number, options: LockOptions): Promise<LockedFence> {
