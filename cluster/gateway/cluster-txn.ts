@@ -137,7 +137,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   releaseSpareLocks(): MaybePromise<void> {
-    if (this.#spareLocks === undefined || this.isEnded || !this.#spareLocks.release())
+    if (this.#spareLocks === undefined || this.lifecycle.isEnded || !this.#spareLocks.release())
       return undefined;
     this.#locks.optimistic.forgetReleased();
     return this.whenUnlocked();
