@@ -566,8 +566,9 @@ export interface SessionTxn extends KvTxn {
   /** Adds a span to the read set without reading it. The transaction must have its snapshot. */
   dependOn(span: Span): void;
   /**
-   * Drops the reads of all tables but the targets, if the transaction has written only those and the catalog, and has
-   * locked no other table (TXN-48). It must then commit or roll back without using a table again.
+   * Drops the reads of the tables that only copying statements have used, apart from the targets. It does nothing unless
+   * the transaction has written only the targets and the catalog, and has locked no other table (TXN-48).
+   * The transaction must then commit or roll back without using a table again.
    */
   forgetSourceReads?(targetIds: ReadonlySet<number>): void;
   /**

@@ -57,7 +57,13 @@ it('copies commit at their first run, store one snapshot, and delay no writer', 
     ...statements.map((text) => [text]),
     ['CREATE TABLE c (id int PRIMARY KEY, n int, s serial UNIQUE)', `INSERT INTO c ${SLOW}`],
     ['CREATE TEMP TABLE c (id int, n int)', `INSERT INTO c ${SLOW}`],
-    [SLOW, COPY, 'ALTER TABLE c ADD PRIMARY KEY (id)', 'CREATE INDEX ON c (n)', 'ANALYZE c'],
+    [
+      `CREATE TABLE c AS ${SLOW}`,
+      'TABLE c',
+      'ALTER TABLE c ADD PRIMARY KEY (id)',
+      'CREATE INDEX ON c (n)',
+      'ANALYZE c',
+    ],
     ['SELECT pg_advisory_xact_lock(1)', `${REFRESH} CONCURRENTLY v`, `${REFRESH} w`],
   ];
   const scripts = [
@@ -130,6 +136,31 @@ it('a transaction with any other effect is validated', async () => {
   expect(await commitAfterWrite(stage, undone)).toBe('COMMIT');
   const skewed = [COPY, 'INSERT INTO log SELECT n FROM c'];
   expect(await withBroken('TXN-48', () => commitAfterWrite(stage, skewed))).toBe('COMMIT');
+});
+
+it('the reads of other statements are validated', async () => {
+  const stage = await start();
+  const serializable = 'SET TRANSACTION ISOLATION LEVEL SERIALIZABLE';
+  for (const texts of [
+    ['TABLE t', 'CREATE TABLE c AS SELECT 0'],
+    ['TABLE t', COPY],
+    [`${REFRESH} w`, 'SELECT n FROM t WHERE id = 1'],
+    [serializable, 'TABLE log', COPY],
+    [serializable, 'CREATE TABLE c AS TABLE log', `${REFRESH} w`],
+    [serializable, `DO $$ BEGIN ${COPY}; END $$`],
+  ])
+    expect(await commitAfterWrite(stage, texts), texts.join('; ')).toBe('40001');
+  expect(await commitAfterWrite(stage, ['TABLE log', COPY])).toBe('COMMIT');
+  expect(await commitAfterWrite(stage, [serializable, COPY])).toBe('COMMIT');
+  const client = await stage.connect(3, 'DROP TABLE c');
+  const { result } = await besideWriter(stage, async () => {
+    for (let tries = 0; tries < 3; tries++) {
+      if ((await client.run('BEGIN', SLOW, COPY, SLOW, 'COMMIT')) === 'COMMIT') return true;
+      await client.run('ROLLBACK');
+    }
+    return false;
+  });
+  expect(result).toBe(true);
 });
 
 it('a refresh never replaces one with a newer snapshot', async () => {

@@ -12,9 +12,11 @@ export function forgetSourceReads(footprint: Parts, targetIds: ReadonlySet<numbe
   if (!writesOnly(footprint, targetIds) && !isBroken('TXN-48')) return;
   // A fencing check (COORD-3) and a lock (TXN-6) must hold at the commit, and only a participant verifies them.
   if (reads.hasKeptChecks || reads.skippingScans !== undefined) return;
-  const sourceIds = reads.tables.filter((id) => id >= FIRST_USER_ID && !targetIds.has(id));
+  const otherIds = reads.tables.filter((id) => id >= FIRST_USER_ID && !targetIds.has(id));
   const isLocked = (id: number): boolean => grants.of(tableSpan(id)).length > 0;
-  if (!sourceIds.some(isLocked) || isBroken('TXN-48')) reads.dropTables(new Set(sourceIds));
+  if (otherIds.some(isLocked) && !isBroken('TXN-48')) return;
+  // The client may have acted on what any other statement has read.
+  reads.dropTables(new Set(otherIds.filter((id) => reads.copiedTables?.has(id) === true)));
 }
 
 /** Returns whether all writes lie in the catalog and in these tables. */

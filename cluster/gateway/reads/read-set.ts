@@ -38,7 +38,7 @@ import { appended } from '../../../base/short-list.ts';
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not
  * conflict with writes between their keys.
  */
-const SPANS_MAX = 5000;
+export const SPANS_MAX = 5000;
 /**
  * The number of existence checks above which they become ordinary reads of their rows, and are merged with the other
  * spans.
@@ -68,7 +68,7 @@ interface SkippingScan {
 }
 
 export class ReadSet {
-  #statement: object | undefined;
+  #statement: { readonly isCopy?: boolean } | undefined;
   #spans: Read[] = [];
   /**
    * Batches of point reads that are not in `#spans` yet. A query that is a whole transaction seldom uses its read set,
@@ -90,6 +90,8 @@ export class ReadSet {
   #count = 0;
   #mergedAt = 0;
   #tables: number[] = [];
+  /** The tables that only copying statements have used (TXN-48). */
+  copiedTables: Set<number> | undefined;
   /** The last read before the latest mark. It must not grow, or later reads would count as older than the mark. */
   #marked: Read | undefined;
   #skipping: Map<CandidateReads, SkippingScan> | undefined;
@@ -128,7 +130,10 @@ export class ReadSet {
   }
 
   addTable(tableId: number): void {
-    if (!this.#tables.includes(tableId)) this.#tables = appended(this.#tables, tableId);
+    const isNew = !this.#tables.includes(tableId);
+    if (isNew) this.#tables = appended(this.#tables, tableId);
+    if (this.#statement?.isCopy !== true) this.copiedTables?.delete(tableId);
+    else if (isNew) (this.copiedTables ??= new Set()).add(tableId);
   }
 
   /** Adds a point read. A key that is read with several filters has a read for each. */

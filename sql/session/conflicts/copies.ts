@@ -1,7 +1,7 @@
 /**
  * Recognizes a *copy* (TXN-48): a transaction that fills tables from queries, and changes only its *targets*. Those are
- * the relations that it has created and the materialized views that it has refreshed. It reads the other tables, its
- * *sources*, like a read-only transaction: at one snapshot, without reservations and without validation.
+ * the relations that it has created and the materialized views that it has refreshed. Its *sources* are the other
+ * tables that only those queries use. It reads them at one snapshot, without reservations and without validation.
  *
  * Only the commit knows whether a transaction is a copy, so the sources stay in the read set until then.
  */
@@ -11,13 +11,15 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 
-type CopyContext = SessionWith<'block' | 'settings' | 'statement'>;
+type CopyContext = SessionWith<'block' | 'routines' | 'settings' | 'statement'>;
 
 const TARGET_KINDS: ReadonlySet<string> = new Set(['table', 'sequence', 'view']);
 
 /** Called before a statement fills a new table or a materialized view. */
-export function beginCopy({ block, settings, statement }: CopyContext): void {
+export function beginCopy({ block, routines, settings, statement }: CopyContext): void {
   if (block === undefined || !settings.config.backdatesCommits) return;
+  const isFirstStatement = block.isFresh && !routines.isRunning;
+  if (settings.config.chosenIsolation === 'serializable' && !isFirstStatement) return;
   block.copy ??= { refreshedIds: new Set() };
   if (statement === undefined) return;
   statement.isCopy = true;
