@@ -26,8 +26,6 @@ export interface RerunSession {
 }
 
 export interface TxnReruns {
-  /** True once `protect` has taken effect. */
-  readonly isActive: boolean;
   /** See `FailedRuns.isLarge`. */
   readonly isLarge: boolean;
   /** Returns what this run and the earlier ones have used. It may be called after the transaction has ended. */
@@ -36,4 +34,9 @@ export interface TxnReruns {
    * Reserves what the failed runs have read, and from now on every further read. The caller moves an earlier snapshot.
    */
   protect(failed: FailedRuns, rerun: Rerun, session: RerunSession): Promise<void>;
+  /**
+   * Protects a run that cannot be repeated, unless it is protected already. Without `readsOtherRows`, further reads are
+   * reserved only from the first scan on. Resolves to true if an earlier read may have changed.
+   */
+  protectOnlyRun(session: RerunSession, readsOtherRows: boolean): Promise<boolean> | undefined;
 }

@@ -132,6 +132,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     });
   }
 
+  /** An optimistic lock does not count, because its leader may have refused it. */
+  holdsLock(key: Key): boolean {
+    return this.footprint.grants.locks.has(key) && !this.#locks.optimistic.has(key);
+  }
+
   get spareLocks(): SpareLocks {
     return (this.#spareLocks ??= new SpareLocks(this.footprint));
   }

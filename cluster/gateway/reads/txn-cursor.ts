@@ -44,6 +44,8 @@ const BATCH_BYTES = 512 * 1024;
 const BATCH_GROWTH = 4;
 /** The batches that a rerun reserves one by one (TXN-43). */
 const FIRM_BATCHES_MAX = 3;
+/** A scan under a LIMIT gets more, because it will probably never reach the rest of its span. */
+const LIMITED_FIRM_BATCHES_MAX = 100;
 
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
@@ -61,7 +63,7 @@ export class TxnCursor implements KvCursor {
   #batchRows: number;
   /** Whether further batches are requested as packed rows. */
   #isPacked = false;
-  #firmBatches = 0;
+  #firmBatchesLeft: number;
   #decodedOf: DecodedColumns | undefined;
   readonly #ahead = new ReadAhead();
 
@@ -81,6 +83,8 @@ export class TxnCursor implements KvCursor {
     this.#remaining = span;
     this.#isReverse = options.reverse ?? false;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
+    const isLimited = (options.expectedRows ?? this.#limit) < Infinity;
+    this.#firmBatchesLeft = isLimited ? LIMITED_FIRM_BATCHES_MAX : FIRM_BATCHES_MAX;
     this.#batchRows = Math.max(1, Math.min(BATCH_ROWS, options.expectedRows ?? BATCH_ROWS));
   }
 
@@ -206,10 +210,10 @@ export class TxnCursor implements KvCursor {
     }
     const covered = coveredPart(span, reply.resume, this.#isReverse);
     // A short scan reserves only what it has reached. One that keeps finding further rows reserves the rest at once.
-    const wanted = this.#firmBatches <= FIRM_BATCHES_MAX ? covered : this.#remaining;
+    const wanted = this.#firmBatchesLeft >= 0 ? covered : this.#remaining;
     const reserving = this.#txn.protection?.beforeScan(wanted, this.#filter);
     if (reserving !== undefined) {
-      this.#firmBatches++;
+      this.#firmBatchesLeft--;
       return reserving.then(() => this.#fetch(must(this.#txn.snapshot.ts)));
     }
     const writes = this.#writes();

@@ -11,6 +11,7 @@ import type { FailedRead } from '../../../base/kv/reruns.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { coveringSpan, isPoint, prefixSpan, spanCovers, spanHull } from '../../../base/span.ts';
 import type { FirmClaim } from '../../protocol/reservations.ts';
+import { SPANS_MAX } from '../reads/read-set.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
 
 /** The keys and claims in one index that are reserved exactly. Beyond either, one span covers them all. */
@@ -36,6 +37,12 @@ interface IndexClaims {
 
 export class FirmClaims {
   readonly #byIndex = new Map<Key, IndexClaims>();
+  readonly #isOnlyRun: boolean;
+
+  /** An only run has had no conflict. It reserves the keys between its reads only once validation covers them too. */
+  constructor(isOnlyRun = false) {
+    this.#isOnlyRun = isOnlyRun;
+  }
 
   /** Returns the claims that the reads still need, in key order. With `areLocked`, row locks protect the keys themselves. */
   add(
@@ -64,11 +71,12 @@ export class FirmClaims {
     index.hull = spanHull(index.hull, hull);
     let claims = exactClaims(index, reads, rule);
     const keys = claims.flatMap((claim) => claim.keys);
-    const isExact =
-      index.keys.size + keys.length <= EXACT_KEYS_MAX &&
-      (areLocked || index.count + claims.length <= EXACT_CLAIMS_MAX);
-    if (isExact) for (const key of keys) index.keys.add(key);
-    if (claims.length === 0 || (isExact && areLocked)) return [];
+    const hasFewKeys =
+      index.keys.size + keys.length <= (this.#isOnlyRun ? SPANS_MAX : EXACT_KEYS_MAX);
+    const isExact = hasFewKeys && (areLocked || index.count + claims.length <= EXACT_CLAIMS_MAX);
+    const isSkipped = !isExact && hasFewKeys && this.#isOnlyRun;
+    if (isExact || isSkipped) for (const key of keys) index.keys.add(key);
+    if (claims.length === 0 || isSkipped || (isExact && areLocked)) return [];
     if (!isExact) {
       // A wider span could contain hidden rows.
       if (rule.policyRole !== undefined) return [];

@@ -18,7 +18,7 @@ import type {
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { isExistenceCheck, pointSpan } from '../../../base/span.ts';
+import { isExistenceCheck, isPoint, pointSpan } from '../../../base/span.ts';
 import { SINCE } from '../../../base/version.ts';
 import type { FirmClaim } from '../../protocol/reservations.ts';
 import type { ReadSet } from '../reads/read-set.ts';
@@ -42,6 +42,7 @@ type ProtectedTxn = ClaimingTxn &
       readonly fences: Pick<TxnFences, 'planned'>;
     };
     readonly snapshot: { readonly isPinned: boolean };
+    holdsLock(key: Key): boolean;
     advanceSnapshot(): Promise<unknown>;
   };
 
@@ -50,6 +51,8 @@ interface ProtectedRun {
   readonly rerun: Rerun;
   readonly session: RerunSession;
   readonly claims: FirmClaims;
+  /** True while an only run has just looked up the rows that it changes. Their locks are then enough. */
+  isByKey?: boolean;
 }
 
 export class Protection implements TxnReruns {
@@ -73,14 +76,9 @@ export class Protection implements TxnReruns {
   }
 
   failed(): FailedRuns {
-    const { reads, grants, fences } = this.#txn.footprint;
+    const { grants, fences } = this.#txn.footprint;
     const earlier = this.#run?.failed;
-    const own: FailedRead[] = [];
-    for (const read of reads.spans()) {
-      const filter = read.filter as Partial<ReadFilter> | undefined;
-      if (!isExistenceCheck(read) && filter?.candidates === undefined)
-        own.push({ start: read.start, end: read.end, rows: filter?.forReservation?.() });
-    }
+    const own = this.#ownReads();
     const writtenIds = new Set(earlier?.writtenIds);
     for (const { tableId } of fences.planned()) writtenIds.add(tableId);
     // A lock that has found a newer row is not among the reads.
@@ -97,10 +95,37 @@ export class Protection implements TxnReruns {
     };
   }
 
-  async protect(failed: FailedRuns, wanted: Rerun, session: RerunSession): Promise<void> {
+  #ownReads(): FailedRead[] {
+    const { reads } = this.#txn.footprint;
+    const own: FailedRead[] = [];
+    for (const read of reads.spans()) {
+      const filter = read.filter as Partial<ReadFilter> | undefined;
+      if (!isExistenceCheck(read) && filter?.candidates === undefined)
+        own.push({ start: read.start, end: read.end, rows: filter?.forReservation?.() });
+    }
+    return own;
+  }
+
+  get #isOff(): boolean {
     const { version, contention } = this.#txn.services;
     const isOff = contention.isOff('reruns') || contention.isOff('admission');
-    if (version.current < SINCE.firmReservations || isOff || isBroken('TXN-43')) return;
+    return version.current < SINCE.firmReservations || isOff || isBroken('TXN-43');
+  }
+
+  protectOnlyRun(session: RerunSession, readsOtherRows: boolean): Promise<boolean> | undefined {
+    const needsMore = this.#run === undefined || (this.#run.isByKey === true && readsOtherRows);
+    if (!needsMore || this.#isOff) return undefined;
+    const failed = { reads: [], writtenIds: this.failed().writtenIds, isLarge: false };
+    const claims = this.#run?.claims ?? new FirmClaims(true);
+    this.#run = { failed, rerun: 'second', session, claims, isByKey: !readsOtherRows };
+    const unlocked = this.#ownReads().filter(
+      (read) => !isPoint(read) || !this.#txn.holdsLock(read.start),
+    );
+    return this.sender.send(claims.add(unlocked, this.#ruleOf), 'second', session);
+  }
+
+  async protect(failed: FailedRuns, wanted: Rerun, session: RerunSession): Promise<void> {
+    if (this.#isOff) return;
     const rerun = this.#run?.rerun === 'third' ? 'third' : wanted;
     if (rerun === 'third') reached('rerun: a third run was protected');
     // The claims of the failed run are requested again, because one may have been lost.
@@ -158,6 +183,7 @@ export class Protection implements TxnReruns {
   /** Returns a promise if the keys must be reserved before they are read. The snapshot may then move. */
   beforeGet(keys: readonly Key[], filter?: ReadFilter): Promise<void> | undefined {
     if (this.#run === undefined || filter?.candidates !== undefined) return undefined;
+    if (this.#run.isByKey === true) return undefined;
     const rows = filter?.forReservation();
     return this.#reserve(this.#visibleRows(filter) ?? keys.map((key) => pointRead(key, rows)));
   }
@@ -165,6 +191,7 @@ export class Protection implements TxnReruns {
   beforeScan({ start, end }: Span, filter: ReadFilter | undefined): Promise<void> | undefined {
     if (this.#run === undefined || filter?.candidates !== undefined || start >= end)
       return undefined;
+    this.#run.isByKey = false;
     return this.#reserve(
       this.#visibleRows(filter) ?? [{ start, end, rows: filter?.forReservation() }],
     );

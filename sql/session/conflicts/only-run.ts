@@ -4,7 +4,6 @@
  *
  * That begins at the effect or at the write, whichever comes later. So a query that only has an effect delays no writer.
  */
-import { tableIdOf } from '../../../base/kv/keyspace.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { suspend } from '../../exec/evaluation-wait.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
@@ -26,7 +25,7 @@ export function protectBeforeEffect(ctx: OnlyRunContext, { replay }: ReplayRule)
     ctx.effects.allowsRetry &&
     (block.hasOpenedChange || block.txn.hasWrites)
   )
-    suspend(() => protect(ctx, block));
+    suspend(() => protect(ctx, block, true));
 }
 
 /** Called before a plan that writes or locks, after an effect such as the COMMIT of a procedure. */
@@ -35,7 +34,7 @@ export function* protectAfterEffect(ctx: OnlyRunContext, plan: Plan): Steps<void
   // The locks of a plain insert, or of a change by key, cover all that it reads.
   const needsMore = readsOtherRows || (scans.size > 0 && plan.program === undefined);
   const block = needsMore ? unprotectedBlock(ctx) : undefined;
-  if (block !== undefined) yield* protect(ctx, block);
+  if (block !== undefined) yield* protect(ctx, block, readsOtherRows);
 }
 
 function unprotectedBlock({
@@ -44,23 +43,18 @@ function unprotectedBlock({
   recorder,
 }: OnlyRunContext): TransactionBlock | undefined {
   if (block?.isFresh !== true || block.isOnlyRun || block.isReadOnly) return undefined;
-  return isRunning && !recorder.isReplaying && block.txn.reruns?.isActive === false
-    ? block
-    : undefined;
+  return isRunning && !recorder.isReplaying ? block : undefined;
 }
 
 function* protect(
   { effects, reruns: session }: OnlyRunContext,
   block: TransactionBlock,
+  readsOtherRows: boolean,
 ): Steps<void> {
   const { txn } = block;
-  const { reruns } = txn;
-  block.isOnlyRun = true;
-  if (reruns === undefined) return;
-  const used = reruns.failed();
-  yield* wait(reruns.protect(used, 'second', session));
-  if (!reruns.isActive || !effects.allowsRetry || !canAdvance(block)) return;
-  if (!used.reads.some(({ start }) => session.rightOf(tableIdOf(start) ?? 0))) return;
+  block.isOnlyRun = readsOtherRows;
+  const mayHaveChanged = yield* wait(txn.reruns?.protectOnlyRun(session, readsOtherRows));
+  if (mayHaveChanged !== true || !effects.allowsRetry || !canAdvance(block)) return;
   // A copy needs no valid sources, and its reservations have left them out.
   const conflict = block.copy === undefined ? yield* wait(txn.tryAdvance()) : undefined;
   // A snapshot that a result describes cannot advance, although no key has changed.

@@ -79,7 +79,7 @@ export class TransactionBlock {
   copy: { readonly refreshedIds: Set<number> } | undefined;
   /** True once a plan that writes or locks rows of the cluster has started. */
   hasOpenedChange = false;
-  /** True once conflicts/only-run.ts has asked for protection. */
+  /** True once conflicts/only-run.ts has asked to protect all reads. */
   isOnlyRun = false;
   /** Locks taken with LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
