@@ -1,5 +1,6 @@
 /** Tests what the protection of a statement that cannot run again costs it and its bystanders (TXN-25). */
 import { expect, it } from 'vitest';
+import { must } from '../../base/assert.ts';
 import { Stage, increment } from './mutants/stage.ts';
 
 const afterCommit = (body: string): string => `DO $$ BEGIN COMMIT; ${body}; END $$`;
@@ -38,8 +39,8 @@ it('does not rely on an optimistic lock', async () => {
   const running = client.send(`DO $$ BEGIN ${body}; END $$`);
   await stage.untilBlocked();
   expect([await holder.run('COMMIT'), await stage.finish(running)]).toEqual(['COMMIT', 'DO']);
-  expect(stage.at.node(3).status().counters.locksOptimistic).toBeGreaterThan(
-    before.locksOptimistic,
+  expect(stage.at.node(3).status().counters['locksOptimistic']).toBeGreaterThan(
+    must(before['locksOptimistic']),
   );
 });
 
