@@ -55,9 +55,17 @@ describe('a leader that fails after a statement has run for a long time', () => 
     expect(await crashDuring(text)).toEqual({ sum: `SELECT 1 ${sum}`, txnRetries: 1 });
   });
 
-  it('is named in the error of COPY FROM, whose data cannot be read again', async () => {
+  it('causes a retry of COPY FROM, with the data that the node has kept', async () => {
     const rows = Array.from({ length: 40 }, (_, i) => `${i}\n`).join('');
-    const { error } = await crashDuring('BEGIN; LOCK c; COPY c FROM STDIN; COMMIT', rows);
+    const count = 'UPDATE a SET n = (SELECT count(*) FROM c) WHERE id = 1';
+    const outcome = await crashDuring(`BEGIN; LOCK c; COPY c FROM STDIN; ${count}; COMMIT`, rows);
+    expect(outcome).toEqual({ sum: 'SELECT 1 40', txnRetries: 1 });
+  });
+
+  it('is named in the error of a block that cannot run again', async () => {
+    const { error } = await crashDuring(
+      'BEGIN; LOCK c; PREPARE p AS SELECT; SELECT pg_sleep(20); INSERT INTO c VALUES (1); COMMIT',
+    );
     expect(error).toMatchObject({
       sqlState: '40001',
       message: LEADER_CHANGE,
