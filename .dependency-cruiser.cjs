@@ -188,7 +188,7 @@ module.exports = {
     only(
       'pgwire',
       '^src/app/pgwire/',
-      `^(${BASICS}|base/env/|base/kv/peer-question\\.ts|src/app/pgwire/|sql/(session|types|errors|catalog/replication)/|sql/(activity/known-session|exec/session-env|notifications/notification-queue)\\.ts)`,
+      `^(${BASICS}|base/env/|base/kv/peer-question\\.ts|src/app/pgwire/|sql/(session|types|errors|catalog/replication)/|sql/(activity/known-session|exec/session-env|exec/spill/byte-spool|notifications/notification-queue)\\.ts)`,
     ),
     {
       name: 'simulation-is-imported-by-its-commands-only',

@@ -19,24 +19,35 @@ const PROGRAM = `
   process.stdin.on('data', () => fs.readSync(fs.openSync(process.argv[2], 'r+'), Buffer.alloc(1)));
 `;
 
-it.skipIf(!fs.existsSync('/proc/self/syscall'))('tells a hung disk from an idle and a stopped process', async () => {
-  const dataDir = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-blocked-')));
-  const file = path.join(dataDir, 'segment');
-  execFileSync('mkfifo', [file]);
-  const child = spawn(process.execPath, ['--input-type=module', '--eval', PROGRAM, dataDir, file]);
-  onTestFinished(() => {
-    child.kill('SIGKILL');
-    fs.rmSync(dataDir, { recursive: true });
-  });
-  await once(child.stdout, 'data');
-  expect(await blockageOf(dataDir)).toBeUndefined();
-  const findings = async (): Promise<string> => {
-    const blockage = await until('a blockage', () => blockageOf(dataDir));
-    const report = diagnose([{ address: 'node', isFrozen: true, dataDir, blockage }]);
-    return report.findings.map(({ id, text }) => `${id}: ${text}`).join('\n');
-  };
-  child.stdin.write('\n');
-  expect(await findings()).toContain(`hung-disk: node: its disk hangs: process ${child.pid} waits in the kernel for ${file}`);
-  child.kill('SIGSTOP');
-  expect(await findings()).toMatch(/^node-down: .* kill -CONT \d+$/);
-});
+it.skipIf(!fs.existsSync('/proc/self/syscall'))(
+  'tells a hung disk from an idle and a stopped process',
+  async () => {
+    const dataDir = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-blocked-')));
+    const file = path.join(dataDir, 'segment');
+    execFileSync('mkfifo', [file]);
+    const child = spawn(process.execPath, [
+      '--input-type=module',
+      '--eval',
+      PROGRAM,
+      dataDir,
+      file,
+    ]);
+    onTestFinished(() => {
+      child.kill('SIGKILL');
+      fs.rmSync(dataDir, { recursive: true });
+    });
+    await once(child.stdout, 'data');
+    expect(await blockageOf(dataDir)).toBeUndefined();
+    const findings = async (): Promise<string> => {
+      const blockage = await until('a blockage', () => blockageOf(dataDir));
+      const report = diagnose([{ address: 'node', isFrozen: true, dataDir, blockage }]);
+      return report.findings.map(({ id, text }) => `${id}: ${text}`).join('\n');
+    };
+    child.stdin.write('\n');
+    expect(await findings()).toContain(
+      `hung-disk: node: its disk hangs: process ${child.pid} waits in the kernel for ${file}`,
+    );
+    child.kill('SIGSTOP');
+    expect(await findings()).toMatch(/^node-down: .* kill -CONT \d+$/);
+  },
+);

@@ -47,16 +47,13 @@ const PROGRAM = String.raw`
 
 const LACKS_PRLIMIT = spawnSync('prlimit').error !== undefined;
 
-it.skipIf(LACKS_PRLIMIT)(
-  'reads need no descriptor, and a failed compaction loses nothing',
-  () => {
-    const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-shortage-'));
-    onTestFinished(() => fs.rmSync(dir, { recursive: true }));
-    const command = [process.execPath, '--input-type=module', '--eval', PROGRAM, dir];
-    const output = execFileSync('prlimit', ['--nofile=64:64', ...command], { encoding: 'utf8' });
-    expect(JSON.parse(output)).toEqual({ reads: ['v', 'v', 6], isRestartable: true, recovered: 7 });
-  },
-);
+it.skipIf(LACKS_PRLIMIT)('reads need no descriptor, and a failed compaction loses nothing', () => {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-shortage-'));
+  onTestFinished(() => fs.rmSync(dir, { recursive: true }));
+  const command = [process.execPath, '--input-type=module', '--eval', PROGRAM, dir];
+  const output = execFileSync('prlimit', ['--nofile=64:64', ...command], { encoding: 'utf8' });
+  expect(JSON.parse(output)).toEqual({ reads: ['v', 'v', 6], isRestartable: true, recovered: 7 });
+});
 
 /** The table cache holds 64 of the 150 tables. Each shortage ends when a read has begun to wait. */
 const UNCACHED_READS = String.raw`
@@ -124,40 +121,45 @@ const COMPACT_ON_SIGNAL = String.raw`
   };
 `;
 
-it.skipIf(LACKS_PRLIMIT)('the supervisor restarts a node after a failed compaction, with all data', async () => {
-  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-shortage-'));
-  const [hook, data] = [path.join(dir, 'hook.cjs'), path.join(dir, 'data')];
-  fs.writeFileSync(hook, COMPACT_ON_SIGNAL);
-  const [port = 0] = await freePorts(3);
-  const flags = `--sql-port ${port} --http-port ${port + 1} --peer-port ${port + 2} --nodes-per-host 1 --memory 512MiB --restart-after 1`;
-  const prefix = ['env', `NODE_OPTIONS=--require ${hook}`, 'prlimit', '--nofile=1024:1024'];
-  const start = new Command(['start', '--data', data, ...flags.split(' ')], prefix);
-  onTestFinished(async () => {
-    start.child.kill('SIGINT');
-    await start.exit;
-    fs.rmSync(dir, { recursive: true });
-  });
-  const pid = (): number => must(nodesIn(data)[0]).pid;
-  const connectAfter = async (line: string): Promise<WireClient> => {
-    const host = '127.0.0.1';
-    const isReady = async () => start.output.includes(line) && (await statusOf({ host, httpPort: port + 1 }))?.isReady;
-    await until(line, isReady, () => start.output);
-    const client = await WireClient.connect({ host, port, user: 'u', database: 'quorate' });
-    onTestFinished(() => client.close());
-    return client;
-  };
-  await (await connectAfter('Ctrl-C')).query('CREATE TABLE t (id int PRIMARY KEY, v text)');
-  // Recovery turns LevelDB's log into a table, which gives the compaction work to do.
-  process.kill(pid(), 'SIGKILL');
-  const client = await connectAfter('ended: SIGKILL');
-  process.kill(pid(), 'SIGUSR2');
-  await until('the compaction', () => fs.existsSync(`${hook}.done`));
-  let count = 0;
-  const fillMemtable = async (): Promise<void> => {
-    for (; count < 500; count++) await client.query(`INSERT INTO t VALUES (${count}, repeat('x', 200000))`);
-  };
-  await expect(fillMemtable()).rejects.toBeInstanceOf(Error);
-  const after = await connectAfter('ended: exit code 4');
-  const [result] = await after.query(`SELECT sum(length(v)) FROM t WHERE id < ${count}`);
-  expect(result?.rows).toEqual([[String(count * 200_000)]]);
-});
+it.skipIf(LACKS_PRLIMIT)(
+  'the supervisor restarts a node after a failed compaction, with all data',
+  async () => {
+    const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-shortage-'));
+    const [hook, data] = [path.join(dir, 'hook.cjs'), path.join(dir, 'data')];
+    fs.writeFileSync(hook, COMPACT_ON_SIGNAL);
+    const [port = 0] = await freePorts(3);
+    const flags = `--sql-port ${port} --http-port ${port + 1} --peer-port ${port + 2} --nodes-per-host 1 --memory 512MiB --restart-after 1`;
+    const prefix = ['env', `NODE_OPTIONS=--require ${hook}`, 'prlimit', '--nofile=1024:1024'];
+    const start = new Command(['start', '--data', data, ...flags.split(' ')], prefix);
+    onTestFinished(async () => {
+      start.child.kill('SIGINT');
+      await start.exit;
+      fs.rmSync(dir, { recursive: true });
+    });
+    const pid = (): number => must(nodesIn(data)[0]).pid;
+    const connectAfter = async (line: string): Promise<WireClient> => {
+      const host = '127.0.0.1';
+      const isReady = async () =>
+        start.output.includes(line) && (await statusOf({ host, httpPort: port + 1 }))?.isReady;
+      await until(line, isReady, () => start.output);
+      const client = await WireClient.connect({ host, port, user: 'u', database: 'quorate' });
+      onTestFinished(() => client.close());
+      return client;
+    };
+    await (await connectAfter('Ctrl-C')).query('CREATE TABLE t (id int PRIMARY KEY, v text)');
+    // Recovery turns LevelDB's log into a table, which gives the compaction work to do.
+    process.kill(pid(), 'SIGKILL');
+    const client = await connectAfter('ended: SIGKILL');
+    process.kill(pid(), 'SIGUSR2');
+    await until('the compaction', () => fs.existsSync(`${hook}.done`));
+    let count = 0;
+    const fillMemtable = async (): Promise<void> => {
+      for (; count < 500; count++)
+        await client.query(`INSERT INTO t VALUES (${count}, repeat('x', 200000))`);
+    };
+    await expect(fillMemtable()).rejects.toBeInstanceOf(Error);
+    const after = await connectAfter('ended: exit code 4');
+    const [result] = await after.query(`SELECT sum(length(v)) FROM t WHERE id < ${count}`);
+    expect(result?.rows).toEqual([[String(count * 200_000)]]);
+  },
+);

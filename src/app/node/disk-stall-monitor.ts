@@ -105,9 +105,9 @@ export class DiskStallMonitor {
     if (!isHung && this.#wasStateHung) log.info({}, 'disk: responding again');
     this.#wasStateHung = isHung;
     if (!isHung) {
- this.#transfers.clear();
- return;
-}
+      this.#transfers.clear();
+      return;
+    }
     for (const peer of this.#transport.peersUp())
       this.#transport.cast(peer, MESSAGES.diskHung, null);
     // A transfer that cannot write its entry would only stop the range from serving reads.
@@ -119,7 +119,9 @@ export class DiskStallMonitor {
   /** A `handover` entry can wait behind an entry that needs the engine, such as a large commit. */
   #transferLeaderships(): void {
     const groups = this.#store.transferLeaderships(() => true);
-    this.#transfers = new Map(groups.map((group) => [group, (this.#transfers.get(group) ?? 0) + 1]));
+    this.#transfers = new Map(
+      groups.map((group) => [group, (this.#transfers.get(group) ?? 0) + 1]),
+    );
     for (const [group, checks] of this.#transfers) if (checks > TRANSFER_CHECKS) group.stepDown();
   }
 
