@@ -27,6 +27,8 @@ const STILL_CROWDED_SHARE = 0.5;
 /** A single conflict makes no crowd, and neither do conflicts on so few rows that they can all be hot. */
 const CROWD_CONFLICTS_MIN = 1.5;
 const CROWD_KEYS_MIN = 3;
+/** The weight that one conflict has after two half-lives. */
+const RECENT_CONFLICTS_MIN = 0.25;
 /** A node does not follow the others if it has counted so many transactions, and less than this share conflicted. */
 const CALM_COUNT = 8;
 const CALM_SHARE = 0.3;
@@ -132,6 +134,20 @@ export class HotRows {
       if (keys.length > 0 || queueId < (table?.queueId ?? 0))
         this.#share({ tableId, queueId, keys, isCrowded: false });
     }
+  }
+
+  /** Returns whether most of the table's transactions on this node have conflicted, within the last seconds. */
+  mostlyConflicts(tableId: number): boolean {
+    const tally = this.tallyOf(tableId);
+    return tally.conflicts >= RECENT_CONFLICTS_MIN && shareOf(tally) > STILL_CROWDED_SHARE;
+  }
+
+  /** Makes these tables crowded before their first cycle, if most of their transactions already conflict. */
+  expectCycle(tableIds: readonly number[], enteredId: number | undefined): void {
+    const queueId = enteredId ?? Math.min(...tableIds.map((id) => this.queueOf(id) ?? id));
+    for (const tableId of tableIds)
+      if (!this.isCrowded(tableId) && this.mostlyConflicts(tableId))
+        void this.#confirmCrowd(tableId, queueId);
   }
 
   /** The clients that conflict may all use this node, so the transactions of all nodes decide. */

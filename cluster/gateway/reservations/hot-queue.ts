@@ -11,8 +11,8 @@ import type { HotRows } from '../../../base/contention/hot-rows.ts';
 import { indexPrefixOf, tableIdOf, tablePrefix } from '../../../base/kv/keyspace.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { ReservationAdvice } from '../../../base/kv/read-advisor.ts';
-import type { Key } from '../../../base/span.ts';
-import { keyAfter } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { keyAfter, spanCovers } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Footprint } from '../footprint.ts';
 import { revalidate } from '../reads/revalidation.ts';
@@ -48,6 +48,7 @@ export class HotQueue {
   readonly #hot: HotRows;
   readonly #beganMs: number;
   #enteredAt: Timestamp | undefined;
+  #queueId: number | undefined;
   #hasWaited = false;
   #isCounted = false;
   #wouldConflict: Promise<boolean> | undefined;
@@ -59,12 +60,23 @@ export class HotQueue {
     this.#beganMs = txn.services.env.clock.monotonicMs();
   }
 
-  /** Returns what to reserve before the read goes on. A transaction enters only one queue, because two could cross. */
-  enter(read: TrackedRead): QueueEntry | undefined {
-    const { tableId } = read;
-    const queueId = this.#enteredAt === undefined ? this.#hot.queueOf(tableId) : undefined;
+  /**
+   * Returns what to reserve before the read goes on. A transaction enters only one queue, because two could cross.
+   * Where most transactions conflict, a read with a `trial` queues too, until one of its blocks has shown what it needs.
+   */
+  enter(read: TrackedRead, trial: ReservationAdvice | undefined): QueueEntry | undefined {
+    const { tableId, advisor } = read;
+    if (this.#enteredAt !== undefined) return undefined;
+    const isUntried = trial !== undefined && this.#hot.mostlyConflicts(tableId);
+    const queueId = this.#hot.queueOf(tableId) ?? (isUntried ? tableId : undefined);
     if (queueId === undefined) return undefined;
-    const advice = this.#adviceFor(read, queueId);
+    const advice =
+      isUntried &&
+      read === this.#tracker.reads[0] &&
+      advisor.mayHeat(tableId) &&
+      advisor.mayHeat(queueId)
+        ? { ...trial, mode: 'exclusive' as const }
+        : this.#adviceFor(read, queueId);
     if (advice === undefined) return undefined;
     // If rows have become hot since the transaction read them, those ahead of it in the queue would change them.
     const isTooLate = this.#tracker.reads.some((earlier) => {
@@ -73,6 +85,7 @@ export class HotQueue {
     });
     if (isTooLate) return undefined;
     this.isInCrowd = this.#hot.isCrowded(tableId);
+    this.#queueId = queueId;
     this.#enteredAt = this.#txn.services.hlc.read();
     return { key: commonKeyOf(queueId), advice };
   }
@@ -100,6 +113,21 @@ export class HotQueue {
     if (!this.#tracker.reads.some(({ wasReserved }) => wasReserved)) return;
     this.#count(true, this.#txn.services.env.clock.monotonicMs() - this.#beganMs);
     this.#reportCycle();
+  }
+
+  /**
+   * Called when a scan contains the transaction's own writes. Changing a row and then scanning its list is a lock
+   * upgrade: two transactions that do so in one list deadlock, and no reservation can be dropped to end that.
+   */
+  noteOwnWritesIn(read: TrackedRead, span: Span): void {
+    const { reads, lockedKeys } = this.#tracker;
+    const { tableId } = read;
+    const earlier = reads.filter((each) => each.tableId === tableId && each !== read);
+    if (earlier.some(({ spans }) => spans.some((each) => spanCovers(each, span)))) return;
+    const isUpgrade = earlier.some(
+      ({ isPlain, keys }) => isPlain && lockedKeys.some((key) => keys.has(key)),
+    );
+    if (isUpgrade) this.#hot.expectCycle([...this.#byTable([]).keys()], this.#queueId);
   }
 
   /** The question must precede the commit, whose own writes would count as changes. */

@@ -107,7 +107,8 @@ export class TxnReservations {
     this.tracker.noteKeys(read, keys);
     if (keys.length > KEYS_MAX || this.hotQueue.protects(read)) return undefined;
     const trial = isFirst ? this.#trialOf(read, reader) : undefined;
-    const ahead = this.#enterQueue(read) ?? (trial && this.#reserveKeys(trial, keys, reader.table));
+    const ahead =
+      this.#enterQueue(read, trial) ?? (trial && this.#reserveKeys(trial, keys, reader.table));
     if (ahead !== undefined) return ahead.then(() => this.beforeGet(reader, keys));
     const wanted = wantedBy(read, reader.filter);
     return wanted && this.#reserveKeys(wanted, keys, reader.table);
@@ -146,7 +147,7 @@ export class TxnReservations {
     const trial = read.scan === undefined ? this.#trialOf(read, reader) : undefined;
     read.scan ??= { span: remaining, filter: reader.filter };
     if (this.hotQueue.protects(read)) return undefined;
-    const ahead = this.#enterQueue(read) ?? (trial && this.#reserveBatch(trial, next));
+    const ahead = this.#enterQueue(read, trial) ?? (trial && this.#reserveBatch(trial, next));
     if (ahead !== undefined) return ahead.then(() => this.beforeBatch(reader, remaining, next));
     const wanted = wantedBy(read, reader.filter);
     if (wanted === undefined || (wanted.advice.isGuess && isLongScan(read, reader, remaining)))
@@ -169,12 +170,12 @@ export class TxnReservations {
     return wantedBy(read, filter, advice);
   }
 
-  #enterQueue(read: TrackedRead): Promise<void> | undefined {
-    const entry = this.hotQueue.enter(read);
+  #enterQueue(read: TrackedRead, trial: Wanted | undefined): Promise<void> | undefined {
+    const entry = this.hotQueue.enter(read, trial?.advice);
     if (entry === undefined) return undefined;
     const wanted = { read, advice: entry.advice, filter: undefined, isQueue: true };
     return this.#reserveKeys(wanted, [entry.key], undefined).then(async () => {
-      if (!this.hotQueue.isInCrowd) return;
+      if (!this.hotQueue.isInCrowd && trial === undefined) return;
       // Most reads will not go to their leaders, so the snapshot must include the commit of the previous holder.
       const now = await meterRound(
         this.#txn.cancellation.meter,
@@ -191,8 +192,9 @@ export class TxnReservations {
     if (read === undefined) return;
     this.tracker.noteSpan(read, span);
     const { writes } = this.#txn.footprint;
-    if (!read.wasWritten && !writes.isEmpty && writes.touches(span))
-      this.tracker.noteOwnWritesIn(read);
+    if (read.wasWritten || writes.isEmpty || !writes.touches(span)) return;
+    this.tracker.noteOwnWritesIn(read);
+    this.hotQueue.noteOwnWritesIn(read, span);
   }
 
   /**
