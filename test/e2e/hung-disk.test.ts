@@ -38,7 +38,9 @@ it('the leader steps down, doctor names its disk, and it returns without a resta
     { rows: [['1']] },
   ]);
 
-  // From outside, a process that is blocked in a system call looks like a stopped one.
+  // On the node's host, the kernel tells a stopped process from one that its disk blocks.
   cluster.signal(id, 'SIGSTOP');
-  expect(doctor()).toContain(`check the disk of ${dir}`);
+  const cause =
+    process.platform === 'linux' ? 'its process is stopped' : `check the disk of ${dir}`;
+  expect(doctor()).toContain(cause);
 });
