@@ -32,7 +32,8 @@ function interleave(texts: string[]): string[] {
     const txn = begin(options);
     const isRetry = isFilling && options.asOf !== undefined;
     isFilling ||= options.asOf !== undefined;
-    if (!isFilling || isRetry || options.group !== undefined) return txn;
+    const isOfClient = options.isInBlock !== undefined;
+    if (!isFilling || isRetry || isOfClient) return txn;
     const commit = txn.commit.bind(txn);
     txn.commit = async () => {
       isFilling = false;
