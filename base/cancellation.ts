@@ -2,6 +2,7 @@
  * A lightweight cancellation token for code that needs one for every request. An `AbortSignal` costs several
  * microseconds, mostly for event and exception objects that are never used.
  */
+import type { LockGroup } from './kv/kv-advisory-lock.ts';
 import type { Meter } from './meter.ts';
 import type { Wait } from './waits.ts';
 
@@ -11,12 +12,23 @@ export class Cancellation {
   /** On a session's token, its waits at the gateway, and its requests in flight that name no transaction (TXN-46). */
   declare openWaits: Set<Wait> | undefined;
   declare openRequests: object[] | undefined;
+  /** Set on a session's token. Every transaction that begins with its signal belongs to this group (TXN-45). */
+  declare group: LockGroup | undefined;
   #isCancelled = false;
   /** Allocated with the first listener, because most tokens never get one. */
   #listeners: (() => void)[] | undefined;
 
   get isCancelled(): boolean {
     return this.#isCancelled;
+  }
+
+  /** Attributes the work and the waits under this token to the session of another. Each is cancelled separately. */
+  onBehalfOf(session: Cancellation): this {
+    this.meter = session.meter;
+    this.group = session.group;
+    this.openWaits = session.openWaits ??= new Set();
+    this.openRequests = session.openRequests ??= [];
+    return this;
   }
 
   /** Cancels the token and calls its listeners. Later calls do nothing. */

@@ -9,6 +9,8 @@
 const EVENTS_MAX = 999;
 /** The memory of an event without its text, of a callback, or of a table id. */
 const ITEM_BYTES = 320;
+/** A wait names at most this many of its blockers. */
+export const BLOCKERS_MAX = 8;
 
 export interface TraceEvent {
   readonly name: string;
@@ -26,6 +28,7 @@ export interface TraceEvent {
 }
 
 type NewEvent = Omit<TraceEvent, 'startMs'> & { readonly startMs?: number };
+type WatchedEvent = NewEvent & { readonly blockers?: (() => readonly string[]) | undefined };
 
 interface TraceMemory {
   take(bytes: number): boolean;
@@ -40,6 +43,10 @@ export class Trace {
   readonly tableIds = new Set<number>();
   /** True if `tableIds` is incomplete, because the trace was full. */
   hasUnknownTables = false;
+  /** Finds the process ids of the sessions behind the ids of blockers. Set by the trace's owner. */
+  findSessions: ((ids: readonly string[]) => Promise<readonly number[]>) | undefined;
+  /** Resolves when all events have the names of their blockers. */
+  naming: Promise<unknown> | undefined;
   readonly #memory: TraceMemory;
   #bytes = 0;
   #isReleased = false;
@@ -76,13 +83,26 @@ export class Trace {
   }
 
   /** Adds an event that lasts until `work` settles. A value that is no promise needed no wait, and adds nothing. */
-  watch(fields: NewEvent, work: unknown): void {
+  watch({ blockers, ...fields }: WatchedEvent, work: unknown): void {
     if (!(work instanceof Promise)) return;
     const event = this.add(fields);
+    const ids = blockers?.() ?? [];
+    this.nameBlockers(event, ids);
     work.then(
       () => this.finish(event),
-      () => this.finish(event, 'failed'),
+      () => this.finish(event, ids.length > 0 ? event?.detail : 'failed'),
     );
+  }
+
+  /** Adds the blocking sessions to the event's detail, once the other nodes have answered. */
+  nameBlockers(event: TraceEvent | undefined, ids: readonly string[]): void {
+    if (event === undefined || ids.length === 0) return;
+    const naming = this.findSessions?.(ids.slice(0, BLOCKERS_MAX)).then((pids) => {
+      if (pids.length === 0) return;
+      const blocked = `blocked by ${pids.map((pid) => `session ${pid}`).join(', ')}`;
+      event.detail = event.detail === undefined ? blocked : `${blocked}; ${event.detail}`;
+    });
+    this.naming = Promise.all([this.naming, naming]);
   }
 
   /** Registers a callback for the transaction's end. Returns false if that has passed, or if the trace is full. */

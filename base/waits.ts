@@ -6,6 +6,7 @@
  */
 import { isBroken } from './sim-hooks/mutant.ts';
 import type { Trace } from './trace.ts';
+import type { Key, Span } from './span.ts';
 
 interface WaitKind {
   /** `wait_event_type` and `wait_event` in `pg_stat_activity`. */
@@ -43,7 +44,29 @@ export const WAITS = {
   'coord wait': {
     type: 'Extension',
     event: 'coord lock',
-    awaited: '`coord.lock()`. The holder is a lease, which `coord.locks` shows',
+    awaited: 'the holder of a lock in `coord.lock()`',
+  },
+  'lease wait': {
+    type: 'Extension',
+    event: 'coord lease',
+    awaited: 'the transaction that renews its lease, or that requests a lock for it',
+  },
+  'watch wait': { type: 'Extension', event: 'coord watch', awaited: 'changes in `coord.watch()`' },
+  'slot wait': {
+    type: 'IPC',
+    event: 'replication slot',
+    awaited:
+      'closed sessions that are releasing their replication slots. A slot in use shows `advisory`',
+  },
+  'catalog wait': {
+    type: 'IPC',
+    event: 'catalog',
+    awaited: "a session that is loading the node's copy of the system catalogs",
+  },
+  'worker wait': {
+    type: 'IPC',
+    event: 'worker',
+    awaited: 'a worker thread that runs a costly function call',
   },
   'session wait': {
     type: 'IPC',
@@ -88,19 +111,24 @@ export type WaitName = keyof typeof WAITS;
 
 export interface Wait {
   readonly name: WaitName;
-  /** Returns the ids of the transactions that block it now. */
+  /** Returns the ids of the transactions, sessions or `coord` locks that block it now. */
   readonly blockers?: (() => readonly string[]) | undefined;
+  /** Set by `delegatedWait`. */
+  readonly spans?: () => readonly Span[];
 }
 
 /** A wait as one node reports it to another. */
 export interface ReportedWait {
   readonly name: WaitName;
   readonly blockers: readonly string[];
+  readonly spans?: readonly Span[] | undefined;
 }
 
 /** `waiter` is the id of a transaction, or of a read that carries none. */
 export interface RequestWait extends ReportedWait {
   readonly waiter: string;
+  /** The first key of the request. */
+  readonly key?: Key | undefined;
 }
 
 /** A session or a leader. */
@@ -139,6 +167,25 @@ export function sessionWait<Work>(
   return work;
 }
 
-export function reportWait({ name, blockers }: Wait): ReportedWait {
-  return { name, blockers: blockers?.() ?? [] };
+/**
+ * Like `sessionWait`, for work that some node does outside any session, often for several sessions at once. Whatever
+ * blocks such a request in `spans` blocks the session too.
+ */
+export function delegatedWait<Work>(
+  session: WaitingSession,
+  name: WaitName,
+  work: Work,
+  spans: () => readonly Span[],
+): Work {
+  performWait(session, { name, spans }, work, session.meter?.trace);
+  return work;
+}
+
+/** The id of a session that blocks others without a lock. */
+export function sessionBlockerId(processId: number): string {
+  return `session ${processId}`;
+}
+
+export function reportWait({ name, blockers, spans }: Wait): ReportedWait {
+  return { name, blockers: blockers?.() ?? [], spans: spans?.() };
 }

@@ -4,6 +4,9 @@
  * A session is idle while it waits for its client, between statements or inside one. It is also idle while it waits for
  * such a session, directly or through others. It then inherits that session's idle time, so that the waiters behind one
  * idle session do not each start a timeout of their own.
+ *
+ * A wait in `coord.lock()` or `coord.watch()` counts like a wait for the client. Any client may be the one to end it, so
+ * it has no edge in the waits-for graph.
  */
 import type { Clock } from '../env/env.ts';
 
@@ -25,6 +28,7 @@ export class Idleness {
   blockerMs = 0;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   #sinceMs: number | undefined;
+  #isWaitingForOthers = false;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
@@ -35,9 +39,17 @@ export class Idleness {
     this.#sinceMs = this.#clock.monotonicMs();
   }
 
-  /** How long the session has been waiting for its own client. */
+  /** Counts the session as idle until `work` settles, although its statement is running. */
+  during<T>(work: Promise<T>): Promise<T> {
+    this.noteClientWait();
+    this.#isWaitingForOthers = true;
+    return work.finally(() => (this.#isWaitingForOthers = false));
+  }
+
+  /** How long the session has been waiting for a client. */
   get clientMs(): number {
-    if (this.#sinceMs === undefined || this.phase() === 'running') return 0;
+    if (this.#sinceMs === undefined || (this.phase() === 'running' && !this.#isWaitingForOthers))
+      return 0;
     return this.#clock.monotonicMs() - this.#sinceMs;
   }
 

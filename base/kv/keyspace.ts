@@ -111,6 +111,15 @@ export function indexPrefix(tableId: number, indexId: number): Key {
 }
 
 /**
+ * Returns the prefix that a key outside the tables shares with all keys of its kind, such as the sequence states of one
+ * database (catalog-keys.ts).
+ */
+export function sectionPrefixOf(key: Key): Key {
+  if (!key.startsWith(CATALOG_SPAN.start)) return key.slice(0, 1) as Key;
+  return key.slice(0, key[1] === 'D' && key.length > 2 ? 4 + key.charCodeAt(2) : 2) as Key;
+}
+
+/**
  * Returns the prefix that a key shares with all keys of its index, or undefined if the key is outside `TABLES_SPAN`.
  */
 export function indexPrefixOf(key: Key): Key | undefined {

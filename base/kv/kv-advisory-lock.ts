@@ -26,16 +26,14 @@ export function advisoryLockNameLength(first: number): number {
 /** `update` is an exclusive lock. `share` conflicts only with `update`. */
 export type AdvisoryLockStrength = 'share' | 'update';
 
-/**
- * Links all transactions and advisory locks of one session, so that a deadlock through several of them is detected.
- * `waiting` is the id under which the session is currently waiting for a lock.
- */
+/** Links all transactions and advisory locks of one session, so that a deadlock through several of them is detected. */
 export interface LockGroup {
-  waiting?: string | undefined;
   /** True while the session requests a turn. The detector ends that wait with `deadlock` before it aborts another. */
   isWaitingForTurn?: boolean;
   /** True while the session holds or requests an advisory lock. */
   hasAdvisoryLocks?: boolean;
+  /** The latest locks that the session took with `coord.lock()`: by name, the id under which they block others. */
+  leaseLocks?: Map<string, string>;
   readonly idleness?: Idleness;
   readonly processId?: number;
 }

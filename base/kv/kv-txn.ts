@@ -257,7 +257,7 @@ export interface BeginOptions {
    * signal.
    */
   readonly signal: AbortSignal;
-  /** The lock group of the transaction's session, used for deadlock detection. */
+  /** The lock group of the transaction's session, used for deadlock detection. The default is that of `signal`. */
   readonly group?: LockGroup | undefined;
   /**
    * Timestamp for a historical read. It must not be later than `KvClient.now`. The snapshot is protected from garbage

@@ -144,7 +144,11 @@ export class ClusterKvClient implements KvClient {
   }
 
   begin(options: BeginOptions): SessionTxn {
-    return new ClusterTxn(this.#services, options);
+    const group = options.group ?? cancellationOf(options.signal).group;
+    return new ClusterTxn(
+      this.#services,
+      group === options.group ? options : { ...options, group },
+    );
   }
 
   feed(options: FeedOptions): KvFeed {

@@ -22,6 +22,7 @@ import { locksForSuccessor, locksRightOf } from './locks/lock-transfer.ts';
 import { moved, LOG_REFUSED } from './replies.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
+import { leaderWait } from './leader-waits.ts';
 
 /** A large commit that is undecided for longer has lost a range. Requests behind it then fail as unavailable. */
 const LARGE_DECISION_MS = 120_000;
@@ -46,7 +47,7 @@ export function splitRange(
   }
   const fence = fenceBefore(at, descriptor.start);
   if (spanContains(TABLES_SPAN, at) && fence === undefined) return moved(replica);
-  const leased = leader.keyLeases.whenFree();
+  const leased = leaderWait(leader, request, 'sequence wait', leader.keyLeases.whenFree());
   if (leased !== undefined) return leased.then(() => replica.handle(request, undefined));
   const ts = host.hlc.next();
   const { rightId } = request;
@@ -84,7 +85,7 @@ export function transferLeadership(
   if (!state.descriptor.replicas.includes(request.to)) {
     return { kind: 'unavailable', reason: `node ${request.to} has no replica of the range` };
   }
-  const leased = leader.keyLeases.whenFree();
+  const leased = leaderWait(leader, request, 'sequence wait', leader.keyLeases.whenFree());
   if (leased !== undefined) return leased.then(() => replica.handle(request, undefined));
   const locks = locksForSuccessor(leader);
   // TXN-38: the entry lowers the read ceiling to the clock.

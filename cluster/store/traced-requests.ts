@@ -18,10 +18,10 @@ import type { RaftGroup } from './raft-group.ts';
 import type { Store } from './store.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
+import { BLOCKERS_MAX } from '../../base/trace.ts';
 
 /** Further waits of one request are only counted. */
 const WAITS_MAX = 64;
-const BLOCKERS_MAX = 8;
 
 interface TracePorts {
   readonly store: Store;

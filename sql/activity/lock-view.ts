@@ -16,7 +16,7 @@ import type { SystemRow } from '../catalog/system/system-row.ts';
 import type { NodeView, ReportedSession } from './peer-sessions.ts';
 import { LONG_NAMES } from '../../base/kv/kv-advisory-lock.ts';
 import { groupBy } from '../../base/collections/group-by.ts';
-import { type ReportedWait, WAITS } from '../../base/waits.ts';
+import { type ReportedWait, WAITS, sessionBlockerId } from '../../base/waits.ts';
 
 const TABLE_MODES: Readonly<Record<LockStrength, string>> = {
   'key share': 'RowShareLock',
@@ -59,26 +59,41 @@ export class LockView {
   readonly #byTxnId: ReadonlyMap<string, ReportedSession>;
   /** The waits of each session by process id, with those at its gateway first. */
   readonly #waits = new Map<number, readonly ReportedWait[]>();
+  /** The positions of each session in the lock queues, by process id. */
+  readonly #places: ReadonlyMap<number, readonly { queue: LockQueue; at: number }[]>;
 
   constructor(nodes: readonly NodeView[]) {
     this.#sessions = nodes.flatMap((node) => node.sessions);
     this.#queues = nodes.flatMap((node) => node.queues);
     this.#byTxnId = new Map(
-      this.#sessions.flatMap((session) => session.lockIds.map((id) => [id, session] as const)),
+      this.#sessions.flatMap((session) =>
+        [...session.lockIds, sessionBlockerId(session.pid)].map((id) => [id, session] as const),
+      ),
     );
-    const atLeaders = groupBy(
-      nodes.flatMap((node) => node.waits ?? []),
-      ({ waiter }) => waiter,
+    this.#places = groupBy(
+      this.#queues.flatMap((queue) => queue.waiting.map(({ id }, at) => ({ id, queue, at }))),
+      ({ id }) => this.#byTxnId.get(id)?.pid,
     );
+    const atLeaders = nodes.flatMap((node) => node.waits ?? []);
+    const byWaiter = groupBy(atLeaders, ({ waiter }) => waiter);
+    const unowned = atLeaders.filter(({ waiter }) => !this.#byTxnId.has(waiter));
     for (const { pid, state, lockIds, requestIds, waits = [] } of this.#sessions) {
-      const ofRequests = lockIds.concat(requestIds ?? []).flatMap((id) => atLeaders.get(id) ?? []);
-      // A newer release may have further kinds.
-      if (state === 'active')
-        this.#waits.set(
-          pid,
-          waits.concat(ofRequests).filter(({ name }) => name in WAITS),
+      if (state !== 'active') continue;
+      const ofRequests = lockIds.concat(requestIds ?? []).flatMap((id) => byWaiter.get(id) ?? []);
+      const delegated = waits
+        .flatMap(({ spans }) => spans ?? [])
+        .flatMap((span) =>
+          unowned.filter(({ key }) => key !== undefined && spanContains(span, key)),
         );
+      // A newer release may have further kinds.
+      const known = waits.concat(ofRequests, delegated).filter(({ name }) => name in WAITS);
+      this.#waits.set(pid, known);
     }
+  }
+
+  /** Returns the process ids of the sessions behind the ids of blockers. */
+  sessionsOf(ids: readonly string[]): readonly number[] {
+    return [...new Set(ids.flatMap((id) => this.#byTxnId.get(id)?.pid ?? []))];
   }
 
   /**
@@ -87,11 +102,9 @@ export class LockView {
    */
   blockersOf(pid: number): readonly number[] {
     const found = new Set<number>();
-    for (const queue of this.#queues) {
+    for (const { queue, at } of this.#places.get(pid) ?? []) {
       const { holders, waiting } = queue;
-      const at = this.#placeOf(queue, pid);
-      const self = waiting[at];
-      if (self === undefined) continue;
+      const self = must(waiting[at]);
       const isTuple = at > 0 && kindOf(queue) === 'transactionid';
       const others = isTuple ? waiting.slice(0, 1) : [...holders, ...waiting.slice(0, at)];
       for (const other of others) {
@@ -101,8 +114,7 @@ export class LockView {
       }
     }
     for (const { blockers } of found.size > 0 ? [] : (this.#waits.get(pid) ?? [])) {
-      for (const id of blockers) found.add(this.#byTxnId.get(id)?.pid ?? pid);
-      found.delete(pid);
+      for (const other of this.sessionsOf(blockers)) if (other !== pid) found.add(other);
     }
     return [...found];
   }
@@ -110,15 +122,11 @@ export class LockView {
   /** Returns the wait that `pg_stat_activity` shows for a session. A turn is also a lock, but has its own name. */
   waitOf(pid: number): { readonly type: string; readonly event: string } | undefined {
     const name = this.#waits.get(pid)?.[0]?.name;
-    const queue = this.#queues.find((each) => this.#placeOf(each, pid) >= 0);
-    if (queue === undefined || name === 'turn wait') return name && WAITS[name];
-    const kind = kindOf(queue);
-    const isTuple = kind === 'transactionid' && this.#placeOf(queue, pid) > 0;
+    const place = this.#places.get(pid)?.[0];
+    if (place === undefined || name === 'turn wait') return name && WAITS[name];
+    const kind = kindOf(place.queue);
+    const isTuple = kind === 'transactionid' && place.at > 0;
     return { type: 'Lock', event: isTuple ? 'tuple' : kind };
-  }
-
-  #placeOf({ waiting }: LockQueue, pid: number): number {
-    return waiting.findIndex(({ id }) => this.#byTxnId.get(id)?.pid === pid);
   }
 
   /** Yields the rows of `pg_locks`, except those for granted advisory locks. */

@@ -28,7 +28,7 @@ export interface ReportedSession extends SessionActivity {
   readonly remote: string | undefined;
   readonly encryption: SessionEncryption | undefined;
   readonly role: number;
-  /** The ids under which the session's locks appear in lock queues. */
+  /** The ids under which the session's locks appear in lock queues, and as the blockers of waits. */
   readonly lockIds: readonly string[];
   /** The ids of its requests that name no transaction, and its waits at the gateway. Release 6 sends neither. */
   readonly requestIds?: readonly string[] | undefined;
@@ -80,6 +80,7 @@ export function localNodeView({ sessions, kv }: NodeSessions): NodeView {
       const seen = activity();
       const ids = lockOwners().flatMap((owner) => txnIds.get(owner) ?? []);
       const own = seen.transaction === undefined ? [] : [seen.transaction.id];
+      const leaseLocks = cancellation().group?.leaseLocks?.values() ?? [];
       return {
         pid,
         database,
@@ -88,7 +89,7 @@ export function localNodeView({ sessions, kv }: NodeSessions): NodeView {
         encryption,
         role: role().oid,
         ...seen,
-        lockIds: [...new Set([...own, ...ids])],
+        lockIds: [...new Set([...own, ...ids, ...leaseLocks])],
         requestIds: kv.requestIds?.(cancellation()),
         waits: Array.from(cancellation().openWaits ?? [], reportWait),
       };

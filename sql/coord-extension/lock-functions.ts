@@ -24,6 +24,7 @@ import { currentRole, required } from './lease-functions.ts';
 import { nameArgument } from '../coord/name-argument.ts';
 import { requireRowAllowed, writableBlock } from './row-access.ts';
 import { REPEATABLE, RESTARTABLE } from '../functions/replay-rules.ts';
+import { rememberGrant } from '../coord/locks/lock-holders.ts';
 
 const LOCK_VALUE_BYTES_MAX = 1 << 20;
 const TIMEOUT_MAX_MS = 3_600_000;
@@ -49,9 +50,9 @@ export const LOCK_FUNCTIONS: readonly CoordFunction[] = [
       'unlock(name text, token bigint DEFAULT NULL, lease bigint DEFAULT NULL) RETURNS boolean',
     *run(ctx, [given, token = null, lease = null]) {
       const name = nameArgument(given, 'lock name', LOCK_NAME_BYTES_MAX);
-      const { catalog } = writableBlock(ctx, 'unlock');
+      const { catalog, isExplicit } = writableBlock(ctx, 'unlock');
       const tables = yield* leaseTablesIn(catalog);
-      return yield* unlockInBlock(ctx, tables, {
+      const isReleased = yield* unlockInBlock(ctx, tables, {
         name,
         token: token as bigint | null,
         lease: lease as bigint | null,
@@ -59,6 +60,9 @@ export const LOCK_FUNCTIONS: readonly CoordFunction[] = [
         checkPolicies: (row) =>
           requireRowAllowed(ctx, tables.locks.table, 'delete', row, `lock "${name}"`),
       });
+      // A block keeps the lock until it commits.
+      if (isReleased && !isExplicit) ctx.advisory.group.leaseLocks?.delete(name);
+      return isReleased;
     },
   },
 ];
@@ -88,7 +92,9 @@ function* acquire(
   const beginWait = fn === 'lock' ? () => limit.begin() : undefined;
   try {
     const call = { name, lease, value, role, checked: fence, signal: ctx.signal, beginWait };
-    return (yield* wait(locks.acquire({ ...call, recheck, timeoutMs }))) ?? null;
+    const token = yield* wait(ctx.idleness.during(locks.acquire({ ...call, recheck, timeoutMs })));
+    if (token !== undefined) rememberGrant(ctx.advisory.group, { name, lease, number: token });
+    return token ?? null;
   } finally {
     limit.end();
   }

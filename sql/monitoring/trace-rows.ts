@@ -15,7 +15,10 @@ import { mayReadAllRows } from '../session/statements/privilege-checks.ts';
 
 type TraceContext = PrivilegeContext & SessionWith<'tracer' | 'shared.catalogCache' | 'shared.kv'>;
 
-export function traceRows(ctx: TraceContext, isSeen: (role: number) => boolean): SystemRow[] {
+export async function traceRows(
+  ctx: TraceContext,
+  isSeen: (role: number) => boolean,
+): Promise<SystemRow[]> {
   const last = ctx.tracer?.readLast();
   if (last === undefined) return [];
   if (![...last.roles].every(isSeen)) {
@@ -24,6 +27,7 @@ export function traceRows(ctx: TraceContext, isSeen: (role: number) => boolean):
       hint: 'Read the trace as that role, or as a member of pg_read_all_stats.',
     });
   }
+  await last.trace.naming;
   const { events, droppedCount } = last.trace;
   const gateway = ctx.shared.kv.nodeId;
   const isPlaceShown = placeVisibility(ctx, last.trace);

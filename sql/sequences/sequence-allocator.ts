@@ -37,6 +37,9 @@ import type { SequenceReserves } from './sequence-reserves.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import type { SequenceBorrower } from './sequence-borrower.ts';
 import { SequenceForecasts } from './sequence-forecasts.ts';
+import { delegatedWait } from '../../base/waits.ts';
+import { cancellationOf } from '../../base/cancellation.ts';
+import { pointSpan } from '../../base/span.ts';
 
 /** Thrown when a cached sequence descriptor is stale. The caller must look the sequence up again. */
 export class SequenceChanged extends Error {
@@ -104,6 +107,15 @@ export class SequenceAllocator {
     const { descriptor } = sequence;
     const borrowed = borrower.take(keys.sequence(descriptor.stateId), descriptor, count);
     return thenMaybe(borrowed, (taken) => taken ?? this.#forwarded.add(sequence, count));
+  }
+
+  /** Shows a call of this allocator as a wait of the session that has `signal` (TXN-46), and returns `work`. */
+  asWait<Work>({ id, stateId }: SequenceDescriptor, signal: AbortSignal, work: Work): Work {
+    if (!(work instanceof Promise)) return work;
+    return delegatedWait(cancellationOf(signal), 'sequence wait', work, () => [
+      pointSpan(this.#parts.keys.descriptor(id)),
+      pointSpan(this.#parts.keys.sequence(stateId)),
+    ]);
   }
 
   /** Returns whether another node hands out the sequence's values. */

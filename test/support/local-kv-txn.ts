@@ -47,6 +47,7 @@ import type { LocalStore } from './local-kv-store.ts';
 import { LocalWrites } from './local-kv-writes.ts';
 import type { FilteredRead, ReadFilter } from '../../base/kv/read-filter.ts';
 import { type ReadSelection, selectReads } from '../../base/kv/selected-reads.ts';
+import { cancellationOf } from '../../base/cancellation.ts';
 
 /** A SKIP LOCKED scan is one entry with an empty span, which stands for its `candidates`. */
 interface Read extends FilteredRead {
@@ -87,7 +88,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#signal = options.signal;
     this.#readTs = options.asOf;
     this.order = order;
-    this.group = options.group;
+    this.group = options.group ?? cancellationOf(options.signal).group;
   }
 
   get snapshotTs(): Timestamp | undefined {

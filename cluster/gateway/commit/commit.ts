@@ -140,6 +140,8 @@ function admit(txn: Txn, plan: AttemptPlan): Promise<Timestamp | Refusal> {
   const attempt = (): Promise<Timestamp | Refusal> => {
     // The writes are gone once the client has disconnected.
     txn.checkActive();
+    // TXN-46: the views find the session of a commit that waits or blocks through the census.
+    txn.footprint.grants.enterCensus();
     return attemptCommit(txn, plan);
   };
   if (sizeBytes < bulkSizes.writeBytesMin || isLarge) return attempt();

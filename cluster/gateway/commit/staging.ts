@@ -12,6 +12,7 @@ import { aborted, rangeMoved } from './vote.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import { sessionWait } from '../../../base/waits.ts';
+import { Cancellation } from '../../../base/cancellation.ts';
 
 export type StagingTxn = TxnContext<'env' | 'router' | 'bulkWindow'> & {
   readonly footprint: Pick<Footprint, 'writes'>;
@@ -43,7 +44,8 @@ async function stageParts(
 ): Promise<Refusal | undefined> {
   const { router, env, bulkWindow } = txn.services;
   const { attemptId } = prepare;
-  const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, meter: txn.cancellation.meter };
+  const cancellation = new Cancellation().onBehalfOf(txn.cancellation);
+  const options = { timeoutMs: 4 * REQUEST_TIMEOUT_MS, cancellation };
   const send = (request: Unrouted<StageRequest>): Promise<RangeReply> =>
     bulkWindow.run(
       request.chunk.length,

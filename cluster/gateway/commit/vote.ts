@@ -14,14 +14,17 @@ import { KvError, SchemaMismatch, LeaderChange } from '../../../base/kv/kv-error
 import type { CommittedReply, PreparedReply, RefusedReply } from '../../protocol/replies.ts';
 import { MOVED_TOO_OFTEN } from '../routing/by-range.ts';
 import { FIND_LEADER_MS } from '../routing/range-router.ts';
-import { LOCKS_LOST } from '../locks/grants.ts';
+import { LOCKS_LOST, type Grants } from '../locks/grants.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Participant } from './participants.ts';
 import type { TxnContext } from '../txn.ts';
 import type { SendResult } from '../routing/range-sender.ts';
 import { sessionWait } from '../../../base/waits.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
 
-export type VotingTxn = TxnContext<'env' | 'router' | 'commits' | 'recovery' | 'deadlocks'>;
+export type VotingTxn = TxnContext<'env' | 'router' | 'commits' | 'recovery' | 'deadlocks'> & {
+  readonly footprint: { readonly grants: Grants };
+};
 
 const RETRY_MS = 20;
 const RETRY_MAX_MS = 200;
@@ -100,7 +103,7 @@ export function mainRefusal(votes: readonly Vote[]): Refusal | undefined {
 
 /** The prepare is resent at once if a reply names another leader, and otherwise after a pause. */
 export async function requestVote(
-  { services, cancellation, options: { group } }: VotingTxn,
+  { services, cancellation, footprint: { grants }, options: { group } }: VotingTxn,
   { range, prepare }: Participant,
 ): Promise<Vote> {
   const { env, router, commits } = services;
@@ -110,14 +113,14 @@ export async function requestVote(
   // TXN-45: the leader cannot see a cycle through what the session holds elsewhere. A vote waits only briefly.
   const isWatched =
     prepare.onePhase &&
-    (group?.hasAdvisoryLocks === true || (group?.idleness?.listeners.size ?? 0) > 0);
+    (group?.hasAdvisoryLocks === true ||
+      (group?.idleness?.listeners.size ?? 0) > 0 ||
+      grants.mayHoldOutside(range.rangeId));
   for (let tries = 0; ; tries++) {
     const sending = commits.send(range, prepare, options, tries);
-    const unwatch = isWatched
-      ? services.deadlocks.watch({ txnId: prepare.txnId, group }, range, undefined)
-      : undefined;
-    const sent = await sending;
-    unwatch?.();
+    const sent = await (isWatched && isPromise(sending)
+      ? sending.finally(services.deadlocks.watch(grants, range, undefined))
+      : sending);
     const vote = voteOf(services, sent);
     if (vote !== undefined) return vote.kind === 'refused' ? { ...vote, range } : vote;
     const isHinted = router.noteFailure(range, sent);

@@ -37,6 +37,8 @@ import type { LockCensus } from './lock-census.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { Env } from '../../../base/env/env.ts';
+import type { Trace } from '../../../base/trace.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
@@ -85,12 +87,22 @@ export class DeadlockDetector {
 
   /**
    * Registers a transaction as waiting for a lock or a reservation. The detector calls `end` to interrupt the wait.
-   * Returns a function that unregisters the waiter.
+   * Returns a function that unregisters the waiter. `request` is the token of the waiting request.
    */
-  watch(txn: WaitingTxn, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
+  watch(
+    txn: WaitingTxn,
+    descriptor: RangeDescriptor,
+    end: Waiter['end'],
+    request?: Cancellation,
+  ): () => void {
     this.#sweepLater();
     if ((txn.group?.idleness?.listeners.size ?? 0) > 0) this.#checkEarly();
-    return this.#waiters.add(txn, descriptor, end);
+    const waiter = this.#waiters.add(txn, descriptor, end);
+    return () => {
+      this.#waiters.remove(waiter);
+      const trace = request?.meter?.trace;
+      if (trace !== undefined && request?.isCancelled === true) traceInterrupted(trace, waiter);
+    };
   }
 
   /** Holders that block on an idle session one after another would otherwise each delay the queue until a round. */
@@ -172,7 +184,7 @@ export class DeadlockDetector {
   /** Starts to break a cycle if its victim waits at this gateway. So only one gateway handles each cycle. */
   #break(cycle: Cycle, nowMs: number): void {
     const victim = must(cycle[0]);
-    const waiter = this.#waiters.of(victim);
+    const waiter = this.#waiters.toward(victim, cycle[1] ?? victim);
     if (waiter?.holders === undefined) return;
     const { isForReservation, number: wait } = waiter;
     const reservationCycle = isForReservation ? cycle : undefined;
@@ -195,11 +207,14 @@ export class DeadlockDetector {
     wait,
     isForReservation = false,
   }: Confirmation): Promise<void> {
-    const waiter = first === undefined ? undefined : this.#waiters.of(first);
-    if (waiter === undefined) return;
+    if (first === undefined) return;
     const [next] = rest;
+    const waiter =
+      next === undefined
+        ? this.#waiters.of(first).find(({ number }) => number === wait)
+        : this.#waiters.toward(first, next);
+    if (waiter === undefined) return;
     if (next === undefined) {
-      if (waiter.number !== wait) return;
       if (waiter.reservationCycle !== undefined) this.#waiters.leaveCycle(waiter);
       else if (!isForReservation) this.#abort(waiter, length);
     } else if ((await this.#waiters.blockersOf(waiter, isForReservation)).includes(next)) {
@@ -210,9 +225,24 @@ export class DeadlockDetector {
   }
 
   #abort(victim: Waiter, length: number): void {
-    this.#waiters.remove(victim);
     this.#ports.env.log.info({ length }, 'txn: deadlock detected; aborting one transaction');
     reached('deadlock: a victim was chosen');
-    victim.end?.('deadlock');
+    this.#waiters.interrupt(victim);
   }
+}
+
+/** TXN-46: a leader reports a wait with its reply, which an interrupted request does not get. */
+function traceInterrupted(trace: Trace, waiter: Waiter): void {
+  const { cycleHolders, holders = cycleHolders, isForReservation, isForTurn } = waiter;
+  if (holders === undefined) return;
+  const event = trace.add({
+    name: isForReservation && !isForTurn ? 'reservation wait' : 'lock wait',
+    startMs: waiter.sinceMs,
+    detail: cycleHolders === undefined ? 'canceled' : 'ended to break a cycle',
+  });
+  trace.finish(event);
+  trace.nameBlockers(
+    event,
+    holders.filter((id) => id !== waiter.txnId),
+  );
 }

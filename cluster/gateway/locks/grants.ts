@@ -122,8 +122,14 @@ export class Grants {
 
   /** Keeps the census from releasing the transaction's locks, until `release`. */
   enterCensus(): void {
+    if (this.#isInCensus) return;
     this.#isInCensus = true;
     this.#services.census.enter(this.txnId, this);
+  }
+
+  mayHoldOutside(rangeId: number): boolean {
+    for (const each of this.#ranges) if (each !== rangeId) return true;
+    return false;
   }
 
   /** True if no grant covers a lock, so that COMMIT has none to verify. */

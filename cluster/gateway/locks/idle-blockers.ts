@@ -14,7 +14,7 @@ import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { LockWaiters } from './lock-waiters.ts';
-import { blockersFrom, graphOf } from './wait-graph.ts';
+import { blockerIdleTimes, blockersFrom, graphOf } from './wait-graph.ts';
 
 export class IdleBlockers {
   readonly #transport: Transport;
@@ -26,7 +26,7 @@ export class IdleBlockers {
     const stateOf = (txnId: TxnId): HolderState => ({
       txnId,
       clientMs: census.groupOf(txnId)?.idleness?.clientMs ?? 0,
-      isWaiting: waiters.of(txnId) !== undefined,
+      isWaiting: waiters.of(txnId).length > 0,
     });
     transport.register(MESSAGES.deadlockIdle, (txnIds) => txnIds.map(stateOf));
   }
@@ -37,27 +37,22 @@ export class IdleBlockers {
     if (waiters.length === 0 || isBroken('TXN-45')) return false;
     const graph = graphOf(reports);
     const ids = waiters.map(({ txnId }) => txnId);
-    const states = await this.#statesOf(blockersFrom(graph, ids));
-    // A report can be half a second old, so a wait in it may have ended.
-    const isWaiting = (txnId: TxnId): boolean => states.get(txnId)?.isWaiting === true;
+    const times = blockerIdleTimes(graph, await this.#statesOf(blockersFrom(graph, ids)));
+    const remaining = waiters.filter((waiter) => this.#waiters.of(waiter.txnId).includes(waiter));
     let hasGivenUp = false;
-    for (const waiter of waiters) {
-      const { txnId, idleness } = waiter;
-      if (idleness === undefined || this.#waiters.of(txnId) !== waiter) continue;
-      idleness.blockerMs = 0;
-      for (const blocker of blockersFrom(graph, [txnId], isWaiting))
-        idleness.blockerMs = Math.max(idleness.blockerMs, states.get(blocker)?.clientMs ?? 0);
+    for (const [idleness, own] of groupBy(remaining, ({ group }) => group?.idleness)) {
+      idleness.blockerMs = Math.max(...own.map(({ txnId }) => times.get(txnId) ?? 0));
       for (const listener of idleness.listeners) if (listener.checkIdle()) hasGivenUp = true;
     }
     return hasGivenUp;
   }
 
-  async #statesOf(txnIds: Iterable<TxnId>): Promise<Map<TxnId, HolderState>> {
+  async #statesOf(txnIds: Iterable<TxnId>): Promise<HolderState[]> {
     const replies = await Promise.all(
       Array.from(groupBy(txnIds, txnNode), ([node, some]) =>
         this.#transport.ask(node, MESSAGES.deadlockIdle, some),
       ),
     );
-    return new Map(replies.flatMap((states = []) => states.map((each) => [each.txnId, each])));
+    return replies.flatMap((states = []) => states);
   }
 }

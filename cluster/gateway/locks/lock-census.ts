@@ -47,7 +47,7 @@ export class LockCensus {
     ports.transport.register(MESSAGES.lockCensus, (body, { from }) => this.#onCensus(from, body));
     ports.transport.register(
       MESSAGES.lockSession,
-      (txnId) => this.groupOf(txnId)?.processId ?? null,
+      (txnId) => this.#txns.get(txnId)?.group?.processId ?? null,
     );
   }
 
@@ -62,17 +62,8 @@ export class LockCensus {
     return owner instanceof Cancellation ? undefined : owner?.group;
   }
 
-  /**
-   * Returns pairs of an id that may hold locks and the different id under which its session is waiting. A session has
-   * several ids because each advisory lock has its own.
-   */
-  waitingAliases(): [TxnId, TxnId][] {
-    const aliases: [TxnId, TxnId][] = [];
-    for (const txnId of this.#txns.keys()) {
-      const waitsAs = this.groupOf(txnId)?.waiting as TxnId | undefined;
-      if (waitsAs !== undefined && waitsAs !== txnId) aliases.push([txnId, waitsAs]);
-    }
-    return aliases;
+  txnIds(): Iterable<TxnId> {
+    return this.#txns.keys();
   }
 
   /** Implements `KvClient.txnIds`: returns the registered transaction ids, grouped by lock group or cancellation. */

@@ -157,23 +157,25 @@ export class LockClient {
       throw new KvError('cancelled', 'cancelled');
     assert(!this.isWaiting, 'a lock was requested while another request waits');
     const { router, deadlocks, env } = services;
-    const given = new Cancellation();
-    given.openWaits = cancellation.openWaits ??= new Set();
+    const given = new Cancellation().onBehalfOf(cancellation);
     let why: WaitEnd | undefined;
     const onCancel = (): void => given.cancel();
     const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;
     grants.recordRequest(descriptor.rangeId, request);
-    const meter = cancellation.meter;
-    const startMs = meter?.trace?.clock.monotonicMs() ?? 0;
-    const sent = router.send(descriptor, request, { timeoutMs, cancellation: given, meter });
+    const sent = router.send(descriptor, request, { timeoutMs, cancellation: given });
     if (!isPromise(sent)) return sent;
     this.isWaiting = true;
     cancellation.onCancel(onCancel);
     giveUp?.onCancel(onCancel);
-    const unwatch = deadlocks.watch(grants, descriptor, (reason) => {
-      why = reason;
-      given.cancel();
-    });
+    const unwatch = deadlocks.watch(
+      grants,
+      descriptor,
+      (reason) => {
+        why = reason;
+        given.cancel();
+      },
+      given,
+    );
     const end = (): void => {
       this.isWaiting = false;
       unwatch();
@@ -188,10 +190,6 @@ export class LockClient {
         end();
         grants.noteUnanswered();
         if (why === 'deadlock') {
-          // TXN-46: the leader would have reported the wait with its reply.
-          meter?.trace?.finish(
-            meter.trace.add({ name: 'lock wait', startMs, detail: 'ended to break a cycle' }),
-          );
           if (grants.group?.isWaitingForTurn !== true) env.counters.deadlocks++;
           this.#owner.noteAborted();
           throw new KvError('deadlock', 'deadlock detected');

@@ -16,7 +16,6 @@ import type { RangeRouter } from '../routing/range-router.ts';
 import { HARMS } from '../../protocol/reservations.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
-import type { Idleness } from '../../../base/kv/idleness.ts';
 import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { SendResult } from '../routing/range-sender.ts';
@@ -47,7 +46,7 @@ export interface Waiter {
   readonly descriptor: RangeDescriptor;
   /** Undefined for a commit, which cannot be interrupted. Only its waits for reservations are reported. */
   readonly end: ((why: WaitEnd) => void) | undefined;
-  readonly idleness: Idleness | undefined;
+  readonly group: LockGroup | undefined;
   readonly isForTurn: boolean;
   readonly sinceMs: number;
   /** The time of the next check that the leader knows about this wait. */
@@ -66,6 +65,8 @@ export interface Waiter {
   confirmingUntilMs: number;
   /** The cycle that was last sent for confirmation, if the waiter was waiting for a reservation then. */
   reservationCycle: readonly TxnId[] | undefined;
+  /** The holders at the time when the detector ended the wait to break a cycle. */
+  cycleHolders: readonly TxnId[] | undefined;
 }
 
 export class LockWaiters {
@@ -73,6 +74,8 @@ export class LockWaiters {
   readonly #router: RangeRouter;
   readonly #census: LockCensus;
   readonly #waiters = new ChurnMap<TxnId, Waiter>();
+  /** An index of `#waiters`, built on demand because most waits end before any round. */
+  #byGroup: ReadonlyMap<LockGroup, readonly Waiter[]> | undefined;
   /** The ids of the ranges whose leaders have not yet replied to a request for blockers. */
   readonly #pendingRanges = new Set<RangeId>();
   #lastNumber = 0;
@@ -91,15 +94,14 @@ export class LockWaiters {
     return this.#pendingRanges.size > 0;
   }
 
-  /** Registers a waiter, and returns a function that removes it. */
-  add({ txnId, group }: WaitingTxn, descriptor: RangeDescriptor, end: Waiter['end']): () => void {
+  add({ txnId, group }: WaitingTxn, descriptor: RangeDescriptor, end: Waiter['end']): Waiter {
     const sinceMs = this.#clock.monotonicMs();
     const waiter: Waiter = {
       txnId,
       number: ++this.#lastNumber,
       descriptor,
       end,
-      idleness: group?.idleness,
+      group,
       isForTurn: group?.isWaitingForTurn === true,
       sinceMs,
       checkAtMs: sinceMs + FIRST_CHECK_MS,
@@ -109,30 +111,48 @@ export class LockWaiters {
       harm: undefined,
       confirmingUntilMs: 0,
       reservationCycle: undefined,
+      cycleHolders: undefined,
     };
     this.#waiters.set(txnId, waiter);
-    if (group !== undefined) group.waiting = txnId;
-    return () => {
-      this.remove(waiter);
-      if (group?.waiting === txnId) group.waiting = undefined;
-      if (waiter.idleness !== undefined) waiter.idleness.blockerMs = 0;
-    };
+    this.#byGroup = undefined;
+    return waiter;
   }
 
   remove(waiter: Waiter): void {
     if (this.#waiters.get(waiter.txnId) === waiter) this.#waiters.delete(waiter.txnId);
+    this.#byGroup = undefined;
+    if (waiter.group?.idleness !== undefined) waiter.group.idleness.blockerMs = 0;
   }
 
-  /** Returns the current wait of the session that holds locks under this id, if it is waiting. */
-  of(txnId: TxnId): Waiter | undefined {
-    const waitsAs = this.#census.groupOf(txnId)?.waiting as TxnId | undefined;
-    return this.#waiters.get(txnId) ?? this.#waiters.get(waitsAs ?? txnId);
+  /** Ends the wait with `deadlock`. */
+  interrupt(victim: Waiter): void {
+    victim.cycleHolders = victim.holders ?? [];
+    this.remove(victim);
+    victim.end?.('deadlock');
+  }
+
+  /**
+   * Returns the waits that keep this id from releasing its locks: its own, or else those of its session. A session has
+   * several while it runs transactions in parallel, as in a backfill.
+   */
+  of(txnId: TxnId): readonly Waiter[] {
+    const own = this.#waiters.get(txnId);
+    if (own !== undefined) return [own];
+    const group = this.#census.groupOf(txnId);
+    this.#byGroup ??= groupBy(this.#waiters.values(), (waiter) => waiter.group);
+    return (group && this.#byGroup.get(group)) ?? [];
+  }
+
+  /** Returns the one of those waits that was last seen blocked by `holder`, or else the first. */
+  toward(txnId: TxnId, holder: TxnId): Waiter | undefined {
+    const waiters = this.of(txnId);
+    return waiters.find(({ holders }) => holders?.includes(holder)) ?? waiters[0];
   }
 
   /** Returns the blocked waiters whose sessions have something to give up when they are idle. */
   withIdleListeners(): Waiter[] {
     return [...this.#waiters.values()].filter(
-      ({ holders, idleness }) => holders !== undefined && (idleness?.listeners.size ?? 0) > 0,
+      ({ holders, group }) => holders !== undefined && (group?.idleness?.listeners.size ?? 0) > 0,
     );
   }
 
@@ -196,9 +216,9 @@ export class LockWaiters {
   /** Ends the waiter's wait for the turn or the reservations that lead into its `reservationCycle`. */
   leaveCycle(waiter: Waiter): void {
     const next = must(waiter.reservationCycle)[1] ?? waiter.txnId;
-    waiter.holders = undefined;
-    if (waiter.isForTurn) waiter.end?.('deadlock');
+    if (waiter.isForTurn) this.interrupt(waiter);
     else void this.#requestBlockers(waiter, { inCycleWith: next });
+    waiter.holders = undefined;
   }
 
   async #requestBlockers(
@@ -220,7 +240,10 @@ export class LockWaiters {
       else waits.push({ waiters, holders });
     }
     const isWaiting = waits.length + reservationWaits.length > 0;
-    const aliases = isWaiting ? this.#census.waitingAliases() : [];
+    const aliases: [TxnId, TxnId][] = [];
+    for (const id of isWaiting ? this.#census.txnIds() : []) {
+      for (const { txnId } of this.of(id)) if (txnId !== id) aliases.push([id, txnId]);
+    }
     return { waits, reservationWaits, aliases };
   }
 }

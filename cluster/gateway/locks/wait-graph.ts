@@ -2,17 +2,28 @@
 import { must } from '../../../base/assert.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
-import type { WaitReport } from '../../protocol/bodies/locks.ts';
+import type { HolderState, WaitReport } from '../../protocol/bodies/locks.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
 
 /** Each transaction waits for the next, and the last for the first. The first is the victim. */
 export type Cycle = readonly TxnId[];
 
-interface Vertex {
+interface Wait {
   /** The id under which the transaction waits. If it also holds the awaited lock, it does not wait for itself. */
   readonly waitsAs: TxnId;
   readonly holders: readonly TxnId[];
   readonly isForReservation: boolean;
   readonly harm: number | undefined;
+}
+
+/** The waits that keep each transaction from releasing its locks. The waiters of one lock share its `holders`. */
+type Graph = ReadonlyMap<TxnId, readonly Wait[]>;
+
+/** A transaction on the path of the search, with the positions of its current wait and of that wait's next holder. */
+interface Step {
+  readonly id: TxnId;
+  at: number;
+  next: number;
 }
 
 /**
@@ -24,11 +35,11 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
   const cycles: Cycle[] = [];
   // A depth-first search. A vertex leaves the graph when it is a victim, or when no cycle can be reached from it.
   for (const root of [...graph.keys()].sort()) {
-    const path: { readonly id: TxnId; next: number }[] = [];
+    const path: Step[] = [];
     const depths = new Map<TxnId, number>();
     const enter = (id: TxnId): void => {
       depths.set(id, path.length);
-      path.push({ id, next: 0 });
+      path.push({ id, at: 0, next: 0 });
     };
     const leaveFrom = (depth: number): void => {
       graph.delete(must(path[depth]).id);
@@ -36,9 +47,13 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
     };
     if (graph.has(root)) enter(root);
     for (let top = path.at(-1); top !== undefined; top = path.at(-1)) {
-      const { waitsAs, holders } = must(graph.get(top.id));
+      const waits = must(graph.get(top.id));
+      const { waitsAs, holders } = must(waits[top.at]);
       const holder = holders[top.next++];
-      if (holder === undefined) leaveFrom(path.length - 1);
+      if (holder === undefined) {
+        top.next = 0;
+        if (++top.at === waits.length) leaveFrom(path.length - 1);
+      }
       if (holder === undefined || holder === waitsAs || !graph.has(holder)) continue;
       const depth = depths.get(holder);
       if (depth === undefined) {
@@ -46,7 +61,7 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
         continue;
       }
       const members = path.slice(depth).map(({ id }) => id);
-      const at = members.indexOf(victimOf(members, graph));
+      const at = members.indexOf(victimOf(path.slice(depth), graph));
       cycles.push([...members.slice(at), ...members.slice(0, at)]);
       leaveFrom(depth + at);
     }
@@ -58,10 +73,12 @@ export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
  * Prefers a waiter for a reservation or a turn, then the least harm, and then the youngest. A gateway of release 6
  * reports no harm and ignores it. If one of the candidates waits there, all gateways must ignore it in order to agree.
  */
-function victimOf(members: readonly TxnId[], graph: ReadonlyMap<TxnId, Vertex>): TxnId {
-  const reserving = members.filter((id) => must(graph.get(id)).isForReservation);
+function victimOf(steps: readonly Step[], graph: Graph): TxnId {
+  const waits = new Map(steps.map(({ id, at }) => [id, must(graph.get(id)?.[at])]));
+  const members = [...waits.keys()];
+  const reserving = members.filter((id) => must(waits.get(id)).isForReservation);
   if (reserving.length === 0) return youngestOf(members);
-  const harms = reserving.map((id) => must(graph.get(id)).harm);
+  const harms = reserving.map((id) => must(waits.get(id)).harm);
   if (!harms.every((harm) => harm !== undefined)) return youngestOf(reserving);
   const least = Math.min(...harms);
   return youngestOf(reserving.filter((_, index) => harms[index] === least));
@@ -76,34 +93,65 @@ export function youngestOf<T extends string>(ids: readonly T[]): T {
   return ids.reduce((youngest, id) => (id > youngest ? id : youngest));
 }
 
-/** Returns the transactions that `waiters` wait for, also through those for which `isWaiting` is true. */
-export function blockersFrom(
-  graph: ReadonlyMap<TxnId, Vertex>,
-  waiters: readonly TxnId[],
-  isWaiting: (txnId: TxnId) => boolean = () => true,
-): Set<TxnId> {
-  const blockers = new Set(waiters.flatMap((id) => graph.get(id)?.holders ?? []));
-  // The loop also visits the transactions that it adds.
-  for (const id of blockers) {
-    if (isWaiting(id)) for (const holder of graph.get(id)?.holders ?? []) blockers.add(holder);
+/** Returns the transactions that `waiters` wait for, directly or through others. */
+export function blockersFrom(graph: Graph, waiters: readonly TxnId[]): Set<TxnId> {
+  const blockers = new Set<TxnId>();
+  const locks = new Set(waiters.flatMap((id) => graph.get(id) ?? []).map(({ holders }) => holders));
+  // The loop also visits the locks that it adds.
+  for (const holders of locks) {
+    for (const id of holders) {
+      blockers.add(id);
+      for (const wait of graph.get(id) ?? []) locks.add(wait.holders);
+    }
   }
   return blockers;
 }
 
-export function graphOf(reports: Iterable<WaitReport>): Map<TxnId, Vertex> {
-  const graph = new Map<TxnId, Vertex>();
+/**
+ * Returns, for each waiter behind an idle transaction, the longest `clientMs` among its direct and indirect blockers.
+ * The times spread against the edges, longest first, so each lock is visited once.
+ */
+export function blockerIdleTimes(graph: Graph, states: readonly HolderState[]): Map<TxnId, number> {
+  const edges = [...graph].flatMap(([id, waits]) => waits.map(({ holders }) => ({ id, holders })));
+  const queues = groupBy(edges, ({ holders }) => holders);
+  const held = [...queues.keys()].flatMap((holders) => holders.map((id) => ({ id, holders })));
+  const locksByHolder = groupBy(held, ({ id }) => id);
+  // A report can be half a second old, so a wait in it may have ended.
+  const waiting = new Set(states.filter((each) => each.isWaiting).map(({ txnId }) => txnId));
+  const idle = states.filter((each) => each.clientMs > 0).sort((a, b) => b.clientMs - a.clientMs);
+  const times = new Map<TxnId, number>();
+  const takeWaitersOf = (holder: TxnId): TxnId[] =>
+    (locksByHolder.get(holder) ?? []).flatMap(({ holders }) => {
+      const queue = queues.get(holders) ?? [];
+      queues.delete(holders);
+      return queue.map(({ id }) => id).filter((id) => !times.has(id));
+    });
+  for (const { txnId, clientMs } of idle) {
+    const reached = new Set([txnId]);
+    for (const holder of reached) {
+      for (const id of takeWaitersOf(holder)) {
+        times.set(id, clientMs);
+        if (waiting.has(id)) reached.add(id);
+      }
+    }
+  }
+  return times;
+}
+
+export function graphOf(reports: Iterable<WaitReport>): Map<TxnId, readonly Wait[]> {
+  const graph = new Map<TxnId, readonly Wait[]>();
   const add = (waits: readonly LockWaits[], isForReservation: boolean): void => {
     for (const { waiters, holders, harm } of waits) {
       for (const waitsAs of waiters)
-        graph.set(waitsAs, { waitsAs, holders, isForReservation, harm });
+        graph.set(waitsAs, [{ waitsAs, holders, isForReservation, harm }]);
     }
   };
   for (const { waits, reservationWaits, aliases } of reports) {
     add(waits, false);
     add(reservationWaits, true);
     for (const [id, waitsAs] of aliases) {
-      const vertex = graph.get(waitsAs);
-      if (vertex !== undefined) graph.set(id, vertex);
+      const own = graph.get(waitsAs);
+      if (own !== undefined) graph.set(id, (graph.get(id) ?? []).concat(own));
     }
   }
   return graph;

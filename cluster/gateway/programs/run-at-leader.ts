@@ -175,8 +175,7 @@ async function sendWatched(
   previous: Promise<unknown> | undefined,
 ): Promise<ProgramCommit | undefined> {
   const { services, descriptor, request, cancellation, group } = attempt;
-  const own = new Cancellation();
-  own.meter = cancellation.meter;
+  const own = new Cancellation().onBehalfOf(cancellation);
   const cancel = (): void => own.cancel();
   if (cancellation.isCancelled) cancel();
   cancellation.onCancel(cancel);
@@ -184,9 +183,14 @@ async function sendWatched(
   const sent = services.commits.send(descriptor, request, options);
   const watched = async (): Promise<SendResult> => {
     await previous?.catch(() => undefined);
-    const unwatch = services.deadlocks.watch({ txnId: request.txnId, group }, descriptor, (why) => {
-      if (why === 'deadlock') cancel();
-    });
+    const unwatch = services.deadlocks.watch(
+      { txnId: request.txnId, group },
+      descriptor,
+      (why) => {
+        if (why === 'deadlock') cancel();
+      },
+      own,
+    );
     try {
       return await sent;
     } finally {
@@ -195,7 +199,7 @@ async function sendWatched(
     }
   };
   const commit = await awaitOutcome(attempt, watched());
-  if (commit !== undefined || !own.isCancelled) return commit;
+  if (commit !== undefined || !own.isCancelled || cancellation.isCancelled) return commit;
   services.env.counters.deadlocks++;
   throw new KvError('deadlock', 'deadlock detected');
 }

@@ -97,17 +97,12 @@ export class ClaimSender {
     const request: Unrouted<ReserveRequest> = { kind: 'reserve', txnId, claims, readTs, ...terms };
     this.reports.noteFirmRequest(range, terms.timeoutMs);
     if (claims.length === 0) return services.router.send(range, request, txn.sendOptions());
-    const given = new Cancellation();
-    given.openWaits = cancellation.openWaits ??= new Set();
+    const given = new Cancellation().onBehalfOf(cancellation);
     const stop = (): void => given.cancel();
     cancellation.onCancel(stop);
-    const unwatch = services.deadlocks.watch(txn.footprint.grants, range, stop);
+    const unwatch = services.deadlocks.watch(txn.footprint.grants, range, stop, given);
     try {
-      const options = {
-        timeoutMs: LOCK_WAIT_MAX_MS,
-        cancellation: given,
-        meter: cancellation.meter,
-      };
+      const options = { timeoutMs: LOCK_WAIT_MAX_MS, cancellation: given };
       const reply = await services.router.send(range, request, options);
       txn.checkActive();
       return reply;

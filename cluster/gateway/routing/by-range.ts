@@ -18,6 +18,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { DescribeReply, RangeReply } from '../../protocol/replies.ts';
 import type { RangeRouter } from './range-router.ts';
 import type { SendOptions } from './range-sender.ts';
+import { sessionWait } from '../../../base/waits.ts';
 
 /** How often one item is routed again. Each `moved` reply has brought a newer descriptor, so no pause is needed. */
 const MOVES_MAX = 200;
@@ -132,7 +133,7 @@ export async function describeAt(
     router.learn([reply.descriptor, ...reply.neighbours]);
     if (spanContains(reply.descriptor, key)) return reply;
     // A neighbor has answered. The router is looking for the right range in the background.
-    await env.scheduler.sleep(LOOKUP_PAUSE_MS);
+    await sessionWait(options.cancellation, 'leader wait', env.scheduler.sleep(LOOKUP_PAUSE_MS));
     return undefined;
   });
 }

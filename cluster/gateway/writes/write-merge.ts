@@ -4,8 +4,14 @@
  */
 import { KeyHeap } from '../../../base/collections/key-heap.ts';
 import type { Key } from '../../../base/span.ts';
-import { prefixEnd } from '../../../base/span.ts';
-import { TABLES_SPAN, indexPrefixOf } from '../../../base/kv/keyspace.ts';
+import { prefixEnd, keyAfter, spanContains } from '../../../base/span.ts';
+import {
+  TABLES_SPAN,
+  indexPrefixOf,
+  CATALOG_SPAN,
+  SYSTEM_SPAN,
+  sectionPrefixOf,
+} from '../../../base/kv/keyspace.ts';
 import { ChunkBuilder } from '../../../storage/codec/write-chunk.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { RunSource } from './write-run.ts';
@@ -19,6 +25,8 @@ export interface WriteSource {
 
 /** The maximum number of chunks that end early at an index boundary. Each extra chunk costs a round of replication. */
 const CUTS_MAX = 32;
+/** This many catalog keys get a chunk each. The others share one with the keys of their kind. */
+const SINGLE_KEYS_MAX = 32;
 /** The maximum number of merge steps per chunk, because a chunk is built without yielding to the event loop. */
 const MERGED_MAX = 10_000;
 
@@ -33,7 +41,8 @@ export function* mergedWrites(sources: readonly WriteSource[]): Generator<Write,
  * Merges the sources into encoded chunks of about `bytesMax` bytes. `end` is the end key of the sources.
  *
  * A chunk also ends at an index boundary, so that its span contains no rows of other tables. Replicas can then store
- * the chunk as it is, and it does not block the writers of those tables.
+ * the chunk as it is, and it does not block the writers of those tables. For the same reason the catalog is divided.
+ * One chunk with all its changes would cover every sequence and name, and block their users during the commit.
  */
 export function* mergedChunks(
   sources: readonly WriteSource[],
@@ -42,9 +51,16 @@ export function* mergedChunks(
 ): Generator<Buffer, void> {
   const heap = new KeyHeap(sources);
   let cuts = 0;
+  let catalogChunks = 0;
   for (let key = heap.top?.key; key !== undefined; key = heap.top?.key) {
+    if (key >= SYSTEM_SPAN.start && key < TABLES_SPAN.start) {
+      const isAlone = spanContains(CATALOG_SPAN, key) && catalogChunks++ < SINGLE_KEYS_MAX;
+      const next = isAlone ? keyAfter(key) : prefixEnd(sectionPrefixOf(key));
+      yield takeChunk(heap, next < end ? next : end, bytesMax);
+      continue;
+    }
     const prefix = indexPrefixOf(key);
-    const cut = prefix === undefined ? TABLES_SPAN.start : prefixEnd(prefix);
+    const cut = prefix === undefined ? end : prefixEnd(prefix);
     const until = cuts < CUTS_MAX && key < cut && cut < end ? cut : end;
     yield takeChunk(heap, until, bytesMax);
     if ((heap.top?.key ?? until) >= until) cuts++;

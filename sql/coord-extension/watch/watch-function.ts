@@ -22,6 +22,8 @@ import type { Argument, NamedTable } from './watch-arguments.ts';
 import { invalid, prefixOfArgument, tablesOfArgument, timeoutMsOf } from './watch-arguments.ts';
 import { RESULT_COLUMNS, resolvedRow, rowOfEvent, type TableOutput } from './watch-rows.ts';
 import { REPEATABLE } from '../../functions/replay-rules.ts';
+import { sessionWait } from '../../../base/waits.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
 
 /** The longest time for which a call waits, after its timeout, for the commits that preceded it. */
 const CATCH_UP_MS = 5000;
@@ -88,16 +90,19 @@ function currentRevision({ shared, signal }: ClockContext): Steps<Timestamp> {
 
 function* poll(ctx: SessionContext, cursor: WatchCursor, timeoutMs: number): Steps<void> {
   const signals = [ctx.signal, ctx.closing];
+  const session = cancellationOf(ctx.signal);
   if (timeoutMs > 0) {
     // A session's own commits are worth the short wait, because it expects to see them.
     const dueTs = ctx.lastCommitTs ?? TS_ZERO;
-    yield* wait(cursor.wait({ dueTs, needsEvents: true, timeoutMs, signals }));
+    const changed = cursor.wait({ dueTs, needsEvents: true, timeoutMs, signals });
+    yield* wait(sessionWait(session, 'watch wait', ctx.idleness.during(changed)));
     ctx.signal.throwIfAborted();
     if (cursor.hasRevision || ctx.closing.aborted) return;
   }
   // This needs a majority, so a client of a partitioned node gets an error instead of empty results forever.
   const dueTs = yield* currentRevision(ctx);
-  yield* wait(cursor.wait({ dueTs, needsEvents: false, timeoutMs: CATCH_UP_MS, signals }));
+  const caughtUp = cursor.wait({ dueTs, needsEvents: false, timeoutMs: CATCH_UP_MS, signals });
+  yield* wait(sessionWait(session, 'watch wait', caughtUp));
   ctx.signal.throwIfAborted();
 }
 

@@ -9,6 +9,8 @@ import type { CoordTableName } from '../coord-schema.ts';
 import { coordTable, newestCoordTable, type CoordDatabase } from '../coord-tables.ts';
 import type { KeyCodecs } from '../keys/key-tables.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
+import type { Span } from '../../../base/span.ts';
+import { tableSpan } from '../../../base/kv/keyspace.ts';
 
 export interface LeaseTables extends KeyCodecs {
   readonly renewals: TableCodec;
@@ -67,6 +69,10 @@ export async function retrying<T>(
       if (!isRetryable(error) || tries >= TRIES_MAX || signal.aborted) throw error;
     }
   }
+}
+
+export function spansOfTables({ leases, renewals, locks, queue }: LeaseTables): Span[] {
+  return [leases, renewals, locks, queue].map(({ fence }) => tableSpan(fence.tableId));
 }
 
 export function commitOnce<T>(

@@ -5,14 +5,20 @@
  * `coord.leases`. So it does not conflict with readers of the lease.
  */
 import { must } from '../../../base/assert.ts';
-import { untilAborted } from '../../../base/cancellation.ts';
+import { untilAborted, cancellationOf } from '../../../base/cancellation.ts';
 import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
 import { putRow } from '../native-rows.ts';
 import { isLive, leaseDenied, mayUse, readLease, type Lease } from './lease-rows.ts';
-import { inOwnTransaction, type LeasePorts, type LeaseTables } from './lease-tables.ts';
+import {
+  inOwnTransaction,
+  type LeasePorts,
+  type LeaseTables,
+  spansOfTables,
+} from './lease-tables.ts';
 import { microsOf } from '../../exec/session-env.ts';
+import { delegatedWait } from '../../../base/waits.ts';
 
 const RENEWAL_BATCH_MAX = 1000;
 
@@ -27,6 +33,8 @@ export class RenewalBatcher {
   readonly #ports: LeasePorts;
   readonly #waiting = new Set<Renewal>();
   #isRunning = false;
+  /** The tables that the latest batch has used. */
+  #tables: LeaseTables | undefined;
 
   constructor(ports: LeasePorts) {
     this.#ports = ports;
@@ -40,7 +48,12 @@ export class RenewalBatcher {
     });
     if (!this.#isRunning) void this.#run();
     try {
-      return await untilAborted(done, signal);
+      return await delegatedWait(
+        cancellationOf(signal),
+        'lease wait',
+        untilAborted(done, signal),
+        () => (this.#tables === undefined ? [] : spansOfTables(this.#tables)),
+      );
     } finally {
       this.#waiting.delete(must(renewal));
     }
@@ -63,9 +76,10 @@ export class RenewalBatcher {
 
   async #commit(batch: readonly Renewal[]): Promise<void> {
     const { database, signal, env } = this.#ports;
-    const leases = await inOwnTransaction(database, signal, (txn, tables) =>
-      this.#write(txn, tables, batch),
-    );
+    const leases = await inOwnTransaction(database, signal, (txn, tables) => {
+      this.#tables = tables;
+      return this.#write(txn, tables, batch);
+    });
     for (const [i, { id, role, resolve, reject }] of batch.entries()) {
       const lease = leases[i];
       if (lease === undefined) resolve(undefined);

@@ -15,11 +15,12 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LeasePorts, LeaseTables } from '../leases/lease-tables.ts';
-import { commitOnce, inOwnTransaction, retrying } from '../leases/lease-tables.ts';
+import { commitOnce, inOwnTransaction, retrying, spansOfTables } from '../leases/lease-tables.ts';
 import { lockFeed, vacancySpan, waiterSpan, type LockEvent } from './lock-feed.ts';
 import type { LockRequest, RequestMode, RequestOutcome } from './lock-queue.ts';
 import { grantIfFree, requestLock, withdrawRequest } from './lock-queue.ts';
-import { sessionWait } from '../../../base/waits.ts';
+import { sessionWait, delegatedWait, type WaitingSession } from '../../../base/waits.ts';
+import { LockHolders } from './lock-holders.ts';
 
 /** How long the error of a cancelled call waits for the call to be undone. That then goes on in the background. */
 const WITHDRAW_WAIT_MS = 1000;
@@ -45,6 +46,7 @@ interface Decision {
 
 export class DatabaseLocks {
   readonly #ports: LeasePorts;
+  readonly #holders = new LockHolders();
   #feed: { readonly prefix: string; readonly shared: SharedFeed<LockEvent> } | undefined;
   /** The running checks of free locks, by name. The waiters of a lock share one. */
   readonly #checks = new Map<string, { readonly ts: Timestamp; readonly done: Promise<void> }>();
@@ -58,11 +60,18 @@ export class DatabaseLocks {
     const { name, lease, value, role, checked, signal, beginWait, timeoutMs } = call;
     const { env, database } = this.#ports;
     const callId = timeoutMs === undefined ? database.kv.uniqueInt() : null;
-    let request = { name, lease, value, role, callId };
+    let request = { name, lease, value, role, callId, onHolder: this.#holders.noteGrant };
+    const session = cancellationOf(signal);
+    const unfollow = this.#holders.follow(name);
     const timedOut = new AbortController();
     let timer: Timer | undefined;
     // The caller's signal does not cancel a transaction, so that the withdrawal cannot overtake its commit.
-    let deciding = this.#decide(request, beginWait === undefined ? 'try' : 'wait', checked);
+    let deciding = this.#decide(
+      session,
+      request,
+      beginWait === undefined ? 'try' : 'wait',
+      checked,
+    );
     try {
       let decision = await untilAborted(deciding, signal);
       if (typeof decision.outcome === 'bigint') return decision.outcome;
@@ -75,12 +84,17 @@ export class DatabaseLocks {
       }
       while (decision.outcome === 'queued') {
         const changed = this.#waitForChange(request, decision, waitSignal);
-        const token = await sessionWait(cancellationOf(signal), 'coord wait', changed);
+        const token = await sessionWait(session, 'coord wait', changed, () =>
+          this.#holders.blockersOf(name),
+        );
         const roleNow = await call.recheck();
         if (token !== undefined && roleNow === request.role) return token;
         // The transaction checks that the role may still use the lease.
         request = { ...request, role: roleNow };
-        decision = await untilAborted((deciding = this.#decide(request, 'resume')), waitSignal);
+        decision = await untilAborted(
+          (deciding = this.#decide(session, request, 'resume')),
+          waitSignal,
+        );
       }
       if (decision.outcome === 'not queued') throw removedFromQueue(request);
       return decision.outcome;
@@ -90,6 +104,7 @@ export class DatabaseLocks {
       throw error;
     } finally {
       timer?.cancel();
+      unfollow();
     }
   }
 
@@ -99,13 +114,19 @@ export class DatabaseLocks {
     this.#feed = undefined;
   }
 
-  async #decide(request: LockRequest, mode: RequestMode, checked?: TableFence): Promise<Decision> {
+  async #decide(
+    session: WaitingSession,
+    request: LockRequest,
+    mode: RequestMode,
+    checked?: TableFence,
+  ): Promise<Decision> {
     const { database, signal } = this.#ports;
     const decision = await retrying(database, signal, async (tables) => {
       const { tableId, version } = tables.locks.fence;
       if (checked !== undefined && (checked.tableId !== tableId || checked.version !== version))
         return new SchemaMismatch(checked.tableId, version);
-      return commitOnce(database, signal, (txn) => decide(txn, tables, request, mode));
+      const deciding = commitOnce(database, signal, (txn) => decide(txn, tables, request, mode));
+      return delegatedWait(session, 'lease wait', deciding, () => spansOfTables(tables));
     });
     // The caller's statement has to restart, so this error must not be retried above.
     if (decision instanceof SchemaMismatch) throw decision;
@@ -139,7 +160,7 @@ export class DatabaseLocks {
   #feedOf(tables: LeaseTables): SharedFeed<LockEvent> {
     const prefix = tables.locks.prefix + tables.queue.prefix;
     if (this.#feed?.prefix !== prefix) this.closeFeed();
-    return (this.#feed ??= { prefix, shared: lockFeed(this.#ports, tables) }).shared;
+    return (this.#feed ??= { prefix, shared: lockFeed(this.#ports, tables, this.#holders) }).shared;
   }
 
   async #fillVacancies(name: string, vacancies: Subscription<LockEvent>): Promise<never> {

@@ -8,6 +8,7 @@ import { SharedFeed } from '../../../base/kv/shared-feed/shared-feed.ts';
 import { pointSpan, spanContains, type Key, type Span } from '../../../base/span.ts';
 import type { LeasePorts, LeaseTables } from '../leases/lease-tables.ts';
 import { readClaim } from './lock-queue.ts';
+import type { LockHolders } from './lock-holders.ts';
 
 const BUFFER_BYTES = 1 << 20;
 const EVENT_BYTES = 100;
@@ -30,6 +31,7 @@ export function vacancySpan(name: string): Span {
 export function lockFeed(
   { database, env }: LeasePorts,
   tables: LeaseTables,
+  holders: LockHolders,
 ): SharedFeed<LockEvent> {
   const { kv } = database;
   const spans = [tables.locks.span, tables.queue.span];
@@ -51,7 +53,7 @@ export function lockFeed(
       return {
         async next() {
           const { changes, resolved } = await feed.next();
-          return { changes: eventsOf(tables, changes), resolved };
+          return { changes: eventsOf(tables, changes, holders), resolved };
         },
         close: () => feed.close(),
       };
@@ -60,7 +62,11 @@ export function lockFeed(
 }
 
 /** A hand-over that two batches divide looks like a vacancy, which only causes a needless check. */
-function eventsOf({ locks, queue }: LeaseTables, changes: readonly FeedChange[]): LockEvent[] {
+function eventsOf(
+  { locks, queue }: LeaseTables,
+  changes: readonly FeedChange[],
+  holders: LockHolders,
+): LockEvent[] {
   const events: LockEvent[] = [];
   const handOvers = new Set<string>();
   for (const { key, ts, value, old } of changes) {
@@ -75,6 +81,7 @@ function eventsOf({ locks, queue }: LeaseTables, changes: readonly FeedChange[])
     else if (value === undefined) events.push({ key: vacancySpan(name).start, ts });
     else {
       events.push({ key: waiterSpan(name, lease).start, ts, grant: { token: number, callId } });
+      holders.noteGrant({ name, number, lease });
       handOvers.add(`${ts} ${vacancySpan(name).start}`);
     }
   }

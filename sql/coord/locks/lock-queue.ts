@@ -35,6 +35,8 @@ export interface Claim {
 
 export interface LockRequest extends Omit<Claim, 'number'> {
   readonly role: RolePrivileges;
+  /** Called with the committed holder, if there is one. */
+  readonly onHolder?: (holder: Claim) => void;
 }
 
 /** `try` never joins the queue. `resume` continues a wait, and does not join the queue again. */
@@ -62,6 +64,7 @@ export function* requestLock(
   const value = mode === 'resume' ? null : request.value;
   const beforeHolder = { readCount: txn.readCount };
   const found = yield* firstClaim(txn, locks, name);
+  if (found !== undefined) request.onHolder?.(found);
   const holder = found ?? (yield* grantToNext(txn, tables, name));
   if (holder?.lease === lease) {
     yield* change(txn, locks, holder, value, holder.callId === callId ? callId : null);

@@ -4,7 +4,6 @@ import type { PackedPart, PackedRows } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
@@ -24,8 +23,6 @@ import type { RowCheck } from '../tables/storable-rows.ts';
 export interface EntryPorts extends ExecPorts {
   readonly kv: KvClient;
   readonly format: DetailContext;
-  /** The session whose waits include those of the backfill's transactions. */
-  readonly group?: LockGroup;
   /** Reports how many table rows have been scanned so far. */
   readonly onProgress?: (index: IndexCodec, rowCount: number) => void;
 }

@@ -150,7 +150,7 @@ interface Filled {
 }
 
 function* fillBatch(ports: EntryPorts, batch: FillBatch): Steps<Filled> {
-  const txn = ports.kv.begin({ txnMaxBytes: TXN_BYTES, signal: ports.signal, group: ports.group });
+  const txn = ports.kv.begin({ txnMaxBytes: TXN_BYTES, signal: ports.signal });
   try {
     const { table, span } = batch;
     const cursor = txn.scan(span, codecOf(table).fence, { limit: batch.rows });

@@ -153,9 +153,9 @@ class Batches {
   }
 
   async #commit(entries: readonly PackedPart[]): Promise<void> {
-    const { kv, signal, group } = this.#ports;
+    const { kv, signal } = this.#ports;
     const asOf = must(this.#reads.snapshotTs);
-    const txn = kv.begin({ txnMaxBytes: Infinity, signal, group, asOf });
+    const txn = kv.begin({ txnMaxBytes: Infinity, signal, asOf });
     try {
       const isAll = await txn.putUnchanged(entries, codecOf(this.#index.table).fence);
       if (!isAll) this.hasLeftOut = true;

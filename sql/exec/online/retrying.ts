@@ -24,7 +24,8 @@ export function* retrying<T>(ports: RetryPorts, work: () => Steps<T>): Steps<T> 
     try {
       return yield* work();
     } catch (error) {
-      if (!isTransient(error)) throw error;
+      // After a deadlock the session keeps its other locks, so a retry would close the same cycle.
+      if (!isTransient(error) || error.code === 'deadlock') throw error;
       // The statement has had no visible effect, whatever became of this commit.
       if (tries >= TRIES_MAX) throw new KvError('unavailable', error.message, {}, error);
     }

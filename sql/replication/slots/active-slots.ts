@@ -1,6 +1,8 @@
 /** The slots that the sessions of one node hold, for the views and for an orderly shutdown. */
 import type { SenderReport } from './consumer-progress.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
+import { sessionWait } from '../../../base/waits.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
 
 /** How long readers and a shutdown wait for closed sessions to give up their slots. */
 const CLOSING_MS_MAX = 2000;
@@ -33,20 +35,22 @@ export class ActiveSlots {
     this.#closing.add(settled);
   }
 
-  async whenClosed(): Promise<void> {
+  /** `signal` is that of the waiting session, if there is one. */
+  async whenClosed(signal?: AbortSignal): Promise<void> {
     if (this.#closing.size === 0) return;
-    await new Promise<void>((resolve) => {
+    const closed = new Promise<void>((resolve) => {
       const timer = this.#scheduler.after(CLOSING_MS_MAX, resolve);
       void Promise.all(this.#closing).then(() => {
         timer.cancel();
         resolve();
       });
     });
+    await sessionWait(signal && cancellationOf(signal), 'slot wait', closed);
   }
 
   /** A client that has just disconnected expects to find its slot inactive, so this waits for closed sessions. */
-  async report(): Promise<readonly ActiveSlotReport[]> {
-    await this.whenClosed();
+  async report(signal?: AbortSignal): Promise<readonly ActiveSlotReport[]> {
+    await this.whenClosed(signal);
     return Array.from(this.held, (slot) => slot.report());
   }
 }

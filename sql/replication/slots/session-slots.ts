@@ -136,7 +136,7 @@ export class SessionSlots {
   }
 
   async #run<T>(operation: () => Promise<T>): Promise<T> {
-    const running = this.#active.whenClosed().then(() => {
+    const running = this.#active.whenClosed(this.#ctx.signal).then(() => {
       this.#ctx.signal.throwIfAborted();
       return operation();
     });

@@ -16,11 +16,11 @@ import { REPLICATION_QUESTIONS } from '../questions.ts';
 type ViewContext = SessionWith<'signal' | 'shared.kv'>;
 
 async function activeSlots(
-  { shared }: ViewContext,
+  { shared, signal }: ViewContext,
   here: ActiveSlots,
 ): Promise<readonly ActiveSlotReport[]> {
   const others = shared.kv.peers.askPeers(REPLICATION_QUESTIONS.slots, {});
-  return [...(await here.report()), ...(await others).flat()];
+  return [...(await here.report(signal)), ...(await others).flat()];
 }
 
 function allSlots({ shared, signal }: ViewContext): Promise<readonly ListedSlot[]> {

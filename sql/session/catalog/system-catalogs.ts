@@ -16,6 +16,9 @@ import { readState } from './catalog-state.ts';
 import type { TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import { Charge } from '../../../base/cache/cache-pool.ts';
 import { Slots } from '../../../base/slots.ts';
+import { sessionBlockerId, sessionWait } from '../../../base/waits.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 
 /** Number of catalog versions cached: the newest, and older ones that transactions with older snapshots still see. */
 const STATES_MAX = 3;
@@ -38,6 +41,7 @@ export class SystemCatalogs {
   readonly #charge: Charge;
   /** Sessions that find the cache empty take turns, so that they do not each build a copy of the catalog. */
   readonly #firstRead = new Slots(1);
+  #firstReader: readonly string[] = [];
 
   /** `tables` is shared by the whole node, and has the rows that are the same in all databases. */
   constructor(
@@ -73,7 +77,14 @@ export class SystemCatalogs {
     // not need.
     if (this.#latest !== undefined || catalog.isPrivate || catalog.isHistorical)
       return yield* this.#find(catalog);
-    return yield* wait(this.#firstRead.run(() => run(this.#find(catalog)), catalog.signal));
+    const session = cancellationOf(catalog.signal);
+    const read = (): MaybePromise<SystemCatalog> => {
+      this.#firstReader = [sessionBlockerId(session.group?.processId ?? 0)];
+      return run(this.#find(catalog));
+    };
+    const waiter = this.#firstRead.hasFree ? undefined : session;
+    const reading = this.#firstRead.run(read, catalog.signal);
+    return yield* wait(sessionWait(waiter, 'catalog wait', reading, () => this.#firstReader));
   }
 
   *#find(catalog: TxnCatalog): Steps<SystemCatalog> {

@@ -12,6 +12,8 @@ import { areIdentical } from '../../types/identity.ts';
 import { must } from '../../../base/assert.ts';
 import type { ExecPorts } from '../../exec/operator.ts';
 import { NOTABLE_STEPS, stepsDone } from '../../../base/work-budget.ts';
+import { sessionWait } from '../../../base/waits.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
 
 type OffloadPorts = Pick<ExecPorts, 'signal' | 'pause' | 'slice'>;
 
@@ -69,7 +71,9 @@ export class SessionOffloader implements Offloader {
 
   *#run(record: EvaluationRecord, target: CallTarget, args: Row, ctx: EvalContext): Steps<void> {
     const call = { target, args, settings: callSettingsOf(ctx) };
-    const outcome = yield* wait(this.#runner.run(call, this.#session.signal));
+    const { signal } = this.#session;
+    const running = this.#runner.run(call, signal);
+    const outcome = yield* wait(sessionWait(cancellationOf(signal), 'worker wait', running));
     (record.offloaded ??= new Map()).set(target, { args, outcome });
   }
 }

@@ -28,8 +28,6 @@ import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import { type Timestamp, minTimestamp } from '../../../base/timestamp.ts';
 import { must } from '../../../base/assert.ts';
-import { sessionWait } from '../../../base/waits.ts';
-import { cancellationOf } from '../../../base/cancellation.ts';
 
 /**
  * Resolves sequence names for the running statement. Fails with 42P01 for a missing relation, and 42809 for one that is
@@ -165,7 +163,9 @@ export class SequenceState implements SequenceHooks {
       const lastUsed = taken?.values[next - 1];
       if (taken === undefined || lastUsed === undefined) continue;
       try {
-        yield* wait(this.#ctx.allocatorOf(sequence.descriptor).giveBack(sequence, taken, lastUsed));
+        yield* wait(
+          this.#call(sequence, (allocator) => allocator.giveBack(sequence, taken, lastUsed)),
+        );
       } catch (error) {
         // The sequence has changed or is unreachable. Values that are not returned only leave a gap.
         if (!(error instanceof SequenceChanged) && !(error instanceof KvError)) throw error;
@@ -311,9 +311,19 @@ export class SequenceState implements SequenceHooks {
     else this.#existing.set(id, found);
   }
 
+  #call<T>(
+    { descriptor }: Pick<KnownSequence, 'descriptor'>,
+    call: (allocator: SequenceAllocator) => T,
+  ): T {
+    const allocator = this.#ctx.allocatorOf(descriptor);
+    return allocator.asWait(descriptor, this.#ctx.signal, call(allocator));
+  }
+
   *#findRow(name: string): Steps<void> {
     const { descriptor } = this.#pool(name, undefined).sequence;
-    const newest = yield* wait(this.#ctx.allocatorOf(descriptor).read(descriptor));
+    const newest = yield* wait(
+      this.#call({ descriptor }, (allocator) => allocator.read(descriptor)),
+    );
     const older = yield* this.#requireNames().valueBeforeRestart(descriptor);
     this.#rows.set(descriptor.id, older ?? newest);
   }
@@ -340,10 +350,9 @@ export class SequenceState implements SequenceHooks {
       this.#ctx.allocatorOf(pool.sequence.descriptor).isRemote(pool.sequence);
     const hasSnapshot = block?.txn.snapshotTs !== undefined;
     const opening = isRemote && !hasSnapshot ? this.#openAhead(block.txn) : undefined;
-    pool.taken = yield* this.#retryIfChanged(name, pool, () => {
-      const taking = this.#ctx.allocatorOf(pool.sequence.descriptor).allocate(pool.sequence, count);
-      return sessionWait(cancellationOf(this.#ctx.signal), 'sequence wait', taking);
-    });
+    pool.taken = yield* this.#retryIfChanged(name, pool, () =>
+      this.#call(pool.sequence, (allocator) => allocator.allocate(pool.sequence, count)),
+    );
     if (opening !== undefined) yield* wait(opening);
     const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);
     block?.drawOrder.noteSequence(pool.sequence.descriptor, drawnAt, pool.taken.values);
@@ -373,7 +382,7 @@ export class SequenceState implements SequenceHooks {
     { value, isCalled, action }: { value: bigint; isCalled: boolean; action: string },
   ): Steps<void> {
     yield* this.#retryIfChanged(name, pool, () =>
-      this.#ctx.allocatorOf(pool.sequence.descriptor).setValue(pool.sequence, value, isCalled),
+      this.#call(pool.sequence, (allocator) => allocator.setValue(pool.sequence, value, isCalled)),
     );
     // Discard the values allocated before `setval`, which must not be used after it.
     pool.taken = undefined;

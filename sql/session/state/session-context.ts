@@ -52,6 +52,7 @@ import type { SessionReplication } from '../node/features.ts';
 import type { Turn } from '../conflicts/turns.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';
 import type { CopyInputs } from '../conflicts/copy-inputs.ts';
+import type { Idleness } from '../../../base/kv/idleness.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */
@@ -93,6 +94,7 @@ export interface SessionContext {
   /** Lets a rerun restore the large object descriptors of the current block. */
   readonly openObjects: RewindableSession['openObjects'];
   readonly sequences: SequenceState;
+  readonly idleness: Idleness;
   readonly advisory: AdvisoryLocks;
   readonly notifications: Notifications;
   readonly replication: SessionReplication;
@@ -243,6 +245,7 @@ type Unobservable =
   | 'keptMemory'
   | 'kept'
   | 'reruns'
+  | 'idleness'
   | 'turn'
   | 'tracker'
   | 'waited'

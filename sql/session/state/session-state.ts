@@ -222,6 +222,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.related = relatedTables(this);
     this.idleness = new Idleness(shared.env.clock);
     this.advisory = new AdvisoryLocks(this);
+    cancellationOf(this.signal).group = this.advisory.group;
     this.notifications = new Notifications(this);
     this.replication = shared.features.openReplication(this);
   }
@@ -259,6 +260,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       effects: this.effects,
     });
     const session = must(this.startSession)(ctx);
+    // Its statements run with other privileges, so the caller's meter does not count them.
+    cancellationOf(ctx.signal).onBehalfOf(cancellationOf(this.signal)).meter = undefined;
     const close = (): void => {
       // Closing the session would otherwise roll back the shared transaction.
       ctx.block?.releaseMemory();
@@ -326,6 +329,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     if (this.tracer?.trace !== undefined)
       cancellationOf(this.#abort.signal).meter = cancellationOf(this.signal).meter;
     this.signal = this.#abort.signal;
+    cancellationOf(this.signal).group = this.advisory.group;
     this.block?.txn.listenTo(this.signal);
   }
 

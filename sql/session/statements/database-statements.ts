@@ -22,7 +22,7 @@ import { must } from '../../../base/assert.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import { deleteSlotsOf } from '../../catalog/replication/slot-cleanup.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
-import { sessionWait } from '../../../base/waits.ts';
+import { sessionWait, sessionBlockerId } from '../../../base/waits.ts';
 
 /**
  * How long to wait for other sessions to leave, polling with exponential backoff. A client that has just disconnected
@@ -88,7 +88,8 @@ function* waitForOtherSessions(
     if (others.length === 0 || clock.monotonicMs() >= untilMs) return others.length;
     if (isForced) yield* terminate(ctx, others);
     const paused = new Promise<void>((resolve) => scheduler.after(pauseMs, resolve));
-    yield* wait(sessionWait(cancellationOf(ctx.signal), 'session wait', paused));
+    const blockers = (): string[] => others.map(({ pid }) => sessionBlockerId(pid));
+    yield* wait(sessionWait(cancellationOf(ctx.signal), 'session wait', paused, blockers));
     ctx.signal.throwIfAborted();
   }
 }

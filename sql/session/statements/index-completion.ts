@@ -38,7 +38,7 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<vo
   const { kv } = ctx.shared;
   const { signal } = ctx;
   const { group } = ctx.advisory;
-  const hold = new BuildLock(kv, signal, buildKey(build.tableId, build.indexId), group);
+  const hold = new BuildLock(kv, signal, buildKey(build.tableId, build.indexId));
   let isCommitted = false;
   try {
     // The lock precedes the commit, so that another CREATE INDEX never finds the new build unlocked.
@@ -56,7 +56,7 @@ export function* completeIndex(ctx: SessionContext, build: NamedBuild): Steps<vo
     const onProgress = (_: IndexCodec, rowCount: number): void => {
       ctx.reportProgress({ tableId: build.tableId, indexOid: build.oid, rowCount });
     };
-    const ports = { ...execPorts(ctx), kv, format, pause, onProgress, group };
+    const ports = { ...execPorts(ctx), kv, format, pause, onProgress };
     const isFilled = yield* fillIndex(ports, build);
     const isIdleTimeout = ctx.settings.config.lockTimeoutMs === 0;
     if (isFilled && (yield* wait(publishIndex(kv, build, { group, signal, isIdleTimeout }))))

@@ -204,6 +204,8 @@ class OnlineChange {
   #mayRunAgain(error: unknown): boolean {
     if (this.#statement.events?.mayRunAgain === false) return false;
     if (error instanceof SqlError) return error.retry !== 'never';
+    // The session keeps its advisory locks, so another run could close the same cycle.
+    if (error instanceof KvError && error.code === 'deadlock') return !this.#ctx.advisory.isInUse;
     if (!(error instanceof KvError) || error.code !== 'lock_timeout') return isTransient(error);
     const hasTimeout = this.#ctx.settings.config.lockTimeoutMs !== 0;
     return this.#job !== undefined && !hasTimeout && ++this.#lockWaits < LOCK_WAITS_MAX;

@@ -16,6 +16,8 @@ import type { SharedState } from '../node/shared-state.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { SessionMemory } from '../state/session-memory.ts';
 import type { StatementTraits } from '../statements/statement-traits.ts';
+import { LockView } from '../../activity/lock-view.ts';
+import { allNodes } from '../../activity/peer-sessions.ts';
 
 const TEXT_MAX = 256;
 
@@ -31,7 +33,7 @@ interface TracerContext {
   readonly signal: AbortSignal;
   readonly keptMemory: SessionMemory;
   readonly settings: Pick<Settings, 'config'>;
-  readonly shared: Pick<SharedState, 'env' | 'statementCounts'>;
+  readonly shared: Pick<SharedState, 'env' | 'kv' | 'sessions' | 'statementCounts'>;
 }
 
 interface FinishedTrace {
@@ -62,6 +64,7 @@ export class SessionTracer {
     if (this.trace === undefined) {
       if (!settings.config.isTracing) return;
       this.trace = new Trace(shared.env.clock, keptMemory);
+      this.trace.findSessions = async (ids) => new LockView(await allNodes(shared)).sessionsOf(ids);
       this.#roles = new Set();
       const meter = new Meter();
       meter.trace = this.trace;

@@ -78,7 +78,6 @@ export class AdvisoryLocks implements AdvisoryHooks {
   constructor(ctx: LockingSession) {
     this.#ctx = ctx;
     this.group = {
-      waiting: undefined,
       isWaitingForTurn: false,
       hasAdvisoryLocks: false,
       idleness: ctx.idleness,

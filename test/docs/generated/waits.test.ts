@@ -22,7 +22,10 @@ it('docs/reference/waits.md is up to date', async () => {
           awaited,
         ]),
       ),
-      prose(`Only \`commit\` and the waits of type \`Lock\` have a blocking session. A statement that waits for its own
+      prose(`The blocker of \`coord lock\` is the session that took the lock, if it is still connected and has not taken 32
+        further locks since. The lock itself belongs to a lease, which \`coord.locks\` shows. A node serves \`sequence\`
+        and \`coord lease\` for many sessions at once, so only the views name their blockers, and a trace does not.`),
+      prose(`A wait for a timer, a node or a resource has no blocking session. A statement that waits for its own
         client shows \`ClientRead\` or \`ClientWrite\`. Round trips and syncs appear only in a trace. The page on
         [transactions](transactions.md) says when locks, reservations and turns end.`),
     ],

@@ -1,7 +1,11 @@
-/** The choice of a victim in the gateways' waits-for graph. */
+/** Cycles, victims and idle times in the gateways' waits-for graph. */
 import { expect, test } from 'vitest';
 import type { TxnId } from '../../../base/ids.ts';
-import { findCycles } from '../../../cluster/gateway/locks/wait-graph.ts';
+import {
+  blockerIdleTimes,
+  findCycles,
+  graphOf,
+} from '../../../cluster/gateway/locks/wait-graph.ts';
 import type { LockWaits } from '../../../cluster/protocol/replies.ts';
 
 function wait(waiter: string, holder: string, harm?: number): LockWaits {
@@ -16,4 +20,28 @@ test.each([
   const reservationWaits = [wait('a', 'b', ofA), wait('b', 'c', ofB)];
   const cycles = findCycles([{ waits: [wait('c', 'a')], reservationWaits, aliases: [] }]);
   expect(cycles.map((each) => each.join(''))).toEqual([cycle]);
+});
+
+test.each(['p', 'q'])(
+  'finds a cycle through the parallel transaction %s of a session',
+  (blocked) => {
+    const aliases = ['p', 'q'].map((id) => ['s' as TxnId, id as TxnId] as const);
+    const waits = [
+      wait('a', 's'),
+      ...aliases.map(([, id]) => wait(id, id === blocked ? 'a' : 'x')),
+    ];
+    expect(findCycles([{ waits, reservationWaits: [], aliases }])).toEqual([['s', 'a']]);
+  },
+);
+
+test('a waiter inherits the longest idle time, but not through a wait that has ended', () => {
+  const shared = { waiters: ['a'] as TxnId[], holders: ['x', 'b'] as TxnId[] };
+  const waits = [shared, wait('b', 'y'), wait('c', 'ended'), wait('ended', 'x')];
+  const states = Object.entries({ x: 5, y: 9, b: 0, ended: 0 }).map(([id, clientMs]) => ({
+    txnId: id as TxnId,
+    clientMs,
+    isWaiting: id === 'b',
+  }));
+  const times = blockerIdleTimes(graphOf([{ waits, reservationWaits: [], aliases: [] }]), states);
+  expect(Object.fromEntries(times)).toEqual({ a: 9, b: 9, ended: 5 });
 });

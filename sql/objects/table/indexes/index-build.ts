@@ -66,15 +66,13 @@ export class BuildLock {
   readonly #kv: KvClient;
   readonly #signal: AbortSignal;
   readonly #key: Key;
-  readonly #group: LockGroup | undefined;
   #txn: KvTxn | undefined;
   #renewing: Promise<void> | undefined;
 
-  constructor(kv: KvClient, signal: AbortSignal, key: Key, group?: LockGroup) {
+  constructor(kv: KvClient, signal: AbortSignal, key: Key) {
     this.#kv = kv;
     this.#signal = signal;
     this.#key = key;
-    this.#group = group;
   }
 
   /**
@@ -92,11 +90,7 @@ export class BuildLock {
    */
   async #lock(): Promise<void> {
     for (let tries = 1; ; tries++) {
-      this.#txn ??= this.#kv.begin({
-        txnMaxBytes: TXN_BYTES,
-        signal: this.#signal,
-        group: this.#group,
-      });
+      this.#txn ??= this.#kv.begin({ txnMaxBytes: TXN_BYTES, signal: this.#signal });
       try {
         const txn = this.#txn;
         await tryLockBuild(txn, this.#key);
