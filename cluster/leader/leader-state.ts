@@ -34,6 +34,7 @@ import { ReadLeaseTable } from './reads/read-lease-table.ts';
 import { KeyLeases } from './reads/key-leases.ts';
 import { SparseReads } from './reads/sparse-reads.ts';
 import type { LeaderWait } from './leader-waits.ts';
+import { hasHolderBeside } from './locks/lock-reports.ts';
 
 /** How many transactions a leader remembers in order to ignore their late lock requests. The census finds the rest. */
 const LATE_LOCKERS_MAX = 256;
@@ -149,7 +150,8 @@ export class LeaderState {
    * Returns whether a transaction of another gateway seems to hold row locks in a table, and has not begun to commit.
    */
   hasWritersBeside(gateway: NodeId): boolean {
-    return this.locks.hasHolderBeside(
+    return hasHolderBeside(
+      this.locks.state,
       gateway,
       (key) =>
         spanContains(TABLES_SPAN, key) && this.pending.writerOfKey(key, TS_MAX) === undefined,

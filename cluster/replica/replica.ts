@@ -49,6 +49,7 @@ import type { FilterDecoder } from '../../base/kv/read-filter.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import { KEY_MIN } from '../../base/span.ts';
 import { leaderWait } from '../leader/leader-waits.ts';
+import { dropLocksFrom } from '../leader/locks/lock-import.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {
@@ -383,7 +384,7 @@ export class Replica {
     if (command.kind === 'merge') leader.recentReads = undefined;
     if (command.kind === 'split') {
       leader.isSplitting = false;
-      leader.locks.dropFrom(command.at);
+      dropLocksFrom(leader.locks.state, command.at);
       leader.reservations.noteSplit(command.at);
       leader.noteChange();
     }

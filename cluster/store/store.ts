@@ -48,6 +48,7 @@ import { FlowControl, bulkBytesOf } from './flow-control.ts';
 import { TICK_MS } from '../../base/responsive-clock.ts';
 import type { RequestWait } from '../../base/waits.ts';
 import { reportWaits } from '../leader/leader-waits.ts';
+import { lockQueues } from '../leader/locks/lock-reports.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -401,7 +402,8 @@ export class Store {
 
   lockQueues(): readonly LockQueue[] {
     return Array.from(this.quiet.awake(), ({ replica, state }) => {
-      return replica.leaderState?.locks.queues(state.descriptor.start) ?? [];
+      const leader = replica.leaderState;
+      return leader === undefined ? [] : lockQueues(leader.locks.state, state.descriptor.start);
     }).flat();
   }
 

@@ -13,6 +13,8 @@ import type { Key } from '../../base/span.ts';
 import { ROW_END, indexPrefix } from '../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { excludes } from '../../base/kv/lock-strength.ts';
+import { exportAll } from '../../cluster/leader/locks/lock-export.ts';
+import { adoptLocks } from '../../cluster/leader/locks/lock-import.ts';
 
 const TXNS = ['a', 'b', 'c', 'd'] as TxnId[];
 /** The transactions that request span locks. */
@@ -43,9 +45,9 @@ const steps = fc.array(
 /** Passes the locks to a new lock table through their log encoding, as a leadership transfer does. */
 function handOver(from: LockTable): LockTable {
   const out = new ByteWriter(256);
-  encodeTransferredLocks(out, from.exportAll(new Set()));
+  encodeTransferredLocks(out, exportAll(from.state, new Set()));
   const next = new LockTable(2, 1);
-  next.adopt(decodeTransferredLocks(new ByteReader(out.copy())), () => undefined);
+  adoptLocks(next.state, decodeTransferredLocks(new ByteReader(out.copy())), () => undefined);
   return next;
 }
 

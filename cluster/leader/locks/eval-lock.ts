@@ -59,6 +59,7 @@ import { whenReleased } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { leaderWait } from '../leader-waits.ts';
+import { waitsOf } from './lock-reports.ts';
 
 /**
  * The reply to a request that was cancelled, or whose gateway has been silent for a while. If that gateway is back and
@@ -584,10 +585,16 @@ export function blockersOf(leader: LeaderState, request: BlockersRequest): Range
   if (all === undefined) return reply;
   // Like a wait for a reservation, a wait behind a waiting table lock can be ended without an abort.
   const queued = locks.queuedBehindWaiters();
-  const waits = locks.waitsOf(all.filter((each) => !queued.has(each)));
+  const waits = waitsOf(
+    locks.state,
+    all.filter((each) => !queued.has(each)),
+  );
   const reservationWaits = [
     ...reservations.waitsOf(all),
-    ...locks.waitsOf(all.filter((each) => queued.has(each))).map((each) => ({ ...each, harm: 0 })),
+    ...waitsOf(
+      locks.state,
+      all.filter((each) => queued.has(each)),
+    ).map((each) => ({ ...each, harm: 0 })),
   ];
   const unknown = all.filter((each) => !lockJobs.has(each));
   return { ...reply, all: { waits, reservationWaits, unknown } };

@@ -1,5 +1,4 @@
 /** Selects the locks and queue positions that a lock table passes to the next leader, within the limits on their size. */
-import type { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
@@ -11,21 +10,12 @@ import type {
 } from '../../replica/transferred-locks.ts';
 import { areSharedBySplit, namesAfterSplit } from './epoch-names.ts';
 import { spansRightOf } from './span-locks.ts';
-import type { SpanLocks } from './span-locks.ts';
-import type { LockEpoch } from './lock-table.ts';
-import type { Lock } from './row-lock.ts';
+import type { LockState } from './lock-state.ts';
 
 /** The limit on key bytes passed to the next leader. A transaction that does not fit loses its locks and cannot commit. */
 const TRANSFERRED_BYTES_MAX = 4 << 20;
 /** The maximum number of queue positions passed to the next leader. Further waiters rejoin their queues at the end. */
 const TRANSFERRED_WAITERS_MAX = 1000;
-
-/** The state of a `LockTable`, as far as an export uses it. */
-export interface LockContents {
-  readonly locks: ChurnMap<Key, Lock>;
-  readonly txns: ChurnMap<TxnId, LockEpoch>;
-  readonly spans: SpanLocks;
-}
 
 /**
  * The schema fence of a table that straddles a range boundary. `key` is its key in this range, and `as` is its key in
@@ -41,7 +31,7 @@ export interface MovedFence {
  * Epochs without locks are included, because a grant from before a split may still name them.
  */
 export function exportAll(
-  table: LockContents,
+  table: LockState,
   ending: ReadonlySet<TxnId>,
   fence?: MovedFence,
 ): TransferredLocks {
@@ -55,7 +45,7 @@ export function exportAll(
  * schema fence also get the right half's fence.
  */
 export function exportRightHalf(
-  table: LockContents,
+  table: LockState,
   at: Key,
   range: Span,
   ending: ReadonlySet<TxnId>,
@@ -80,7 +70,7 @@ export function exportRightHalf(
 }
 
 function heldLocks(
-  table: LockContents,
+  table: LockState,
   but: ReadonlySet<TxnId>,
   there: (key: Key) => Key | undefined,
   spansThere: (txnId: TxnId) => readonly SpanLock[],
@@ -107,7 +97,7 @@ function heldLocks(
 }
 
 function queuePositions(
-  table: LockContents,
+  table: LockState,
   but: ReadonlySet<TxnId>,
   there: (key: Key) => Key | undefined,
 ): QueuePosition[] {

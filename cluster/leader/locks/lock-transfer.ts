@@ -13,6 +13,9 @@ import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
 import type { MovedFence } from './lock-export.ts';
 import { adoptClaims } from '../reservations/eval-reserve.ts';
+import { exportAll, exportRightHalf } from './lock-export.ts';
+import { adoptLocks, joinLocks, dropPlaces } from './lock-import.ts';
+import { txnsUpTo } from './lock-reports.ts';
 
 /**
  * How long the new leader reserves a waiter's queue position for it to resend its request. A waiter that never returns
@@ -23,13 +26,17 @@ const QUEUE_PLACE_MS = 1000;
 const CLAIM_BYTES_MAX = 1 << 20;
 
 export function locksForSuccessor(leader: LeaderState): TransferredLocks {
-  return withClaims(leader, leader.locks.exportAll(endingTxns(leader)));
+  return withClaims(leader, exportAll(leader.locks.state, endingTxns(leader)));
 }
 
 export function locksRightOf(leader: LeaderState, range: Span, at: Key): TransferredLocks {
   const key = fenceBefore(at, range.start);
   const fence = key === undefined ? undefined : { key, as: at };
-  return withClaims(leader, leader.locks.exportRightHalf(at, range, endingTxns(leader), fence), at);
+  return withClaims(
+    leader,
+    exportRightHalf(leader.locks.state, at, range, endingTxns(leader), fence),
+    at,
+  );
 }
 
 /**
@@ -37,7 +44,7 @@ export function locksRightOf(leader: LeaderState, range: Span, at: Key): Transfe
  * range was frozen are never reported to a gateway.
  */
 export function locksForMerge(right: LeaderState, halves: readonly [Span, Span]): TransferredLocks {
-  return withClaims(right, right.locks.exportAll(endingTxns(right), sharedFence(halves)));
+  return withClaims(right, exportAll(right.locks.state, endingTxns(right), sharedFence(halves)));
 }
 
 /** Adds the firm reservations that reach beyond `from`. */
@@ -106,8 +113,8 @@ export function installTransferredLocks(
     const table = isFenceKey(key, start) ? tableIdOf(key) : undefined;
     return table === undefined ? undefined : tableSpan(table);
   };
-  if (halves === undefined) locks.adopt(transferred, tableOf);
-  else locks.join(transferred, halves, tableOf);
+  if (halves === undefined) adoptLocks(locks.state, transferred, tableOf);
+  else joinLocks(locks.state, transferred, halves, tableOf);
   const { held, places, claims = [] } = transferred;
   adoptClaims(replica, leader, claims);
   if (held.length + places.length === 0) return;
@@ -117,7 +124,7 @@ export function installTransferredLocks(
       : 'merge: locks were transferred to the merged range',
   );
   if (places.length > 0) {
-    replica.host.env.scheduler.after(QUEUE_PLACE_MS, () => locks.dropPlaces(places));
+    replica.host.env.scheduler.after(QUEUE_PLACE_MS, () => dropPlaces(locks.state, places));
   }
   // The census releases the locks of transactions that have ended meanwhile, and tells the other transactions' gateways
   // where their locks are now.
@@ -129,7 +136,7 @@ export function installTransferredLocks(
  * (lock-census.ts).
  */
 export function takeCensus(replica: Replica, leader: LeaderState, upToEpoch: number): void {
-  for (const [gateway, txnIds] of leader.locks.txnsUpTo(upToEpoch)) {
+  for (const [gateway, txnIds] of txnsUpTo(leader.locks.state, upToEpoch)) {
     replica.host.takeCensus(gateway, replica.rangeId, txnIds);
   }
 }

@@ -19,6 +19,7 @@ import type {
   ReplicaBrief,
   TxnInRange,
 } from './cluster-snapshot.ts';
+import { txnsUpTo } from '../../../cluster/leader/locks/lock-reports.ts';
 
 /** Maximum number of ranges whose log tails are cached. */
 const REMEMBERED_MAX = 32;
@@ -157,7 +158,7 @@ function transactionsIn(groups: Iterable<RaftGroup>): NodeReport['transactions']
     const votes = votesIn(group);
     const txns = new Set(votes.keys());
     if (leader !== undefined) {
-      const holding = [...leader.locks.txnsUpTo(Infinity).values()].flat();
+      const holding = [...txnsUpTo(leader.locks.state, Infinity).values()].flat();
       for (const txn of [...holding, ...leader.lockJobs.keys(), ...leader.passing.keys()]) {
         txns.add(txn);
       }

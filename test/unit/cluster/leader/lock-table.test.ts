@@ -5,6 +5,8 @@ import type { TxnId } from '../../../../base/ids.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
 import { key } from '../../../../base/span.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
+import { exportAll, exportRightHalf } from '../../../../cluster/leader/locks/lock-export.ts';
+import { adoptLocks, dropLocksFrom } from '../../../../cluster/leader/locks/lock-import.ts';
 
 const a = 'a' as TxnId;
 const b = 'b' as TxnId;
@@ -25,7 +27,7 @@ describe('lock table', () => {
     const locks = new LockTable(1, 1);
     for (let i = 0; i < 5; i++) locks.tryAcquire(key(String(i).repeat(1 << 20)), a, 'update');
     locks.tryAcquire(k, b, 'update');
-    expect(locks.exportAll(new Set()).held.map(({ txnId }) => txnId)).toEqual([b]);
+    expect(exportAll(locks.state, new Set()).held.map(({ txnId }) => txnId)).toEqual([b]);
   });
 
   it.each(['nobody', 'a holder', 'a waiter'])('releases thousands of locks, with %s', (other) => {
@@ -175,11 +177,11 @@ describe('lock table', () => {
     locks.tryAcquire(key('y'), c, 'share');
     locks.wait(key('x'), c, 'update', () => woken.push('c'));
     const right = new LockTable(1, 2);
-    right.adopt(locks.exportRightHalf(key('m'), ALL, new Set([c])), (each) =>
+    adoptLocks(right.state, exportRightHalf(locks.state, key('m'), ALL, new Set([c])), (each) =>
       each === 'x' ? { start: key('m'), end: key('z') } : undefined,
     );
     const epoch = locks.nameOf(b).epoch;
-    locks.dropFrom(key('m'));
+    dropLocksFrom(locks.state, key('m'));
     expect(woken).toEqual(['c']);
     expect(locks.tryAcquire(key('x'), c, 'update')).toBe(true);
     expect(locks.tryAcquire(key('b'), c, 'update')).toBe(false);
@@ -199,8 +201,8 @@ describe('lock table', () => {
     const locks = new LockTable(1, 1);
     locks.tryAcquire(key('x'), a, 'update');
     const epoch = locks.nameOf(a).epoch;
-    locks.exportRightHalf(key('m'), ALL, new Set());
-    locks.dropFrom(key('m'));
+    exportRightHalf(locks.state, key('m'), ALL, new Set());
+    dropLocksFrom(locks.state, key('m'));
     locks.tryAcquire(k, a, 'update');
     locks.releaseKeys(a, [k]);
     expect(locks.nameOf(a).epoch).toBe(epoch);
@@ -211,7 +213,7 @@ describe('lock table', () => {
   it("on a split, copies a schema fence lock to the right half's fence key", () => {
     const locks = new LockTable(1, 1);
     locks.tryAcquire(key('fence'), a, 'update');
-    const { held } = locks.exportRightHalf(key('m'), ALL, new Set(), {
+    const { held } = exportRightHalf(locks.state, key('m'), ALL, new Set(), {
       key: key('fence'),
       as: key('m'),
     });
