@@ -27,6 +27,7 @@ import { TableDirectoryReader } from './table-directory.ts';
 import { formatRangeKey } from '../session/statements/range-statements.ts';
 import type { KnownDatabases } from '../session/node/shared-state.ts';
 import type { ExplainedMode } from '../../base/contention/contention-policy.ts';
+import { TURNS_PREFIX } from '../catalog/store/catalog-keys.ts';
 
 /** A lock that has waiters. `holders` and `waiters` are session process ids. */
 export interface Wait {
@@ -152,6 +153,7 @@ export class SqlInspector {
 }
 
 function describeKey(key: Key, table: Descriptor | undefined): KeyDescription {
+  if (key.startsWith(TURNS_PREFIX)) return { table: 'turn', row: '' };
   const id = tableIdOf(key);
   if (id === undefined)
     return { table: spanContains(ADVISORY_LOCKS_SPAN, key) ? 'advisory lock' : 'system', row: '' };

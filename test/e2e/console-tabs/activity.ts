@@ -47,6 +47,24 @@ export function testActivityTab(shared: () => SharedConsole): void {
     expect(await tab.panel('Failing statements').locator('pre').innerText()).toBe(long);
   });
 
+  it('lists a wait for a reservation with its holder', async () => {
+    const { tab } = shared();
+    const [holder, waiter] = await twoClients();
+    await holder.query(
+      'CREATE TABLE seats (id int PRIMARY KEY) WITH (concurrency_mode = reserving)',
+    );
+    await holder.query('INSERT INTO seats VALUES (1)');
+    const read = "BEGIN; SET LOCAL reservation_timeout = '60s'; SELECT id FROM seats WHERE id = 1";
+    await holder.query(read);
+    const waiting = waiter.query(`${read}; COMMIT`);
+    const wait = tab.panel('Lock waits').getByRole('row', { name: /^reservation/ });
+    expect(await wait.locator('[data-name="held by"]').innerText()).toContain(
+      'idle in transaction',
+    );
+    await holder.query('COMMIT');
+    await waiting;
+  });
+
   it('shows who blocks whom, and ends the idle session that holds the lock', async () => {
     const { tab } = shared();
     const [holder, waiter] = await twoClients();

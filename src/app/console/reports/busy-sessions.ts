@@ -19,14 +19,18 @@ function unixMs(column: string): string {
   return `floor(extract(epoch FROM ${column}) * 1000)`;
 }
 
-/** The sessions `involved` come first. They are listed even if they are idle, as the holder of an advisory lock is. */
+/**
+ * Blockers and the sessions `involved` come first. They are listed even if they are idle, as the holder of an advisory
+ * lock is.
+ */
 function sessionsQuery(involved: readonly number[]): string {
-  const isInvolved = `pid = ANY ('{${involved.join()}}'::int[])`;
+  const isInvolved = `(pid = ANY ('{${involved.join()}}'::int[]) OR pid IN (SELECT unnest(blockers) FROM activity))`;
   return `
+    WITH activity AS MATERIALIZED (SELECT *, pg_blocking_pids(pid) AS blockers FROM pg_stat_activity)
     SELECT count(*) OVER (), pid, usename, rolname, datname, state, left(query, ${QUERY_READ_MAX}), application_name,
       ${unixMs('clock_timestamp()')}, ${unixMs('query_start')}, ${unixMs('xact_start')}, ${unixMs('backend_start')},
-      wait_event, array_to_string(pg_blocking_pids(pid), ' ')
-    FROM pg_stat_activity LEFT JOIN pg_roles r ON r.oid = usesysid
+      wait_event, array_to_string(blockers, ' ')
+    FROM activity LEFT JOIN pg_roles r ON r.oid = usesysid
     WHERE (state <> 'idle' OR ${isInvolved}) AND pid <> pg_backend_pid()
     ORDER BY ${isInvolved} DESC, least(xact_start, query_start) LIMIT ${SESSIONS_LISTED_MAX}`;
 }

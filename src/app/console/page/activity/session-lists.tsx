@@ -29,7 +29,14 @@ const HOLDERS_SHOWN_MAX = 3;
 export function LockWaitList({ activity: { locks, sessions }, onSignal }: Props) {
   const byPid = new Map(sessions.map((session) => [session.pid, session]));
   const sessionsOf = (pids: readonly number[]) => pids.flatMap((pid) => byPid.get(pid) ?? []);
-  const waits = locks.flatMap((lock) =>
+  // Reservations, commits and `coord` locks have no lock queue, so they appear under the name of the wait.
+  const queued = new Set(locks.flatMap(({ waiters }) => waiters));
+  const others = sessions
+    .filter(({ pid, blockedBy }) => blockedBy.length > 0 && !queued.has(pid))
+    .map(({ pid, blockedBy, activity }): ContendedLock => {
+      return { table: activity?.wait ?? '', row: '', holders: blockedBy, waiters: [pid] };
+    });
+  const waits = [...locks, ...others].flatMap((lock) =>
     sessionsOf(lock.waiters).map((waiter): LockWait => {
       return { lock, waiter, holders: sessionsOf(lock.holders).filter((each) => each !== waiter) };
     }),
