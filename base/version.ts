@@ -32,6 +32,8 @@ export const SINCE = {
   firmReservations: 7,
   /** The refusal `tableLock`, and the request `awaitCommit`. */
   commitWaits: 7,
+  /** Reservations whose `ifTaken` is `refuse`. */
+  refusedOverlaps: 7,
   /** Reservations with the mode `trial`. */
   trialReservations: 7,
 } as const;

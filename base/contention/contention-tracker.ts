@@ -27,7 +27,7 @@ import {
   isAutomatic,
   reservationOf,
 } from './contention-policy.ts';
-import { HotRows } from './hot-rows.ts';
+import { CROWDED_MS, HotRows } from './hot-rows.ts';
 import type { Mechanism } from './mechanisms.ts';
 
 /** The limit on the sites, and also on the tables. The least recently used is forgotten. */
@@ -46,6 +46,8 @@ const MISSES_WRITTEN_MIN = 0.3;
 /** A site queues for hot rows if this share of about its last `CYCLIC_RUNS` uses of one could have formed a cycle. */
 const CYCLIC_SHARE = 0.3;
 const CYCLIC_RUNS = 8;
+/** So many open blocks on one node are a burst. */
+const BURST_BLOCKS = 4;
 const WAITS_WINDOW_MS = 1000;
 
 /** A table's own evidence is sent and stored as a site with this statement. */
@@ -67,6 +69,8 @@ interface Table extends TableRecord, ReadSite {
   waits: number;
   waitsSinceMs: number;
   deferredUntilMs: number;
+  /** True once one of the table's blocks has ended during a burst. */
+  hasHadBurst: boolean;
   /** Resolves when the other nodes have learned that the table's writers must wait for their locks. */
   withdrawal: Promise<void> | undefined;
 }
@@ -94,6 +98,8 @@ export class ContentionTracker {
   openWriters = 0;
   /** How many replies that took a snapshot have reported such a transaction on another node. */
   remoteWriterSightings = 0;
+  /** The number of this node's open blocks whose reads may take reservations. */
+  openBlocks = 0;
   readonly hotRows: HotRows;
   readonly #env: TrackerEnv;
   readonly #settings: ContentionSettings;
@@ -123,6 +129,17 @@ export class ContentionTracker {
   /** Every learned wait depends on this (TXN-47). */
   isAutomatic(tableId: number): boolean {
     return isAutomatic(this.#tables.get(tableId));
+  }
+
+  get isBurst(): boolean {
+    return this.openBlocks >= BURST_BLOCKS;
+  }
+
+  /** Blocks that have run one at a time have not shown whether they conflict, so their first burst takes trials again. */
+  isFirstBurst(tableId: number): boolean {
+    if (!this.isBurst) return false;
+    const table = this.#tables.get(tableId);
+    return table?.hasHadBurst === false && has(table, 'free', this.#env.clock.wallMs());
   }
 
   hasSite(statement: string, tableId: number): boolean {
@@ -174,6 +191,8 @@ export class ContentionTracker {
     if (this.isOff('lock-history') || !this.isAutomatic(tableId)) return undefined;
     const table = this.#table(tableId);
     const now = this.#env.clock.wallMs();
+    // A client that locks explicitly expects writers to wait at their statements.
+    if (cause === 'explicit' && this.hotRows.isCrowded(tableId)) this.noteOutsider(tableId);
     const evidence = cause === 'overlap' ? cause : 'collision';
     const wasWaiting = isContended(table, now);
     if (wasWaiting && evidence === 'overlap') return table.withdrawal;
@@ -256,8 +275,15 @@ export class ContentionTracker {
     );
   }
 
-  noteOutsider(statement: string, tableId: number): void {
-    this.#share(this.#site(statement, tableId, 0, 1), 'outsider');
+  hasOnlyQueuedWriters(tableId: number): boolean {
+    const table = this.#table(tableId);
+    return isAutomatic(table) && !has(table, 'outsider', this.#env.clock.wallMs());
+  }
+
+  noteOutsider(tableId: number, statement?: string): void {
+    const record =
+      statement === undefined ? this.#table(tableId) : this.#site(statement, tableId, 0, 1);
+    this.#share(record, 'outsider', this.hotRows.isCrowdNew(tableId) ? CROWDED_MS : undefined);
   }
 
   noteHotEnd(statement: string, tableId: number, isCyclic: boolean): void {
@@ -271,11 +297,13 @@ export class ContentionTracker {
     const written = evidence === 'reader' ? 0 : 1;
     const site = this.#site(statement, tableId, written, 1);
     // A site that was only being scored starts afresh, like a new one.
-    if (Object.keys(site.until).length === 0) [site.written, site.writing] = [written, 1];
+    if (Object.keys(site.until).length === 0)
+      [site.written, site.writing, site.runs] = [written, 1, 0];
     if (this.#share(site, 'write')) this.onLearned();
   }
 
   noteReadEnd(statement: string, tableId: number, outcome: ReadOutcome): void {
+    if (this.isBurst) this.#table(tableId).hasHadBurst = true;
     const isKnown = this.#sites.get(keyOf(statement, tableId)) !== undefined;
     if (!isKnown && !has(this.#table(tableId), 'contention', this.#env.clock.wallMs())) return;
     const site = this.#site(statement, tableId, 0, outcome === 'read only' ? 0 : 1);
@@ -311,11 +339,11 @@ export class ContentionTracker {
   }
 
   /** Records the evidence, and sends it to the other nodes. Returns false if it was known already. */
-  #share(record: ReadSite, evidence: Evidence): boolean {
+  #share(record: ReadSite, evidence: Evidence, lastsMs = LASTS_MS[evidence]): boolean {
     const now = this.#env.clock.wallMs();
     // Evidence is renewed only when half of its time has passed, so a steady workload causes no messages.
-    if (has(record, evidence, now + LASTS_MS[evidence] / 2)) return false;
-    record.until[evidence] = Math.round(now + LASTS_MS[evidence]);
+    if (has(record, evidence, now + lastsMs / 2)) return false;
+    record.until[evidence] = Math.round(now + lastsMs);
     if (this.#unsent.size === 0) {
       this.#sending = new Promise((resolve) => {
         this.#env.scheduler.defer(() => {
@@ -341,6 +369,7 @@ export class ContentionTracker {
       waits: 0,
       waitsSinceMs: 0,
       deferredUntilMs: 0,
+      hasHadBurst: false,
       freeCommits: 0,
       setting: undefined,
       withdrawal: undefined,

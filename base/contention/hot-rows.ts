@@ -4,7 +4,8 @@
  * one, it reserves a common key, so such transactions run one at a time (hot-queue.ts). Other rows are not affected.
  *
  * If most transactions of a table with cycles conflict, the table is *crowded*, and all its rows count as hot. Both
- * states end within seconds, unless the transactions in the queue would still have conflicted without it.
+ * states end within seconds, unless the transactions in the queue would still have conflicted without it. All nodes
+ * begin and end a crowd together, because a block outside the queue would invalidate the reads of its holder.
  */
 import type { Clock, Scheduler } from '../env/env.ts';
 import { LruCache } from '../lru-cache.ts';
@@ -12,8 +13,10 @@ import type { Key } from '../span.ts';
 
 /** How long a row stays hot, and a table crowded. Either is renewed when a quarter of that time has passed. */
 const HOT_MS = 5000;
-const CROWDED_MS = 3000;
+export const CROWDED_MS = 3000;
 const RENEWED_SHARE = 0.75;
+/** How long a node remembers that a table was crowded. */
+const REMEMBERED_MS = 3_600_000;
 /** The least recently used table is forgotten. Further or longer keys do not become hot. */
 const COUNTED_TABLES_MAX = 1024;
 const HOT_TABLES_MAX = 64;
@@ -29,9 +32,13 @@ const CROWD_CONFLICTS_MIN = 1.5;
 const CROWD_KEYS_MIN = 3;
 /** The weight that one conflict has after two half-lives. */
 const RECENT_CONFLICTS_MIN = 0.25;
-/** A node does not follow the others if it has counted so many transactions, and less than this share conflicted. */
-const CALM_COUNT = 8;
-const CALM_SHARE = 0.3;
+/** With so many transactions, a share below `CALM_SHARE` ends a crowd, and one above `CERTAIN_SHARE` needs no more. */
+const SAMPLE_COUNT = 8;
+const CALM_SHARE = 0.35;
+const CERTAIN_SHARE = 0.8;
+/** Traffic has stopped after twice its transactions' duration, this many of their intervals, and at least this time. */
+const PAUSE_INTERVALS = 5;
+const PAUSE_MIN_MS = 100;
 
 /** What nodes tell each other about a table. It is never stored. */
 export interface HotReport {
@@ -40,13 +47,16 @@ export interface HotReport {
   readonly queueId: number;
   /** Keys of rows, or the names of scans. */
   readonly keys: readonly Key[];
-  readonly isCrowded: boolean;
+  /** True begins or renews a crowd, and false ends it. */
+  readonly isCrowded?: boolean;
 }
 
 interface HotTable {
+  readonly tableId: number;
   queueId: number;
   /** The times at which the keys stop being hot. All times are monotonic. */
   readonly keys: Map<Key, number>;
+  crowdedSinceMs: number;
   crowdedUntilMs: number;
   untilMs: number;
 }
@@ -57,7 +67,15 @@ export interface Tally {
   conflicts: number;
   ms: number;
   conflictMs: number;
+}
+
+const TALLY_FIELDS = ['count', 'conflicts', 'ms', 'conflictMs'] as const;
+
+interface OwnTally extends Tally {
   atMs: number;
+  /** When the traffic counts as stopped, unless another transaction ends. */
+  pausedAtMs: number;
+  emptyAtMs: number;
 }
 
 export interface HotRowsEnv {
@@ -70,10 +88,13 @@ export class HotRows {
   onReports: (reports: readonly HotReport[]) => void = () => undefined;
   /** Returns the tallies of the other nodes that reply. */
   askTallies: (tableId: number) => Promise<readonly Tally[]> = () => Promise.resolve([]);
-  readonly #confirming = new Set<number>();
+  readonly #deciding = new Set<number>();
   readonly #env: HotRowsEnv;
   readonly #tables = new LruCache<number, HotTable>(HOT_TABLES_MAX);
-  readonly #tallies = new LruCache<number, Tally>(COUNTED_TABLES_MAX);
+  readonly #formerCrowds = new LruCache<number, { queueId: number; untilMs: number }>(
+    HOT_TABLES_MAX,
+  );
+  readonly #tallies = new LruCache<number, OwnTally>(COUNTED_TABLES_MAX);
   readonly #unsent: HotReport[] = [];
 
   constructor(env: HotRowsEnv) {
@@ -82,14 +103,32 @@ export class HotRows {
 
   /** Returns the table that has the common key, or undefined if no row of this table is hot. */
   queueOf(tableId: number): number | undefined {
-    return this.#table(tableId)?.queueId;
+    const queueId = this.#table(tableId)?.queueId;
+    // That queue may since have joined another one, whose id is lower.
+    return queueId !== undefined && queueId < tableId
+      ? (this.queueOf(queueId) ?? queueId)
+      : queueId;
   }
 
   isCrowded(tableId: number): boolean {
     const table = this.#table(tableId);
-    if (table === undefined || table.crowdedUntilMs <= this.#env.clock.monotonicMs()) return false;
-    const tally = this.tallyOf(tableId);
-    return tally.count < CALM_COUNT || tally.conflictMs >= CALM_SHARE * tally.ms;
+    return table !== undefined && table.crowdedUntilMs > this.#env.clock.monotonicMs();
+  }
+
+  /** Returns whether blocks that began before the table's crowd may still be running outside its queue. */
+  isCrowdNew(tableId: number): boolean {
+    return (this.#table(tableId)?.crowdedSinceMs ?? 0) + CROWDED_MS > this.#env.clock.monotonicMs();
+  }
+
+  /** Returns whether the table has been without recent transactions on this node at some time since then. */
+  wasIdleSince(tableId: number, sinceMs: number): boolean {
+    return this.tallyOf(tableId).emptyAtMs >= sinceMs;
+  }
+
+  /** Returns the queue of the table's last crowd, if the node remembers one. */
+  formerQueueOf(tableId: number): number | undefined {
+    const former = this.#formerCrowds.get(tableId);
+    return former && former.untilMs > this.#env.clock.monotonicMs() ? former.queueId : undefined;
   }
 
   isHot(tableId: number, key: Key): boolean {
@@ -101,9 +140,14 @@ export class HotRows {
     const tally = this.tallyOf(tableId);
     tally.count++;
     tally.ms += durationMs;
-    if (!hasConflict) return;
-    tally.conflicts++;
-    tally.conflictMs += durationMs;
+    const pauseMs =
+      Math.max(2 * tally.ms, (PAUSE_INTERVALS * HALF_LIFE_MS) / Math.LN2) / tally.count;
+    tally.pausedAtMs = tally.atMs + Math.max(PAUSE_MIN_MS, pauseMs);
+    if (hasConflict) {
+      tally.conflicts++;
+      tally.conflictMs += durationMs;
+    } else if (this.isCrowded(tableId) && shareOf(tally) < CALM_SHARE)
+      void this.#decide([tableId], tableId, Infinity);
   }
 
   /**
@@ -112,69 +156,116 @@ export class HotRows {
    */
   heat(keysByTable: ReadonlyMap<number, readonly Key[]>, cause: 'cycle' | 'prevented'): void {
     const now = this.#env.clock.monotonicMs();
-    const queueId = Math.min(...Array.from(keysByTable.keys(), (id) => this.queueOf(id) ?? id));
-    const hotKeys = [...keysByTable].flatMap(([id, keys]) => [
-      ...keys,
-      ...(this.#table(id)?.keys.keys() ?? []),
-    ]);
-    const isWide = cause === 'cycle' && new Set(hotKeys).size >= CROWD_KEYS_MIN;
-    const isBesideCrowd = [...keysByTable.keys()].some((id) => this.isCrowded(id));
+    const tableIds = [...keysByTable.keys()];
+    const queueId = this.#commonQueueOf(tableIds);
+    const hotKeys = (): Key[] =>
+      [...keysByTable].flatMap(([id, keys]) => [...keys, ...(this.#table(id)?.keys.keys() ?? [])]);
+    const isWide = cause === 'cycle' && new Set(hotKeys()).size >= CROWD_KEYS_MIN;
+    const isCrowd = tableIds.some((id) => {
+      const tally = this.tallyOf(id);
+      const isMany = tally.conflicts >= CROWD_CONFLICTS_MIN && shareOf(tally) > CROWDED_SHARE;
+      return this.isCrowded(id) || (isWide && isMany);
+    });
     for (const [tableId, used] of keysByTable) {
       const table = this.#table(tableId);
-      const tally = this.tallyOf(tableId);
-      const isCrowd = isBesideCrowd
-        ? shareOf(tally) > STILL_CROWDED_SHARE
-        : isWide && tally.conflicts >= CROWD_CONFLICTS_MIN && shareOf(tally) > CROWDED_SHARE;
-      if (isCrowd && (table?.crowdedUntilMs ?? 0) < now + RENEWED_SHARE * CROWDED_MS)
-        void this.#confirmCrowd(tableId, queueId);
       const keys = used.filter((key) => {
         const untilMs = table?.keys.get(key) ?? 0;
         return key.length <= HOT_KEY_BYTES_MAX && untilMs < now + RENEWED_SHARE * HOT_MS;
       });
       if (keys.length > 0 || queueId < (table?.queueId ?? 0))
-        this.#share({ tableId, queueId, keys, isCrowded: false });
+        this.#share({ tableId, queueId, keys });
     }
+    if (isCrowd) this.proposeCrowd(tableIds, queueId);
+  }
+
+  /** Gives these tables one queue, without making any row hot. */
+  link(tableIds: readonly number[]): void {
+    const queueId = this.#commonQueueOf(
+      tableIds.flatMap((id) => [id, this.formerQueueOf(id) ?? id]),
+    );
+    for (const tableId of new Set(tableIds.flatMap((id) => [id, this.queueOf(id) ?? id])))
+      if (this.queueOf(tableId) !== queueId) this.#share({ tableId, queueId, keys: [] });
+  }
+
+  #commonQueueOf(tableIds: readonly number[]): number {
+    return Math.min(...tableIds.map((id) => this.queueOf(id) ?? id));
   }
 
   /** Returns whether most of the table's transactions on this node have conflicted, within the last seconds. */
   mostlyConflicts(tableId: number): boolean {
+    return isMostlyConflicts(this.tallyOf(tableId));
+  }
+
+  /** Returns whether the table has recent transactions on this node, and most of them have had no conflict. */
+  isCalm(tableId: number): boolean {
+    const { count, conflicts } = this.tallyOf(tableId);
+    return count - conflicts > Math.max(1, conflicts);
+  }
+
+  /** Returns whether the crowd would go on, whatever became of one more transaction. */
+  isCertain(tableId: number): boolean {
     const tally = this.tallyOf(tableId);
-    return tally.conflicts >= RECENT_CONFLICTS_MIN && shareOf(tally) > STILL_CROWDED_SHARE;
+    return this.isCrowded(tableId) && tally.count >= SAMPLE_COUNT && shareOf(tally) > CERTAIN_SHARE;
   }
 
-  /** Makes these tables crowded before their first cycle, if most of their transactions already conflict. */
-  expectCycle(tableIds: readonly number[], enteredId: number | undefined): void {
-    const queueId = enteredId ?? Math.min(...tableIds.map((id) => this.queueOf(id) ?? id));
-    for (const tableId of tableIds)
-      if (!this.isCrowded(tableId) && this.mostlyConflicts(tableId))
-        void this.#confirmCrowd(tableId, queueId);
+  /** Begins or renews a crowd in each of these tables and the others of their queue, if most of its transactions conflict. */
+  proposeCrowd(
+    tableIds: readonly number[],
+    queueId = this.#commonQueueOf(tableIds),
+    conflictsMin = 0,
+  ): void {
+    const dueMs = this.#env.clock.monotonicMs() + RENEWED_SHARE * CROWDED_MS;
+    const isDue = (id: number): boolean =>
+      (this.#table(id)?.crowdedUntilMs ?? 0) < dueMs && !this.isCalm(id);
+    if (!tableIds.some((id) => isDue(id) && this.mostlyConflicts(id))) return;
+    const linked = Array.from(this.#tables.values(), ({ tableId }) => tableId).filter(
+      (id) => this.queueOf(id) === queueId,
+    );
+    void this.#decide([...new Set([...tableIds, ...linked])].filter(isDue), queueId, conflictsMin);
   }
 
-  /** The clients that conflict may all use this node, so the transactions of all nodes decide. */
-  async #confirmCrowd(tableId: number, queueId: number): Promise<void> {
-    if (this.#confirming.has(tableId)) return;
-    this.#confirming.add(tableId);
+  /**
+   * The clients that conflict may all use this node, so the transactions of all nodes decide. A crowd needs more than
+   * `conflictsMin` in one of the tables.
+   */
+  async #decide(tableIds: readonly number[], queueId: number, conflictsMin: number): Promise<void> {
+    const asked = tableIds.filter((id) => !this.#deciding.has(id));
+    const totals = await Promise.all(asked.map((id) => this.#totalOf(id)));
+    const isEnough = totals.some(({ conflicts }) => conflicts > conflictsMin);
+    for (const { tableId, ...total } of totals) {
+      const isCrowded = isEnough && isMostlyConflicts(total);
+      const isOver = total.count >= SAMPLE_COUNT && shareOf(total) < CALM_SHARE;
+      if (isCrowded || (isOver && this.isCrowded(tableId)))
+        this.#share({ tableId, queueId, keys: [], isCrowded });
+    }
+  }
+
+  async #totalOf(tableId: number): Promise<Tally & { readonly tableId: number }> {
+    this.#deciding.add(tableId);
     const others = await this.askTallies(tableId);
-    this.#confirming.delete(tableId);
-    const total = { ...this.tallyOf(tableId) };
-    for (const tally of others)
-      for (const field of ['count', 'conflicts', 'ms', 'conflictMs'] as const)
-        total[field] += tally[field];
-    if (shareOf(total) > STILL_CROWDED_SHARE)
-      this.#share({ tableId, queueId, keys: [], isCrowded: true });
+    this.#deciding.delete(tableId);
+    const total = { ...this.tallyOf(tableId), tableId };
+    for (const tally of others) for (const field of TALLY_FIELDS) total[field] += tally[field];
+    return total;
   }
 
   merge({ tableId, queueId, keys, isCrowded }: HotReport): void {
     const now = this.#env.clock.monotonicMs();
     const table = this.#table(tableId) ?? {
+      tableId,
       queueId,
       keys: new Map<Key, number>(),
+      crowdedSinceMs: 0,
       crowdedUntilMs: 0,
       untilMs: 0,
     };
     table.queueId = Math.min(table.queueId, queueId);
     table.untilMs = now + HOT_MS;
-    if (isCrowded) table.crowdedUntilMs = now + CROWDED_MS;
+    if (isCrowded !== undefined) {
+      if (table.crowdedUntilMs <= now) table.crowdedSinceMs = now;
+      table.crowdedUntilMs = isCrowded ? now + CROWDED_MS : 0;
+      this.#formerCrowds.set(tableId, { queueId: table.queueId, untilMs: now + REMEMBERED_MS });
+    }
     for (const [key, untilMs] of table.keys) if (untilMs <= now) table.keys.delete(key);
     for (const key of keys)
       if (table.keys.size < HOT_KEYS_MAX || table.keys.has(key)) table.keys.set(key, now + HOT_MS);
@@ -194,19 +285,37 @@ export class HotRows {
     return undefined;
   }
 
-  tallyOf(tableId: number): Tally {
+  tallyOf(tableId: number): OwnTally {
     const atMs = this.#env.clock.monotonicMs();
     let tally = this.#tallies.get(tableId);
     if (tally === undefined)
-      this.#tallies.set(tableId, (tally = { count: 0, conflicts: 0, ms: 0, conflictMs: 0, atMs }));
-    const weight = 0.5 ** ((atMs - tally.atMs) / HALF_LIFE_MS);
+      this.#tallies.set(
+        tableId,
+        (tally = {
+          count: 0,
+          conflicts: 0,
+          ms: 0,
+          conflictMs: 0,
+          atMs,
+          pausedAtMs: atMs,
+          emptyAtMs: atMs,
+        }),
+      );
+    // Clients that have stopped must not outweigh the conflicts of the next ones.
+    const isOver = atMs > tally.pausedAtMs && shareOf(tally) <= STILL_CROWDED_SHARE;
+    const weight = isOver ? 0 : 0.5 ** ((atMs - tally.atMs) / HALF_LIFE_MS);
     tally.count *= weight;
     tally.conflicts *= weight;
     tally.ms *= weight;
     tally.conflictMs *= weight;
     tally.atMs = atMs;
+    if (tally.count < RECENT_CONFLICTS_MIN) tally.emptyAtMs = atMs;
     return tally;
   }
+}
+
+function isMostlyConflicts(tally: Tally): boolean {
+  return tally.conflicts >= RECENT_CONFLICTS_MIN && shareOf(tally) > STILL_CROWDED_SHARE;
 }
 
 /** By number, a few fast clients would outweigh many slow ones. By time, a few long waits would. So both must agree. */

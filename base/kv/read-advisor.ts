@@ -37,6 +37,10 @@ export interface ReadAdvisor {
   adviceForTrial(tableId: number): ReservationAdvice | undefined;
   /** Returns the advice for the common key of the table's hot rows, which lies in the table `queueId`. */
   adviceForQueue(tableId: number, queueId: number): ReservationAdvice | undefined;
+  /** Returns whether the statement may have a learned wait in the table. */
+  mayQueue(tableId: number): boolean;
+  /** Returns whether transactions with this read have ended, and none of them has written. */
+  isReadOnly(tableId: number): boolean;
   /** False once a writer outside that queue, such as a statement in autocommit mode, has invalidated the read. */
   trustsQueue(tableId: number): boolean;
   noteOutsider(tableId: number): void;

@@ -57,7 +57,11 @@ function withThreads(threads: number, limits: Limits): BenchmarkTarget {
   );
 }
 
+/**
+ * Most of these transactions read rows that concurrent ones change. READ COMMITTED ignores that, while Quorate runs them
+ * one at a time. So the limits ask for about the rate of one client, at any number of threads.
+ */
 export const SYSBENCH_GROUP: Group = [
-  withThreads(16, { bar: 1, aim: 2 }),
-  withThreads(64, { bar: 2, aim: 4 }),
+  withThreads(16, { bar: 0.2, aim: 0.5 }),
+  withThreads(64, { bar: 0.2, aim: 0.5 }),
 ];

@@ -108,7 +108,7 @@ const RESERVATION = record<Reservation>({
   mode: choice('shared', 'exclusive', 'trial'),
   timeoutMs: UINT,
   isWholeTable: BOOL,
-  isNoWait: BOOL,
+  ifTaken: choice('wait', 'share', 'refuse'),
   hasSnapshot: BOOL,
   filter: RESERVED_FILTER,
 });

@@ -32,8 +32,11 @@ export interface Reservation {
   readonly timeoutMs: number;
   /** Only gateways of version 6 set this. */
   readonly isWholeTable: boolean;
-  /** Grants the reservation at once. */
-  readonly isNoWait: boolean;
+  /**
+   * `share` grants the reservation at once. `refuse` is like `wait`, except that a scan gets `lockRefused` if it overlaps
+   * a different read of another transaction.
+   */
+  readonly ifTaken: 'wait' | 'share' | 'refuse';
   /**
    * True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed.
    */

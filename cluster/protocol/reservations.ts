@@ -1,5 +1,6 @@
 /** What gateways and leaders must agree on about reservations (TXN-22, TXN-43). */
-import type { Key, Span } from '../../base/span.ts';
+import { type Key, type Span, keyAfter } from '../../base/span.ts';
+import { tableIdOf, tablePrefix } from '../../base/kv/keyspace.ts';
 import type { TxnId } from '../../base/ids.ts';
 import type { ReservationMode } from '../../base/kv/read-advisor.ts';
 import type { Rerun } from '../../base/kv/reruns.ts';
@@ -27,6 +28,16 @@ export const FIRM_IDLE_MS = 1000;
 
 export function readWaitMaxMs(timeoutMs: number): number {
   return Math.min(WAIT_FACTOR * timeoutMs, WAIT_MAX_MS);
+}
+
+/** The common key of hot rows (TXN-44) has no row, and lies before all indexes of its table. */
+export function commonKeyOf(queueId: number): Key {
+  return keyAfter(tablePrefix(queueId));
+}
+
+export function isCommonKey(key: Key): boolean {
+  const tableId = tableIdOf(key);
+  return tableId !== undefined && key === commonKeyOf(tableId);
 }
 
 /** Returns the part of `span` that a batch of a scan covers, which extends to the resume key. */

@@ -184,7 +184,7 @@ const reservation = fc.record({
   mode: fc.constantFrom('shared', 'exclusive'),
   timeoutMs: number,
   isWholeTable: fc.boolean(),
-  isNoWait: fc.boolean(),
+  ifTaken: fc.constantFrom('wait', 'share', 'refuse'),
   hasSnapshot: fc.boolean(),
   filter: fc.option(fc.record({ id: fc.string(), bytes, isRestricted: fc.boolean() }), {
     nil: undefined,

@@ -67,6 +67,9 @@ type Txn = TxnContext<'clock' | 'openingRounds'> &
     readonly access: AccessExecutor;
     readonly statement: TxnStatement | undefined;
     readonly spareLocks: Pick<SpareLocks, 'noteAhead'>;
+    readonly reservations:
+      | { readonly hotQueue: { isAloneIn(tableId: number): boolean } }
+      | undefined;
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
     /** Returns the error for a snapshot that cannot advance, because a read has changed. */
@@ -156,7 +159,9 @@ export class TxnLocks implements LockRequests {
         ? 'same'
         : 'unconfirmed';
     const isRemote = leader !== undefined && leader !== self;
-    const isModeOptimistic = contention.locksOptimistically(tableId);
+    const isModeOptimistic =
+      contention.locksOptimistically(tableId) ||
+      this.#txn.reservations?.hotQueue.isAloneIn(tableId) === true;
     const mayBeOptimistic = isModeOptimistic && optimistic.mayAdd(keys, options);
     // `isLocal` tells the forecast that the range is read, so it is asked only where the rows could be read here.
     const mayReadHere = mayBeOptimistic && isRemote && isInOneRange && earlierLocks === 'none';

@@ -4,6 +4,9 @@
  *
  * The queue hides the conflicts that justify it. So a transaction that has waited in it asks the leaders, beside its
  * commit, whether what it has read was changed during that wait. Nothing waits for the answer.
+ *
+ * A burst of blocks that scan each other's rows would have formed its cycles before the first one writes. So where such
+ * a burst is possible, a leader refuses a scan that *overlaps* the reads of another block, and the scan queues first.
  */
 import { must } from '../../../base/assert.ts';
 import { crc32Text } from '../../../base/checksum.ts';
@@ -12,8 +15,9 @@ import { indexPrefixOf, tableIdOf, tablePrefix } from '../../../base/kv/keyspace
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { ReservationAdvice } from '../../../base/kv/read-advisor.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { keyAfter, spanCovers } from '../../../base/span.ts';
+import { spanCovers } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
+import { commonKeyOf } from '../../protocol/reservations.ts';
 import type { Footprint } from '../footprint.ts';
 import { revalidate } from '../reads/revalidation.ts';
 import type { SnapshotView, TxnContext } from '../txn.ts';
@@ -21,6 +25,10 @@ import type { ReadTracker, TrackedRead } from './read-tracker.ts';
 
 /** The most reads whose changes a transaction asks for. */
 const PROBED_READS_MAX = 64;
+/** The overlap of two blocks makes no crowd. */
+const CROWD_OVERLAPS_MIN = 2;
+/** A block with more scans does not queue after an overlap, because those ahead of it would change their rows. */
+const EXPOSED_SCANS_MAX = 1;
 const NO_KEYS: readonly Key[] = [];
 
 export type QueueingTxn = TxnContext<
@@ -30,18 +38,13 @@ export type QueueingTxn = TxnContext<
   readonly footprint: Pick<Footprint, 'reads'>;
 };
 
-/** The common key has no row, and lies before all indexes of its table. */
-export function commonKeyOf(queueId: number): Key {
-  return keyAfter(tablePrefix(queueId));
-}
-
-interface QueueEntry {
+export interface QueueEntry {
   readonly key: Key;
   readonly advice: ReservationAdvice;
 }
 
 export class HotQueue {
-  /** True if the transaction has entered the queue because a table is crowded. */
+  /** True if the transaction has entered the queue because a table is crowded, or after an overlap. */
   isInCrowd = false;
   readonly #txn: QueueingTxn;
   readonly #tracker: ReadTracker;
@@ -49,8 +52,13 @@ export class HotQueue {
   readonly #beganMs: number;
   #enteredAt: Timestamp | undefined;
   #queueId: number | undefined;
+  #refused: { readonly read: TrackedRead; readonly advice: ReservationAdvice } | undefined;
   #hasWaited = false;
-  #isCounted = false;
+  /** True if it has entered a crowd at its first read. A conflict then shows that there is a writer outside the queue. */
+  #isEarly = false;
+  readonly #countedIds: number[] = [];
+  /** False if it has waited, and has not asked whether that was necessary. */
+  #isSampled = true;
   #wouldConflict: Promise<boolean> | undefined;
 
   constructor(txn: QueueingTxn, tracker: ReadTracker) {
@@ -61,12 +69,13 @@ export class HotQueue {
   }
 
   /**
-   * Returns what to reserve before the read goes on. A transaction enters only one queue, because two could cross.
+   * Returns what to reserve before the read goes on. A transaction enters a second queue only if the first has
+   * joined it before the read. That one has a lower id, so two queues cannot cross.
    * Where most transactions conflict, a read with a `trial` queues too, until one of its blocks has shown what it needs.
    */
   enter(read: TrackedRead, trial: ReservationAdvice | undefined): QueueEntry | undefined {
     const { tableId, advisor } = read;
-    if (this.#enteredAt !== undefined) return undefined;
+    if (this.#queueId !== undefined || this.hasOverlap) return this.#enterAfterOverlap(read);
     const isUntried = trial !== undefined && this.#hot.mostlyConflicts(tableId);
     const queueId = this.#hot.queueOf(tableId) ?? (isUntried ? tableId : undefined);
     if (queueId === undefined) return undefined;
@@ -85,9 +94,59 @@ export class HotQueue {
     });
     if (isTooLate) return undefined;
     this.isInCrowd = this.#hot.isCrowded(tableId);
+    this.#isEarly = this.isInCrowd && this.#tracker.reads.length === 1;
+    return this.#entryOf(queueId, advice);
+  }
+
+  #enterAfterOverlap(read: TrackedRead): QueueEntry | undefined {
+    const queueId = this.#nextQueueOf(read);
+    if (queueId === undefined) return undefined;
+    this.isInCrowd = true;
+    return this.#entryOf(queueId, must(this.#refused).advice);
+  }
+
+  #nextQueueOf(read: TrackedRead): number | undefined {
+    if (this.#refused?.read !== read || read.spans.length > 0) return undefined;
+    const queueId = this.#hot.queueOf(read.tableId) ?? read.tableId;
+    const isLower = queueId < (this.#queueId ?? Infinity);
+    return isLower && read.advisor.mayHeat(queueId) ? queueId : undefined;
+  }
+
+  #entryOf(queueId: number, advice: ReservationAdvice): QueueEntry {
     this.#queueId = queueId;
-    this.#enteredAt = this.#txn.services.hlc.read();
+    this.#enteredAt ??= this.#txn.services.hlc.read();
     return { key: commonKeyOf(queueId), advice };
+  }
+
+  /** Returns whether a scan must be refused if it overlaps. A block's first read cannot close a cycle. */
+  avoidsOverlap(read: TrackedRead, { mode, isNoWait }: ReservationAdvice): boolean {
+    const { tableId, advisor, scan, spans } = read;
+    if (this.#queueId !== undefined || this.hasOverlap || isNoWait) return false;
+    if (scan === undefined || spans.length > 0 || isWholeIndex(scan.span)) return false;
+    const { reads, lockedKeys } = this.#tracker;
+    const isUntried = mode === 'trial' || reads.some(({ hasTrial }) => hasTrial);
+    const isSudden =
+      this.#txn.services.contention.isBurst && this.#hot.wasIdleSince(tableId, this.#beganMs);
+    if (!isUntried && !isSudden && this.#hot.formerQueueOf(tableId) === undefined) return false;
+    if (read === reads[0] || lockedKeys.length > 0 || this.seemsReadOnly) return false;
+    if (reads.filter((each) => each.spans.length > 0).length > EXPOSED_SCANS_MAX) return false;
+    return !this.#hot.isCalm(tableId) && advisor.mayQueue(tableId) && advisor.mayHeat(tableId);
+  }
+
+  /** Whether the blocks that have made one of the same reads have never written. */
+  get seemsReadOnly(): boolean {
+    return this.#tracker.reads.some(({ advisor, tableId }) => advisor.isReadOnly(tableId));
+  }
+
+  /** Whether a leader has refused one of the transaction's scans. */
+  get hasOverlap(): boolean {
+    return this.#refused !== undefined;
+  }
+
+  noteOverlap(read: TrackedRead, advice: ReservationAdvice): void {
+    this.#refused = { read, advice: { ...advice, mode: 'exclusive' } };
+    this.#count(true);
+    this.#hot.link(this.#tableIds());
   }
 
   #adviceFor(read: TrackedRead, queueId: number): ReservationAdvice | undefined {
@@ -99,9 +158,24 @@ export class HotQueue {
   /** Returns whether the read can do without a reservation of its own, because all its rivals are in the queue. */
   protects(read: TrackedRead): boolean {
     const { tableId, advisor } = read;
-    if (!this.isInCrowd || !this.#hot.isCrowded(tableId) || !advisor.trustsQueue(tableId))
-      return false;
+    if (!this.isInCrowd || this.#nextQueueOf(read) !== undefined) return false;
+    // A reservation of the scan would wait for the rows of the blocks behind it.
+    if (this.hasOverlap && read.scan !== undefined && !this.#hot.isCalm(tableId)) return true;
+    if (!this.#leadsCrowd(tableId) || !advisor.trustsQueue(tableId)) return false;
     return (read.isLeftToQueue = true);
+  }
+
+  #leadsCrowd(tableId: number): boolean {
+    return this.#hot.isCrowded(tableId) && this.#hot.queueOf(tableId) === this.#queueId;
+  }
+
+  /** Returns whether no other writer is expected in the table, so that locks can be optimistic (TXN-34). */
+  isAloneIn(tableId: number): boolean {
+    return (
+      this.#isEarly &&
+      this.#leadsCrowd(tableId) &&
+      this.#txn.services.contention.hasOnlyQueuedWriters(tableId)
+    );
   }
 
   noteWait(): void {
@@ -109,9 +183,15 @@ export class HotQueue {
   }
 
   /** Reports a cycle before the transaction has aborted, because each block that begins meanwhile can form another. */
-  noteConflict(): void {
+  noteConflict(key: Key | undefined): void {
+    const tableId = key === undefined ? undefined : tableIdOf(key);
+    if (tableId !== undefined && this.#isEarly && this.#leadsCrowd(tableId)) {
+      this.#txn.services.contention.noteOutsider(tableId);
+      for (const { isLeftToQueue, changedKey, advisor } of this.#tracker.reads)
+        if (isLeftToQueue && changedKey === key) advisor.noteOutsider(tableId);
+    }
     if (!this.#tracker.reads.some(({ wasReserved }) => wasReserved)) return;
-    this.#count(true, this.#txn.services.env.clock.monotonicMs() - this.#beganMs);
+    this.#count(true);
     this.#reportCycle();
   }
 
@@ -127,12 +207,23 @@ export class HotQueue {
     const isUpgrade = earlier.some(
       ({ isPlain, keys }) => isPlain && lockedKeys.some((key) => keys.has(key)),
     );
-    if (isUpgrade) this.#hot.expectCycle([...this.#byTable([]).keys()], this.#queueId);
+    if (isUpgrade) this.#hot.proposeCrowd(this.#tableIds(), this.#queueId);
   }
 
   /** The question must precede the commit, whose own writes would count as changes. */
   beforeCommit(): void {
+    const { reads } = this.#tracker;
+    if (
+      this.hasOverlap &&
+      reads.some((read) => read.scan !== undefined && this.#writesTableOf(read))
+    ) {
+      this.#count(true);
+      this.#hot.link(this.#tableIds());
+      this.#hot.proposeCrowd(this.#tableIds(), undefined, CROWD_OVERLAPS_MIN);
+    }
     if (!this.#hasWaited || this.#wouldConflict !== undefined) return;
+    this.#isSampled = !reads.every(({ tableId }) => this.#hot.isCertain(tableId));
+    if (!this.#isSampled) return;
     const { services, snapshot, footprint } = this.#txn;
     const from = must(this.#enteredAt);
     if (snapshot.ts === undefined || snapshot.ts <= from) return;
@@ -162,6 +253,7 @@ export class HotQueue {
     const { reads } = this.#tracker;
     const durationMs = this.#txn.services.env.clock.monotonicMs() - this.#beganMs;
     const cyclicKeys = isAborted ? [] : this.#noteHotUse();
+    if (!this.#isSampled && !isAborted) return;
     if (this.#wouldConflict === undefined || isAborted) {
       this.#count(isAborted || reads.some(({ hasQueued }) => hasQueued), durationMs);
       if (isAborted) this.#reportCycle();
@@ -174,10 +266,11 @@ export class HotQueue {
     });
   }
 
-  #count(hasConflict: boolean, durationMs: number): void {
-    if (this.#isCounted) return;
-    this.#isCounted = true;
-    const counted: number[] = [];
+  #count(
+    hasConflict: boolean,
+    durationMs = this.#txn.services.env.clock.monotonicMs() - this.#beganMs,
+  ): void {
+    const counted = this.#countedIds;
     for (const { tableId } of this.#tracker.reads) {
       if (counted.includes(tableId)) continue;
       counted.push(tableId);
@@ -227,6 +320,10 @@ export class HotQueue {
     return this.#tracker.lockedKeys.some((key) => tableIdOf(key) === tableId);
   }
 
+  #tableIds(): number[] {
+    return [...this.#byTable([]).keys()];
+  }
+
   /** Groups the keys by table, and adds the other tables that the transaction has read. */
   #byTable(keys: Iterable<Key>): Map<number, Key[]> {
     const { reads } = this.#tracker;
@@ -250,9 +347,11 @@ export class HotQueue {
 /** A block that scans a whole index and writes elsewhere is no part of the crowd, and would hold it up for long. */
 function isReport({ scan, advisor, tableId }: TrackedRead): boolean {
   if (scan === undefined || scan.filter?.rejectsRows === true) return false;
-  const { start, end } = scan.span;
-  const isWhole = start === indexPrefixOf(start) && !end.startsWith(start);
-  return isWhole && advisor.adviceFor(tableId)?.mode !== 'exclusive';
+  return isWholeIndex(scan.span) && advisor.adviceFor(tableId)?.mode !== 'exclusive';
+}
+
+function isWholeIndex({ start, end }: Span): boolean {
+  return start === indexPrefixOf(start) && !end.startsWith(start);
 }
 
 /** A scan is hot by its bounds and its filter, because its span can contain many rows that it does not use. */

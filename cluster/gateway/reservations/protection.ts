@@ -26,7 +26,7 @@ import type { TxnFences } from '../txn-fences.ts';
 import type { TxnContext } from '../txn.ts';
 import type { ClaimingTxn } from './claim-sender.ts';
 import { ClaimSender } from './claim-sender.ts';
-import { commonKeyOf } from './hot-queue.ts';
+import { commonKeyOf } from '../../protocol/reservations.ts';
 import type { ClaimRule } from './firm-claims.ts';
 import { EXACT_KEYS_MAX, FirmClaims, compacted } from './firm-claims.ts';
 import { reservedRowsOf } from './reserved-rows.ts';

@@ -139,7 +139,6 @@ export class ReadTracker {
     const read = key === undefined ? undefined : this.#find(advisor, tableIdOf(key));
     if (read === undefined || read.changedKey !== undefined) return;
     read.changedKey = key;
-    if (read.isLeftToQueue) read.advisor.noteOutsider(read.tableId);
     read.wasReserved =
       read.isAdvised || (read.hasTrial && this.#reads.some(({ hasQueued }) => hasQueued));
     read.advisor.noteConflict(

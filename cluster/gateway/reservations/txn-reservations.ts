@@ -12,6 +12,7 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { pointSpan, spanCovers, KEY_MIN } from '../../../base/span.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
@@ -25,7 +26,7 @@ import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
 import { meterRound } from '../routing/metering.ts';
-import type { QueueingTxn } from './hot-queue.ts';
+import type { QueueEntry, QueueingTxn } from './hot-queue.ts';
 import { HotQueue } from './hot-queue.ts';
 import type { TrackedRead } from './read-tracker.ts';
 import { HolderReports } from './holder-reports.ts';
@@ -43,6 +44,7 @@ type Txn = QueueingTxn &
     readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
     readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
     readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
+    readonly hasSeveralRanges: boolean;
     waitCount: number;
   };
 
@@ -90,12 +92,15 @@ export class TxnReservations {
   readonly #reports: HolderReports;
   #requestCount = 0;
   #trialCount = 0;
+  /** The reservation whose reply has taken the snapshot. */
+  #opener: Wanted | undefined;
 
   constructor(txn: Txn) {
     const { services } = txn;
     this.#services = services;
     this.#txn = txn;
     this.#reports = new HolderReports(services, txn.footprint.grants);
+    services.contention.openBlocks++;
     this.hotQueue = new HotQueue(txn, this.tracker);
   }
 
@@ -152,7 +157,12 @@ export class TxnReservations {
     const wanted = wantedBy(read, reader.filter);
     if (wanted === undefined || (wanted.advice.isGuess && isLongScan(read, reader, remaining)))
       return undefined;
-    return this.#reserveBatch(wanted, next);
+    const { hasOverlap } = this.hotQueue;
+    return this.#reserveBatch(wanted, next).then(() =>
+      this.hotQueue.hasOverlap === hasOverlap
+        ? undefined
+        : this.beforeBatch(reader, remaining, next),
+    );
   }
 
   #reserveBatch(wanted: Wanted, next: () => NextRead | undefined): Promise<void> {
@@ -175,7 +185,10 @@ export class TxnReservations {
     if (entry === undefined) return undefined;
     const wanted = { read, advice: entry.advice, filter: undefined, isQueue: true };
     return this.#reserveKeys(wanted, [entry.key], undefined).then(async () => {
+      if (this.hotQueue.hasOverlap && this.hotQueue.seemsReadOnly) this.#leaveQueue(entry);
       if (!this.hotQueue.isInCrowd && trial === undefined) return;
+      // The only leader has chosen the snapshot after the wait.
+      if (this.#opener === wanted && !this.#txn.hasSeveralRanges) return;
       // Most reads will not go to their leaders, so the snapshot must include the commit of the previous holder.
       const now = await meterRound(
         this.#txn.cancellation.meter,
@@ -185,6 +198,20 @@ export class TxnReservations {
       this.#txn.checkActive();
       await this.#advance(read, now);
     });
+  }
+
+  /** Lets the next block go on. Unlike a release, this message leaves the transaction's locks alone. */
+  #leaveQueue({ key, advice }: QueueEntry): void {
+    const { router } = this.#services;
+    const { rangeId, generation } = router.find(key);
+    router.cast({
+      kind: 'idle',
+      rangeId,
+      generation,
+      txnId: this.#txn.txnId,
+      idleMs: advice.timeoutMs,
+    });
+    this.hotQueue.isInCrowd = false;
   }
 
   afterBatch({ advisor, tableId }: Reader, span: Span): void {
@@ -203,7 +230,7 @@ export class TxnReservations {
   noteFailure(error: unknown): void {
     if (!(error instanceof ReadConflict)) return;
     this.tracker.noteConflict(error);
-    this.hotQueue.noteConflict();
+    this.hotQueue.noteConflict(error.key);
     this.#held = [];
   }
 
@@ -276,6 +303,7 @@ export class TxnReservations {
     // Otherwise the saved reply may be that of the same read's trial.
     const opened = isOpening ? reads.savedReply(request, ts) : undefined;
     if (opened !== undefined) {
+      this.#opener = wanted;
       this.#keep(wanted, next, opened, ts);
       return true;
     }
@@ -283,6 +311,7 @@ export class TxnReservations {
     const sent = reads.sendAhead(range, { ...request, ts, reservation });
     const reply = await this.#watch(sent, range);
     this.#txn.checkActive();
+    if (reply.kind === 'lockRefused') this.hotQueue.noteOverlap(wanted.read, wanted.advice);
     if (!isRead(reply)) return reply.kind !== 'moved';
     const { openedAt = ts } = reply;
     this.#keep(wanted, next, reply, openedAt);
@@ -300,18 +329,27 @@ export class TxnReservations {
     }
     const conflict = footprint.reads.conflictAt(change.key);
     this.tracker.noteConflict(conflict);
-    this.hotQueue.noteConflict();
+    this.hotQueue.noteConflict(conflict.key);
     if (advisor.offerReplay(conflict)) throw conflict;
   }
 
   /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
-  #begin(range: RangeDescriptor, { advice, filter }: Wanted, hasSnapshot: boolean): Reservation {
+  #begin(
+    range: RangeDescriptor,
+    { read, advice, filter }: Wanted,
+    hasSnapshot: boolean,
+  ): Reservation {
     const { txnId } = this.#txn;
     this.#txn.checkActive();
     const { mode, timeoutMs, isNoWait } = advice;
     this.#requestCount++;
     this.#reports.noteRequest(range.rangeId, timeoutMs);
-    return { txnId, mode, timeoutMs, isWholeTable: false, isNoWait, hasSnapshot, filter };
+    const mayRefuse =
+      hasSnapshot &&
+      this.#services.version.current >= SINCE.refusedOverlaps &&
+      this.hotQueue.avoidsOverlap(read, advice);
+    const ifTaken = mayRefuse ? 'refuse' : isNoWait ? 'share' : 'wait';
+    return { txnId, mode, timeoutMs, isWholeTable: false, ifTaken, hasSnapshot, filter };
   }
 
   #keep(
@@ -324,6 +362,8 @@ export class TxnReservations {
     const { mode } = advice;
     if (reply.waitedMs !== undefined && reply.waitedMs > 0) {
       this.#txn.waitCount++;
+      // The grant counts as progress, so no report is due.
+      this.#reports.noteRequest(next.range.rangeId, advice.timeoutMs);
       // A trial may have waited for another reader, which is no sign of contention.
       if (mode !== 'trial') read.advisor.noteWait(read.tableId);
       if (isQueue === true) this.hotQueue.noteWait();
@@ -370,6 +410,7 @@ export class TxnReservations {
   end(hasWrites: boolean, isAborted: boolean): void {
     this.tracker.noteEnd(hasWrites, isAborted);
     if (hasWrites || isAborted) this.hotQueue.end(isAborted);
+    this.#services.contention.openBlocks--;
     this.#reports.end();
   }
 }

@@ -44,14 +44,17 @@ export async function reserveAndRead(
   if (!spans.every((span) => spanCovers(replica.state.descriptor, span))) return moved(replica);
   const { span, keys, filter } = keysOf(replica, request, reservation);
   const isTrial = mode === 'trial';
-  const waitMaxMs = reservation.isNoWait ? 0 : isTrial ? timeoutMs : readWaitMaxMs(timeoutMs);
+  const waitMaxMs =
+    reservation.ifTaken === 'share' ? 0 : isTrial ? timeoutMs : readWaitMaxMs(timeoutMs);
   const idleMaxMs = isTrial ? timeoutMs * TRIAL_IDLE_SHARE : timeoutMs;
   const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs };
   const isShort = request.kind === 'scan' && request.limitRows <= SHORT_SCAN_ROWS;
-  if (isShort && !reservation.isWholeTable && reservations.wouldWait(claim)) {
+  const isRefused = (): boolean => reservation.ifTaken === 'refuse' && reservations.overlaps(claim);
+  if (isShort && !reservation.isWholeTable && (reservations.wouldWait(claim) || isRefused())) {
     claim.span = await reachOf(replica, request);
     if (replica.leaderState !== leader) return replica.handle(request, cancellation);
   }
+  if (isRefused()) return { kind: 'lockRefused', reason: 'notAvailable' };
   const { clock } = replica.host.env;
   const sinceMs = clock.monotonicMs();
   const queued = acquireClaim(leader, request, claim, cancellation);

@@ -1,7 +1,7 @@
 /** Defines what a transaction can claim in the reservation table, and when two claims conflict (TXN-22, TXN-44). */
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains, spansOverlap, coveringSpan } from '../../../base/span.ts';
+import { spanContains, spanCovers, spansOverlap, coveringSpan } from '../../../base/span.ts';
 import type { FilterBudget } from '../../../base/kv/read-filter.ts';
 import type { AdvisedMode } from '../../../base/kv/read-advisor.ts';
 
@@ -97,6 +97,32 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
       return true;
   }
   return false;
+}
+
+/**
+ * Returns whether a scan covers a part of what another transaction has read, in any mode. Rows that both have looked up,
+ * and scans of one list, do not count: those transactions read in the same order, and reservations are enough.
+ */
+export function overlapsOthers(
+  scan: Claim,
+  granted: readonly Claim[],
+  budget: FilterBudget,
+): boolean {
+  if (scan.keys !== undefined) return false;
+  const near = granted.filter(({ span }) => spansOverlap(span, scan.span));
+  const own = near.filter(({ txnId }) => txnId === scan.txnId);
+  const isNew = (key: Key): boolean => hasKey(scan, key) && !own.some((each) => hasKey(each, key));
+  return near.some(({ txnId, keys, span, filter, mode, isFirm }) => {
+    if (
+      txnId === scan.txnId ||
+      mode === 'write' ||
+      isFirm === true ||
+      filter?.isRestricted === true
+    )
+      return false;
+    if (keys === undefined) return !spanCovers(span, scan.span) && !spanCovers(scan.span, span);
+    return [...keys.keys()].some((key) => isNew(key) && passesFilter(scan, key, budget));
+  });
 }
 
 export function hasKey({ span, keys }: ClaimedKeys, key: Key): boolean {

@@ -30,11 +30,18 @@ import {
   FIRM_IDLE_MS,
   type HeldClaim,
   WAIT_MAX_MS,
+  isCommonKey,
 } from '../../protocol/reservations.ts';
 import type { LockTable } from '../locks/lock-table.ts';
 import type { RankedClaim as Claim } from './claim-ranks.ts';
 import { harmOf, rankOfHarm } from './claim-ranks.ts';
-import { claimsConflict, hasKey, mayConflict, passesFilter } from './reservation-claims.ts';
+import {
+  claimsConflict,
+  hasKey,
+  mayConflict,
+  overlapsOthers,
+  passesFilter,
+} from './reservation-claims.ts';
 import { WaitGraph } from './wait-graph.ts';
 
 /** The limit on the granted and waiting claims of a range. Only `reserve` requests, which have their own, exceed it. */
@@ -129,6 +136,11 @@ export class ReservationTable {
   wouldWait(claim: Claim): boolean {
     const now = this.#env.clock.monotonicMs();
     return this.#isBlocked(this.#waiterOf(claim, now), now);
+  }
+
+  overlaps(scan: Claim): boolean {
+    this.#budget.stepsLeft = FILTER_STEPS_MAX;
+    return overlapsOthers(scan, [...this.#granted], this.#budget);
   }
 
   get hasFirmClaims(): boolean {
@@ -329,12 +341,26 @@ export class ReservationTable {
 
   #blocks(held: Claim, { claim, passed }: Waiter): boolean {
     if (passed.includes(held.txnId) || held.passedBy?.includes(claim.txnId) === true) return false;
+    if (
+      held.mode === 'shared' &&
+      held.isFirm !== true &&
+      this.#queuesBehind(held.txnId, claim.txnId)
+    )
+      return false;
     if (claim.mode !== 'write' || claim.held === undefined)
       return claimsConflict(claim, held, this.#budget);
     if (held.isFirm !== true) return false;
     // A refused commit has passed the filter with values that its request does not repeat.
     const isMet = held.refused?.has(claim.txnId) === true || held.refused?.size === CLAIMS_MAX;
     return claimsConflict(claim, isMet ? { ...held, filter: undefined } : held, this.#budget);
+  }
+
+  /** Letting such a waiter pass the holder of the common key would abort more transactions than invalidating its read. */
+  #queuesBehind(txnId: TxnId, holder: TxnId): boolean {
+    return this.#queue.some(
+      ({ claim, holders }) =>
+        claim.txnId === txnId && holders.includes(holder) && isCommonKey(claim.span.start),
+    );
   }
 
   #drop(isDropped: (held: Claim) => boolean): void {
@@ -479,6 +505,8 @@ export class ReservationTable {
     reached('reservation: a cycle dropped it');
     this.#env.counters.reservationCycles++;
     for (const each of blocking) {
+      // The rest of the queue for hot rows must still wait for the holder.
+      if (each.isFirm !== true && isCommonKey(each.span.start)) continue;
       if (each.isFirm === true && each.held?.rank === 'preparing')
         (each.passedBy ??= []).push(claim.txnId);
       else if (each.isFirm !== true || claim.mode === 'write') this.#granted.delete(each);

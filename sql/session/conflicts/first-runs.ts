@@ -46,9 +46,11 @@ export class FirstRuns {
   }
 
   /** The blocks that were open beside the first writer belong to its burst, although they reach the site later. */
-  needsTrial(site: string, blockStartMs: number): boolean {
+  needsTrial(site: string, tableId: number, blockStartMs: number): boolean {
     const ended = this.#ended.get(site);
-    if (ended !== undefined && (ended.isReadOnly || ended.sinceMs <= blockStartMs)) return false;
+    if (ended?.isReadOnly === true) return false;
+    const isTried = ended !== undefined && ended.sinceMs <= blockStartMs;
+    if (isTried && !this.#kv.contention.isFirstBurst(tableId)) return false;
     if (this.#kv.contention.isOff('first-run')) return false;
     return this.#kv.clusterVersion() >= SINCE.trialReservations;
   }

@@ -139,25 +139,33 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   adviceForTrial(tableId: number): ReservationAdvice | undefined {
     if (this.endsWithMessage || this.#ownFingerprint().isLocking) return undefined;
     const { shared, block } = this.#ctx;
-    if (block === undefined || !shared.firstRuns.needsTrial(this.#siteOf(tableId), block.startMs))
+    if (
+      block === undefined ||
+      !shared.firstRuns.needsTrial(this.#siteOf(tableId), tableId, block.startMs)
+    )
       return undefined;
-    if (!this.#mayQueue(tableId) || this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
+    if (!this.mayQueue(tableId) || this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
     return this.#adviceOf(tableId, 'trial', false);
   }
 
   adviceForQueue(tableId: number, queueId: number): ReservationAdvice | undefined {
-    if (!this.#mayQueue(tableId) || !this.mayHeat(tableId) || !this.#seesAllRows(queueId))
+    if (!this.mayQueue(tableId) || !this.mayHeat(tableId) || !this.#seesAllRows(queueId))
       return undefined;
+    if (this.isReadOnly(tableId)) return undefined;
     if (!this.#ctx.shared.kv.contention.queuesForHotRows(this.#idInContext(), tableId))
       return undefined;
     return this.#adviceOf(tableId, 'exclusive', false);
   }
 
   /** A block that takes turns is already alone. */
-  #mayQueue(tableId: number): boolean {
+  mayQueue(tableId: number): boolean {
     const { turn, block, shared } = this.#ctx;
     if (turn.isWanted || block?.isReadOnly !== false) return false;
     return this.#mayWait(tableId) && shared.kv.contention.isAutomatic(tableId);
+  }
+
+  isReadOnly(tableId: number): boolean {
+    return this.#ctx.shared.firstRuns.isReadOnly(this.#siteOf(tableId));
   }
 
   mayHeat(tableId: number): boolean {
@@ -178,7 +186,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   }
 
   noteOutsider(tableId: number): void {
-    this.#ctx.shared.kv.contention.noteOutsider(this.#idInContext(), tableId);
+    this.#ctx.shared.kv.contention.noteOutsider(tableId, this.#idInContext());
   }
 
   noteHotEnd(tableId: number, isCyclic: boolean): void {
@@ -216,7 +224,7 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     const { shared, settings } = this.#ctx;
     const isGuess =
       mode === 'shared' && !shared.kv.contention.hasSite(this.#idInContext(), tableId);
-    if (isGuess && shared.firstRuns.isReadOnly(this.#siteOf(tableId))) return undefined;
+    if (isGuess && this.isReadOnly(tableId)) return undefined;
     const timeoutMs = settings.config.reservationTimeoutMs;
     return { mode, isGuess, isNoWait, timeoutMs, policyRole: right.policyRole };
   }

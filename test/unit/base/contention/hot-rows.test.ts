@@ -41,17 +41,16 @@ describe('hot rows', () => {
     expect(hot.isCrowded(1)).toBe(false);
   });
 
-  it('crowd a table on all nodes except calm ones, and only while most transactions conflict', async () => {
+  it('crowd a table on all nodes, and only while most transactions conflict', async () => {
     const time = { ms: 1 };
-    const [hot, idle, calm] = [start(time), start(time), start(time)];
+    const [hot, idle] = [start(time), start(time)];
     hot.onReports = (reports) => {
-      for (const report of reports) for (const peer of [idle, calm]) peer.merge(report);
+      for (const report of reports) idle.merge(report);
     };
-    run(calm, 20, false, 10);
     run(hot, 20, true, 10);
     hot.heat(new Map([[1, keys(8)]]), 'cycle');
     await setImmediate();
-    expect([idle.isCrowded(1), calm.isCrowded(1)]).toEqual([true, false]);
+    expect(idle.isCrowded(1)).toBe(true);
     const states: boolean[] = [];
     for (const conflicts of [9, 9, 9, 9, 4, 4, 4, 4, 4]) {
       time.ms += 1000;
@@ -62,6 +61,40 @@ describe('hot rows', () => {
       states.push(hot.isCrowded(1));
     }
     expect(states.indexOf(false)).toBe(7);
+  });
+
+  it('end a crowd on all nodes as soon as few transactions conflict', async () => {
+    const [hot, calm] = [start(), start()];
+    calm.askTallies = (id) => Promise.resolve([hot.tallyOf(id)]);
+    calm.onReports = (reports) => {
+      for (const report of reports) hot.merge(report);
+    };
+    run(hot, 20, true, 10);
+    for (const node of [hot, calm])
+      node.merge({ tableId: 1, queueId: 1, keys: [], isCrowded: true });
+    for (const isCrowded of [true, false]) {
+      run(calm, 20, false, 10);
+      await setImmediate();
+      expect([hot.isCrowded(1), calm.isCrowded(1)]).toEqual([isCrowded, isCrowded]);
+    }
+  });
+
+  it.each([
+    [10, false],
+    [200, true],
+  ])('forget calm traffic of %d ms only if it has stopped', (durationMs, isCalm) => {
+    const time = { ms: 1 };
+    const hot = start(time);
+    run(hot, 100, false, durationMs);
+    time.ms += 300;
+    expect(hot.isCalm(1)).toBe(isCalm);
+  });
+
+  it('follow a queue that has joined another', () => {
+    const hot = start();
+    hot.link([2, 3]);
+    hot.link([1, 2]);
+    expect(hot.queueOf(3)).toBe(1);
   });
 
   it('of the tables in one cycle share a queue, and are bounded', () => {
