@@ -9,7 +9,7 @@ import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
 import { productImports } from './test/support/bundle/product-imports.ts';
 import { directExports } from './test/support/direct-exports.ts';
-import { SlowestFiles } from './test/support/slowest-files.ts';
+import { FileCosts } from './test/support/file-costs.ts';
 
 /** Files in the folders of the quick tier that are too slow for it. `quick-budget.ts` names new ones. */
 const TOO_SLOW = [
@@ -117,7 +117,7 @@ class LongFirst extends BaseSequencer {
 
 export default defineConfig({
   test: {
-    reporters: process.env['CI'] === undefined ? ['default'] : ['default', new SlowestFiles()],
+    reporters: process.env['CI'] === undefined ? ['default'] : ['default', new FileCosts()],
     globalSetup: 'test/support/bundle/build-bundle.ts',
     maxWorkers: '100%',
     sequence: { sequencer: LongFirst },
