@@ -55,6 +55,7 @@ const SHARED = {
   testTimeout: 120_000,
   hookTimeout: 120_000,
   setupFiles: [
+    'test/support/async-storages.ts',
     'test/support/child-environment.ts',
     'test/support/equal-data.ts',
     'test/support/late-optimization.ts',
