@@ -10,6 +10,7 @@ import { BaseSequencer } from 'vitest/node';
 import { productImports } from './test/support/bundle/product-imports.ts';
 import { directExports } from './test/support/direct-exports.ts';
 import { FileCosts } from './test/support/file-costs.ts';
+import { IS_FULL_SIZE } from './test/support/property-runs.ts';
 
 /** Files in the folders of the quick tier that are too slow for it. `quick-budget.ts` names new ones. */
 const TOO_SLOW = [
@@ -37,6 +38,12 @@ const QUICK = [
   'test/e2e/smoke.test.ts',
 ];
 const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];
+/** The files of the quick tier that depend most on Node.js itself: on its sockets, files, heap, crypto and ICU. */
+const VERSION_SENSITIVE = [
+  'test/unit/{base,bin,client,env,etcd,host,node,pgwire,sql/types,testing,transport}/**/*.test.ts',
+  'test/compliance/engine.test.ts',
+  'test/e2e/smoke.test.ts',
+];
 const SIM = ['test/sim/**/*.test.ts'];
 
 /**
@@ -89,18 +96,23 @@ function tier(name: string, include: string[], exclude: string[]) {
 
 /**
  * Vitest starts new workers for each project, and V8 optimizes the product again in each worker.
- * `MERGE_TIERS=1` therefore replaces these three projects with one.
+ * `MERGE_TIERS=1` therefore replaces these three projects with one. CI has already run the quick tier on another
+ * version of Node.js, so a reduced run repeats only a part of it. The rest remains in `quick`.
  */
+const MERGED = [...(IS_FULL_SIZE ? QUICK : VERSION_SENSITIVE), ...SLOW, ...SIM];
 const DETERMINISTIC_TIERS =
   process.env['MERGE_TIERS'] === '1'
-    ? [{ ...tier('merged', [...QUICK, ...SLOW, ...SIM], []), ...LOW_PRIORITY }]
+    ? [{ ...tier('merged', MERGED, []), ...LOW_PRIORITY }, tier('quick', QUICK, MERGED)]
     : [
         tier('quick', QUICK, TOO_SLOW),
         { ...tier('slow', SLOW, []), ...LOW_PRIORITY },
         { ...tier('sim', SIM, []), ...LOW_PRIORITY },
       ];
 
-const LONG = /\/test\/golden\/|scripts|simulation|sql-checker|console-page|e2e\/replication|fuzz/;
+const LONG =
+  /\/test\/golden\/|scripts|simulation|sql-checker|console-page|e2e\/(replication|chaos|cost)|heap-growth|fuzz/;
+/** Counting calls discards all optimized code of the worker. */
+const LAST = 'test/unit/bench/shortcuts.test.ts';
 
 /**
  * Starts long-running tests first. Vitest orders files by size, which would run these small files last. Simulated
@@ -109,7 +121,9 @@ const LONG = /\/test\/golden\/|scripts|simulation|sql-checker|console-page|e2e\/
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number =>
-      (moduleId.includes('/test/sim/') ? 0 : 2) + (LONG.test(moduleId) ? 0 : 1);
+      moduleId.endsWith(LAST)
+        ? 4
+        : (moduleId.includes('/test/sim/') ? 0 : 2) + (LONG.test(moduleId) ? 0 : 1);
     const sorted = await super.sort(files);
     // The files of a project stay together, so that its workers are reused.
     return sorted.sort((a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b));

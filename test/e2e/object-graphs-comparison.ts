@@ -7,6 +7,7 @@ import type { GraphObject, Operation } from './object-graphs-builder.ts';
 import { namesIn } from './object-graphs-builder.ts';
 import { generateGraph } from './object-graphs-generator.ts';
 import type { Observer } from './object-graphs-observer.ts';
+import { scaledSample } from '../support/property-runs.ts';
 
 type Pair<T> = readonly [postgres: T, quorate: T];
 
@@ -73,8 +74,10 @@ export class GraphComparison {
   async run(): Promise<readonly Difference[]> {
     await this.#build();
     await this.#compareInitialState();
-    for (const object of this.#objects)
-      for (const operation of object.operations) await this.#try(object, operation);
+    const trials = this.#objects.flatMap((object) =>
+      object.operations.map((operation) => ({ object, operation })),
+    );
+    for (const { object, operation } of scaledSample(trials)) await this.#try(object, operation);
     return this.#differences;
   }
 

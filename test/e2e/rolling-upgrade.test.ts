@@ -12,6 +12,7 @@ import { BankWorkload } from './bank-workload.ts';
 import { PREVIOUS_VERSION, RELEASE_VERSION } from '../../base/version.ts';
 import type { Printed } from '../support/command-line.ts';
 import { quorate } from '../support/command-line.ts';
+import { IS_FULL_SIZE } from '../support/property-runs.ts';
 
 const HOLD = ['--auto-finalize', 'off'];
 const NODES = [1, 2, 3];
@@ -243,7 +244,8 @@ it(
   },
 );
 
-describe('a cluster', { timeout: 400_000 }, () => {
+// `stored-formats.test.ts` opens the data of these releases at every size.
+describe.runIf(IS_FULL_SIZE)('a cluster', { timeout: 400_000 }, () => {
   async function startWithBank(version: number, skip: (note: string) => void) {
     const program = await releasedProgram(commitOfRelease(version));
     if (program === undefined) skip('this clone has no history back to that release');

@@ -9,8 +9,12 @@ import type { ScriptHost } from '../support/script-host.ts';
 import { localHost } from '../support/script-host.ts';
 import { replay } from '../support/sql-golden.ts';
 import { Generator, SPLIT_REPORT_TABLE, render } from './generator.ts';
+import { scaledRuns } from '../support/property-runs.ts';
 
-const SEEDS = Array.from({ length: Number(process.env['PLAN_SEEDS'] ?? 2) }, (_, i) => i + 1);
+const SEEDS = Array.from(
+  { length: Number(process.env['PLAN_SEEDS'] ?? scaledRuns(2)) },
+  (_, i) => i + 1,
+);
 const REPORTS = 40;
 
 /** Runs the queries after `setUp`, and returns the sorted output lines of each. */

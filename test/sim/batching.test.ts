@@ -4,6 +4,10 @@ import { latencyOf } from '../../bench/driver/latency.ts';
 import { simulateCells } from '../../bench/pipeline/measure-cells.ts';
 import type { Cell } from '../../bench/pipeline/sweeps.ts';
 import { DEFAULT_CELL, SETTINGS } from '../../bench/pipeline/sweeps.ts';
+import { scaledSample } from '../support/property-runs.ts';
+
+const PROFILES = scaledSample(['zones', 'rack', 'regions']);
+const BUSY_PROFILES = scaledSample(['rack', 'zones']);
 
 async function ratesOf(profile: string, part: Partial<Cell>, counts: number[]): Promise<number[]> {
   const cell = { ...DEFAULT_CELL, ...part };
@@ -17,7 +21,7 @@ async function ratesOf(profile: string, part: Partial<Cell>, counts: number[]): 
   return measured.map(({ throughput }) => throughput);
 }
 
-describe.each(['rack', 'zones', 'regions'])('with the latency of %s', (profile) => {
+describe.each(PROFILES)('with the latency of %s', (profile) => {
   it.each([{ ranges: 1 }, { ranges: 6, pipeline: 2 }])(
     'neither default loses more than 5 percent: %j',
     async (layout) => {
@@ -32,7 +36,7 @@ describe.each(['rack', 'zones', 'regions'])('with the latency of %s', (profile) 
   );
 });
 
-describe.each(['rack', 'zones'])('with busy nodes and the latency of %s', (profile) => {
+describe.each(BUSY_PROFILES)('with busy nodes and the latency of %s', (profile) => {
   it.each([
     [{ ranges: 1 }, { 'raft-pipeline': 'off' }, [64, 256]],
     [{ ranges: 1 }, { 'group-commit': 'off' }, [64]],

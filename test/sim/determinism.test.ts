@@ -6,10 +6,12 @@ import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
+import { IS_FULL_SIZE } from '../support/property-runs.ts';
 
 async function run() {
   const workloads = ['lists', 'bank'].flatMap((name) => WORKLOADS[name]?.() ?? []);
-  const report = await simulate({ seed: 77, minutes: 0.25, workloads, thinkMs: 300 });
+  const duration = IS_FULL_SIZE ? { minutes: 0.25 } : { minutes: 0.1, calmMs: 1000 };
+  const report = await simulate({ seed: 77, ...duration, workloads, thinkMs: 300 });
   expect(report.failure, report.story.join('\n')).toBeUndefined();
   return report;
 }

@@ -12,8 +12,11 @@ import { withProbes } from '../../src/app/sim/probes.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { Setting } from './setting.ts';
+import { scaledRuns } from '../support/property-runs.ts';
 
-const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 6) }, (_, i) => i + 1);
+/** Three seeds cover all of `TABLES`. */
+const SEED_COUNT = Number(process.env['SEEDS'] ?? 3 * scaledRuns(2));
+const SEEDS = Array.from({ length: SEED_COUNT }, (_, i) => i + 1);
 const STATEMENTS = 14;
 const COLUMNS = '(id int PRIMARY KEY, a int CHECK (a < 500), b text, c int, r int4range)';
 

@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { clusterHost } from '../support/cluster-host.ts';
 import { ALL_SCRIPTS, SCRIPTS_DIR, describeSqlScripts } from '../support/script-shards.ts';
+import { scaledSample } from '../support/property-runs.ts';
 
 const ABOUT_LOCKS = ['anomalies.txt', 'row-locks.txt', 'savepoints.txt'];
 
@@ -34,7 +35,9 @@ const isEverywhere = process.env['SIM_ALL_PLACES'] !== undefined;
 
 describeSqlScripts(
   'sql scripts at the leader',
-  isEverywhere ? ALL_SCRIPTS : [...ABOUT_LOCKS, ...AT_LEADER.filter((file) => !mayDefer(file))],
+  isEverywhere
+    ? ALL_SCRIPTS
+    : [...ABOUT_LOCKS, ...scaledSample(AT_LEADER.filter((file) => !mayDefer(file)))],
   () => clusterHost({ at: 'leader' }),
 );
 describeSqlScripts(
@@ -48,6 +51,6 @@ describeSqlScripts('sql scripts at another node, waiting for locks', ['anomalies
 );
 describeSqlScripts(
   'sql scripts with changes that are deferred',
-  (isEverywhere ? ALL_SCRIPTS : AT_LEADER).filter(mayDefer),
+  isEverywhere ? ALL_SCRIPTS.filter(mayDefer) : scaledSample(AT_LEADER.filter(mayDefer)),
   () => clusterHost({ at: 'leader', settings: { deferAfterWaits: 0 } }),
 );

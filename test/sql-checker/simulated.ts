@@ -21,6 +21,7 @@ import type { Round } from './script.ts';
 import type { Failure } from './shrink.ts';
 import { REPETITIONS, SHRINKS_MAX, reportOf, shrink } from './shrink.ts';
 import { FAULTS } from '../../src/app/sim/fault-kinds.ts';
+import { IS_FULL_SIZE } from '../support/property-runs.ts';
 
 export interface SimulatedOptions {
   readonly seed: number;
@@ -106,16 +107,19 @@ async function run(
 ): Promise<Result> {
   const recordings: Recording[] = [];
   const counters: Counters[] = [];
+  const simulation = simulationOf(seed, conditions);
+  const minutes = simulation.minutes * length;
+  // A simulation overruns its duration by up to three seconds, which is several times a short run without faults.
+  const playMs = conditions.hasFaults || IS_FULL_SIZE ? Infinity : minutes * 60_000;
   const workloads = players.map((rounds, i) =>
-    workloadOf(`player${i}`, conditions, rounds, recordings),
+    workloadOf(`player${i}`, conditions, rounds, recordings, playMs),
   );
   const watcher: SimulationOptions['watcher'] = (cluster) => {
     cluster.onStarted.add(({ process }) => process && counters.push(process.env.counters));
     return { onTransaction: () => undefined, onFailure: () => undefined };
   };
-  const simulation = simulationOf(seed, conditions);
   const report = await withBroken(broken, () =>
-    simulate({ ...simulation, minutes: simulation.minutes * length, settings, workloads, watcher }),
+    simulate({ ...simulation, minutes, settings, workloads, watcher }),
   );
   coverage.addProbes(report.reached);
   for (const each of counters) coverage.addCounters(each);
@@ -151,7 +155,9 @@ function workloadOf(
   conditions: Conditions,
   rounds: Iterator<Round>,
   recordings: Recording[],
+  playMs: number,
 ): Workload {
+  let endMs: number | undefined;
   let player: Player | undefined;
   return {
     name,
@@ -159,8 +165,10 @@ function workloadOf(
     setUp: () => Promise.resolve(),
     async step(_client, context) {
       player ??= new Player(targetOf(context, conditions), name);
-      const next = rounds.next();
-      if (next.done === true) await context.pause(1000);
+      const { nowMs } = context.cluster.world;
+      endMs ??= nowMs + playMs;
+      const next = nowMs < endMs ? rounds.next() : undefined;
+      if (next === undefined || next.done === true) await context.pause(1000);
       else recordings.push(await player.play(next.value));
     },
   };

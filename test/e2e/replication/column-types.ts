@@ -1,7 +1,7 @@
 /** Replicates values of every column type between Quorate and PostgreSQL. replication.test.ts runs these tests. */
 import { expect, it } from 'vitest';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
-import { Link, allDirections } from './link.ts';
+import { Link, allDirections, mainDirections } from './link.ts';
 import type { Servers } from './servers.ts';
 import { SECURED } from './servers.ts';
 import {
@@ -12,6 +12,7 @@ import {
   insertSamples,
   rotateSamples,
 } from './type-samples.ts';
+import { IS_FULL_SIZE } from '../../support/property-runs.ts';
 
 /** Values that are printed with these settings are ambiguous or rounded. A subscriber must override them. */
 const UNSAFE_SETTINGS = [
@@ -40,7 +41,7 @@ export function testColumnTypes(shared: () => Servers, versions: readonly Postgr
     }
   });
 
-  it.for(allDirections(versions))(
+  it.for(IS_FULL_SIZE ? allDirections(versions) : mainDirections(versions))(
     'copies and streams every type from $from to $to as $format, with a password',
     async (direction) => {
       const link = await Link.create(shared(), 'types', direction, CREATE_SAMPLES);

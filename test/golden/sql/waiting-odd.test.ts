@@ -4,7 +4,8 @@
  */
 import { localHost } from '../../support/script-host.ts';
 import { describeSqlScripts, scriptsOfShard } from '../../support/script-shards.ts';
+import { scaledSample } from '../../support/property-runs.ts';
 
-describeSqlScripts('sql scripts that wait', scriptsOfShard('odd'), () =>
+describeSqlScripts('sql scripts that wait', scaledSample(scriptsOfShard('odd')), () =>
   localHost({ isAsync: true, batchRows: 2 }, 'off'),
 );

@@ -13,7 +13,7 @@ import { seededRandom } from '../../../src/app/sim/world.ts';
 import { harnessOver, linesOf, makeHarness } from '../../support/sql-harness.ts';
 import { DUPLICATE_KEYS, randomCatalogQuery } from './catalog-queries.ts';
 import { NodeMemory } from '../../../sql/exec/node-memory.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
+import { scaledRuns, scaledSample } from '../../support/property-runs.ts';
 
 /** Every second round is a transaction block. */
 const ROUNDS = 2 * scaledRuns(2);
@@ -130,7 +130,7 @@ async function withoutShortcuts<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-const SEEDS = (process.env.CATALOG_SEEDS ?? '1 2').split(' ').map(Number);
+const SEEDS = process.env.CATALOG_SEEDS?.split(' ').map(Number) ?? scaledSample([1, 2]);
 
 it.each(SEEDS)('equals a rebuild after random schema changes (seed %i)', async (seed) => {
   const random = seededRandom(seed);
