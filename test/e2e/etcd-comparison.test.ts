@@ -12,9 +12,8 @@ import { GrpcClient, type GrpcStream } from '../support/etcd-wire.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import { RealEtcd, wantsEtcd } from '../support/real-etcd.ts';
-import { scaledRuns } from '../support/property-runs.ts';
 
-const STEPS = Number(process.env.ETCD_STEPS ?? 100 * scaledRuns(5));
+const STEPS = Number(process.env.ETCD_STEPS ?? 500);
 const SEED = Number(process.env.ETCD_SEED ?? 1);
 const WATCH_STEPS = 50;
 const NOT_COMPARED = new Set(['clusterId', 'memberId', 'raftTerm']);
