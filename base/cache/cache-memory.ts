@@ -9,6 +9,7 @@ const CACHES_FRACTION = 3 / 4;
 const STATEMENTS_FRACTION = 1 / 4;
 const DESCRIPTORS_FRACTION = 1 / 4;
 const STATISTICS_FRACTION = 1 / 8;
+const FAILURES_BYTES_MAX = 4 << 20;
 /** Outdated plans are evicted whenever descriptors of this total size have left the catalog caches. */
 const REMOVED_BYTES_MAX = 2 << 20;
 
@@ -20,6 +21,8 @@ export class CacheMemory {
   /** Copies of whole catalogs, and the rows of system tables. */
   readonly catalogs: CachePool;
   readonly statistics: CachePool;
+  /** The failed blocks that clients may repeat. */
+  readonly failures: CachePool;
   readonly #pools: CachePool[] = [];
   #removedBytes = 0;
 
@@ -31,7 +34,14 @@ export class CacheMemory {
     this.descriptors = new CachePool(budgetBytes * DESCRIPTORS_FRACTION, onGrowth);
     this.catalogs = new CachePool(budgetBytes * CACHES_FRACTION, onGrowth);
     this.statistics = new CachePool(budgetBytes * STATISTICS_FRACTION, onGrowth);
-    this.#pools.push(this.statements, this.descriptors, this.catalogs, this.statistics);
+    this.failures = new CachePool(FAILURES_BYTES_MAX, onGrowth);
+    this.#pools.push(
+      this.statements,
+      this.descriptors,
+      this.catalogs,
+      this.statistics,
+      this.failures,
+    );
   }
 
   get bytes(): number {

@@ -40,7 +40,7 @@ export interface ReservedRows {
   /** Equal for filters with the same conditions, values and columns. It leaves out the cutoff of `ORDER BY ... LIMIT`. */
   readonly id: string;
   readonly bytes: Uint8Array;
-  /** Set if the scanned keys and the filter together exclude every row that row security hides from `role`. */
+  /** Set if the scanned keys and the filter together exclude every row that is hidden from `role`. */
   readonly policy?: { readonly role: number; readonly isImpliedByKeys: boolean } | undefined;
 }
 

@@ -12,6 +12,8 @@ export interface FailedRead extends Span {
 /** What the failed runs of a statement or a block have used. It refers to no transaction, and can outlast theirs. */
 export interface FailedRuns {
   readonly reads: readonly FailedRead[];
+  /** The tables that they have read, if `reads` may be incomplete. */
+  readonly readIds?: readonly number[];
   /** The tables in which they have locked or written rows. */
   readonly writtenIds: readonly number[];
   /** True if they read, locked or wrote so many rows that validation cannot rely on filters. */

@@ -67,6 +67,8 @@ export interface ScanRel {
   readonly guard?: Scalar | undefined;
   /** Set if the current user may not read all rows of the table itself, or if policies apply to the scan. */
   readonly restriction?: RowRestriction | undefined;
+  /** All copies of the scan share this object, which is filled before the optimizer runs. */
+  readonly exposure?: Exposure | undefined;
   /** Ids of partial indexes that the planner may use, because their predicates are proven before the scan is opened. */
   readonly provenIndexes?: ReadonlySet<number>;
   /** The latest known statistics of the table. Set by the optimizer. */
@@ -85,6 +87,12 @@ export interface ScanRel {
    * are preferred. Set by the optimizer.
    */
   readonly isOfChange?: boolean;
+}
+/** Whether the rows of a scan go into a result (exposure.ts). */
+export interface Exposure {
+  /** The result of a view that the statement itself names. */
+  byView: boolean;
+  byStatement: boolean;
 }
 /** What the planner must know so that a scan does not lock or reserve rows that are hidden from the user. */
 export interface RowRestriction {

@@ -42,6 +42,8 @@ export function answerPeers(shared: SharedState): void {
   contention.hotRows.onReports = (reports) => void peers.askPeers(QUESTIONS.hotRows, { reports });
   peers.onQuestion(QUESTIONS.conflictTally, ({ tableId }) => contention.hotRows.tallyOf(tableId));
   contention.hotRows.askTallies = (tableId) => peers.askPeers(QUESTIONS.conflictTally, { tableId });
+  acknowledge(QUESTIONS.failedBlock, (block) => shared.failedBlocks.add(block));
+  acknowledge(QUESTIONS.repeatedBlock, (ticket) => shared.failedBlocks.noteTaken(ticket));
   acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());

@@ -12,6 +12,7 @@ import type { KvClient } from '../../base/kv/kv-client.ts';
 import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from '../session/evaluation/backend-signals.ts';
 import { CoordService } from '../coord-extension/coord-service.ts';
+import { FailedBlocks } from '../session/conflicts/failed-blocks.ts';
 import { FirstRuns } from '../session/conflicts/first-runs.ts';
 import { LearnedReadsStore } from '../session/conflicts/learned-reads-store.ts';
 import { Fingerprints } from '../session/conflicts/fingerprints.ts';
@@ -165,6 +166,7 @@ export class SqlSessionFactory implements SessionFactory {
       statementCounts: new StatementStats(env.clock, statementStatsBytes(memory.bytesMax), pool),
       conflictCounts: new ConflictStats(),
       fingerprints: new Fingerprints(pool),
+      failedBlocks: new FailedBlocks(kv.peers, env.clock, memory.caches),
       firstRuns: new FirstRuns(kv, env),
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),

@@ -37,6 +37,8 @@ export interface Execution extends ExecPorts {
   reads?: KvReads | undefined;
   /** Whether scans run at the leaders of their ranges (see fragments/distribute-scan.ts). The default is 'never'. */
   readonly spreading?: DistributionMode;
+  /** Set in a rerun of an ordinary role. Its filters then say whether they have only exposed rows (exposure.ts). */
+  exposedTo?: { readonly role: number; readonly isInDefiner: boolean } | undefined;
   together?: SharedChangeState | undefined;
   /** `TriggerHost.writeCount` before the statement fired its first trigger. */
   firstWriteCount?: number | undefined;

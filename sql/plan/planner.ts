@@ -95,6 +95,7 @@ import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 import { withVirtualColumns } from './virtual-columns.ts';
 import { mentionsVersion } from '../algebra/row-version.ts';
 import { checkXminUses } from '../binder/xmin-uses.ts';
+import { markExposed } from '../algebra/exposure.ts';
 import { drawUsesOf } from './draw-uses.ts';
 
 export class Planner extends ConstantPlanner implements StatementPlanner {
@@ -144,6 +145,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
 }
 
 function secure(ctx: BindContext, rel: Rel): Rel {
+  markExposed(rel, 'byStatement');
   const secured = withAccessControl(ctx, rel);
   checkStoredCalls(ctx, rel);
   ctx.variables?.noteStatement?.(rel);

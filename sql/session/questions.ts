@@ -1,6 +1,7 @@
 /** The questions with which nodes exchange their status and statistics. answer-peers.ts answers most of them. */
 import type { NodeUsage, UsagePart } from '../statistics/usage-counts.ts';
 import type { HotReport, Tally } from '../../base/contention/hot-rows.ts';
+import type { FailedBlock, TakenTicket } from './conflicts/failed-blocks.ts';
 import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
 import type { ReadSite } from '../../base/contention/contention-tracker.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
@@ -56,6 +57,17 @@ export const QUESTIONS = {
   firstRuns: question<FirstRunsQuestion, true>({
     kind: 'first runs',
     purpose: 'Announce that first executions of statements have ended.',
+  }),
+  failedBlock: question<FailedBlock, true>({
+    kind: 'failed block',
+    since: 7,
+    timeoutMs: 100,
+    purpose: 'Announce a failed block, which its client may repeat on any node.',
+  }),
+  repeatedBlock: question<TakenTicket, true>({
+    kind: 'repeated block',
+    since: 7,
+    purpose: 'Announce that a failed block is being repeated.',
   }),
   conflictTally: question<{ readonly tableId: number }, Tally>({
     kind: 'conflict tally',

@@ -116,6 +116,7 @@ function large(
   const next: Role['next'] = (dice, bulk) => ({
     ...make(dice, dice.pick(WORK, WORK, '0'), bulk === 'spans' ? ['account'] : rows(...BULK)),
     isBlock: dice.chance(0.3),
+    isUnordered: true,
     isLarge: bulk !== 'default',
   });
   return [...writers, { thinkMs: 1500, pauseMs: 400, next }];
@@ -136,10 +137,11 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
   'opposite-orders': pausing(2, (dice) => transfer('transfer', ...twoOf(dice, [0, 110]))),
   deadlocks: pausing(2, (dice) => {
     const ids = twoOf(dice, HOT);
-    return block('unordered updates', rows(...ids), async ({ sql }) => {
+    const updates = block('unordered updates', rows(...ids), async ({ sql }) => {
       for (const id of ids) await sql(bump(id));
       return { score: ids.length };
     });
+    return { ...updates, isUnordered: true };
   }),
   scans: pausing(3, (dice) => {
     const id = dice.pick(...teamOf(0));

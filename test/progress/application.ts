@@ -13,6 +13,8 @@ export interface Application {
   readonly bulk: Bulk;
   /** Only traces show how often a statement ran. Some applications run without them, as most real ones do. */
   readonly isTraced: boolean;
+  /** Whether all clients share a pool, so that each try gets any connection, on any node. */
+  readonly isPooled: boolean;
 }
 
 /** Consecutive seeds have each activity in turn, with up to three others. */
@@ -27,11 +29,12 @@ export function drawApplication(seed: number, dice: Dice): Application {
     ranges: dice.pick('one', 'several', 'changing'),
     bulk: dice.pick('default', 'small', 'spans'),
     isTraced: dice.chance(0.8),
+    isPooled: dice.chance(0.5),
   };
 }
 
 export function formatApplication(application: Application): string {
-  const { activities, mode, modeOn, nodes, ranges, bulk } = application;
+  const { activities, mode, modeOn, nodes, ranges, bulk, isPooled } = application;
   const where = mode === 'auto' ? '' : ` on the ${modeOn}`;
-  return `${activities.join(', ')}; mode ${mode}${where}; ${nodes} nodes; ranges: ${ranges}; bulk sizes: ${bulk}`;
+  return `${activities.join(', ')}; mode ${mode}${where}; ${nodes} nodes; ranges: ${ranges}; bulk sizes: ${bulk}${isPooled ? '; pooled' : ''}`;
 }

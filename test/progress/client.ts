@@ -1,26 +1,20 @@
 /** A client that runs transactions with the manual's retry loop, and records what it observes in the history. */
 import { serialize } from 'pg-protocol';
 import { must } from '../../base/assert.ts';
-import type { Connection, Response } from '../sql-checker/connection.ts';
+import type { Response } from '../sql-checker/connection.ts';
 import { errorOf } from '../sql-checker/connection.ts';
 import type { Attempt, Request, Totals, TraceEvent, Transaction } from './history.ts';
 import { NO_REPLY, SLOW_MS, failureOf, isRerun, lengthOf } from './history.ts';
-import type { Stage } from './stage.ts';
+import type { Session, Stage } from './stage.ts';
 import { rowsOf } from './stage.ts';
 
 export const TRIES_MAX = 10;
 
 class Failed extends Error {}
 
-interface Session {
-  readonly connection: Connection;
-  readonly node: number;
-  readonly pid: number;
-}
-
 export class Client {
   readonly #stage: Stage;
-  readonly #session: Session;
+  #session: Session;
   readonly #pauseMs: number;
   readonly #bindsParameters: boolean;
   #second: Client | undefined;
@@ -30,7 +24,9 @@ export class Client {
     const connection = await stage.connect(node);
     const pid = Number(await rowsOf(connection, 'SELECT pg_backend_pid()'));
     if (stage.application.isTraced) await rowsOf(connection, 'SET transaction_trace = on');
-    return new Client(stage, { connection, node, pid }, pauseMs);
+    const session = { connection, node, pid };
+    if (stage.application.isPooled) stage.pool.push(session);
+    return new Client(stage, session, pauseMs);
   }
 
   private constructor(stage: Stage, session: Session, pauseMs: number) {
@@ -41,9 +37,11 @@ export class Client {
   }
 
   async run(transaction: Transaction): Promise<void> {
-    const { world, history, application } = this.#stage;
-    const { pid, node, connection } = this.#session;
-    for (let earlier: Attempt[] = []; earlier.length < TRIES_MAX && !connection.isLost;) {
+    const { world, history, application, pool, dice } = this.#stage;
+    for (let earlier: Attempt[] = []; earlier.length < TRIES_MAX;) {
+      if (application.isPooled)
+        this.#session = must(pool.splice(dice.int(0, pool.length - 1), 1)[0]);
+      const { pid, node } = this.#session;
       const attempt: Attempt = {
         transaction,
         pid,
@@ -65,6 +63,7 @@ export class Client {
         attempt.trace = await this.#readTrace();
         attempt.reruns = attempt.trace.filter(isRerun).length;
       }
+      if (application.isPooled) pool.push(this.#session);
       if (code !== '40001' && code !== '40P01') return;
       earlier = [...earlier, attempt];
     }

@@ -25,6 +25,8 @@ export interface Transaction {
   /** Whether it counts as large under the bulk sizes of the run. */
   readonly isLarge?: boolean;
   readonly locksTable?: boolean;
+  /** Whether it locks rows in no fixed order, so that it can cause a deadlock in PostgreSQL too. */
+  readonly isUnordered?: boolean;
   /** The time that one run of a statement spends in `pg_sleep`, which stands for the work on many rows. */
   readonly workMs?: number;
   readonly run: (steps: Steps) => Promise<Totals | undefined>;

@@ -35,12 +35,17 @@ const IDLE_MS = 1000;
 const CYCLE_MS = 1000;
 /** A remedy for a whole table may last this long after most of its transactions have conflicted. */
 const REMEDY_SECONDS = 3;
+/** For this long after a failure, blocks that begin alike count as its repetitions, except in a set mode. */
+const ALIKE_MS = 1000;
+/** The messages between a failure and the first statement of its repetition take less than this. */
+const ROUND_TRIPS_MS = 10;
 /** Schema changes and deadlocks of row locks can cause any number of runs. */
 const UNCOUNTED_CAUSES = /^another transaction changed the schema|^40P01/;
 
 export class Judge {
   readonly #history: History;
   readonly #mode: Application['mode'];
+  readonly #failures = new Map<Attempt, number>();
 
   constructor(history: History, mode: Application['mode']) {
     this.#history = history;
@@ -54,7 +59,7 @@ export class Judge {
         found.push(
           ...this.#checkCause(attempt, request),
           ...this.#checkCycles(attempt, request),
-          ...checkVisibility(attempt, request),
+          ...checkVisibility(attempt, request, (pid) => this.#mayBlock(pid, attempt, request)),
         );
       }
       for (const violation of found) yield { ...violation, attempt };
@@ -75,9 +80,15 @@ export class Judge {
     else if (this.#isExcused(attempt)) return;
     else if (this.#rivalsOf(attempt).length === 0)
       yield { promise: 'only conflicts wait', problem: `${code} without a conflict` };
-    else if (code === '40P01') return;
-    else if (request === firstStatementOf(attempt))
+    else if (code === '40P01') {
+      if (!this.#mayDeadlock(attempt))
+        yield {
+          promise: 'every wait ends',
+          problem: '40P01 although all locks are taken in order',
+        };
+    } else if (request === firstStatementOf(attempt))
       yield { promise: 'a statement finishes', problem: 'a first statement got 40001' };
+    else if (tries.some((each) => this.#wasDisplaced(each))) return;
     else if (
       tries.filter((each) => failureOf(each)?.error?.code === code && !this.#isExcused(each))
         .length === RUNS_MAX
@@ -105,12 +116,12 @@ export class Judge {
     const waitsBeyond = (causes: readonly Interval[]): boolean =>
       longestGapMs(request, [...causes, ...this.#history.rangeChanges]) > ownMs(attempt);
     const waited = `waited for ${Math.round(lengthOf(request))} ms`;
-    if (waitsBeyond(rivals) && !this.#mayCoverTable(request))
+    if (waitsBeyond(rivals) && !(usesAccounts(attempt) && this.#mayCoverTable(request)))
       yield { promise: 'only conflicts wait', problem: `a request ${waited} without a conflict` };
     if (this.#mode !== 'optimistic' && this.#mode !== 'locking') return;
     // A repeated block protects its reads in every mode, and a read after a write can wait for that write's lock.
     const soFar = attempt.requests.slice(0, attempt.requests.indexOf(request) + 1);
-    if (attempt.earlier.length > 0 || !soFar.every(isPlainRead)) return;
+    if (this.#failuresBefore(attempt) > 0 || !soFar.every(isPlainRead)) return;
     if (waitsBeyond(rivals.filter(({ transaction }) => transaction.locksTable === true)))
       yield { promise: 'a set mode holds', problem: `a plain read ${waited}` };
   }
@@ -149,8 +160,60 @@ export class Judge {
       (other) =>
         other.pid !== attempt.pid &&
         overlaps(other, attempt) &&
-        (this.#mode === 'serial' || mayWaitFor(attempt, other)),
+        (this.#mode === 'serial' || mayWaitFor(attempt, other, this.#runsOf)),
     );
+  }
+
+  readonly #runsOf = (attempt: Attempt): number =>
+    1 + this.#failuresBefore(attempt) + attempt.reruns;
+
+  /** A server cannot tell a repetition from the connection's next block, or from one that begins alike. */
+  #failuresBefore(attempt: Attempt): number {
+    let count = this.#failures.get(attempt);
+    if (count !== undefined) return count;
+    const blocks = this.#history.attempts.filter(
+      (each) =>
+        attempt.transaction.isBlock && each.transaction.isBlock && each.startMs < attempt.startMs,
+    );
+    const alike = blocks.filter((each) => openingOf(each) === openingOf(attempt));
+    const recent = alike.filter(({ endMs }) => {
+      if (endMs > attempt.startMs + SLOW_MS) return false;
+      const isNext = !alike.some(
+        ({ startMs }) => startMs >= endMs && startMs < attempt.startMs - SLOW_MS,
+      );
+      return isNext || (this.#mode === 'auto' && attempt.startMs - endMs < ALIKE_MS);
+    });
+    count = attempt.earlier.length;
+    for (const each of [...recent, blocks.findLast(({ pid }) => pid === attempt.pid)])
+      if (each !== undefined && failureOf(each) !== undefined)
+        count = Math.max(count, 1 + this.#failuresBefore(each));
+    this.#failures.set(attempt, count);
+    return count;
+  }
+
+  /** In a set mode, a new block that begins alike can take the place of a repetition on another connection. */
+  #wasDisplaced(attempt: Attempt): boolean {
+    const failed = attempt.earlier.at(-1);
+    if (this.#mode === 'auto' || failed === undefined || failed.pid === attempt.pid) return false;
+    return this.#history.attempts.some(
+      (each) =>
+        each !== attempt &&
+        Math.abs(each.startMs - attempt.startMs) < ROUND_TRIPS_MS &&
+        openingOf(each) === openingOf(attempt),
+    );
+  }
+
+  #mayDeadlock(attempt: Attempt): boolean {
+    return this.#history.attempts.some((each) => {
+      const { isUnordered = false, locksTable = false } = each.transaction;
+      return (isUnordered || locksTable) && overlaps(each, attempt);
+    });
+  }
+
+  #mayBlock(pid: number, waiter: Attempt, request: Request): boolean {
+    const { attempts, rangeChanges } = this.#history;
+    const own = attempts.filter((each) => each.pid === pid && each !== waiter);
+    return [...own, ...rangeChanges].some((each) => overlaps(each, request));
   }
 
   /** A leader change can abort a transaction, and so can a client that idles beyond its timeout. */
@@ -167,29 +230,33 @@ export class Judge {
     if (this.#mode !== 'auto') return false;
     return Array.from({ length: REMEDY_SECONDS }, (_, i) => startMs - 1000 * i).some((endMs) => {
       const all = this.#history.attempts.filter(
-        (each) =>
-          overlaps(each, { startMs: endMs - 1000, endMs }) &&
-          each.transaction.uses.some((used) => isShared(used, 'account')),
+        (each) => overlaps(each, { startMs: endMs - 1000, endMs }) && usesAccounts(each),
       );
       return all.filter((each) => this.#rivalsOf(each).length > 0).length > all.length / 2;
     });
   }
 }
 
-function* checkVisibility(attempt: Attempt, request: Request): Iterable<Violation> {
+function* checkVisibility(
+  attempt: Attempt,
+  request: Request,
+  mayBlock: (pid: number) => boolean,
+): Iterable<Violation> {
   const promise = 'every wait is visible';
   // One sighting can fall between two waits of a request, so only a series of them counts.
   let unseenFromMs = Infinity;
   for (const { atMs, wait, blockers } of request.sightings) {
     unseenFromMs =
-      wait === undefined || (blockers.length === 0 && wait !== 'leader')
+      wait === undefined || (!blockers.some(mayBlock) && wait !== 'leader')
         ? Math.min(unseenFromMs, atMs)
         : Infinity;
     if (atMs - unseenFromMs <= ownMs(attempt)) continue;
     yield {
       promise,
       problem:
-        wait === undefined ? 'pg_stat_activity shows no wait' : 'pg_blocking_pids() is empty',
+        wait === undefined
+          ? 'pg_stat_activity shows no wait'
+          : 'pg_blocking_pids() names no open transaction',
     };
     break;
   }
@@ -216,7 +283,11 @@ function isPlainRead({ text }: Request): boolean {
   return text === 'BEGIN' || (/^SELECT .* FROM /.test(text) && !text.includes(' FOR '));
 }
 
-function mayWaitFor(waiter: Attempt, holder: Attempt): boolean {
+function mayWaitFor(
+  waiter: Attempt,
+  holder: Attempt,
+  runsOf: (attempt: Attempt) => number,
+): boolean {
   const both = [waiter, holder];
   // As in PostgreSQL, a table lock and any reader of its table may wait for each other.
   const hasTableLock = both.some(({ transaction }) => transaction.locksTable === true);
@@ -224,7 +295,9 @@ function mayWaitFor(waiter: Attempt, holder: Attempt): boolean {
   const usedBy = (attempt: Attempt): readonly string[] => {
     const { uses, scans } = attempt.transaction;
     const all =
-      scans !== undefined && (hasTableLock || reservesSpans(attempt)) ? [...uses, scans] : uses;
+      scans !== undefined && (hasTableLock || reservesSpans(attempt, runsOf(attempt)))
+        ? [...uses, scans]
+        : uses;
     // The third runs of a table take turns.
     return areThirdRuns ? all.map((used) => used.replace(/:.*/, '')) : all;
   };
@@ -232,13 +305,18 @@ function mayWaitFor(waiter: Attempt, holder: Attempt): boolean {
 }
 
 /** A third run reserves all rows that it scans, and so does a large second run. */
-function reservesSpans(attempt: Attempt): boolean {
+function reservesSpans(attempt: Attempt, runs: number): boolean {
   const { isCopy = false, isLarge = false } = attempt.transaction;
-  return !isCopy && runsOf(attempt) >= (isLarge ? 2 : RUNS_MAX);
+  return !isCopy && runs >= (isLarge ? 2 : RUNS_MAX);
 }
 
-function runsOf({ earlier, reruns }: Attempt): number {
-  return 1 + earlier.length + reruns;
+function usesAccounts({ transaction: { uses, scans } }: Attempt): boolean {
+  return scans === 'account' || uses.some((used) => isShared(used, 'account'));
+}
+
+/** Returns the first statement that can read or lock. */
+function openingOf({ requests }: Attempt): string | undefined {
+  return requests.find(({ text }) => !/^(BEGIN|SAVEPOINT)/.test(text))?.text;
 }
 
 function isShared(a: string, b: string): boolean {

@@ -15,7 +15,15 @@ const FOUNDERS = 3;
 const SETTLE_MS = 1500;
 const POLL_MS = 10;
 
+export interface Session {
+  readonly connection: Connection;
+  readonly node: number;
+  readonly pid: number;
+}
+
 export class Stage {
+  /** The idle connections of a pooled application. */
+  readonly pool: Session[] = [];
   readonly world: SimWorld;
   readonly cluster: EmbeddedCluster;
   readonly application: Application;

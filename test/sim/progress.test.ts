@@ -5,7 +5,7 @@ import { checkProgress, reportOf } from '../progress/checker.ts';
 import { PROGRESS_MUTANTS } from '../progress/mutants.ts';
 import { scaledRuns } from '../support/property-runs.ts';
 
-const CHEAP = { nodes: 3, ranges: 'one' } as const;
+const CHEAP = { nodes: 3, ranges: 'one', isPooled: false } as const;
 
 it.each(Array.from({ length: scaledRuns(3) }, (_, i) => 1 + i))(
   'keeps every promise with seed %i',

@@ -99,6 +99,8 @@ describe('a statement beside steady writers', () => {
        INSERT INTO totals (n) SELECT sum(n) + ${SLOW} FROM t; END $$`,
     `DO $$ DECLARE v int; BEGIN FOR i IN 1..100 LOOP SELECT n INTO v FROM t WHERE id = i; END LOOP;
        UPDATE t SET n = n + 1 WHERE id = 102; END $$`,
+    `DO $$ DECLARE at timestamptz := now(); BEGIN
+       INSERT INTO totals (n, at) SELECT sum(n) + ${SLOW}, at FROM t; END $$`,
     `DELETE FROM t WHERE id > 1000 AND n > ${SLOW}`,
     `DO $$ DECLARE r t; BEGIN FOR i IN 1..2 LOOP SELECT * INTO r FROM t WHERE id = i;
        PERFORM pause(0.1); UPDATE t SET n = r.n + 1 WHERE id = i; END LOOP; END $$`,
@@ -160,6 +162,129 @@ describe('a statement beside steady writers', () => {
       expect(await beside(stage, [backward], () => actor.run(copy))).toBe('INSERT 0 1306');
       expect(reruns(stage)).toBe(1);
     }));
+});
+
+describe('a block that is repeated on other connections', () => {
+  const uuid = (n: number) => `'0000000${n}-0000-4000-8000-000000000000'`;
+  const SUM = 'SELECT sum(n) FROM t WHERE id < 100';
+  const REST = ['SELECT pause(0.1)', increment(102), 'COMMIT'];
+  const STEADY = [[read(102), increment(1)]];
+
+  it('commits at the second try, although its ids, times and comments are new', async () => {
+    const stage = await start();
+    await stage.sql(1, 'CREATE TABLE request (id uuid PRIMARY KEY)');
+    const blocks = [
+      (n: number) => [`INSERT INTO request VALUES (${uuid(n)})`, `${SUM} /* trace ${n} */`],
+      (n: number) => [`${SUM} AND pad <> '2020-01-01 10:00:0${n}'`],
+      (n: number) => [`SELECT * FROM request WHERE id = ${uuid(n)}`, SUM],
+    ];
+    await beside(stage, STEADY, async () => {
+      for (const block of blocks) {
+        const results = [];
+        for (const node of [1, 2]) {
+          const actor = await stage.connect(node);
+          results.push(await actor.run('BEGIN', ...block(node), ...REST));
+          actor.session.close();
+        }
+        expect(results, block(0).join('; ')).toEqual(['40001', 'COMMIT']);
+      }
+    });
+  });
+
+  it('commits a migration by the third try', async () => {
+    const stage = await start();
+    const migration = [SUM, 'SELECT pause(0.1)', 'ALTER TABLE t ADD c int', 'UPDATE t SET c = n'];
+    const results: string[] = [];
+    await beside(stage, STEADY, async () => {
+      for (let node = 1; node <= 3 && !results.includes('COMMIT'); node++)
+        results.push(await (await stage.connect(node)).run('BEGIN', ...migration, 'COMMIT'));
+    });
+    expect([results[0], results.at(-1)]).toEqual(['40001', 'COMMIT']);
+  });
+
+  it('is not confused with other values or roles, and is protected once', async () => {
+    const stage = await start();
+    await stage.sql(1, 'CREATE ROLE other; GRANT ALL ON t TO other');
+    await failed(stage, 1);
+    const writer = await stage.connect(2);
+    const reserves = async (node: number, id: number, ...setup: string[]) => {
+      const actor = await stage.connect(node, ...setup, 'BEGIN', read(id));
+      const writing = writer.send(increment(id));
+      const waits = await isBlocked(stage, writing);
+      await actor.run('ROLLBACK');
+      await stage.world.settle(writing);
+      return waits;
+    };
+    expect([await reserves(1, 2), await reserves(1, 1, 'SET ROLE other')]).toEqual([false, false]);
+    expect([await reserves(1, 1), await reserves(2, 1)]).toEqual([true, false]);
+  });
+
+  it('wins a cycle in its third try', async () => {
+    const stage = await start();
+    await failed(stage, 1);
+    await failed(stage, 1);
+    const writer = await stage.connect(2, 'BEGIN', increment(101));
+    const actor = await stage.connect(1, 'BEGIN', read(1));
+    const both = [writer.send(increment(1), 'COMMIT'), actor.send(increment(101), 'COMMIT')];
+    expect(await stage.finish(Promise.all(both))).toEqual(['40001', 'COMMIT']);
+  });
+});
+
+describe('a role without a privilege on the table', () => {
+  const definer = (name: string, query: string) =>
+    `CREATE FUNCTION ${name}() RETURNS bigint SECURITY DEFINER LANGUAGE plpgsql
+       AS $$ DECLARE v bigint; BEGIN ${query} INTO v; RETURN v; END $$`;
+  const SETUP = [
+    'CREATE TABLE member AS SELECT 1 AS id',
+    'CREATE VIEW whole AS TABLE t',
+    'CREATE VIEW odd AS SELECT * FROM t WHERE id % 2 = 1',
+    'CREATE VIEW joined AS SELECT n FROM whole w JOIN member m ON w.id * m.id = 1',
+    `CREATE VIEW costly AS SELECT * FROM t WHERE reverse(id::text) = '1'`,
+    'CREATE VIEW top AS SELECT * FROM t ORDER BY abs(id - 1) LIMIT 1',
+    definer('odd_sum', 'SELECT sum(n) FROM t WHERE id % 2 = 1'),
+    definer('first_row', 'SELECT n FROM t WHERE id = 1'),
+    definer('joined_sum', 'SELECT sum(n) FROM whole w JOIN member m ON w.id * m.id = 1'),
+    'CREATE ROLE tenant; GRANT ALL ON odd, joined, costly, top, totals, totals_id_seq TO tenant',
+  ];
+
+  it('finishes through a view or a SECURITY DEFINER function', async () => {
+    const stage = await start();
+    await stage.sql(1, ...SETUP);
+    const actor = await stage.connect(3, 'SET ROLE tenant');
+    const hidden = ['SET statement_timeout = 100', increment(2)];
+    await beside(stage, [['TABLE totals', increment(1)], hidden], async () => {
+      for (const text of [
+        'INSERT INTO totals (n) SELECT sum(n) + pause(0.2) FROM odd WHERE n >= 0',
+        'INSERT INTO totals (n) SELECT odd_sum() + pause(0.2)',
+        'INSERT INTO totals (n) SELECT first_row() + pause(0.2)',
+        'UPDATE odd SET pad = (SELECT max(n) + pause(0.2) FROM odd) WHERE id = 101',
+      ]) {
+        const before = reruns(stage);
+        expect(await actor.run(text), text).toMatch(/^[A-Z]/);
+        expect(reruns(stage) - before, text).toBeOneOf([1, 2]);
+      }
+    });
+  });
+
+  it('reserves no hidden row in a third run', async () => {
+    const stage = await start();
+    await stage.sql(1, ...SETUP);
+    const [actor, writer] = [await failed(stage, 2), await stage.connect(2)];
+    await actor.run('SET ROLE tenant', 'BEGIN');
+    for (const from of [
+      'odd',
+      'odd WHERE id = 2',
+      'joined',
+      'costly',
+      'top',
+      'odd_sum()',
+      'joined_sum()',
+    ]) {
+      expect(await actor.run(`SELECT * FROM ${from}`)).not.toMatch(/^\d\w{4}$/);
+      expect(await isBlocked(stage, writer.send(increment(2))), from).toBe(false);
+    }
+    expect(await isBlocked(stage, writer.send(increment(1)))).toBe(true);
+  });
 });
 
 describe('a block that its client repeats', () => {
@@ -246,7 +371,7 @@ describe('a block that its client repeats', () => {
 
   it('makes a commit wait only if its new row matches', async () => {
     const stage = await start();
-    const [matching, other] = [await failed(stage, 1), await failed(stage, 1)];
+    const [matching, other] = [await failed(stage, 1), await failed(stage, 1, read(1, 2))];
     await matching.run('BEGIN', `SELECT * FROM t WHERE pad = 'a'`);
     await other.run('BEGIN', `SELECT * FROM t WHERE pad = 'b'`);
     const writing = (await stage.connect(2)).send(`INSERT INTO t VALUES (7, 0, 'a')`);

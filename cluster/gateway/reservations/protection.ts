@@ -155,8 +155,10 @@ export class Protection implements TxnReruns {
   }
 
   /** Two third runs in one cycle cannot both win, so those that use a table run one after the other if one writes it. */
-  #queueClaims({ reads, writtenIds }: FailedRuns): FirmClaim[] {
-    const tableIds = new Set(reads.map(({ start }) => must(tableIdOf(start))).concat(writtenIds));
+  #queueClaims({ reads, readIds = [], writtenIds }: FailedRuns): FirmClaim[] {
+    const tableIds = new Set(
+      reads.map(({ start }) => must(tableIdOf(start))).concat(readIds, writtenIds),
+    );
     return [...tableIds]
       .sort((a, b) => a - b)
       .flatMap((tableId) => {

@@ -352,6 +352,7 @@ function scanOf(
     columns: table.columns.map((column) => ctx.newColumn(column.name, column.type)),
     keyColumn: ctx.newColumn('(key)', BYTEA),
     revisionColumn: newRevisionColumn(ctx, table),
+    exposure: { byView: false, byStatement: false },
   };
   const scan = only ? own : withTree(ctx, own);
   access.scan = scan;

@@ -1,4 +1,5 @@
 /** View expansion: binds the stored query of a view and projects it to the view's declared columns. */
+import { markExposed } from '../../algebra/exposure.ts';
 import type { ProjectItem, Rel, RelColumn } from '../../algebra/rel.ts';
 import type { ViewDescriptor } from '../../catalog/descriptors.ts';
 import { StoredNames } from '../../catalog/stored-names.ts';
@@ -57,6 +58,8 @@ export function bindView(
   });
   const isBarrier = hasOption(view, 'security_barrier');
   const rel: Rel = { kind: 'project', input: bound.rel, items, ...(isBarrier && { isBarrier }) };
+  const isOfCaller = access.through === undefined && access.privileges?.oid === ctx.caller?.oid;
+  if (isOfCaller && !ctx.isInPolicy) markExposed(rel, 'byView');
   return { rel, columns };
 }
 

@@ -156,6 +156,7 @@ function scanOf({ table, ordinals }: Member, { root, newId }: TreeScanContext): 
     keyColumn: root.keyColumn,
     guard: root.guard,
     restriction: root.restriction,
+    exposure: root.exposure,
     statistics: root.statisticsBelow?.(table),
   };
 }

@@ -412,6 +412,7 @@ function compileScan(
     env,
     guard: [...guard.no, ...guard.yes],
     restriction: scan.restriction,
+    exposure: scan.exposure,
     conditions: own,
     cutoff,
   };

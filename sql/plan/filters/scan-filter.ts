@@ -8,7 +8,7 @@
 import { must } from '../../../base/assert.ts';
 import type { ReadFilter, ReservedRows } from '../../../base/kv/read-filter.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
-import type { RowRestriction, SortKeyRel } from '../../algebra/rel.ts';
+import type { Exposure, RowRestriction, SortKeyRel } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import {
   columnsIn,
@@ -70,6 +70,7 @@ export interface FilteredScan {
   readonly guard: readonly Scalar[];
   readonly conditions: readonly Scalar[];
   readonly restriction: RowRestriction | undefined;
+  readonly exposure?: Exposure | undefined;
   readonly cutoff: CutoffRequest | undefined;
 }
 
@@ -93,7 +94,7 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
   };
   let templates: Map<string, Template> | undefined;
   const ofRows = (frame: Frame): ReadFilter | undefined => {
-    const { txn, reads } = frame.execution;
+    const { txn, reads, exposedTo } = frame.execution;
     if (txn === undefined) return undefined;
     // A scan through a view of the transaction can outlast a change of settings, and so of stable functions.
     const allowsStable = reads === undefined;
@@ -104,6 +105,7 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
     if (template === undefined) {
       templates.set(key, (template = templateOf(scan, allowsStable, joins)));
     }
+    if (exposedTo !== undefined) template = withExposure(template, scan, exposedTo);
     if (template.isEmpty && template.policy === undefined) return withoutConditions();
     // A parameter may fail although no row would have needed its value.
     const parameters = attempt(() => template.parameters.map((each) => each(NO_ROW, frame)));
@@ -118,6 +120,17 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
   };
 }
 
+/** A filter with all conditions of an exposed scan has no hidden rows, like one with all conditions of a policy. */
+function withExposure(
+  template: Template,
+  { exposure, guard, conditions }: FilteredScan,
+  { role, isInDefiner }: NonNullable<Frame['execution']['exposedTo']>,
+): Template {
+  const isExposed = exposure?.byStatement === true || (exposure?.byView === true && !isInDefiner);
+  if (!isExposed || !template.hasAllConditions || template.policy?.role === role) return template;
+  return { ...template, policy: { role, isImpliedByKeys: guard.length + conditions.length === 0 } };
+}
+
 /** Returns undefined if the scan has no conditions that hold for all its lookups. */
 function planLookupFilter(scan: FilteredScan): ScanFilters['ofLookups'] | undefined {
   const isUncorrelated = (condition: Scalar): boolean =>
@@ -125,8 +138,11 @@ function planLookupFilter(scan: FilteredScan): ScanFilters['ofLookups'] | undefi
   // TABLESAMPLE adds conditions to the guard, which may use the columns of an outer query.
   if (!scan.guard.every(isUncorrelated)) return undefined;
   const conditions = scan.conditions.some(isVolatile) ? [] : scan.conditions.filter(isUncorrelated);
-  if (conditions.length === 0 && scan.restriction?.policyRole === undefined) return undefined;
-  const { ofRows } = planScanFilters({ ...scan, conditions, cutoff: undefined });
+  const isWhole = conditions.length === scan.conditions.length;
+  const exposure = isWhole && scan.restriction !== undefined ? scan.exposure : undefined;
+  if (conditions.length === 0 && (scan.restriction?.policyRole ?? exposure) === undefined)
+    return undefined;
+  const { ofRows } = planScanFilters({ ...scan, conditions, exposure, cutoff: undefined });
   return (frame) => ofRows(frame.joinValues ? { ...frame, joinValues: undefined } : frame);
 }
 
@@ -157,6 +173,7 @@ interface Template {
   readonly sortKeyCount: number;
   /** True if there are neither conditions nor sort keys. */
   readonly isEmpty: boolean;
+  readonly hasAllConditions: boolean;
   readonly policy: ReservedRows['policy'];
 }
 
@@ -220,11 +237,11 @@ function templateOf(
   if ([...scan.guard, ...scan.conditions].some(isVolatile)) return builder.finish();
   // Without all of the row security conditions, a conflict would reveal whether a hidden row satisfies the others.
   if (!builder.addGuard()) return builder.finish();
-  for (const condition of scan.conditions) builder.addCondition(condition);
+  const added = scan.conditions.filter((condition) => builder.addCondition(condition));
   for (const [join, { narrowing }] of joins.entries()) builder.addJoin(join, narrowing);
   // A row that sorts after the cutoff by the leading keys also does so by all keys.
   for (const key of scan.cutoff?.keys ?? []) if (!builder.addSortKey(key)) break;
-  return builder.finish();
+  return builder.finish(added.length === scan.conditions.length);
 }
 
 class ShapeBuilder {
@@ -279,7 +296,7 @@ class ShapeBuilder {
     return portable !== undefined;
   }
 
-  finish(): Template {
+  finish(hasAllConditions = false): Template {
     const { table, ordinals, guard, restriction } = this.#scan;
     const role = this.#hasWholeGuard ? restriction?.policyRole : undefined;
     const { prefix, primaryOrdinals } = codecOf(table);
@@ -301,6 +318,7 @@ class ShapeBuilder {
       joined: this.#joined,
       sortKeyCount: this.#order.length,
       isEmpty: this.#conditions.length + this.#order.length === 0,
+      hasAllConditions,
       policy: role === undefined ? undefined : { role, isImpliedByKeys: guard.length === 0 },
     };
   }

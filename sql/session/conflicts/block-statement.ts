@@ -9,6 +9,7 @@ import type { CurrentUser } from '../state/session-user.ts';
 import type { ReadAdvisor } from '../../../base/kv/read-advisor.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Key } from '../../../base/span.ts';
+import type { Datum } from '../../types/datum.ts';
 import type { DrawUses } from '../../plan/draw-uses.ts';
 
 /**
@@ -45,6 +46,8 @@ export class BlockStatement {
   /** Decides which of the statement's reads take reservations. Undefined if none does. */
   advisor: PlanAwareAdvisor | undefined;
   isCopy = false;
+  /** Its small parameters, if it can identify its block (repetitions.ts). */
+  values: readonly Datum[] | undefined;
   upcomingLocks: TxnStatement['upcomingLocks'];
   /** What the statement's own plan does with columns (TXN-27). */
   columnUses: readonly ColumnUse[] | undefined;

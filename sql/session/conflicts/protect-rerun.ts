@@ -1,6 +1,5 @@
 /** Protects a new transaction that repeats a failed one, before its first statement uses a table (TXN-43). */
 import { type Steps, wait } from '../../../base/steps.ts';
-import { type TableDescriptor, storageIdOf } from '../../catalog/descriptors.ts';
 import { canAdvance, tryNewerSnapshot } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import { noDraws } from './draws.ts';
@@ -8,11 +7,10 @@ import { ownsDraws } from './newer-rows.ts';
 
 export function* protectRerun(
   ctx: SessionWith<'block' | 'recorder' | 'reruns' | 'statement' | 'time'>,
-  tables: readonly TableDescriptor[],
 ): Steps<void> {
   const { block } = ctx;
   const hasOlderSnapshot = block !== undefined && canAdvance(block);
-  const protecting = block && ctx.reruns.protect(tables.map(storageIdOf));
+  const protecting = block && ctx.reruns.protect();
   if (block === undefined || protecting === undefined) return;
   block.sequences?.release();
   yield* wait(protecting);

@@ -1,30 +1,48 @@
 /**
  * Counts the failed runs of a session's work, and has the next one protected (TXN-43). That next run is a restart or a
- * retry of a statement, a replay of a block, or the block that the client begins after a serialization failure.
+ * retry of a statement, a replay of a block, or a block that the client repeats after a serialization failure. That is
+ * the session's next block, or one with the same statements on any connection (repetitions.ts).
  */
 import type { FailedRuns, RerunSession } from '../../../base/kv/reruns.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { Settings } from '../settings/settings.ts';
+import type { Execution } from '../../plan/execution.ts';
+import type { BoundParameters } from '../run/bound-parameters.ts';
+import type { SessionMemory } from '../state/session-memory.ts';
+import { type Failures, bytesOf, withoutReads } from './failed-blocks.ts';
+import { type RepeatingSession, Repetitions } from './repetitions.ts';
 import type { BlockStatement } from './block-statement.ts';
 import { reservationRightOf } from './reservation-right.ts';
 
-type RerunContext = Parameters<typeof reservationRightOf>[0] & {
-  readonly block:
-    | { readonly txn: SessionTxn; readonly isExplicit: boolean; readonly isReadOnly: boolean }
-    | undefined;
-  readonly statement: BlockStatement | undefined;
-  readonly settings: Settings;
-};
+type RerunContext = Parameters<typeof reservationRightOf>[0] &
+  RepeatingSession & {
+    readonly block:
+      | {
+          readonly txn: SessionTxn;
+          readonly isExplicit: boolean;
+          readonly isReadOnly: boolean;
+          readonly isFresh: boolean;
+          readonly drawOrder: { readonly hasTime: boolean };
+        }
+      | undefined;
+    readonly statement: BlockStatement | undefined;
+    readonly keptMemory: SessionMemory;
+  };
 
-interface Failures {
-  readonly count: number;
-  readonly failed: FailedRuns;
+interface OwnFailures extends Failures {
+  readonly beginning: number | undefined;
+  /** What is charged to the session's memory. */
+  readonly bytes: number;
   /** True if the last one had no BEGIN, like a pipeline that ends with a Sync. */
   readonly isImplicit: boolean;
 }
 
 export class Reruns implements RerunSession {
+  /**
+   * Set if a retry has read the clock before it used a table, as `EXECUTE bill(now())` does. Its wait has outdated that
+   * time (TXN-41), so the next retry is protected before its statement begins.
+   */
+  clockReader: BlockStatement | undefined;
   readonly #ctx: RerunContext;
   /** The failed runs of the client's current message, up to its last retry, and the restarts of one statement since. */
   #runs = 0;
@@ -33,8 +51,13 @@ export class Reruns implements RerunSession {
   #refused: FailedRuns | undefined;
   /** Set from a retry until its new transaction is protected. */
   #retried: FailedRuns | undefined;
-  /** The blocks that have failed in a row, and whether the open one repeats them. */
-  #blocks: (Failures & { isRepeated?: true }) | undefined;
+  readonly #repetitions: Repetitions;
+  /** The session's last failed block, until its next block is protected. */
+  #last: OwnFailures | undefined;
+  /** The failed block that the open one was recognized to repeat, until it is protected. */
+  #recognized: Failures | undefined;
+  /** The failed tries that precede the open block. */
+  #tries = 0;
   /** Whether the last transaction that has failed had no BEGIN. */
   #wasImplicit = false;
   /** Whether the client's current message is one statement that would end an implicit transaction. */
@@ -44,6 +67,7 @@ export class Reruns implements RerunSession {
 
   constructor(ctx: RerunContext) {
     this.#ctx = ctx;
+    this.#repetitions = new Repetitions(ctx);
   }
 
   get reservationTimeoutMs(): number {
@@ -60,49 +84,80 @@ export class Reruns implements RerunSession {
     if (statement?.isCopy === true && this.#reservedIds?.has(tableId) !== true) return undefined;
     const mayWait = statement?.noWaitTableIds?.has(tableId) !== true;
     return mayWait && this.reservationTimeoutMs > 0
-      ? reservationRightOf(this.#ctx, tableId)
+      ? reservationRightOf(this.#ctx, tableId, true)
       : undefined;
+  }
+
+  get exposedTo(): Execution['exposedTo'] {
+    const role = this.#reservedIds && this.#ctx.clientPrivileges?.oid;
+    if (role === undefined) return undefined;
+    return { role, isInDefiner: this.#ctx.settings.config.user.oid !== role };
   }
 
   /** Whether the next transaction follows a failed one. It then defers no update, so that it sees the actual rows. */
   get isAfterFailure(): boolean {
-    return this.#retried !== undefined || this.#blocks !== undefined;
+    return this.#retried !== undefined || this.#last !== undefined || this.#tries > 0;
   }
 
   /** Whether the next statement must call `protect` before it uses a table. */
   get isDue(): boolean {
-    if (this.#retried !== undefined) return true;
-    if (this.#blocks === undefined || this.#blocks.isRepeated === true) return false;
-    return this.#mayRepeat;
+    if (this.#retried !== undefined || this.#recognized !== undefined) return true;
+    return this.#last !== undefined && this.#mayRepeat;
   }
 
   /** A statement that is a whole transaction has its own retries. */
   get #mayRepeat(): boolean {
     const { block } = this.#ctx;
     if (block === undefined || block.isReadOnly) return false;
-    return block.isExplicit || (this.#blocks?.isImplicit === true && !this.#isAlone);
+    return block.isExplicit || (this.#last?.isImplicit === true && !this.#isAlone);
   }
 
   beginMessage(isAlone: boolean): void {
+    // A statement such as SHOW ends without a transaction.
+    if (this.#ctx.block === undefined) this.#recognized = undefined;
     this.#isAlone = isAlone;
     this.#runs = this.#restarts = 0;
-    this.#retried = this.#refused = undefined;
+    this.#retried = this.#refused = this.clockReader = undefined;
   }
 
-  /** Protects a new transaction, whose first statement uses these tables. */
-  protect(tableIds: readonly number[]): Promise<void> | undefined {
-    const retried = this.#retried;
-    const blocks = this.#mayRepeat ? this.#blocks : undefined;
-    this.#retried = undefined;
-    if (blocks !== undefined) blocks.isRepeated = true;
-    if (retried !== undefined)
-      return this.#reserve(retried, Math.max(this.#runs, blocks?.count ?? 0));
-    if (blocks === undefined) return undefined;
-    const { count, failed } = blocks;
-    // The client may have gone on to other work, which should not wait for the failed block's rows.
-    const usedIds = new Set([...failed.writtenIds, ...tablesRead(failed)]);
-    const isSame = tableIds.length === 0 || tableIds.some((id) => usedIds.has(id));
-    return this.#reserve(isSame ? failed : { ...failed, reads: [] }, count);
+  /** Called before each statement that may use data, unless it is a whole transaction. */
+  noteStatement(statement: BlockStatement, parameters: BoundParameters): void {
+    const { block } = this.#ctx;
+    if (block?.isReadOnly === true) return;
+    const found = this.#repetitions.recognize(statement, parameters, block?.isFresh !== false);
+    if (found !== undefined && found.count > this.#tries && this.#tries < 2)
+      this.#recognized = found;
+  }
+
+  /** Protects the transaction before the running statement uses a table. */
+  protect(): Promise<void> | undefined {
+    const [retried, recognized] = [this.#retried, this.#recognized];
+    this.#retried = this.#recognized = undefined;
+    if (retried !== undefined && this.#ctx.block?.drawOrder.hasTime === true)
+      this.clockReader = this.#ctx.statement;
+    const own = this.#mayRepeat ? this.#takeLast() : undefined;
+    const repeated = (recognized?.count ?? 0) > (own?.count ?? 0) ? recognized : own;
+    this.#tries = Math.max(this.#tries, repeated?.count ?? 0);
+    if (retried !== undefined) return this.#reserve(retried, Math.max(this.#runs, this.#tries));
+    if (repeated === undefined) return undefined;
+    const { isAfterOpening } = this.#repetitions;
+    const soFar = isAfterOpening ? this.#ctx.block?.txn.reruns?.failed() : undefined;
+    const reads = repeated.failed.reads.concat(soFar?.reads ?? []);
+    return this.#reserve({ ...repeated.failed, reads }, this.#tries);
+  }
+
+  /** The client may have gone on to other work, which should not wait for the failed block's rows. */
+  #takeLast(): Failures | undefined {
+    const last = this.#last;
+    this.#forgetLast();
+    if (last === undefined || last.failed.reads.length === 0) return last;
+    const isSame = last.beginning === this.#repetitions.beginning;
+    return isSame ? last : { count: last.count, failed: withoutReads(last.failed) };
+  }
+
+  #forgetLast(): void {
+    if (this.#last !== undefined) this.#ctx.keptMemory.giveBack(this.#last.bytes);
+    this.#last = undefined;
   }
 
   #reserve(failed: FailedRuns, failures: number): Promise<void> | undefined {
@@ -155,20 +210,41 @@ export class Reruns implements RerunSession {
     return this.#reserve(reruns.failed(), failures);
   }
 
-  /** Records that the client gets `40001` or `40P01`. Call this before the transaction is rolled back. */
-  noteFailure(): void {
-    const failed = this.#takeFailed();
-    if (failed === undefined) return;
-    const count = (this.#blocks?.count ?? 0) + 1;
+  /**
+   * Records that the client gets `40001` or `40P01`. Call this before the transaction is rolled back. The client must not
+   * see the error before the promise resolves, or its repetition could reach a node that does not expect it.
+   */
+  noteFailure(cause: unknown): Promise<unknown> | undefined {
+    const runs = this.#takeFailed();
+    if (runs === undefined) return undefined;
+    const { keptMemory, statement } = this.#ctx;
+    const count = 1 + Math.max(this.#tries, this.#last?.count ?? 0, this.#recognized?.count ?? 0);
+    this.#forgetLast();
+    const all = { ...runs, readIds: [...tablesRead(runs)].filter((id) => id !== undefined) };
     // Many clients do not repeat a block, so a second try reserves nothing ahead.
-    const reads = count > 1 ? failed.reads : [];
-    this.#blocks = { count, failed: { ...failed, reads }, isImplicit: this.#wasImplicit };
+    const keepsReads = count > 1 && keptMemory.take(bytesOf(all));
+    this.#last = {
+      count,
+      failed: keepsReads ? all : withoutReads(all),
+      bytes: keepsReads ? bytesOf(all) : 0,
+      beginning: this.#repetitions.beginning,
+      isImplicit: this.#wasImplicit,
+    };
+    const announcing = this.#repetitions.announce(this.#last, cause, statement);
+    this.#endTry();
+    return announcing;
   }
 
   /** Records the end of a transaction for which the node makes no retry. */
   noteEnd(): void {
     this.#reservedIds = undefined;
-    if (this.#blocks?.isRepeated === true && this.#refused === undefined) this.#blocks = undefined;
+    if (this.#refused === undefined) this.#endTry();
+  }
+
+  #endTry(): void {
+    this.#tries = 0;
+    this.#recognized = undefined;
+    this.#repetitions.endBlock();
   }
 }
 

@@ -10,24 +10,26 @@ interface ReservingSession {
 }
 
 interface ReservationRight {
-  /** Set if the session may reserve only the rows that row security shows to this role. */
+  /** Set if the session may reserve only the rows that a read's filter shows to be visible to this role. */
   readonly policyRole: number | undefined;
 }
 
 const ALL_ROWS: ReservationRight = { policyRole: undefined };
 
 /**
- * Returns undefined if the session may reserve nothing. The client's own access counts, even if a view or a SECURITY
- * DEFINER function reads the table for it.
+ * Returns undefined if the session may reserve nothing. The client's own access counts. A rerun may also reserve the
+ * rows that a view or a SECURITY DEFINER function exposes to it (exposure.ts).
  */
 export function reservationRightOf(
   { shared: { catalogCache }, clientPrivileges }: ReservingSession,
   tableId: number,
+  isRerun = false,
 ): ReservationRight | undefined {
   // A reservation of a paused client would delay the renewal or the expiry of a lease.
   if (isScriptMember(catalogCache.byId(tableId))) return undefined;
   if (clientPrivileges === undefined) return ALL_ROWS;
-  const access = inheritedRowAccessOf(catalogCache.oidOf(tableId), clientPrivileges, catalogCache);
-  if (access === 'none') return undefined;
+  const oid = catalogCache.oidOf(tableId);
+  const access = inheritedRowAccessOf(oid, clientPrivileges, catalogCache);
+  if (access === 'none' && !(isRerun && catalogCache.byId(oid)?.kind === 'table')) return undefined;
   return access === 'all' ? ALL_ROWS : { policyRole: clientPrivileges.oid };
 }

@@ -98,7 +98,8 @@ function* attempt(
   const needsTurn = applyModes(ctx, plan);
   // Only the operators protect a rerun (TXN-43), and check a time that is older than the turn (TXN-41).
   const hasOlderTime = needsTurn && !ctx.turn.isWanted && ctx.block?.drawOrder.hasTime === true;
-  if (hasOlderTime || ctx.reruns.isDue) return yield* byOperators(ctx, plan, statement, how);
+  if (hasOlderTime || ctx.reruns.isDue || ctx.reruns.exposedTo?.isInDefiner === true)
+    return yield* byOperators(ctx, plan, statement, how);
   if (needsTurn) yield* takePlanTurn(ctx, plan);
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
   const isOff = ctx.settings.config.rowPrograms === 'off';

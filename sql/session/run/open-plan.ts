@@ -113,6 +113,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const execution = executionOf(ctx, { parameters, evalContext, isOneOfMany });
   execution.past = evalContext.past = past?.all;
   execution.hold = opening.hold;
+  execution.exposedTo = ctx.reruns.exposedTo;
   const isWrittenBeside =
     plan.hasChangesWithin ||
     plan.calls === 'volatile' ||
@@ -168,7 +169,7 @@ function* waitToBegin(
   const { block, effects, shared } = ctx;
   const [ts, waitCount] = [shared.kv.now(), block?.txn.waitCount];
   if (needsTurn) yield* takePlanTurn(ctx, plan);
-  if (ctx.reruns.isDue) yield* protectRerun(ctx, plan.tables);
+  if (ctx.reruns.isDue) yield* protectRerun(ctx);
   if (block?.drawOrder.hasTime !== true) return undefined;
   // A turn must not fail its transaction, so it counts only while a retry, which keeps the turn, is possible.
   const isAfterTurn = needsTurn && block.isFresh && effects.allowsRetry;

@@ -70,6 +70,7 @@ import { withStandardStrings } from '../../parser/standard-strings.ts';
 import { takeTurn } from '../conflicts/table-modes.ts';
 import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import { SessionTracer } from '../stats/session-tracer.ts';
+import { protectRerun } from '../conflicts/protect-rerun.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
@@ -214,6 +215,8 @@ export class StatementLifecycle {
       if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
         yield* tryNewerSnapshot(must(ctx.block));
       const source = this.#joinBlock(statement, traits, job, mode);
+      if (ctx.reruns.clockReader !== undefined && !traits.keepsBlockFresh && ctx.reruns.isDue)
+        yield* protectBeforeClock(ctx, statement);
       let tag: string | undefined;
       for (;;) {
         const running = source === undefined ? mode : this.#record(statement, traits, job, mode);
@@ -303,6 +306,8 @@ export class StatementLifecycle {
     // An autocommit statement is normally retried instead of replayed, so it is not recorded.
     if (mode.isAlone && ctx.block === undefined && this.replayer.unit?.needsReplay !== true)
       return undefined;
+    if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock)
+      ctx.reruns.noteStatement(statement, portal?.parameters ?? NO_PARAMETERS);
     if (traits.dataStatement !== undefined) {
       attachAdvisor(ctx, statement, traits, text, parsed);
       expectSequences(ctx, statement, parsed ? parsed.end - parsed.start : text.length);
@@ -413,6 +418,12 @@ export class StatementLifecycle {
     this.#evalContext.beginStatement();
     return this.#evalContext;
   }
+}
+
+function protectBeforeClock(ctx: SessionState, statement: BlockStatement): Steps<void> {
+  statement.noWaitTableIds = ctx.reruns.clockReader?.noWaitTableIds;
+  ctx.ensureBlock();
+  return protectRerun(ctx);
 }
 
 /** In a serial database, a block takes its turn before a statement such as TRUNCATE can lock anything. */

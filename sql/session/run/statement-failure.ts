@@ -1,6 +1,6 @@
 /** Turns an error that ends a client's message into the error that the client gets, and updates the session. */
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import {
   SqlError,
@@ -36,7 +36,10 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   if (failure instanceof SqlError && failure.sqlState === SQLSTATE.DEADLOCK_DETECTED)
     ctx.databaseCounts.deadlocks++;
   ctx.tracer?.noteError(failure);
-  if (failure instanceof SqlError && failure.retry === 'transaction') ctx.reruns.noteFailure();
+  const announcing =
+    failure instanceof SqlError && failure.retry === 'transaction'
+      ? ctx.reruns.noteFailure(failure.cause)
+      : undefined;
   if (ctx.block?.isExplicit === true) ctx.block.fail();
   else abandonBlock(ctx);
   if (isSerializationFailure(failure)) {
@@ -45,5 +48,6 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   }
   // Wait until the locks are released, because a client that sees the error may rely on that.
   if (block !== undefined) yield* block.whenUnlocked();
+  yield* wait(announcing);
   return failure;
 }

@@ -217,7 +217,7 @@ function* copyIn(
     throw notSupported(message, 'Use INSERT statements instead.');
   }
   yield* takeTurn(ctx, tablesOf(into));
-  if (ctx.reruns.isDue) yield* protectRerun(ctx, tablesOf(into));
+  if (ctx.reruns.isDue) yield* protectRerun(ctx);
   const hasMarker = statement.options.default !== undefined;
   yield* requireExecuteOnInsert(ctx, into, hasMarker ? [] : ordinals, evalContext.userPrivileges);
   // The parsers of COPY cannot wait for the catalog, which a value such as a `regrole` needs.
@@ -413,7 +413,7 @@ function* copySource(
   }
   const { columns } = plan;
   if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
-  if (ctx.reruns.isDue) yield* protectRerun(ctx, plan.tables);
+  if (ctx.reruns.isDue) yield* protectRerun(ctx);
   if (plan.asksForNames) yield* evalContext.findObjects();
   const memory = ctx.keptMemory.forStatement();
   let rows: Operator | undefined;
