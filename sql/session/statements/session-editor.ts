@@ -85,7 +85,10 @@ export function makeEditor(
     randomBytes: (count) => ctx.shared.env.random.bytes(count),
     pause: ctx.pause,
     yieldIfDue: () => yielder.after(ROWS_PER_OBJECT),
-    lastNumber: (sequence) => wait(ctx.allocatorOf(sequence).read(sequence, { closes: true })),
+    lastNumber: (sequence) => {
+      const reading = ctx.allocatorOf(sequence).read(sequence, { closes: true });
+      return wait(ctx.shared.sequences.asWait(sequence, ctx.signal, reading));
+    },
     setLastNumber: (descriptor, { last, isCalled }) =>
       wait(ctx.allocatorOf(descriptor).setValue({ descriptor, isOwn: true }, last, isCalled)),
     copySequenceState: (row) => wait(ctx.shared.sequences.copyOf(row)),
