@@ -18,7 +18,12 @@ async function pay(sql: Queries, from: number, to: number): Promise<void> {
     await sql`UPDATE wallets SET balance = ${id === from ? payer - 1 : payee + 1} WHERE id = ${id}`;
 }
 
-function withBystanders(name: string, clients: number, operation: Pattern['operation']): Pattern {
+function withBystanders(
+  name: string,
+  clients: number,
+  operation: Pattern['operation'],
+  failureTarget = 0,
+): Pattern {
   return {
     name,
     clients,
@@ -29,8 +34,9 @@ function withBystanders(name: string, clients: number, operation: Pattern['opera
     bystander: inBlock((sql, { client }) =>
       pay(sql, FIRST_OWN + 10 * client, FIRST_OWN + 10 * client + 1),
     ),
-    invariant: `SELECT sum(balance) = ${ACCOUNTS * BALANCE} FROM wallets`,
-    failureTarget: 0.01,
+    invariant: `SELECT sum(balance) = ${ACCOUNTS * BALANCE} AND ${ACCOUNTS} = ALL (SELECT r.wallets FROM reports r)
+      FROM wallets`,
+    failureTarget,
   };
 }
 
@@ -40,6 +46,8 @@ export const BYSTANDER_PATTERNS: readonly Pattern[] = [
     'mutual',
     2,
     inBlock((sql, { client }) => pay(sql, client % 2, 1 - (client % 2))),
+    // Only the first cycle reveals the conflict.
+    0.01,
   ),
   /** Sums a few rows without an index, and updates one of them. */
   withBystanders(

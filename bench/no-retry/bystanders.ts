@@ -31,14 +31,15 @@ export class Bystanders {
 
   async around<T>(phase: () => Promise<T>): Promise<T & { bystanders: BystanderRates }> {
     const alone = (): Promise<void> => this.#clock.sleep(ALONE_MS);
+    let failed = 0;
     if (this.#before === undefined) {
-      // The first run warms up the connections.
-      await this.#beside(alone);
-      this.#before = (await this.#beside(alone)).rate;
+      const [warmUp, before] = [await this.#beside(alone), await this.#beside(alone)];
+      this.#before = before.rate;
+      failed = warmUp.failed + before.failed;
     }
     const during = await this.#beside(phase);
     const after = await this.#beside(alone);
-    const failed = during.failed + after.failed;
+    failed += during.failed + after.failed;
     return {
       ...during.result,
       bystanders: { before: this.#before, during: during.rate, after: after.rate, failed },

@@ -66,7 +66,8 @@ function formatBystanders(quorate: readonly Phase[], postgres: PatternResult['po
   const rows = quorate.flatMap((ours, i) => {
     if (ours.bystanders === undefined) return [];
     const { before, during, after, failed } = ours.bystanders;
-    const isMet = failed === 0 && Math.min(during, after) >= BYSTANDER_TARGET * before;
+    const isMet =
+      failed === 0 && before > 0 && Math.min(during, after) >= BYSTANDER_TARGET * before;
     const target = verdict(`none failed, share >= ${BYSTANDER_TARGET}`, isMet);
     const others = [...postgres].flatMap(([level, phases]) => {
       const theirs = phases[i]?.bystanders;
