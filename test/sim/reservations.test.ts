@@ -405,6 +405,19 @@ describe('a reservation', () => {
     expect(shop.count('reservationTimeouts')).toBe(1);
   });
 
+  it('and a lock of its idle holder in another range cost one timeout together', async () => {
+    const shop = await Shop.open(2, true);
+    await shop.run(
+      0,
+      'alter table t set (concurrency_mode = reserving)',
+      'begin',
+      read(1),
+      write(7, 1),
+    );
+    await shop.run(1, 'begin', read(1));
+    expect((await shop.start(1, read(7))).output).toBe('SELECT 1 0');
+  });
+
   it('is kept by a holder that runs other statements', async () => {
     const shop = await reserved();
     const waiting = await shop.start(1, read(1));

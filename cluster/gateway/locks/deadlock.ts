@@ -42,6 +42,8 @@ import type { Cancellation } from '../../../base/cancellation.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
+/** Still leaves time to break a cycle within a second. */
+const LATE_CHECK_MS = 400;
 /** For `ALERT_MS` after a cycle, the interval is only `ALERT_SWEEP_MS`, plus an allowance for each waiter. */
 const ALERT_MS = 3000;
 const ALERT_SWEEP_MS = 3;
@@ -87,17 +89,20 @@ export class DeadlockDetector {
 
   /**
    * Registers a transaction as waiting for a lock or a reservation. The detector calls `end` to interrupt the wait.
-   * Returns a function that unregisters the waiter. `request` is the token of the waiting request.
+   * Returns a function that unregisters the waiter. `request` is the token of the waiting request. A waiter that
+   * `holdsNoRows` is seldom in a cycle, so it starts no round for a while.
    */
   watch(
     txn: WaitingTxn,
     descriptor: RangeDescriptor,
     end: Waiter['end'],
     request?: Cancellation,
+    holdsNoRows = false,
   ): () => void {
     this.#sweepLater();
     if ((txn.group?.idleness?.listeners.size ?? 0) > 0) this.#checkEarly();
     const waiter = this.#waiters.add(txn, descriptor, end);
+    if (holdsNoRows) waiter.checkAtMs = waiter.sinceMs + LATE_CHECK_MS;
     return () => {
       this.#waiters.remove(waiter);
       const trace = request?.meter?.trace;

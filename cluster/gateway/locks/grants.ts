@@ -220,6 +220,10 @@ export class Grants {
     for (const { key } of strengthened) known.set(key, strength);
   }
 
+  get rangeIds(): readonly number[] {
+    return this.#ranges;
+  }
+
   /** Returns true if the range is new. */
   #addRange(rangeId: number): boolean {
     if (this.#ranges.includes(rangeId)) return false;

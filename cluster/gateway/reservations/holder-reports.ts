@@ -116,6 +116,7 @@ export class HolderReports implements IdleListener {
   #reportLater(): void {
     const pauseMs = Math.max(REPORT_MIN_MS, this.#intervalMs);
     this.#timer ??= this.#ports.env.scheduler.after(pauseMs, () => {
+      this.#adoptLockRanges();
       this.#timer = undefined;
       const phase = this.#idleness?.phase();
       if (phase === 'running' || phase === 'paused') this.report();
@@ -125,6 +126,19 @@ export class HolderReports implements IdleListener {
   /** Records that a one-phase commit has released the reservations in its range. */
   noteReleased(rangeId: number): void {
     this.#ranges.delete(rangeId);
+  }
+
+  /** A leader that has only locks of the transaction would otherwise count its idle time from each reader's arrival. */
+  #adoptLockRanges(): void {
+    const { router, version } = this.#ports;
+    if (version.current < SINCE.idleHolders || this.#ranges.size === 0) return;
+    const idleMs = Math.floor(this.#idleness?.ms ?? 0);
+    for (const rangeId of this.#grants.rangeIds) {
+      if (this.#ranges.has(rangeId)) continue;
+      this.#ranges.set(rangeId, -Infinity);
+      const generation = router.byId(rangeId)?.generation ?? 0;
+      router.cast({ kind: 'idle', rangeId, generation, txnId: this.#grants.txnId, idleMs });
+    }
   }
 
   /** Releases the reservations. */

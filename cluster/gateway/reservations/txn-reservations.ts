@@ -389,10 +389,13 @@ export class TxnReservations {
    * cycle across ranges, or through the session's advisory locks.
    */
   async #watch<T>(sent: MaybePromise<T>, range: RangeDescriptor): Promise<T> {
+    const { grants } = this.#txn.footprint;
     const unwatch = this.#services.deadlocks.watch(
-      this.#txn.footprint.grants,
+      grants,
       range,
       () => undefined,
+      this.#txn.cancellation,
+      this.hotQueue.isInCrowd && this.#requestCount === 1 && grants.isEmpty,
     );
     try {
       return await sent;

@@ -227,7 +227,7 @@ export class ReservationTable {
   }
 
   noteIdle(txnId: TxnId, idleMs: number): void {
-    if (!this.#activeMs.has(txnId)) return;
+    if (!this.#activeMs.has(txnId) && this.#locks.heldCount(txnId) === 0) return;
     this.#activeMs.set(txnId, this.#env.clock.monotonicMs() - idleMs);
     this.recheck();
   }
