@@ -223,7 +223,11 @@ export class ContentionTracker {
   ): ReservationMode | undefined {
     const table = this.#tables.get(tableId);
     const site = this.#sites.get(keyOf(statement, tableId));
-    return table && reservationOf(table, site, isLocking, this.#env.clock.wallMs());
+    const mode = table && reservationOf(table, site, isLocking, this.#env.clock.wallMs());
+    if (mode !== 'exclusive' || !isAutomatic(table) || (site?.written ?? 1) >= USUAL_SHARE)
+      return mode;
+    // A crowd's writes hit its own reads by chance. Exclusive reservations would keep readers waiting after it has ended.
+    return this.hotRows.formerQueueOf(tableId) === undefined ? mode : 'shared';
   }
 
   /** A new site reserves a unique key that has no row, because even the first race to create that row should queue. */

@@ -39,6 +39,8 @@ const CERTAIN_SHARE = 0.8;
 /** Traffic has stopped after twice its transactions' duration, this many of their intervals, and at least this time. */
 const PAUSE_INTERVALS = 5;
 const PAUSE_MIN_MS = 100;
+/** A table is idle if its transactions weigh less than this. */
+const IDLE_COUNT = 4;
 
 /** What nodes tell each other about a table. It is never stored. */
 export interface HotReport {
@@ -120,7 +122,7 @@ export class HotRows {
     return (this.#table(tableId)?.crowdedSinceMs ?? 0) + CROWDED_MS > this.#env.clock.monotonicMs();
   }
 
-  /** Returns whether the table has been without recent transactions on this node at some time since then. */
+  /** Returns whether the table has been idle on this node at some time since then. */
   wasIdleSince(tableId: number, sinceMs: number): boolean {
     return this.tallyOf(tableId).emptyAtMs >= sinceMs;
   }
@@ -309,7 +311,7 @@ export class HotRows {
     tally.ms *= weight;
     tally.conflictMs *= weight;
     tally.atMs = atMs;
-    if (tally.count < RECENT_CONFLICTS_MIN) tally.emptyAtMs = atMs;
+    if (tally.count < IDLE_COUNT) tally.emptyAtMs = atMs;
     return tally;
   }
 }

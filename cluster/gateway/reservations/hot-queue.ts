@@ -125,9 +125,9 @@ export class HotQueue {
     if (scan === undefined || spans.length > 0 || isWholeIndex(scan.span)) return false;
     const { reads, lockedKeys } = this.#tracker;
     const isUntried = mode === 'trial' || reads.some(({ hasTrial }) => hasTrial);
-    const isSudden =
-      this.#txn.services.contention.isBurst && this.#hot.wasIdleSince(tableId, this.#beganMs);
-    if (!isUntried && !isSudden && this.#hot.formerQueueOf(tableId) === undefined) return false;
+    const isLikely =
+      this.#txn.services.contention.isBurst || this.#hot.formerQueueOf(tableId) !== undefined;
+    if (!isUntried && !(isLikely && this.#hot.wasIdleSince(tableId, this.#beganMs))) return false;
     if (read === reads[0] || lockedKeys.length > 0 || this.seemsReadOnly) return false;
     if (reads.filter((each) => each.spans.length > 0).length > EXPOSED_SCANS_MAX) return false;
     return !this.#hot.isCalm(tableId) && advisor.mayQueue(tableId) && advisor.mayHeat(tableId);
