@@ -35,6 +35,8 @@ export type ReadOutcome = 'written' | 'unwritten' | 'read only';
 export interface ReadAdvisor {
   /** Returns the advice for a trial, if no transaction with this read has ended yet. */
   adviceForTrial(tableId: number): ReservationAdvice | undefined;
+  /** Returns whether another open block is known to have reached a new read of this one. */
+  hasRival(): boolean;
   /** Returns the advice for the common key of the table's hot rows, which lies in the table `queueId`. */
   adviceForQueue(tableId: number, queueId: number): ReservationAdvice | undefined;
   /** Returns whether the statement may have a learned wait in the table. */

@@ -23,6 +23,8 @@ export interface FailedRuns {
 export interface RerunSession {
   readonly reservationTimeoutMs: number;
   readonly lockTimeoutMs: number;
+  /** Whether the last failed run has read the clock. */
+  readonly hasUsedTime: boolean;
   /** Returns undefined if the running statement must not reserve rows of the table. */
   rightOf(tableId: number): { readonly policyRole: number | undefined } | undefined;
 }

@@ -49,11 +49,7 @@ export async function simulateLayout(
   rttMs: number,
 ): Promise<SimulatedLayout> {
   const { nodes, isSplit } = layout;
-  // Trials occur only during the warm-up, where they would shift the runs to another phase of the periodic traffic.
-  const simulated = await SimulatedCluster.start(1, nodes, {
-    autovacuum: false,
-    contentionOff: ['first-run'],
-  });
+  const simulated = await SimulatedCluster.start(1, nodes, { autovacuum: false });
   simulated.stopPlacement();
   const tables: [string, string][] = [];
   const arrange = async () => {

@@ -48,7 +48,6 @@ import { revalidate, revalidateReads } from './reads/revalidation.ts';
 import { TxnSnapshot } from './reads/txn-snapshot.ts';
 import { SpilledKeys } from './writes/spilled-keys.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
-import { meterRound } from './routing/metering.ts';
 import { ReadingTxn } from './reading-txn.ts';
 import { TableLocks } from './locks/table-locks.ts';
 import { SpareLocks } from './locks/spare-locks.ts';
@@ -451,7 +450,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.snapshot.requireMovable();
     const change = await this.#whileAdvancing('restart', () => {
       this.footprint.rollbackTo(mark, 'restart');
-      return this.advanceSnapshot();
+      return this.advanceSnapshot(this.protection?.grantedTs);
     });
     if (change !== undefined) throw this.#conflictAt(change.key);
   }
@@ -498,7 +497,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   async #present(): Promise<Timestamp> {
-    const ts = await meterRound(this.cancellation.meter, this.services.clock.tryGather(), 'gather');
+    const ts = await this.access.gather();
     this.checkActive();
     return ts;
   }
@@ -664,7 +663,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.lifecycle.enter(state);
     this.services.env.counters.txnsEnded++;
     this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
-    this.protection?.sender.reports.end();
+    this.protection?.end();
     this.#backdating?.end();
     this.footprint.parents?.end();
     this.#createdLocks?.noteEnd(this.#outcome);

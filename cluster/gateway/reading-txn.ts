@@ -273,7 +273,9 @@ export abstract class ReadingTxn {
     const reserving =
       protection === undefined
         ? learned
-        : thenMaybe(learned, () => protection.beforeGet(keys, filter));
+        : thenMaybe(learned, () =>
+            protection.beforeGet(keys, filter, { fetch: this.#remoteFetch(keys, table) }),
+          );
     // The keys join the read set afterwards, because they must not keep the snapshot from moving.
     return thenMaybe(reserving, () => {
       if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined)
@@ -282,6 +284,20 @@ export abstract class ReadingTxn {
       this.footprint.reads.addPoints(keys, filter);
       return this.#valuesOf(keys, table);
     });
+  }
+
+  /** Returns a function that makes the rows known, if that takes a round trip. */
+  #remoteFetch(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+  ): (() => MaybePromise<Values>) | undefined {
+    if (table === undefined || keys.length > KEPT_KEYS_MAX) return undefined;
+    const { ts } = this.snapshot;
+    const isRemote = (key: Key): boolean =>
+      ts === undefined ||
+      (this.footprint.rows.find([key], table, ts) === undefined &&
+        !this.followerReads.isLocal(this.services.router.find(key), ts));
+    return keys.some(isRemote) ? () => this.#valuesOf(keys, table) : undefined;
   }
 
   /** Reads one key, and may reserve it if it has no row. */
@@ -356,8 +372,9 @@ export abstract class ReadingTxn {
     return thenMaybe(this.snapshot.read(open), (readTs) => {
       const ts = isBroken('TXN-2') ? this.services.hlc.read() : readTs;
       const values = getKeys(this, keys, { ts, fences, isVersioned });
-      // Only statements in a block have an advisor.
-      if (table === undefined || isVersioned || this.advisor === undefined) return values;
+      // Only statements in a block have an advisor. A protected run fetches rows beside their reservation.
+      if (table === undefined || isVersioned || (this.advisor ?? this.protection) === undefined)
+        return values;
       return thenMaybe(values, (found) => {
         this.footprint.rows.add(keys, found, table, ts);
         return found;

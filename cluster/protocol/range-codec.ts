@@ -205,6 +205,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   reserve: {
     ...OF_TXN,
     claims: list(FIRM_CLAIM),
+    action: choice('queue', 'try', 'withdraw'),
     rank: CLAIM_RANK,
     isAhead: BOOL,
     timeoutMs: UINT,

@@ -383,6 +383,8 @@ export interface ReserveRequest extends Routed {
   readonly kind: 'reserve';
   readonly txnId: TxnId;
   readonly claims: readonly FirmClaim[];
+  /** `try` takes all claims if none has to queue, and otherwise none. `withdraw` undoes it. */
+  readonly action: 'queue' | 'try' | 'withdraw';
   readonly rank: ClaimRank;
   /** True if the rerun has not begun. Its claims are then `preparing` until all of them are granted. */
   readonly isAhead: boolean;

@@ -23,8 +23,11 @@ const WAIT_FACTOR = 10;
 /** The limit on a read's whole wait, in a queue that keeps advancing. */
 export const WAIT_MAX_MS = 60_000;
 
-/** A waiter allows the holder of a firm claim this much silence, even if its own `reservation_timeout` is shorter. */
+/** A waiter allows the holder of a firm claim this much idle time, even if its own `reservation_timeout` is shorter. */
 export const FIRM_IDLE_MS = 1000;
+
+/** The holder of a firm claim reports its idle time. Silence may be a stall of its node, and is tolerated this long. */
+export const FIRM_SILENCE_MS = 5000;
 
 export function readWaitMaxMs(timeoutMs: number): number {
   return Math.min(WAIT_FACTOR * timeoutMs, WAIT_MAX_MS);

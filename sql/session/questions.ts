@@ -56,7 +56,7 @@ export const QUESTIONS = {
   }),
   firstRuns: question<FirstRunsQuestion, true>({
     kind: 'first runs',
-    purpose: 'Announce that first executions of statements have ended.',
+    purpose: 'Announce that first executions of statements have begun or ended.',
   }),
   failedBlock: question<FailedBlock, true>({
     kind: 'failed block',

@@ -173,8 +173,8 @@ export interface Session {
   /** Returns the context for decoding parameters. It is valid only for the current message. */
   reading(): ReadContext;
 
-  /** Rises whenever a text such as 'now' is parsed. */
-  readonly timeLiteralCount: number;
+  /** The count rises whenever a text such as 'now' is parsed. */
+  readonly timeLiterals: { readonly literalCount: number };
 
   /**
    * Handles a Query message. Its statements run as one implicit transaction, unless they include transaction control.

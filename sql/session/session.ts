@@ -144,8 +144,8 @@ export class QuorateSession implements Session {
     return this.#statements.evalContext();
   }
 
-  get timeLiteralCount(): number {
-    return this.#ctx.time.literalCount;
+  get timeLiterals(): Session['timeLiterals'] {
+    return this.#ctx.time;
   }
 
   activity(): SessionActivity {

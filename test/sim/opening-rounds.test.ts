@@ -26,11 +26,7 @@ const UNFILTERED = ['savepoint s', IN_LEFT, 'rollback to s'];
 
 /** Node 1 leads `LEFT`. Node 2 leads `RIGHT`, or on five nodes node 4, and node 5 then has no replica. */
 async function start(nodes = 3, settings: Partial<NodeSettings> = {}): Promise<Reshaping> {
-  // A trial would send each new read of a block to its leader.
-  const at = await Reshaping.start({
-    joining: nodes - 3,
-    settings: { contentionOff: ['first-run'], ...settings },
-  });
+  const at = await Reshaping.start({ joining: nodes - 3, settings });
   if (nodes > 3) await at.move(RIGHT, [2, 3, 4]);
   await at.lead(SYSTEM, 1);
   await at.lead(LEFT, 1);

@@ -126,6 +126,22 @@ describe('a statement beside steady writers', () => {
     expect([result, reruns(stage)]).toEqual(['INSERT 0 1', 1]);
   });
 
+  it('keeps its reservations while its node stalls', async () => {
+    const stage = await start();
+    const [actor, writer] = [await stage.connect(3), await stage.connect(1)];
+    await stage.leadEverything(1);
+    const copying = actor.send('INSERT INTO totals (n) SELECT sum(n) + pause(1) FROM t');
+    await stage.untilBlocked();
+    await writer.run(increment(1));
+    await stage.world.run(1000);
+    const writing = writer.send(increment(1));
+    must(stage.cluster.at(3).process).pause();
+    await stage.world.run(2500);
+    must(stage.cluster.at(3).process).resume();
+    expect(await stage.finish(Promise.all([copying, writing]))).toEqual(['INSERT 0 1', 'UPDATE 1']);
+    expect(reruns(stage)).toBe(1);
+  });
+
   it('finishes an index scan of many rows under row security, and reserves no hidden row', async () => {
     const stage = await start();
     await stage.sql(1, FILL, 'CREATE INDEX ON t (pad)', withPolicy('id <> 2'));

@@ -506,6 +506,8 @@ describe('a reservation', () => {
     expect(await shop.run(0, 'commit')).toBe('40001');
     await shop.at.world.run(50);
     for (const client of [0, 1]) await shop.run(client, 'begin', read(1), note);
+    // Client 0 repeats its block, and has not waited for its firm reservation.
+    await shop.at.world.run(50);
     const writer = await shop.start(2, write(1, 2));
     for (const client of [0, 1]) expect(await shop.run(client, 'commit')).toBe('COMMIT');
     expect(await shop.after(100, writer)).toBe('UPDATE 1');

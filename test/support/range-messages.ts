@@ -123,6 +123,7 @@ const plainRequests = fc.oneof(
     claims: list(
       fc.record({ mode: fc.constantFrom('shared', 'exclusive', 'write'), span, keys: list(key) }),
     ),
+    action: fc.constantFrom('queue', 'try', 'withdraw'),
     rank: fc.constantFrom('preparing', 'second', 'third'),
     isAhead: fc.boolean(),
     timeoutMs: number,

@@ -113,6 +113,12 @@ export function requestWords(
   subject: string,
   range: Span,
 ): string | undefined {
+  if (
+    'reservation' in request &&
+    request.reservation?.mode === 'trial' &&
+    request.reservation.ifTaken === 'share'
+  )
+    return 'reserve the rows of a new read, without a reply';
   switch (request.kind) {
     case 'get':
       return request.keys.some(isRow)

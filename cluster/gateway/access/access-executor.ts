@@ -18,6 +18,7 @@ import { thenMaybe, allEnded } from '../../../base/maybe-promise.ts';
 import { must } from '../../../base/assert.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
+import { meterRound } from '../routing/metering.ts';
 
 type Txn = TxnContext<'self' | 'clock' | 'router' | 'replicas' | 'openingRounds'>;
 
@@ -94,6 +95,12 @@ export class AccessExecutor {
     if (snapshot === 'request' || snapshot === 'both')
       return this.#send(must(request), snapshot === 'both');
     return undefined;
+  }
+
+  /** Returns the present, by a clock round: the snapshot of a plan that has no other, or the target of a move. */
+  gather(): MaybePromise<Timestamp> {
+    const { cancellation, services } = this.#txn;
+    return meterRound(cancellation.meter, services.clock.tryGather(), 'gather');
   }
 
   #send<Reply>(

@@ -73,7 +73,18 @@ export interface WriteAccess
   readonly needsLeader: boolean;
 }
 
-export type Access = FirstAccess | ReadAccess | WriteAccess;
+/** A reservation that is sent apart from its read: a firm one (TXN-43), or the trial of a block that has no rival. */
+export interface ClaimAccess {
+  readonly kind: 'claim';
+  /** This node leads all ranges of the reservation. */
+  readonly isLed: boolean;
+  /** The read needs a round trip anyway, and can be repeated if its rows turn out to be newer. */
+  readonly hasRemoteRead: boolean;
+  /** No promise depends on the reservation. It only makes a conflict less likely. */
+  readonly isOptional: boolean;
+}
+
+export type Access = FirstAccess | ReadAccess | WriteAccess | ClaimAccess;
 
 export interface AccessPlan {
   /**
@@ -85,6 +96,8 @@ export interface AccessPlan {
   readonly readsAt: 'leader' | 'replica' | undefined;
   /** `closing` is the leader's reply to an opening round. A reservation adds its own wait at the leader. */
   readonly waitsFor: 'locks' | 'closing' | undefined;
+  /** When a separate reservation is requested. Only `before the read` can add a round trip. */
+  readonly reserves: 'before the read' | 'beside the read' | 'without waiting' | undefined;
   /** The forecasts that must count this transaction, so that they can change. */
   readonly trains: 'leaders' | 'leaders and early' | 'first lock' | undefined;
   /** Shown in a trace. */
@@ -93,9 +106,9 @@ export interface AccessPlan {
 
 function plan(
   reason: string,
-  { snapshot, readsAt, waitsFor, trains }: Partial<AccessPlan>,
+  { snapshot, readsAt, waitsFor, reserves, trains }: Partial<AccessPlan>,
 ): AccessPlan {
-  return { snapshot, readsAt, waitsFor, trains, reason };
+  return { snapshot, readsAt, waitsFor, reserves, trains, reason };
 }
 
 const BY_CLOCK = { snapshot: 'clock round' } as const;
@@ -163,12 +176,18 @@ export const PLANS = {
   lockByMode: plan('the concurrency mode allows no optimistic locks', LOCKING),
   lockByTransaction: plan('the transaction allows no optimistic locks', LOCKING),
   lockForValues: plan('only the leader has the rows', LOCKING),
+
+  ledClaim: plan('this node leads the range', { reserves: 'before the read' }),
+  claimBesideRead: plan('the read needs a round trip too', { reserves: 'beside the read' }),
+  optionalClaim: plan('the transaction can do without it', { reserves: 'without waiting' }),
+  requiredClaim: plan('the transaction must not fail', { reserves: 'before the read' }),
 } as const;
 
 export function planAccess(access: Access): AccessPlan {
   if (access.kind === 'read')
     return access.isLed && access.closure !== 'past' ? PLANS.ledRead : READS[access.closure];
   if (access.kind === 'write') return planWrite(access);
+  if (access.kind === 'claim') return planClaim(access);
   if (access.request === 'none' || access.request === 'several') return planRound(access);
   return access.request === 'lock' ? planFirstLock(access) : planFirstRead(access);
 }
@@ -232,13 +251,26 @@ function planWrite(access: WriteAccess): AccessPlan {
   return isOneRequest && access.needsLeader ? PLANS.lockForValues : PLANS.optimistic;
 }
 
+function planClaim({ isLed, hasRemoteRead, isOptional }: ClaimAccess): AccessPlan {
+  if (isLed) return PLANS.ledClaim;
+  if (hasRemoteRead) return PLANS.claimBesideRead;
+  return isOptional ? PLANS.optionalClaim : PLANS.requiredClaim;
+}
+
 /** Returns the text of a plan in a trace. */
-export function describePlan({ snapshot, readsAt, waitsFor, reason }: AccessPlan): string {
+export function describePlan({
+  snapshot,
+  readsAt,
+  waitsFor,
+  reserves,
+  reason,
+}: AccessPlan): string {
   const steps = [
     snapshot &&
       `snapshot by ${snapshot === 'both' ? 'opening round beside the request' : snapshot}`,
     readsAt && `read at ${readsAt}`,
     waitsFor && `wait for ${waitsFor}`,
+    reserves && `reserve ${reserves}`,
   ].filter((step) => step !== undefined);
   return `${steps.join(', ') || 'no wait'}: ${reason}`;
 }

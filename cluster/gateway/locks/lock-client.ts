@@ -11,7 +11,7 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { LockOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { LockRequest, Unrouted, LockGrant } from '../../protocol/requests.ts';
+import type { LockRequest, ReserveRequest, Unrouted, LockGrant } from '../../protocol/requests.ts';
 import type { LockRefusedReply, LockedReply, RangeReply } from '../../protocol/replies.ts';
 import type { WaitEnd } from './lock-waiters.ts';
 import type { Grants } from './grants.ts';
@@ -25,7 +25,7 @@ import { assert } from '../../../base/assert.ts';
  * The request timeout when there is no `lock_timeout`. It is the longest delay that a timer supports, so the wait is
  * effectively unlimited.
  */
-export const LOCK_WAIT_MAX_MS = 0x7fffffff;
+const LOCK_WAIT_MAX_MS = 0x7fffffff;
 /** How much longer than its lock timeout a request may take before it is resent. */
 const REPLY_MS = 2000;
 const NO_TABLES: readonly number[] = [];
@@ -144,9 +144,14 @@ export class LockClient {
     }
   }
 
+  /** Queues for firm reservations (TXN-43), which is monitored like the wait for a lock. */
+  reserve(range: RangeDescriptor, request: Unrouted<ReserveRequest>): MaybePromise<RangeReply> {
+    return this.#send(range, request);
+  }
+
   #send(
     descriptor: RangeDescriptor,
-    request: Unrouted<LockRequest>,
+    request: Unrouted<LockRequest> | Unrouted<ReserveRequest>,
     giveUp?: Cancellation,
   ): MaybePromise<RangeReply> {
     const grants = this.#grants;
@@ -160,8 +165,10 @@ export class LockClient {
     const given = new Cancellation().onBehalfOf(cancellation);
     let why: WaitEnd | undefined;
     const onCancel = (): void => given.cancel();
-    const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;
-    grants.recordRequest(descriptor.rangeId, request);
+    const isLock = request.kind === 'lock';
+    const timeoutMs =
+      isLock && request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;
+    if (isLock) grants.recordRequest(descriptor.rangeId, request);
     const sent = router.send(descriptor, request, { timeoutMs, cancellation: given });
     if (!isPromise(sent)) return sent;
     this.isWaiting = true;
@@ -188,7 +195,7 @@ export class LockClient {
       },
       (error: unknown) => {
         end();
-        grants.noteUnanswered();
+        if (isLock) grants.noteUnanswered();
         if (why === 'deadlock') {
           if (grants.group?.isWaitingForTurn !== true) env.counters.deadlocks++;
           this.#owner.noteAborted();

@@ -62,19 +62,19 @@ export class FollowerReads {
   /**
    * Takes the snapshot for the transaction's first read (TXN-1), and returns its timestamp. The caller then makes the
    * read through `send`, which usually needs no further message. Returns undefined if a clock round is needed instead.
-   * `mayWait` is set if the read's reservation is likely to queue. It must then wait before the snapshot is taken.
+   * With the kind `read`, a reservation does not affect the plan, and may stay unsent.
    */
   open(
     descriptor: RangeDescriptor,
     request: SnapshotRead,
-    mayWait = false,
+    kind: 'read' | 'reserved' | 'queued' = 'read',
   ): MaybePromise<Timestamp | undefined> {
     const { self, hlc, contention } = this.#services;
     const isReserved = request.reservation !== undefined;
     /** The timestamp of an early read. The round is sent later, so the snapshot will not be below it. */
     let earlyTs: Timestamp | undefined;
     return this.#txn.access.open<RangeReply>(descriptor, {
-      kind: mayWait ? 'queued' : isReserved ? 'reserved' : 'read',
+      kind,
       send: (ts) => {
         const first = this.#limitFirstBatch(descriptor, request);
         if (ts !== undefined) return this.#request(descriptor, { ...first, ts, openedBy: self });

@@ -34,7 +34,7 @@ type Txn = TxnContext<'router'> & {
   readonly snapshot: Pick<TxnSnapshot, 'read' | 'ts'>;
   readonly protection: Pick<Protection, 'beforeScan'> | undefined;
   readonly footprint: Pick<Footprint, 'reads' | 'fences' | 'deferred'>;
-  readonly followerReads: Pick<FollowerReads, 'open' | 'send'>;
+  readonly followerReads: Pick<FollowerReads, 'open' | 'send' | 'isLocal'>;
   readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
 };
 
@@ -42,10 +42,8 @@ const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;
 /** After a small first batch, each batch may be this many times as large as the one before. */
 const BATCH_GROWTH = 4;
-/** The batches that a rerun reserves one by one (TXN-43). */
-const FIRM_BATCHES_MAX = 3;
-/** A scan under a LIMIT gets more, because it will probably never reach the rest of its span. */
-const LIMITED_FIRM_BATCHES_MAX = 100;
+/** Under a LIMIT, a rerun reserves this many batches one by one (TXN-43). Any other scan reserves its whole span. */
+const FIRM_BATCHES_MAX = 100;
 
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
@@ -84,7 +82,7 @@ export class TxnCursor implements KvCursor {
     this.#isReverse = options.reverse ?? false;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
     const isLimited = (options.expectedRows ?? this.#limit) < Infinity;
-    this.#firmBatchesLeft = isLimited ? LIMITED_FIRM_BATCHES_MAX : FIRM_BATCHES_MAX;
+    this.#firmBatchesLeft = isLimited ? FIRM_BATCHES_MAX : 0;
     this.#batchRows = Math.max(1, Math.min(BATCH_ROWS, options.expectedRows ?? BATCH_ROWS));
   }
 
@@ -110,8 +108,33 @@ export class TxnCursor implements KvCursor {
         this.#reader &&
         this.#txn.reservations?.beforeBatch(this.#reader, this.#remaining, () => this.#nextRead()),
     );
+    if (this.#txn.protection !== undefined) return thenMaybe(ready, () => this.#fetchProtected());
     const ts = thenMaybe(ready, () => this.#txn.snapshot.read(() => this.#open()));
     return thenMaybe(ts, (readTs) => this.#fetch(readTs));
+  }
+
+  /** Reserves the rest of the span in the round trip of the next batch, if that needs one. */
+  #fetchProtected(): MaybePromise<Batch | undefined> {
+    const { snapshot, followerReads, protection } = this.#txn;
+    const open = (): MaybePromise<Timestamp> => snapshot.read(() => this.#open());
+    let early: { span: Span; ts: Timestamp; reply: RangeReply } | undefined;
+    const fetch = async (): Promise<void> => {
+      const ts = await open();
+      const span = this.#partOf(this.#remaining);
+      early = span && { span, ts, reply: await this.#send(span, ts) };
+    };
+    const isRemote =
+      snapshot.ts === undefined ||
+      !followerReads.isLocal(this.#rangeOf(this.#remaining), snapshot.ts);
+    const reserving =
+      isRemote && this.#firmBatchesLeft <= 0
+        ? protection?.beforeScan(this.#remaining, this.#filter, { fetch })
+        : undefined;
+    return thenMaybe(thenMaybe(reserving, open), (ts) =>
+      early?.ts === ts && early.reply.kind !== 'moved'
+        ? this.#take(early.span, early.reply, ts)
+        : this.#fetch(ts),
+    );
   }
 
   close(): void {
@@ -209,12 +232,15 @@ export class TxnCursor implements KvCursor {
       throw new KvError('unavailable', 'unexpected reply to a scan request');
     }
     const covered = coveredPart(span, reply.resume, this.#isReverse);
-    // A short scan reserves only what it has reached. One that keeps finding further rows reserves the rest at once.
-    const wanted = this.#firmBatchesLeft >= 0 ? covered : this.#remaining;
-    const reserving = this.#txn.protection?.beforeScan(wanted, this.#filter);
+    const wanted = this.#firmBatchesLeft > 0 ? covered : this.#remaining;
+    const isLong = reply.resume !== undefined && this.#batchRows === BATCH_ROWS;
+    const reserving = this.#txn.protection?.beforeScan(wanted, this.#filter, { isLong });
     if (reserving !== undefined) {
       this.#firmBatchesLeft--;
-      return reserving.then(() => this.#fetch(must(this.#txn.snapshot.ts)));
+      return reserving.then(() => {
+        const moved = must(this.#txn.snapshot.ts);
+        return moved === ts ? this.#take(span, reply, ts) : this.#fetch(moved);
+      });
     }
     const writes = this.#writes();
     const own = writes.isEmpty ? [] : [...writes.iterate(covered)];

@@ -11,7 +11,6 @@ import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
-import { meterRound } from '../routing/metering.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Change, RevalidatingTxn } from './revalidation.ts';
 import { revalidate, revalidateReads } from './revalidation.ts';
@@ -19,9 +18,9 @@ import { type Key, pointSpan } from '../../../base/span.ts';
 import type { TxnContext } from '../txn.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 
-type Txn = TxnContext<'env' | 'hlc' | 'clock' | 'snapshots'> &
+type Txn = TxnContext<'env' | 'hlc' | 'snapshots'> &
   RevalidatingTxn & {
-    readonly access: Pick<AccessExecutor, 'open'>;
+    readonly access: Pick<AccessExecutor, 'open' | 'gather'>;
   };
 
 /**
@@ -86,15 +85,12 @@ export class TxnSnapshot {
 
   #gather(open: Opener | undefined): MaybePromise<Timestamp> {
     const txn = this.#txn;
-    const { clock, hlc, snapshots } = txn.services;
+    const { hlc, snapshots } = txn.services;
     // Garbage collection must be held back before the gather begins.
     if (!this.#isClosed) this.#registration ??= snapshots.enter();
     if (isBroken('TXN-1')) return hlc.read();
     const opened = open === undefined ? txn.access.open() : open();
-    return thenMaybe(
-      opened,
-      (ts) => ts ?? meterRound(txn.cancellation.meter, clock.tryGather(), 'gather'),
-    );
+    return thenMaybe(opened, (ts) => ts ?? txn.access.gather());
   }
 
   /**

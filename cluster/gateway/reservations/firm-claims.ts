@@ -12,6 +12,7 @@ import type { Key, Span } from '../../../base/span.ts';
 import { coveringSpan, isPoint, prefixSpan, spanCovers, spanHull } from '../../../base/span.ts';
 import type { FirmClaim } from '../../protocol/reservations.ts';
 import { SPANS_MAX } from '../reads/read-set.ts';
+import type { SpillOptions } from '../writes/page-store.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
 
 /** The keys and claims in one index that are reserved exactly. Beyond either, one span covers them all. */
@@ -19,6 +20,12 @@ export const EXACT_KEYS_MAX = 1000;
 const EXACT_CLAIMS_MAX = 128;
 /** The span may grow until there are this many claims. The next one covers the whole index. */
 const CLAIMS_MAX = 160;
+/** The limit on the exact claims of a run in all indexes, and on the reads that a session keeps for its next run. */
+const EXACT_BYTES_MAX = 2 << 20;
+/** The limit while the node's memory for transactions is exhausted. */
+const EXACT_BYTES_MIN = 64 << 10;
+/** The memory for a key or a span, apart from its text. */
+const ENTRY_BYTES = 48;
 
 /** How the rows of one table are reserved. */
 export interface ClaimRule {
@@ -38,10 +45,29 @@ interface IndexClaims {
 export class FirmClaims {
   readonly #byIndex = new Map<Key, IndexClaims>();
   readonly #isOnlyRun: boolean;
+  /** The node's memory for transactions, to which `#bytes` are charged until `close`. */
+  #room: SpillOptions['shared'];
+  #bytes = 0;
 
   /** An only run has had no conflict. It reserves the keys between its reads only once validation covers them too. */
-  constructor(isOnlyRun = false) {
+  constructor(room: SpillOptions['shared'], isOnlyRun: boolean) {
+    this.#room = room;
     this.#isOnlyRun = isOnlyRun;
+  }
+
+  close(): void {
+    this.#charge(-this.#bytes);
+    this.#room = undefined;
+  }
+
+  #charge(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#room !== undefined) this.#room.freeBytes -= bytes;
+  }
+
+  #fits(bytes: number): boolean {
+    const hasRoom = bytes <= (this.#room?.freeBytes ?? Infinity);
+    return this.#bytes + bytes <= (hasRoom ? EXACT_BYTES_MAX : EXACT_BYTES_MIN);
   }
 
   /** Returns the claims that the reads still need, in key order. With `areLocked`, row locks protect the keys themselves. */
@@ -71,19 +97,25 @@ export class FirmClaims {
     index.hull = spanHull(index.hull, hull);
     let claims = exactClaims(index, reads, rule);
     const keys = claims.flatMap((claim) => claim.keys);
+    const fits = this.#fits(bytesOfKeys(keys) + bytesOfSpans(claims));
     const hasFewKeys =
-      index.keys.size + keys.length <= (this.#isOnlyRun ? SPANS_MAX : EXACT_KEYS_MAX);
+      fits && index.keys.size + keys.length <= (this.#isOnlyRun ? SPANS_MAX : EXACT_KEYS_MAX);
     const isExact = hasFewKeys && (areLocked || index.count + claims.length <= EXACT_CLAIMS_MAX);
     const isSkipped = !isExact && hasFewKeys && this.#isOnlyRun;
-    if (isExact || isSkipped) for (const key of keys) index.keys.add(key);
+    if (isExact || isSkipped) {
+      for (const key of keys) index.keys.add(key);
+      this.#charge(bytesOfKeys(keys));
+    }
     if (claims.length === 0 || isSkipped || (isExact && areLocked)) return [];
     if (!isExact) {
       // A wider span could contain hidden rows.
       if (rule.policyRole !== undefined) return [];
       const span = index.count < CLAIMS_MAX ? index.hull : prefixSpan(prefix);
+      this.#charge(-bytesOfSpans(index.spans.splice(0)));
       claims = [{ mode: rule.mode, span, keys: [], filter: undefined }];
     }
     index.count += claims.length;
+    this.#charge(bytesOfSpans(claims));
     index.spans.push(...claims.filter((claim) => claim.keys.length === 0));
     return claims;
   }
@@ -91,12 +123,34 @@ export class FirmClaims {
 
 /** Replaces the reads of each index by one span if there are too many, and leaves out those outside tables. */
 export function compacted(reads: readonly FailedRead[]): FailedRead[] {
+  let bytesLeft = EXACT_BYTES_MAX;
+  const tryKeep = (some: readonly FailedRead[]): boolean => {
+    const bytes = some.reduce((sum, read) => sum + bytesOf(read, read.rows), 0);
+    if (bytes > bytesLeft) return false;
+    bytesLeft -= bytes;
+    return true;
+  };
   return [...groupBy(reads, indexOf).values()].flatMap((all) => {
     const here = distinct(all);
-    if (here.length <= EXACT_KEYS_MAX) return here;
+    if (here.length <= EXACT_KEYS_MAX && tryKeep(here)) return here;
     const scans = here.filter((read) => read.rows !== undefined && !isPoint(read));
-    return [{ ...hullOf(here), rows: undefined }, ...scans.slice(0, EXACT_CLAIMS_MAX)];
+    const kept = scans.slice(0, EXACT_CLAIMS_MAX).filter((scan) => tryKeep([scan]));
+    return [{ ...hullOf(here), rows: undefined }, ...kept];
   });
+}
+
+function bytesOfKeys(keys: readonly Key[]): number {
+  return keys.reduce((sum, key) => sum + ENTRY_BYTES + key.length, 0);
+}
+
+function bytesOfSpans(claims: readonly FirmClaim[]): number {
+  const spans = claims.filter(({ keys }) => keys.length === 0);
+  return spans.reduce((sum, { span, filter }) => sum + bytesOf(span, filter), 0);
+}
+
+function bytesOf({ start, end }: Span, filter: FirmClaim['filter'] | FailedRead['rows']): number {
+  const ofFilter = filter === undefined ? 0 : filter.id.length + filter.bytes.length;
+  return ENTRY_BYTES + start.length + end.length + ofFilter;
 }
 
 /** Each failed run reads the same rows, and may lock them too. It stops looking once there are too many. */

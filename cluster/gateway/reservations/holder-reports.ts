@@ -3,6 +3,7 @@
  *
  * A leader takes silence for idleness, so nothing is sent between statements. During a statement, the transaction
  * reports progress. If it turns out to have been idle for its timeout, it says so, and leaders do not wait once more.
+ * Firm reservations must outlast a stall of this node, so their holder also reports its idle time between statements.
  */
 import type { Env, Timer } from '../../../base/env/env.ts';
 import type { IdleListener, Idleness } from '../../../base/kv/idleness.ts';
@@ -11,7 +12,7 @@ import type { Grants } from '../locks/grants.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
-import { FIRM_IDLE_MS } from '../../protocol/reservations.ts';
+import { FIRM_IDLE_MS, FIRM_SILENCE_MS } from '../../protocol/reservations.ts';
 
 /** Leaders are told that a holder makes progress after this part of its timeout. */
 const PROGRESS_SHARE = 0.25;
@@ -94,18 +95,21 @@ export class HolderReports implements IdleListener {
   checkIdle(): boolean {
     const idleMs = this.#timeoutMs;
     if ((this.#idleness?.ms ?? 0) < idleMs) return false;
+    this.#reportIdle(idleMs);
+    return true;
+  }
+
+  #reportIdle(idleMs: number): void {
     const { env, router, version } = this.#ports;
     const now = env.clock.monotonicMs();
     // After a cycle, the deadlock detector asks every few milliseconds.
-    if (version.current < SINCE.idleHolders || now - this.#idleReportMs < REPORT_MIN_MS)
-      return true;
+    if (version.current < SINCE.idleHolders || now - this.#idleReportMs < REPORT_MIN_MS) return;
     this.#idleReportMs = now;
     for (const rangeId of this.#ranges.keys()) {
       this.#ranges.set(rangeId, -Infinity);
       const generation = router.byId(rangeId)?.generation ?? 0;
       router.cast({ kind: 'idle', rangeId, generation, txnId: this.#grants.txnId, idleMs });
     }
-    return true;
   }
 
   /** A waiter's timeout may be shorter than the holder's. */
@@ -120,7 +124,16 @@ export class HolderReports implements IdleListener {
       this.#timer = undefined;
       const phase = this.#idleness?.phase();
       if (phase === 'running' || phase === 'paused') this.report();
+      else if (this.#firm !== undefined) this.#reportPause();
     });
+  }
+
+  /** The report is repeated, because it may be lost or its leader may change. */
+  #reportPause(): void {
+    const idleMs = Math.floor(this.#idleness?.ms ?? FIRM_SILENCE_MS);
+    this.#followSplits();
+    this.#reportIdle(idleMs);
+    if (idleMs < FIRM_SILENCE_MS) this.#reportLater();
   }
 
   /** Records that a one-phase commit has released the reservations in its range. */

@@ -4,6 +4,8 @@
  * It first reserves what the failed runs have read. From then on it reserves every other read before that joins the read
  * set, and moves the snapshot if the rows are newer. The earlier reads are reserved, so the snapshot can always move, and
  * the commit finds them unchanged. The commit still validates them, so a lost reservation only costs another run.
+ *
+ * A third run can follow a second, so a small second run spends no round trip on its further reads (access-plan.ts).
  */
 import { must } from '../../../base/assert.ts';
 import { isConstraintLockKey, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
@@ -15,16 +17,22 @@ import type {
   RerunSession,
   TxnReruns,
 } from '../../../base/kv/reruns.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { allEnded } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { isExistenceCheck, isPoint, pointSpan } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, maxTimestamp } from '../../../base/timestamp.ts';
 import { SINCE } from '../../../base/version.ts';
 import type { FirmClaim } from '../../protocol/reservations.ts';
+import type { AccessExecutor } from '../access/access-executor.ts';
 import type { ReadSet } from '../reads/read-set.ts';
+import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { TxnFences } from '../txn-fences.ts';
 import type { TxnContext } from '../txn.ts';
-import type { ClaimingTxn } from './claim-sender.ts';
+import type { ClaimingRun, ClaimingTxn } from './claim-sender.ts';
 import { ClaimSender } from './claim-sender.ts';
 import { commonKeyOf } from '../../protocol/reservations.ts';
 import type { ClaimRule } from './firm-claims.ts';
@@ -35,30 +43,45 @@ import { reservedRowsOf } from './reserved-rows.ts';
 const THIRD_RUNS_SUFFIX = '\x00\x01';
 
 type ProtectedTxn = ClaimingTxn &
-  TxnContext<'version' | 'contention'> & {
+  TxnContext<'version' | 'contention' | 'hlc' | 'writeRoom'> & {
     readonly footprint: {
       readonly reads: Pick<ReadSet, 'spans' | 'count'>;
       readonly writes: { readonly isLarge: boolean };
+      readonly presumed: object | undefined;
       readonly fences: Pick<TxnFences, 'planned'>;
     };
-    readonly snapshot: { readonly isPinned: boolean };
+    readonly snapshot: Pick<TxnSnapshot, 'ts' | 'isPinned' | 'isHeld'>;
+    readonly access: Pick<AccessExecutor, 'plan'>;
     holdsLock(key: Key): boolean;
-    advanceSnapshot(): Promise<unknown>;
+    advanceSnapshot(target: Timestamp): Promise<unknown>;
   };
 
-interface ProtectedRun {
+/** How a read goes with its reservation. */
+interface ReadManner {
+  /** Set if the read needs a round trip. It fetches the rows at the snapshot, and adds nothing to the read set. */
+  readonly fetch?: (() => MaybePromise<unknown>) | undefined;
+  /** True if the read is so long that a round trip costs less than the risk of another run. */
+  readonly isLong?: boolean;
+  readonly areLocked?: boolean;
+}
+
+interface ProtectedRun extends ClaimingRun {
   readonly failed: FailedRuns;
-  readonly rerun: Rerun;
-  readonly session: RerunSession;
+  /** False if another run can follow this one without breaking the promise. */
+  readonly isLast: boolean;
   readonly claims: FirmClaims;
   /** True while an only run has just looked up the rows that it changes. Their locks are then enough. */
   isByKey?: boolean;
+  /** True while the reads of the failed run are left to be reserved with the first read. */
+  isPostponed?: boolean;
 }
 
 export class Protection implements TxnReruns {
   readonly sender: ClaimSender;
   readonly #txn: ProtectedTxn;
   #run: ProtectedRun | undefined;
+  /** The snapshot when the reads of the failed runs were reserved. */
+  #reservedAt: Timestamp | undefined;
 
   constructor(txn: ProtectedTxn) {
     this.#txn = txn;
@@ -67,6 +90,32 @@ export class Protection implements TxnReruns {
 
   get isActive(): boolean {
     return this.#run !== undefined;
+  }
+
+  /** Whether the run must take no risk in order to save a round trip. */
+  get isCautious(): boolean {
+    return this.#run !== undefined && (this.#run.isLast || this.isLarge);
+  }
+
+  /** A snapshot for a restart that has just reserved its reads. The replies have forwarded the clock past their writers. */
+  get grantedTs(): Timestamp | undefined {
+    const { ts } = this.#txn.snapshot;
+    return ts !== undefined && ts === this.#reservedAt ? this.#clockAbove(ts) : undefined;
+  }
+
+  #clockAbove(ts: Timestamp): Timestamp {
+    return maxTimestamp(ts, this.#txn.services.hlc.read());
+  }
+
+  end(): void {
+    this.sender.reports.end();
+    this.#run?.claims.close();
+  }
+
+  #newClaims(isOnlyRun: boolean): FirmClaims {
+    this.#txn.checkActive();
+    this.#run?.claims.close();
+    return new FirmClaims(this.#txn.services.writeRoom.shared, isOnlyRun);
   }
 
   get isLarge(): boolean {
@@ -113,29 +162,50 @@ export class Protection implements TxnReruns {
   }
 
   protectOnlyRun(session: RerunSession, readsOtherRows: boolean): Promise<boolean> | undefined {
-    const needsMore = this.#run === undefined || (this.#run.isByKey === true && readsOtherRows);
+    // A second run may not have got all its reservations.
+    const last = this.#run?.isLast === true ? this.#run : undefined;
+    const needsMore = last === undefined || (last.isByKey === true && readsOtherRows);
     if (!needsMore || this.#isOff) return undefined;
-    const failed = { reads: [], writtenIds: this.failed().writtenIds, isLarge: false };
-    const claims = this.#run?.claims ?? new FirmClaims(true);
-    this.#run = { failed, rerun: 'second', session, claims, isByKey: !readsOtherRows };
+    const { writtenIds } = this.failed();
+    const failed = { reads: [], isLarge: false, ...this.#run?.failed, writtenIds };
+    const claims = last?.claims ?? this.#newClaims(true);
+    this.#run = {
+      failed,
+      rerun: 'second',
+      session,
+      claims,
+      isLast: true,
+      isByKey: !readsOtherRows,
+    };
     const unlocked = this.#ownReads().filter(
       (read) => !isPoint(read) || !this.#txn.holdsLock(read.start),
     );
-    return this.sender.send(claims.add(unlocked, this.#ruleOf), 'second', session);
+    return this.sender.send(
+      claims.add(unlocked, this.#ruleOf),
+      this.#run,
+      this.#txn.snapshot.ts ?? TS_MAX,
+    );
   }
 
   async protect(failed: FailedRuns, wanted: Rerun, session: RerunSession): Promise<void> {
     if (this.#isOff) return;
     const rerun = this.#run?.rerun === 'third' ? 'third' : wanted;
     if (rerun === 'third') reached('rerun: a third run was protected');
+    const isLast = rerun === 'third' || this.#run?.isLast === true;
     // The claims of the failed run are requested again, because one may have been lost.
-    this.#run = { failed, rerun, session, claims: new FirmClaims() };
+    this.#run = { failed, rerun, session, isLast, claims: this.#newClaims(false) };
+    // A run that presumes its checks begins with a read, whose round trip the claims can share. But a wait must precede
+    // the time that the statement uses (TXN-41).
+    this.#run.isPostponed =
+      this.#txn.footprint.presumed !== undefined &&
+      this.#txn.snapshot.ts === undefined &&
+      !this.isCautious &&
+      !session.hasUsedTime;
+    if (this.#run.isPostponed) return;
     const ofReads = this.#run.claims.add(failed.reads, this.#ruleOf);
-    if (rerun === 'third') {
-      for (const claims of [this.#hotClaims(failed), this.#queueClaims(failed)])
-        await this.sender.sendAhead(claims, rerun, session);
-    }
-    await this.sender.sendAhead(ofReads, rerun, session);
+    const queues = rerun === 'third' ? [this.#hotClaims(failed), this.#queueClaims(failed)] : [];
+    await this.sender.sendAhead([...queues, ofReads], this.#run);
+    this.#reservedAt = this.sender.leadsAll(ofReads) ? undefined : this.#txn.snapshot.ts;
   }
 
   /** A rerun that reserved hot rows before it entered their queue would form a cycle with the block at its head. */
@@ -183,19 +253,31 @@ export class Protection implements TxnReruns {
   };
 
   /** Returns a promise if the keys must be reserved before they are read. The snapshot may then move. */
-  beforeGet(keys: readonly Key[], filter?: ReadFilter): Promise<void> | undefined {
+  beforeGet(
+    keys: readonly Key[],
+    filter?: ReadFilter,
+    manner: ReadManner = {},
+  ): Promise<void> | undefined {
     if (this.#run === undefined || filter?.candidates !== undefined) return undefined;
     if (this.#run.isByKey === true) return undefined;
     const rows = filter?.forReservation();
-    return this.#reserve(this.#visibleRows(filter) ?? keys.map((key) => pointRead(key, rows)));
+    return this.#reserve(
+      this.#visibleRows(filter) ?? keys.map((key) => pointRead(key, rows)),
+      manner,
+    );
   }
 
-  beforeScan({ start, end }: Span, filter: ReadFilter | undefined): Promise<void> | undefined {
+  beforeScan(
+    { start, end }: Span,
+    filter: ReadFilter | undefined,
+    manner: ReadManner,
+  ): Promise<void> | undefined {
     if (this.#run === undefined || filter?.candidates !== undefined || start >= end)
       return undefined;
     this.#run.isByKey = false;
     return this.#reserve(
       this.#visibleRows(filter) ?? [{ start, end, rows: filter?.forReservation() }],
+      manner,
     );
   }
 
@@ -218,20 +300,58 @@ export class Protection implements TxnReruns {
       this.beforeGet(alsoRead) ??
       this.#reserve(
         keys.map((key) => pointRead(key)),
-        this.#run.rerun === 'second',
+        { areLocked: this.#run.rerun === 'second', isLong: true },
       )
     );
   }
 
-  #reserve(reads: readonly FailedRead[], areLocked = false): Promise<void> | undefined {
-    const { claims, rerun, session } = must(this.#run);
-    const missing = claims.add(reads, this.#ruleOf, areLocked);
+  #reserve(
+    reads: readonly FailedRead[],
+    { fetch, isLong, areLocked }: ReadManner,
+  ): Promise<void> | undefined {
+    const run = must(this.#run);
+    const { access, snapshot } = this.#txn;
+    const isAhead = run.isPostponed === true && areLocked !== true;
+    if (isAhead) run.isPostponed = false;
+    const missing = run.claims.add(
+      isAhead ? compacted(reads.concat(run.failed.reads)) : reads,
+      this.#ruleOf,
+      areLocked,
+    );
     if (missing.length === 0) return undefined;
-    return this.sender.send(missing, rerun, session).then(async (isChanged) => {
-      const { ts, isPinned } = this.#txn.snapshot;
-      // If the snapshot cannot move, the read is still correct, and a transaction that writes nothing still commits.
-      if (isChanged && ts !== undefined && !isPinned) await this.#txn.advanceSnapshot();
-    });
+    const claim = {
+      kind: 'claim',
+      isLed: this.sender.leadsAll(missing),
+      hasRemoteRead: fetch !== undefined && !snapshot.isHeld,
+      isOptional: !this.isCautious && isLong !== true && !isAhead,
+    } as const;
+    const { reserves } = access.plan(claim, undefined);
+    if (reserves !== 'without waiting')
+      return this.#awaitGrant(missing, reserves === 'beside the read' ? fetch : undefined, isAhead);
+    this.sender.cast(missing, run);
+    return undefined;
+  }
+
+  async #awaitGrant(
+    claims: readonly FirmClaim[],
+    fetch: ReadManner['fetch'],
+    isAhead: boolean,
+  ): Promise<void> {
+    const { snapshot, services, waitCount } = this.#txn;
+    const run = must(this.#run);
+    const isFirst = snapshot.ts === undefined;
+    const readTs = snapshot.ts ?? services.hlc.read();
+    const [isChanged] = await allEnded([
+      isAhead
+        ? this.sender.sendAhead([claims], run, readTs)
+        : this.sender.send(claims, run, readTs),
+      (async () => fetch?.())(),
+    ]);
+    const { ts, isPinned } = snapshot;
+    if (ts === undefined || isPinned) return;
+    const isOld = ts < readTs || (isFirst && this.#txn.waitCount > waitCount);
+    // If the snapshot cannot move, the read is still correct, and a transaction that writes nothing still commits.
+    if (isChanged || isOld) await this.#txn.advanceSnapshot(this.#clockAbove(ts));
   }
 }
 

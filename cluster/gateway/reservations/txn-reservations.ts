@@ -25,7 +25,6 @@ import { isRead } from '../../protocol/replies.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
-import { meterRound } from '../routing/metering.ts';
 import type { QueueEntry, QueueingTxn } from './hot-queue.ts';
 import { HotQueue } from './hot-queue.ts';
 import type { TrackedRead } from './read-tracker.ts';
@@ -38,13 +37,16 @@ import type { Footprint } from '../footprint.ts';
 import type { Values } from '../reads/known-rows.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { FollowerReads } from '../reads/follower-reads.ts';
+import type { AccessExecutor } from '../access/access-executor.ts';
+import { routed } from '../../protocol/range-codec.ts';
 
 type Txn = QueueingTxn &
-  TxnContext<'self' | 'clock' | 'env' | 'router' | 'contention' | 'deadlocks' | 'version'> & {
+  TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'version'> & {
     readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
     readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
     readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
     readonly hasSeveralRanges: boolean;
+    readonly access: Pick<AccessExecutor, 'plan' | 'gather'>;
     waitCount: number;
   };
 
@@ -59,6 +61,8 @@ const TRIALS_MAX = 32;
 export interface NextRead {
   readonly range: RangeDescriptor;
   readonly request: SnapshotRead;
+  /** True if the same read has keys in other ranges too. */
+  readonly isPart?: boolean;
 }
 
 /** The reads of one statement in one table, with their filter. */
@@ -190,11 +194,7 @@ export class TxnReservations {
       // The only leader has chosen the snapshot after the wait.
       if (this.#opener === wanted && !this.#txn.hasSeveralRanges) return;
       // Most reads will not go to their leaders, so the snapshot must include the commit of the previous holder.
-      const now = await meterRound(
-        this.#txn.cancellation.meter,
-        this.#services.clock.tryGather(),
-        'gather',
-      );
+      const now = await this.#txn.access.gather();
       this.#txn.checkActive();
       await this.#advance(read, now);
     });
@@ -246,6 +246,7 @@ export class TxnReservations {
       return this.#reserve(wanted, {
         range,
         request: { kind: 'get', keys: here, ts: TS_ZERO, fences },
+        isPart: here !== keys,
       });
     });
   }
@@ -290,12 +291,17 @@ export class TxnReservations {
     const { range, request } = next;
     const { snapshot, followerReads: reads } = this.#txn;
 
-    const { tableId } = wanted.read;
+    const { tableId, advisor } = wanted.read;
     const isOpening = snapshot.ts === undefined;
+    // In these cases, another request is going to take the snapshot.
+    const isLeft =
+      next.isPart === true || (isLoneTrial(wanted) && advisor.adviceFor(tableId) !== undefined);
+    if (isOpening && isLeft && this.#castTrial(wanted, next)) return true;
     const ts = await snapshot.read(() => {
       const reservation = this.#begin(range, wanted, false);
       const mayWait = wanted.isQueue === true || !this.#services.contention.isUncontended(tableId);
-      const opening = reads.open(range, { ...request, reservation }, mayWait);
+      const kind = isLoneTrial(wanted) ? 'read' : mayWait ? 'queued' : 'reserved';
+      const opening = reads.open(range, { ...request, reservation }, kind);
       // TXN-45: before its first read, a session can already hold a turn, locks or the reservations of a rerun.
       return this.#watch(opening, range);
     });
@@ -307,6 +313,7 @@ export class TxnReservations {
       this.#keep(wanted, next, opened, ts);
       return true;
     }
+    if (this.#castTrial(wanted, next)) return true;
     const reservation = this.#begin(range, wanted, true);
     const sent = reads.sendAhead(range, { ...request, ts, reservation });
     const reply = await this.#watch(sent, range);
@@ -316,6 +323,19 @@ export class TxnReservations {
     const { openedAt = ts } = reply;
     this.#keep(wanted, next, reply, openedAt);
     if (openedAt > ts) await this.#advance(wanted.read, openedAt);
+    return true;
+  }
+
+  /** Sends the trial of a block without a rival, if waiting for it would cost a round trip. Returns whether it did. */
+  #castTrial(wanted: Wanted, { range, request }: NextRead): boolean {
+    if (!isLoneTrial(wanted)) return false;
+    const { router, self } = this.#services;
+    const { access, snapshot } = this.#txn;
+    const isLed = snapshot.ts !== undefined && router.leaderOf(range.rangeId) === self;
+    const claim = { kind: 'claim', isLed, hasRemoteRead: false, isOptional: true } as const;
+    if (access.plan(claim, range.rangeId).reserves !== 'without waiting') return false;
+    const reservation = { ...this.#begin(range, wanted, true), ifTaken: 'share' as const };
+    router.cast(routed({ ...request, reservation }, range));
     return true;
   }
 
@@ -416,6 +436,10 @@ export class TxnReservations {
     this.#services.contention.openBlocks--;
     this.#reports.end();
   }
+}
+
+function isLoneTrial({ advice, read }: Wanted): boolean {
+  return advice.mode === 'trial' && !read.advisor.hasRival();
 }
 
 function wantedBy(

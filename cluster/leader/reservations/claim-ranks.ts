@@ -8,6 +8,8 @@ export interface RankedClaim extends Claim {
   held?: HeldClaim;
   /** How long a writer waits for a firm claim, in place of `waitMaxMs`. It cannot pass one, and is then refused. */
   readonly firmWaitMaxMs?: number | undefined;
+  /** The start of the idle time that its holder has last reported. */
+  idleSinceMs?: number;
   /** Set if the wait has ended without a grant. */
   refusal?: 'timeout' | 'cycle';
   /** The transactions that may ignore this claim while its rank is `preparing`. */

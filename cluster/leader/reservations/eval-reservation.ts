@@ -48,6 +48,12 @@ export async function reserveAndRead(
     reservation.ifTaken === 'share' ? 0 : isTrial ? timeoutMs : readWaitMaxMs(timeoutMs);
   const idleMaxMs = isTrial ? timeoutMs * TRIAL_IDLE_SHARE : timeoutMs;
   const claim: Claim = { txnId, mode, span, keys, filter, idleMaxMs, waitMaxMs };
+  if (isTrial && reservation.ifTaken === 'share') {
+    // The gateway reads elsewhere, and expects no reply.
+    void reservations.acquire(claim, cancellation);
+    if (request.kind === 'scan') reservations.narrow(claim, await reachOf(replica, request));
+    return { kind: 'done' };
+  }
   const isShort = request.kind === 'scan' && request.limitRows <= SHORT_SCAN_ROWS;
   const isRefused = (): boolean => reservation.ifTaken === 'refuse' && reservations.overlaps(claim);
   if (isShort && !reservation.isWholeTable && (reservations.wouldWait(claim) || isRefused())) {

@@ -28,6 +28,14 @@ export async function reserveFirmly(
   const { reservations, pending } = leader;
   if (!claims.every(({ span }) => spanCovers(replica.state.descriptor, span)))
     return moved(replica);
+  if (request.action === 'withdraw') {
+    for (const wanted of claims) reservations.withdraw(txnId, wanted);
+    return { kind: 'done' };
+  }
+  const isTaken = (wanted: FirmClaim): boolean =>
+    reservations.wouldWait(claimOf(replica, { txnId, wanted, timeoutMs, rank }, Infinity));
+  if (request.action === 'try' && claims.some(isTaken))
+    return { kind: 'lockRefused', reason: 'notAvailable' };
   const hasMoved = (): boolean =>
     !leader.isOpen || request.generation !== replica.state.descriptor.generation;
   let hasWaited = false;

@@ -28,6 +28,7 @@ import type { LockWaits } from '../../protocol/replies.ts';
 import {
   type ClaimRank,
   FIRM_IDLE_MS,
+  FIRM_SILENCE_MS,
   type HeldClaim,
   WAIT_MAX_MS,
   isCommonKey,
@@ -207,6 +208,14 @@ export class ReservationTable {
     this.#removeAll((each) => each === claim);
   }
 
+  /** Removes the transaction's newest firm claim with this span. */
+  withdraw(txnId: TxnId, { span: { start, end } }: HeldClaim['wanted']): void {
+    const claim = [...this.#granted].findLast(
+      ({ held, span }) => held?.txnId === txnId && span.start === start && span.end === end,
+    );
+    if (claim !== undefined) this.remove(claim);
+  }
+
   /** Removes the claims of a transaction that has ended. Call it after releasing its row locks. */
   release(txnId: TxnId): void {
     if (this.#activeMs.size > 0) this.#activeMs.delete(txnId);
@@ -228,7 +237,9 @@ export class ReservationTable {
 
   noteIdle(txnId: TxnId, idleMs: number): void {
     if (!this.#activeMs.has(txnId) && this.#locks.heldCount(txnId) === 0) return;
-    this.#activeMs.set(txnId, this.#env.clock.monotonicMs() - idleMs);
+    const sinceMs = this.#env.clock.monotonicMs() - idleMs;
+    this.#activeMs.set(txnId, sinceMs);
+    for (const claim of this.#granted) if (claim.txnId === txnId) claim.idleSinceMs = sinceMs;
     this.recheck();
   }
 
@@ -402,15 +413,17 @@ export class ReservationTable {
         continue;
       }
       if (!this.#blocks(held, waiter)) continue;
-      const idleMs = now - (this.#activeMs.get(held.txnId) ?? now);
+      const activeMs = this.#activeMs.get(held.txnId) ?? now;
+      const mayBeStalled = (each: Claim): boolean =>
+        each.isFirm === true && each.idleSinceMs !== activeMs && now - activeMs < FIRM_SILENCE_MS;
       const allowedMs = Math.max(claim.idleMaxMs, held.isFirm === true ? FIRM_IDLE_MS : 0);
-      if (idleMs < Math.min(allowedMs, held.idleMaxMs)) {
+      if (now - activeMs < Math.min(allowedMs, held.idleMaxMs) || mayBeStalled(held)) {
         holders.push(held.txnId);
         waiter.isBehindFirm ||= held.isFirm === true;
       } else {
         reached('reservation: an idle holder lost it');
         this.#env.counters.reservationTimeouts++;
-        this.#drop(({ txnId }) => txnId === held.txnId);
+        this.#drop((each) => each.txnId === held.txnId && !mayBeStalled(each));
       }
     }
     return holders;

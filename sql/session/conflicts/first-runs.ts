@@ -3,7 +3,8 @@
  *
  * Nothing is known about any other site, so a burst of clients would all read a row before one of them writes it, and all
  * but one would abort. Such a read therefore takes a *trial* reservation, which only the same read of the same rows
- * waits for.
+ * waits for. Nodes also tell each other which new sites their open blocks have reached. A block without such a *rival*
+ * spends no round trip on its trials. Blocks that reach a site on two nodes within one message delay may then both read.
  *
  * It also remembers the sites whose transactions have never written. They need no reservation when their table becomes
  * contended. One of them may run on a second connection of the holder's client, and would make that holder idle.
@@ -17,7 +18,7 @@ import { QUESTIONS } from '../questions.ts';
 const SITES_MAX = 16_384;
 
 export interface FirstRunsQuestion {
-  /** Only nodes of version 6 fill and read this list. */
+  /** The new sites that a block has reached on the sending node. */
   readonly begun: readonly string[];
   /** The sites whose first execution has ended on the sending node. */
   readonly ended: readonly string[];
@@ -32,13 +33,22 @@ interface Ended {
   readonly sinceMs: number;
 }
 
+interface Runner {
+  hasRival: boolean;
+}
+
+type Unsent = Record<'begun' | 'ended', string[]>;
+
 type Kv = Pick<KvClient, 'peers' | 'contention' | 'clusterVersion'>;
 
 export class FirstRuns {
   readonly #kv: Kv;
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
   readonly #ended = new LruCache<string, Ended>(SITES_MAX);
-  readonly #unsent: string[] = [];
+  /** For each site that has not ended yet, the first block that has reached it. */
+  readonly #begun = new LruCache<string, Runner>(SITES_MAX);
+  readonly #runners = new WeakMap<object, Runner>();
+  #unsent: Unsent | undefined;
 
   constructor(kv: Kv, env: Pick<SessionEnv, 'clock' | 'scheduler'>) {
     this.#kv = kv;
@@ -59,17 +69,44 @@ export class FirstRuns {
     return this.#ended.get(site)?.isReadOnly === true;
   }
 
-  noteEnd(site: string, isReadOnly: boolean): void {
-    if (!this.#record(site, isReadOnly) || this.#unsent.push(site) > 1) return;
-    // The message follows the one with what the execution has learned.
-    this.#env.scheduler.defer(() => {
-      const ended = this.#unsent.splice(0);
-      const readOnly = ended.filter((each) => this.isReadOnly(each));
-      void this.#kv.peers.askPeers(QUESTIONS.firstRuns, { begun: [], ended, readOnly });
-    });
+  /** Records that a block takes a trial. */
+  noteBegin(site: string, block: object): void {
+    const runner = this.#runners.get(block) ?? { hasRival: false };
+    this.#runners.set(block, runner);
+    if (this.#enter(site, runner)) this.#nextMessage().begun.push(site);
   }
 
-  merge({ ended, readOnly }: FirstRunsQuestion): void {
+  hasRival(block: object): boolean {
+    return this.#runners.get(block)?.hasRival === true;
+  }
+
+  /** Returns whether the runner is the first at the site. */
+  #enter(site: string, runner: Runner): boolean {
+    const first = this.#begun.get(site);
+    const isFirst = first === undefined && this.#ended.get(site) === undefined;
+    if (isFirst) this.#begun.set(site, runner);
+    else if (first !== runner) runner.hasRival = (first ?? runner).hasRival = true;
+    return isFirst;
+  }
+
+  noteEnd(site: string, isReadOnly: boolean): void {
+    if (this.#record(site, isReadOnly)) this.#nextMessage().ended.push(site);
+  }
+
+  /** The message follows the one with what the execution has learned. */
+  #nextMessage(): Unsent {
+    if (this.#unsent !== undefined) return this.#unsent;
+    const unsent: Unsent = { begun: [], ended: [] };
+    this.#env.scheduler.defer(() => {
+      this.#unsent = undefined;
+      const readOnly = unsent.ended.filter((each) => this.isReadOnly(each));
+      void this.#kv.peers.askPeers(QUESTIONS.firstRuns, { ...unsent, readOnly });
+    });
+    return (this.#unsent = unsent);
+  }
+
+  merge({ begun, ended, readOnly }: FirstRunsQuestion): void {
+    for (const site of begun) this.#enter(site, { hasRival: false });
     const readers = new Set(readOnly);
     for (const site of ended) this.#record(site, readers.has(site));
   }
@@ -78,6 +115,7 @@ export class FirstRuns {
   #record(site: string, isReadOnly: boolean): boolean {
     const known = this.#ended.get(site);
     if (known !== undefined && (!known.isReadOnly || isReadOnly)) return false;
+    this.#begun.delete(site);
     this.#ended.set(site, {
       isReadOnly,
       sinceMs: known?.sinceMs ?? Math.floor(this.#env.clock.wallMs()),

@@ -18,6 +18,7 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { LoggedStatement } from './block-log.ts';
 import { BlockStatement, type Horizon } from './block-statement.ts';
 import { OutdatedDraws } from './draw-order.ts';
+import { noDraws } from './draws.ts';
 import { hasPrefix } from '../../../base/span.ts';
 
 export function horizonOf({ snapshotTs = TS_ZERO, lockCount }: SessionTxn): Horizon {
@@ -31,6 +32,12 @@ export function ownsDraws({
   statement,
 }: SessionWith<'block' | 'recorder' | 'statement'>): boolean {
   return (block?.drawOrder.hasDrawn ?? statement?.hasTimeLiteral) !== true && !recorder.isReplaying;
+}
+
+/** After a wait at a statement's start, `now()` must not be older than the rows of the awaited writers (TXN-27). */
+export function renewTime(ctx: SessionWith<'recorder' | 'time'>, block: TransactionBlock): void {
+  if (!block.drawOrder.hasDrawn && !ctx.recorder.isReplaying)
+    block.drawOrder.draws = noDraws(ctx.time.renew());
 }
 
 /** After a wait, moves an unused `now()` past the rows that the wait has revealed. The same message may use it later. */

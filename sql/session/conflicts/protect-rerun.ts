@@ -2,11 +2,10 @@
 import { type Steps, wait } from '../../../base/steps.ts';
 import { canAdvance, tryNewerSnapshot } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
-import { noDraws } from './draws.ts';
-import { ownsDraws } from './newer-rows.ts';
+import { renewTime } from './newer-rows.ts';
 
 export function* protectRerun(
-  ctx: SessionWith<'block' | 'recorder' | 'reruns' | 'statement' | 'time'>,
+  ctx: SessionWith<'block' | 'recorder' | 'reruns' | 'time'>,
 ): Steps<void> {
   const { block } = ctx;
   const hasOlderSnapshot = block !== undefined && canAdvance(block);
@@ -15,6 +14,5 @@ export function* protectRerun(
   block.sequences?.release();
   yield* wait(protecting);
   if (hasOlderSnapshot) yield* tryNewerSnapshot(block);
-  // TXN-41: `now()` must not be older than the rows of the writers that the transaction has waited for.
-  if (ownsDraws(ctx)) block.drawOrder.draws = noDraws(ctx.time.renew());
+  renewTime(ctx, block);
 }

@@ -43,6 +43,9 @@ export class Reruns implements RerunSession {
    * time (TXN-41), so the next retry is protected before its statement begins.
    */
   clockReader: BlockStatement | undefined;
+  /** The release of a refused commit's locks. A retry does not wait for it, but an error for the client must. */
+  unlocking: ReturnType<SessionTxn['whenUnlocked']> = undefined;
+  hasUsedTime = false;
   readonly #ctx: RerunContext;
   /** The failed runs of the client's current message, up to its last retry, and the restarts of one statement since. */
   #runs = 0;
@@ -103,6 +106,11 @@ export class Reruns implements RerunSession {
   get isDue(): boolean {
     if (this.#retried !== undefined || this.#recognized !== undefined) return true;
     return this.#last !== undefined && this.#mayRepeat;
+  }
+
+  /** A presumed check is not reserved, so only a first run or a small second one may risk it. */
+  get mayPresume(): boolean {
+    return !this.isDue || (this.#runs === 1 && this.#retried?.isLarge === false);
   }
 
   /** A statement that is a whole transaction has its own retries. */
@@ -181,6 +189,7 @@ export class Reruns implements RerunSession {
     const failed = block?.txn.reruns?.failed() ?? this.#refused;
     this.#refused = undefined;
     if (block !== undefined) this.#wasImplicit = !block.isExplicit;
+    this.hasUsedTime = block?.drawOrder.hasTime ?? this.hasUsedTime;
     return failed;
   }
 

@@ -145,7 +145,14 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     )
       return undefined;
     if (!this.mayQueue(tableId) || this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
-    return this.#adviceOf(tableId, 'trial', false);
+    const advice = this.#adviceOf(tableId, 'trial', false);
+    if (advice !== undefined) shared.firstRuns.noteBegin(this.#siteOf(tableId), block);
+    return advice;
+  }
+
+  hasRival(): boolean {
+    const { shared, block } = this.#ctx;
+    return block !== undefined && shared.firstRuns.hasRival(block);
   }
 
   adviceForQueue(tableId: number, queueId: number): ReservationAdvice | undefined {

@@ -17,7 +17,7 @@ import {
 import type { Plan } from '../../plan/statement-planner.ts';
 import { canAdvance, tryNewerSnapshot } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
-import { noDraws } from './draws.ts';
+import { renewTime } from './newer-rows.ts';
 import { turnKey, usersOf } from './turn-keys.ts';
 
 export type TurnContext = SessionWith<
@@ -144,12 +144,6 @@ function* waitForTurn(
   block.sequences?.release();
   yield* wait(waiting);
   return true;
-}
-
-/** TXN-27: `now()` must not be older than the rows of the previous holder. */
-function renewTime(ctx: TurnContext, block: Block): void {
-  if (!block.drawOrder.hasDrawn && !ctx.recorder.isReplaying)
-    block.drawOrder.draws = noDraws(ctx.time.renew());
 }
 
 /** A privilege on a parent gives access to the rows of its children. */

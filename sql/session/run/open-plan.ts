@@ -92,12 +92,13 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const { followsLocks, readsOtherRows } = plan.drawUses;
   if (followsLocks && block?.txn.hasDeferred === true) yield* endDeferral(ctx);
   const needsTurn = applyModes(ctx, plan);
+  const isChange = block !== undefined && !plan.isReadOnly && !plan.changesOnlyTemporary;
+  if (isChange) block.hasOpenedChange = true;
+  const followsEffect = isChange && block.isFresh && !ctx.effects.allowsRetry;
   const waitedFrom =
-    needsTurn || ctx.reruns.isDue ? yield* waitToBegin(ctx, plan, needsTurn) : undefined;
-  if (block !== undefined && !plan.isReadOnly && !plan.changesOnlyTemporary) {
-    block.hasOpenedChange = true;
-    if (block.isFresh && !ctx.effects.allowsRetry) yield* protectAfterEffect(ctx, plan);
-  }
+    needsTurn || followsEffect || ctx.reruns.isDue
+      ? yield* waitToBegin(ctx, plan, needsTurn, followsEffect)
+      : undefined;
   const before: BeforeRun | undefined = block && {
     ts: readsOtherRows ? (waitedFrom ?? ctx.shared.kv.now()) : TS_MAX,
     lockCount: block.txn.lockCount,
@@ -158,18 +159,21 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
 }
 
 /**
- * Waits for the plan's turn, and for the reservations of a rerun. Neither can postpone a `now()` that has been used, as in
+ * Waits for the plan's turn, and for firm reservations. Neither can postpone a `now()` that has been used, as in
  * the arguments of EXECUTE. This then returns the node's clock before the wait, for the check of the reads (TXN-41).
  */
 function* waitToBegin(
   ctx: SessionContext,
   plan: Plan,
   needsTurn: boolean,
+  followsEffect: boolean,
 ): Steps<Timestamp | undefined> {
   const { block, effects, shared } = ctx;
   const [ts, waitCount] = [shared.kv.now(), block?.txn.waitCount];
   if (needsTurn) yield* takePlanTurn(ctx, plan);
   if (ctx.reruns.isDue) yield* protectRerun(ctx);
+  if (followsEffect) yield* protectAfterEffect(ctx, plan);
+  if (block?.txn.waitCount !== waitCount) postponeNow(ctx);
   if (block?.drawOrder.hasTime !== true) return undefined;
   // A turn must not fail its transaction, so it counts only while a retry, which keeps the turn, is possible.
   const isAfterTurn = needsTurn && block.isFresh && effects.allowsRetry;

@@ -64,6 +64,14 @@ export class RowStream {
     return this.#batch?.[this.#at++];
   }
 
+  /** Returns the next whole batch, for a caller that takes no single rows. */
+  *takeBatch(): Steps<Batch | undefined> {
+    if (this.#batch === undefined && !this.#isEmpty) yield* this.#nextBatch();
+    const batch = this.#batch;
+    this.#batch = undefined;
+    return batch;
+  }
+
   *#nextBatch(): Steps<boolean> {
     this.#batch = yield* this.#operator.next();
     this.#at = 0;

@@ -49,5 +49,7 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   // Wait until the locks are released, because a client that sees the error may rely on that.
   if (block !== undefined) yield* block.whenUnlocked();
   yield* wait(announcing);
+  yield* wait(ctx.reruns.unlocking);
+  ctx.reruns.unlocking = undefined;
   return failure;
 }

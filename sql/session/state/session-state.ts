@@ -401,7 +401,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         mayBackdate,
         // A replay does not set presumed checks aside.
         mayPresume:
-          mayPresume === true && !this.reruns.isDue && this.recorder.response === undefined,
+          mayPresume === true && this.reruns.mayPresume && this.recorder.response === undefined,
         mayRunAgain: this.#mayRunAgain,
         hasSavepoints: this.#hasSavepoints,
         isInBlock: this.#isInBlock,

@@ -58,8 +58,10 @@ import { requireExecutePrivilege, routineIdsOf } from '../../routines/execute-ch
 import type { ExecutionContext } from '../run/execution.ts';
 import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
 import { insertUsesOf } from '../../plan/column-uses.ts';
-import { applyModes, takePlanTurn, takeTurn } from '../conflicts/table-modes.ts';
+import { takeTurn } from '../conflicts/table-modes.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
+import { checkStatement } from '../conflicts/newer-rows.ts';
+import { checkReadOnly, openPlan } from '../run/open-plan.ts';
 import { protectRerun } from '../conflicts/protect-rerun.ts';
 
 interface CopyCall {
@@ -217,7 +219,10 @@ function* copyIn(
     throw notSupported(message, 'Use INSERT statements instead.');
   }
   yield* takeTurn(ctx, tablesOf(into));
+  const { txn, drawOrder } = block;
+  const [ts, waitCount, timeUses] = [shared.kv.now(), txn.waitCount, drawOrder.timeUses];
   if (ctx.reruns.isDue) yield* protectRerun(ctx);
+  const hasOlderTime = drawOrder.hasTime && txn.waitCount > waitCount;
   const hasMarker = statement.options.default !== undefined;
   yield* requireExecuteOnInsert(ctx, into, hasMarker ? [] : ordinals, evalContext.userPrivileges);
   // The parsers of COPY cannot wait for the catalog, which a value such as a `regrole` needs.
@@ -269,6 +274,9 @@ function* copyIn(
   const count = yield* copyFrom(target, input, format, ports);
   scope.end();
   yield* ctx.routines.around(tablesOf(into), references.finish());
+  // TXN-41: a default or a trigger may have combined that time with rows that the wait has revealed.
+  if (hasOlderTime && drawOrder.timeUses > timeUses)
+    yield* checkStatement(ctx, { ts, lockCount: txn.lockCount });
   if (tree === undefined) block.changes.add(table.id, 'insert', count);
   return `COPY ${count}`;
 }
@@ -412,31 +420,13 @@ function* copySource(
     throw notSupported('COPY query must have a RETURNING clause');
   }
   const { columns } = plan;
-  if (applyModes(ctx, plan)) yield* takePlanTurn(ctx, plan);
-  if (ctx.reruns.isDue) yield* protectRerun(ctx);
-  if (plan.asksForNames) yield* evalContext.findObjects();
-  const memory = ctx.keptMemory.forStatement();
-  let rows: Operator | undefined;
-  try {
-    const execution = executionOf(ctx, { parameters: [], evalContext });
-    execution.memory = memory;
-    execution.past = past?.all;
-    rows = (yield* plan.open(execution))?.rows;
-  } finally {
-    if (rows === undefined) memory.end();
-  }
+  checkReadOnly(ctx, plan);
+  const rows = yield* openPlan(ctx, plan, { parameters: [], isSuspending: false, past });
   if (rows === undefined) throw notSupported('COPY TO is not supported for a latest read');
-  const opened = rows;
   return {
     names: columns.map((column) => column.name),
     types: columns.map((column) => column.type),
-    rows: {
-      next: () => opened.next(),
-      close: () => {
-        opened.close();
-        memory.end();
-      },
-    },
+    rows: { next: () => rows.takeBatch(), close: () => rows.close() },
   };
 }
 

@@ -253,7 +253,12 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
     while (!(yield* tryCommit(ctx, block)));
   } catch (error) {
     if (isAbort(error)) ctx.reruns.noteRefusedCommit();
-    yield* rollBackAndWait(ctx);
+    if (isAbort(error) && ctx.effects.allowsRetry) {
+      // A retry requests its reservations in the round trip of the release.
+      abandonBlock(ctx);
+      ctx.reruns.unlocking = block.txn.whenUnlocked();
+      yield* block.whenReleased();
+    } else yield* rollBackAndWait(ctx);
     throw yield* blameStaleToken(ctx, block.fencingTokens, error);
   }
   endCommitted(ctx, block);

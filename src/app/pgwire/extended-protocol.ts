@@ -225,6 +225,7 @@ export class ExtendedProtocol {
     const { encoding } = this.#input;
     const values = new Array<Datum>(types.length);
     this.#timeLiterals = undefined;
+    const { timeLiterals } = this.#session;
     for (let i = 0, end = start; i < types.length; i++) {
       const type = types[i] as SqlType;
       const length = bytes.readInt32BE(end);
@@ -232,13 +233,13 @@ export class ExtendedProtocol {
       end = from + Math.max(0, length);
 
       const format = formatOf(formats, i);
-      const count = this.#session.timeLiteralCount;
       try {
         if (length < 0) values[i] = null;
         else if (format === 0) {
           const text = encoding.decode(bytes, from, end);
+          const count = timeLiterals.literalCount;
           values[i] = decodeText(type, text, reading);
-          if (this.#session.timeLiteralCount !== count && !containsObjectNames(type))
+          if (timeLiterals.literalCount !== count && !containsObjectNames(type))
             (this.#timeLiterals ??= new Map()).set(i, text);
         } else values[i] = decodeBinary(type, bytes.subarray(from, end), encoding);
       } catch (error) {

@@ -139,10 +139,10 @@ export class PipelinedStatements {
     if (isPromise(description)) return undefined;
     const bytes = bind.values.end - bind.values.start;
     try {
-      const { timeLiteralCount } = session;
+      const { literalCount } = session.timeLiterals;
       const parameters = this.#ports.parametersOf(bind, description);
       // 'now' must be the time of the statement's own transaction.
-      if (session.timeLiteralCount !== timeLiteralCount) return undefined;
+      if (session.timeLiterals.literalCount !== literalCount) return undefined;
       const { columns } = description;
       const isDescribed = rest === 'described';
       const decodeAs = this.#ports.decoderOf(bind, description);

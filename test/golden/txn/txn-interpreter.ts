@@ -97,8 +97,7 @@ class TxnScript {
   static async start(command: Command): Promise<TxnScript> {
     const deferAfterWaits = command.number('defer', 16);
     const shortcutsOff = command.tag('default') ? [] : [...PLAIN, ...(command.tag('fast') ? [] : COMMIT_SHORTCUTS)];
-    // The scripts show reads as they run once they are no longer new.
-    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff, contentionOff: ['first-run'] });
+    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff });
     const { world, cluster } = setting;
     const clients = await Promise.all(
       cluster.machines.map(({ id }) => world.settle(setting.connect(id))),

@@ -91,8 +91,7 @@ export class Stage {
       founders,
       joining: nodes - founders,
       rows: 0,
-      // A trial would send each new read of a block to its leader.
-      settings: { contentionOff: ['first-run'], ...settings },
+      settings,
     });
     at.cluster.net.faults = { ...CALM_LINKS, delayMinMs: ONE_WAY_MS, delayMaxMs: ONE_WAY_MS };
     const stage = new Stage(at);

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import type {
   Access,
+  ClaimAccess,
   FirstAccess,
   ReadAccess,
   WriteAccess,
@@ -52,6 +53,13 @@ const read = (closure: ReadAccess['closure'], isLed = false): ReadAccess => ({
   closure,
   isLed,
 });
+const claim = (facts: Partial<ClaimAccess>): ClaimAccess => ({
+  kind: 'claim',
+  isLed: false,
+  hasRemoteRead: false,
+  isOptional: false,
+  ...facts,
+});
 const LED = { leader: 'here', replica: 'leader', isMajority: false } as const;
 const FAR = { replica: 'none', isMajority: false } as const;
 const ONE = { isOnlyRange: true };
@@ -60,7 +68,7 @@ const BUSY = { expectsEarlySuccess: false };
 const OFF = { hasRounds: false };
 const NEW = { hasSnapshot: false };
 
-/** The access, its plan, and the plan's `snapshot`, `readsAt` and `waitsFor`. */
+/** The access, its plan, and the plan's `snapshot`, `readsAt` and `waitsFor` or `reserves`. */
 const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [first('read', LED, { holdsEveryLease: true }), 'ownClock', 'own clock//'],
   [first('read', LED, ONE), 'clockOnly', 'clock round//'],
@@ -107,12 +115,16 @@ const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [write({ isModeOptimistic: false }), 'lockByMode', '/leader/locks'],
   [write({ mayBeOptimistic: false }), 'lockByTransaction', '/leader/locks'],
   [write({ needsLeader: true }), 'lockForValues', '/leader/locks'],
+  [claim({ isLed: true, hasRemoteRead: true }), 'ledClaim', '//before the read'],
+  [claim({ hasRemoteRead: true, isOptional: true }), 'claimBesideRead', '//beside the read'],
+  [claim({ isOptional: true }), 'optionalClaim', '//without waiting'],
+  [claim({}), 'requiredClaim', '//before the read'],
 ];
 
 it.each(TABLE)('plans row %# of the table', (access, name, steps) => {
   const plan = planAccess(Object.freeze(access));
   expect(plan, name).toBe(PLANS[name]);
-  expect([plan.snapshot, plan.readsAt, plan.waitsFor].join('/')).toBe(steps);
+  expect([plan.snapshot, plan.readsAt, plan.waitsFor ?? plan.reserves].join('/')).toBe(steps);
 });
 
 it('has a row and a distinct description for every plan', () => {
@@ -141,7 +153,8 @@ it('lets no forecast decide whether an access waits for locks', () => {
 
 it('plans only what the layout and the mode allow', () => {
   const isAllowed = (access: Access): boolean => {
-    const { snapshot, trains } = planAccess(access);
+    const { snapshot, reserves, trains } = planAccess(access);
+    if (access.kind === 'claim') return reserves !== 'without waiting' || access.isOptional;
     if (access.kind === 'read') return snapshot === undefined;
     if (access.kind === 'write') {
       const maySkip =
