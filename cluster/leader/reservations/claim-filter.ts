@@ -75,7 +75,14 @@ export function claimFilterOf(
     return attempt(() => passes(matcher, key, versionsOf)) ?? inDoubt;
   };
 
+  /** A filter that only names columns passes every row. The waiters for a hot row ask about it again and again. */
+  let passesAll: boolean | undefined;
+
   const matches: ClaimFilter['matches'] = (claim, key, written, budget) => {
+    if (claim.keys !== undefined && written?.get(key) === undefined) {
+      passesAll ??= inDoubt && decoded().matcher?.matchesAll === true && !judgesAtCommit(claim);
+      if (passesAll) return true;
+    }
     const before = (own.stepsLeft = Math.min(own.stepsLeft + CHEAP_STEPS, CLAIM_STEPS_MAX));
     const isMatch = test(claim, key, written);
     budget.stepsLeft -= 1 + Math.min(before - own.stepsLeft, CLAIM_STEPS_MAX);
