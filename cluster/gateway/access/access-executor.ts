@@ -1,5 +1,5 @@
 /**
- * Runs the access plans of one transaction (access-plan.ts). Every plan passes through `plan`, which traces it and trains
+ * Runs the access plans of one transaction (access-plan.ts). `plan` traces those of reads and locks, and trains
  * the forecasts. `open` takes the snapshot as planned, and is the only place that accepts the reply to a first request.
  * The requests themselves are built by follower-reads.ts and txn-locks.ts.
  */

@@ -84,7 +84,24 @@ export interface ClaimAccess {
   readonly isOptional: boolean;
 }
 
-export type Access = FirstAccess | ReadAccess | WriteAccess | ClaimAccess;
+/** The further rows that a statement is going to read, while its first access takes the snapshot (prefetch.ts). */
+interface PrefetchAccess extends Pick<Layout, 'isOnlyRange' | 'hasRounds'> {
+  readonly kind: 'prefetch';
+}
+
+/** A statement that presumes all its checks. It has no snapshot, but its commit needs a gather (TXN-1). */
+interface PresumedAccess {
+  readonly kind: 'presumed';
+  readonly nodeCount: number;
+}
+
+export type Access =
+  | FirstAccess
+  | ReadAccess
+  | WriteAccess
+  | ClaimAccess
+  | PrefetchAccess
+  | PresumedAccess;
 
 export interface AccessPlan {
   /**
@@ -177,6 +194,11 @@ export const PLANS = {
   lockByTransaction: plan('the transaction allows no optimistic locks', LOCKING),
   lockForValues: plan('only the leader has the rows', LOCKING),
 
+  earlyPrefetch: plan('early reads can travel beside the opening round', { readsAt: 'leader' }),
+  noPrefetch: plan('the rows are read once there is a snapshot', {}),
+  prepareAsGather: plan('any two nodes are a majority', { snapshot: 'request' }),
+  clockBeforePrepare: plan('a prepare cannot double as the gather', BY_CLOCK),
+
   ledClaim: plan('this node leads the range', { reserves: 'before the read' }),
   claimBesideRead: plan('the read needs a round trip too', { reserves: 'beside the read' }),
   optionalClaim: plan('the transaction can do without it', { reserves: 'without waiting' }),
@@ -188,6 +210,10 @@ export function planAccess(access: Access): AccessPlan {
     return access.isLed && access.closure !== 'past' ? PLANS.ledRead : READS[access.closure];
   if (access.kind === 'write') return planWrite(access);
   if (access.kind === 'claim') return planClaim(access);
+  if (access.kind === 'prefetch')
+    return access.hasRounds && !access.isOnlyRange ? PLANS.earlyPrefetch : PLANS.noPrefetch;
+  if (access.kind === 'presumed')
+    return access.nodeCount <= 3 ? PLANS.prepareAsGather : PLANS.clockBeforePrepare;
   if (access.request === 'none' || access.request === 'several') return planRound(access);
   return access.request === 'lock' ? planFirstLock(access) : planFirstRead(access);
 }

@@ -11,6 +11,7 @@ import type { Key } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import { filtered } from '../../../base/short-list.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
+import { planAccess } from '../access/access-plan.ts';
 import { groupByRange, placeByKey } from '../routing/by-range.ts';
 import { byTable } from '../txn-fences.ts';
 import { KEPT_KEYS_MAX } from './known-rows.ts';
@@ -33,7 +34,11 @@ export function prefetch(txn: Txn, wanted: () => readonly FencedKey[]): Promise<
   const { services, footprint, followerReads } = txn;
   const { router, openingRounds, self } = services;
   const { ts } = txn.snapshot;
-  if (ts === undefined && !(txn.hasSeveralRanges && openingRounds.isEnabled)) return undefined;
+  if (ts === undefined) {
+    const isOnlyRange = !txn.hasSeveralRanges;
+    const plan = planAccess({ kind: 'prefetch', isOnlyRange, hasRounds: openingRounds.isEnabled });
+    if (plan.readsAt === undefined) return undefined;
+  }
   const remote = filtered(wanted(), ({ key, table }) => {
     if (ts === undefined) return !router.find(key).replicas.includes(self);
     if (followerReads.isLocal(router.find(key), ts) || footprint.writes.get(key) !== undefined)

@@ -15,6 +15,7 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
+import { planAccess } from '../access/access-plan.ts';
 import { byTable } from '../txn-fences.ts';
 import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Values } from '../reads/known-rows.ts';
@@ -67,8 +68,7 @@ export class PresumedChecks implements Presumptions, Assumptions {
   gatherAhead(): void {
     if (this.#gathering !== undefined || this.#txn.snapshot.ts !== undefined) return;
     const { clock, nodes } = this.#txn.services;
-    // Any two of three nodes are a majority, so a remote prepare will be a gather by itself.
-    if (nodes().length <= 3) return;
+    if (planAccess({ kind: 'presumed', nodeCount: nodes().length }).snapshot === 'request') return;
     const gather = clock.tryGather();
     this.#txn.cancellation.meter?.trace?.watch({ name: 'clock round', detail: 'gather' }, gather);
     this.#gathering = Promise.resolve(gather).then(

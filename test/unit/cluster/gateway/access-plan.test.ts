@@ -115,6 +115,11 @@ const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [write({ isModeOptimistic: false }), 'lockByMode', '/leader/locks'],
   [write({ mayBeOptimistic: false }), 'lockByTransaction', '/leader/locks'],
   [write({ needsLeader: true }), 'lockForValues', '/leader/locks'],
+  [{ kind: 'prefetch', isOnlyRange: false, hasRounds: true }, 'earlyPrefetch', '/leader/'],
+  [{ kind: 'prefetch', isOnlyRange: true, hasRounds: true }, 'noPrefetch', '//'],
+  [{ kind: 'prefetch', isOnlyRange: false, hasRounds: false }, 'noPrefetch', '//'],
+  [{ kind: 'presumed', nodeCount: 3 }, 'prepareAsGather', 'request//'],
+  [{ kind: 'presumed', nodeCount: 4 }, 'clockBeforePrepare', 'clock round//'],
   [claim({ isLed: true, hasRemoteRead: true }), 'ledClaim', '//before the read'],
   [claim({ hasRemoteRead: true, isOptional: true }), 'claimBesideRead', '//beside the read'],
   [claim({ isOptional: true }), 'optionalClaim', '//without waiting'],
@@ -155,7 +160,8 @@ it('plans only what the layout and the mode allow', () => {
   const isAllowed = (access: Access): boolean => {
     const { snapshot, reserves, trains } = planAccess(access);
     if (access.kind === 'claim') return reserves !== 'without waiting' || access.isOptional;
-    if (access.kind === 'read') return snapshot === undefined;
+    if (access.kind === 'presumed') return trains === undefined;
+    if (access.kind === 'read' || access.kind === 'prefetch') return snapshot === undefined;
     if (access.kind === 'write') {
       const maySkip =
         access.earlierLocks === 'same' || (access.isModeOptimistic && access.mayBeOptimistic);
