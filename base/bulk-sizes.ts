@@ -21,6 +21,8 @@ export interface BulkSizes {
    * row by row.
    */
   readonly turnWrites: number;
+  /** A memtable keeps this many overlapping parts in encoded form. A point read may search each of them. */
+  readonly partLevels: number;
   /**
    * A staged part of a large transaction is stored as an extent if it has at least `extentBytesMin` bytes. An extent
    * consists of blocks of `blockBytes`.
@@ -77,6 +79,7 @@ export const bulkSizes: BulkSizes = {
   runBytes: 2 << 20,
   writePageBytes: 32 << 10,
   turnWrites: 500,
+  partLevels: 4,
   extentBytesMin: 64 << 10,
   blockBytes: 4 << 10,
   replacedRowsMin: 500,

@@ -24,6 +24,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     runBytes: around(2000),
     writePageBytes: around(100),
     turnWrites: around(2),
+    partLevels: 1 + (seed % 5),
     extentBytesMin: around(50),
     blockBytes: around(60),
     replacedRowsMin: 1 + (seed % 3),

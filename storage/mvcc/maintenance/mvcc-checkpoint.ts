@@ -30,6 +30,7 @@ import type { Engine } from '../../engine/engine.ts';
 import { UNREADABLE, ignoreDamagedEntry } from '../../engine/engine.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';
+import { overlaps, spanOfPart } from '../memtable/bulk-rows.ts';
 import type { CheckpointPacer } from './checkpoint-pace.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -80,7 +81,9 @@ export async function flushMemtable(
   const left: BulkPart[] = [];
   let done = 0;
   for (const part of table.bulk.parts) {
-    const slices = await out.putPart(part);
+    // The rows that are left are written last, and would then replace the heads of this newer part.
+    const mustFollow = left.some((older) => overlaps(older, spanOfPart(part)));
+    const slices = mustFollow ? [part] : await out.putPart(part);
     left.push(...slices);
     done += slices.reduce((count, { from, to }) => count - (to - from), part.to - part.from);
     await options.pace.pause(done / table.size);

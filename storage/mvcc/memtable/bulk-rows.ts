@@ -2,7 +2,8 @@
  * The rows of large transactions in a memtable. Each part of a transaction is kept as the bytes that were logged,
  * together with the commit timestamp. This avoids decoding the rows and allocating an object for each.
  *
- * Parts do not overlap. A row that is written again becomes an ordinary memtable entry, which hides the row here.
+ * `BulkRows` is one level of parts, which do not overlap (bulk-levels.ts). A row that a small transaction writes again
+ * becomes an ordinary memtable entry, which hides the row here.
  */
 import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
@@ -40,18 +41,19 @@ export function sliceOfPart(
   return { writes, id, from, to, first: writes.keyOf(from), end: keyAfter(writes.keyOf(to - 1)) };
 }
 
-/** Returns a forward cursor from `start` over parts that are in key order. */
-export function cursorOverParts(parts: BulkPart[], start: Key): TableCursor {
-  return new BulkRows(parts).cursorFrom(start);
-}
+/** Returns the newest bulk row of the key at or below `ts`, in any level. */
+export type BulkLookup = (key: Key, ts: Timestamp) => MemVersion | undefined;
 
 export class BulkRows {
   /** The parts, in key order. */
   #parts: BulkPart[];
   #count = 0;
   #bytes = 0;
+  /** Finds the older versions of these rows. Undefined if they have none. */
+  readonly #lookUp: BulkLookup | undefined;
 
-  constructor(parts: BulkPart[] = []) {
+  constructor(parts: BulkPart[], lookUp: BulkLookup | undefined) {
+    this.#lookUp = lookUp;
     this.#parts = parts;
   }
 
@@ -73,21 +75,14 @@ export class BulkRows {
     return this.#parts.slice(at, at + 2).find((part) => overlaps(part, span));
   }
 
-  /** Returns a forward cursor from `start` over only the parts that `isWanted` accepts. */
-  cursorOver(start: Key, isWanted: (part: BulkPart) => boolean): TableCursor {
-    return cursorOverParts(this.#parts.filter(isWanted), start);
-  }
-
-  /** Adds a part. Returns false if it would overlap an existing part. */
-  tryAdd(writes: ChunkWrites, id: VersionId, span: Span): boolean {
+  /** Adds a part, which must not overlap another one. */
+  add(writes: ChunkWrites, id: VersionId, span: Span): void {
     const at = this.#partFor(span.start);
-    if (overlaps(this.#parts[at], span) || overlaps(this.#parts[at + 1], span)) return false;
     const part = { writes, id, from: 0, to: writes.count, first: span.start, end: span.end };
     const isBehind = (this.#parts[at]?.first ?? span.start) < span.start;
     this.#parts.splice(isBehind ? at + 1 : at, 0, part);
     this.#count += writes.count;
     this.#bytes += writes.sizeBytes;
-    return true;
   }
 
   find(key: Key): MemVersion | undefined {
@@ -96,7 +91,9 @@ export class BulkRows {
     if (part === undefined || key >= part.end || key < part.first) return undefined;
     const { writes, id, from, to } = part;
     const index = writes.indexOf(key);
-    return index >= from && index < to ? new BulkVersion(writes, index, id) : undefined;
+    return index >= from && index < to
+      ? new BulkVersion(writes, index, id, this.#lookUp)
+      : undefined;
   }
 
   /** Returns the first key in the span whose row is newer than `afterTs`, or the last such key if `step` is -1. */
@@ -145,7 +142,7 @@ export class BulkRows {
     const at = this.#partFor(start);
     const part = this.#parts[at];
     const index = part === undefined ? 0 : indexIn(part, start);
-    return new BulkCursor(this.#parts, { part: at, index, step: 1 });
+    return new BulkCursor(this.#parts, { part: at, index, step: 1 }, this.#lookUp);
   }
 
   /** Returns a reverse cursor at the last row below `end`. */
@@ -153,7 +150,7 @@ export class BulkRows {
     const at = this.#partFor(end);
     const part = this.#parts[at];
     const index = (part === undefined ? 0 : indexIn(part, end)) - 1;
-    return new BulkCursor(this.#parts, { part: at, index, step: -1 });
+    return new BulkCursor(this.#parts, { part: at, index, step: -1 }, this.#lookUp);
   }
 
   #countIn(at: number, { start, end }: Span): number {
@@ -182,20 +179,20 @@ function indexIn({ writes, from, to, end }: BulkPart, key: Key): number {
   return key >= end ? to : writes.lowerBound(key, from, to);
 }
 
-function overlaps(part: BulkPart | undefined, { start, end }: Span): boolean {
-  return part !== undefined && part.first < end && part.end > start;
+export function overlaps(part: BulkPart, { start, end }: Span): boolean {
+  return part.first < end && part.end > start;
 }
 
 class BulkVersion implements MemVersion {
   readonly isHistorical = false;
-  /** A bulk row has only one version. Writing its key again turns it into an ordinary entry. */
-  readonly older = undefined;
+  readonly #lookUp: BulkLookup | undefined;
   readonly #writes: ChunkWrites;
   readonly #index: number;
   readonly #id: VersionId;
   #value: Buffer | undefined;
 
-  constructor(writes: ChunkWrites, index: number, id: VersionId) {
+  constructor(writes: ChunkWrites, index: number, id: VersionId, lookUp: BulkLookup | undefined) {
+    this.#lookUp = lookUp;
     this.#writes = writes;
     this.#index = index;
     this.#id = id;
@@ -213,6 +210,10 @@ class BulkVersion implements MemVersion {
     return (this.#value ??= this.#writes.valueOf(this.#index) ?? undefined);
   }
 
+  get older(): MemVersion | undefined {
+    return this.#lookUp?.(this.#writes.keyOf(this.#index), (this.ts - 1) as Timestamp);
+  }
+
   info(): VersionInfo {
     return { ts: this.ts, attemptId: this.attemptId, value: this.value };
   }
@@ -221,6 +222,7 @@ class BulkVersion implements MemVersion {
 class BulkCursor implements TableCursor {
   readonly #parts: readonly BulkPart[];
   readonly #step: 1 | -1;
+  readonly #lookUp: BulkLookup | undefined;
   #at: number;
   #index: number;
   key: Key | undefined;
@@ -228,7 +230,9 @@ class BulkCursor implements TableCursor {
   constructor(
     parts: readonly BulkPart[],
     place: { readonly part: number; readonly index: number; readonly step: 1 | -1 },
+    lookUp: BulkLookup | undefined,
   ) {
+    this.#lookUp = lookUp;
     this.#parts = parts;
     this.#step = place.step;
     this.#at = place.part;
@@ -243,12 +247,15 @@ class BulkCursor implements TableCursor {
 
   newest(): MemVersion | undefined {
     const part = this.#parts[this.#at];
-    return part === undefined ? undefined : new BulkVersion(part.writes, this.#index, part.id);
+    return part === undefined
+      ? undefined
+      : new BulkVersion(part.writes, this.#index, part.id, this.#lookUp);
   }
 
   at(ts: Timestamp): MemVersion | undefined {
     const part = this.#parts[this.#at];
-    return part === undefined || part.id.ts > ts ? undefined : this.newest();
+    if (part === undefined || this.key === undefined) return undefined;
+    return part.id.ts > ts ? this.#lookUp?.(this.key, ts) : this.newest();
   }
 
   #settle(): void {

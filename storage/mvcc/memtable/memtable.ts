@@ -5,7 +5,7 @@
  * A hash map serves point reads, and a list of sorted blocks (entry-blocks.ts) serves scans. Each key has a chain of
  * versions, newest first, which nearly always has length one. Values are copied into the memtable's own memory
  * (version-rows.ts), so that a row does not keep a network frame alive. Parts of large transactions are kept in their
- * encoded form where possible (bulk-rows.ts).
+ * encoded form where possible (bulk-levels.ts).
  *
  * All methods are synchronous. A change invalidates every `TableCursor`, so a cursor must not be kept across an await.
  */
@@ -13,9 +13,10 @@ import { retained } from '../../../base/bytes.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { isPoint } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
 import { ChunkWrites, chunkSpan } from '../../codec/write-chunk.ts';
 import type { BulkPart } from './bulk-rows.ts';
-import { BulkRows, cursorOverParts } from './bulk-rows.ts';
+import { BulkLevels } from './bulk-levels.ts';
 import type { TableCursor } from './entry-blocks.ts';
 import { EntryBlocks } from './entry-blocks.ts';
 import { MemEntries } from './mem-entries.ts';
@@ -41,7 +42,7 @@ export class Memtable {
   #entries = new MemEntries();
   #blocks = new EntryBlocks(this.#entries);
   /** Bulk-loaded rows. If a key also has an ordinary entry, the entry takes precedence. */
-  readonly #bulk = new BulkRows();
+  readonly #bulk = new BulkLevels();
   /** True once a part has been added. Most memtables never get one. */
   #hasBulk = false;
   /** Staged parts that are also in `#bulk`. They are tracked so that their bytes are counted only once. */
@@ -76,7 +77,7 @@ export class Memtable {
     return this.#numbers.size + this.#bulk.count;
   }
 
-  get bulk(): Pick<BulkRows, 'parts' | 'firstIn'> {
+  get bulk(): Pick<BulkLevels, 'parts' | 'firstIn' | 'canAdd'> {
     return this.#bulk;
   }
 
@@ -88,16 +89,13 @@ export class Memtable {
   /** Returns the newest version of `key` at or below `ts`. */
   at(key: Key, ts: Timestamp): MemVersion | undefined {
     const row = this.#newestRow(key);
-    if (row === NO_ROW) {
-      const found = this.#bulkVersion(key);
-      return found === undefined || found.ts > ts ? undefined : found;
-    }
+    if (row === NO_ROW) return this.#bulkVersion(key, ts);
     const { versions } = this.#entries;
     return RowVersion.at(versions, versions.visible(row, ts));
   }
 
-  #bulkVersion(key: Key): MemVersion | undefined {
-    return this.#hasBulk ? this.#bulk.find(key) : undefined;
+  #bulkVersion(key: Key, ts = TS_MAX): MemVersion | undefined {
+    return this.#hasBulk ? this.#bulk.at(key, ts) : undefined;
   }
 
   #newestRow(key: Key): number {
@@ -129,7 +127,7 @@ export class Memtable {
 
   /**
    * Adds a part of a large transaction without decoding or copying it, so the buffer must never change. Returns false
-   * if its span overlaps another part, or contains ordinary entries at or above `from`.
+   * if no level can take it, or if its span contains ordinary entries at or above `from`.
    *
    * An entry hides the part's row for the same key. The caller must therefore have added the part's versions to all
    * entries below `from`.
@@ -137,8 +135,9 @@ export class Memtable {
   tryAddPart(part: Buffer, id: VersionId, from?: Key): boolean {
     const span = chunkSpan(part);
     if (this.entriesIn({ start: from ?? span.start, end: span.end }) > 0) return false;
+    if (!this.#bulk.canAdd(span, id)) return false;
     const writes = new ChunkWrites(part);
-    if (!this.#bulk.tryAdd(writes, id, span)) return false;
+    this.#bulk.add(writes, id, span);
     this.#hasBulk = true;
     if (writes.hasDeletions) this.#noteDeletion(id.ts);
     if (this.#isStaged(part)) {
@@ -179,10 +178,14 @@ export class Memtable {
    * row.
    */
   #promoteBulkRow(key: Key): number | undefined {
-    const found = this.#bulk.find(key);
-    if (found === undefined) return undefined;
-    const { value = null, isHistorical } = found;
-    return this.#addEntry(key, this.#entries.versions.add(value, found, isHistorical, NO_ROW));
+    const row = this.#copyChain(this.#bulkVersion(key));
+    return row === NO_ROW ? undefined : this.#addEntry(key, row);
+  }
+
+  #copyChain(version: MemVersion | undefined): number {
+    if (version === undefined) return NO_ROW;
+    const { value = null, isHistorical, older } = version;
+    return this.#entries.versions.add(value, version, isHistorical, this.#copyChain(older));
   }
 
   #addEntry(key: Key, row: number): number {
@@ -235,7 +238,10 @@ export class Memtable {
   cursorOverNewer(span: Span, afterTs: Timestamp, count: number): TableCursor {
     return new MergedCursor(
       this.#blocks.cursorOverNewer(span, afterTs, count),
-      this.#bulk.cursorOver(span.start, ({ id }) => id.ts > afterTs),
+      this.#bulk.cursorOver(
+        span.start,
+        this.#bulk.parts.filter(({ id }) => id.ts > afterTs),
+      ),
       false,
     );
   }
@@ -282,7 +288,11 @@ export class Memtable {
 
   /** Returns a forward cursor from `start` over all ordinary entries, and over the given slices of the bulk parts. */
   cursorWith(start: Key, parts: BulkPart[]): TableCursor {
-    return new MergedCursor(this.#blocks.cursorFrom(start), cursorOverParts(parts, start), false);
+    return new MergedCursor(
+      this.#blocks.cursorFrom(start),
+      this.#bulk.cursorOver(start, parts),
+      false,
+    );
   }
 
   /** Returns a reverse cursor at the last key below `end`. */

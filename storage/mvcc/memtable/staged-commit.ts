@@ -39,18 +39,18 @@ export async function applyStagedParts(
     if (target.store.hasCheckpointBacklog()) await target.whenNoBacklog();
     const part = must(target.store.staged(name), 'a staged part is missing');
     if (target.tryAddPart(part, id)) await yieldToEventLoop(target.scheduler);
-    else if (fitsAmongEntries(target, part)) await addPartAmongEntries(target, part, id);
+    else if (fitsAmongEntries(target, part, id)) await addPartAmongEntries(target, part, id);
     else await applyRows(target, new ChunkWrites(part), id);
   }
 }
 
 /**
- * Returns whether the memtable can keep a staged part of a large transaction in encoded form. The part's span must
- * overlap no other part, and contain few enough ordinary memtable entries.
+ * Returns whether the memtable can keep a staged part of a large transaction in encoded form. A level must be free
+ * for it, and its span must contain few enough ordinary memtable entries.
  */
-function fitsAmongEntries(target: CommitTarget, part: Buffer): boolean {
+function fitsAmongEntries(target: CommitTarget, part: Buffer, id: VersionId): boolean {
   const span = chunkSpan(part);
-  if (target.active().bulk.firstIn(span) !== undefined) return false;
+  if (!target.active().bulk.canAdd(span, id)) return false;
   return target.active().entriesIn(span) <= new ChunkWrites(part).count * ENTRIES_PER_ROW;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Compares a store that replaces the rows of extents block by block with one that writes them one by one. Both get the
- * same random large and small changes, checkpoints, crashes and garbage collections. Each is then copied as a Raft
- * snapshot, one into extents and one into single rows.
+ * Compares a store that keeps overlapping parts encoded, and replaces the rows of extents block by block, with one
+ * that writes those rows one by one. Both get the same random large and small changes, checkpoints, crashes and garbage
+ * collections. Each is then copied as a Raft snapshot, one into extents and one into single rows.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -36,7 +36,10 @@ const change = fc.record({
   skips: fc.constantFrom<number>(2, 7, 99, 99),
   deletes: fc.constantFrom<number>(1, 3, 99, 99),
   isBulk: fc.constantFrom(true, true, true, false),
-  next: fc.constantFrom('nothing', 'checkpoint', 'checkpoint', 'checkpoint', 'crash', 'collect'),
+  next: fc.oneof(
+    fc.constant('nothing'),
+    fc.constantFrom('checkpoint', 'checkpoint', 'crash', 'collect', 'expire'),
+  ),
   batches: fc.nat(6),
 });
 type Change = typeof change extends fc.Arbitrary<infer T> ? T : never;
@@ -80,7 +83,12 @@ class Node {
 
   #checkpoint(): Promise<void> {
     const applied = { key: 'applied' as Key, value: Buffer.from(String(this.#log.length)) };
-    return this.#finish(this.#store.checkpoint(() => [applied]));
+    return this.#finish(
+      this.#store.checkpoint(
+        () => [applied],
+        () => this.#threshold as Timestamp,
+      ),
+    );
   }
 
   async play({ from, count, skips, deletes, isBulk, next, batches }: Change): Promise<void> {
@@ -96,6 +104,7 @@ class Node {
       this.#engine = this.#engine.crash(() => false);
       return this.start();
     }
+    if (next === 'expire') this.#threshold = Math.max(this.#threshold, this.#log.length - batches);
     await this.#checkpoint();
     // The second checkpoint takes the versions out of memory.
     await this.#checkpoint();
@@ -191,8 +200,8 @@ it('gives the same reads as a checkpoint of single rows, and leaks nothing', asy
     const node = new Node();
     await node.start();
     const load = { from: 4, count: 40, skips: 99, deletes: 99, isBulk: true, batches: 0 };
-    for (const each of [{ ...load, next: 'checkpoint' } as const, ...changes])
-      await node.play(each);
+    const next = changes.length % 3 === 0 ? 'nothing' : 'checkpoint';
+    for (const each of [{ ...load, next } as const, ...changes]) await node.play(each);
     replacedCount += await node.extents('history');
     const reads = await node.reads();
     const copy = await node.copy(5 * changes.length);
@@ -204,12 +213,14 @@ it('gives the same reads as a checkpoint of single rows, and leaks nothing', asy
   };
   await fc.assert(
     fc.asyncProperty(fc.array(change, { minLength: 3, maxLength: 9 }), async (changes) => {
-      const expected = await withBulkSizes({ replacedRowsMin: Infinity }, () => play(changes));
+      const expected = await withBulkSizes({ replacedRowsMin: Infinity, partLevels: 1 }, () =>
+        play(changes),
+      );
       const sizes = { replacedRowsMin: 2, partBytes: 150, turnWrites: 2, extentBytesMin: 0 };
       expect(await withBulkSizes(sizes, () => play(changes))).toEqual(expected);
     }),
     { numRuns: scaledRuns(60), seed: 1 },
   );
-  expect(replacedCount).toBeGreaterThan(scaledRuns(100));
+  expect(replacedCount).toBeGreaterThan(scaledRuns(50));
   expect(receivedCount).toBeGreaterThan(scaledRuns(100));
 });

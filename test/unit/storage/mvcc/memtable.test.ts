@@ -164,6 +164,15 @@ describe('Memtable', () => {
     expect(keysOf(table.cursorFrom(KEY_MIN))).toEqual(written.sort());
   });
 
+  it('keeps a newer part of the same rows packed, up to a limit', () => {
+    const table = new Memtable(TS_ZERO);
+    const chunk = encodeChunk([{ key: name(1), value: Buffer.from('v') }]);
+    const taken = [2, 1, 2, 3, 4, 5, 6].filter((ts) => table.tryAddPart(chunk, id(ts)));
+    expect(taken).toEqual([2, 3, 4, 5]);
+    table.put(name(1), null, id(6), false);
+    expect(taken.map((ts) => table.at(name(1), ts as Timestamp)?.ts)).toEqual(taken);
+  });
+
   it('keeps parts of large transactions packed among its entries until their span is removed', () => {
     const part = fc.record({ from: fc.nat(300), count: fc.integer({ min: 1, max: 40 }) });
     const parts = fc.array(part, { maxLength: 12 });
