@@ -52,6 +52,10 @@ export interface BulkSizes {
   readonly sortRunBytesMax: number;
   readonly sortBlockBytes: number;
   readonly sortedRows: number;
+  /** The row versions that a leader tests against read filters without yielding. */
+  readonly filteredVersions: number;
+  /** After this many reads, the rows that a scan locks join the read set as key lists. */
+  readonly unlistedReads: number;
   /** Maximum number of row locks in a transaction. Further rows get span locks (lock escalation). */
   readonly rowLocks: number;
   /** Outside a transaction block, an UPDATE or DELETE of all rows of a span takes span locks after this many rows. */
@@ -93,6 +97,8 @@ export const bulkSizes: BulkSizes = {
   sortRunBytesMax: 1 << 30,
   sortBlockBytes: 16 << 10,
   sortedRows: 1000,
+  filteredVersions: 2000,
+  unlistedReads: 3000,
   rowLocks: 100_000,
   denseRowLocks: 10_000,
   valuelessLocks: 200,

@@ -48,6 +48,7 @@ import { rangeOf, runAllAtLeader, runAtLeader } from './programs/run-at-leader.t
 import { UniqueInts } from './unique-ints.ts';
 import type { TxnServices } from './txn-services.ts';
 import { REQUEST_TIMEOUT_MS } from './txn-services.ts';
+import { decodeKeyList } from '../../base/kv/key-list-filter.ts';
 import type { FilterBudget, FilterDecoder, RowMatcher } from '../../base/kv/read-filter.ts';
 import type { KvPeers } from '../../base/kv/peer-question.ts';
 import { ProtectionRows } from '../../base/kv/protection-rows.ts';
@@ -203,7 +204,7 @@ export class ClusterKvClient implements KvClient {
   }
 
   decodeFilter(bytes: Uint8Array, budget: FilterBudget): RowMatcher | undefined {
-    return this.#filterDecoder?.(bytes, budget);
+    return decodeKeyList(bytes, budget) ?? this.#filterDecoder?.(bytes, budget);
   }
 
   /** Runs a row program that another gateway has sent to this node as the leader of its row. */

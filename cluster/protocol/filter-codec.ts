@@ -9,7 +9,7 @@ import type { Span } from '../../base/span.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
 
 /** Once a request has this many bytes of filters, further filters are left out. */
-const FILTER_BYTES_MAX = 256 << 10;
+const FILTER_BYTES_MAX = 768 << 10;
 
 export function hasFilters(reads: readonly FilteredRead[]): boolean {
   for (const { filter } of reads) if (filter !== undefined) return true;

@@ -84,19 +84,15 @@ describe('read filters', () => {
       expect([...ends].sort()).toEqual(['40001', 'COMMIT']);
     }));
 
-  it.each([
-    [500, 'COMMIT'],
-    [5000, '40001'],
-  ])('examine a limited number of rows: %i inserts end in %s', (count, end) =>
+  it('examine more rows than fit in one step', () =>
     onCluster(async (setting) => {
       const [reader, writer] = [await setting.connect(1), await setting.connect(2)];
       await reader.run('CREATE TABLE t (id int PRIMARY KEY)');
       await reader.run('SET transaction_replay = off');
       await reader.run('BEGIN; SELECT id FROM t WHERE id % 2 = 1; INSERT INTO t VALUES (0)');
-      await writer.run(`INSERT INTO t SELECT 2 * g FROM generate_series(1, ${count}) g`);
-      expect(await reader.run('COMMIT')).toBe(end);
-    }),
-  );
+      await writer.run('INSERT INTO t SELECT 2 * g FROM generate_series(1, 5000) g');
+      expect(await reader.run('COMMIT')).toBe('COMMIT');
+    }));
 
   it('give up on costly rows before they do the work, and keep deciding for cheap ones', () =>
     onCluster(async (setting) => {

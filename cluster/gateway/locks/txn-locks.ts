@@ -430,7 +430,7 @@ export class TxnLocks implements LockRequests {
   #addLockedReads(keys: readonly Key[], { inSpans }: LockOptions): void {
     const { reads } = this.#txn.footprint;
     if (inSpans === true) reads.addSpan(coveringSpan(keys));
-    else reads.addPoints(keys);
+    else if (!reads.tryAddList(keys)) reads.addPoints(keys);
   }
 
   /** The snapshot must already include the values. */
@@ -447,9 +447,9 @@ export class TxnLocks implements LockRequests {
   /** Adds the keys to the read set, and overlays their values with the transaction's own writes. */
   #rowsOf(keys: readonly Key[], values: Values, { ignoresValues }: LockOptions): LockedRow[] {
     const { reads, writes } = this.#txn.footprint;
+    const isAdded = isBroken('TXN-6') || (ignoresValues === true && reads.tryAddList(keys));
     return keys.map((key, i) => {
-      if (!isBroken('TXN-6'))
-        reads.addPoint(key, undefined, ignoresValues === true ? undefined : 'lock');
+      if (!isAdded) reads.addPoint(key, undefined, ignoresValues === true ? undefined : 'lock');
       const own = writes.isEmpty ? undefined : writes.get(key);
       return { key, value: own === undefined ? values[i] : (own ?? undefined) };
     });

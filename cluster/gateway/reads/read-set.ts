@@ -13,8 +13,11 @@
  * The reads that find candidates for SKIP LOCKED are kept apart, and count as one read for each scan (TXN-23).
  */
 import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { commonLength, encodeKeyList } from '../../../base/kv/key-list-filter.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import {
+  coveringSpan,
   hasPrefix,
   isExistenceCheck,
   isPoint,
@@ -46,6 +49,9 @@ export const SPANS_MAX = 5000;
 const EXISTENCE_CHECKS_MAX = 50_000;
 /** A merge keeps this many reads with filters. */
 const MERGED_FILTERS_MAX = 1000;
+/** The size of all key lists of a transaction. Further keys are point reads, and are merged. */
+const KEY_LIST_BYTES_MAX = 512 << 10;
+const LISTED_KEYS_MIN = 4;
 /** Up to this many spans, duplicate point reads are found by a linear search. Beyond that, a set is used. */
 const FEW_SPANS = 16;
 /** Once the SKIP LOCKED scans of a transaction have this many reads together, further scans are ordinary reads. */
@@ -76,6 +82,7 @@ export class ReadSet {
    */
   #buffered: { readonly keys: readonly Key[]; readonly filter: ReadFilter | undefined }[] = [];
   #bufferedKeys = 0;
+  #keyListBytes = 0;
   /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
   #mergeAbove = SPANS_MAX;
   /** The latest point read of each key that has one. Created once there are more than `FEW_SPANS` spans. */
@@ -174,6 +181,20 @@ export class ReadSet {
     if (filter?.predicateRead !== undefined) this.hasPredicateReads = true;
     this.#bufferedKeys += keys.length;
     if (this.#bufferedKeys > SPANS_MAX) this.#addBuffered();
+  }
+
+  /**
+   * Adds rows of one table as a key list, if the read set is getting so large that their point reads would be merged.
+   * Returns false if the caller must add them.
+   */
+  tryAddList(keys: readonly Key[]): boolean {
+    if (keys.length < LISTED_KEYS_MIN || this.#keyListBytes > KEY_LIST_BYTES_MAX) return false;
+    if (this.#count + this.#bufferedKeys < bulkSizes.unlistedReads) return false;
+    const bytes = encodeKeyList(keys);
+    this.#keyListBytes += bytes.length;
+    if (this.#keyListBytes > KEY_LIST_BYTES_MAX) return false;
+    this.addSpan(coveringSpan(keys), { encode: () => bytes, forReservation: () => undefined });
+    return true;
   }
 
   #addBuffered(): void {
@@ -508,12 +529,6 @@ function closestJoined(reads: readonly Read[]): Read[] {
     fewer.push(isJoined ? joined(must(fewer.pop()), read) : read);
   }
   return fewer;
-}
-
-function commonLength(a: Key, b: Key): number {
-  let length = 0;
-  while (length < a.length && a.charCodeAt(length) === b.charCodeAt(length)) length++;
-  return length;
 }
 
 /** Returns a span that covers both reads. `second` must not start before `first`. */

@@ -96,15 +96,18 @@ export interface CommitWait {
    * began. As long as the memtables hold every later write, a retry need not read the disk again.
    */
   readonly diskFreezes: number | undefined;
+  /** True if the commit waits for its own validation, and not for another transaction. */
+  readonly isValidation: boolean;
 }
 
 export type CommitStep = MaybePromise<RangeReply> | CommitWait;
 
-export function waitUntil(
-  until: Promise<RangeReply | undefined>,
-  diskFreezes?: number,
-): CommitWait {
-  return { kind: 'wait', until, diskFreezes };
+export function waitUntil(until: CommitWait['until']): CommitWait {
+  return { kind: 'wait', until, diskFreezes: undefined, isValidation: false };
+}
+
+export function waitForValidation(until: CommitWait['until'], diskFreezes?: number): CommitWait {
+  return { kind: 'wait', until, diskFreezes, isValidation: true };
 }
 
 export function isWait(step: CommitStep): step is CommitWait {

@@ -40,7 +40,7 @@ import type { Replica } from '../../replica/replica.ts';
 import { isValidAt, keepRecordOfReads, withBackdateHint } from './backdated-commit.ts';
 import { proposeCommit } from './commit-entry.ts';
 import type { CommitJob, CommitStep, CommitWait, CommitKeys } from './commit-job.ts';
-import { isWait, waitUntil } from './commit-job.ts';
+import { isWait, waitForValidation, waitUntil } from './commit-job.ts';
 import { findObstacle, waitForPlannedFence } from './commit-obstacles.ts';
 import { findTableLock } from './table-lock-conflicts.ts';
 import { leaveQueue } from './commit-programs.ts';
@@ -124,11 +124,11 @@ export async function commitAfter(job: CommitJob, first: CommitWait): Promise<Ra
   try {
     for (let wait = first; ;) {
       const startMs = responsive.nowMs();
-      if (wait.diskFreezes !== undefined) leader.validating.add(attemptId);
+      if (wait.isValidation) leader.validating.add(attemptId);
       const end = await wait.until;
       if (end !== undefined) return end;
-      if (wait.diskFreezes !== undefined) {
-        diskFreezes = wait.diskFreezes;
+      if (wait.isValidation) {
+        diskFreezes = wait.diskFreezes ?? diskFreezes;
         // The deadline limits waits for other transactions, and not the time that a large read set takes to validate.
         job.deadlineMs += responsive.nowMs() - startMs;
       }
@@ -165,15 +165,16 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   if ('kind' in changes) return changes;
   const filtered = applyFilters(job, footprint);
   if (filtered === undefined) return readConflict(undefined);
+  if ('kind' in filtered) return filtered;
   const { reads, checked, kept } = filtered;
   const obstacle = findObstacle(job, checked);
   if (obstacle !== undefined)
     return obstacle.kind === 'wait' ? obstacle : withBackdateHint(job, obstacle);
   const { mvcc } = job.replica.host;
   const isDiskChecked = diskFreezes !== undefined && memtablesHaveAllSince(mvcc, diskFreezes);
-  const holds = isDiskChecked ? revalidateInMemory(job) : validateReads(job, reads);
+  const holds = isDiskChecked ? revalidateInMemory(job, reads) : validateReads(job, reads);
   if (isPromise(holds)) {
-    return waitUntil(
+    return waitForValidation(
       holds.then((isSame) => (isSame ? undefined : invalidReads(job, reads))),
       mvcc.freezeCount(),
     );
@@ -334,17 +335,17 @@ interface Filtered {
 }
 
 /** The reads of a backdated attempt are all validated here. Returns undefined if such an attempt is invalid. */
-function applyFilters(job: CommitJob, footprint: CommitKeys): Filtered | undefined {
+function applyFilters(job: CommitJob, footprint: CommitKeys): Filtered | CommitWait | undefined {
   const { replica, leader, commit, snapshot } = job;
   const { commitAt } = commit;
   if (snapshot === undefined || (commitAt === undefined && !hasFilters(commit.reads))) {
     return { reads: commit.reads, checked: footprint, kept: footprint };
   }
   const rows = new Set<Key>();
-  const asked = { reads: commit.reads, fromTs: snapshot };
+  const asked = { request: job.asked, reads: commit.reads, fromTs: snapshot };
   if (commitAt !== undefined && !isValidAt(job, commitAt, rows)) return undefined;
-  const reads: readonly Span[] =
-    commitAt === undefined ? unsettledReads(replica, leader.pending, asked, rows) : [];
+  const reads = commitAt === undefined ? unsettledReads(replica, leader, asked, rows) : [];
+  if (reads instanceof Promise) return waitForValidation(reads.then(() => undefined));
   const { writes, stagedSpans } = footprint;
   // The record gets plain spans, so that it does not keep the filters in memory.
   const spans = commit.onePhase ? [] : footprint.reads.map(({ start, end }) => ({ start, end }));
@@ -372,11 +373,16 @@ function validateReads(
 }
 
 /**
- * Rechecks reads that have already been validated on disk. Only writes applied since then matter, and they are in
- * memory.
+ * Rechecks reads that have already been validated on disk or by their filters. Only writes applied since then matter, and
+ * they are in memory.
  */
-function revalidateInMemory({ replica, commit, snapshot }: CommitJob): boolean {
-  return snapshot === undefined || areStillUnchanged(replica, commit, snapshot);
+function revalidateInMemory(
+  { replica, commit, snapshot }: CommitJob,
+  reads: readonly Span[],
+): boolean {
+  return (
+    snapshot === undefined || areStillUnchanged(replica, { reads, fences: commit.fences }, snapshot)
+  );
 }
 
 /* ---------- the clock ---------- */

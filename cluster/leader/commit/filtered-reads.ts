@@ -3,14 +3,21 @@
  * and takes away the reads that no applied, in-flight or prepared write affects. Every other read is then validated by
  * its whole span, including those for which this check gives up.
  *
- * Filters apply only to a snapshot whose newer versions are all in the memtables. A validation that needs the disk
- * therefore never relies on a filter.
+ * One step tests a limited number of versions, and only those in memory. If a scanned span needs more, the caller waits
+ * for a catch-up (filter-catch-up.ts), and starts its step again.
  */
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { abandon, isPromise } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { isExistenceCheck, keyAfter, pointSpan, spanContains } from '../../../base/span.ts';
+import {
+  isExistenceCheck,
+  isPoint,
+  keyAfter,
+  pointSpan,
+  spanContains,
+} from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
 import { ROW_END, TABLES_SPAN, isFenceKey } from '../../../base/kv/keyspace.ts';
@@ -18,39 +25,79 @@ import type { FilteredRead, RowMatcher } from '../../../base/kv/read-filter.ts';
 import { FILTER_STEPS_MAX, attempt, isUnaffected } from '../../../base/kv/read-filter.ts';
 import { hasFilters } from '../../protocol/filter-codec.ts';
 import type { Replica } from '../../replica/replica.ts';
+import type { LeaderState } from '../leader-state.ts';
+import { FilterCatchUp } from './filter-catch-up.ts';
 import type { PendingWrites } from './pending-writes.ts';
 
-/** Limits on the row versions that one validation examines. Beyond them, any change to a span is a conflict. */
-const FILTERED_VERSIONS_MAX = 2000;
+/** The limit on the size of the row versions that one step examines. */
 const FILTERED_BYTES_MAX = 4 << 20;
+
+/** By leader and request. Another leader has other pending writes, and starts again. */
+const catchUps = new WeakMap<LeaderState, WeakMap<object, FilterCatchUp>>();
+
+interface Validation {
+  /** The request that has these reads and this snapshot. */
+  readonly request: object;
+  readonly reads: readonly FilteredRead[];
+  readonly fromTs: Timestamp;
+}
 
 /**
  * Returns the reads that still need ordinary validation. A read that a write affects is replaced by the written key, if
- * that is known. Ordinary validation then fails on that key and reports it.
+ * that is known. Ordinary validation then fails on that key and reports it. After a promise, the caller must start
+ * its step again.
  *
  * `indexedRows` receives the rows by which changed index entries were judged (see `isUnaffected`).
  */
 export function unsettledReads(
   replica: Replica,
-  pending: PendingWrites,
-  { reads, fromTs }: { readonly reads: readonly FilteredRead[]; readonly fromTs: Timestamp },
+  leader: LeaderState,
+  validation: Validation,
   indexedRows?: Set<Key>,
-): readonly Span[] {
-  if (!hasFilters(reads)) return reads;
-  if (fromTs < replica.host.mvcc.windowFloor() || fromTs < replica.state.threshold) return reads;
-  const check = new FilterCheck(replica, pending, fromTs, indexedRows);
+): readonly Span[] | Promise<void> {
+  const { request, reads, fromTs } = validation;
+  if (!hasFilters(reads) || fromTs < replica.state.threshold) return reads;
+  const floor = replica.host.mvcc.windowFloor();
+  const catchUp = catchUps.get(leader)?.get(request);
+  if (catchUp?.changedKey !== undefined) return [pointSpan(catchUp.changedKey), ...reads];
+  // The recheck after a validation on disk may no longer see the index entries that this step has judged.
+  const check = new FilterCheck(
+    replica,
+    leader.pending,
+    fromTs,
+    fromTs < floor ? undefined : indexedRows,
+  );
   const unsettled: Span[] = [];
+  let isBehind = false;
   for (const read of reads) {
-    if (read.filter === undefined) unsettled.push(read);
-    else {
-      const key = check.firstConflict(read);
+    if (read.filter !== undefined) {
+      check.fromTs = catchUp?.validUpTo.get(read) ?? fromTs;
+      const isOld = check.fromTs < floor;
+      const key = isOld ? read.start : check.firstConflict(read);
       if (key === undefined) continue;
+      isBehind ||= isOld ? !isPoint(read) : check.isExhausted;
       // The whole span stays too, because a pending write to the key may be aborted or ignored by the caller.
       if (key !== read.start) unsettled.push(pointSpan(key));
-      unsettled.push(read);
     }
+    unsettled.push(read);
   }
-  return unsettled;
+  return (isBehind ? startCatchUp(replica, leader, validation) : undefined) ?? unsettled;
+}
+
+function startCatchUp(
+  replica: Replica,
+  leader: LeaderState,
+  { request, reads, fromTs }: Validation,
+): Promise<void> | undefined {
+  const isChanged = (read: Span): boolean =>
+    !isExistenceCheck(read) && replica.host.mvcc.newerInMemory(read, fromTs);
+  if (reads.some((read) => read.filter === undefined && isChanged(read))) return undefined;
+  const ofLeader = catchUps.get(leader) ?? new WeakMap<object, FilterCatchUp>();
+  const catchUp = ofLeader.get(request) ?? new FilterCatchUp(replica, leader, fromTs);
+  catchUps.set(leader, ofLeader.set(request, catchUp));
+  return catchUp.start(
+    reads.filter((read) => read.filter !== undefined && (!isPoint(read) || isChanged(read))),
+  );
 }
 
 /**
@@ -78,11 +125,13 @@ const EXISTENCE: RowMatcher = {
 class FilterCheck {
   readonly #replica: Replica;
   readonly #pending: PendingWrites;
-  readonly #fromTs: Timestamp;
+  /** Only the versions above this timestamp are tested. */
+  fromTs: Timestamp;
   readonly #indexedRows: Set<Key> | undefined;
   #matchers: Map<FilteredRead['filter'], RowMatcher | undefined> | undefined;
   readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
-  #versionsLeft = FILTERED_VERSIONS_MAX;
+  #versionsLeft = bulkSizes.filteredVersions;
+  #needsDisk = false;
   #bytesLeft = FILTERED_BYTES_MAX;
 
   constructor(
@@ -93,20 +142,27 @@ class FilterCheck {
   ) {
     this.#replica = replica;
     this.#pending = pending;
-    this.#fromTs = fromTs;
+    this.fromTs = fromTs;
     this.#indexedRows = indexedRows;
+  }
+
+  /** True if a reported conflict may be due to the limits of one step. */
+  get isExhausted(): boolean {
+    return (
+      this.#needsDisk || this.#versionsLeft <= 0 || this.#budget.stepsLeft < FILTER_STEPS_MAX / 2
+    );
   }
 
   /** Returns a key of the read that may have changed in a way that matters, or undefined if there is none. */
   firstConflict(read: FilteredRead): Key | undefined {
     const { mvcc } = this.#replica.host;
     const isPending = this.#pending.writerOfSpan(read, TS_MAX) !== undefined;
-    if (!isPending && !mvcc.newerInMemory(read, this.#fromTs)) return undefined;
+    if (!isPending && !mvcc.newerInMemory(read, this.fromTs)) return undefined;
     const matcher = this.#matcherOf(read);
     const pendingKeys = isPending ? this.#pending.keysIn(read, this.#versionsLeft) : [];
     if (matcher === undefined || pendingKeys === undefined) return read.start;
     for (let start = read.start; start < read.end;) {
-      const key = mvcc.firstNewerInMemory({ start, end: read.end }, this.#fromTs);
+      const key = mvcc.firstNewerInMemory({ start, end: read.end }, this.fromTs);
       if (key === undefined) break;
       if (!this.#isUnaffected(matcher, key)) return key;
       start = keyAfter(key);
@@ -124,7 +180,7 @@ class FilterCheck {
     const keys = this.#pending.keysIn(span, Math.max(0, this.#versionsLeft));
     if (keys === undefined) return TS_ZERO;
     for (let { start } = span; start < span.end;) {
-      const key = host.mvcc.firstNewerInMemory({ start, end: span.end }, this.#fromTs);
+      const key = host.mvcc.firstNewerInMemory({ start, end: span.end }, this.fromTs);
       if (key === undefined) break;
       if (keys.push(key) > this.#versionsLeft) return TS_ZERO;
       start = keyAfter(key);
@@ -147,7 +203,7 @@ class FilterCheck {
     const writers = this.#pending.writersOf(pointSpan(key), TS_MAX);
     let first = writers.reduce((lowest, { ts }) => minTimestamp(lowest, ts), TS_MAX);
     let version = mvcc.newest(key);
-    while (version !== undefined && version.ts > this.#fromTs) {
+    while (version !== undefined && version.ts > this.fromTs) {
       if (!this.#charge(undefined)) return TS_ZERO;
       first = minTimestamp(first, version.ts);
       const older = mvcc.versionAt(key, (version.ts - 1) as Timestamp);
@@ -185,12 +241,13 @@ class FilterCheck {
     if (!pending.every((value) => this.#charge(value))) return undefined;
     const { mvcc } = this.#replica.host;
     let version = mvcc.newest(key);
-    while (version !== undefined && version.ts > this.#fromTs) {
+    while (version !== undefined && version.ts > this.fromTs) {
       if (!this.#charge(version.value)) return undefined;
       pending.push(version.value);
       const older = mvcc.versionAt(key, (version.ts - 1) as Timestamp);
       if (isPromise(older)) {
         abandon(older);
+        this.#needsDisk = true;
         return undefined;
       }
       version = older;

@@ -416,8 +416,9 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   let isRevalidated = true;
   let changedKey: Key | undefined;
   if (isMoving && request.revalidate.length > 0) {
-    const asked = { reads: request.revalidate, fromTs: request.readTs };
-    const reads = unsettledReads(replica, leader.pending, asked);
+    const asked = { request, reads: request.revalidate, fromTs: request.readTs };
+    const reads = unsettledReads(replica, leader, asked);
+    if (reads instanceof Promise) return reads.then(() => readAgain(job));
     const writer = firstSpanWriter(leader, reads, TS_MAX);
     if (writer !== undefined) return readAfter(job, writer);
     const fences = replica.fences.tablesOf(request.revalidate);

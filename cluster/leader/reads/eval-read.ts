@@ -101,8 +101,9 @@ export function revalidate(
   // Check the schema fences too. After a schema change such as TRUNCATE, the table's rows may be under different keys.
   const fences = replica.fences.tablesOf(request.spans);
   const indexedRows = request.looksBack === true ? new Set<Key>() : undefined;
-  const asked = { reads: request.spans, fromTs };
-  const reads = unsettledReads(replica, leader.pending, asked, indexedRows);
+  const asked = { request, reads: request.spans, fromTs };
+  const reads = unsettledReads(replica, leader, asked, indexedRows);
+  if (reads instanceof Promise) return reads.then(() => replica.handle(request, cancellation));
   const spans = [...reads, ...replica.fences.spansOf(fences)];
   const blocked =
     admitAt(replica, leader, toTs, request) ??

@@ -79,7 +79,8 @@ function areAlike(one: Claim, other: Claim): boolean {
 export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): boolean {
   if (!mayConflict(one, other)) return false;
   const isSmaller = (one.keys?.size ?? Infinity) <= (other.keys?.size ?? Infinity);
-  const { keys } = isSmaller ? one : other;
+  const smaller = isSmaller ? one : other;
+  const { keys } = smaller;
   const larger = isSmaller ? other : one;
   const isRestricted = one.filter?.isRestricted === true || other.filter?.isRestricted === true;
   if (keys === undefined) {
@@ -93,7 +94,8 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
     if (!hasKey(larger, key)) continue;
     if (writer.isLocked?.(key) === true && reader.filter?.judgesAtCommit(reader) !== true) continue;
     if (++tested > FILTERED_KEYS_MAX) return !isRestricted;
-    if (passesFilter(one, key, budget, written) && passesFilter(other, key, budget, written))
+    // A scan's filter rejects most rows, while that of a lookup seldom does.
+    if (passesFilter(larger, key, budget, written) && passesFilter(smaller, key, budget, written))
       return true;
   }
   return false;

@@ -37,6 +37,8 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     sortRunBytesMax: around(4000),
     sortBlockBytes: around(100),
     sortedRows: around(10),
+    filteredVersions: 4 << (seed % 7),
+    unlistedReads: seed % 3 === 0 ? bulkSizes.unlistedReads : 0,
     rowLocks: fewRowLocks(seed),
     denseRowLocks: 4,
     valuelessLocks: 1 + (seed % 4),

@@ -36,6 +36,6 @@ describe('read filters in a request', () => {
   });
 
   it('are left out beyond the size limit', () => {
-    expect(filterSizes(encoded([ofSize(300_000), ofSize(3)]))).toEqual([300_000, undefined]);
+    expect(filterSizes(encoded([ofSize(800_000), ofSize(3)]))).toEqual([800_000, undefined]);
   });
 });
