@@ -19,6 +19,7 @@ import type { Key } from '../../base/span.ts';
 import { spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
+import { ClaimMemory } from './reservations/granted-claims.ts';
 import { LockTable } from './locks/lock-table.ts';
 import { LeaderStats } from '../placement/leader-stats.ts';
 import type { Command } from '../replica/command.ts';
@@ -121,11 +122,11 @@ export class LeaderState {
   #lateLockers: LruCache<TxnId, true> | undefined;
   openWaits: Set<LeaderWait> | undefined;
 
-  constructor(term: number, rangeId: number, env: ReservationEnv) {
+  constructor(term: number, rangeId: number, env: ReservationEnv, claimMemory = new ClaimMemory()) {
     this.term = term;
     this.keyLeases = new KeyLeases(env);
     this.locks = new LockTable(term, rangeId);
-    this.reservations = new ReservationTable(env, this.locks);
+    this.reservations = new ReservationTable(env, this.locks, claimMemory);
     this.earlyReplies = new EarlyReplies(this.pending, this.locks);
   }
 

@@ -38,6 +38,7 @@ import { evaluate } from '../leader/evaluate.ts';
 import { isPublishedByAppends } from './publication.ts';
 import { FenceCache } from '../leader/fence-cache.ts';
 import { NO_LOCKS } from './transferred-locks.ts';
+import type { ClaimMemory } from '../leader/reservations/granted-claims.ts';
 import { LeaderState, whenReleased } from '../leader/leader-state.ts';
 import { takeCensus, installTransferredLocks } from '../leader/locks/lock-transfer.ts';
 import type { PendingCommit } from '../leader/commit/pending-writes.ts';
@@ -115,6 +116,7 @@ export interface ReplicaHost {
   /** Runs a row program that another node has sent. Returns false if it cannot run on this node. */
   readonly runProgram: ProgramRunner;
   readonly decodeFilter: FilterDecoder;
+  readonly claimMemory: ClaimMemory;
 }
 
 export interface ReplicaSettings {
@@ -245,7 +247,7 @@ export class Replica {
    */
   onLeader(term: number): void {
     this.onFollower();
-    const leader = new LeaderState(term, this.rangeId, this.host.env);
+    const leader = new LeaderState(term, this.rangeId, this.host.env, this.host.claimMemory);
     this.#leaderState = leader;
     for (const record of this.state.prepared.values()) {
       leader.pending.add(this.holderOf(record));

@@ -14,6 +14,7 @@ import type { Command } from '../../cluster/replica/command.ts';
 import { encodeCommand } from '../../cluster/replica/command.ts';
 import { RangeState } from '../../cluster/replica/range-state.ts';
 import { VersionAges } from '../../cluster/replica/age-marks.ts';
+import { ClaimMemory } from '../../cluster/leader/reservations/granted-claims.ts';
 import { Replica } from '../../cluster/replica/replica.ts';
 import { Counters } from '../../base/counters.ts';
 import { nodeId, rangeId, type TxnId } from '../../base/ids.ts';
@@ -118,6 +119,7 @@ export class ReplicaBench {
         protectedFrom: () => TS_MAX,
         isDiskNearlyFull: () => false,
         runProgram: () => false,
+        claimMemory: new ClaimMemory(),
         decodeFilter: () => undefined,
         recover: (attemptId) => this.recovered.push(attemptId),
         announcePrepare: () => undefined,

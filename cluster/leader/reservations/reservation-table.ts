@@ -43,10 +43,12 @@ import {
   overlapsOthers,
   passesFilter,
 } from './reservation-claims.ts';
+import { type ClaimMemory, GrantedClaims } from './granted-claims.ts';
 import { WaitGraph } from './wait-graph.ts';
 
-/** The limit on the granted and waiting claims of a range. Only `reserve` requests, which have their own, exceed it. */
+/** The limits on the claims of a range, which bound the work of a request. Firm claims are counted apart. */
 const CLAIMS_MAX = 1024;
+const FIRM_CLAIMS_MAX = 8192;
 /**
  * A waiter records only this many of the claims that block it, which bounds the work of a check. It has to outwait
  * those anyway, and then finds the others.
@@ -65,7 +67,7 @@ interface Waiter {
   /** The time from which `waitMaxMs` counts. */
   advancedMs: number;
   wake: () => void;
-  /** The granted claims that may conflict with the claim. Removed ones are deleted when a check reaches them. */
+  /** The granted claims that may conflict with the claim. A check deletes those that are gone or unrelated. */
   readonly rivals: Set<Claim>;
   /** The transactions whose granted claims or row locks blocked the claim at the last check. */
   holders: readonly TxnId[];
@@ -82,7 +84,7 @@ export type ReservationEnv = Pick<Env, 'clock' | 'scheduler' | 'counters'>;
 export class ReservationTable {
   readonly #env: ReservationEnv;
   readonly #locks: LockTable;
-  readonly #granted = new Set<Claim>();
+  readonly #granted: GrantedClaims;
   /** The waiters in the order in which they are served. */
   #queue: Waiter[] = [];
   /** The monotonic time of the last progress of each transaction that has a claim or has blocked one. */
@@ -91,7 +93,8 @@ export class ReservationTable {
   readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
   #timer: Timer | undefined;
 
-  constructor(env: ReservationEnv, locks: LockTable) {
+  constructor(env: ReservationEnv, locks: LockTable, memory: ClaimMemory) {
+    this.#granted = new GrantedClaims(memory);
     this.#env = env;
     this.#locks = locks;
   }
@@ -105,8 +108,7 @@ export class ReservationTable {
    * it may. A writer that got a promise must call `remove` later.
    */
   acquire(claim: Claim, cancellation: Cancellation | undefined): Promise<void> | undefined {
-    const isFull = this.#granted.size + this.#queue.length >= CLAIMS_MAX;
-    if (isFull && claim.held === undefined) return undefined;
+    if (!this.#hasRoomFor(claim)) return undefined;
     if (cancellation?.isCancelled === true) return undefined;
     const sinceMs = this.#env.clock.monotonicMs();
     this.noteProgress(claim.txnId);
@@ -129,6 +131,14 @@ export class ReservationTable {
     });
   }
 
+  #hasRoomFor({ mode, isFirm, held }: Claim): boolean {
+    const { size, firmCount, memory } = this.#granted;
+    if (mode !== 'write' && memory.isFull) return false;
+    if (isFirm === true) return firmCount < FIRM_CLAIMS_MAX;
+    // A refused commit that did not wait would be refused again at once.
+    return held !== undefined || size - firmCount + this.#queue.length < CLAIMS_MAX;
+  }
+
   blockersOf(claim: Claim): readonly TxnId[] {
     const waiter = this.#queue.find((each) => each.claim === claim);
     return waiter === undefined ? [] : blockersOf(waiter);
@@ -145,8 +155,7 @@ export class ReservationTable {
   }
 
   get hasFirmClaims(): boolean {
-    for (const { isFirm } of this.#granted) if (isFirm === true) return true;
-    return false;
+    return this.#granted.firmCount > 0;
   }
 
   /** Returns a key at which a commit meets a firm claim. That claim covers the key, so the commit can wait there. */
@@ -412,7 +421,12 @@ export class ReservationTable {
         rivals.delete(held);
         continue;
       }
-      if (!this.#blocks(held, waiter)) continue;
+      if (!this.#blocks(held, waiter)) {
+        // A waiting scan would otherwise test the rows of all other readers again whenever one of them ends.
+        if (claim.mode !== 'write' && held.isFirm !== true && this.#budget.stepsLeft > 0)
+          rivals.delete(held);
+        continue;
+      }
       const activeMs = this.#activeMs.get(held.txnId) ?? now;
       const mayBeStalled = (each: Claim): boolean =>
         each.isFirm === true && each.idleSinceMs !== activeMs && now - activeMs < FIRM_SILENCE_MS;

@@ -61,6 +61,8 @@ interface GatewayParts {
   readonly version: ClusterVersion;
   readonly store: Store;
   readonly mvcc: MvccStore;
+  /** The free part of `txnBytes`, which the gateway shares with the node's leaders. */
+  readonly txnRoom: { freeBytes: number };
   readonly scratch: NodePorts['scratch'];
   readonly locator: RangeLocator;
   readonly majority: MajorityMonitor;
@@ -140,7 +142,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     ids,
     writeRoom: {
       memoryBytes: txnMemoryOf(settings),
-      shared: { freeBytes: settings.txnBytes },
+      shared: parts.txnRoom,
       scratch: parts.scratch,
     },
     disks: parts.disks,

@@ -65,6 +65,7 @@ import { LeaderFitnessMonitor } from './leader-fitness-monitor.ts';
 import type { Gateway } from './gateway.ts';
 import { makeGateway } from './gateway.ts';
 import { Membership } from './membership.ts';
+import { ClaimMemory } from '../../../cluster/leader/reservations/granted-claims.ts';
 import type { Admission, NodePorts } from './node-ports.ts';
 import { OutageDetector } from './outage-detector.ts';
 import { leaseMsOf, raftOptionsOf } from './raft-settings.ts';
@@ -116,6 +117,7 @@ export abstract class KvNode {
   readonly #snapshots = new OpenSnapshots();
   readonly #floor: SnapshotFloor;
   readonly #closedTimes: ClosedTimestamps;
+  readonly #txnRoom: { freeBytes: number };
   readonly #gateway: Gateway;
   readonly #fitness: LeaderFitnessMonitor;
   protected readonly diskStalls: DiskStallMonitor;
@@ -128,6 +130,7 @@ export abstract class KvNode {
     const { env, network } = ports;
     this.config = config;
     this.ports = ports;
+    this.#txnRoom = { freeBytes: config.settings.txnBytes };
     this.env = env;
     this.#self = nodeId(config.nodeId);
     this.mvcc = durable.mvcc;
@@ -510,6 +513,7 @@ export abstract class KvNode {
         protectedFrom: (range) => this.space.follower.limitOf(range),
         isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
+        claimMemory: new ClaimMemory(this.#txnRoom),
         decodeFilter: (bytes, budget) => this.kv.decodeFilter(bytes, budget),
         recover: (attemptId, anchor, span) =>
           void this.#gateway.recovery.recoverAt(attemptId, anchor, span),
@@ -563,6 +567,7 @@ export abstract class KvNode {
       store,
       mvcc: this.mvcc,
       scratch: this.ports.scratch,
+      txnRoom: this.#txnRoom,
       locator: this.#locator,
       majority: this.#majority,
       snapshots: this.#snapshots,
