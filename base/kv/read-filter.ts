@@ -40,6 +40,8 @@ export interface ReservedRows {
   /** Equal for filters with the same conditions, values and columns. It leaves out the cutoff of `ORDER BY ... LIMIT`. */
   readonly id: string;
   readonly bytes: Uint8Array;
+  /** True if validation may cover more rows, because a join can still add values to the filter. */
+  readonly mayGrow?: boolean;
   /** Set if the scanned keys and the filter together exclude every row that is hidden from `role`. */
   readonly policy?: { readonly role: number; readonly isImpliedByKeys: boolean } | undefined;
 }

@@ -18,6 +18,8 @@ export interface FailedRuns {
   readonly writtenIds: readonly number[];
   /** True if they read, locked or wrote so many rows that validation cannot rely on filters. */
   readonly isLarge: boolean;
+  /** True if a third run may rely on filters, because the last of them was a short second run. */
+  readonly allowsFilters?: boolean;
 }
 
 export interface RerunSession {

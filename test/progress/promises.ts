@@ -304,7 +304,7 @@ function mayWaitFor(
   return usedBy(waiter).some((a) => usedBy(holder).some((b) => isShared(a, b)));
 }
 
-/** A third run reserves all rows that it scans, and so does a large second run. */
+/** A third run may reserve all rows that it scans, and so does a large second run. */
 function reservesSpans(attempt: Attempt, runs: number): boolean {
   const { isCopy = false, isLarge = false } = attempt.transaction;
   return !isCopy && runs >= (isLarge ? 2 : RUNS_MAX);

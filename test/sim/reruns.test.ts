@@ -87,6 +87,22 @@ const WRITERS = [
   [`INSERT INTO t SELECT 1000 + nextval('totals_id_seq'), 1, 'x' FROM generate_series(1, 2)`],
 ];
 
+it.each([
+  [2, false],
+  [3, true],
+])(
+  'after %i failures, a scan delays the writers of rows that it rejects: %s',
+  async (times, isDelayed) => {
+    const stage = await start();
+    const query = 'SELECT sum(n) FROM t WHERE id % 100 = 1';
+    const actor = await failed(stage, times, query);
+    await actor.run('BEGIN', query, increment(102));
+    expect(await isBlocked(stage, (await stage.connect(1)).send(increment(2)))).toBe(isDelayed);
+    expect(await isBlocked(stage, (await stage.connect(1)).send(increment(1)))).toBe(true);
+    expect(await actor.run('COMMIT')).toBe('COMMIT');
+  },
+);
+
 describe('a statement beside steady writers', () => {
   const SLOW = '(SELECT pause(0.2))';
   it.each([

@@ -32,6 +32,8 @@ export interface ClaimRule {
   readonly mode: ReservationMode;
   readonly policyRole: number | undefined;
   readonly usesFilters: boolean;
+  /** True if the claims must cover all that validation checks. */
+  readonly isStrict?: boolean;
 }
 
 interface IndexClaims {
@@ -189,13 +191,14 @@ function isCovered({ spans }: IndexClaims, read: Span, filterId: string | undefi
 function exactClaims(
   index: IndexClaims,
   reads: readonly FailedRead[],
-  { mode, policyRole, usesFilters }: ClaimRule,
+  { mode, policyRole, usesFilters, isStrict }: ClaimRule,
 ): FirmClaim[] {
   const claims: FirmClaim[] = [];
   const points = new Map<string | undefined, Pick<FirmClaim, 'filter'> & { keys: Set<Key> }>();
   for (const { start, end, rows } of reads) {
     const span = { start, end };
-    const isFiltered = policyRole !== undefined || (usesFilters && !isPoint(span));
+    const isReliable = isStrict !== true || rows?.mayGrow !== true;
+    const isFiltered = policyRole !== undefined || (usesFilters && isReliable && !isPoint(span));
     const wanted = reservedRowsOf(
       isFiltered ? { forReservation: () => rows } : undefined,
       policyRole,

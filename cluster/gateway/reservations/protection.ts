@@ -41,6 +41,8 @@ import { reservedRowsOf } from './reserved-rows.ts';
 
 /** Follows a table's prefix in the key at which its third runs queue. It sorts before every index. */
 const THIRD_RUNS_SUFFIX = '\x00\x01';
+/** Validation might not catch up with the writes that pass the filters of a longer run (filter-catch-up.ts). */
+const FILTERED_RUN_MAX_MS = 5000;
 
 type ProtectedTxn = ClaimingTxn &
   TxnContext<'version' | 'contention' | 'hlc' | 'writeRoom'> & {
@@ -78,6 +80,7 @@ interface ProtectedRun extends ClaimingRun {
 
 export class Protection implements TxnReruns {
   readonly sender: ClaimSender;
+  readonly #sinceMs: number;
   readonly #txn: ProtectedTxn;
   #run: ProtectedRun | undefined;
   /** The snapshot when the reads of the failed runs were reserved. */
@@ -85,6 +88,7 @@ export class Protection implements TxnReruns {
 
   constructor(txn: ProtectedTxn) {
     this.#txn = txn;
+    this.#sinceMs = txn.services.env.clock.monotonicMs();
     this.sender = new ClaimSender(txn);
   }
 
@@ -137,10 +141,12 @@ export class Protection implements TxnReruns {
       writtenIds.add(tableId);
       own.push(pointRead(key));
     }
+    const ageMs = this.#txn.services.env.clock.monotonicMs() - this.#sinceMs;
     return {
       reads: compacted(own.concat(earlier?.reads ?? [])),
       writtenIds: [...writtenIds],
       isLarge: this.isLarge,
+      allowsFilters: this.#run?.rerun !== 'third' && ageMs < FILTERED_RUN_MAX_MS,
     };
   }
 
@@ -239,15 +245,18 @@ export class Protection implements TxnReruns {
       });
   }
 
-  /** Validation gives up on a filter if the rows are many or the snapshot is old, so a third run cannot rely on one. */
   readonly #ruleOf = (tableId: number): ClaimRule | undefined => {
     const { failed, rerun, session } = must(this.#run);
     const right = session.rightOf(tableId);
+    const isStrict = rerun === 'third';
+    const mayFilter =
+      !isStrict || (failed.allowsFilters === true && right?.policyRole === undefined);
     return (
       right && {
         mode: failed.writtenIds.includes(tableId) ? 'exclusive' : 'shared',
         policyRole: right.policyRole,
-        usesFilters: rerun === 'second' && !failed.isLarge,
+        usesFilters: mayFilter && !failed.isLarge,
+        isStrict,
       }
     );
   };

@@ -200,7 +200,12 @@ class ScanFilter implements ReadFilter {
     if (this.#reserved === undefined) {
       const bytes = this.#encodeWith(NO_ROW);
       this.#reserved = {
-        rows: bytes && { id: bytes.toString('latin1'), bytes, policy: this.#template.policy },
+        rows: bytes && {
+          id: bytes.toString('latin1'),
+          bytes,
+          policy: this.#template.policy,
+          mayGrow: this.#template.joined.length > 0,
+        },
       };
     }
     return this.#reserved.rows;
