@@ -81,3 +81,20 @@ it('reservations share the round trips that a transaction makes anyway', async (
     expect.soft(counts[name], name).toBeLessThanOrEqual(bound);
   expect(stage.at.node(3).status().counters).toMatchObject({ txnRetries: 2, statementRestarts: 1 });
 });
+
+it('a retry neither skips nor fails at the locks of its failed run', async () => {
+  // Without firm reservations, as during an upgrade, nothing else waits for those locks.
+  const stage = await Stage.start(3, { contentionOff: ['reruns'] });
+  const [client, rival] = [await stage.connect(3), await stage.connect(1)];
+  for (const option of ['SKIP LOCKED', 'NOWAIT']) {
+    const running = client.send(
+      `UPDATE t SET n = (${read(1)}) + ${PAUSE} WHERE id = (SELECT id FROM t WHERE id = 101 FOR UPDATE ${option})`,
+    );
+    await stage.world.run(PAUSE_MS / 2);
+    await rival.run(increment(1));
+    stage.holdRequests(({ kind }) => kind === 'release');
+    await stage.world.run(PAUSE_MS);
+    expect.soft(await stage.finish(running), option).toBe('UPDATE 1');
+  }
+  expect(stage.at.node(3).status().counters).toMatchObject({ txnRetries: 2 });
+});

@@ -41,7 +41,7 @@ const STRENGTHS: Readonly<Record<string, LockStrength>> = {
 };
 
 export function* lockTables(
-  ctx: CatalogContext & TurnContext & Pick<SessionContext, 'routines'>,
+  ctx: CatalogContext & TurnContext & Pick<SessionContext, 'reruns' | 'routines'>,
   statement: LockTable,
 ): Steps<string> {
   const block = requireTransactionBlock(ctx, 'LOCK TABLE');
@@ -49,6 +49,7 @@ export function* lockTables(
   if (strength === undefined) {
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, `unrecognized lock mode ${statement.mode}`);
   }
+  if (statement.nowait) yield* wait(ctx.reruns.unlocking);
   const how = {
     ...lockOptions(ctx),
     strength,
