@@ -38,6 +38,8 @@ export const SHORTCUTS = [
   'reused-table-locks',
   /** The range of a hot row votes after the other participants, so that its update can stay deferred (TXN-8). */
   'last-vote',
+  /** A reservation travels beside a read or a release of locks, is not awaited, or replaces a restart's gather (TXN-43). */
+  'overlapped-claims',
 ] as const;
 
 /** Earlier releases had these too. The flag still accepts them. */

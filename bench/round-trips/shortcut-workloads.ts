@@ -33,6 +33,12 @@ const READ_UPDATE = autocommit('read-update', 'a read and an update', async (sql
   await sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row());
 });
 
+/** The alias makes each statement new to the cluster, so that it takes a trial reservation. */
+const NEW_READS = block('new-reads', 'three reads that have never run', async (sql, draw) => {
+  for (let i = 0; i < 3; i++)
+    await found(sql(`SELECT price AS p${draw.unique()} FROM products WHERE id = $1`, draw.row()));
+});
+
 const NOTES = {
   setUp: [
     'CREATE TABLE notes (tenant int, id int, PRIMARY KEY (tenant, id)) PARTITION BY LIST (tenant)',
@@ -78,6 +84,7 @@ export const WORKLOADS: readonly Workload[] = [
     usesPlacement: true,
   })),
   workloadOf(SHOP, READ_UPDATE),
+  workloadOf(SHOP, NEW_READS),
   workloadOf(NOTES, ADD_NOTE),
   workloadOf(BOOKINGS, BOOK),
   { ...workloadOf(EMPTY_TABLES, MIGRATE), runs: 2 * CLIENTS },
@@ -107,4 +114,5 @@ export const CASES: Readonly<Record<keyof Shortcuts, Cases>> = {
   'predicate-reads': [['booking'], ['one-range', '3-split']],
   'reused-table-locks': [['migration'], ALL],
   'last-vote': [['tpcb'], SPLIT],
+  'overlapped-claims': [['new-reads'], ['3-split']],
 };

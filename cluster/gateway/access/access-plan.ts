@@ -82,6 +82,8 @@ export interface ClaimAccess {
   readonly hasRemoteRead: boolean;
   /** No promise depends on the reservation. It only makes a conflict less likely. */
   readonly isOptional: boolean;
+  /** The shortcut `overlapped-claims` is on. */
+  readonly mayOverlap: boolean;
 }
 
 /** The further rows that a statement is going to read, while its first access takes the snapshot (prefetch.ts). */
@@ -200,6 +202,7 @@ export const PLANS = {
   clockBeforePrepare: plan('a prepare cannot double as the gather', BY_CLOCK),
 
   ledClaim: plan('this node leads the range', { reserves: 'before the read' }),
+  separateClaim: plan('overlapped claims are switched off', { reserves: 'before the read' }),
   claimBesideRead: plan('the read needs a round trip too', { reserves: 'beside the read' }),
   optionalClaim: plan('the transaction can do without it', { reserves: 'without waiting' }),
   requiredClaim: plan('the transaction must not fail', { reserves: 'before the read' }),
@@ -277,8 +280,9 @@ function planWrite(access: WriteAccess): AccessPlan {
   return isOneRequest && access.needsLeader ? PLANS.lockForValues : PLANS.optimistic;
 }
 
-function planClaim({ isLed, hasRemoteRead, isOptional }: ClaimAccess): AccessPlan {
+function planClaim({ isLed, hasRemoteRead, isOptional, mayOverlap }: ClaimAccess): AccessPlan {
   if (isLed) return PLANS.ledClaim;
+  if (!mayOverlap) return PLANS.separateClaim;
   if (hasRemoteRead) return PLANS.claimBesideRead;
   return isOptional ? PLANS.optionalClaim : PLANS.requiredClaim;
 }

@@ -45,7 +45,7 @@ const THIRD_RUNS_SUFFIX = '\x00\x01';
 const FILTERED_RUN_MAX_MS = 5000;
 
 type ProtectedTxn = ClaimingTxn &
-  TxnContext<'version' | 'contention' | 'hlc' | 'writeRoom'> & {
+  TxnContext<'version' | 'contention' | 'hlc' | 'writeRoom' | 'shortcuts'> & {
     readonly footprint: {
       readonly reads: Pick<ReadSet, 'spans' | 'count'>;
       readonly writes: { readonly isLarge: boolean };
@@ -161,6 +161,10 @@ export class Protection implements TxnReruns {
     return own;
   }
 
+  get #mayOverlap(): boolean {
+    return this.#txn.services.shortcuts['overlapped-claims'];
+  }
+
   get #isOff(): boolean {
     const { version, contention } = this.#txn.services;
     const isOff = contention.isOff('reruns') || contention.isOff('admission');
@@ -203,6 +207,7 @@ export class Protection implements TxnReruns {
     // A run that presumes its checks begins with a read, whose round trip the claims can share. But a wait must precede
     // the time that the statement uses (TXN-41).
     this.#run.isPostponed =
+      this.#mayOverlap &&
       this.#txn.footprint.presumed !== undefined &&
       this.#txn.snapshot.ts === undefined &&
       !this.isCautious &&
@@ -211,7 +216,8 @@ export class Protection implements TxnReruns {
     const ofReads = this.#run.claims.add(failed.reads, this.#ruleOf);
     const queues = rerun === 'third' ? [this.#hotClaims(failed), this.#queueClaims(failed)] : [];
     await this.sender.sendAhead([...queues, ofReads], this.#run);
-    this.#reservedAt = this.sender.leadsAll(ofReads) ? undefined : this.#txn.snapshot.ts;
+    const skipsGather = this.#mayOverlap && !this.sender.leadsAll(ofReads);
+    this.#reservedAt = skipsGather ? this.#txn.snapshot.ts : undefined;
   }
 
   /** A rerun that reserved hot rows before it entered their queue would form a cycle with the block at its head. */
@@ -333,6 +339,7 @@ export class Protection implements TxnReruns {
       isLed: this.sender.leadsAll(missing),
       hasRemoteRead: fetch !== undefined && !snapshot.isHeld,
       isOptional: !this.isCautious && isLong !== true && !isAhead,
+      mayOverlap: this.#mayOverlap,
     } as const;
     const { reserves } = access.plan(claim, undefined);
     if (reserves !== 'without waiting')

@@ -41,7 +41,7 @@ import type { AccessExecutor } from '../access/access-executor.ts';
 import { routed } from '../../protocol/range-codec.ts';
 
 type Txn = QueueingTxn &
-  TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'version'> & {
+  TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'version' | 'shortcuts'> & {
     readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
     readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
     readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
@@ -329,10 +329,16 @@ export class TxnReservations {
   /** Sends the trial of a block without a rival, if waiting for it would cost a round trip. Returns whether it did. */
   #castTrial(wanted: Wanted, { range, request }: NextRead): boolean {
     if (!isLoneTrial(wanted)) return false;
-    const { router, self } = this.#services;
+    const { router, self, shortcuts } = this.#services;
     const { access, snapshot } = this.#txn;
     const isLed = snapshot.ts !== undefined && router.leaderOf(range.rangeId) === self;
-    const claim = { kind: 'claim', isLed, hasRemoteRead: false, isOptional: true } as const;
+    const claim = {
+      kind: 'claim',
+      isLed,
+      hasRemoteRead: false,
+      isOptional: true,
+      mayOverlap: shortcuts['overlapped-claims'],
+    } as const;
     if (access.plan(claim, range.rangeId).reserves !== 'without waiting') return false;
     const reservation = { ...this.#begin(range, wanted, true), ifTaken: 'share' as const };
     router.cast(routed({ ...request, reservation }, range));

@@ -58,6 +58,7 @@ const claim = (facts: Partial<ClaimAccess>): ClaimAccess => ({
   isLed: false,
   hasRemoteRead: false,
   isOptional: false,
+  mayOverlap: true,
   ...facts,
 });
 const LED = { leader: 'here', replica: 'leader', isMajority: false } as const;
@@ -123,6 +124,7 @@ const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [claim({ isLed: true, hasRemoteRead: true }), 'ledClaim', '//before the read'],
   [claim({ hasRemoteRead: true, isOptional: true }), 'claimBesideRead', '//beside the read'],
   [claim({ isOptional: true }), 'optionalClaim', '//without waiting'],
+  [claim({ mayOverlap: false, hasRemoteRead: true }), 'separateClaim', '//before the read'],
   [claim({}), 'requiredClaim', '//before the read'],
 ];
 
