@@ -178,8 +178,10 @@ export class Judge {
     const alike = blocks.filter((each) => openingOf(each) === openingOf(attempt));
     const recent = alike.filter(({ endMs }) => {
       if (endMs > attempt.startMs + SLOW_MS) return false;
+      // Until a repetition has committed, another block can be the first to send the statement that conflicted.
       const isNext = !alike.some(
-        ({ startMs }) => startMs >= endMs && startMs < attempt.startMs - SLOW_MS,
+        (each) =>
+          each.startMs >= endMs && each.endMs < attempt.startMs && failureOf(each) === undefined,
       );
       return isNext || (this.#mode === 'auto' && attempt.startMs - endMs < ALIKE_MS);
     });

@@ -58,10 +58,10 @@ async function triesOf(actor: Actor, texts: string[]) {
 }
 
 /** Returns a session whose last blocks have failed because of row 1, which they read. */
-async function failed(stage: Stage, times: number, query = read(1)) {
+async function failed(stage: Stage, times: number, query = read(1), write = increment(102)) {
   const actor = await stage.connect(3);
   for (let i = 0; i < times; i++) {
-    await actor.run('BEGIN', query, increment(102));
+    await actor.run('BEGIN', query, write);
     await stage.sql(1, increment(1), read(102));
     expect(await actor.run('COMMIT')).toBe('40001');
   }
@@ -249,6 +249,16 @@ describe('a block that is repeated on other connections', () => {
     };
     expect([await reserves(1, 2), await reserves(1, 1, 'SET ROLE other')]).toEqual([false, false]);
     expect([await reserves(1, 1), await reserves(2, 1)]).toEqual([true, false]);
+  });
+
+  it('is not defeated by other work on the connection on which it has failed', async () => {
+    const stage = await start();
+    const other = await failed(stage, 2, read(1), 'CREATE TABLE made ()');
+    const actor = await stage.connect(1, 'BEGIN', read(1));
+    const writing = other.send('BEGIN', increment(101), increment(1), 'COMMIT');
+    await stage.untilBlocked();
+    const both = [actor.send(increment(101), 'COMMIT'), writing];
+    expect(await stage.finish(Promise.all(both))).toEqual(['COMMIT', 'COMMIT']);
   });
 
   it('wins a cycle in its third try', async () => {

@@ -158,9 +158,12 @@ export class Reruns implements RerunSession {
   #takeLast(): Failures | undefined {
     const last = this.#last;
     this.#forgetLast();
-    if (last === undefined || last.failed.reads.length === 0) return last;
-    const isSame = last.beginning === this.#repetitions.beginning;
-    return isSame ? last : { count: last.count, failed: withoutReads(last.failed) };
+    if (last === undefined || last.count === 1 || last.beginning === this.#repetitions.beginning)
+      return last;
+    // Other work may write what the failed block only read. As a third run, it must queue with the real repetition.
+    const { readIds = [], writtenIds } = last.failed;
+    const failed = { ...withoutReads(last.failed), writtenIds: writtenIds.concat(readIds) };
+    return { count: last.count, failed };
   }
 
   #forgetLast(): void {
