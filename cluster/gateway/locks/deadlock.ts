@@ -18,7 +18,8 @@
  * Each round also looks for waiters whose blockers are idle (idle-blockers.ts).
  *
  * A workload that has formed one cycle usually forms more, and is blocked until each is found. After a cycle, rounds
- * are therefore frequent for a while.
+ * are therefore frequent at first. They slow down while no further one appears, because their messages take CPU time
+ * from all other transactions.
  */
 import { must } from '../../../base/assert.ts';
 import type { NodeId } from '../../../base/ids.ts';
@@ -44,8 +45,14 @@ import type { Cancellation } from '../../../base/cancellation.ts';
 const SWEEP_MS = 50;
 /** Still leaves time to break a cycle within a second. */
 const LATE_CHECK_MS = 400;
-/** For `ALERT_MS` after a cycle, the interval is only `ALERT_SWEEP_MS`, plus an allowance for each waiter. */
-const ALERT_MS = 3000;
+/** How long after an idle blocker was found new waiters are checked early. */
+const EXPECTS_IDLE_MS = 3000;
+/**
+ * For `ALERT_MS` after a cycle, the interval is only `ALERT_SHARE` of the time since then. It is at least
+ * `ALERT_SWEEP_MS`, plus an allowance for each waiter.
+ */
+const ALERT_MS = 600;
+const ALERT_SHARE = 1 / 6;
 const ALERT_SWEEP_MS = 3;
 const ALERT_WAITER_MS = 0.25;
 /** A gateway with waiters reports at least twice a second. A report older than this is dropped. */
@@ -74,7 +81,7 @@ export class DeadlockDetector {
   #isSweeping = false;
   /** Whether a leader has answered since the last report. */
   #hasNewReplies = false;
-  #alertUntilMs = -Infinity;
+  #lastCycleMs = -Infinity;
   /** Until this time, a new waiter is likely to have an idle blocker, because an earlier one had. */
   #expectsIdleUntilMs = -Infinity;
   #hasEarlyRound = false;
@@ -129,8 +136,9 @@ export class DeadlockDetector {
 
   /** Returns Infinity if there was no recent cycle. */
   #alertSweepMs(): number {
-    if (this.#ports.env.clock.monotonicMs() >= this.#alertUntilMs) return Infinity;
-    return this.#shortSweepMs();
+    const calmMs = this.#ports.env.clock.monotonicMs() - this.#lastCycleMs;
+    if (calmMs >= ALERT_MS) return Infinity;
+    return Math.max(this.#shortSweepMs(), Math.floor(calmMs * ALERT_SHARE));
   }
 
   #shortSweepMs(): number {
@@ -163,7 +171,8 @@ export class DeadlockDetector {
       this.#ports.transport.cast(gateway, MESSAGES.deadlockWaits, report);
     this.#onReport(report);
     void this.#idleBlockers.check(this.#newestReports()).then((hasGivenUp) => {
-      if (hasGivenUp) this.#expectsIdleUntilMs = this.#ports.env.clock.monotonicMs() + ALERT_MS;
+      if (hasGivenUp)
+        this.#expectsIdleUntilMs = this.#ports.env.clock.monotonicMs() + EXPECTS_IDLE_MS;
     });
   }
 
@@ -181,7 +190,7 @@ export class DeadlockDetector {
     }
     if (!this.#reports.has(self)) return;
     for (const cycle of findCycles(this.#newestReports())) {
-      this.#alertUntilMs = now + ALERT_MS;
+      this.#lastCycleMs = now;
       this.#break(cycle, now);
     }
   }
