@@ -32,7 +32,10 @@ export const LASTS_MS = {
   overlap: ONGOING_MS,
   /** A site's read was followed by a write, or conflicted. The expiry only removes statements that are out of use. */
   write: 7 * 24 * HOUR_MS,
-  /** A crowded table has a writer outside its queue. A site that this writer has invalidated reserves its own rows. */
+  /**
+   * A client has locked explicitly, or a crowded table has a writer outside its queue. A site that this writer has
+   * invalidated reserves its own rows.
+   */
   outsider: HOUR_MS,
 } as const;
 export type Evidence = keyof typeof LASTS_MS;

@@ -192,13 +192,14 @@ export class ContentionTracker {
     const table = this.#table(tableId);
     const now = this.#env.clock.wallMs();
     // A client that locks explicitly expects writers to wait at their statements.
-    if (cause === 'explicit' && this.hotRows.isCrowded(tableId)) this.noteOutsider(tableId);
+    const isFirstExplicit = cause === 'explicit' && !has(table, 'outsider', now);
+    if (cause === 'explicit') this.#share(table, 'outsider');
     const evidence = cause === 'overlap' ? cause : 'collision';
     const wasWaiting = isContended(table, now);
     if (wasWaiting && evidence === 'overlap') return table.withdrawal;
     const isNew = !has(table, evidence, now);
     this.#share(table, evidence);
-    if (isNew && !wasWaiting && has(table, 'free', now)) {
+    if (wasWaiting ? isFirstExplicit : isNew && has(table, 'free', now)) {
       table.freeCommits = 0;
       const withdrawal: Promise<void> = this.#sending.then(() => {
         if (table.withdrawal === withdrawal) table.withdrawal = undefined;

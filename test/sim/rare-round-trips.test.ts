@@ -98,3 +98,22 @@ it('a retry neither skips nor fails at the locks of its failed run', async () =>
   }
   expect(stage.at.node(3).status().counters).toMatchObject({ txnRetries: 2 });
 });
+
+it('a reserved row of a contended table is locked optimistically, until a client locks explicitly', async () => {
+  const stage = await Stage.start(3);
+  const [client, loser] = [await stage.connect(3), await stage.connect(2)];
+  await loser.run('BEGIN', read(1));
+  await stage.sql(1, increment(1));
+  expect(await loser.run(increment(1), 'COMMIT')).toBe('40001');
+  const optimisticLocks = async () => {
+    await stage.untilBlocked();
+    const total = () => stage.cluster.at(3).node?.status().counters['locksOptimistic'] ?? 0;
+    const before = total();
+    expect(await client.run('BEGIN', read(2), increment(2), 'COMMIT')).toBe('COMMIT');
+    return total() - before;
+  };
+  await optimisticLocks();
+  expect(await optimisticLocks()).toBe(1);
+  await stage.sql(1, 'SELECT FROM t WHERE id = 101 FOR UPDATE');
+  expect(await optimisticLocks()).toBe(0);
+});

@@ -68,7 +68,7 @@ type Txn = TxnContext<'clock' | 'openingRounds'> &
     readonly statement: TxnStatement | undefined;
     readonly spareLocks: Pick<SpareLocks, 'noteAhead'>;
     readonly reservations:
-      | { readonly hotQueue: { isAloneIn(tableId: number): boolean } }
+      | { excludesWriters(tableId: number, keys: readonly Key[]): boolean }
       | undefined;
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
@@ -161,7 +161,7 @@ export class TxnLocks implements LockRequests {
     const isRemote = leader !== undefined && leader !== self;
     const isModeOptimistic =
       contention.locksOptimistically(tableId) ||
-      this.#txn.reservations?.hotQueue.isAloneIn(tableId) === true;
+      this.#txn.reservations?.excludesWriters(tableId, keys) === true;
     const mayBeOptimistic = isModeOptimistic && optimistic.mayAdd(keys, options);
     // `isLocal` tells the forecast that the range is read, so it is asked only where the rows could be read here.
     const mayReadHere = mayBeOptimistic && isRemote && isInOneRange && earlierLocks === 'none';

@@ -405,6 +405,19 @@ export class TxnReservations {
     this.#held.push({ mode, spans, filterId: filter?.id });
   }
 
+  /**
+   * Returns whether other writers of these rows already wait for the transaction, so that its locks can be optimistic
+   * (TXN-34). Conflicts on other rows of the table then cost it no round trips.
+   */
+  excludesWriters(tableId: number, keys: readonly Key[]): boolean {
+    if (this.hotQueue.isAloneIn(tableId)) return true;
+    // After a wait, a cycle or a timeout may have let another transaction past the reservation.
+    if (this.#txn.waitCount > 0 || this.#held.length === 0) return false;
+    const isReserved = (key: Key): boolean =>
+      this.tracker.reads.some((read) => read.reserved === 'exclusive' && read.keys.has(key));
+    return keys.every(isReserved) && this.#services.contention.hasOnlyQueuedWriters(tableId);
+  }
+
   /** Tells the leaders that have not heard of the transaction for a while that it is not idle. */
   reportProgress(): void {
     this.#reports.report();
