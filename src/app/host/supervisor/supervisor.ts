@@ -250,7 +250,8 @@ class Supervisor {
   #forget(node: HostNode): void {
     print(removalNotice(node.id, this.#nodeDir(node)));
     clearTimeout(this.#restartTimers.get(node.id));
-    for (const of of [this.#nodes, this.#restartTimers, this.#down, this.#pids]) of.delete(node.id);
+    for (const byId of [this.#nodes, this.#restartTimers, this.#down, this.#pids])
+      byId.delete(node.id);
     this.#writeClusterFile();
     if (this.#nodes.size === 0) void this.#stop();
   }
