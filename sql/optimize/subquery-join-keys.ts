@@ -10,12 +10,14 @@ import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { conjunctsOf, isEquality, isHashable } from './conditions.ts';
 import { filtered } from './push-filters.ts';
+import { isRewriteOn } from './rewrites.ts';
 
 /**
  * Turns a semi join above a join without equality keys into an inner join on deduplicated rows. Join ordering can then
  * place the subquery between the two sides and connect them.
  */
 export function joinThroughSemiJoins(rel: Rel): Rel {
+  if (!isRewriteOn('join through semi joins')) return rel;
   const inside = mapInputs(rel, joinThroughSemiJoins);
   if (inside.kind !== 'join' || inside.joinKind !== 'semi' || !inside.condition) return inside;
   const below = lowestJoin(inside.left, columnsIn(inside.condition));

@@ -3,6 +3,7 @@ import type { CatalogCache } from '../../catalog/store/catalog-cache.ts';
 import type { Descriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { TableStatistics } from '../../catalog/tables/statistics.ts';
+import { disabledRewrites } from '../../optimize/rewrites.ts';
 
 /** The parts of the catalog cache that determine whether a plan is still valid. */
 export type PlanBasis = Pick<
@@ -15,6 +16,7 @@ export class PlanDependencies {
   /** The statistics that the plan was chosen by. */
   readonly #statistics: readonly (readonly [TableDescriptor, TableStatistics | undefined])[];
   readonly #overloadedNames: readonly string[];
+  readonly #disabledRewrites = disabledRewrites();
   /** Generation of the catalog cache at which the dependencies were last found current. */
   #generation: number | undefined;
 
@@ -36,6 +38,7 @@ export class PlanDependencies {
 
   /** Whether every descriptor and all statistics are still the newest that the node has cached. */
   areCurrentIn(catalog: PlanBasis): boolean {
+    if (this.#disabledRewrites !== disabledRewrites()) return false;
     const { generation } = catalog;
     if (this.#generation === generation) return true;
     const areCurrent = this.#matches(catalog);

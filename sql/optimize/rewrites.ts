@@ -1,0 +1,47 @@
+/**
+ * The planner's optional rewrites and adaptive shortcuts. All are on in a server. None may change an answer, which
+ * tests check by turning them off, singly and in any combination.
+ */
+export const REWRITES = [
+  // Logical rewrites
+
+  // Casts and access paths
+
+  // Joins
+
+  // Order and row goals
+
+  // Plans for parameter values
+
+  // Batched reads
+
+  // Derived join conditions
+  'join through semi joins',
+] as const;
+
+export type Rewrite = (typeof REWRITES)[number];
+
+let disabled: readonly Rewrite[] = [];
+
+export function isRewriteOn(name: Rewrite): boolean {
+  return disabled.length === 0 || !disabled.includes(name);
+}
+
+/** A cached plan is valid only while this returns the same array as when the plan was cached. */
+export function disabledRewrites(): readonly Rewrite[] {
+  return disabled;
+}
+
+/** Turns rewrites off in the whole process while `run` executes. Calls may nest, but must not run concurrently. */
+export async function withoutRewrites<T>(
+  names: readonly Rewrite[],
+  run: () => Promise<T>,
+): Promise<T> {
+  const before = disabled;
+  disabled = [...before, ...names];
+  try {
+    return await run();
+  } finally {
+    disabled = before;
+  }
+}
