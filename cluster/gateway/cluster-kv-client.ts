@@ -329,7 +329,14 @@ export class ClusterKvClient implements KvClient {
   }: {
     readonly openRequests: readonly object[] | undefined;
   }): readonly string[] {
-    return openRequests.map((request) => waiterIdOf(request as RangeRequest));
+    // Once a read has its reservation, the leader evaluates it as a plain read, which can wait again.
+    return (openRequests as readonly RangeRequest[])
+      .flatMap((each) =>
+        each.kind === 'get' || each.kind === 'scan'
+          ? [each, { ...each, reservation: undefined }]
+          : each,
+      )
+      .map(waiterIdOf);
   }
 
   lockQueues(): readonly LockQueue[] {

@@ -261,6 +261,20 @@ describe('a block that is repeated on other connections', () => {
     expect(await stage.finish(Promise.all(both))).toEqual(['COMMIT', 'COMMIT']);
   });
 
+  it('leaves no reservations to later work on the connection on which it has failed', async () => {
+    const stage = await start();
+    const writer = await stage.connect(2);
+    for (const [times, between] of [
+      [1, []],
+      [2, ['BEGIN', 'ALTER TABLE totals ADD c int', 'COMMIT']],
+    ] as const) {
+      const other = await failed(stage, times, `${read(1)} AND n > -${times}`);
+      await other.run(...between, 'BEGIN', read(2));
+      expect(await isBlocked(stage, writer.send(increment(2)))).toBe(false);
+      await other.run('ROLLBACK');
+    }
+  });
+
   it('wins a cycle in its third try', async () => {
     const stage = await start();
     await failed(stage, 1);
@@ -413,9 +427,10 @@ describe('a block that its client repeats', () => {
 
   it('makes a commit wait only if its new row matches', async () => {
     const stage = await start();
-    const [matching, other] = [await failed(stage, 1), await failed(stage, 1, read(1, 2))];
-    await matching.run('BEGIN', `SELECT * FROM t WHERE pad = 'a'`);
-    await other.run('BEGIN', `SELECT * FROM t WHERE pad = 'b'`);
+    const afterSetUp = `SELECT 1; ${read(1, 2)}`;
+    const [matching, other] = [await failed(stage, 1), await failed(stage, 1, afterSetUp)];
+    await matching.run('BEGIN', read(1), `SELECT * FROM t WHERE pad = 'a'`);
+    await other.run('BEGIN', 'SELECT 1', `SELECT * FROM t WHERE pad = 'b'`);
     const writing = (await stage.connect(2)).send(`INSERT INTO t VALUES (7, 0, 'a')`);
     expect(await isBlocked(stage, writing)).toBe(true);
     await matching.run('COMMIT');
@@ -428,7 +443,12 @@ describe('a block that its client repeats', () => {
       // Only the first 32 indexes of a range get parts of their own.
       await stage.sql(1, 'CREATE INDEX ON totals (at);'.repeat(32), 'CREATE INDEX ON totals (n)');
       const actor = await failed(stage, 1);
-      await actor.run('SET enable_seqscan = off', 'BEGIN', 'SELECT * FROM totals WHERE n = 1');
+      await actor.run(
+        'SET enable_seqscan = off',
+        'BEGIN',
+        read(1),
+        'SELECT * FROM totals WHERE n = 1',
+      );
       void actor.send('SELECT pause(1)', 'COMMIT');
       let attempts = 0;
       stage.watchRequests((request) => {
@@ -441,7 +461,7 @@ describe('a block that its client repeats', () => {
   it('lets lock_timeout and statement_timeout end the wait of a writer', async () => {
     const stage = await start();
     const actor = await failed(stage, 1);
-    await actor.run('BEGIN', 'TABLE t');
+    await actor.run('BEGIN', read(1), 'TABLE t');
     void actor.send('SELECT pause(5)');
     const writer = await stage.connect(2, 'SET lock_timeout = 100');
     expect(await writer.run(increment(1))).toBe('55P03');

@@ -35,6 +35,8 @@ interface OwnFailures extends Failures {
   readonly bytes: number;
   /** True if the last one had no BEGIN, like a pipeline that ends with a Sync. */
   readonly isImplicit: boolean;
+  /** Set once the next block has begun. A schema change may end without ever being protected. */
+  hasSuccessor?: true;
 }
 
 export class Reruns implements RerunSession {
@@ -132,6 +134,7 @@ export class Reruns implements RerunSession {
   noteStatement(statement: BlockStatement, parameters: BoundParameters): void {
     const { block } = this.#ctx;
     if (block?.isReadOnly === true) return;
+    if (this.#last !== undefined && this.#mayRepeat) this.#last.hasSuccessor = true;
     const found = this.#repetitions.recognize(statement, parameters, block?.isFresh !== false);
     if (found !== undefined && found.count > this.#tries && this.#tries < 2)
       this.#recognized = found;
@@ -158,8 +161,10 @@ export class Reruns implements RerunSession {
   #takeLast(): Failures | undefined {
     const last = this.#last;
     this.#forgetLast();
-    if (last === undefined || last.count === 1 || last.beginning === this.#repetitions.beginning)
-      return last;
+    if (last === undefined || last.beginning === this.#repetitions.beginning) return last;
+    // If this is the second try after all, its failure makes the next one a third run.
+    this.#tries = Math.max(this.#tries, last.count);
+    if (last.count === 1) return undefined;
     // Other work may write what the failed block only read. As a third run, it must queue with the real repetition.
     const { readIds = [], writtenIds } = last.failed;
     const failed = { ...withoutReads(last.failed), writtenIds: writtenIds.concat(readIds) };
@@ -254,6 +259,7 @@ export class Reruns implements RerunSession {
   }
 
   #endTry(): void {
+    if (this.#last?.hasSuccessor === true) this.#forgetLast();
     this.#tries = 0;
     this.#recognized = undefined;
     this.#repetitions.endBlock();
