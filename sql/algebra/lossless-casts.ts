@@ -53,3 +53,21 @@ export function columnUnder(scalar: Scalar): ColumnScalar | undefined {
   const [own, outer] = [ownCollation(column.type), ownCollation(scalar.type)];
   return equalityName(own) === equalityName(outer) ? column : undefined;
 }
+
+const TIME_TYPES: readonly TypeName[] = ['date', 'timestamp', 'timestamptz'];
+
+/** Returns true if both are date or timestamp types, and a comparison between them converts `from` to `to`. */
+export function isWiderTime(from: SqlType, to: SqlType): boolean {
+  const rank = TIME_TYPES.indexOf(from.name);
+  return rank >= 0 && rank < TIME_TYPES.indexOf(to.name);
+}
+
+/**
+ * Removes the casts that do not affect a comparison with a value of type `other`. Besides the lossless ones, that is a
+ * conversion that the operator would also make, as in `day::timestamptz < now()`.
+ */
+export function comparedOperand(scalar: Scalar, other: SqlType): Scalar {
+  const bare = withoutLosslessCasts(scalar);
+  if (bare.kind !== 'cast' || bare.type.name !== other.name || bare.type.modifier >= 0) return bare;
+  return isWiderTime(bare.operand.type, bare.type) ? withoutLosslessCasts(bare.operand) : bare;
+}

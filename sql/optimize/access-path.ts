@@ -1,74 +1,56 @@
 /**
- * Access path selection for a table scan: which index to use, which of its leading columns have equality conditions,
- * and what range of the next column to read. The path with the lowest estimated cost wins. Without statistics, the
- * estimate uses a fixed selectivity for each kind of condition.
+ * Access path selection for a table scan: which index to use, and how to search it (key-search.ts). The path with the
+ * lowest estimated cost wins. Without statistics, the estimate uses a fixed selectivity for each kind of condition.
  */
 import { must } from '../../base/assert.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { ScanRel, SortKeyRel } from '../algebra/rel.ts';
-import { columnsIn } from '../algebra/walk.ts';
+import { columnsIn, isImmutable, mayWait, usesAny } from '../algebra/walk.ts';
 import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf } from './conditions.ts';
-import { EQUAL_FRACTION, countOf, defaultFraction, isFlag } from './default-selectivity.ts';
+import { countOf, isFlag } from './default-selectivity.ts';
 import {
-  TABLE_ROWS,
   correlationOf,
-  dependenceOf,
-  distinctIn,
   fractionOf,
-  fractionOfValues,
   hasEstimate,
   isAnalyzed,
   isLarge,
   tableRows,
 } from './estimate.ts';
-import { virtualIndexFor } from './index-terms.ts';
+import { predicateOf, virtualIndexFor } from './index-terms.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { includedColumns } from '../catalog/tables/index-parts.ts';
 import { ascending } from '../catalog/tables/table-builder.ts';
-import { ARRAY_COMBINATIONS, conditionsByColumn, isSingle, fitsOrder } from './index-conditions.ts';
-import type { Condition, KeyPart } from './index-conditions.ts';
+import { conditionsByColumn, isSingle } from './index-conditions.ts';
+import type { ConditionsByColumn, KeyPart } from './index-conditions.ts';
 import type { Collation } from '../types/text/collation.ts';
 import { activeCollation, orderName, equalityName } from '../types/text/collation.ts';
-import { uncollated } from '../algebra/collated.ts';
+import { implies } from '../algebra/implication.ts';
+import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
+import type { KeyRange, KeySearch, SearchedIndex } from './key-search.ts';
+import { RANGE_FRACTION, branchSearch, keysIn, rangeSearch, skipSearch } from './key-search.ts';
+import { isRewriteOn } from './rewrites.ts';
 
-export interface Bound {
-  readonly expr: Scalar;
-  readonly isInclusive: boolean;
-  /** Bounds on the following index column, for the rows that are equal to `expr`. They come from a row comparison. */
-  readonly within?: { readonly low: Bound | undefined; readonly high: Bound | undefined };
-}
-
-export interface AccessPath {
+export interface AccessPath extends KeySearch {
   readonly index: IndexDescriptor;
   readonly isPrimary: boolean;
-  readonly equal: readonly KeyPart[];
   /** True for a lookup by `ctid`. `equal` then has one part, whose values are whole row keys. */
   readonly isByRowKey?: boolean;
-  /** Bounds on the first index column after the `equal` prefix. They follow value order, even in a descending index. */
-  readonly low: Bound | undefined;
-  readonly high: Bound | undefined;
-  /** True if the range column has an `IS NOT NULL` condition, so its NULLs are skipped even without bounds. */
-  readonly isPresent: boolean;
   /**
    * True if the path pays off only when it finds few index entries. The executor checks that at run time, and otherwise
    * scans the whole table.
    */
   readonly isTentative: boolean;
-  /** True if every column of a unique index has an equality condition, so each key finds at most one row. */
-  readonly isPoint: boolean;
-  /** Conditions that the index bounds enforce exactly, so they need no recheck. */
-  readonly covered: ReadonlySet<Scalar>;
   readonly isReverse: boolean;
   /** True if the rows come out in the requested order. */
   readonly isOrdered: boolean;
-  /** Estimated number of rows read. */
+  /** Estimated number of rows read, at least 1. */
   readonly rows: number;
   /** True for an index-only scan: the secondary index has all needed columns, so no table row is fetched. */
   readonly isIndexOnly: boolean;
-  /** Cost per row, where reading one row sequentially from the primary index costs 1. */
+  /** Cost per row, where reading one row sequentially from the primary index costs 1. It includes any probes. */
   readonly rowCost: number;
 }
 
@@ -78,9 +60,7 @@ export interface RequestedOrder {
   readonly limit: number | undefined;
 }
 
-const RANGE_FRACTION = 0.05;
-const OPEN_RANGE_FRACTION = 0.3;
-/** Assumed fraction of a table's rows that a partial index contains. */
+/** Assumed fraction of a table's rows that a partial index contains, if the statistics do not say. */
 const PARTIAL_INDEX_FRACTION = 0.1;
 /**
  * Cost of fetching a row through a secondary index whose order matches the table's order, or whose correlation is
@@ -97,11 +77,10 @@ export const SCATTERED_COST = 10;
  * likely to be cached.
  */
 export const ENTRY_COST = 1.05;
-/**
- * Limit on the key combinations of one path. It exceeds the maximum number of statement parameters, so any IN list of
- * parameters fits.
- */
-const COMBINATIONS_MAX = 65_536;
+/** Cost of finding one group of a skip scan, which cannot overlap with other requests. */
+const PROBE_COST = 100;
+/** Cost of starting to read one span of an index. */
+export const SPAN_COST = 20;
 
 /**
  * Chooses the cheapest access path for the conditions `others` and the scan's row security guard. `wanted` lists the
@@ -116,7 +95,7 @@ export function chooseAccess(
   const conjuncts = [...conjunctsOf(scan.guard), ...others];
   const path = cheapestAccess(scan, conjuncts, requested, wanted);
   if (!isAnalyzed(scan) || isLarge(scan)) return path;
-  const rows = path.isPoint ? path.rows : tableRows(scan) * fractionOf(scan, [...path.covered]);
+  const rows = path.isPoint ? path.rows : tableRows(scan) * fractionOf(scan, [...path.served]);
   return { ...path, rows: Math.max(1, rows) };
 }
 
@@ -126,33 +105,36 @@ function cheapestAccess(
   requested: RequestedOrder | undefined,
   wanted: ReadonlySet<ColumnId> | undefined,
 ): AccessPath {
-  const { table } = scan;
   const conditions = conditionsByColumn(scan, conjuncts);
-  const complete = table.indexes.filter((index) => index.isBuilding !== true && !index.isInverted);
-  const paths = [table.primary, ...complete]
-    .flatMap((index) =>
-      isPlainIndex(index)
-        ? pathOf(scan, index, conditions, requested)
-        : (pathByPartialOrExpressionIndex(scan, index, conjuncts, requested) ?? []),
-    )
-    .map((path) => {
-      const isIndexOnly = wanted !== undefined && isCoveringIndex(scan, path, conjuncts, wanted);
-      return isIndexOnly ? { ...path, isIndexOnly, rowCost: ENTRY_COST } : path;
-    });
+  const paths = orderedIndexes(scan)
+    .flatMap((index) => pathsOf(scan, index, conjuncts, conditions, requested))
+    .map((path) => (wanted && asIndexOnly(scan, path, conjuncts, wanted)) ?? path);
   const byRowKey = pathByRowKey(scan, conditions, requested);
   if (byRowKey !== undefined) return byRowKey;
   let best = must(paths[0]);
   const fewestRows = Math.min(...paths.map(({ rows }) => rows));
   const cost = (path: AccessPath): number => {
     if (requested?.limit === undefined) return costOf(path, requested, 1);
-    const rest = conjuncts.filter((each) => !path.covered.has(each));
+    const rest = unserved(path, conjuncts);
     return costOf(path, requested, rowsReadPerMatch(scan, rest, path.rows / fewestRows));
   };
-  for (const path of paths) if (cost(path) < cost(best)) best = path;
+  let least = Infinity;
+  for (const path of paths) {
+    const total = cost(path) + probeCost(path);
+    if (total < least) [best, least] = [path, total];
+  }
+  if (best.skip !== undefined)
+    return { ...best, rowCost: best.rowCost + probeCost(best) / best.rows };
   const stopsEarly =
     requested !== undefined && requested.keys.length > 0 && requested.limit !== undefined;
-  if (isBounded(best) || (best.isOrdered && stopsEarly) || isLarge(scan)) return best;
-  const secondary = paths.filter(({ isPrimary, isPoint }) => !isPrimary && !isPoint);
+  if (isBounded(best) || (best.isOrdered && stopsEarly)) return best;
+  if (isLarge(scan) && !best.isPrimary) return best;
+  const isGuessed = ({ index }: AccessPath): boolean =>
+    !isLarge(scan) ||
+    conjunctsOf(predicateOf(scan, index)).some((each) => !hasEstimate(scan, each));
+  const secondary = paths.filter(
+    (path) => !path.isPrimary && !path.isPoint && path.skip === undefined && isGuessed(path),
+  );
   const open =
     secondary.find(isBounded) ?? secondary.find(({ index }) => index.where !== undefined);
   if (open === undefined) return best;
@@ -163,25 +145,51 @@ function cheapestAccess(
 /** Returns the point reads for an equality on `ctid` (see ctid-comparisons.ts), or undefined if there is none. */
 function pathByRowKey(
   scan: ScanRel,
-  conditions: ReadonlyMap<ColumnId, readonly Condition[]>,
+  conditions: ConditionsByColumn,
   requested: RequestedOrder | undefined,
 ): AccessPath | undefined {
   const chosen = conditions.get(scan.keyColumn.id)?.find(({ kind }) => kind === 'equal');
   if (chosen === undefined) return undefined;
   return {
-    ...pathOf(scan, scan.table.primary, new Map(), requested),
+    ...wholeTable(scan, requested),
     equal: [chosen],
     isByRowKey: true,
     isPoint: true,
     covered: new Set(chosen.isExact ? [chosen.conjunct] : []),
+    served: new Set([chosen.conjunct]),
     rows: countOf(chosen),
   };
+}
+
+/** Returns the path as an index-only scan, if that is possible. */
+function asIndexOnly(
+  scan: ScanRel,
+  path: AccessPath,
+  conjuncts: readonly Scalar[],
+  wanted: ReadonlySet<ColumnId>,
+): AccessPath | undefined {
+  let { covered } = path;
+  const predicate = predicateOf(scan, path.index);
+  // Every entry of a partial index satisfies the predicate, so its columns are not needed to test that.
+  if (predicate !== undefined && isRewriteOn('predicate covers conditions'))
+    covered = new Set([...covered, ...impliedByPredicate(predicate, conjuncts)]);
+  if (!isCoveringIndex(scan, path, covered, conjuncts, wanted)) return undefined;
+  return { ...path, covered, isIndexOnly: true, rowCost: ENTRY_COST };
+}
+
+function impliedByPredicate(predicate: Scalar, conjuncts: readonly Scalar[]): Scalar[] {
+  const tested = columnsIn(predicate);
+  return conjuncts.filter(
+    (each) =>
+      usesAny(each, tested) && isImmutable(each) && !mayWait(each) && implies([predicate], each),
+  );
 }
 
 /** Returns true if the index covers the query: its entries yield the exact value of every column that is needed. */
 function isCoveringIndex(
   scan: ScanRel,
-  { index, isPrimary, covered }: AccessPath,
+  { index, isPrimary }: AccessPath,
+  covered: ReadonlySet<Scalar>,
   conjuncts: readonly Scalar[],
   wanted: ReadonlySet<ColumnId>,
 ): boolean {
@@ -206,64 +214,64 @@ function isCoveringIndex(
   });
 }
 
-/**
- * Returns a path for each plain index whose scan the conditions can restrict. Partial and expression indexes are not
- * considered.
- */
+function orderedIndexes({ table }: ScanRel): IndexDescriptor[] {
+  return [table.primary, ...table.indexes].filter(
+    (index) => index.isBuilding !== true && !index.isInverted,
+  );
+}
+
+/** Returns a path for each index that the conditions restrict, by its keys or by its predicate. None is a skip scan. */
 export function boundedPaths(scan: ScanRel, conjuncts: readonly Scalar[]): AccessPath[] {
   const conditions = conditionsByColumn(scan, conjuncts);
-  return [scan.table.primary, ...scan.table.indexes]
-    .filter((index) => index.isBuilding !== true && isPlainIndex(index))
-    .map((index) => pathOf(scan, index, conditions, undefined))
-    .filter(isBounded);
+  return orderedIndexes(scan)
+    .flatMap((index) => pathsOf(scan, index, conjuncts, conditions, undefined)[0] ?? [])
+    .filter((path) => isBounded(path) || path.index.where !== undefined);
 }
 
 /**
- * Returns the path through the given index, regardless of cost. Returns undefined for a partial index that may lack
- * some of the wanted rows.
+ * Returns the narrowest path that one branch of an OR restricts. The conditions `others` hold besides the OR. They can
+ * supply leading index columns, and prove the predicates of partial indexes.
+ */
+export function pathOfBranch(
+  scan: ScanRel,
+  branch: readonly Scalar[],
+  others: readonly Scalar[],
+): AccessPath | undefined {
+  const isOfBranch = ({ served, index }: AccessPath): boolean => {
+    if (branch.some((each) => served.has(each))) return true;
+    const predicate = predicateOf(scan, index);
+    return predicate !== undefined && !implies(others, predicate);
+  };
+  // Leaving out other ORs keeps planning linear in the number of branches.
+  return boundedPaths(scan, [...branch, ...others.filter(({ kind }) => kind !== 'or')])
+    .filter(isOfBranch)
+    .sort((a, b) => a.rows - b.rows)[0];
+}
+
+/**
+ * Returns the path through the given index, regardless of cost. It is not a skip scan. Returns undefined for a partial
+ * index that may lack some of the wanted rows.
  */
 export function pathByIndex(
   scan: ScanRel,
   index: IndexDescriptor,
   conjuncts: readonly Scalar[],
 ): AccessPath | undefined {
-  return isPlainIndex(index)
-    ? pathOf(scan, index, conditionsByColumn(scan, conjuncts), undefined)
-    : pathByPartialOrExpressionIndex(scan, index, conjuncts, undefined);
+  return pathsOf(scan, index, conjuncts, conditionsByColumn(scan, conjuncts), undefined)[0];
 }
 
-export function isBounded({ equal, low, high }: AccessPath): boolean {
+/** Returns the conditions that `path.rows` does not account for. */
+export function unserved({ served }: AccessPath, conjuncts: readonly Scalar[]): Scalar[] {
+  return conjuncts.filter((each) => !served.has(each));
+}
+
+export function isBounded({ equal, low, high }: KeyRange): boolean {
   return equal.length > 0 || (low ?? high) !== undefined;
 }
 
-/**
- * Returns the path through an expression index or a partial index, or undefined if the index may lack some of the
- * wanted rows.
- */
-function pathByPartialOrExpressionIndex(
-  scan: ScanRel,
-  index: IndexDescriptor,
-  conjuncts: readonly Scalar[],
-  requested: RequestedOrder | undefined,
-): AccessPath | undefined {
-  const standIn = virtualIndexFor(scan, index, conjuncts);
-  if (standIn === undefined) return undefined;
-  const { replace } = standIn;
-  const written = new Map(conjuncts.map((conjunct) => [replace(conjunct), conjunct]));
-  const conditions = conditionsByColumn(standIn.scan, [...written.keys()]);
-  const keys = requested?.keys.map((key) => ({ ...key, expr: replace(key.expr) })) ?? [];
-  const path = pathOf(standIn.scan, standIn.index, conditions, requested && { ...requested, keys });
-  const covered = new Set([...path.covered].flatMap((conjunct) => written.get(conjunct) ?? []));
-  // A flag usually repeats the predicate, as in an index on `deleted_at` with `WHERE deleted_at IS NULL`.
-  const isNarrowed = !path.equal.every(isFlag) || (path.low ?? path.high) !== undefined;
-  const isFewer = index.where !== undefined && isNarrowed;
-  const rows = isFewer ? Math.max(1, path.rows * PARTIAL_INDEX_FRACTION) : path.rows;
-  return { ...path, index, covered, rows };
-}
-
 /** Returns the path for a full table scan. */
-export function wholeTable(scan: ScanRel): AccessPath {
-  return pathOf(scan, scan.table.primary, new Map(), undefined);
+export function wholeTable(scan: ScanRel, requested?: RequestedOrder): AccessPath {
+  return must(pathsOf(scan, scan.table.primary, [], new Map(), requested)[0]);
 }
 
 /**
@@ -299,75 +307,93 @@ function costOf(
   return read * perRow * 0.9;
 }
 
+function probeCost({ skip }: AccessPath): number {
+  return skip === undefined ? 0 : skip.groups * (PROBE_COST + keysIn(skip.inner) * SPAN_COST);
+}
+
 // -- paths --------------------------------------------------------------------------------------------------------
 
-function pathOf(
+/**
+ * Returns the narrowest ordinary path through an index, followed by a skip scan if there is one. Returns no path for a
+ * partial index that may lack some of the wanted rows. `conditions` are those of `conjuncts` on the table's columns.
+ */
+function pathsOf(
   scan: ScanRel,
   index: IndexDescriptor,
-  conditions: ReadonlyMap<ColumnId, readonly Condition[]>,
+  conjuncts: readonly Scalar[],
+  conditions: ConditionsByColumn,
   requested: RequestedOrder | undefined,
-): AccessPath {
-  const isPrimary = index === scan.table.primary;
-  const covered = new Set<Scalar>();
-  const cover = (condition: Condition | undefined): void => {
-    if (condition?.isExact === true) covered.add(condition.conjunct);
-  };
-  const usableOn = (column: IndexColumn): readonly Condition[] =>
-    conditions.get(idOf(scan, column))?.filter((each) => fitsOrder(each, column)) ?? [];
-  const equal: KeyPart[] = [];
-  let combinations = 1;
-  const isKnown = isLarge(scan);
-  let rows = isKnown ? tableRows(scan) : TABLE_ROWS;
-  for (const column of index.columns) {
-    const known = usableOn(column);
-    // Use the equality with the fewest values. Other conditions on the column remain as filters.
-    const [chosen] = known
-      .filter((c) => c.kind === 'equal' && combinationsOf(c) * combinations <= COMBINATIONS_MAX)
-      .sort((a, b) => countOf(a) - countOf(b));
-    if (chosen === undefined) break;
-    const { values, isArray } = chosen;
-    equal.push({ values, isArray });
-    combinations *= combinationsOf(chosen);
-    rows = isKnown
-      ? rows * fractionOfKey(scan, idOf(scan, column), chosen)
-      : Math.max(1, rows * defaultFraction(scan, idOf(scan, column), chosen)) * countOf(chosen);
-    cover(chosen);
-  }
-  if (isKnown) rows *= dependenceOf(scan, [...covered]);
-  const isPoint =
-    index.isUnique &&
-    equal.length === index.columns.length &&
-    equal.every((part) => !part.values.includes(undefined));
-  if (isPoint) rows = equal.reduce((product, part) => product * countOf(part), 1);
-  const next = index.columns[equal.length];
-  const known = next === undefined ? [] : usableOn(next);
-  const low = known.find((c) => c.kind === 'low');
-  const high = known.find((c) => c.kind === 'high');
-  const present = known.find((c) => c.kind === 'present');
-  [low, high, present].forEach(cover);
-  if (isKnown) {
-    const range = [low, high].flatMap((condition) => condition?.conjunct ?? []);
-    rows *= fractionOf(scan, [...new Set(range)]);
-  } else if (low !== undefined && high !== undefined) rows *= RANGE_FRACTION;
-  else if (low !== undefined || high !== undefined) rows *= OPEN_RANGE_FRACTION;
-  const following = index.columns[equal.length + 1];
-  const order = requested === undefined ? undefined : orderOf(scan, index, equal, requested.keys);
-  return {
+): AccessPath[] {
+  const view = isPlainIndex(index)
+    ? { scan, index, replace: undefined }
+    : virtualIndexFor(scan, index, conjuncts);
+  if (view === undefined) return [];
+  const replace = index.columns.some(({ expression }) => expression !== undefined)
+    ? view.replace
+    : undefined;
+  const conditionsOf: SearchedIndex['conditionsOf'] = (parts) =>
+    conditionsByColumn(view.scan, parts, replace);
+  const ids = view.index.columns.map((column) => idOf(view.scan, column));
+  const searched = {
+    scan,
     index,
-    isPrimary,
-    equal,
-    isPoint,
-    covered,
-    rows: Math.max(1, rows),
-    low: boundOf(low, scan, following),
-    high: boundOf(high, scan, following),
-    isPresent: present !== undefined,
-    isTentative: false,
-    isIndexOnly: false,
-    rowCost: isPrimary ? 1 : fetchCost(scan, index),
-    isReverse: order === 'reverse',
-    isOrdered: order !== undefined,
+    ids,
+    conditionsOf,
+    conditions: replace ? conditionsOf(conjuncts) : conditions,
   };
+  const keys = replace
+    ? requested?.keys.map((key) => ({ ...key, expr: replace(key.expr) }))
+    : requested?.keys;
+  const isPrimary = index === scan.table.primary;
+  const predicate = predicateOf(scan, index);
+  return searchesOf(searched, conjuncts).map((search) => {
+    const { equal, low, high, isPresent, isPoint, branches, skip, covered, served, rows } = search;
+    const order = keys && orderOf(view.scan, view.index, equal, keys);
+    return {
+      index,
+      isPrimary,
+      equal,
+      low,
+      high,
+      isPresent,
+      isPoint,
+      branches,
+      skip,
+      covered,
+      served: predicate
+        ? new Set([...served, ...impliedByPredicate(predicate, conjuncts)])
+        : served,
+      rows: Math.max(1, predicate ? rows * fractionInIndex(scan, search, predicate) : rows),
+      isTentative: false,
+      isIndexOnly: false,
+      rowCost: isPrimary ? 1 : fetchCost(view.scan, view.index),
+      isReverse: order === 'reverse',
+      isOrdered: order !== undefined,
+    };
+  });
+}
+
+function searchesOf(searched: SearchedIndex, conjuncts: readonly Scalar[]): KeySearch[] {
+  const plain = rangeSearch(searched);
+  if (plain.isPoint && plain.equal.every(isSingle)) return [plain];
+  let best = plain;
+  for (const conjunct of conjuncts) {
+    const search = branchSearch(searched, plain, conjunct);
+    if (search !== undefined && search.rows <= best.rows) best = search;
+  }
+  const skipping = skipSearch(searched, plain);
+  return skipping === undefined ? [best] : [best, skipping];
+}
+
+/** Estimates which fraction of the rows that match a search are in a partial index. */
+function fractionInIndex(scan: ScanRel, search: KeySearch, predicate: Scalar): number {
+  // A flag usually repeats the predicate, as in an index on `deleted_at` with `WHERE deleted_at IS NULL`.
+  const isNarrowed = !search.equal.every(isFlag) || (search.low ?? search.high) !== undefined;
+  const guess = isNarrowed ? PARTIAL_INDEX_FRACTION : 1;
+  if (!isLarge(scan)) return guess;
+  const further = conjunctsOf(predicate).filter((each) => !implies([...search.served], each));
+  const known = further.filter((each) => hasEstimate(scan, each));
+  return fractionOf(scan, known) * (known.length < further.length ? guess : 1);
 }
 
 /**
@@ -377,39 +403,6 @@ function pathOf(
 function fetchCost(scan: ScanRel, { columns }: IndexDescriptor): number {
   const correlation = isLarge(scan) ? correlationOf(scan, idOf(scan, must(columns[0]))) : undefined;
   return SCATTERED_COST - (SCATTERED_COST - LOOKUP_COST) * (correlation ?? 1) ** 2;
-}
-
-function fractionOfKey(scan: ScanRel, id: ColumnId, part: KeyPart): number {
-  // The virtual column of an indexed expression has a negative id, and no statistics.
-  if (id < 0) return Math.min(1, countOf(part) * EQUAL_FRACTION);
-  if (part.isArray) return countOf(part) / (distinctIn(scan, [id]) ?? 1);
-  return Math.min(1, fractionOfValues(scan, id, part.values));
-}
-
-function combinationsOf({ values, isArray }: KeyPart): number {
-  return isArray ? ARRAY_COMBINATIONS : values.length;
-}
-
-function boundOf(
-  condition: Condition | undefined,
-  scan: ScanRel,
-  following?: IndexColumn,
-): Bound | undefined {
-  const expr = condition?.values[0];
-  if (condition === undefined || expr === undefined) return undefined;
-  const { isInclusive, atBound } = condition;
-  if (!isInclusive || atBound === undefined || following === undefined)
-    return { expr, isInclusive };
-  const [low, high] = ['low', 'high'].map((kind) => {
-    const found = atBound.find(
-      (each) =>
-        each.column.id === idOf(scan, following) &&
-        fitsOrder(each.condition, following) &&
-        each.condition.kind === kind,
-    );
-    return boundOf(found?.condition, scan);
-  });
-  return { expr, isInclusive, within: { low, high } };
 }
 
 export function idOf(scan: ScanRel, column: IndexColumn): ColumnId {
@@ -446,7 +439,7 @@ function orderOf(
   let direction: 'forward' | 'reverse' | undefined;
   let at = 0;
   for (const key of keys) {
-    const [expr, collation] = [uncollated(key.expr), activeCollation(key.expr.type)];
+    const [expr, collation] = [withoutLosslessCasts(key.expr), activeCollation(key.expr.type)];
     if (expr.kind !== 'column') return undefined;
     if (isFixed(expr.id, collation)) continue;
     const column = order[at++];

@@ -5,12 +5,21 @@
  */
 import type { ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
-import { mayWait } from '../algebra/walk.ts';
+import { hasSubquery, someInRel, someScalar } from '../algebra/walk.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import type { AccessPath } from './access-path.ts';
-import { ENTRY_COST, SCATTERED_COST, boundedPaths, wholeTable } from './access-path.ts';
+import {
+  ENTRY_COST,
+  SCATTERED_COST,
+  SPAN_COST,
+  boundedPaths,
+  pathOfBranch,
+  wholeTable,
+} from './access-path.ts';
 import { conjunctsOf } from './conditions.ts';
 import { isLarge } from './estimate.ts';
+import { alternativesOf } from './key-search.ts';
+import { isRewriteOn } from './rewrites.ts';
 
 /** The union of the rows that several access paths find. */
 export type BitmapUnion = readonly AccessPath[];
@@ -18,8 +27,8 @@ export type BitmapUnion = readonly AccessPath[];
 /** Maximum number of rows in the first union, whose keys are held in memory. */
 export const BITMAP_ROWS_MAX = 50_000;
 const ALTERNATIVES_MAX = 100;
-/** Startup cost of one index scan, in units of one sequentially read row. */
-const START_COST = 20;
+/** A subquery is planned for the index scan, the recheck and the fallback, so each level of nesting multiplies that. */
+const SUBQUERY_DEPTH_MAX = 2;
 
 /**
  * Returns the unions to intersect, smallest first, or undefined if the path `single` is at least as cheap. `limit` is
@@ -31,12 +40,16 @@ export function chooseBitmap(
   single: AccessPath,
   limit: number,
 ): readonly BitmapUnion[] | undefined {
-  if (single.isPoint || isSystemRelation(scan.table)) return undefined;
-  const usable = conjuncts.filter((conjunct) => !mayWait(conjunct));
+  if (single.isPoint || isSystemRelation(scan.table) || !isRewriteOn('bitmap scan'))
+    return undefined;
+  const usable = conjuncts.filter((conjunct) => !nestsSubqueries(conjunct, SUBQUERY_DEPTH_MAX));
   const paths = boundedPaths(scan, usable);
   const candidates = [
-    ...paths.map((path) => ({ union: [path], by: [...path.covered] })),
-    ...usable.map((conjunct) => ({ union: unionOf(scan, conjunct), by: [conjunct] })),
+    ...paths.map((path) => ({ union: [path], by: [...path.served] })),
+    ...usable.map((conjunct) => {
+      const union = unionOf(scan, conjunct, usable);
+      return { union, by: [conjunct, ...union.flatMap(({ served }) => [...served])] };
+    }),
   ]
     .filter(({ union }) => union.length > 0)
     .sort((a, b) => rowsIn(a.union) - rowsIn(b.union));
@@ -67,18 +80,33 @@ export function chooseBitmap(
  * Returns index paths that together cover every branch of an OR. The result is empty if some branch has no usable
  * index.
  */
-function unionOf(scan: ScanRel, conjunct: Scalar): BitmapUnion {
-  if (conjunct.kind !== 'or' || conjunct.operands.length > ALTERNATIVES_MAX) return [];
+function unionOf(scan: ScanRel, conjunct: Scalar, all: readonly Scalar[]): BitmapUnion {
+  if (conjunct.kind !== 'or') return [];
+  const alternatives = alternativesOf(conjunct);
+  if (alternatives.length > ALTERNATIVES_MAX) return [];
+  const others = all.filter((each) => each !== conjunct && !nestsSubqueries(each, 1));
   const union: AccessPath[] = [];
-  for (const operand of conjunct.operands) {
-    const best = boundedPaths(scan, conjunctsOf(operand))
-      .sort((a, b) => a.rows - b.rows)
-      .slice(0, 1);
-    const found = best.length > 0 ? best : unionOf(scan, operand);
-    if (found.length === 0) return [];
+  for (const alternative of alternatives) {
+    const branch = conjunctsOf(alternative);
+    const path = pathOfBranch(scan, branch, others);
+    const nested = branch.map((each) => unionOf(scan, each, [...branch, ...others]));
+    const [found] = [path === undefined ? [] : [path], ...nested]
+      .filter((each) => each.length > 0)
+      .sort((a, b) => rowsIn(a) - rowsIn(b));
+    if (found === undefined) return [];
     union.push(...found);
   }
   return union;
+}
+
+/** Returns true if subqueries are nested more than `depth` levels deep. */
+function nestsSubqueries(scalar: Scalar, depth: number): boolean {
+  if (depth === 0) return hasSubquery(scalar);
+  return someScalar(
+    scalar,
+    (part) =>
+      part.kind === 'subquery' && someInRel(part.query, (each) => nestsSubqueries(each, depth - 1)),
+  );
 }
 
 export function rowsIn(paths: readonly AccessPath[]): number {
@@ -92,6 +120,6 @@ function fetchedBy(unions: readonly BitmapUnion[], all: number): number {
 function costOf(unions: readonly BitmapUnion[], all: number): number {
   const paths = unions.flat();
   return (
-    paths.length * START_COST + rowsIn(paths) * ENTRY_COST + fetchedBy(unions, all) * SCATTERED_COST
+    paths.length * SPAN_COST + rowsIn(paths) * ENTRY_COST + fetchedBy(unions, all) * SCATTERED_COST
   );
 }

@@ -1,8 +1,14 @@
 /** Infers transitive equalities. For example, `a = b AND a = 7` implies `b = 7`, which lets an index on `b` be used. */
+import { must } from '../../base/assert.ts';
 import type { BinaryScalar, ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
 import type { Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { isVolatile, mayWait, rewriteScalar, usesAny } from '../algebra/walk.ts';
+import { mentionsNondeterministic } from '../algebra/collated.ts';
+import { columnUnder, isLosslessCast } from '../algebra/lossless-casts.ts';
+import { resolveBinary } from '../functions/operators/operators.ts';
+import { findCast } from '../types/casts/casts.ts';
+import { isIntegerType, withModifier } from '../types/sql-type.ts';
 import { conditionsOf, isEquality } from './conditions.ts';
 
 /** How many levels of joins `equalitiesWithin` follows. It is called for each join of a chain. */
@@ -26,11 +32,10 @@ export function impliedBy(conjuncts: readonly Scalar[], own: ReadonlySet<ColumnI
   for (const [from, equality] of known) {
     for (const to of partners.get(from) ?? []) {
       if (known.has(to.id) || !own.has(to.id)) continue;
-      const same = rewriteScalar(equality, (part) => {
-        return part.kind === 'column' && part.id === from ? to : undefined;
-      });
+      const same = withColumn(equality, from, to);
+      if (same === undefined) continue;
       // The loop also visits entries added here, which propagates a value along a chain of equalities.
-      known.set(to.id, same as BinaryScalar);
+      known.set(to.id, same);
       implied.push(same);
     }
   }
@@ -62,13 +67,39 @@ export function equalitiesWithin(
 
 type Pair = readonly [ColumnScalar, ColumnScalar];
 
-/**
- * Returns the two columns of a column-to-column equality. They must have the same type, so that one can replace the
- * other under any operator.
- */
-function pairOf({ left, right }: BinaryScalar): Pair | undefined {
-  if (left.kind !== 'column' || right.kind !== 'column') return undefined;
-  return left.type.name === right.type.name ? [left, right] : undefined;
+/** Restates an equality on the column `id` for a column that equals it. Returns undefined if the types prevent that. */
+function withColumn(
+  equality: BinaryScalar,
+  id: ColumnId,
+  to: ColumnScalar,
+): BinaryScalar | undefined {
+  const { left, right } = equality;
+  const [side, value] = columnUnder(left)?.id === id ? [left, right] : [right, left];
+  const { type } = must(columnUnder(side));
+  const replacedBy = (operand: Scalar): BinaryScalar =>
+    rewriteScalar(equality, (part) =>
+      part.kind === 'column' && part.id === id ? operand : undefined,
+    ) as BinaryScalar;
+  if (type.name === to.type.name) return replacedBy(to);
+  if (isIntegerType(to.type) && isIntegerType(value.type))
+    return {
+      ...equality,
+      operator: resolveBinary('=', to.type, value.type),
+      left: to,
+      right: value,
+    };
+  const cast = findCast(to.type, withModifier(type, -1), 'implicit');
+  if (cast === undefined || !isLosslessCast(cast)) return undefined;
+  return replacedBy({ kind: 'cast', type: cast.to, operand: to, cast });
+}
+
+/** Returns the two columns of a column-to-column equality. */
+function pairOf(equality: BinaryScalar): Pair | undefined {
+  const { left, right } = equality;
+  const [a, b] = [columnUnder(left), columnUnder(right)];
+  if (a === undefined || b === undefined) return undefined;
+  const isPlain = a === left && b === right && a.type.name === b.type.name;
+  return isPlain || !mentionsNondeterministic(equality) ? [a, b] : undefined;
 }
 
 function partnersOf(pairs: readonly Pair[]): ReadonlyMap<ColumnId, readonly ColumnScalar[]> {
@@ -92,7 +123,8 @@ function knownColumn(
 ): ColumnScalar | undefined {
   const isFixed = (scalar: Scalar): boolean =>
     !isVolatile(scalar) && !mayWait(scalar) && !usesAny(scalar, own);
-  if (left.kind === 'column' && own.has(left.id)) return isFixed(right) ? left : undefined;
-  if (right.kind === 'column' && own.has(right.id)) return isFixed(left) ? right : undefined;
+  const [a, b] = [columnUnder(left), columnUnder(right)];
+  if (a !== undefined && own.has(a.id)) return isFixed(right) ? a : undefined;
+  if (b !== undefined && own.has(b.id)) return isFixed(left) ? b : undefined;
   return undefined;
 }

@@ -3,6 +3,7 @@
  * index can serve: it is asked about a copy of the table that has the index.
  */
 import { must } from '../../base/assert.ts';
+import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
 import type { ScanRel, SortKeyRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { routinesCalledBy, someScalar } from '../algebra/walk.ts';
@@ -68,7 +69,7 @@ export function restrictedKeys(scan: ScanRel, conjuncts: readonly Scalar[]): Res
     const path = pathByIndex(indexed, must(indexed.table.indexes.at(-1)), conjuncts);
     if (path === undefined || !isBounded(path)) continue;
     const [part] = path.equal;
-    if (part === undefined) {
+    if (part === undefined || path.branches !== undefined) {
       if (path.low !== undefined && path.high !== undefined) ranges.unshift(key);
       else ranges.push(key);
     } else if (!isSingle(part)) listed.push(key);
@@ -136,9 +137,8 @@ function keyOf(scan: ScanRel, scalar: Scalar): SuggestedKey | undefined {
     const column = scan.table.columns[scan.columns.findIndex(({ id }) => id === scalar.id)];
     return column === undefined || column.isHidden ? undefined : ascendingKey(column.id);
   }
-  if (scalar.kind === 'collate') return keyOf(scan, scalar.operand);
-  if (scalar.kind === 'cast')
-    return scalar.cast.isRelabel ? keyOf(scan, scalar.operand) : undefined;
+  const bare = withoutLosslessCasts(scalar);
+  if (bare !== scalar) return keyOf(scan, bare);
   if (scalar.kind !== 'call' || !KEY_FUNCTIONS.has(scalar.fn.name)) return undefined;
   const [only, ...others] = scalar.args;
   if (only === undefined || others.length > 0 || scalar.type.name !== 'text') return undefined;

@@ -1,6 +1,6 @@
 /**
  * Finds the conditions of a scan that an index can serve: equalities and bounds on single columns. They come from
- * comparisons, IN lists, OR branches, pattern prefixes and network containment.
+ * comparisons, IN lists, OR branches, pattern prefixes and containment in a network or range.
  */
 import { must } from '../../base/assert.ts';
 import type {
@@ -21,16 +21,19 @@ import { likePrefix } from '../functions/text/like.ts';
 import { regexOf } from '../functions/text/regex-functions.ts';
 import { conjunctsOf } from './conditions.ts';
 import type { ArrayValue } from '../types/datum.ts';
-import type { SqlType, TypeName } from '../types/sql-type.ts';
-import { TEXT, isIntegerType } from '../types/sql-type.ts';
+import type { SqlType } from '../types/sql-type.ts';
+import { TEXT } from '../types/sql-type.ts';
 import { CIDR, INET } from '../types/modules/inet.ts';
 import { endsOfNetwork, containingNetworks } from './network-bounds.ts';
 import { keyUnderRowKey } from '../algebra/ctid.ts';
 import type { IndexColumn } from '../catalog/descriptors.ts';
 import { hasCollatedFields } from '../types/user-types.ts';
 import type { Collation } from '../types/text/collation.ts';
-import { activeCollation, orderName, equalityName } from '../types/text/collation.ts';
+import { activeCollation, orderName, equalityName, holdsText } from '../types/text/collation.ts';
 import { uncollated } from '../algebra/collated.ts';
+import { comparedOperand, hasSameDatums } from '../algebra/lossless-casts.ts';
+import { isAmbiguous, placerFor } from '../types/casts/key-placement.ts';
+import { isRewriteOn } from './rewrites.ts';
 
 /**
  * The values to look up in one leading index column: one for `=`, several for IN. An undefined value stands for `IS
@@ -40,10 +43,12 @@ export interface KeyPart {
   readonly values: readonly (Scalar | undefined)[];
   /** True for `= ANY (array)`. The single value is then an array, whose elements are the values to look up. */
   readonly isArray: boolean;
+  /** True if the values do not stand for one key each. See `isAmbiguous` and `KeySearch`. */
+  readonly isMultiple?: boolean;
 }
 
-export function isSingle({ values, isArray }: KeyPart): boolean {
-  return values.length === 1 && !isArray;
+export function isSingle({ values, isArray, isMultiple }: KeyPart): boolean {
+  return values.length === 1 && !isArray && isMultiple !== true;
 }
 
 /** The number of keys that an array of unknown length counts as. A longer constant array is not expanded. */
@@ -62,10 +67,14 @@ export interface Condition extends KeyPart {
   readonly atBound?: readonly ColumnCondition[] | undefined;
 }
 
+export type ConditionsByColumn = ReadonlyMap<ColumnId, readonly Condition[]>;
+
+/** `replace` substitutes virtual columns for indexed expressions. The conditions keep the conjuncts as given. */
 export function conditionsByColumn(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
-): ReadonlyMap<ColumnId, Condition[]> {
+  replace?: (conjunct: Scalar) => Scalar,
+): ConditionsByColumn {
   const own = outputIds(scan);
   const byColumn = new Map<ColumnId, Condition[]>();
   const add = (column: ColumnScalar, condition: Condition): void => {
@@ -74,7 +83,8 @@ export function conditionsByColumn(
     else list.push(condition);
   };
   for (const conjunct of conjuncts) {
-    for (const { column, condition } of conditionsOf(conjunct, own)) add(column, condition);
+    for (const { column, condition } of conditionsOf(replace?.(conjunct) ?? conjunct, own))
+      add(column, replace === undefined ? condition : { ...condition, conjunct });
   }
   return byColumn;
 }
@@ -120,6 +130,22 @@ function comparisonsOf(conjunct: Scalar, own: ReadonlySet<ColumnId>): ColumnCond
       const { operand } = conjunct;
       if (operand.kind !== 'column' || !own.has(operand.id)) return [];
       return [equalityOn(operand, conjunct, [constant(operand.type, false)])];
+    }
+    case 'is boolean': {
+      const column = keyColumn(conjunct.operand, own);
+      if (column === undefined) return [];
+      const { value, negated } = conjunct;
+      const wanted = constant(column.type, value !== negated);
+      return [equalityOn(column, conjunct, negated ? [wanted, undefined] : [wanted])];
+    }
+    case 'call': {
+      const {
+        fn,
+        args: [text, prefix],
+      } = conjunct;
+      const isPrefixTest =
+        fn.name === 'starts_with' && fn.routine === undefined && conjunct.body === undefined;
+      return isPrefixTest ? prefixRange(conjunct, must(text), must(prefix), '^@', own) : [];
     }
     case 'is null': {
       const { operand, negated } = conjunct;
@@ -208,7 +234,8 @@ function eitherOf({ condition, values }: Either, other: Condition): Condition | 
   if (nameOf(condition.collation) !== nameOf(other.collation)) return undefined;
   if (condition.kind === 'equal' && other.kind === 'equal') {
     values.push(...other.values);
-    return condition;
+    const isMultiple = condition.isMultiple === true || other.isMultiple === true;
+    return { ...condition, isMultiple, isExact: condition.isExact && other.isExact };
   }
   const [open, second] = condition.kind === 'equal' ? [other, condition] : [condition, other];
   const isBound = open.kind === 'low' || open.kind === 'high';
@@ -230,17 +257,27 @@ function equalityOn(
   values: readonly (Scalar | undefined)[],
   isArray = false,
 ): ColumnCondition {
+  const type = values[0]?.type;
+  const isMultiple = type !== undefined && isAmbiguous(column.type, type.element ?? type);
   return {
     column,
-    condition: { conjunct, kind: 'equal', values, isArray, isInclusive: true, isExact: true },
+    condition: {
+      conjunct,
+      kind: 'equal',
+      values,
+      isArray,
+      isMultiple,
+      isInclusive: true,
+      isExact: true,
+    },
   };
 }
 
 /** Derives an index condition from `column = ANY (array)`. A small constant array is treated like an IN list. */
 function elements(conjunct: QuantifiedScalar, own: ReadonlySet<ColumnId>): ColumnCondition[] {
   const { left, right, operator, quantifier } = conjunct;
-  const column = keyColumn(left, own);
   const type = operator.rightType;
+  const column = keyColumn(left, own, type);
   if (quantifier !== 'any' || operator.symbol !== '=' || column === undefined) return [];
   if (!isIndependentOfRow(right, own) || !fits(column.type, type)) return [];
   const known = right.kind === 'constant' ? (right.value as ArrayValue | null) : null;
@@ -253,13 +290,16 @@ function elements(conjunct: QuantifiedScalar, own: ReadonlySet<ColumnId>): Colum
 
 function comparison(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): ColumnCondition[] {
   const { left, right, operator } = conjunct;
-  const prefixOf = PREFIXES[operator.symbol];
-  if (prefixOf !== undefined)
-    return operator.isCollated === true ? [] : prefixRange(conjunct, own, prefixOf);
+  if (operator.symbol in PREFIXES)
+    return operator.isCollated === true
+      ? []
+      : prefixRange(conjunct, left, right, operator.symbol, own);
+  if (operator.symbol === '<@') return withinRange(conjunct, left, right, own);
+  if (operator.symbol === '@>') return withinRange(conjunct, right, left, own);
   if (operator.leftType.oid === INET.oid && /^(<<|>>)=?$/.test(operator.symbol))
     return containment(conjunct, own);
-  const onLeft = keyColumn(left, own);
-  const onRight = keyColumn(right, own);
+  const onLeft = keyColumn(left, own, right.type);
+  const onRight = keyColumn(right, own, left.type);
   if (onLeft !== undefined && isIndependentOfRow(right, own) && fits(onLeft.type, right.type)) {
     return compared(onLeft, conjunct, operator.symbol, right);
   }
@@ -275,15 +315,16 @@ function compared(
   symbol: string,
   value: Scalar,
 ): ColumnCondition[] {
+  const isExact = !isAmbiguous(column.type, value.type);
   const make = (kind: Condition['kind'], isInclusive: boolean): ColumnCondition[] => [
     {
       column,
-      condition: { conjunct, kind, values: [value], isArray: false, isInclusive, isExact: true },
+      condition: { conjunct, kind, values: [value], isArray: false, isInclusive, isExact },
     },
   ];
   switch (symbol) {
     case '=':
-      return make('equal', true);
+      return [equalityOn(column, conjunct, [value])];
     case '<':
       return make('high', false);
     case '<=':
@@ -301,6 +342,7 @@ function compared(
 const PREFIXES: Readonly<Record<string, (pattern: string) => string>> = {
   '~~': likePrefix,
   '~': (pattern) => regexOf(pattern).prefix,
+  '^@': (prefix) => prefix,
 };
 
 /**
@@ -308,19 +350,19 @@ const PREFIXES: Readonly<Record<string, (pattern: string) => string>> = {
  * `column >= 'abc' AND column < 'abd'`.
  */
 function prefixRange(
-  conjunct: BinaryScalar,
+  conjunct: Scalar,
+  left: Scalar,
+  right: Scalar,
+  symbol: string,
   own: ReadonlySet<ColumnId>,
-  prefixOf: (pattern: string) => string,
 ): ColumnCondition[] {
-  const column = keyColumn(conjunct.left, own);
-  const { right } = conjunct;
-  if (column === undefined || !TEXTS.has(column.type.name)) return [];
+  const column = keyColumn(left, own);
+  if (column === undefined || !hasSameDatums(column.type, TEXT)) return [];
   if (right.kind !== 'constant' || typeof right.value !== 'string') return [];
-  const prefix = prefixOf(right.value);
+  const prefix = must(PREFIXES[symbol])(right.value);
   if (prefix === '') return [];
   // Unlike a range, an equality can also use an index that is in the order of a locale.
-  if (conjunct.operator.symbol === '~~' && prefix === right.value)
-    return [equalityOn(column, conjunct, [right])];
+  if (symbol === '~~' && prefix === right.value) return [equalityOn(column, conjunct, [right])];
   const base = { column, conjunct, isArray: false, isExact: false };
   const found: ColumnCondition[] = [
     {
@@ -355,6 +397,26 @@ function containment(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): Column
   return [{ column: network, condition: { ...base, kind: 'equal', values, isArray: true } }];
 }
 
+/** Derives bounds from `column <@ range`. The range itself is the value of both bounds (key-placement.ts). */
+function withinRange(
+  conjunct: Scalar,
+  element: Scalar,
+  range: Scalar,
+  own: ReadonlySet<ColumnId>,
+): ColumnCondition[] {
+  const column = keyColumn(element, own);
+  if (column === undefined || range.type.subtype?.oid !== column.type.oid || holdsText(column.type))
+    return [];
+  if (
+    !isIndependentOfRow(range, own) ||
+    column.type.name === 'range' ||
+    !fits(column.type, range.type)
+  )
+    return [];
+  const base = { conjunct, values: [range], isArray: false, isInclusive: true, isExact: false };
+  return (['low', 'high'] as const).map((kind) => ({ column, condition: { ...base, kind } }));
+}
+
 const LAST_CODE_POINT = 0x10ffff;
 
 /**
@@ -372,18 +434,16 @@ function nextText(prefix: string): string | undefined {
   return head + String.fromCodePoint(next);
 }
 
-/**
- * Returns the scanned column that the expression refers to. It looks through binary-compatible casts, such as `varchar`
- * to `text`, which do not change index keys.
- */
-function keyColumn(scalar: Scalar, own: ReadonlySet<ColumnId>): ColumnScalar | undefined {
-  if (scalar.kind === 'column') return own.has(scalar.id) ? scalar : undefined;
-  if (scalar.kind === 'collate') return keyColumn(scalar.operand, own);
-  const key = keyUnderRowKey(scalar);
-  if (key?.kind === 'column' && own.has(key.id)) return { ...key, type: scalar.type };
-  if (scalar.kind !== 'cast' || !scalar.cast.isRelabel) return undefined;
-  const column = keyColumn(scalar.operand, own);
-  return column !== undefined && fits(column.type, scalar.type) ? column : undefined;
+/** Returns the scanned column that stands for the expression in a comparison with a value of type `other`. */
+function keyColumn(
+  scalar: Scalar,
+  own: ReadonlySet<ColumnId>,
+  other = scalar.type,
+): ColumnScalar | undefined {
+  const bare = comparedOperand(scalar, other);
+  if (bare.kind === 'column') return own.has(bare.id) ? bare : undefined;
+  const key = keyUnderRowKey(bare);
+  return key?.kind === 'column' && own.has(key.id) ? { ...key, type: bare.type } : undefined;
 }
 
 function isIndependentOfRow(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean {
@@ -391,14 +451,8 @@ function isIndependentOfRow(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean
   return !isVolatile(scalar);
 }
 
-const TEXTS: ReadonlySet<TypeName> = new Set(['text', 'varchar', 'name']);
-
-/**
- * Returns true if values of type `value` can be encoded as keys of the column and still sort as the operator compares
- * them.
- */
+/** Returns true if an index on the column can be searched for values of type `value`. */
 function fits(column: SqlType, value: SqlType): boolean {
-  if (column.name === value.name) return true;
-  if (isIntegerType(column) && isIntegerType(value)) return true;
-  return TEXTS.has(column.name) && TEXTS.has(value.name);
+  if (hasSameDatums(column, value)) return true;
+  return placerFor(column, value) !== undefined && isRewriteOn('keys of other types');
 }

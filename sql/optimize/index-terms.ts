@@ -61,10 +61,19 @@ function within(scan: ScanRel, { scalar, target }: BoundOverRow): Scalar {
   return foldScalar(moved, FOLD_CONTEXT);
 }
 
+/** Cached by the columns of a scan, because the planner asks once for each alternative that it considers. */
+const predicates = new WeakMap<ScanRel['columns'], Map<BoundOverRow, Scalar>>();
+
 /** Returns the predicate of a partial index over the scan's columns, or undefined for any other index. */
 export function predicateOf(scan: ScanRel, index: IndexDescriptor): Scalar | undefined {
   const condition = index.where === undefined ? undefined : termsOf(scan.table, index).condition;
-  return condition && within(scan, condition);
+  if (condition === undefined) return undefined;
+  let ofScan = predicates.get(scan.columns);
+  if (ofScan === undefined)
+    predicates.set(scan.columns, (ofScan = new Map<BoundOverRow, Scalar>()));
+  let predicate = ofScan.get(condition);
+  if (predicate === undefined) ofScan.set(condition, (predicate = within(scan, condition)));
+  return predicate;
 }
 
 /** A scan extended with virtual columns, and the index redefined as a plain index over them. */

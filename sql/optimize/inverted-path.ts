@@ -16,7 +16,7 @@ import { anyOf } from '../functions/inverted/key-query.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { AccessPath } from './access-path.ts';
-import { boundedPaths, idOf } from './access-path.ts';
+import { boundedPaths, idOf, pathOfBranch } from './access-path.ts';
 import { conjunctsOf } from './conditions.ts';
 import { virtualIndexFor } from './index-terms.ts';
 
@@ -96,7 +96,7 @@ function termOf(
   for (const alternative of condition.operands) {
     const parts = conjunctsOf(alternative);
     const terms = parts.flatMap((part) => termOf(scan, columns, part) ?? []);
-    const [path] = boundedPaths(scan, parts).sort((a, b) => a.rows - b.rows);
+    const path = pathOfBranch(scan, parts, []);
     if (path !== undefined) terms.push({ kind: 'path', path, place: undefined });
     if (terms.length === 0) return undefined;
     operands.push({ kind: 'and', operands: terms });

@@ -6,6 +6,11 @@ export const REWRITES = [
   // Logical rewrites
 
   // Casts and access paths
+  'keys of other types',
+  'or as spans',
+  'bitmap scan',
+  'skip scan',
+  'predicate covers conditions',
 
   // Joins
 

@@ -129,6 +129,31 @@ describe('rows that a scan rejects', () => {
   });
 });
 
+it('a skip scan and a partial index conflict with the writes that change their result', () =>
+  onCluster(async ({ reader, writer }) => {
+    await writer.run(`CREATE TABLE s (a int, b int, c int, is_open bool, PRIMARY KEY (a, b));
+      CREATE INDEX ON s (a, c); CREATE INDEX ON s (a) WHERE is_open;
+      INSERT INTO s SELECT g % 2 * 10, g, g, g = 7 FROM generate_series(1, 1200) g`);
+    await reader.run('ANALYZE s');
+    for (const condition of ['b = 7', 'c = 7', 'is_open']) {
+      const query = `SELECT count(*) FROM s WHERE ${condition}`;
+      expect(await reader.run(`EXPLAIN ${query}`)).toMatch(/Skip Scan|Index Only Scan/);
+      const outcomeAfter = async (write: string): Promise<string> => {
+        await reader.run(`${BEGIN}; ${query}`);
+        await writer.run(write);
+        return reader.run('COMMIT');
+      };
+      // New groups before, between and after the existing ones.
+      for (const a of [-5, 5, 15]) {
+        expect(await outcomeAfter(`INSERT INTO s VALUES (${a}, 7, 7, true)`), query).toBe('40001');
+        await reader.run(`DELETE FROM s WHERE a = ${a}`);
+      }
+      expect(await outcomeAfter('UPDATE s SET c = c + 2000 WHERE a = 0 AND b = 500'), query).toBe(
+        'COMMIT',
+      );
+    }
+  }));
+
 /** Returns the rounds in which the reader committed. Its query must then still give the same result. */
 async function randomRounds(pair: Pair): Promise<number[]> {
   const { reader, writer } = pair;

@@ -268,6 +268,8 @@ function sharedType(types: readonly SqlType[]): SqlType | undefined {
     const isMixed = [...byOid.values()].some(
       ({ oid, name }) => oid !== type.oid && name !== 'unknown',
     );
+    // A cast of the operand to `name` would truncate it.
+    if (type.name === 'name' && types[0]?.name === 'varchar') return undefined;
     // Anonymous records share one OID whatever their fields are, so they are compared one by one too.
     return isAnonymous(type) || (isArrayType(type) && isMixed) ? undefined : type;
   } catch (error) {

@@ -61,7 +61,7 @@ function indexNode(path: AccessPath, { scan, env, sourceOf }: BitmapParts): Plan
   const read = piecesReaderOf(codec, path.isPrimary);
   const spec = { codec, withKey: false, isPrimary: true, isReverse: false, read };
   const access = compileCountedAccess(scan.table, path, env);
-  const shown = [...path.covered].map(formatScalar);
+  const shown = [...path.served].map(formatScalar);
   return {
     ...OF_KEYS,
     rows: path.rows,

@@ -63,7 +63,7 @@ export function buildInverted(
   const { scan, env, sourceOf } = parts;
   const { fence, prefix } = codecOf(scan.table);
   const whole: SearchTerm =
-    isBounded(path) && !path.isPrimary
+    isBounded(path) && !path.isPrimary && path.skip === undefined
       ? { kind: 'and', operands: [term, { kind: 'path', path, place: undefined }] }
       : term;
   const compiled = compileTerm(whole, parts);
@@ -175,7 +175,8 @@ function compilePath(
   const start = (prefix + (place === undefined ? '' : columnMark(place))) as Key;
   const marked = (key: Key): Key =>
     key.startsWith(prefix) ? ((start + key.slice(prefix.length)) as Key) : prefixEnd(start);
-  const areRowsInOrder = !index.isUnique && equal.length === index.columns.length;
+  const areRowsInOrder =
+    !index.isUnique && equal.length === index.columns.length && path.branches === undefined;
   const rowOf = isPrimary ? (entry: KvRow) => codec.piecesOfKey(entry.key) : rowOfEntry;
   return (frame, ports) => {
     const spans = spansOf(access(frame)).map((span) => {

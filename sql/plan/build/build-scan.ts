@@ -38,7 +38,7 @@ import { fractionOf, isLarge, isAnalyzed } from '../../optimize/estimate.ts';
 import { split } from '../../optimize/push-filters.ts';
 import type { Row } from '../../types/datum.ts';
 import type { AccessPath, RequestedOrder } from '../../optimize/access-path.ts';
-import { chooseAccess, isBounded, wholeTable } from '../../optimize/access-path.ts';
+import { chooseAccess, isBounded, unserved, wholeTable } from '../../optimize/access-path.ts';
 import { isSingle } from '../../optimize/index-conditions.ts';
 import type { Access, CompiledAccess } from '../scans/compile-access.ts';
 import { compileCountedAccess, readCounter } from '../scans/counted-access.ts';
@@ -180,7 +180,7 @@ function buildExactScan(
   const limit = needs.order === undefined || path.isOrdered ? needs.limit : Infinity;
   const goal = needs.order === undefined || path.isOrdered ? needs.goal : undefined;
   const inverted = path.isPoint ? undefined : chooseInverted(scan, all);
-  const isSettled = inverted !== undefined || (path.isIndexOnly && isBounded(path));
+  const isSettled = inverted !== undefined || (path.isIndexOnly && isBounded(path) && !path.skip);
   const bitmap = isSettled
     ? undefined
     : chooseBitmap(scan, all, path, goal?.isExact === true ? goal.rows : limit);
@@ -212,7 +212,7 @@ function buildExactScan(
   const isWaiting = [...path.covered].some(mayWait);
   const isBatched = path.isPoint && waiting.length === 0 && !isRowWise && !isWaiting;
   const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS;
-  const passing = fractionOf(scan, rest);
+  const passing = fractionOf(scan, unserved(path, rest));
   const stopsEarly =
     goal !== undefined &&
     goal.rows / passing <= MANY_ROWS &&
@@ -224,7 +224,8 @@ function buildExactScan(
     goal.rows / passing < path.rows &&
     path.rows > LATEST_SPARE_ROWS_MAX;
   const mayFit = (!readsMany || isBounded(path) || stopsEarly) && !readsTooMuch;
-  const isPlainScan = path.isPrimary && !path.isPoint && !path.isReverse && !mayCoverNone;
+  const isPlainScan =
+    path.isPrimary && !path.isPoint && !path.isReverse && !mayCoverNone && path.skip === undefined;
   const isOfRowsAlone = !isSystem && isNow && !compiled.spec.withKey && !all.some(mayWait);
   const spread =
     isPlainScan && isOfRowsAlone
@@ -349,6 +350,7 @@ interface CompiledScan {
   /** Planned on first use. Undefined if the scan has no read filters. */
   readonly predicateRead: (() => WithPredicateRead) | undefined;
   readonly isSecondary: boolean;
+  readonly skips: boolean;
   readonly length: ScanLength;
   readonly time: ScanTime;
   readonly keyColumn: ColumnId;
@@ -398,7 +400,10 @@ function compileScan(
   const offloads = mayOffload([...guard.no, ...early]);
   const predicate = guardedPredicate(guard.no, early, env, offloads);
   const limit = rest.length === 0 ? needs.limit : Infinity;
-  const goal = rest.length === 0 ? needs.goal : goalOfFiltered(needs.goal, fractionOf(scan, rest));
+  const goal =
+    rest.length === 0
+      ? needs.goal
+      : goalOfFiltered(needs.goal, fractionOf(scan, unserved(path, rest)));
   const isStored = !isSystemRelation(scan.table) && scan.asOf === undefined;
   // A scan that stops at its limit reads nothing beyond the cutoff.
   const cutoff =
@@ -439,6 +444,7 @@ function compileScan(
     filters: hasFilters ? planScanFilters(filtered) : NO_FILTERS,
     predicateRead: hasFilters ? lazy(() => planPredicateRead(asFullScan())) : undefined,
     isSecondary: !path.isPrimary,
+    skips: path.skip !== undefined,
     access: compileCountedAccess(scan.table, path, env, isForOrder),
     countReads: readCounter(scan.table, path, isForOrder),
     predicate,
@@ -514,7 +520,7 @@ function openScan(
     const own = scan.filters.ofRows(frame);
     const indexFilter = indexFilterOf(scan, own, frame, 'ofRows');
     const input = {
-      access,
+      access: scan.skips ? skippingAccess(scan, frame, source, indexFilter ?? own) : access,
       predicate,
       source,
       limit,
@@ -547,6 +553,19 @@ function openScan(
     );
   }
   return scan.behind.length === 0 ? operator : withPostFilters(operator, scan, frame);
+}
+
+/** The probes have the scan's filter, because a row that does not match it cannot change the result. */
+function skippingAccess(
+  { access, spec }: CompiledScan,
+  frame: Frame,
+  source: RowSource,
+  filter: ReadFilter | undefined,
+): () => Access | PendingAccess {
+  return () =>
+    must(access.yielding)(frame, (span) =>
+      source.scan(span, spec.codec.fence, { limit: 1, filter }),
+    );
 }
 
 /** Applies the filters above a scan, and takes the rows that they discard out of the scan's count of passed rows. */
@@ -687,8 +706,9 @@ function detailsOf(
   { rest, needs }: { readonly rest: readonly Scalar[]; readonly needs: ScanNeeds },
 ): string[] {
   const details: string[] = [];
-  const keys = [...path.covered].map(formatScalar);
+  const keys = [...path.served].map(formatScalar);
   if (keys.length > 0) details.push(`Index Cond: ${keys.join(' AND ')}`);
+  if (path.skip !== undefined) details.push(`Skip Scan: to index column ${path.skip.depth + 1}`);
   if (rest.length > 0) details.push(`Filter: ${rest.map(formatScalar).join(' AND ')}`);
   if (path.isOrdered && needs.order !== undefined && needs.order.keys.length > 0) {
     details.push(`Order: ${needs.order.keys.map(formatSortKey).join(', ')}`);

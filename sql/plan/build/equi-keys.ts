@@ -6,11 +6,16 @@ import type { JoinKeyOf } from '../../exec/operators/join-operators.ts';
 import { type RowKey, rowKeyFor, valueKeyFor } from '../../exec/row-keys.ts';
 import { isEquality } from '../../optimize/conditions.ts';
 import type { Datum } from '../../types/datum.ts';
-import { FLOAT8, INT8, isIntegerType, type SqlType } from '../../types/sql-type.ts';
+import { FLOAT8, INT8, TEXT, isIntegerType, type SqlType } from '../../types/sql-type.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { isSameShape } from '../../types/records/mixed-records.ts';
 import { isFloat } from '../../algebra/implication.ts';
+import { hasSameDatums, isWiderTime } from '../../algebra/lossless-casts.ts';
+import { sessionCall } from '../../algebra/session-call.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { placerFor } from '../../types/casts/key-placement.ts';
+import { isNondeterministic } from '../../types/text/collation.ts';
 
 /**
  * An equality `left = right` in which each operand uses only its own side. The operands are compared as values of
@@ -27,7 +32,8 @@ export function equiKey(
   ids: { readonly left: ReadonlySet<ColumnId>; readonly right: ReadonlySet<ColumnId> },
 ): EquiKey | undefined {
   if (!isEquality(conjunct) || mayWait(conjunct)) return undefined;
-  const { left, right } = conjunct;
+  const left = convertedFor(conjunct.left, conjunct.right.type);
+  const right = convertedFor(conjunct.right, conjunct.left.type);
   const type = keyType(left.type, right.type);
   if (type === undefined) return undefined;
   const uses = (scalar: Scalar, side: ReadonlySet<ColumnId>): boolean => usesAny(scalar, side);
@@ -40,10 +46,24 @@ export function equiKey(
   return undefined;
 }
 
+/** Converts a date or timestamp as its comparison with `other` does. Unlike a cast, that never fails. */
+function convertedFor(operand: Scalar, other: SqlType): Scalar {
+  if (!isWiderTime(operand.type, other) || !isRewriteOn('keys of other types')) return operand;
+  const place = must(placerFor(other, operand.type));
+  return sessionCall(
+    `as ${other.name}`,
+    other,
+    operand,
+    ([value = null], ctx) => place(value, ctx) as Datum,
+  );
+}
+
 /** Returns a type whose hash keys decide equality between values of the two types, or undefined if there is none. */
 export function keyType(left: SqlType, right: SqlType): SqlType | undefined {
   if (isSameShape(left, right)) return left;
   if (isIntegerType(left) && isIntegerType(right)) return INT8;
+  if ([left, right].every((type) => hasSameDatums(type, TEXT) && !isNondeterministic(type)))
+    return TEXT;
   return isFloat(left) && isFloat(right) ? FLOAT8 : undefined;
 }
 

@@ -1,17 +1,20 @@
 /**
  * Partition pruning. The partition key is treated as an index, and a partition is read only if its bounds overlap the
- * keys or spans that the conditions select in that index. Constants prune at plan time. Parameters and outer columns
- * prune at run time.
+ * keys or spans that the conditions select in that index. Constants prune at plan time. Parameters, outer columns
+ * and comparisons that depend on the time zone prune at run time.
  */
 import type { ScalarFrame } from '../../compile/frame.ts';
 import { must } from '../../../base/assert.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
+import { outputIds } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { indexOfKey, partitionMapOf } from '../../catalog/partitions/partition-map.ts';
 import { FOLD_CONTEXT } from '../../compile/fold-context.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { frameOf } from '../../compile/frame.ts';
 import { isBounded, pathByIndex } from '../../optimize/access-path.ts';
+import { isImmutable, someScalar } from '../../algebra/walk.ts';
+import { searchValuesOf } from '../../optimize/key-search.ts';
 import { compileAccess } from '../scans/compile-access.ts';
 import { appended } from '../../../base/short-list.ts';
 
@@ -57,14 +60,26 @@ export function pruning(scan: ScanRel, conjuncts: readonly Scalar[], env: Compil
     }
     return selection(found, found.length > 0 && found.length === asked.keys.length);
   };
-  const values = [
-    ...path.equal.flatMap((part) => part.values),
-    path.low?.expr,
-    path.high?.expr,
-  ].filter((value) => value !== undefined);
-  return values.every(({ kind }) => kind === 'constant')
-    ? { candidates: choose(frameOf(FOLD_CONTEXT)), choose: undefined, values }
-    : { candidates: all, choose, values };
+  const values = searchValuesOf(path);
+  const served = [...path.served];
+  if (values.every(({ kind }) => kind === 'constant') && served.every(isImmutable))
+    return { candidates: choose(frameOf(FOLD_CONTEXT)), choose: undefined, values };
+  const own = outputIds(scan);
+  const varies = (part: Scalar): boolean =>
+    part.kind === 'parameter' ||
+    part.kind === 'subquery' ||
+    (part.kind === 'column' && !own.has(part.id));
+  const fixed = served.filter((each) => isImmutable(each) && !someScalar(each, varies));
+  if (fixed.length === 0 || fixed.length === served.length)
+    return { candidates: all, choose, values };
+  const { partitions } = pruning(scan, fixed, env).candidates;
+  const planned = new Set(partitions);
+  const chooseAmongPlanned = (frame: ScalarFrame): Selection => {
+    const chosen = choose(frame);
+    const kept = chosen.partitions.filter((each) => planned.has(each));
+    return kept.length === chosen.partitions.length ? chosen : selection(kept, false);
+  };
+  return { candidates: { partitions, isClosed: false }, choose: chooseAmongPlanned, values };
 }
 
 function selection(found: readonly number[], isClosed: boolean): Selection {

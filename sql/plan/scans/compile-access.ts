@@ -5,19 +5,26 @@
 import type { ScalarFrame, Compiled } from '../../compile/frame.ts';
 import { must } from '../../../base/assert.ts';
 import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, pointSpan, prefixEnd, prefixSpan } from '../../../base/span.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
-import type { IndexBound, TableCodec } from '../../exec/tables/table-codec.ts';
-import { codecOf, indexSpan, keyColumnsOf, columnById } from '../../exec/tables/table-codec.ts';
-import { encodeKeyPiece, pieceEncoderFor } from '../../rowcodec/row-key.ts';
+import type { TableCodec } from '../../exec/tables/table-codec.ts';
+import { codecOf, keyColumnsOf, columnById } from '../../exec/tables/table-codec.ts';
+import { compileKeyDecoder, encodeKeyPiece, pieceEncoderFor } from '../../rowcodec/row-key.ts';
 import type { KeyColumn } from '../../rowcodec/row-key.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { elementOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isSingle } from '../../optimize/index-conditions.ts';
-import type { AccessPath, Bound } from '../../optimize/access-path.ts';
+import type { AccessPath } from '../../optimize/access-path.ts';
+import type { Bound, KeyRange } from '../../optimize/key-search.ts';
+import { combinationsOf } from '../../optimize/key-search.ts';
+import type { Probe } from '../../exec/indexes/skip-scan.ts';
+import { skipScanSpans } from '../../exec/indexes/skip-scan.ts';
+import type { Placer } from '../../types/casts/key-placement.ts';
+import { Between, SAME_PLACE, placerFor } from '../../types/casts/key-placement.ts';
 import type { KeyPart } from '../../optimize/index-conditions.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileScalar, chargeRetainedScalars } from '../../compile/compile-scalar.ts';
@@ -28,8 +35,7 @@ import { sortStrings, mergeSort } from '../../../base/collections/merge-sort.ts'
 import type { Steps } from '../../../base/steps.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Yielder } from '../../exec/operator.ts';
-import type { PendingAccess } from '../../exec/operators/scan-operators.ts';
-import { filtered } from '../../../base/short-list.ts';
+import type { PendingAccess, ScanAccess } from '../../exec/operators/scan-operators.ts';
 
 /** The index entries to read, in index order. Each point matches at most one entry. */
 export type Access =
@@ -41,9 +47,9 @@ export interface CompiledAccess<F = ScalarFrame> {
   (frame: F): Access;
   /**
    * A variant for callers that can yield, which encodes long key lists in steps. Absent if each column has a single
-   * value.
+   * value. Without `probe`, a skip scan reads all its groups in full.
    */
-  readonly yielding?: (frame: F) => Access | PendingAccess;
+  readonly yielding?: (frame: F, probe?: Probe) => Access | PendingAccess;
 }
 
 /** Maximum number of keys that are encoded, sorted or turned into spans without yielding. */
@@ -51,40 +57,187 @@ const KEYS_AT_ONCE = 1024;
 
 const NOTHING: Access = { kind: 'points', keys: [] };
 
+/** The index columns to search. */
+interface Target {
+  readonly prefix: string;
+  readonly columns: readonly SearchedColumn[];
+  readonly compile: (value: Scalar) => Compiled;
+  /** Set if the search values are whole row keys of this table. */
+  readonly rowKeysOf: TableCodec | undefined;
+}
+
+interface SearchedColumn extends KeyColumn {
+  readonly isNullable: boolean;
+  readonly encode: (datum: Datum) => string;
+}
+
 export function compileAccess(
   table: TableDescriptor,
   path: AccessPath,
   env: CompileEnv,
 ): CompiledAccess {
-  const { index } = path;
+  const { index, branches, skip, isPoint } = path;
   const codec = codecOf(table);
-  const prefix = path.isPrimary ? codec.prefix : indexPrefix(storageIdOf(table), index.id);
-  const columns = keyColumnsOf(table, index);
-  const toAccess = path.isPoint
+  const target: Target = {
+    prefix: path.isPrimary ? codec.prefix : indexPrefix(storageIdOf(table), index.id),
+    columns: keyColumnsOf(table, index).map((column, i) => {
+      const { columnId, expression } = must(index.columns[i]);
+      const { type, isDescending, isNullsFirst } = column;
+      const isNullable = expression !== undefined || !columnById(table, columnId).isNotNull;
+      return { type, isDescending, isNullsFirst, isNullable, encode: pieceEncoderFor(column) };
+    }),
+    compile: (value) => compileScalar(value, env),
+    rowKeysOf: path.isByRowKey === true ? codec : undefined,
+  };
+  if (branches !== undefined) return compileUnion(branches, isPoint, target);
+  return skip === undefined ? compileRange(path, isPoint, target) : compileSkip(skip, target);
+}
+
+function compileUnion(
+  branches: readonly KeyRange[],
+  isPoint: boolean,
+  target: Target,
+): CompiledAccess {
+  // Branches can share a value. If it is a subquery, it must be planned and run only once.
+  const known = new Map<Scalar, Compiled>();
+  const compile = (value: Scalar): Compiled => {
+    if (!known.has(value)) known.set(value, target.compile(value));
+    return must(known.get(value));
+  };
+  const shared = { ...target, compile };
+  const parts = branches.map((branch) => compileRange(branch, isPoint, shared));
+  const atOnce = (frame: ScalarFrame): Access => {
+    const spans: Span[] = [];
+    for (const part of parts) addSpans(spans, part(frame));
+    return united(spans.sort(byStart), isPoint);
+  };
+  const count = branches.reduce(
+    (sum, { equal }) => sum + equal.reduce((product, part) => product * combinationsOf(part), 1),
+    0,
+  );
+  if (count <= KEYS_AT_ONCE && !branches.some(({ equal }) => equal.some(({ isArray }) => isArray)))
+    return atOnce;
+  const yielding = (frame: ScalarFrame): PendingAccess => ({
+    kind: 'pending',
+    finish: (yielder) => unionInParts(parts, isPoint, frame, yielder),
+  });
+  return Object.assign(atOnce, { yielding });
+}
+
+function* unionInParts(
+  parts: readonly CompiledAccess[],
+  isPoint: boolean,
+  frame: ScalarFrame,
+  yielder: Yielder,
+): Steps<Access> {
+  const spans: Span[] = [];
+  for (const part of parts) yield* collectSpans(spans, part, frame, yielder);
+  yield* yielder.through(mergeSort(spans, byStart));
+  return united(spans, isPoint);
+}
+
+function* collectSpans(
+  spans: Span[],
+  compiled: CompiledAccess,
+  frame: ScalarFrame,
+  yielder: Yielder,
+): Steps<Span[]> {
+  const before = spans.length;
+  const access = yield* evaluating(() => (compiled.yielding ?? compiled)(frame));
+  addSpans(spans, access.kind === 'pending' ? yield* access.finish(yielder) : access);
+  yield* yielder.after(1 + spans.length - before);
+  return spans;
+}
+
+function addSpans(spans: Span[], access: ScanAccess): void {
+  if (access.kind === 'spans') for (const span of access.spans) spans.push(span);
+  if (access.kind === 'points') for (const key of access.keys) spans.push(pointSpan(key));
+}
+
+function byStart(a: Span, b: Span): number {
+  return a.start < b.start ? -1 : Number(a.start > b.start);
+}
+
+/** Merges the spans that overlap or touch, so that each entry is read once, and in index order. */
+function united(sorted: readonly Span[], isPoint: boolean): Access {
+  const spans: Span[] = [];
+  for (const span of sorted) {
+    const last = spans.at(-1);
+    if (last === undefined || last.end < span.start) spans.push(span);
+    else if (last.end < span.end) spans[spans.length - 1] = { start: last.start, end: span.end };
+  }
+  return isPoint
+    ? { kind: 'points', keys: spans.map(({ start }) => start) }
+    : { kind: 'spans', spans };
+}
+
+interface CompiledSkip {
+  readonly outer: CompiledAccess;
+  readonly inner: CompiledAccess;
+  readonly groupOf: (key: Key) => Key;
+}
+
+function compileSkip(skip: NonNullable<AccessPath['skip']>, target: Target): CompiledAccess {
+  const { prefix, columns } = target;
+  const endOfGroup = compileKeyDecoder(columns.slice(0, skip.depth), []);
+  const outer = compileRange(skip.outer, false, target);
+  const compiled: CompiledSkip = {
+    outer,
+    inner: compileRange(skip.inner, false, {
+      ...target,
+      prefix: '',
+      columns: columns.slice(skip.depth),
+    }),
+    groupOf: (key) => key.slice(0, endOfGroup(key, prefix.length, [])) as Key,
+  };
+  const yielding = (frame: ScalarFrame, probe?: Probe): Access | PendingAccess =>
+    probe === undefined
+      ? (outer.yielding ?? outer)(frame)
+      : { kind: 'pending', finish: (yielder) => skipping(compiled, probe, frame, yielder) };
+  return Object.assign((frame: ScalarFrame) => outer(frame), { yielding });
+}
+
+function* skipping(
+  skip: CompiledSkip,
+  probe: Probe,
+  frame: ScalarFrame,
+  yielder: Yielder,
+): Steps<Access> {
+  const outer = yield* collectSpans([], skip.outer, frame, yielder);
+  const inner = yield* collectSpans([], skip.inner, frame, yielder);
+  return {
+    kind: 'spans',
+    spans: yield* skipScanSpans({ outer, inner, groupOf: skip.groupOf, probe }, yielder),
+  };
+}
+
+// -- keys -----------------------------------------------------------------------------------------------------------
+
+function compileRange(range: KeyRange, isPoint: boolean, target: Target): CompiledAccess {
+  const { prefix, columns, rowKeysOf } = target;
+  const toAccess = isPoint
     ? (texts: readonly string[]): Access => ({
         kind: 'points',
         keys: texts.map((pieces) => (prefix + pieces + ROW_END) as Key),
       })
-    : spansOf(path, { table, codec, prefix, columns }, env);
+    : spansOf(range, target);
 
-  if (path.isByRowKey !== true && path.equal.every(isSingle)) {
+  if (rowKeysOf === undefined && range.equal.every(isSingle)) {
     // The most common case needs no lists: each column has a single value.
-    const pieces = path.equal.map(({ values }, i) => pieceOf(must(columns[i]), values[0], env));
+    const pieces = range.equal.map(({ values }, i) => pieceOf(must(columns[i]), values[0], target));
     return (frame) => {
       const text = joinedPieces(pieces, frame);
       if (text === undefined) return NOTHING;
-      return path.isPoint
+      return isPoint
         ? { kind: 'points', keys: [(prefix + text + ROW_END) as Key] }
         : toAccess([text], frame);
     };
   }
-  const parts = path.equal.map((part, i) => {
-    if (path.isByRowKey === true) return rowKeyPieces(codec, part, env);
-    const column = must(columns[i]);
-    return part.isArray
-      ? elementPieces(column, must(part.values[0]), env)
-      : piecesOf(column, part.values, env);
-  });
+  const parts = range.equal.map((part, i) =>
+    rowKeysOf === undefined
+      ? piecesOf(must(columns[i]), part, target)
+      : rowKeyPieces(rowKeysOf, part, target),
+  );
   const atOnceOf = (lists: readonly PieceList[], frame: ScalarFrame): Access => {
     const texts = combinations(lists);
     return texts.length === 0 ? NOTHING : toAccess(texts, frame);
@@ -143,44 +296,65 @@ interface PieceList {
 type Pieces = (frame: ScalarFrame) => PieceList;
 
 function piecesOf(
-  column: KeyColumn,
-  values: readonly (Scalar | undefined)[],
-  env: CompileEnv,
+  column: SearchedColumn,
+  { values, isArray, isMultiple }: KeyPart,
+  { compile }: Target,
 ): Pieces {
-  const encode = pieceEncoderFor(column);
-  if (values.length > KEYS_AT_ONCE && values.every((value) => value?.kind === 'constant')) {
-    const pieceAt = (index: number): string | undefined => {
-      const { type, value } = must(values[index]);
-      return encodedPiece(encode, fitterFor(column.type, type), value);
+  // An ambiguous value has up to two keys, and takes two positions in the list.
+  const width = isMultiple === true ? 2 : 1;
+  const placers = new Map<number, Placer>();
+  const placed = (type: SqlType, value: Datum, { ctx }: ScalarFrame): Datum | Between => {
+    let place = placers.get(type.oid);
+    if (place === undefined) placers.set(type.oid, (place = placerOf(column, type)));
+    return value === null ? NOWHERE : place(value, ctx);
+  };
+  const listOf = (count: number, placeAt: (index: number) => Datum | Between): PieceList => ({
+    length: count * width,
+    pieceAt: (index) => {
+      const place = placeAt(Math.floor(index / width));
+      const datum = place instanceof Between ? place.equal[index % width] : place;
+      return datum === undefined ? undefined : column.encode(datum);
+    },
+  });
+  if (isArray) {
+    const array = compile(must(values[0]));
+    const type = elementOf(must(values[0]).type);
+    return (frame) => {
+      const elements = (array(NO_ROW, frame) as ArrayValue | null)?.elements ?? [];
+      return listOf(elements.length, (index) => placed(type, elements[index] ?? null, frame));
     };
-    chargeRetainedScalars(values);
-    return () => ({ length: values.length, pieceAt });
   }
-  const pieces = values.map((value) => pieceOf(column, value, env, encode));
+  if (values.length > KEYS_AT_ONCE && values.every((value) => value?.kind === 'constant')) {
+    chargeRetainedScalars(values);
+    return (frame) =>
+      listOf(values.length, (index) => {
+        const { type, value } = must(values[index]);
+        return placed(type, value, frame);
+      });
+  }
+  const compiled = values.map((value) => value && { type: value.type, evaluate: compile(value) });
   return (frame) => {
-    const texts = pieces.map((piece) => piece(frame));
-    return { length: texts.length, pieceAt: (index) => texts[index] };
+    const places = compiled.map((each) =>
+      each ? placed(each.type, each.evaluate(NO_ROW, frame), frame) : null,
+    );
+    return listOf(places.length, (index) => places[index] ?? null);
   };
 }
 
-function elementPieces(column: KeyColumn, array: Scalar, env: CompileEnv): Pieces {
-  const compiled = compileScalar(array, env);
-  const fit = fitterFor(column.type, elementOf(array.type));
-  const encode = pieceEncoderFor(column);
-  return (frame) => {
-    const elements = (compiled(NO_ROW, frame) as ArrayValue | null)?.elements ?? [];
-    const pieceAt = (index: number): string | undefined => {
-      const element = elements[index] ?? null;
-      const fitted = element === null ? BELOW : fit(element);
-      return typeof fitted === 'symbol' ? undefined : encode(fitted);
-    };
-    return { length: elements.length, pieceAt };
-  };
+/** The place of NULL, which no comparison matches. */
+const NOWHERE = new Between(undefined, undefined);
+
+function placerOf(column: KeyColumn, value: SqlType): Placer {
+  return placerFor(column.type, value) ?? SAME_PLACE;
 }
 
 /** Extracts the primary key pieces from whole row keys, and skips the keys of other tables. */
-function rowKeyPieces(codec: TableCodec, { values, isArray }: KeyPart, env: CompileEnv): Pieces {
-  const compiled = values.map((value) => compileScalar(must(value), env));
+function rowKeyPieces(
+  codec: TableCodec,
+  { values, isArray }: KeyPart,
+  { compile }: Target,
+): Pieces {
+  const compiled = values.map((value) => compile(must(value)));
   return (frame) => {
     const given = compiled.map((value) => value(NO_ROW, frame));
     const keys = isArray ? ((given[0] as ArrayValue | null)?.elements ?? []) : given;
@@ -198,27 +372,18 @@ function nullPiece(column: KeyColumn): Piece {
 }
 
 /** `value` is undefined for IS NULL. */
-function pieceOf(
-  column: KeyColumn,
-  value: Scalar | undefined,
-  env: CompileEnv,
-  encode = pieceEncoderFor(column),
-): Piece {
+function pieceOf(column: SearchedColumn, value: Scalar | undefined, { compile }: Target): Piece {
   if (value === undefined) return nullPiece(column);
-  const compiled = compileScalar(value, env);
-  const fit = fitterFor(column.type, value.type);
-
-  return (frame) => encodedPiece(encode, fit, compiled(NO_ROW, frame));
-}
-
-function encodedPiece(
-  encode: (datum: Datum) => string,
-  fit: Fitter,
-  datum: Datum,
-): string | undefined {
-  if (datum === null) return undefined;
-  const fitted = fit(datum);
-  return typeof fitted === 'symbol' ? undefined : encode(fitted);
+  const compiled = compile(value);
+  const place = placerFor(column.type, value.type);
+  const { encode } = column;
+  return (frame) => {
+    const datum = compiled(NO_ROW, frame);
+    if (datum === null) return undefined;
+    if (place === undefined) return encode(datum);
+    const placed = place(datum, frame.ctx);
+    return placed instanceof Between ? undefined : encode(placed);
+  };
 }
 
 /** Returns every combination of the encoded values of the leading columns, in key order and without duplicates. */
@@ -289,115 +454,81 @@ function withoutRepeats(sorted: readonly string[]): string[] {
 
 // -- ranges ---------------------------------------------------------------------------------------------------------
 
-interface IndexFacts {
-  readonly table: TableDescriptor;
-  readonly codec: TableCodec;
-  readonly prefix: Key;
-  readonly columns: readonly KeyColumn[];
-}
-
-type EndOf = (frame: ScalarFrame) => IndexBound | 'none' | undefined;
-
 function spansOf(
-  path: AccessPath,
-  facts: IndexFacts,
-  env: CompileEnv,
+  range: KeyRange,
+  target: Target,
 ): (texts: readonly string[], frame: ScalarFrame) => Access {
-  const { prefix, columns } = facts;
-  const next = columns[path.equal.length];
-  if (next === undefined) {
+  const { prefix, columns } = target;
+  const { equal, low, high, isPresent } = range;
+  const column = columns[equal.length];
+  if (column === undefined || ((low ?? high) === undefined && !isPresent))
     return (texts) => ({
       kind: 'spans',
-      spans: texts.map((text) => indexSpan((prefix + text) as Key, [], undefined, undefined)),
+      spans: texts.map((text) => prefixSpan((prefix + text) as Key)),
     });
-  }
-  const bounded = columns.slice(path.equal.length, path.equal.length + 2);
-  const low = refinedEndOf(bounded, path.low, 'low', env);
-  const high = refinedEndOf(bounded, path.high, 'high', env);
-  const descriptor = must(path.index.columns[path.equal.length]);
-  const { columnId, expression } = descriptor;
-  const isNullable = expression !== undefined || !columnById(facts.table, columnId).isNotNull;
-  const isRange = path.low !== undefined || path.high !== undefined || path.isPresent;
-  const nullBound: IndexBound | undefined =
-    isNullable && isRange ? { values: [null], isInclusive: false } : undefined;
+  const startOf = edgeOf(range, equal.length, 'start', target);
+  const endOf = edgeOf(range, equal.length, 'end', target);
+  const nulls = prefixSpan(column.encode(null) as Key);
+  const first = column.isNullable && column.isNullsFirst ? nulls.end : OPEN.start;
+  const last = column.isNullable && !column.isNullsFirst ? nulls.start : OPEN.end;
   return (texts, frame) => {
-    const lowEnd = low(frame);
-    const highEnd = high(frame);
-    if (lowEnd === 'none' || highEnd === 'none') return NOTHING;
-    // Spans are in index order, so a descending column starts at its upper bound.
-    let start = next.isDescending ? highEnd : lowEnd;
-    let end = next.isDescending ? lowEnd : highEnd;
-    if (next.isNullsFirst) start ??= nullBound;
-    else end ??= nullBound;
-    const spans = texts.map((text) => indexSpan((prefix + text) as Key, bounded, start, end));
-    return { kind: 'spans', spans: filtered(spans, (span) => span.start < span.end) };
+    const [from, to] = [startOf(frame), endOf(frame)];
+    const start = from > first ? from : first;
+    const end = to < last ? to : last;
+    if (start >= end) return NOTHING;
+    const spans = texts.map((text) => {
+      const head = (prefix + text) as Key;
+      return {
+        start: (head + start) as Key,
+        end: end === OPEN.end ? prefixEnd(head) : ((head + end) as Key),
+      };
+    });
+    return { kind: 'spans', spans };
   };
 }
 
-/** Compiles a bound on the first of `columns`, and extends it to the second if that narrows the same end of the span. */
-function refinedEndOf(
-  [first, second]: readonly KeyColumn[],
-  bound: Bound | undefined,
-  side: 'low' | 'high',
-  env: CompileEnv,
-): EndOf {
-  const end = endOf(must(first), bound, side, env);
-  if (second === undefined || bound?.within === undefined) return end;
-  const opposite = side === 'low' ? 'high' : 'low';
-  const innerSide = second.isDescending === must(first).isDescending ? side : opposite;
-  const innerEnd = endOf(second, bound.within[innerSide], innerSide, env);
-  return (frame) => {
-    const outer = end(frame);
-    if (typeof outer !== 'object') return outer;
-    const inner = innerEnd(frame);
-    if (typeof inner !== 'object') return outer;
-    return { values: [...outer.values, ...inner.values], isInclusive: inner.isInclusive };
+/** Computes the start or end key of a span, without the prefix that precedes the bounded column. */
+type Edge = (frame: ScalarFrame) => string;
+
+/** The edges that exclude nothing, and those that exclude everything. Every encoded value lies between them. */
+const OPEN = { start: '', end: KEY_MAX } as const;
+const CLOSED = { start: KEY_MAX, end: '' } as const;
+
+function edgeOf(
+  bounds: Pick<KeyRange, 'low' | 'high'>,
+  position: number,
+  edge: keyof Span,
+  target: Target,
+): Edge {
+  const column = must(target.columns[position]);
+  // Spans are in index order, so a descending column starts at its upper bound.
+  const side = column.isDescending === (edge === 'start') ? 'high' : 'low';
+  const keyOf = (datum: Datum, isInclusive: boolean): string => {
+    const piece = column.encode(datum) as Key;
+    return isInclusive === (edge === 'start') ? piece : prefixEnd(piece);
   };
-}
-
-/**
- * Compiles one bound of a range. The result is 'none' if no value can match, and undefined if that side is unbounded.
- */
-function endOf(
-  column: KeyColumn,
-  bound: Bound | undefined,
-  side: 'low' | 'high',
-  env: CompileEnv,
-): EndOf {
-  if (bound === undefined) return () => undefined;
-  const compiled: Compiled = compileScalar(bound.expr, env);
-  const fit = fitterFor(column.type, bound.expr.type);
-  const { isInclusive } = bound;
-  return (frame) => {
-    const datum = compiled(NO_ROW, frame);
-    if (datum === null) return 'none';
-    const fitted = fit(datum);
-    if (fitted === BELOW) return side === 'low' ? undefined : 'none';
-    if (fitted === ABOVE) return side === 'low' ? 'none' : undefined;
-    return typeof fitted === 'symbol' ? 'none' : { values: [fitted], isInclusive };
+  const compileBound = ({ expr, isInclusive, within, also }: Bound): Edge => {
+    const compiled = target.compile(expr);
+    const place = placerOf(column, expr.type);
+    const inner = within && edgeOf(within, position + 1, edge, target);
+    const own: Edge = (frame) => {
+      const value = compiled(NO_ROW, frame);
+      const placed = value === null ? NOWHERE : place(value, frame.ctx);
+      if (placed instanceof Between) {
+        const nearest = placed[side];
+        if (nearest === undefined) return CLOSED[edge];
+        return nearest === null ? OPEN[edge] : keyOf(nearest, true);
+      }
+      const rest = inner?.(frame) ?? OPEN[edge];
+      return rest === OPEN[edge] ? keyOf(placed, isInclusive) : column.encode(placed) + rest;
+    };
+    if (also === undefined) return own;
+    const other = compileBound(also);
+    return (frame) => {
+      const [a, b] = [own(frame), other(frame)];
+      return a > b === (edge === 'start') ? a : b;
+    };
   };
-}
-
-const BELOW = Symbol('below all values of the column');
-const ABOVE = Symbol('above all values of the column');
-
-const INT_LIMITS = { int2: 15, int4: 31, int8: 63 } as const;
-
-type Fitter = (datum: Datum) => Datum | typeof BELOW | typeof ABOVE;
-
-/**
- * Returns a function that converts a value to the column's type. An integer outside the column's range becomes `BELOW`
- * or `ABOVE`.
- */
-function fitterFor(column: SqlType, value: SqlType): Fitter {
-  if (column.name === value.name) return (datum) => datum;
-  const { name } = column;
-  if (name !== 'int2' && name !== 'int4' && name !== 'int8') return (datum) => datum;
-  const limit = 1n << BigInt(INT_LIMITS[name]);
-  return (datum) => {
-    const wide = BigInt(datum as number | bigint);
-    if (wide >= limit) return ABOVE;
-    if (wide < -limit) return BELOW;
-    return name === 'int8' ? wide : Number(wide);
-  };
+  const bound = bounds[side];
+  return bound === undefined ? () => OPEN[edge] : compileBound(bound);
 }

@@ -1,5 +1,6 @@
 /** Counts a scan each time that its keys or spans are computed, which every route to a table's rows does once. */
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { Probe } from '../../exec/indexes/skip-scan.ts';
 import type { Frame } from '../frame.ts';
 import type { CompiledAccess } from './compile-access.ts';
 import { compileAccess } from './compile-access.ts';
@@ -34,10 +35,10 @@ export function compileCountedAccess(
   const oid = isSequential(table, path, isForOrder) ? table.id : path.index.oid;
   if (oid === undefined || isSystemRelation(table)) return access;
   const counted =
-    <Result>(compute: (frame: Frame) => Result) =>
-    (frame: Frame): Result => {
+    <Result>(compute: (frame: Frame, probe?: Probe) => Result) =>
+    (frame: Frame, probe?: Probe): Result => {
       // Count afterwards, because a computation that has to wait throws and is repeated.
-      const result = compute(frame);
+      const result = compute(frame, probe);
       frame.execution.related.countScans(table, oid, 1);
       return result;
     };
