@@ -20,7 +20,7 @@ import { PGBENCH_GROUP } from './targets/pgbench-targets.ts';
 import { REPORT_INTERFERENCE_GROUP } from './targets/report-interference-targets.ts';
 import { ROUTINE_GROUP } from './targets/routine-targets.ts';
 import { runAndReport, selects } from './targets/run-and-report.ts';
-import { SYSBENCH_GROUP } from './targets/sysbench-targets.ts';
+import { SYSBENCH_GROUP, SYSBENCH_READS_GROUP } from './targets/sysbench-targets.ts';
 
 export const GROUPS: readonly Group[] = [
   ...APPLICATION_GROUPS,
@@ -28,6 +28,7 @@ export const GROUPS: readonly Group[] = [
   PGBENCH_GROUP,
   ETCD_GROUP,
   SYSBENCH_GROUP,
+  SYSBENCH_READS_GROUP,
   ...SELF_GROUPS,
   INTROSPECTION_GROUP,
   ...ANALYTICS_GROUPS,

@@ -74,6 +74,17 @@ export const VECTOR_FLAGS = {
 
 export type VectorBenchFlags = FlagValues<typeof VECTOR_FLAGS>;
 
+export const PLANS_FLAGS = {
+  schema: names('Applications to measure: `shop` or `billing`.', 'both'),
+  only: names('Statements to measure.', 'all'),
+  rows: { ...text('n,...', 'Sizes of the largest table.'), default: '40000,200000' },
+  runs: integer('Timed executions of each statement.', 15),
+  ...portFlags(65_000),
+  'postgres-port': POSTGRES_PORT,
+} as const satisfies Flags;
+
+export type PlansFlags = FlagValues<typeof PLANS_FLAGS>;
+
 export const CONSOLE_FLAGS = {
   ranges: integer('Number of ranges in the table.', 1),
   clients: integer('Number of sessions.', 24),

@@ -5,6 +5,7 @@
 import { GROUPS } from '../compare-peers-command.ts';
 import { keyTargets } from '../coord/coord-command.ts';
 import type { ResultsFlags } from '../flags/target-flags.ts';
+import { PLAN_GROUP } from '../plans/plan-targets.ts';
 import type { BenchmarkTarget, Cell, Group } from '../targets/benchmark-target.ts';
 
 /** `warmUps` multiplies `--warmup`, because more code takes longer to compile. Queries have their own warm-up. */
@@ -24,6 +25,8 @@ export const ROWS: readonly Row[] = [
   ['pgbench-N-c16', 'Small transactions (`pgbench -N`)', 3],
   ['tpcb-rc-c16', 'Transactions with hot rows (pgbench TPC-B)', 3],
   ['sysbench-16', 'sysbench `oltp_read_write`', 3],
+  ['sysbench-points', 'sysbench `select_random_points`', 1],
+  ['sysbench-ranges', 'sysbench `select_random_ranges`', 1],
   ['six-nodes', 'Transfers across 12 ranges, on six nodes', 3],
   ['raft-switches', 'Upserts of 256 bytes', 1],
   ['put-leader', "Puts through etcd's API", 1],
@@ -31,6 +34,8 @@ export const ROWS: readonly Row[] = [
   ['analytics-group', 'GROUP BY over a million rows'],
   ['analytics-join', 'Join of a million rows with 100,000'],
   ['analytics-index', '1,000 scattered rows by an index'],
+  ['plans-mean', '100 application statements on one node: geometric mean'],
+  ['plans-worst', '100 application statements on one node: the worst'],
 ];
 
 /** The rows that also run on other versions of Node.js. They come first, so that all versions have the same data. */
@@ -42,7 +47,7 @@ const LATER_WARM_UP_SECONDS = 0.5;
 
 /** `nodes` has the path of each other Node.js executable, by its version. */
 export function resultGroups(flags: ResultsFlags, nodes: ReadonlyMap<string, string>): Group[] {
-  return [...GROUPS, keyTargets(flags)].map((group) => {
+  return [...GROUPS, PLAN_GROUP, keyTargets(flags)].map((group) => {
     let phases = 0;
     return ROWS.flatMap(([name, title, warmUps]) => {
       const target = group.find((each) => each.name === name);

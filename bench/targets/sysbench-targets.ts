@@ -1,6 +1,6 @@
 /**
- * Runs sysbench's `oltp_read_write` on Quorate and on PostgreSQL with two standbys at READ COMMITTED. It has its
- * default prepared statements, 18-statement transactions and key distribution. One process is started per node.
+ * Runs sysbench's scripts on Quorate and on PostgreSQL with two standbys at READ COMMITTED. They have their default
+ * prepared statements, transactions and key distribution. One process is started per node.
  *
  * After 40001, 40P01 or 23505, sysbench rolls back, counts the error, and continues with a new transaction instead of
  * retrying. Any other error ends the run.
@@ -16,14 +16,19 @@ import type { BenchmarkTarget, Group, Limits } from './benchmark-target.ts';
 import { toolSample } from './benchmark-target.ts';
 import { againstPostgres, serverOf } from './postgres-comparison.ts';
 
-const SCRIPT = 'oltp_read_write';
+const READ_WRITE = 'oltp_read_write';
 const SIZE = ['--tables=4', '--table-size=50000'];
 
-async function runSysbench(nodes: readonly Endpoint[], threads: number, seconds: number) {
+async function runSysbench(
+  script: string,
+  nodes: readonly Endpoint[],
+  threads: number,
+  seconds: number,
+) {
   const outputs = await onEachNode(nodes, threads, (node, count) => {
     // The default seed is the current second, so the processes would all run the same transactions and conflict.
     const seed = `--rand-seed=${randomInt(1, 2 ** 31)}`;
-    return sysbench(node, [`--threads=${count}`, `--time=${seconds}`, seed, 'run']);
+    return sysbench(script, node, [`--threads=${count}`, `--time=${seconds}`, seed, 'run']);
   });
   return sumOutcomes(outputs.map(parseSysbench));
 }
@@ -35,24 +40,26 @@ export const parseSysbench = summaryParser(
   /ignored errors:\s+(\d+)/,
 );
 
-function sysbench(address: Endpoint, args: readonly string[]): Promise<string> {
+function sysbench(script: string, address: Endpoint, args: readonly string[]): Promise<string> {
   const { host, port, user, database } = address;
   const where = [`--pgsql-host=${host}`, `--pgsql-port=${port}`, `--pgsql-user=${user}`];
   const target = ['--db-driver=pgsql', ...where, `--pgsql-db=${database}`];
   const env = libpqEnvironment(address);
-  return runProgram('sysbench', [SCRIPT, ...target, ...SIZE, ...args], { env });
+  return runProgram('sysbench', [script, ...target, ...SIZE, ...args], { env });
 }
 
-const TABLES: Data = { name: 'sysbench', load: (_, on) => sysbench(endpointOf(on), ['prepare']) };
+const TABLES: Data = {
+  name: 'sysbench',
+  load: (_, on) => sysbench(READ_WRITE, endpointOf(on), ['prepare']),
+};
 
-function withThreads(threads: number, limits: Limits): BenchmarkTarget {
-  const name = `sysbench-${threads}`;
-  const title = `sysbench oltp_read_write, ${threads} threads`;
+function targetOf(name: string, script: string, threads: number, limits: Limits): BenchmarkTarget {
+  const title = `sysbench ${script}, ${threads} threads`;
   return againstPostgres(
     { name, title, limits, unit: 'per second', needs: ['sysbench'] },
     async (runner, system, run) => {
       const { endpoints } = await runner.load(await serverOf(runner, system), TABLES);
-      return toolSample(run, (seconds) => runSysbench(endpoints, threads, seconds));
+      return toolSample(run, (seconds) => runSysbench(script, endpoints, threads, seconds));
     },
   );
 }
@@ -62,6 +69,12 @@ function withThreads(threads: number, limits: Limits): BenchmarkTarget {
  * one at a time. So the limits ask for about the rate of one client, at any number of threads.
  */
 export const SYSBENCH_GROUP: Group = [
-  withThreads(16, { bar: 0.2, aim: 0.5 }),
-  withThreads(64, { bar: 0.2, aim: 0.5 }),
+  targetOf('sysbench-16', READ_WRITE, 16, { bar: 0.2, aim: 0.5 }),
+  targetOf('sysbench-64', READ_WRITE, 64, { bar: 0.2, aim: 0.5 }),
+];
+
+/** These scripts read the first table through a secondary index. They get fresh tables, because writes move its keys. */
+export const SYSBENCH_READS_GROUP: Group = [
+  targetOf('sysbench-points', 'select_random_points', 16, { bar: 0.4 }),
+  targetOf('sysbench-ranges', 'select_random_ranges', 16, { bar: 0.4 }),
 ];

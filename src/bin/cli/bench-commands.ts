@@ -14,6 +14,7 @@ import {
   INSERTS_FLAGS,
   NO_RETRY_FLAGS,
   PLACEMENT_FLAGS,
+  PLANS_FLAGS,
   QUEUE_FLAGS,
   RUN_FLAGS,
   STATEMENT_STATS_FLAGS,
@@ -197,6 +198,15 @@ export const BENCH: CommandDefinition = {
       flags: CAPACITY_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/capacity/capacity-command.ts')).runCapacityCommand(flags),
+    }),
+    command({
+      name: 'plans',
+      summary: "Compare the query plans of two applications with PostgreSQL's",
+      details: 'It needs PostgreSQL. The exit code is 1 if an answer differs.',
+      examples: ['bench plans --schema shop --rows 10000'],
+      flags: PLANS_FLAGS,
+      run: async ({ flags }) =>
+        (await import('../../../bench/plans/plans-command.ts')).runPlansCommand(flags),
     }),
     command({
       name: 'vectors',

@@ -1,0 +1,49 @@
+/** The rows of the results page that summarize `quorate bench plans`. */
+import { must } from '../../base/assert.ts';
+import type { Runner } from '../runner.ts';
+import type { Group } from '../targets/benchmark-target.ts';
+import { againstPostgres } from '../targets/postgres-comparison.ts';
+import type { Compared } from './comparison.ts';
+import { APPLICATIONS, compare, geometricMeanMs, worstOf, wrongAnswer } from './comparison.ts';
+
+const ROWS = 200_000;
+const RUNS = 15;
+const HEADING = { peer: 'PostgreSQL, no standbys', unit: 'microseconds' } as const;
+
+/** All cells of a repetition share one pass over the statements. An earlier pass warms the node up. */
+function passOf(runner: Runner, repetition: number): Promise<Compared[]> {
+  return runner.once(`pass ${repetition} over the statements`, async () => {
+    if (repetition === 1) await passOf(runner, 0);
+    const compared: Compared[] = [];
+    for (const each of APPLICATIONS) compared.push(...(await compare(runner, each, ROWS, RUNS)));
+    return compared;
+  });
+}
+
+export const PLAN_GROUP: Group = [
+  againstPostgres(
+    {
+      ...HEADING,
+      name: 'plans-mean',
+      title: 'geometric mean of the statements',
+      limits: { bar: 2.5 },
+    },
+    async (runner, system, { repetition }) => {
+      const compared = await passOf(runner, repetition);
+      const violations = compared.flatMap((each) =>
+        wrongAnswer(each.name, each[system], each.postgres),
+      );
+      return { value: 1000 * geometricMeanMs(compared, system), violations };
+    },
+  ),
+  againstPostgres(
+    { ...HEADING, name: 'plans-worst', title: 'the statement with the worst ratio' },
+    async (runner, system, { repetition }) => {
+      // All samples must be of the same statement.
+      const { name } = worstOf(await passOf(runner, 1));
+      const worst = must((await passOf(runner, repetition)).find((each) => each.name === name));
+      const { ms, rowsRead } = worst[system];
+      return { value: 1000 * ms, details: { [`rows read by ${name}`]: rowsRead } };
+    },
+  ),
+];
