@@ -1,0 +1,240 @@
+/**
+ * `npm run fuzz:plans` searches for wrong answers and for cliffs: queries for which Quorate reads ten times the rows that
+ * PostgreSQL reads. Each query runs with two sets of values, and with rewrites turned off. Every finding is shrunk and
+ * printed. The exit code is 1 after a wrong answer or an error.
+ *
+ *   --postgres URL  default postgres://postgres@127.0.0.1:5432/postgres. The database must sort by code point.
+ *                   Its schema plan_fuzzer is replaced, and the role plan_fuzzer_reader is created.
+ *   --seed N        seed of the first query (default 1). Each further query takes the next seed.
+ *   --seconds N     time limit (default 60). With 0, one query runs.
+ *   --rows N        rows of the large tables (default 1000). With 200, wrong answers are found faster.
+ *   --cliffs N      number of cliffs to shrink and print (default 20)
+ *   --match REGEX   run only the queries that match
+ *   --cluster       use six simulated nodes with split tables, instead of sessions on an in-memory store
+ *   --explain       print both plans of each finding
+ *   --sql TEXT      check these queries instead, one on each line, in the form in which findings are printed
+ */
+import process from 'node:process';
+import { parseArgs } from 'node:util';
+import type { Sql } from '../../../bench/driver/database.ts';
+import { sqlStateOf } from '../../../bench/driver/database.ts';
+import type { Observed, Query } from '../../../bench/plans/execution.ts';
+import { answerOf, differenceOf, observe } from '../../../bench/plans/execution.ts';
+import { NODES, startSplitCluster } from '../../../bench/plans/split-cluster.ts';
+import { print } from '../../../bench/table.ts';
+import type { Rewrite } from '../../../sql/optimize/rewrites.ts';
+import { REWRITES, withoutRewrites } from '../../../sql/optimize/rewrites.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
+import { startLocalServer } from '../../support/local-server.ts';
+import { connect } from '../answer.ts';
+import type { Tree } from '../generator.ts';
+import { featuresOf, queryOf, randomScript, shrink, withOtherValues } from './queries.ts';
+import { SESSION_SET_UP, SPLITS, schemaOf } from './schema.ts';
+
+const { values: flags } = parseArgs({
+  options: {
+    postgres: { type: 'string', default: 'postgres://postgres@127.0.0.1:5432/postgres' },
+    seed: { type: 'string', default: '1' },
+    seconds: { type: 'string', default: '60' },
+    rows: { type: 'string', default: '1000' },
+    cliffs: { type: 'string', default: '20' },
+    match: { type: 'string', default: '' },
+    cluster: { type: 'boolean', default: false },
+    explain: { type: 'boolean', default: false },
+    sql: { type: 'string' },
+  },
+});
+
+const ROWS = Number(flags.rows);
+const CLIFF_RATIO = 10;
+/** Scans read ahead, so a smaller count need not grow with the table. */
+const CLIFF_ROWS_MIN = Math.max(500, ROWS * 0.75);
+/** A query that takes PostgreSQL longer, or reads more rows there, is skipped. */
+const POSTGRES_MAX_MS = Math.ceil(10 + ROWS / 200);
+const POSTGRES_ROWS_MAX = 10 * ROWS;
+const QUORATE_MAX_MS = 15 * POSTGRES_MAX_MS;
+const TIMED_OUT = '57014';
+
+interface Finding {
+  readonly kind: 'wrong answer' | 'error' | 'cliff' | 'timeout';
+  readonly detail: string;
+}
+
+interface Trial {
+  readonly seed: number;
+  readonly script: Tree;
+  readonly hasParameters: boolean;
+  readonly off: readonly Rewrite[];
+}
+
+async function load(url: string, timeoutMs: number): Promise<Sql> {
+  const client = await connect(url);
+  await client.query(
+    'set statement_timeout = 0; set jit = off; set max_parallel_workers_per_gather = 0',
+  );
+  for (const text of schemaOf(ROWS)) await client.query(text);
+  await client.query(`set statement_timeout = ${timeoutMs}`);
+  return async (text, ...values) => {
+    if (values.length === 0) return (await client.query(text)).at(-1)?.rows ?? [];
+    const fields = values.map((value) => value?.toString() ?? null);
+    return (await client.execute(text, fields)).rows;
+  };
+}
+
+async function loadCluster(): Promise<Sql> {
+  const simulated = await startSplitCluster([...schemaOf(ROWS), ...SPLITS]);
+  const { sql } = await simulated.run(simulated.connect(Number(flags.seed) % NODES));
+  await simulated.run(sql(SESSION_SET_UP));
+  return (text, ...values) => simulated.run(sql(text, ...values));
+}
+
+const postgres = await load(flags.postgres, POSTGRES_MAX_MS);
+const quorate = flags.cluster
+  ? await loadCluster()
+  : await load(`postgres://127.0.0.1:${(await startLocalServer()).port}/postgres`, QUORATE_MAX_MS);
+const counts = new Map<string, number>();
+const reported: { kind: Finding['kind']; features: string[] }[] = [];
+let cliffsLeft = Number(flags.cliffs);
+
+function count(what: string): void {
+  counts.set(what, (counts.get(what) ?? 0) + 1);
+}
+
+/** Returns the SQLSTATE if PostgreSQL fails. For example, it rejects a full join without an equality. */
+function expectedOf(query: Query): Promise<Observed | string> {
+  return observe(postgres, 'postgres', query).catch((error: unknown) => {
+    const state = sqlStateOf(error);
+    if (state?.length !== 5) throw error;
+    return state;
+  });
+}
+
+/** With rewrites off, only the answer matters. */
+async function check(
+  query: Query,
+  expected: Observed,
+  off: readonly Rewrite[],
+): Promise<Finding | undefined> {
+  try {
+    const { answer, rowsRead } =
+      off.length === 0
+        ? await observe(quorate, 'quorate', query)
+        : { answer: await withoutRewrites(off, () => answerOf(quorate, query)), rowsRead: 0 };
+    const detail = differenceOf(answer, expected.answer);
+    if (detail !== undefined) return { kind: 'wrong answer', detail };
+    if (rowsRead < Math.max(CLIFF_ROWS_MIN, CLIFF_RATIO * expected.rowsRead)) return undefined;
+    return { kind: 'cliff', detail: `${rowsRead} rows read instead of ${expected.rowsRead}` };
+  } catch (error) {
+    if (sqlStateOf(error) !== TIMED_OUT) return { kind: 'error', detail: String(error) };
+    return off.length > 0 ? undefined : { kind: 'timeout', detail: `over ${QUORATE_MAX_MS} ms` };
+  }
+}
+
+async function printPlans(query: Query, off: readonly Rewrite[]): Promise<void> {
+  // The comment keeps the lines from being sorted.
+  const explain = { ...query, text: `explain ${query.text} -- order by` };
+  for (const sql of [quorate, postgres]) {
+    const lines = await withoutRewrites(off, () => answerOf(sql, explain)).catch(
+      (error: unknown) => [String(error)],
+    );
+    print(lines.map((line) => `    ${line}\n`).join(''));
+  }
+}
+
+/** Returns the smallest trial with the same kind of finding, and with the fewest rewrites off. */
+async function reduce(trial: Trial, finding: Finding): Promise<Trial & Finding> {
+  let least = { ...trial, ...finding };
+  const fails = async (change: Partial<Trial>): Promise<boolean> => {
+    const next = { ...least, ...change };
+    const query = queryOf(next.script, next.hasParameters);
+    const expected = await expectedOf(query);
+    const found = typeof expected === 'string' ? undefined : await check(query, expected, next.off);
+    if (found?.kind === finding.kind) least = { ...next, ...found };
+    return found?.kind === finding.kind;
+  };
+  if (trial.hasParameters) await fails({ hasParameters: false });
+  await shrink(trial.script, (script) => fails({ script }));
+  for (const name of trial.off) await fails({ off: least.off.filter((each) => each !== name) });
+  return least;
+}
+
+async function report(trial: Trial, finding: Finding): Promise<void> {
+  const { kind } = finding;
+  count(kind);
+  const features = featuresOf(trial.script);
+  const isKnown = reported.some(
+    (known) => known.kind === kind && known.features.every((each) => features.includes(each)),
+  );
+  const isSlow = kind === 'cliff' || kind === 'timeout';
+  if (isKnown || (isSlow && cliffsLeft-- <= 0)) return;
+  const { script, hasParameters, off, detail } =
+    kind === 'timeout' ? { ...trial, ...finding } : await reduce(trial, finding);
+  reported.push({ kind, features: featuresOf(script) });
+  const query = queryOf(script, hasParameters);
+  print(
+    `-- ${kind}, seed ${trial.seed}${off.map((name) => `, without "${name}"`).join('')}: ${detail}`,
+  );
+  print(
+    `${query.before ?? ''}${query.text};${hasParameters ? ` -- ${JSON.stringify(query.values)}` : ''}`,
+  );
+  if (!isSlow) await printSuspects(query, off);
+  if (flags.explain) await printPlans(query, off);
+}
+
+async function printSuspects(query: Query, off: readonly Rewrite[]): Promise<void> {
+  const expected = await expectedOf(query);
+  if (typeof expected === 'string') return;
+  for (const name of REWRITES) {
+    if ((await check(query, expected, [...off, name])) === undefined)
+      print(`--   right without "${name}"`);
+  }
+}
+
+async function fuzz(seed: number): Promise<void> {
+  const random = seededRandom(seed);
+  const first = randomScript(random);
+  const hasParameters = random.next() < 0.5;
+  if (!new RegExp(flags.match).test(queryOf(first, false).text)) return;
+  const one = [REWRITES[seed % REWRITES.length]!];
+  const several = random.next() < 0.2 ? REWRITES : REWRITES.filter(() => random.next() < 0.3);
+  const runs = [
+    { script: first, switches: [[]] },
+    { script: withOtherValues(first, random), switches: [[], random.next() < 0.5 ? one : several] },
+  ];
+  for (const { script, switches } of runs) {
+    const query = queryOf(script, hasParameters);
+    const expected = await expectedOf(query);
+    if (typeof expected === 'string') return count(`skipped after ${expected} in PostgreSQL`);
+    if (expected.rowsRead > POSTGRES_ROWS_MAX) return count('skipped as too large');
+    count('queries');
+    for (const off of switches) {
+      const finding = await check(query, expected, off);
+      if (finding !== undefined) return report({ seed, script, hasParameters, off }, finding);
+    }
+  }
+}
+
+/** The line has the form in which findings are printed: statements, and optionally a comment with the values. */
+async function checkLine(line: string): Promise<void> {
+  const [, before, text = '', values = '[]'] = /^(.*; (?!--))?(.*?);?(?: -- (.*))?$/.exec(line)!;
+  const query = { before, text, values: JSON.parse(values) };
+  const expected = await expectedOf(query);
+  if (typeof expected === 'string') return print(`-- ${expected} in PostgreSQL\n${line}`);
+  const finding = await check(query, expected, []);
+  count(finding?.kind ?? 'right');
+  print(`-- ${finding?.detail ?? 'right'}\n${line}`);
+  if (flags.explain) await printPlans(query, []);
+}
+
+if (flags.sql === undefined) {
+  const endMs = performance.now() + 1000 * Number(flags.seconds);
+  let seed = Number(flags.seed);
+  do await fuzz(seed++);
+  while (performance.now() < endMs);
+} else {
+  for (const line of flags.sql.split('\n')) await checkLine(line);
+}
+print([...counts].map(([what, n]) => `${what}: ${n}`).join(', '));
+process.stdout.write('', () =>
+  process.exit(counts.has('wrong answer') || counts.has('error') ? 1 : 0),
+);

@@ -1,0 +1,32 @@
+/** Runs the planner fuzzer's queries without PostgreSQL. The answers with all rewrites off are the reference. */
+import { expect, it } from 'vitest';
+import { SimulatedCluster } from '../../../bench/layouts/simulated-cluster.ts';
+import { answerOf } from '../../../bench/plans/execution.ts';
+import { sqlStateOf } from '../../../bench/driver/database.ts';
+import { REWRITES, withoutRewrites } from '../../../sql/optimize/rewrites.ts';
+import { seededRandom } from '../../../src/app/sim/world.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
+import { REFUSED } from '../answer.ts';
+import { queryOf, randomScript } from './queries.ts';
+import { schemaOf } from './schema.ts';
+
+const ROWS = 120;
+
+function ignoreRefusal(error: unknown): undefined {
+  if (sqlStateOf(error) !== REFUSED) throw error;
+}
+
+it('no rewrite changes the answer of a random query', async () => {
+  const simulated = await SimulatedCluster.start(1, 1, { autovacuum: false });
+  const { sql } = await simulated.run(simulated.connect(0));
+  for (const text of schemaOf(ROWS)) await simulated.run(sql(text));
+  for (let seed = 1; seed <= scaledRuns(200); seed++) {
+    const random = seededRandom(seed);
+    const query = queryOf(randomScript(random), random.next() < 0.5);
+    const answer = () => simulated.run(answerOf(sql, query));
+    const expected = await withoutRewrites(REWRITES, answer).catch(ignoreRefusal);
+    if (expected === undefined) continue;
+    for (const off of [[], [REWRITES[seed % REWRITES.length]!]])
+      expect(await withoutRewrites(off, answer), JSON.stringify({ off, query })).toEqual(expected);
+  }
+});
