@@ -245,7 +245,37 @@ export interface KvKeySet {
 }
 
 /** The read-only subset of a transaction. */
-export type KvReads = Pick<KvTxn, 'get' | 'getMany' | 'getVersions' | 'scan'>;
+export type KvReads = Pick<KvTxn, 'get' | 'getMany' | 'getVersions' | 'scan' | 'prefetcher'>;
+
+/** Fetches rows from other nodes before the transaction reads them. */
+export interface KvPrefetcher {
+  /** How many reads the transaction has sent to ranges without a replica on this node. */
+  readonly remoteReads: number;
+  /** Whether `open` may be called, which needs the snapshot. */
+  readonly isReady: boolean;
+  open(ports: PrefetchPorts): KvPrefetch;
+}
+
+export interface PrefetchPorts {
+  /** Accounts for memory that is held until the prefetch is closed. Returns false if there is no room. */
+  tryCharge(bytes: number): boolean;
+  /** Returns a promise if the caller is about to make more reads, which should travel with the earlier ones. */
+  busyUntil(): Promise<void> | undefined;
+}
+
+/** Until it is closed, the transaction needs no round trip to repeat a read that was made through `reads`. */
+export interface KvPrefetch {
+  /**
+   * Speculative reads. They may overlap, and then travel in one request for each node. They are not validated, may be
+   * incomplete and may throw at any time, so their rows must serve only to choose further speculative reads.
+   */
+  readonly reads: KvReads;
+  /** How many of those reads have had to wait for another node. */
+  readonly remoteReads: number;
+  /** True once the snapshot has moved, which makes the fetched rows useless. */
+  readonly isStale: boolean;
+  close(): void;
+}
 
 export interface BeginOptions {
   /** The session's `txn_max_bytes` setting, which limits the size of the transaction's writes. */
@@ -362,6 +392,8 @@ export interface KvTxn {
    * read set, and leaves errors to the reads. Absent in implementations that have no cluster behind them.
    */
   prefetch?(keys: () => readonly FencedKey[]): MaybePromise<void>;
+  /** Returns undefined while this node has had a replica of every range that it has read. */
+  prefetcher?(): KvPrefetcher | undefined;
   /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */
   wrote(k: Key): boolean;
   /** Scans a span at the snapshot. Only the part of the span that was actually read is added to the read set. */

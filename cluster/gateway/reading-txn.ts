@@ -17,6 +17,7 @@ import type {
   BeginOptions,
   FencedKey,
   KvCursor,
+  KvPrefetcher,
   KvReads,
   KvVersion,
   LeaderReads,
@@ -48,6 +49,7 @@ import type { SendOptions } from './routing/range-sender.ts';
 import { AccessExecutor } from './access/access-executor.ts';
 import type { Protection } from './reservations/protection.ts';
 import { TxnLifecycle } from './txn-lifecycle.ts';
+import { Prefetcher } from './reads/speculative-reads.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
@@ -206,6 +208,10 @@ export abstract class ReadingTxn {
     return this.snapshot.ts === undefined ? undefined : prefetch(this, keys);
   }
 
+  prefetcher(writes?: () => WriteBuffer): KvPrefetcher | undefined {
+    return this.services.router.hasReadRemotely ? new Prefetcher(this, writes) : undefined;
+  }
+
   wrote(key: Key): boolean {
     return this.footprint.writes.get(key) !== undefined;
   }
@@ -248,6 +254,7 @@ export abstract class ReadingTxn {
         getVersions: (keys, table) =>
           thenMaybe(this.flush(table), () => this.#versionsOf(keys, table, frozen())),
         scan: (span, table, options) => this.#scan(span, table, options, frozen),
+        prefetcher: () => this.prefetcher(frozen),
       };
     });
   }

@@ -61,6 +61,8 @@ import { REPLY, REQUEST, TRACED_REPLY } from './range-codec.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 import type { RangeRequest } from './requests.ts';
 import type { RangeReply, TracedReply } from './replies.ts';
+import type { ReadBatch } from './bodies/read-batches.ts';
+import { BATCH_REPLIES, READ_BATCH } from './bodies/read-batches.ts';
 
 /** A scan step may be blocked by an undecided transaction or a stalled node. */
 const SCAN_STEP_TIMEOUT_MS = 2000;
@@ -81,6 +83,15 @@ export const MESSAGES = {
     reply: TRACED_REPLY,
     route: 'gateway to leader',
     purpose: "Like `range`, and report the leader's waits and syncs for a trace.",
+  }),
+  readBatch: call<ReadBatch, readonly RangeReply[]>({
+    name: 'range.reads',
+    since: 7,
+    timeoutMs: 1000,
+    request: READ_BATCH,
+    reply: BATCH_REPLIES,
+    route: 'gateway to leaders',
+    purpose: "Prefetch many keys and spans from the node's ranges.",
   }),
   openSnapshot: call<OpeningRequest, OpeningReply | undefined>({
     name: 'snapshot.open',

@@ -216,4 +216,6 @@ export interface EvalContext
     WaitContext {
   /** The default collation of the session's database. Absent for `C.UTF-8`. */
   readonly defaultCollation?: Collation | undefined;
+  /** Returns a context for evaluations whose results are discarded. It throws instead of affecting the session. */
+  forSpeculation?(): EvalContext;
 }

@@ -19,6 +19,7 @@ export const REWRITES = [
   // Plans for parameter values
 
   // Batched reads
+  'runahead',
 
   // Derived join conditions
   'join through semi joins',

@@ -4,7 +4,7 @@ import type { KvReads, KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { RowKeySet } from '../exec/spill/row-key-set.ts';
 import type { StatementMemory } from '../exec/node-memory.ts';
 import type { RowSource } from '../exec/operators/scan-operators.ts';
-import type { ExecPorts } from '../exec/operator.ts';
+import type { SpeculativePorts } from '../exec/speculation.ts';
 import type { ReferentialWork } from '../exec/constraints/referential-work.ts';
 import type { RelatedTables } from '../exec/constraints/referential-ports.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
@@ -29,9 +29,11 @@ export interface SharedChangeState {
 
 export type DistributionMode = 'never' | 'where it pays' | 'always';
 
-export interface Execution extends ExecPorts {
+export interface Execution extends SpeculativePorts {
+  /** Set in a runahead task, which may use the finished results in the memo of the real execution. */
+  readonly realMemo?: ReadonlyMap<object, unknown>;
   readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'uniqueInt'>;
-  /** Undefined if the statement is to be answered by a single latest read (see `Plan.isLatestRead`). */
+  /** Undefined if the statement is to be answered by a single latest read (`Plan.isLatestRead`), and in a runahead task. */
   readonly txn: KvTxn | undefined;
   /** The source of the statement's table reads. If absent, reads see the transaction's current state. */
   reads?: KvReads | undefined;

@@ -106,6 +106,7 @@ import { IndexAdvisor } from './scans/index-advisor.ts';
 import { buildSort, exactLimitOf } from './build/build-sort.ts';
 import { buildDistinct, buildSetOperation } from './build/build-set-operation.ts';
 import { cannotFail } from './build/outer-keys.ts';
+import { hasCorrelatedSubquery, subqueryRunahead } from './speculative-frames.ts';
 
 /** The columns, order and row count that a parent node requires of a relation. */
 export interface Needs {
@@ -383,6 +384,7 @@ export class PlanBuilder {
     const input = this.buildFor(rel.input, { ...needs, columns, ...all });
     const compiled = this.env(input.columns).compileOffloading(rel.condition);
     const how = { mayWait: mayWait(rel.condition), withSideEffects: hasSideEffects(rel.condition) };
+    const correlated = hasCorrelatedSubquery(rel.condition) ? [compiled] : [];
     return {
       columns: input.columns,
       isOrdered: input.isOrdered,
@@ -392,7 +394,8 @@ export class PlanBuilder {
       details: [`Filter: ${formatScalar(rel.condition)}`],
       open: (frame) => {
         const predicate = predicateIn(compiled, frame);
-        return new FilterOperator(input.open(frame), predicate, frame.execution, how);
+        const ahead = subqueryRunahead(correlated, frame);
+        return new FilterOperator(input.open(frame), predicate, frame.execution, how, ahead);
       },
     };
   }
@@ -428,6 +431,7 @@ export class PlanBuilder {
     const offloads = mayOffload(items.map((item) => item.expr));
     const compiled = items.map((item) => env.compileOffloading(item.expr, offloads));
     const waits = items.some((item) => mayWait(item.expr));
+    const correlated = compiled.filter((_, i) => waits && hasCorrelatedSubquery(must(items[i]).expr));
     const when = waits ? 'often' : offloads ? 'for offloaded calls' : 'never';
     const picked = items.map(({ expr }) =>
       expr.kind === 'column' ? env.slotOf(expr.id) : undefined,
@@ -450,7 +454,8 @@ export class PlanBuilder {
         const gradual =
           waits && goal !== undefined ? new SlowStartOperator(rows, goal.at(frame)) : rows;
         const paced = isOneByOne ? new OneByOneOperator(rows) : gradual;
-        return new ProjectOperator(paced, expressions, when, frame.execution);
+        const ahead = subqueryRunahead(correlated, frame);
+        return new ProjectOperator(paced, expressions, when, frame.execution, ahead);
       },
     };
   }

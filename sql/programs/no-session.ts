@@ -25,6 +25,11 @@ export function leaderContext(pace?: Pick<Offloader, 'yieldIfDue'>): EvalContext
   return Object.create(NO_SESSION, { offloader: { value: offloader } }) as EvalContext;
 }
 
+/** Returns a context that has only these members, and refuses to offload a call. */
+export function restrictedContext(members: Partial<EvalContext>): EvalContext {
+  return Object.setPrototypeOf({ ...members, offloader: REFUSING_OFFLOADER }, NO_SESSION) as EvalContext;
+}
+
 /** The session state that a row program takes along, for `now()` and the other date and time functions. */
 export type ProgramClock = Pick<EvalContext, 'transactionMicros' | 'statementMicros' | 'timeZone'>;
 

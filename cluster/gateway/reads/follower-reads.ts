@@ -25,6 +25,7 @@ import type { TxnContext } from '../txn.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 import { must, assert } from '../../../base/assert.ts';
 import type { ReadAccess } from '../access/access-plan.ts';
+import type { ReadBuffer } from './read-buffer.ts';
 
 type Txn = TxnContext<
   'self' | 'env' | 'hlc' | 'router' | 'replicas' | 'openingRounds' | 'closedTimes' | 'contention'
@@ -53,6 +54,10 @@ export class FollowerReads {
     | { readonly request: SnapshotRead; readonly reply: ReadReply; readonly ts: Timestamp }
     | undefined;
   mayJoinFurtherRounds = true;
+  /** The buffers of the transaction's open prefetches. */
+  buffers: Set<ReadBuffer> | undefined;
+  /** See `KvPrefetcher.remoteReads`. A read with a reservation does not count, because it cannot be prefetched. */
+  remoteReads = 0;
 
   constructor(txn: Txn) {
     this.#services = txn.services;
@@ -129,7 +134,17 @@ export class FollowerReads {
   #request(range: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
     const timeoutMs = REQUEST_TIMEOUT_MS + (request.reservation === undefined ? 0 : WAIT_MAX_MS);
     const { cancellation } = this.#txn;
-    return this.#services.router.send(range, request, { timeoutMs, cancellation });
+    const { router } = this.#services;
+    if (request.reservation === undefined && this.isRemote(range)) {
+      this.remoteReads++;
+      router.hasReadRemotely = true;
+    }
+    return router.send(range, request, { timeoutMs, cancellation });
+  }
+
+  /** Returns whether every read of the range takes a round trip, because this node has no replica. */
+  isRemote({ replicas }: RangeDescriptor): boolean {
+    return !replicas.includes(this.#services.self);
   }
 
   /** Returns the saved reply if it answers this request at `ts`. */
@@ -150,12 +165,23 @@ export class FollowerReads {
     return isClosed || this.#txn.access.rounds?.isClosing(descriptor.rangeId, ts) === true;
   }
 
-  /** Serves a read from the local replica if possible, and otherwise sends it to the leader with `RangeRouter.send`. */
+  /** Like `route`, unless the transaction already has the reply. */
   send(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
-    const { self, router, replicas, closedTimes } = this.#services;
     const saved = this.savedReply(request, request.ts);
     this.#saved = undefined;
     if (saved !== undefined) return saved;
+    if (this.buffers !== undefined && this.isRemote(descriptor)) {
+      for (const buffer of this.buffers) {
+        const prefetched = buffer.find(request);
+        if (prefetched !== undefined) return prefetched;
+      }
+    }
+    return this.route(descriptor, request);
+  }
+
+  /** Serves a read from the local replica if possible, and otherwise sends it to the leader with `RangeRouter.send`. */
+  route(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
+    const { self, router, replicas, closedTimes } = this.#services;
     const {
       access,
       cancellation: { meter },
@@ -217,7 +243,7 @@ export class FollowerReads {
     request: SnapshotRead,
   ): MaybePromise<RangeReply> {
     return (
-      waiting?.then(() => this.send(descriptor, request)) ?? this.#sendToLeader(descriptor, request)
+      waiting?.then(() => this.route(descriptor, request)) ?? this.#sendToLeader(descriptor, request)
     );
   }
 
@@ -280,9 +306,10 @@ export class FollowerReads {
    * Limits the first scan of a remotely led range to a small batch. The local replica can probably serve the
    * rest.
    */
-  #limitFirstBatch({ rangeId }: RangeDescriptor, request: SnapshotRead): SnapshotRead {
+  #limitFirstBatch(range: RangeDescriptor, request: SnapshotRead): SnapshotRead {
+    const { rangeId } = range;
     const { self, router } = this.#services;
-    if (request.kind === 'get') return request;
+    if (request.kind === 'get' || this.isRemote(range)) return request;
     if (router.leaderOf(rangeId) === self || this.#scanned?.has(rangeId) === true) return request;
     (this.#scanned ??= new Set()).add(rangeId);
     return { ...request, limitBytes: FIRST_BYTES };

@@ -30,10 +30,13 @@ import type { TxnSnapshot } from './txn-snapshot.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import type { Protection } from '../reservations/protection.ts';
 
-type Txn = TxnContext<'router'> & {
+export type ScanningTxn = TxnContext<'router'> & {
   readonly snapshot: Pick<TxnSnapshot, 'read' | 'ts'>;
   readonly protection: Pick<Protection, 'beforeScan'> | undefined;
-  readonly footprint: Pick<Footprint, 'reads' | 'fences' | 'deferred'>;
+  readonly footprint: Pick<Footprint, 'fences'> & {
+    readonly reads: Pick<Footprint['reads'], 'addSpan'>;
+    readonly deferred: Pick<Footprint['deferred'], 'flush'>;
+  };
   readonly followerReads: Pick<FollowerReads, 'open' | 'send' | 'isLocal'>;
   readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
 };
@@ -48,7 +51,7 @@ const FIRM_BATCHES_MAX = 100;
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
 export class TxnCursor implements KvCursor {
-  readonly #txn: Txn;
+  readonly #txn: ScanningTxn;
   readonly #table: TableFence | undefined;
   readonly #filter: ReadFilter | undefined;
   readonly #reader: Reader | undefined;
@@ -66,7 +69,7 @@ export class TxnCursor implements KvCursor {
   readonly #ahead = new ReadAhead();
 
   constructor(
-    txn: Txn,
+    txn: ScanningTxn,
     span: Span,
     table: TableFence | undefined,
     options: ScanOptions,

@@ -22,18 +22,18 @@ export function meterRequest(
   meter: Meter,
   clock: Clock,
   { kind, rangeId, isRemote }: Sent,
-): (reply: RangeReply) => void {
+): (reply: RangeReply, ofRange?: number) => void {
   const charged = [meter.total, ...meter.charged];
   const sentMs = clock.monotonicMs();
   for (const usage of charged) {
     usage.requests++;
     if (isRemote) usage.remoteRequests++;
   }
-  return (reply) => {
+  return (reply, ofRange = rangeId) => {
     if (reply.kind === 'moved') return;
     const bytes = bytesOf(reply);
     for (const usage of charged) {
-      usage.ranges.add(rangeId);
+      usage.ranges.add(ofRange);
       usage.readRows += rowsOf(reply);
       usage.readBytes += bytes;
       if (isRemote) usage.movedBytes += bytes;

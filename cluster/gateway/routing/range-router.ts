@@ -26,6 +26,7 @@ import type { RangeSender, SendOptions, SendResult } from './range-sender.ts';
 import { waitsForLocks } from '../../protocol/request-traits.ts';
 import type { Trace } from '../../../base/trace.ts';
 import { sessionWait } from '../../../base/waits.ts';
+import type { Cancellation } from '../../../base/cancellation.ts';
 
 /** How long a statement looks for a leader before it fails with `unavailable`. */
 export const FIND_LEADER_MS = 4000;
@@ -57,6 +58,8 @@ interface Located {
 }
 
 export class RangeRouter extends RangeDirectory {
+  /** True once this node has read a range of which it has no replica. Only then do its statements try to prefetch. */
+  hasReadRemotely = false;
   readonly #env: Env;
   readonly #sender: RangeSender;
   readonly #ports: RouterPorts;
@@ -225,6 +228,28 @@ export class RangeRouter extends RangeDirectory {
     return thenMaybe(this.#sender.send(node, routed(request, descriptor), options), (attempted) =>
       this.#noteSuccess(node, descriptor, attempted),
     );
+  }
+
+  /** Returns the node that a request for the range goes to first. */
+  nodeFor(descriptor: RangeDescriptor): NodeId {
+    return this.#chooseNode(descriptor, 0);
+  }
+
+  /** Sends reads to a node once, in one message. Returns the replies to the first ones, or none after a failure. */
+  async sendReads(
+    node: NodeId,
+    wanted: readonly { readonly range: RangeDescriptor; readonly request: Unrouted }[],
+    bytesMax: number,
+    cancellation: Cancellation,
+  ): Promise<readonly RangeReply[]> {
+    const reads = wanted.map(({ range, request }) => routed(request, range));
+    const replies = await this.#sender.sendReads(node, { reads, bytesMax }, cancellation);
+    replies.forEach((reply, i) => {
+      const { range } = must(wanted[i]);
+      if (isAnswer(reply)) this.#noteSuccess(node, range, { kind: 'reply', reply });
+      else this.noteFailure(range, { kind: 'reply', reply });
+    });
+    return replies;
   }
 
   /** Returns whether to stop looking for a leader, because the deadline has passed or this node is partitioned. */

@@ -21,8 +21,10 @@ import { MESSAGES } from '../../protocol/peer-messages.ts';
 import { REQUEST_TRAITS, waitsForLocks } from '../../protocol/request-traits.ts';
 import type { Trace } from '../../../base/trace.ts';
 import type { LeaderReport } from '../../protocol/bodies/traces.ts';
-import { traceReply, traceRequest } from './request-events.ts';
+import { traceReply, traceRequest, traceTables } from './request-events.ts';
 import type { Meter } from '../../../base/meter.ts';
+import { must } from '../../../base/assert.ts';
+import type { ReadBatch } from '../../protocol/bodies/read-batches.ts';
 
 export interface SendOptions {
   readonly timeoutMs: number;
@@ -125,6 +127,27 @@ export class RangeSender {
         : thenMaybe(this.#handleTraced(request, ending), unwrap);
     if (isPromise(reply)) return listed(this.#bounded(reply, options, ending), request, options);
     return { kind: 'reply', reply };
+  }
+
+  /** Sends reads to another node in one message. Returns the replies to the first ones, or none after a failure. */
+  async sendReads(
+    to: NodeId,
+    batch: ReadBatch,
+    cancellation: Cancellation,
+  ): Promise<readonly RangeReply[]> {
+    const { meter } = cancellation;
+    const trace = meter?.trace;
+    const { reads } = batch;
+    const { kind, rangeId } = must(reads[0]);
+    count(this.#counters, kind, false);
+    const onReply = meter && meterRequest(meter, this.#clock, { kind, rangeId, isRemote: true });
+    const [tableId] = trace === undefined ? [] : reads.map((read) => traceTables(trace, read));
+    const event = trace?.add({ name: 'prefetch', node: to, isRequest: true, rangeId, tableId });
+    const asked = this.#transport.ask(to, MESSAGES.readBatch, batch, { cancellation });
+    const replies = (await meterRound(meter, asked)) ?? [];
+    trace?.finish(event, `${replies.length} of ${reads.length} reads`);
+    replies.forEach((reply, i) => onReply?.(reply, reads[i]?.rangeId));
+    return replies;
   }
 
   /** Adds the requests with this transaction id or attempt id to the trace, until it ends. */

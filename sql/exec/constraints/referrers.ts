@@ -22,6 +22,9 @@ import type { EventContext } from './referential-work.ts';
 import { codecOf } from '../tables/table-codec.ts';
 import { must } from '../../../base/assert.ts';
 import { partitionFor } from '../tables/partition-routes.ts';
+import type { SpanRead } from '../operators/prefetch-span.ts';
+import { prefetchSpan } from '../operators/prefetch-span.ts';
+import { Runahead } from '../runahead.ts';
 
 /** A table that holds referencing rows: the table of the foreign key, or one of its partitions. */
 interface ReferencingTable {
@@ -41,6 +44,21 @@ export interface Referrer {
 
 /** Receives a referencing row and the key that it references. Returns false to end the search. */
 type Visit = (referrer: Referrer, referenced: Key) => boolean;
+
+interface SpanSearch extends SpanRead {
+  readonly holder: ReferencingTable;
+  readonly span: Span;
+  /** The index or table whose scan is counted. */
+  readonly oid: number;
+}
+
+/** What all spans of one search share. */
+interface Wanted {
+  readonly isWanted: (referenced: Key) => boolean;
+  readonly visit: Visit;
+  readonly first: ReferencingTable | undefined;
+  readonly isBulk: boolean;
+}
 
 /** Passes the referenced rows of the current and later events to `visit`, until it returns false. */
 export type UpcomingRows = (visit: (row: Row) => boolean) => Steps<void>;
@@ -201,43 +219,66 @@ export class Referrers {
     const pruned = this.#partitionsFor(rows);
     if (pruned === undefined) yield* this.#context.links.confirm(this.#tree);
     const holders = pruned ?? [...this.#referencingTables.values()];
-    const [first] = holders;
-    for (const holder of holders) {
-      const { link } = holder;
-      const codec = codecOf(link.from);
-      const usesIndex = link.isIndexed && rows.length <= SEARCHES_MAX;
-      const spans = usesIndex ? rows.map((row) => link.spanFor(row, ports.ctx)) : [codec.span];
-      const isSecondary = usesIndex && link.secondaryIndex !== undefined;
-      const options = this.#scanOptions(link, rows, limit);
-      for (const span of distinct(spans)) {
-        ports.tables.countScans(
-          link.from,
-          (usesIndex ? link.indexOid : undefined) ?? link.from.id,
-          1,
-        );
-        const cursor = ports.txn.scan(span, codec.fence, options);
-        const counts = { read: 0, found: 0 };
-        try {
-          for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
-            for (const stored of isSecondary ? yield* this.#rowsOf(link, batch, options) : batch) {
-              const row = codec.readRow(stored);
-              const referenced = this.#referenceOf(holder, row);
-              const isFound = referenced !== undefined && isWanted(referenced);
-              counts.read++;
-              if (isFound) counts.found++;
-              if (isFound && !visit({ holder, key: stored.key, row }, referenced)) return false;
-              if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
-            }
-          }
-        } finally {
-          cursor.close();
-          // All partitions count as one scan of the foreign key's table. An index would not replace a bulk scan.
-          const runs = holder === first ? 1 : 0;
-          const needed = rows.length <= SEARCHES_MAX ? counts.found : counts.read;
-          ports.tally?.add(this.#link, runs, counts.read, needed);
+    const runahead = new Runahead<SpanSearch>(ports.txn, ports, (each, { prefetch }) =>
+      prefetchSpan(prefetch.reads, each.span, each),
+    );
+    const wanted = { isWanted, visit, first: holders[0], isBulk: rows.length > SEARCHES_MAX };
+    const tablesAtOnce = Math.ceil(SEARCHES_MAX / rows.length);
+    try {
+      for (let from = 0; from < holders.length; from += tablesAtOnce) {
+        const searches = holders
+          .slice(from, from + tablesAtOnce)
+          .flatMap((holder) => this.#searchesIn(holder, rows, limit));
+        for (const [at, search] of searches.entries()) {
+          if (!(yield* runahead.during(this.#searchSpan(search, wanted), searches, at))) return false;
+          yield* queue.yielder.after(1);
         }
-        yield* queue.yielder.after(1);
       }
+    } finally {
+      runahead.close();
+    }
+    return true;
+  }
+
+  #searchesIn(holder: ReferencingTable, rows: readonly Row[], limit: 1 | undefined): SpanSearch[] {
+    const { link } = holder;
+    const { ctx } = this.#context.ports;
+    const codec = codecOf(link.from);
+    const usesIndex = link.isIndexed && rows.length <= SEARCHES_MAX;
+    const spans = usesIndex ? rows.map((row) => link.spanFor(row, ctx)) : [codec.span];
+    const fetchesRows = usesIndex && link.secondaryIndex !== undefined;
+    const options = this.#scanOptions(link, rows, limit);
+    const oid = (usesIndex ? link.indexOid : undefined) ?? link.from.id;
+    return Array.from(distinct(spans), (span) => ({ holder, span, oid, codec, options, fetchesRows }));
+  }
+
+  /** Returns false if `visit` has stopped the search. */
+  *#searchSpan(
+    { holder, span, oid, codec, options, fetchesRows }: SpanSearch,
+    { isWanted, visit, first, isBulk }: Wanted,
+  ): Steps<boolean> {
+    const { ports, queue } = this.#context;
+    const { link } = holder;
+    ports.tables.countScans(link.from, oid, 1);
+    const cursor = ports.txn.scan(span, codec.fence, options);
+    const counts = { read: 0, found: 0 };
+    try {
+      for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
+        for (const stored of fetchesRows ? yield* this.#rowsOf(link, batch, options) : batch) {
+          const row = codec.readRow(stored);
+          const referenced = this.#referenceOf(holder, row);
+          const isFound = referenced !== undefined && isWanted(referenced);
+          counts.read++;
+          if (isFound) counts.found++;
+          if (isFound && !visit({ holder, key: stored.key, row }, referenced)) return false;
+          if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
+        }
+      }
+    } finally {
+      cursor.close();
+      // All partitions count as one scan of the foreign key's table. An index would not replace a bulk scan.
+      const runs = holder === first ? 1 : 0;
+      ports.tally?.add(this.#link, runs, counts.read, isBulk ? counts.read : counts.found);
     }
     return true;
   }

@@ -15,6 +15,7 @@ import { BATCH_ROWS, Yielder, visitRows } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { BatchMeter } from '../batch-meter.ts';
+import type { Runahead } from '../runahead.ts';
 
 export type JoinKind =
   | 'inner'
@@ -167,6 +168,11 @@ export abstract class JoinBase implements Operator {
   /** Returns up to `count` left rows of the current batch, starting with the one being joined. */
   protected upcoming(count: number): readonly Row[] {
     return this.#pending.slice(this.#at - 1, this.#at - 1 + count);
+  }
+
+  /** Runs `steps` for the left row that is being joined, while `runahead` prefetches for the rest of its batch. */
+  protected ahead<T>(steps: Steps<T>, runahead: Runahead<Row> | undefined): Steps<T> {
+    return runahead?.during(steps, this.#pending, this.#at - 1) ?? steps;
   }
 
   /** Joins rows until the input ends or `isWanted` returns false. */

@@ -68,6 +68,11 @@ export class KeyedRows {
     return rows.length / Math.max(1, keys);
   }
 
+  /** Returns this cache if it is complete. Its readers then change nothing, so runahead tasks can share it. */
+  finished(): this | undefined {
+    return this.isWhole === true ? this : undefined;
+  }
+
   *fill(): Steps<void> {
     while (this.#running !== undefined) yield* this.#cacheNextBatch(this.#running);
   }

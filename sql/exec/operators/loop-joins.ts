@@ -11,6 +11,7 @@ import type { JoinShape, RightRow } from './join-operators.ts';
 import { JoinBase } from './join-operators.ts';
 import type { RowIndex } from './materialized-side.ts';
 import { MaterializedSide } from './materialized-side.ts';
+import type { Runahead } from '../runahead.ts';
 
 /** Nested loop join over a materialized right side. It checks all pairs, or only the candidates that `index` finds. */
 export class LoopJoinOperator extends JoinBase {
@@ -78,7 +79,7 @@ export class LoopJoinOperator extends JoinBase {
  * prefix of the left rows, but at least the first.
  */
 export type LookUp =
-  | { readonly kind: 'each'; readonly find: (left: Row) => Steps<readonly Row[]> }
+  | { readonly kind: 'each'; readonly find: (left: Row) => Steps<readonly Row[]>; readonly runahead?: (expected: number | undefined) => Runahead<Row> }
   | {
       readonly kind: 'batch';
       readonly find: (lefts: readonly Row[]) => Steps<readonly (() => readonly Row[])[]>;
@@ -93,6 +94,7 @@ const LOOKUPS_MAX = 128;
  */
 export class LookupJoinOperator extends JoinBase {
   readonly #lookUp: LookUp;
+  readonly #runahead: Runahead<Row> | undefined;
   /** Prefetched results. Those from `#nextReady` on belong to the upcoming left rows. */
   #ready: readonly (() => readonly Row[])[] = [];
   #nextReady = 0;
@@ -104,12 +106,14 @@ export class LookupJoinOperator extends JoinBase {
   constructor(left: Operator, lookUp: LookUp, shape: JoinShape, ports: ExecPorts) {
     super(left, shape, ports);
     this.#lookUp = lookUp;
+    this.#runahead = lookUp.kind === 'each' ? lookUp.runahead?.(shape.limit) : undefined;
   }
 
   override close(): void {
     super.close();
     this.left.close();
     this.#ready = [];
+    this.#runahead?.close();
   }
 
   protected *prepare(): Steps<void> {
@@ -130,7 +134,7 @@ export class LookupJoinOperator extends JoinBase {
 
   protected override *fetch(left: Row): Steps<void> {
     if (this.#lookUp.kind === 'each') {
-      this.#candidates = yield* this.#lookUp.find(left);
+      this.#candidates = yield* this.ahead(this.#lookUp.find(left), this.#runahead);
       this.#isFetched = true;
       return;
     }

@@ -10,6 +10,7 @@ import type { Evaluate, Predicate } from '../../compile/row-env.ts';
 import { BATCH_BYTES, BATCH_ROWS, Yielder } from '../operator.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { BatchMeter } from '../batch-meter.ts';
+import type { Runahead } from '../runahead.ts';
 
 export interface FilterOptions {
   /** Whether the condition may throw an `EvaluationWait`. Each row then gets a separate evaluation. */
@@ -25,11 +26,13 @@ export class FilterOperator implements Operator {
   readonly #input: Operator;
   readonly #predicate: Predicate;
   readonly #options: FilterOptions;
+  readonly #runahead: Runahead<Row> | undefined;
   readonly #yielder: Yielder;
   /** Input rows that a condition with side effects has not been evaluated on yet, in reverse order. */
   #pending: Batch = [];
 
-  constructor(input: Operator, predicate: Predicate, ports: ExecPorts, options: FilterOptions) {
+  constructor(input: Operator, predicate: Predicate, ports: ExecPorts, options: FilterOptions, runahead?: Runahead<Row>) {
+    this.#runahead = runahead;
     this.#input = input;
     this.#predicate = predicate;
     this.#options = options;
@@ -56,6 +59,7 @@ export class FilterOperator implements Operator {
 
   close(): void {
     this.#input.close();
+    this.#runahead?.close();
   }
 
   *#nextKept(): Steps<Row | undefined> {
@@ -86,8 +90,10 @@ export class FilterOperator implements Operator {
   /** Filters a batch with one evaluation per row, so that a wait does not repeat the work for earlier rows. */
   *#filterEach(batch: Batch): Steps<Batch> {
     const kept: Batch = [];
-    for (const row of batch) {
-      if (yield* evaluating(() => this.#predicate(row))) kept.push(row);
+    for (let i = 0; i < batch.length; i++) {
+      const row = must(batch[i]);
+      const test = evaluating(() => this.#predicate(row));
+      if (yield* this.#runahead?.during(test, batch, i) ?? test) kept.push(row);
       if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
     }
     return kept;
@@ -134,6 +140,7 @@ export class ProjectOperator implements Operator {
   readonly #input: Operator;
   readonly #expressions: readonly Evaluate[];
   readonly #waits: Waits;
+  readonly #runahead: Runahead<Row> | undefined;
   /** Undefined if the expressions only select columns, which is too cheap to need yielding. */
   readonly #yielder: Yielder | undefined;
   readonly #meter: BatchMeter | undefined;
@@ -146,7 +153,9 @@ export class ProjectOperator implements Operator {
     expressions: readonly Evaluate[],
     waits: Waits = 'often',
     ports?: ExecPorts,
+    runahead?: Runahead<Row>,
   ) {
+    this.#runahead = runahead;
     this.#yielder = ports && new Yielder(ports);
     this.#meter = ports && new BatchMeter(ports);
     this.#input = input;
@@ -169,7 +178,7 @@ export class ProjectOperator implements Operator {
       const row = batch[i] ?? [];
       const projected =
         (this.#waits === 'often' ? undefined : this.#tryProject(row)) ??
-        (yield* evaluating(() => this.#project(row), batch.length - i));
+        (yield* this.#projectWaiting(row, batch, i));
       batch[i] = projected;
       meter?.add(projected);
       if (this.#yielder?.isDue() === true) yield* this.#yielder.yieldNow();
@@ -181,6 +190,12 @@ export class ProjectOperator implements Operator {
     this.#input.close();
     this.#rest = undefined;
     this.#meter?.reset();
+    this.#runahead?.close();
+  }
+
+  #projectWaiting(row: Row, batch: Batch, at: number): Steps<Row> {
+    const steps = evaluating(() => this.#project(row), batch.length - at);
+    return this.#runahead?.during(steps, batch, at) ?? steps;
   }
 
   *#visit(visit: Visit): Steps<void> {

@@ -2,11 +2,11 @@
  * Operators that read table rows: point lookups, scans of the primary index, and scans through a secondary index.
  * Output rows contain only the requested columns, followed by the row's key if that is requested.
  */
-import type { PackedPart } from '../../../base/packed-rows.ts';
+import type { DecodedColumns, PackedPart } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvCursor, KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
+import type { KvCursor, KvRow, KvTxn, ScanOptions } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
@@ -24,9 +24,12 @@ import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import type { ScanSite, ScanTally } from '../scan-tally.ts';
 import { NOTABLE_STEPS, stepsDone } from '../../../base/work-budget.ts';
 import { appended } from '../../../base/short-list.ts';
+import type { Task } from '../runahead.ts';
+import { Runahead } from '../runahead.ts';
+import { batchOf, prefetchSpan } from './prefetch-span.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
-export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan'> {
+export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan' | 'prefetcher'> {
   /** Receives the index entries that a scan has read. */
   readonly noteEntries?: (entries: readonly KvRow[]) => void;
 }
@@ -128,6 +131,9 @@ export class ScanOperator implements Operator {
   /** Rows that have passed the predicate since the last `#count`. */
   #passed = 0;
   #isCounted = false;
+  readonly #ports: ExecPorts;
+  /** Set if there are several spans. They are in the order of the scan. */
+  #ahead: { readonly runahead: Runahead<Span>; readonly spans: readonly Span[] } | undefined;
 
   constructor(spec: ScanSpec, input: ScanInput, ports: ExecPorts) {
     this.#spec = spec;
@@ -135,6 +141,7 @@ export class ScanOperator implements Operator {
     this.#yielder = new Yielder(ports);
     this.#meter = new BatchMeter(ports);
     this.#tally = ports.tally;
+    this.#ports = ports;
   }
 
   *next(): Steps<Batch | undefined> {
@@ -176,6 +183,7 @@ export class ScanOperator implements Operator {
     this.#isDone = true;
     this.#parts = [];
     this.#unfetched = undefined;
+    this.#ahead?.runahead.close();
     this.#cursor?.close();
     this.#cursor = undefined;
   }
@@ -201,7 +209,7 @@ export class ScanOperator implements Operator {
     const part = this.#parts[this.#nextPart++];
     if (part !== undefined || !this.#isLong) return part;
     const decodedOf = this.#mayOmitRows ? this.#spec.columns?.decodedOf : undefined;
-    const parts = yield* wait(this.#cursor?.nextPacked?.(decodedOf));
+    const parts = yield* this.#inSpan(packedOf(this.#cursor, decodedOf));
     // No parts means that the cursor is exhausted. The next span decides again whether to read packed rows.
     this.#isLong = parts !== undefined;
     this.#parts = parts ?? [];
@@ -226,13 +234,13 @@ export class ScanOperator implements Operator {
     if (this.#unfetched === undefined) this.#entriesTs = this.#input.txn?.snapshotTs;
     const count = keysPerRequest(this.#spec.codec, keys.length);
     this.#unfetched = keys.length > count ? keys.slice(count) : undefined;
-    return yield* this.#rowsOf(keys.length > count ? keys.slice(0, count) : keys);
+    return yield* this.#inSpan(this.#rowsOf(keys.length > count ? keys.slice(0, count) : keys));
   }
 
   /** Reads the next entries of a secondary index, and returns the keys of their rows. */
   *#nextKeys(): Steps<readonly Key[] | undefined> {
     const { codec } = this.#spec;
-    const parts = this.#hasManyEntries ? yield* wait(this.#cursor?.nextPacked?.()) : undefined;
+    const parts = this.#hasManyEntries ? yield* this.#inSpan(packedOf(this.#cursor)) : undefined;
     if (parts !== undefined) {
       const keys = codec.keysOfEntries(parts);
       this.#spanRows += keys.length;
@@ -304,13 +312,14 @@ export class ScanOperator implements Operator {
         const options = isBounded
           ? { reverse: isReverse, limit, filter }
           : { reverse: isReverse, expectedRows, filter };
+        if (spans.length > 1 && this.#ahead === undefined) this.#planRunahead(spans, options);
         this.#cursor = source.scan(span, codec.fence, options);
         this.#spanRows = 0;
         this.#isLong = mayPack && !isShort && (length?.rows ?? 0) >= PACKED_ROWS_MIN;
         this.#hasManyEntries = mayPackEntries && (length?.rows ?? 0) >= PACKED_ENTRIES_MIN;
         if (this.#isLong || this.#hasManyEntries) return [];
       }
-      const rows = yield* wait(this.#cursor.next());
+      const rows = yield* this.#inSpan(batchOf(this.#cursor));
       this.#spanRows += rows?.length ?? 0;
       this.#isLong =
         rows !== undefined && mayPack && (!isShort || this.#spanRows >= PACKED_ROWS_MIN);
@@ -319,6 +328,22 @@ export class ScanOperator implements Operator {
       this.#cursor.close();
       this.#cursor = undefined;
     }
+  }
+
+  #planRunahead(spans: readonly Span[], options: ScanOptions): void {
+    const { codec, isPrimary, isReverse } = this.#spec;
+    const { source, limit, expectedRows = limit } = this.#input;
+    const read = { codec, options, fetchesRows: !isPrimary };
+    const task: Task<Span> = (span, { prefetch }) => prefetchSpan(prefetch.reads, span, read);
+    this.#ahead = {
+      runahead: new Runahead(source, this.#ports, task, expectedRows),
+      spans: isReverse ? spans.toReversed() : spans,
+    };
+  }
+
+  /** Runs a read for the current span. */
+  #inSpan<T>(read: Steps<T>): Steps<T> {
+    return this.#ahead?.runahead.during(read, this.#ahead.spans, this.#nextSpan - 1) ?? read;
   }
 
   /** Fetches the table rows that secondary index entries point to. */
@@ -436,6 +461,13 @@ export class ScanOperator implements Operator {
       this.#nextToVisit++;
     };
   }
+}
+
+function* packedOf(
+  cursor: KvCursor | undefined,
+  decodedOf?: DecodedColumns,
+): Steps<readonly PackedPart[] | undefined> {
+  return yield* wait(cursor?.nextPacked?.(decodedOf));
 }
 
 export function decodeRow({ read, withKey }: ScanSpec, kvRow: KvRow): Datum[] {

@@ -8,7 +8,7 @@ import type { RowEnv } from '../../compile/row-env.ts';
 import { piecesReaderOf } from '../../exec/indexes/entry-readers.ts';
 import { BitmapAnd } from '../../exec/operators/bitmap-scan.ts';
 import { tableRows } from '../../optimize/estimate.ts';
-import { AppendOperator } from '../../exec/operators/row-operators.ts';
+import { appendBranches } from '../branches.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
 import { ScanOperator } from '../../exec/operators/scan-operators.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
@@ -52,7 +52,7 @@ function unionNode(union: BitmapUnion, parts: BitmapParts): PlanNode {
     children,
     rows: rowsIn(union),
     title: 'BitmapOr',
-    open: (frame) => new AppendOperator(children.map((child) => child.open(frame))),
+    open: (frame) => appendBranches(children, frame),
   });
 }
 

@@ -10,7 +10,7 @@ import { wait } from '../../../base/steps.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { outputColumns, outputIds } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { columnsIn, hasSideEffects, isLeakproof, someScalar, usesAny } from '../../algebra/walk.ts';
+import { columnsIn, hasSideEffects, isLeakproof, mayBeObserved, someScalar, usesAny } from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
@@ -43,6 +43,9 @@ import { compileSortKeys } from './sort-keys.ts';
 import { isConfirmedByPartitions } from '../../catalog/partitions/partition-groups.ts';
 import { activeCollation, orderName } from '../../types/text/collation.ts';
 import { uncollated } from '../../algebra/collated.ts';
+import type { OpenersOf } from '../branches.ts';
+import { openBranches } from '../branches.ts';
+import { subqueryRunahead } from '../speculative-frames.ts';
 
 export interface InheritanceBuilder {
   /**
@@ -115,7 +118,7 @@ function filterOver(input: PlanNode, condition: Scalar, { makeEnv }: Inheritance
     details: [`Filter: ${formatScalar(condition)}`],
     children: [input],
     open: (frame) =>
-      new FilterOperator(input.open(frame), predicateIn(compiled, frame), frame.execution, how),
+      new FilterOperator(input.open(frame), predicateIn(compiled, frame), frame.execution, how, subqueryRunahead([compiled], frame)),
   };
 }
 
@@ -182,7 +185,7 @@ function appended(
   scan: ScanRel,
   inputs: ReadonlyMap<number, PlanNode>,
   pruned: (Pruning & { readonly isConfirmed: boolean }) | undefined,
-  { needs: { order }, columns, makeEnv, watched }: TreeScanContext,
+  { needs: { order, goal, lock }, conjuncts, columns, makeEnv, watched }: TreeScanContext,
 ): PlanNode {
   const choose = pruned?.choose;
   const children = [...inputs.values()];
@@ -191,14 +194,16 @@ function appended(
   const turn = isOrdered ? partitionScanDirection(scan, order, [...inputs.keys()]) : undefined;
   const merged = turn === undefined ? compileSortKeys(keys, makeEnv(columns)) : [];
   const rows = children.reduce((sum, child) => sum + child.rows, 0);
-  function* chosen(frame: Frame): Steps<readonly (() => Operator)[]> {
+  const isPure = lock === undefined && ![...conjunctsOf(scan.guard), ...conjuncts].some(mayBeObserved);
+  const options = { goal, isPure, isMerged: merged.length > 0 };
+  function* chosen(frame: Frame, openersOf: OpenersOf): Steps<readonly (() => Operator)[]> {
     const selected = choose ? yield* evaluating(() => choose(frame)) : pruned?.candidates;
     if (pruned !== undefined && !(pruned.isConfirmed && selected?.isClosed === true))
       yield* checkSchemaFence(scan, frame);
-    const opens = (selected?.partitions ?? [...inputs.keys()]).map(
-      (i) => () => must(inputs.get(i)).open(frame),
+    const branches = (selected?.partitions ?? [...inputs.keys()]).map(
+      (i) => must(inputs.get(i)),
     );
-    return turn === 'backward' ? opens.reverse() : opens;
+    return openersOf(turn === 'backward' ? branches.reverse() : branches);
   }
   const isOnePartition =
     !choose && pruned?.isConfirmed && pruned.candidates.isClosed && children.length === 1;
@@ -215,9 +220,9 @@ function appended(
     children: turn === 'backward' ? children.toReversed() : children,
     open: (frame) => {
       const sortKeys = merged.map((key) => key(frame));
-      return sortKeys.length === 0
-        ? new TableAppendOperator(() => chosen(frame), frame.execution)
-        : new TableMergeAppendOperator(() => chosen(frame), sortKeys);
+      return openBranches(frame, options, (openersOf) => sortKeys.length === 0
+        ? new TableAppendOperator(() => chosen(frame, openersOf), frame.execution)
+        : new TableMergeAppendOperator(() => chosen(frame, openersOf), sortKeys));
     },
   });
 }
@@ -247,7 +252,7 @@ function partitionScanDirection(
 
 /** Checks the table's schema fence, once per execution. */
 function* checkSchemaFence(scan: ScanRel, { execution, memo }: Frame): Steps<void> {
-  if (memo.has(scan)) return;
+  if (memo.has(scan) || execution.speculation !== undefined) return;
   const { table } = scan;
   const { reads = execution.txn } = sourceAt(scan, execution) ?? execution;
   yield* wait(

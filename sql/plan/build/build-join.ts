@@ -200,8 +200,8 @@ function lookupJoin(
       new LookupJoinOperator(
         left.open(frame),
         lookUpIn(subplan.node, frame, {
-          frameOf: (row) => frames(row, frame),
-          isAsked: isAsked === undefined ? undefined : predicateIn(isAsked, frame),
+          frames,
+          isAsked: isAsked && ((row, of) => isAsked(row, of) === true),
           isFirstOnly,
         }),
         shapeIn(shape, frame),

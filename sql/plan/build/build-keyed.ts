@@ -34,6 +34,7 @@ import { cacheFrame, joinValuesIn } from '../filters/join-values.ts';
 import { planNarrowing } from '../filters/narrowing.ts';
 import type { CountJoined } from './note-scan-uses.ts';
 import { noteKeyedScan } from './note-scan-uses.ts';
+import { abandonTask } from '../../exec/speculation.ts';
 
 export interface Needs {
   readonly columns: ReadonlySet<ColumnId>;
@@ -142,6 +143,9 @@ export function buildCachedInput(
     keys,
     rest,
     rowsIn(frame, budgetOf) {
+      const { realMemo } = frame.execution;
+      if (realMemo !== undefined)
+        return (realMemo.get(ways) as Cache | undefined)?.rows.finished() ?? abandonTask();
       const memo = statementMemo(frame);
       const known = memo.get(ways) as Cache | undefined;
       if (known !== undefined && known.values?.add(NO_ROW, frame) !== false) return known.rows;

@@ -71,6 +71,11 @@ import type { ScanSite } from '../../exec/scan-tally.ts';
 import { buildNearest } from './build-nearest.ts';
 import { EXACT_ROWS_MAX } from '../../exec/nearest/nearest-scan.ts';
 import { chooseNearest } from '../../optimize/nearest-path.ts';
+import { CoalesceOperator } from '../../exec/operators/coalesce-operator.ts';
+import { prefetcherOf } from '../../exec/runahead.ts';
+import { hasCorrelatedSubquery, subqueryRunahead } from '../speculative-frames.ts';
+import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+import { abandonTask } from '../../exec/speculation.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -351,6 +356,8 @@ interface CompiledScan {
   readonly predicateRead: (() => WithPredicateRead) | undefined;
   readonly isSecondary: boolean;
   readonly skips: boolean;
+  /** Set if the batches of several spans may be merged. Returns the rows that the consumer is expected to read. */
+  readonly coalescedRows: ((frame: Frame) => number) | undefined;
   readonly length: ScanLength;
   readonly time: ScanTime;
   readonly keyColumn: ColumnId;
@@ -365,6 +372,7 @@ interface PostFilter {
   readonly condition: Compiled;
   /** True if the condition has side effects, so it must not run for more rows than are requested. */
   readonly withSideEffects: boolean;
+  readonly isCorrelated: boolean;
 }
 
 /**
@@ -438,6 +446,7 @@ function compileScan(
       conditions: conjuncts,
     };
   };
+  const mayCoalesce = !path.isPoint && !path.equal.every(isSingle) && !rest.some(isVolatile);
   const hasFilters = isStored && !isMeasured;
   return {
     site,
@@ -445,6 +454,7 @@ function compileScan(
     predicateRead: hasFilters ? lazy(() => planPredicateRead(asFullScan())) : undefined,
     isSecondary: !path.isPrimary,
     skips: path.skip !== undefined,
+    coalescedRows: mayCoalesce ? (needs.goal?.at ?? (() => needs.limit)) : undefined,
     access: compileCountedAccess(scan.table, path, env, isForOrder),
     countReads: readCounter(scan.table, path, isForOrder),
     predicate,
@@ -453,6 +463,7 @@ function compileScan(
       return {
         condition: env.compileOffloading(and(conditions)),
         withSideEffects: conditions.some(hasSideEffects),
+        isCorrelated: conditions.some(hasCorrelatedSubquery),
       };
     }),
     spec: specOf(scan, path, ordinals, withKey),
@@ -537,6 +548,8 @@ function openScan(
         ? new ScanOperator(spec, input, execution)
         : new TentativeScan(spec, input, execution, () => openScan(whole, frame));
     operator = reportingClose(operator, indexFilter);
+    if (scan.coalescedRows !== undefined && (execution.speculation ?? prefetcherOf(source)))
+      operator = new CoalesceOperator(operator, execution, scan.coalescedRows(frame));
   } else {
     const written = frame.execution.together?.written;
     const locking = {
@@ -574,9 +587,10 @@ function withPostFilters(rows: Operator, { behind, site }: CompiledScan, frame: 
   const counted = (input: Operator, sign: number): Operator =>
     new CountedOperator(input, (count) => execution.tally?.add(site, 0, 0, sign * count));
   let operator = counted(rows, -1);
-  for (const { condition, withSideEffects: acts } of behind) {
+  for (const { condition, withSideEffects: acts, isCorrelated } of behind) {
     const how = { mayWait: true, withSideEffects: acts };
-    operator = new FilterOperator(operator, predicateIn(condition, frame), execution, how);
+    const ahead = isCorrelated ? subqueryRunahead([condition], frame) : undefined;
+    operator = new FilterOperator(operator, predicateIn(condition, frame), execution, how, ahead);
   }
   return counted(operator, 1);
 }
@@ -603,6 +617,8 @@ function sourceOf(
   const { txn, kv, signal } = execution;
   const { openSystemRows, reads = txn } = sourceAt(time, execution) ?? execution;
   if (!isSystemRelation(spec.codec.table)) {
+    // The rows of a temporary table belong to the session, which a runahead task lacks.
+    if (execution.speculation !== undefined && isTemporaryId(spec.codec.table.id)) abandonTask();
     if (reads === undefined) return new LatestSource(kv, signal);
     const candidates = candidatesOf(frame, keyColumn);
     return candidates === undefined ? reads : candidateSource(reads, spec.codec, candidates);

@@ -6,7 +6,7 @@ import { outputColumns, outputIds } from '../../algebra/rel.ts';
 import { columnsIn } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
 import { DistinctOperator, SetOperator } from '../../exec/operators/hash-operators.ts';
-import { AppendOperator } from '../../exec/operators/row-operators.ts';
+import { appendBranches } from '../branches.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
 import type { RowKeyOf } from '../../exec/row-keys.ts';
 import { buildInput } from './build-keyed.ts';
@@ -66,7 +66,7 @@ export function buildSetOperation(builder: PlanBuilder, rel: SetRel, needs: Need
       rows: inputs.reduce((sum, input) => sum + input.rows, 0),
       title: isAll ? 'Append' : 'Union',
       open: (frame) => {
-        const all = new AppendOperator(inputs.map((input) => input.open(frame)));
+        const all = appendBranches(inputs, frame, { goal: needs.goal });
         return isAll ? all : new DistinctOperator(all, keyOf, frame.execution);
       },
     };

@@ -23,6 +23,7 @@ import type { SharedChangeState } from '../execution.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import { identityKey } from '../../types/identity.ts';
+import { abandonTask } from '../../exec/speculation.ts';
 
 export interface SharedPlan extends Subplan {
   readonly name: string;
@@ -111,6 +112,8 @@ class Shared {
 }
 
 function sharedRows(plan: SharedPlan, frame: Frame, key: IdentityKey): SharedRows {
+  // Every runahead task would compute these rows again.
+  if (frame.execution.speculation !== undefined && frame.outer.length === 0) abandonTask();
   const known = frame.memo.get(plan);
   if (known instanceof Shared) {
     if (Object.is(known.key, key)) return known.rows;

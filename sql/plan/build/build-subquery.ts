@@ -37,6 +37,7 @@ import { BOOL } from '../../types/sql-type.ts';
 import { FIRST_ROW } from '../row-goal.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import { identityKey } from '../../types/identity.ts';
+import { abandonTask } from '../../exec/speculation.ts';
 
 /** A separately planned query, with the outer columns that it references. */
 export interface Subplan {
@@ -224,7 +225,14 @@ function memoized<T>(
     const key = identityKey(inner.outer);
     const known = results.get(key);
     if (known !== undefined) return known;
-    beforeRun?.(frame);
+    const { realMemo } = frame.execution;
+    if (realMemo === undefined) beforeRun?.(frame);
+    else {
+      const real = (realMemo.get(subplan) as Results<T> | undefined)?.get(key);
+      if (real !== undefined) return real;
+      // Every runahead task would compute this result again.
+      if (inner.outer.length === 0) abandonTask();
+    }
     const kept = results;
     const keep = (result: T): void => kept.keep(key, result, frame.execution.workMemBytes);
     const hasDrawn = evaluationRecord()?.hasDrawn === true;

@@ -1,34 +1,40 @@
 /**
  * Fetches the right-side matches for a lookup join. Point reads for several left rows are batched, and any other plan
- * is opened once per left row. No lookup is made for a left row whose own columns rule out a match.
+ * is opened once per left row, with runahead. No lookup is made for a left row whose own columns rule out a match.
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { Frame } from '../frame.ts';
-import type { MemoryPorts } from '../../exec/memory-budget.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
-import type { Predicate } from '../../compile/row-env.ts';
 import type { LookUp } from '../../exec/operators/loop-joins.ts';
 import type { Row } from '../../types/datum.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
 import { must } from '../../../base/assert.ts';
+import { NO_STEPS } from '../../../base/steps.ts';
+import { BATCH_ROWS } from '../../exec/operator.ts';
+import { runaheadIn, skipRows } from '../speculative-frames.ts';
 
 type Answer = () => readonly Row[];
 
 interface LookUpOptions {
   /** Builds the right side's frame for a left row. */
-  readonly frameOf: (row: Row) => Frame;
+  readonly frames: (row: Row, frame: Frame) => Frame;
   /** Selects the left rows that need a lookup. If undefined, all rows do. */
-  readonly isAsked: Predicate | undefined;
+  readonly isAsked: ((row: Row, frame: Frame) => boolean) | undefined;
   /** True if one match is enough, as in a semi-join. */
   readonly isFirstOnly: boolean;
 }
 
-export function lookUpIn(node: PlanNode, { execution }: Frame, asking: LookUpOptions): LookUp {
+export function lookUpIn(node: PlanNode, frame: Frame, asking: LookUpOptions): LookUp {
+  const { execution } = frame;
   const { lookUps } = node;
-  if (lookUps === undefined || execution.txn === undefined) {
-    return { kind: 'each', find: (row) => lookUp(node, row, asking) };
+  if (lookUps === undefined || (execution.txn ?? execution.speculation) === undefined) {
+    const task = (row: Row, copy: Frame): Steps<void> =>
+      asking.isAsked?.(row, copy) === false
+        ? NO_STEPS
+        : skipRows(node.open(asking.frames(row, copy)), asking.isFirstOnly ? 1 : BATCH_ROWS);
+    return { kind: 'each', find: (row) => lookUp(node, row, asking, frame), runahead: (expected) => runaheadIn(frame, task, expected) };
   }
-  return { kind: 'batch', find: (rows) => lookUpSome(lookUps, rows, asking, execution) };
+  return { kind: 'batch', find: (rows) => lookUpSome(lookUps, rows, asking, frame) };
 }
 
 const NONE: readonly Row[] = [];
@@ -41,16 +47,16 @@ const noMatch: Answer = () => NONE;
 function* lookUpSome(
   lookUps: LookUps,
   rows: readonly Row[],
-  { frameOf, isAsked }: LookUpOptions,
-  ports: MemoryPorts,
+  { frames, isAsked }: LookUpOptions,
+  frame: Frame,
 ): Steps<readonly Answer[]> {
-  const asked = isAsked && rows.map(isAsked);
-  const frames: Frame[] = [];
+  const asked = isAsked && rows.map((row) => isAsked(row, frame));
+  const inner: Frame[] = [];
   for (let i = 0; i < rows.length; i++) {
-    if (asked?.[i] !== false) frames.push(frameOf(must(rows[i])));
+    if (asked?.[i] !== false) inner.push(frames(must(rows[i]), frame));
   }
-  const found = yield* lookUps(frames);
-  const budget = MemoryBudget.forUnspillable('lookup join', ports);
+  const found = yield* lookUps(inner);
+  const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
   const answers: Answer[] = [];
   for (let i = 0, at = 0; i < rows.length; i++) {
     const make = asked?.[i] === false ? noMatch : found[at++];
@@ -69,10 +75,11 @@ function budgeted(rows: readonly Row[], budget: MemoryBudget): readonly Row[] {
 function* lookUp(
   node: PlanNode,
   left: Row,
-  { frameOf, isAsked, isFirstOnly }: LookUpOptions,
+  { frames, isAsked, isFirstOnly }: LookUpOptions,
+  outer: Frame,
 ): Steps<readonly Row[]> {
-  if (isAsked?.(left) === false) return NONE;
-  const frame = frameOf(left);
+  if (isAsked?.(left, outer) === false) return NONE;
+  const frame = frames(left, outer);
   const operator = node.open(frame);
   const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
   const rows: Row[] = [];

@@ -31,6 +31,7 @@ import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
 import { withOutcome, type OldSlots } from './row-outcome.ts';
 import type { RevisionFormat } from '../../exec/operators/revision-operator.ts';
+import { runaheadIn } from '../speculative-frames.ts';
 
 export interface Changed {
   readonly count: number;
@@ -444,11 +445,13 @@ export function* updateRows(
   const held =
     work.isReading && !readsPreStatementState(frame) ? createRowBuffer('UPDATE', frame) : undefined;
   const { together } = frame.execution;
+  const ahead = work.isReading ? assignmentRunahead(rows, work, frame) : undefined;
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = rows.peek(i) ?? (yield* rows.get(i));
     const before = columnsOf(row, target);
-    const given = yield* evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
+    const assigning = evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
+    const given = yield* ahead?.runahead.during(assigning, ahead.rows, i) ?? assigning;
     // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
@@ -470,11 +473,22 @@ export function* updateRows(
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
     yield* yielder.after(1);
   }
+  ahead?.runahead.close();
   if (held !== undefined) yield* writeHeld(held, target.columns.length, writer, yielder);
   // Release the buffers now, because cascades and triggers run next and need the memory.
   rows.close();
   held?.close();
   return { count, rows: returned.rows };
+}
+
+/** Prefetches for the subqueries in SET, unless the rows have been spilled. */
+function assignmentRunahead(store: RowStore, { set, target }: UpdateWork, frame: Frame) {
+  const runahead = runaheadIn(frame, (row: Row | undefined, copy) =>
+    evaluating(() => row && assigned(columnsOf(row, target), set, row, copy)),
+  );
+  const slice = (from: number, to: number): (Row | undefined)[] =>
+    Array.from({ length: Math.min(to, store.count) - from }, (_, i) => store.peek(from + i));
+  return { runahead, rows: { length: store.count, slice } };
 }
 
 function* writeHeld(

@@ -46,7 +46,7 @@ export function measured(node: PlanNode, instruments: Instruments): PlanNode {
   return {
     ...node,
     measured: found,
-    open: (frame) => must(measuring(() => node.open(frame))),
+    open: (frame) => frame.execution.speculation ? node.open(frame) : must(measuring(() => node.open(frame))),
     spread: spread && ((frame, pushed) => measuring(() => spread(frame, pushed))),
     lookUps: lookUps && measuredLookUps(lookUps, found, instruments),
   };
@@ -148,6 +148,7 @@ function measuredLookUps(
   { clock, meter }: Instruments,
 ): LookUps {
   return function* (frames: readonly Frame[]): Steps<readonly (() => readonly Row[])[]> {
+    if (frames[0]?.execution.speculation !== undefined) return yield* lookUps(frames);
     const begin = clock.monotonicMs();
     const answers = yield* charging(meter, found, () => lookUps(frames));
     const tookMs = clock.monotonicMs() - begin;

@@ -78,6 +78,8 @@ import { defaultCollationIn } from '../../catalog/roles/database-locale.ts';
 import { sessionWait } from '../../../base/waits.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
 import { protectBeforeEffect } from '../conflicts/only-run.ts';
+import { abandonTask } from '../../exec/speculation.ts';
+import { restrictedContext } from '../../programs/no-session.ts';
 
 const COMPUTED_MAX = 1000;
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
@@ -102,6 +104,8 @@ export class SessionEvalContext implements EvalContext {
   #statement!: Moment;
   /** The statement's transaction block, or else the start of its transaction, if a message has fixed it. */
   #transaction: TransactionBlock | Moment | undefined;
+  /** The value of `now()`, once the statement has used it. */
+  #nowMicros: bigint | undefined;
   #hasSlept = false;
   /** Whether each schema that this statement has asked about exists. */
   #schemas: Map<string, boolean> | undefined;
@@ -146,6 +150,7 @@ export class SessionEvalContext implements EvalContext {
     this.#userOid = user.isSuperuser ? undefined : user.oid;
     this.#statement = time.statement;
     this.#transaction = block ?? time.fixedTransaction;
+    this.#nowMicros = undefined;
     this.#hasSlept = false;
     this.#schemas = undefined;
     this.#sizes = undefined;
@@ -185,9 +190,9 @@ export class SessionEvalContext implements EvalContext {
   /** Returns `now()`. Every clock reading fixes it, because it must not be later than any of them (TXN-27). */
   #fixNow(): bigint {
     const transaction = (this.#transaction ??= this.#ctx.time.transaction);
-    if ('ms' in transaction) return microsOf(transaction.ms);
+    if ('ms' in transaction) return (this.#nowMicros = microsOf(transaction.ms));
     this.#ctx.recorder.noteOrdered();
-    return transaction.drawOrder.now(transaction.txn.snapshotTs, this.#statement);
+    return (this.#nowMicros = transaction.drawOrder.now(transaction.txn.snapshotTs, this.#statement));
   }
 
   followerReadMicros(): bigint {
@@ -465,6 +470,26 @@ export class SessionEvalContext implements EvalContext {
     const result = this.#ctx.routines.call(call, args, this.reads);
     (this.#invariantCalls ??= new WeakMap()).set(call, { args, result });
     return result;
+  }
+
+  forSpeculation(): EvalContext {
+    const { settings } = this.#ctx;
+    // Reading the real clock would fix `now()`, and a close guess finds nearly the same rows.
+    const arrival = microsOf(this.#statement.ms);
+    return restrictedContext({
+      ...settings.config.format,
+      transactionMicros: this.#nowMicros ?? arrival,
+      statementMicros: arrival,
+      clusterVersion: this.clusterVersion,
+      defaultCollation: this.defaultCollation,
+      currentUser: this.currentUser,
+      sessionUser: this.sessionUser,
+      setting: (name) => settings.examine(name),
+      callRoutine: (call, args) => {
+        const known = this.#invariantCalls?.get(call);
+        return known !== undefined && areIdentical(known.args, args) ? known.result : abandonTask();
+      },
+    });
   }
 
   ddlEvent(): DdlEventData | undefined {

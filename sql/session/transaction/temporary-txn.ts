@@ -20,6 +20,7 @@ import type {
   KvCursor,
   KvKeySet,
   KvMark,
+  KvPrefetcher,
   KvReads,
   KvVersion,
   LeaderReads,
@@ -127,6 +128,10 @@ export class TemporaryTxn implements SessionTxn {
     return scanIn(this.#store.rows.state(), span, options);
   }
 
+  prefetcher(): KvPrefetcher | undefined {
+    return this.#txn.prefetcher?.();
+  }
+
   view(): MaybePromise<KvReads> {
     return thenMaybe(this.#txn.view(), (reads) => this.#viewOver(reads));
   }
@@ -146,6 +151,7 @@ export class TemporaryTxn implements SessionTxn {
           : reads.getVersions(keys, table),
       scan: (span, table, options) =>
         isTemporaryTable(table) ? scanIn(state, span, options) : reads.scan(span, table, options),
+      prefetcher: () => reads.prefetcher?.(),
     };
   }
 

@@ -79,6 +79,8 @@ import type { RangeReply } from '../../../cluster/protocol/replies.ts';
 import type { CallContext } from '../../../cluster/transport/transport.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { handleTraced } from '../../../cluster/store/traced-requests.ts';
+import { run } from '../../../base/steps.ts';
+import { answerReadBatch } from '../../../cluster/store/read-batches.ts';
 
 /**
  * How far the boot clock may drift from the monotonic clock during a lease before the machine counts as having been
@@ -536,6 +538,9 @@ export abstract class KvNode {
       ? confirmsCommit
       : undefined;
     transport.register(MESSAGES.range, handle, mayDelay);
+    transport.register(MESSAGES.readBatch, (batch, context) =>
+      run(answerReadBatch(store, env, batch, context)),
+    );
     transport.register(MESSAGES.tracedRange, (request, context) => {
       const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
       return handleTraced(
