@@ -144,6 +144,8 @@ export interface LockOptions {
    * result.
    */
   readonly alsoRead?: readonly Key[];
+  /** Returns the locks that the statement will request next, in order. Free ones may be taken in the same request. */
+  readonly upcoming?: (() => Iterable<UpcomingLock>) | undefined;
   /** Returns keys that the caller is about to read. They may be fetched in the same round trip. */
   readonly prefetch?: (() => readonly FencedKey[]) | undefined;
 }

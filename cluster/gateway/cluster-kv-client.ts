@@ -331,7 +331,7 @@ export class ClusterKvClient implements KvClient {
   }): readonly string[] {
     // Once a read has its reservation, the leader evaluates it as a plain read, which can wait again.
     return (openRequests as readonly RangeRequest[])
-      .flatMap((each) =>
+      .flatMap((each): RangeRequest | RangeRequest[] =>
         each.kind === 'get' || each.kind === 'scan'
           ? [each, { ...each, reservation: undefined }]
           : each,

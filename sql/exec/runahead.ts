@@ -129,10 +129,12 @@ export class Runahead<Item> {
     const speculation =
       this.#ports.speculation ?? new Speculation(must(this.#prefetcher), this.#ports);
     const size = Math.max(WINDOW_MIN, Math.min(this.#size, WINDOW_MAX));
-    const outcomes: Window<Item>['outcomes'] = items.slice(from, from + size).map(async (item, i) => {
-      const isDone = await speculation.run(() => this.#task(item, speculation));
-      return (outcomes[i] = isDone);
-    });
+    const outcomes: Window<Item>['outcomes'] = items
+      .slice(from, from + size)
+      .map(async (item, i) => {
+        const isDone = await speculation.run(() => this.#task(item, speculation));
+        return (outcomes[i] = isDone);
+      });
     this.#window = { items, from, outcomes, speculation };
   }
 }

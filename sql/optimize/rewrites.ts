@@ -20,6 +20,7 @@ export const REWRITES = [
 
   // Batched reads
   'runahead',
+  'batched upserts',
 
   // Derived join conditions
   'join through semi joins',

@@ -46,7 +46,8 @@ export function openBranches(
       const input = branch.open(frame);
       return {
         next: (): Steps<Batch | undefined> => runahead.during(input.next(), branches, at),
-        visit: (visit, first) => runahead.during(visitRows(input, visit, yielder, first), branches, at),
+        visit: (visit, first) =>
+          runahead.during(visitRows(input, visit, yielder, first), branches, at),
         close: () => input.close(),
       };
     }),
@@ -68,5 +69,9 @@ export function appendBranches(
   frame: Frame,
   options: BranchOptions = {},
 ): Operator {
-  return openBranches(frame, options, (openersOf) => new AppendOperator(openersOf(branches).map((open) => open())));
+  return openBranches(
+    frame,
+    options,
+    (openersOf) => new AppendOperator(openersOf(branches).map((open) => open())),
+  );
 }

@@ -431,7 +431,9 @@ export class PlanBuilder {
     const offloads = mayOffload(items.map((item) => item.expr));
     const compiled = items.map((item) => env.compileOffloading(item.expr, offloads));
     const waits = items.some((item) => mayWait(item.expr));
-    const correlated = compiled.filter((_, i) => waits && hasCorrelatedSubquery(must(items[i]).expr));
+    const correlated = compiled.filter(
+      (_, i) => waits && hasCorrelatedSubquery(must(items[i]).expr),
+    );
     const when = waits ? 'often' : offloads ? 'for offloaded calls' : 'never';
     const picked = items.map(({ expr }) =>
       expr.kind === 'column' ? env.slotOf(expr.id) : undefined,

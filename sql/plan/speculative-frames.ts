@@ -29,7 +29,10 @@ const UNCOUNTED: Pick<RelatedTables, 'countReads' | 'countScans'> = {
   countScans: () => undefined,
 };
 
-function speculativeExecution({ execution, memo, ctx }: Frame, speculation: Speculation): Execution {
+function speculativeExecution(
+  { execution, memo, ctx }: Frame,
+  speculation: Speculation,
+): Execution {
   if (execution.speculation === speculation) return execution;
   return {
     ...speculation.ports,

@@ -27,7 +27,10 @@ export function leaderContext(pace?: Pick<Offloader, 'yieldIfDue'>): EvalContext
 
 /** Returns a context that has only these members, and refuses to offload a call. */
 export function restrictedContext(members: Partial<EvalContext>): EvalContext {
-  return Object.setPrototypeOf({ ...members, offloader: REFUSING_OFFLOADER }, NO_SESSION) as EvalContext;
+  return Object.setPrototypeOf(
+    { ...members, offloader: REFUSING_OFFLOADER },
+    NO_SESSION,
+  ) as EvalContext;
 }
 
 /** The session state that a row program takes along, for `now()` and the other date and time functions. */

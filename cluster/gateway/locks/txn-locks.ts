@@ -318,7 +318,9 @@ export class TxnLocks implements LockRequests {
     const { keys, table, options } = call;
     if (table === undefined || options.alsoRead !== undefined) return undefined;
     const { deferred, grants } = this.#txn.footprint;
-    const upcoming = deferred.isEmpty ? this.#txn.statement?.upcomingLocks : undefined;
+    const upcoming = deferred.isEmpty
+      ? (options.upcoming ?? this.#txn.statement?.upcomingLocks)
+      : undefined;
     if (upcoming === undefined || !this.#mayLockAhead || options.inSpans === true) return undefined;
     const { router, self } = this.#services;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;

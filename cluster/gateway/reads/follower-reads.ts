@@ -243,7 +243,8 @@ export class FollowerReads {
     request: SnapshotRead,
   ): MaybePromise<RangeReply> {
     return (
-      waiting?.then(() => this.route(descriptor, request)) ?? this.#sendToLeader(descriptor, request)
+      waiting?.then(() => this.route(descriptor, request)) ??
+      this.#sendToLeader(descriptor, request)
     );
   }
 

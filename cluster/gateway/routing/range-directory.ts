@@ -36,7 +36,7 @@ export class RangeDirectory {
   }
 
   /** Returns whether the cache has a descriptor with the same id, generation and span. Its replicas may differ. */
-  protected has({ rangeId: id, generation, start, end }: RangeDescriptor): boolean {
+  has({ rangeId: id, generation, start, end }: RangeDescriptor): boolean {
     const known = this.find(start);
     const isSame = known.rangeId === id && known.generation === generation;
     return isSame && known.start === start && known.end === end;

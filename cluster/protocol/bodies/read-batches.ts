@@ -21,6 +21,7 @@ export function replyBytes(reply: RangeReply): number {
   if (reply.kind === 'values')
     for (const value of reply.values) bytes += ROW_OVERHEAD_BYTES + (value?.length ?? 0);
   if (reply.kind === 'rows')
-    for (const { key, value } of reply.rows) bytes += ROW_OVERHEAD_BYTES + key.length + value.length;
+    for (const { key, value } of reply.rows)
+      bytes += ROW_OVERHEAD_BYTES + key.length + value.length;
   return bytes;
 }

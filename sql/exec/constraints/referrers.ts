@@ -230,7 +230,8 @@ export class Referrers {
           .slice(from, from + tablesAtOnce)
           .flatMap((holder) => this.#searchesIn(holder, rows, limit));
         for (const [at, search] of searches.entries()) {
-          if (!(yield* runahead.during(this.#searchSpan(search, wanted), searches, at))) return false;
+          if (!(yield* runahead.during(this.#searchSpan(search, wanted), searches, at)))
+            return false;
           yield* queue.yielder.after(1);
         }
       }
@@ -249,7 +250,14 @@ export class Referrers {
     const fetchesRows = usesIndex && link.secondaryIndex !== undefined;
     const options = this.#scanOptions(link, rows, limit);
     const oid = (usesIndex ? link.indexOid : undefined) ?? link.from.id;
-    return Array.from(distinct(spans), (span) => ({ holder, span, oid, codec, options, fetchesRows }));
+    return Array.from(distinct(spans), (span) => ({
+      holder,
+      span,
+      oid,
+      codec,
+      options,
+      fetchesRows,
+    }));
   }
 
   /** Returns false if `visit` has stopped the search. */

@@ -79,7 +79,11 @@ export class LoopJoinOperator extends JoinBase {
  * prefix of the left rows, but at least the first.
  */
 export type LookUp =
-  | { readonly kind: 'each'; readonly find: (left: Row) => Steps<readonly Row[]>; readonly runahead?: (expected: number | undefined) => Runahead<Row> }
+  | {
+      readonly kind: 'each';
+      readonly find: (left: Row) => Steps<readonly Row[]>;
+      readonly runahead?: (expected: number | undefined) => Runahead<Row>;
+    }
   | {
       readonly kind: 'batch';
       readonly find: (lefts: readonly Row[]) => Steps<readonly (() => readonly Row[])[]>;

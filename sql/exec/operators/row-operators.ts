@@ -31,7 +31,13 @@ export class FilterOperator implements Operator {
   /** Input rows that a condition with side effects has not been evaluated on yet, in reverse order. */
   #pending: Batch = [];
 
-  constructor(input: Operator, predicate: Predicate, ports: ExecPorts, options: FilterOptions, runahead?: Runahead<Row>) {
+  constructor(
+    input: Operator,
+    predicate: Predicate,
+    ports: ExecPorts,
+    options: FilterOptions,
+    runahead?: Runahead<Row>,
+  ) {
     this.#runahead = runahead;
     this.#input = input;
     this.#predicate = predicate;

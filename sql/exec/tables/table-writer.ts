@@ -268,7 +268,11 @@ export class TableWriter {
   /**
    * Returns the options for locking the keys of new rows. The same round trip can fetch the rows that they reference.
    */
-  #lockFor(rows: readonly Row[], isClaim: boolean): LockOptions {
+  #lockFor(
+    rows: readonly Row[],
+    isClaim: boolean,
+    upcoming?: LockOptions['upcoming'],
+  ): LockOptions {
     const { lock, watcher } = this.#ports;
     const mayPrefetch = watcher !== undefined && rows.length <= PREFETCHED_ROWS_MAX;
     const prefetch = mayPrefetch ? () => watcher.referencedKeys?.(rows) ?? [] : undefined;
@@ -280,6 +284,7 @@ export class TableWriter {
       isUpsert: !isClaim,
       isImplicit: lock.isImplicit,
       prefetch,
+      upcoming,
     };
   }
 
@@ -341,9 +346,13 @@ export class TableWriter {
     row: Row,
     arbiters: ReadonlySet<number> | undefined,
     locks: boolean,
+    upcoming?: LockOptions['upcoming'],
   ): Steps<RowConflict | undefined> {
     const claims = uniqueKeysOf(this.codec, row);
-    const taken = yield* this.#read(claims, locks ? this.#lockFor([row], false) : undefined);
+    const taken = yield* this.#read(
+      claims,
+      locks ? this.#lockFor([row], false, upcoming) : undefined,
+    );
     const found =
       (yield* this.#excludedBy(row, arbiters)) ??
       conflictAmong(this.codec, claims, taken, arbiters);

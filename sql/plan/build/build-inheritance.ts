@@ -10,7 +10,14 @@ import { wait } from '../../../base/steps.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { outputColumns, outputIds } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { columnsIn, hasSideEffects, isLeakproof, mayBeObserved, someScalar, usesAny } from '../../algebra/walk.ts';
+import {
+  columnsIn,
+  hasSideEffects,
+  isLeakproof,
+  mayBeObserved,
+  someScalar,
+  usesAny,
+} from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
@@ -118,7 +125,13 @@ function filterOver(input: PlanNode, condition: Scalar, { makeEnv }: Inheritance
     details: [`Filter: ${formatScalar(condition)}`],
     children: [input],
     open: (frame) =>
-      new FilterOperator(input.open(frame), predicateIn(compiled, frame), frame.execution, how, subqueryRunahead([compiled], frame)),
+      new FilterOperator(
+        input.open(frame),
+        predicateIn(compiled, frame),
+        frame.execution,
+        how,
+        subqueryRunahead([compiled], frame),
+      ),
   };
 }
 
@@ -194,15 +207,14 @@ function appended(
   const turn = isOrdered ? partitionScanDirection(scan, order, [...inputs.keys()]) : undefined;
   const merged = turn === undefined ? compileSortKeys(keys, makeEnv(columns)) : [];
   const rows = children.reduce((sum, child) => sum + child.rows, 0);
-  const isPure = lock === undefined && ![...conjunctsOf(scan.guard), ...conjuncts].some(mayBeObserved);
+  const isPure =
+    lock === undefined && ![...conjunctsOf(scan.guard), ...conjuncts].some(mayBeObserved);
   const options = { goal, isPure, isMerged: merged.length > 0 };
   function* chosen(frame: Frame, openersOf: OpenersOf): Steps<readonly (() => Operator)[]> {
     const selected = choose ? yield* evaluating(() => choose(frame)) : pruned?.candidates;
     if (pruned !== undefined && !(pruned.isConfirmed && selected?.isClosed === true))
       yield* checkSchemaFence(scan, frame);
-    const branches = (selected?.partitions ?? [...inputs.keys()]).map(
-      (i) => must(inputs.get(i)),
-    );
+    const branches = (selected?.partitions ?? [...inputs.keys()]).map((i) => must(inputs.get(i)));
     return openersOf(turn === 'backward' ? branches.reverse() : branches);
   }
   const isOnePartition =
@@ -220,9 +232,11 @@ function appended(
     children: turn === 'backward' ? children.toReversed() : children,
     open: (frame) => {
       const sortKeys = merged.map((key) => key(frame));
-      return openBranches(frame, options, (openersOf) => sortKeys.length === 0
-        ? new TableAppendOperator(() => chosen(frame, openersOf), frame.execution)
-        : new TableMergeAppendOperator(() => chosen(frame, openersOf), sortKeys));
+      return openBranches(frame, options, (openersOf) =>
+        sortKeys.length === 0
+          ? new TableAppendOperator(() => chosen(frame, openersOf), frame.execution)
+          : new TableMergeAppendOperator(() => chosen(frame, openersOf), sortKeys),
+      );
     },
   });
 }

@@ -525,6 +525,10 @@ function openScan(
   let operator: Operator;
   if (lock === undefined) {
     const source = sourceOf(scan, frame);
+    const coalescedRows =
+      scan.coalescedRows &&
+      (execution.speculation ?? prefetcherOf(source)) &&
+      scan.coalescedRows(frame);
     if (source instanceof LatestSource && Math.min(length.rows, limit) > LATEST_ROWS_MAX) {
       throw new NeedsSnapshot('the last span was too long for one request');
     }
@@ -548,8 +552,8 @@ function openScan(
         ? new ScanOperator(spec, input, execution)
         : new TentativeScan(spec, input, execution, () => openScan(whole, frame));
     operator = reportingClose(operator, indexFilter);
-    if (scan.coalescedRows !== undefined && (execution.speculation ?? prefetcherOf(source)))
-      operator = new CoalesceOperator(operator, execution, scan.coalescedRows(frame));
+    if (coalescedRows !== undefined)
+      operator = new CoalesceOperator(operator, execution, coalescedRows);
   } else {
     const written = frame.execution.together?.written;
     const locking = {

@@ -32,7 +32,11 @@ export function lookUpIn(node: PlanNode, frame: Frame, asking: LookUpOptions): L
       asking.isAsked?.(row, copy) === false
         ? NO_STEPS
         : skipRows(node.open(asking.frames(row, copy)), asking.isFirstOnly ? 1 : BATCH_ROWS);
-    return { kind: 'each', find: (row) => lookUp(node, row, asking, frame), runahead: (expected) => runaheadIn(frame, task, expected) };
+    return {
+      kind: 'each',
+      find: (row) => lookUp(node, row, asking, frame),
+      runahead: (expected) => runaheadIn(frame, task, expected),
+    };
   }
   return { kind: 'batch', find: (rows) => lookUpSome(lookUps, rows, asking, frame) };
 }

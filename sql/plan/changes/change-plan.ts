@@ -60,6 +60,7 @@ import type { TableChange } from '../../exec/triggers/statement-triggers.ts';
 import { withRefusals } from './refused-changes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { revisionFormatOf } from '../../exec/operators/revision-operator.ts';
+import { mayBatchUpserts } from './upsert-batches.ts';
 
 export interface ChangeNode {
   readonly source: PlanNode;
@@ -206,6 +207,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
     oldSlots: change.outcome?.old.map((_, slot) => slot),
     returnsCtid,
     policies: compilePolicies(change.policyChecks, rowEnv, rowShapesOf(change).insert),
+    mayBatchUpserts: mayBatchUpserts(change),
     isSelfReading:
       change.policyChecks.some(({ condition }) => hasSubquery(condition)) ||
       relsIn(change.source).some((rel) => rel.kind === 'scan' && mayShareRows(rel.table, table)),

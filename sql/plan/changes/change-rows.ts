@@ -9,7 +9,7 @@ import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvTxn } from '../../../base/kv/kv-txn.ts';
+import type { KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { evaluating, evaluatingWhile } from '../../exec/evaluation-wait.ts';
@@ -32,6 +32,9 @@ import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
 import { withOutcome, type OldSlots } from './row-outcome.ts';
 import type { RevisionFormat } from '../../exec/operators/revision-operator.ts';
 import { runaheadIn } from '../speculative-frames.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
+import { TableWriter } from '../../exec/tables/table-writer.ts';
+import { UpsertKeys } from './upsert-batches.ts';
 
 export interface Changed {
   readonly count: number;
@@ -102,6 +105,8 @@ export interface InsertWork {
   readonly returnsCtid: boolean;
   /** True if the source or a policy may read the target table. All rows are then computed before any is written. */
   readonly isSelfReading: boolean;
+  /** True if the expressions allow computing several rows before their conflicts are resolved. */
+  readonly mayBatchUpserts: boolean;
   /** True if RETURNING has subqueries, which must see the tables as they were before the statement. */
   readonly isReading: boolean;
 }
@@ -260,7 +265,7 @@ class Inserter {
   }
 
   *add(row: Row): Steps<void> {
-    if (this.#work.conflict !== undefined) {
+    if (this.#work.conflict !== undefined && !this.#batchesUpserts) {
       yield* this.#insertOr(row, this.#work.conflict);
       return;
     }
@@ -274,6 +279,7 @@ class Inserter {
     const { isFull } = this.#meter;
     this.#meter.reset();
     this.#batch = [];
+    if (this.#work.conflict !== undefined) return yield* this.#upsertAll(rows, this.#work.conflict);
     const { isOneOfMany, hold } = this.#frame.execution;
     const isAlone = rows.length === 1 && this.#count === 0 && !isOneOfMany;
     if (hold !== undefined && !isFull && this.#count === 0) hold(this.#writer, rows);
@@ -307,7 +313,27 @@ class Inserter {
     return { count: this.#count, updated: this.#updated, rows: this.returned.rows };
   }
 
-  *#insertOr(row: Row, conflict: ConflictWork): Steps<void> {
+  /** True if no expression or trigger can tell that rows are computed before the earlier ones are written. */
+  get #batchesUpserts(): boolean {
+    const { together, isOneOfMany } = this.#frame.execution;
+    const writer = this.#writer;
+    const hasHooks = (writer.approver ?? together) !== undefined || isOneOfMany;
+    return this.#work.mayBatchUpserts && writer instanceof TableWriter && !hasHooks;
+  }
+
+  *#upsertAll(rows: readonly Row[], conflict: ConflictWork): Steps<void> {
+    const { execution } = this.#frame;
+    const keys = new UpsertKeys(codecOf(this.#writer.table), rows, execution.lock.strength);
+    const yielder = new Yielder(execution, ROWS_PER_WRITE);
+    for (let i = 0; i < rows.length; i++) {
+      yield* wait(keys.prefetch(this.#txn, i));
+      const upcoming = conflict.looksFirst ? undefined : () => keys.locksFrom(i + 1);
+      yield* this.#insertOr(must(rows[i]), conflict, upcoming);
+      yield* yielder.after(1);
+    }
+  }
+
+  *#insertOr(row: Row, conflict: ConflictWork, upcoming?: LockOptions['upcoming']): Steps<void> {
     const writer = this.#writer;
     yield* evaluating(() => writer.checkRow(row));
     // DO NOTHING must not leave a lock on a row that is hidden from the user.
@@ -316,7 +342,7 @@ class Inserter {
       (yield* writer.conflictOf(row, conflict.arbiters, false)) !== undefined
     )
       return;
-    const found = yield* writer.conflictOf(row, conflict.arbiters, true);
+    const found = yield* writer.conflictOf(row, conflict.arbiters, true, upcoming);
     if (found === undefined) {
       yield* wait(writer.insertChecked(row));
       this.#touched.add(writer.keyOf(row));

@@ -46,7 +46,8 @@ export function measured(node: PlanNode, instruments: Instruments): PlanNode {
   return {
     ...node,
     measured: found,
-    open: (frame) => frame.execution.speculation ? node.open(frame) : must(measuring(() => node.open(frame))),
+    open: (frame) =>
+      frame.execution.speculation ? node.open(frame) : must(measuring(() => node.open(frame))),
     spread: spread && ((frame, pushed) => measuring(() => spread(frame, pushed))),
     lookUps: lookUps && measuredLookUps(lookUps, found, instruments),
   };

@@ -192,7 +192,10 @@ export class SessionEvalContext implements EvalContext {
     const transaction = (this.#transaction ??= this.#ctx.time.transaction);
     if ('ms' in transaction) return (this.#nowMicros = microsOf(transaction.ms));
     this.#ctx.recorder.noteOrdered();
-    return (this.#nowMicros = transaction.drawOrder.now(transaction.txn.snapshotTs, this.#statement));
+    return (this.#nowMicros = transaction.drawOrder.now(
+      transaction.txn.snapshotTs,
+      this.#statement,
+    ));
   }
 
   followerReadMicros(): bigint {

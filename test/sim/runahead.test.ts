@@ -1,0 +1,173 @@
+/** Counts the round trips of loops on a gateway without replicas, and compares their results without prefetching. */
+import { afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { must } from '../../base/assert.ts';
+import { ReadSet } from '../../cluster/gateway/reads/read-set.ts';
+import { withoutRewrites } from '../../sql/optimize/rewrites.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
+
+let at: Setting;
+let client: Client;
+let other: Client;
+
+const run = async (...texts: string[]): Promise<string> =>
+  must((await at.all(client, texts)).at(-1));
+const listOf = (count: number, item: (i: number) => string | number, separator = ', '): string =>
+  Array.from({ length: count }, (_, i) => item(i + 1)).join(separator);
+const sequentially = <T>(work: () => Promise<T>): Promise<T> =>
+  withoutRewrites(['runahead', 'batched upserts'], work);
+
+beforeAll(async () => {
+  at = await Setting.start(1, {}, 6);
+  client = other = await at.world.settle(at.connect(1));
+  await run('ALTER CLUSTER SET (replicas = 3)');
+  const created = await run(`
+    CREATE TABLE p (id int PRIMARY KEY, n int);
+    CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p ON DELETE CASCADE, v int, pad text);
+    CREATE INDEX ON c (p);
+    CREATE TABLE e (id int PRIMARY KEY, p int) PARTITION BY HASH (id);
+    ${listOf(16, (i) => `CREATE TABLE e${i} PARTITION OF e FOR VALUES WITH (MODULUS 16, REMAINDER ${i - 1})`, ';')};
+    CREATE TABLE tag (id serial PRIMARY KEY, name int UNIQUE, n int);
+    CREATE SEQUENCE s;
+    CREATE FUNCTION counted(x int) RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''s''); RETURN x; END';
+    INSERT INTO p SELECT i, i FROM generate_series(1, 2000) i;
+    INSERT INTO c SELECT i, (i + 1) / 2, i FROM generate_series(1, 4000) i;
+    INSERT INTO e SELECT i, i FROM generate_series(1, 64) i`);
+  expect(created).toMatch(/64$/);
+  await run('ANALYZE', 'ALTER TABLE c SPLIT AT VALUES (30)');
+  let gateway: number | undefined;
+  for (let i = 0; i < 60 && gateway === undefined; i++) {
+    await at.world.run(2000);
+    gateway = at.cluster.machines.find(({ node }) =>
+      node?.status().ranges.every(({ rangeId }) => rangeId === 1),
+    )?.id;
+  }
+  await at.world.run(5000);
+  client = await at.world.settle(at.connect(must(gateway), 'quorate', 'u', 100));
+  await run('BEGIN', 'SELECT count(*) FROM c, e WHERE c.id = e.id', 'COMMIT');
+}, 60_000);
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+/** Runs statements in a transaction that is rolled back. Returns their results, and the round trips in a row. */
+async function traced(text: string): Promise<{ result: string; trips: number }> {
+  const result = await run('SET transaction_trace = on', 'BEGIN', text);
+  await run('ROLLBACK', 'SET transaction_trace = off');
+  const events = await run(
+    `SELECT start_ms || '/' || duration_ms FROM quorate_trace
+     WHERE sent_by <> node_id AND duration_ms > 0 ORDER BY start_ms`,
+  );
+  let [trips, endMs] = [0, -1];
+  for (const event of events.split(' ').slice(2)) {
+    const [startMs = 0, durationMs = 0] = event.split('/').map(Number);
+    if (startMs >= endMs - 0.002) [trips, endMs] = [trips + 1, startMs + durationMs];
+  }
+  return { result, trips };
+}
+
+const LIST = listOf(30, (i) => 3 * i);
+const FEW = '(SELECT * FROM p WHERE id <= 30 OFFSET 0) p';
+const latest = (columns: string): string =>
+  `LATERAL (SELECT ${columns} FROM c WHERE c.p = p.id ORDER BY id DESC LIMIT 1) l`;
+const UPSERT = `INSERT INTO c VALUES ${listOf(40, (i) => `(${3980 + i}, NULL, 1)`)}
+  ON CONFLICT (id) DO UPDATE SET v = c.v + 1 RETURNING v`;
+
+const LOOPS = {
+  list: `SELECT v FROM c WHERE p IN (${LIST})`,
+  'reverse list': `SELECT v FROM c WHERE p IN (${LIST}) ORDER BY p DESC LIMIT 50`,
+  'list below a subquery': `SELECT (SELECT v FROM c d WHERE d.id = c.v + 99) FROM c WHERE p IN (${listOf(20, (i) => i)})`,
+  lateral: `SELECT l.v FROM ${FEW}, ${latest('v')}`,
+  'nested subqueries': `SELECT (SELECT sum((SELECT v FROM c d WHERE d.id = c.v + 99)) FROM c WHERE c.p = p.id) FROM ${FEW}`,
+  filter: `SELECT id FROM p WHERE id <= 30 AND (n = 2 OR (SELECT sum(v) FROM c WHERE c.p = p.id) > 9)`,
+  'shared subquery': `SELECT (SELECT sum(v) FROM c WHERE c.p = p.id + (SELECT v FROM c WHERE id = 99)) FROM ${FEW}`,
+  'stable functions': `SELECT l.* FROM ${FEW}, ${latest("to_json(now() > '2000-01-01'), current_user, v")}`,
+  union: listOf(15, (i) => `SELECT v FROM c WHERE p = ${20 + i}`, ' UNION ALL '),
+  partitions: 'SELECT (SELECT v FROM c WHERE id = e.p + 99) FROM e WHERE id < 40',
+  'merged partitions': 'SELECT id FROM e ORDER BY id LIMIT 3',
+  assignment: 'UPDATE p SET n = (SELECT sum(v) FROM c WHERE c.p = p.id) WHERE id <= 30 RETURNING n',
+  cascade: `DELETE FROM p WHERE id IN (${LIST}); SELECT count(*) FROM c WHERE id < 200`,
+  upsert: UPSERT,
+  'upsert with ordinary locks': `SET LOCAL lock_timeout = '9s'; ${UPSERT}`,
+  'upsert with a serial key': `INSERT INTO tag (name, n) SELECT i % 30, i FROM generate_series(1, 40) i
+    ON CONFLICT (name) DO NOTHING RETURNING name, n`,
+};
+
+it.each(Object.entries(LOOPS))('batches the reads of: %s', async (_, text) => {
+  const plain = await sequentially(() => traced(text));
+  const { result, trips } = await traced(text);
+  expect(result).toBe(plain.result);
+  expect(result).not.toMatch(/^\w{5}$/);
+  expect(plain.trips).toBeGreaterThan(14);
+  expect(trips).toBeLessThanOrEqual(12);
+});
+
+it('raises only the errors of rows that are reached', async () => {
+  const failing = `SELECT l.* FROM ${FEW}, ${latest('8 / (8 - v)')}`;
+  expect(await run(`${failing} LIMIT 3`)).toBe('SELECT 3 1 2 4');
+  expect(await run(failing)).toBe('22012');
+  const twice =
+    'INSERT INTO c VALUES (50), (51), (50), (NULL) ON CONFLICT (id) DO UPDATE SET v = 0';
+  expect(await run(twice)).toBe('21000');
+});
+
+it.each(["nextval('s')", 'counted(v)'])('calls %s once for each row', async (call) => {
+  await run("SELECT setval('s', 100)", `SELECT l.* FROM ${FEW}, ${latest(call)}`);
+  expect(await run("SELECT currval('s')")).toBe('SELECT 1 130');
+});
+
+it('keeps the results and the read set, with random writes, limits and memory', async () => {
+  const pick = (count: number): number => 1 + Math.floor(at.world.random.next() * count);
+  const spans = vi.spyOn(ReadSet.prototype, 'addSpan');
+  const points = vi.spyOn(ReadSet.prototype, 'addPoints');
+  const observe = async (text: string): Promise<unknown> => {
+    spans.mockClear();
+    points.mockClear();
+    const result = await run(text);
+    return [
+      result,
+      spans.mock.calls.map(([span]) => span),
+      points.mock.calls.map(([keys]) => keys),
+    ];
+  };
+  for (let i = 0; i < 16; i++) {
+    const ids = (): string => listOf(pick(20), () => pick(60));
+    const text = must(
+      [
+        `SELECT v FROM c WHERE p IN (${ids()}) ORDER BY p DESC`,
+        `SELECT v FROM c WHERE p IN (${ids()}) AND v % 3 > 0`,
+        `SELECT l.* FROM ${FEW}, ${latest('v, length(pad)')}`,
+        LOOPS['nested subqueries'],
+      ][i % 4],
+    );
+    const limited = `${text} LIMIT ${pick(25)}`;
+    await run(
+      `BEGIN; SET LOCAL work_mem = ${pick(3) === 1 ? 64 : 4096}`,
+      `DELETE FROM c WHERE id IN (${ids()})`,
+      `UPDATE c SET p = ${pick(30)}, v = -v WHERE id IN (${ids()})`,
+    );
+    expect(await observe(limited), limited).toEqual(await sequentially(() => observe(limited)));
+    expect(await run('SELECT 1')).toBe('SELECT 1 1');
+    await run('ROLLBACK');
+  }
+});
+
+it('does not use prefetched rows after the snapshot has moved', async () => {
+  await run(`CREATE FUNCTION locked(x int) RETURNS int LANGUAGE plpgsql AS
+    'BEGIN IF x = 103 THEN PERFORM FROM c WHERE id = 3000 FOR UPDATE; END IF; RETURN x; END'`);
+  await at.all(other, ['BEGIN', 'UPDATE c SET v = 0 WHERE id IN (210, 3000)']);
+  const reading = client.run(
+    'SELECT locked(i), (SELECT v FROM c WHERE id = 2 * i) FROM generate_series(101, 105) i',
+  );
+  await at.world.run(300);
+  await at.all(other, ['COMMIT']);
+  expect(await at.world.settle(reading)).toMatch(/104 208 105 0$/);
+});
+
+it('reads rows that are too wide to be prefetched', async () => {
+  await at.all(other, ["UPDATE c SET pad = repeat('x', 1100000) WHERE id = 40"]);
+  expect(await run(`SELECT sum(l.n), count(*) FROM ${FEW}, ${latest('length(pad) AS n')}`)).toBe(
+    'SELECT 1 1100000 30',
+  );
+});
