@@ -155,6 +155,8 @@ export interface ProjectRel {
    * Marks a security barrier. No outer expression may observe, or raise an error on, a row that the input filters out.
    */
   readonly isBarrier?: boolean;
+  /** Marks the result of an inlined function. Locking clauses and WHERE CURRENT OF do not apply to its tables. */
+  readonly isFunctionResult?: boolean;
 }
 export type RelJoinKind = 'inner' | 'left' | 'right' | 'full' | 'semi' | 'anti';
 /**

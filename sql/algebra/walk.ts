@@ -19,6 +19,8 @@ import type { CalledRoutine } from '../functions/function-types.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import { SLOT_FUNCTIONS } from '../functions/system/slot-functions.ts';
 import { TRANSACTION_STATE_FUNCTIONS } from '../functions/system/transaction-functions.ts';
+import type { Cast } from '../types/casts/casts.ts';
+import { isLosslessCast } from './lossless-casts.ts';
 
 const NO_OPERANDS: readonly Scalar[] = [];
 
@@ -256,6 +258,7 @@ const LEAKPROOF_KINDS: ReadonlySet<Scalar['kind']> = new Set([
   'not',
   'is null',
   'is boolean',
+  'in',
 ]);
 
 /**
@@ -264,10 +267,15 @@ const LEAKPROOF_KINDS: ReadonlySet<Scalar['kind']> = new Set([
  */
 export function isLeakproof(scalar: Scalar): boolean {
   return !someScalar(scalar, (part) => {
-    if (part.kind !== 'binary') return !LEAKPROOF_KINDS.has(part.kind);
+    if (part.kind === 'cast') return mayFail(part.cast);
+    if (part.kind !== 'binary' && part.kind !== 'quantified') return !LEAKPROOF_KINDS.has(part.kind);
     const { symbol, leftCast, rightCast } = part.operator;
-    return !COMPARISONS.has(symbol) || leftCast !== undefined || rightCast !== undefined;
+    return !COMPARISONS.has(symbol) || mayFail(leftCast) || mayFail(rightCast);
   });
+}
+
+function mayFail(cast: Cast | undefined): boolean {
+  return cast !== undefined && !isLosslessCast(cast);
 }
 
 /** Returns true if the expression uses only immutable functions, operators and casts. Subqueries are not inspected. */

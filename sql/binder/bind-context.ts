@@ -89,6 +89,8 @@ export interface BindOptions {
    * Whether functions may be inlined. Pass false if the caller does not invalidate the result when a function changes.
    */
   readonly isInlining?: boolean;
+  /** Whether set-returning functions may be inlined too. The caller must apply access control to the result. */
+  readonly inlinesQueries?: boolean;
   /** Variables and parameters of the routine that contains the statement. */
   readonly variables?: Variables | undefined;
   /** The privileges to check. Undefined if the statement will not be executed, or not on behalf of a user. */
@@ -104,8 +106,10 @@ interface Statement {
   hasTriggers: boolean;
   /** If false, functions are always called and never inlined. */
   readonly isInlining: boolean;
+  readonly inlinesQueries: boolean;
   readonly inlined: Set<RoutineDescriptor>;
   inlinedCount: number;
+  inlinedRelations: number;
   lastId: number;
   relations: number;
   asOf: number | undefined;
@@ -137,6 +141,8 @@ const RELATIONS_MAX = 1000;
 /** Maximum number of inlined function calls in a statement. `INLINED_DEPTH_MAX` limits their nesting. */
 const INLINED_MAX = 1000;
 const INLINED_DEPTH_MAX = 8;
+/** Maximum number of FROM items in inlined bodies, after which set-returning functions are called. */
+const INLINED_RELATIONS_MAX = 100;
 
 const NO_NAMES: CatalogNames = {
   relation: () => undefined,
@@ -165,6 +171,8 @@ export class BindContext {
   readonly longLists: BindOptions['longLists'];
   readonly repeated = new RepeatedOperands();
   readonly variables: Variables | undefined;
+  /** The tables whose joins the optimizer has removed. The plan still depends on their schemas. */
+  readonly unreadTables = new Set<TableDescriptor>();
   /** The enclosing routines that are being inlined, outermost first. */
   readonly #inlined: readonly RoutineDescriptor[];
   /**
@@ -199,8 +207,10 @@ export class BindContext {
       calls: 'nothing',
       hasTriggers: false,
       isInlining: options.isInlining ?? options.notes === undefined,
+      inlinesQueries: options.inlinesQueries === true,
       inlined: new Set(),
       inlinedCount: 0,
+      inlinedRelations: 0,
       lastId: 0,
       relations: 0,
       asOf: undefined,
@@ -328,19 +338,52 @@ export class BindContext {
     variables: Variables,
     hasNames: boolean,
   ): BindContext | undefined {
+    if (!this.#mayInline(routine)) return undefined;
+    const catalog = hasNames ? this.#statement.catalog : NO_NAMES;
+    return this.#inOther({ text: routine.body, catalog, variables }, [...this.#inlined, routine]);
+  }
+
+  /**
+   * Binds the query of a set-returning function with the current user's privileges. If `bind` throws or returns
+   * undefined, the statement needs no privileges for that query. Its FROM items do not count as the statement's.
+   */
+  inlineQuery(
+    routine: RoutineDescriptor,
+    body: Pick<BindOptions, 'text' | 'variables'>,
+    bind: (ctx: BindContext) => Rel | undefined,
+  ): Rel | undefined {
     const statement = this.#statement;
-    const inlined = [...this.#inlined, routine];
-    const isTooMuch = inlined.length > INLINED_DEPTH_MAX || ++statement.inlinedCount > INLINED_MAX;
-    if (isTooMuch || !statement.isInlining || this.#inlined.includes(routine)) return undefined;
-    const catalog = hasNames ? statement.catalog : NO_NAMES;
-    return this.#inOther({ text: routine.body, catalog, variables }, inlined);
+    const { catalog, relations, accesses, inlinesQueries, asOf } = statement;
+    if (!inlinesQueries || asOf !== undefined || this.isInPolicy) return undefined;
+    if (++statement.inlinedRelations > INLINED_RELATIONS_MAX || !this.#mayInline(routine))
+      return undefined;
+    const logged = accesses.length;
+    let rel: Rel | undefined;
+    try {
+      rel = bind(this.#inOther({ ...body, catalog }, [...this.#inlined, routine], true));
+      return rel;
+    } finally {
+      statement.inlinedRelations += statement.relations - relations;
+      statement.relations = relations;
+      if (rel === undefined) accesses.length = logged;
+      else this.noteInlined(routine);
+    }
+  }
+
+  #mayInline(routine: RoutineDescriptor): boolean {
+    const statement = this.#statement;
+    const isTooMuch =
+      this.#inlined.length >= INLINED_DEPTH_MAX || ++statement.inlinedCount > INLINED_MAX;
+    return !isTooMuch && statement.isInlining && !this.#inlined.includes(routine);
   }
 
   #inOther(
     own: Pick<BindOptions, 'text' | 'catalog' | 'variables'>,
     inlined: readonly RoutineDescriptor[],
+    isAsCaller = false,
   ): BindContext {
-    const { parameters, evalContext, checkerOf, privileges, policyTables } = this;
+    const { parameters, evalContext, checkerOf, policyTables } = this;
+    const privileges = isAsCaller ? this.caller : this.privileges;
     const bindQuery = this.#bindQuery;
     return new BindContext(
       { ...own, parameters, evalContext, checkerOf, bindQuery, privileges: this.#port },

@@ -7,8 +7,6 @@ import { mapInputs, mapScalars, relsIn, rewriteScalar } from '../algebra/walk.ts
 import type { EvalContext } from '../functions/eval-context.ts';
 import { foldConstants } from '../compile/fold.ts';
 import { rowsOf } from './cardinality.ts';
-import { flattenCatalogJoins } from './catalog-joins.ts';
-import { pruneCatalogQuery } from './catalog-pruning.ts';
 import { orderJoins } from './join-order.ts';
 import { pushFilters } from './push-filters.ts';
 import { makeSemiJoins } from './semi-joins.ts';
@@ -20,6 +18,10 @@ import type { Work } from '../../base/work.ts';
 import { rewriteCtidComparisons } from './ctid-comparisons.ts';
 import { resolveDatabaseAlias } from './current-database.ts';
 import { checkIndirectCtidComparisons } from './indirect-ctid-comparisons.ts';
+import { mergeSubqueries } from './merge-subqueries.ts';
+import { reassociateLeftJoins, reduceOuterJoins } from './outer-joins.ts';
+import { prune } from './prune.ts';
+import { isRewriteOn } from './rewrites.ts';
 
 interface Pass {
   readonly name: string;
@@ -34,8 +36,11 @@ const STATEMENT_PASSES: readonly Pass[] = [
 ];
 /** Passes that run separately on the main query and on each subquery that remains after `STATEMENT_PASSES`. */
 const QUERY_PASSES: readonly Pass[] = [
-  { name: 'flatten catalog joins', run: flattenCatalogJoins },
+  { name: 'merge subqueries', run: merged },
+  { name: 'reduce outer joins', run: reduceOuterJoins },
   { name: 'push filters', run: pushFilters },
+  { name: 'merge again', run: mergeAgain },
+  { name: 'reassociate left joins', run: reassociateLeftJoins },
   { name: 'resolve database alias', run: resolveDatabaseAlias },
   { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },
@@ -50,8 +55,9 @@ export type StatisticsOf = (table: TableDescriptor) => TableStatistics | undefin
  */
 export const STAGE_ROWS = 32;
 
-export function* optimize(rel: Rel, ctx: EvalContext, statisticsOf?: StatisticsOf): Work<Rel> {
-  let result = pruneCatalogQuery(rel);
+/** Adds the tables of removed joins to `removed`. The result is valid only while their schemas are unchanged. */
+export function* optimize(rel: Rel, ctx: EvalContext, removed: Set<TableDescriptor>, statisticsOf?: StatisticsOf): Work<Rel> {
+  let result = prune(rel, removed);
   if (statisticsOf !== undefined) result = withStatistics(result, statisticsOf);
   for (const pass of [...STATEMENT_PASSES, ...QUERY_PASSES]) {
     yield STAGE_ROWS;
@@ -83,6 +89,16 @@ function withStatistics(rel: Rel, statisticsOf: StatisticsOf): Rel {
     return mapScalars(known, (scalar) => rewriteScalar(scalar, () => undefined, change));
   };
   return change(rel);
+}
+
+function merged(rel: Rel): Rel {
+  return isRewriteOn('merge subqueries') ? mergeSubqueries(rel) : rel;
+}
+
+/** An outer join that has become an inner or anti join lets further subqueries merge. */
+function mergeAgain(rel: Rel): Rel {
+  const result = merged(rel);
+  return result === rel ? rel : pushFilters(reduceOuterJoins(result));
 }
 
 function optimizeQuery(rel: Rel, ctx: EvalContext): Rel {

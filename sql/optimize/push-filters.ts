@@ -1,22 +1,21 @@
 /**
  * Predicate pushdown. Moves each condition as far down as possible: to the scan of its table, where an index may serve
- * it, or into the lowest join that has all its columns. The pass also turns right joins into left joins. A left join
- * becomes an inner join if a condition would reject its null-extended rows.
+ * it, or into the lowest join that has all its columns. Columns of an outer query count as constants. Outer joins are
+ * simplified on the way (outer-joins.ts). Running the pass again adds no condition twice.
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { JoinRel, ProjectRel, Rel, SetRel } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
 import {
+  canRepeat,
   columnsIn,
   freeColumns,
-  hasSubquery,
   isLeakproof,
   isVolatile,
   mapInputs,
   mayWait,
-  rewriteScalar,
+  relsIn,
   someScalar,
-  termCount,
   usesAny,
 } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
@@ -26,12 +25,11 @@ import { unreachable } from '../../base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { equalitiesWithin, impliedBy } from './implied.ts';
 import { uncollated, mentionsNondeterministic } from '../algebra/collated.ts';
-
-/**
- * Maximum size, in terms, to which pushdown may grow a condition. Nested subqueries that each select `a + a` would
- * double the size at every level.
- */
-const GROWN_TERMS_MAX = 10_000;
+import { scalarKey } from '../algebra/scalar-key.ts';
+import { constantsWithin, oneSidedOrs, onMergedKeys } from './derived-conditions.ts';
+import { reducedJoin, selectsUnmatched, unmatchedRows } from './outer-joins.ts';
+import { isRewriteOn } from './rewrites.ts';
+import { staysSmall, substitution } from './substitution.ts';
 
 export function pushFilters(rel: Rel): Rel {
   return push(rel, []);
@@ -82,7 +80,7 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
         conditionsOf(rel.condition),
         (c) => input.kind !== 'scan' && isOuterGuard(c, input),
       );
-      return filtered(push(input, [...no, ...conjuncts]), yes);
+      return filtered(push(input, withNew(no, conjuncts)), yes);
     }
     case 'project':
       return pushThroughProject(rel, conjuncts);
@@ -112,8 +110,8 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
         (c) =>
           grouped.size > 0 &&
           !isVolatile(c) &&
-          !mayWait(c) &&
-          isWithin(columnsIn(c), grouped) &&
+          isCheap(c) &&
+          readsOnly(c, rel, grouped) &&
           staysSmall(c, substitute(c), rel.groupBy),
       );
       return filtered({ ...rel, input: push(rel.input, yes.map(substitute)) }, no);
@@ -129,7 +127,7 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
       );
       const { yes, no } = split(
         conjuncts,
-        (c) => !isVolatile(c) && !mayWait(c) && isWithin(columnsIn(c), same),
+        (c) => !isVolatile(c) && isCheap(c) && readsOnly(c, rel, same),
       );
       return filtered({ ...rel, input: push(rel.input, yes) }, no);
     }
@@ -138,7 +136,7 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
       const { yes, no } = split(
         conjuncts,
         (c) =>
-          !isVolatile(c) && (keys === undefined || (!mayWait(c) && isWithin(columnsIn(c), keys))),
+          !isVolatile(c) && (keys === undefined || (isCheap(c) && readsOnly(c, rel, keys))),
       );
       return filtered({ ...rel, input: push(rel.input, yes) }, no);
     }
@@ -174,43 +172,24 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
   const fixed = new Set(
     rel.items.filter(({ expr }) => isVolatile(expr) || mayWait(expr)).map((i) => i.column.id),
   );
-  // Substitution does not descend into subqueries. A condition with a subquery can therefore be pushed only if the
-  // columns that it uses keep their ids.
-  const changed = new Set(
-    rel.items
-      .filter(({ column, expr }) => expr.kind !== 'column' || expr.id !== column.id)
-      .map((item) => item.column.id),
+  // A subquery would compute a substituted expression for each of its rows.
+  const computed = new Set(
+    rel.items.filter(({ expr }) => expr.kind !== 'column').map((item) => item.column.id),
   );
   const substitute = substitution(rel.items);
   const { yes, no } = split(conjuncts, (c) => {
     if (isVolatile(c) || (rel.isBarrier === true && !isLeakproof(substitute(c)))) return false;
-    const blocked = hasSubquery(c) ? changed : fixed;
+    const blocked = hasCorrelatedSubquery(c) ? computed : fixed;
     return !usesAny(c, blocked) && staysSmall(c, substitute(c), rel.items);
   });
   const { input, oneTime } = liftOneTimeFilter(push(rel.input, yes.map(substitute)));
   return filtered({ ...rel, input }, [...oneTime, ...no]);
 }
 
-/**
- * Checks that substituting `items` has not grown a condition too much. A condition of any size may include each item
- * once, because that growth is linear in the size of the statement.
- */
-function staysSmall(before: Scalar, after: Scalar, items: ProjectRel['items']): boolean {
-  if (termCount(after, GROWN_TERMS_MAX) <= GROWN_TERMS_MAX) return true;
-  const limit = items.reduce((sum, { expr }) => sum + termCount(expr), termCount(before));
-  return termCount(after, limit) <= limit;
-}
-
-export function substitution(items: ProjectRel['items']): (scalar: Scalar) => Scalar {
-  const byId = new Map(items.map((item) => [item.column.id, item.expr]));
-  return (scalar) =>
-    rewriteScalar(scalar, (part) => (part.kind === 'column' ? byId.get(part.id) : undefined));
-}
-
 function pushIntoSet(rel: SetRel, conjuncts: readonly Scalar[]): Rel {
   // A condition such as `n::text = '1.0'` must not remove the equal row 1.00 from the right side of EXCEPT.
   const isSafe = (c: Scalar): boolean => rel.operator !== 'except' || isLeakproof(c);
-  const { yes, no } = split(conjuncts, (c) => !mayWait(c) && !isVolatile(c) && isSafe(c));
+  const { yes, no } = split(conjuncts, (c) => isCheap(c) && !isVolatile(c) && isSafe(c));
   const side = (input: Rel): Rel => {
     const columns = outputColumns(input);
     const items = rel.columns.map((column, i) => {
@@ -225,14 +204,19 @@ function pushIntoSet(rel: SetRel, conjuncts: readonly Scalar[]): Rel {
 // ---------- joins ----------
 
 function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
-  const rel = normalized(join, conjuncts);
+  const rel = reducedJoin(join, conjuncts);
+  if (rel.joinKind === 'left' && isRewriteOn('anti joins from null tests')) {
+    const { yes, no } = split(conjuncts, (c) => selectsUnmatched(c, rel));
+    if (yes.length > 0) return push(unmatchedRows(rel), no);
+  }
   const left = outputIds(rel.left);
   const right = outputIds(rel.right);
   const own = conditionsOf(rel.condition);
-  const given = [...own, ...conjuncts];
+  const given = withNew(own, conjuncts);
   const columns = new Set([...left, ...right]);
   const fromBelow = equalitiesWithin(rel.left, conjuncts, columns);
-  const implied = impliedBy([...given, ...fromBelow], columns);
+  const constants = [...constantsWithin(rel.left), ...constantsWithin(rel.right)];
+  const implied = impliedBy([...constants, ...given, ...fromBelow], columns);
   // Implied conditions hold only for matched pairs. Those on left columns are left out, because they need not hold for
   // unmatched left rows.
   const ofPairs = [...own, ...implied.filter((c) => !usesAny(c, left))];
@@ -240,14 +224,16 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
     case 'inner': {
       const all = [...given, ...implied];
       const guards = own.filter((c) => isOuterGuard(c, rel));
+      const canMove = (c: Scalar): boolean =>
+        !mayWait(c) || (isCheap(c) && !(usesAny(c, left) && usesAny(c, right)));
       const { yes: simple, no: above } = split(
         all,
-        (c) => !isVolatile(c) && !mayWait(c) && !guards.includes(c),
+        (c) => !isVolatile(c) && canMove(c) && !guards.includes(c),
       );
       const { yes: onLeft, no: rest } = split(simple, (c) => !usesAny(c, right));
       const { yes: onRight, no: both } = split(rest, (c) => !usesAny(c, left));
-      const ofLeft = both.flatMap((c) => impliedOneSidedOr(c, right));
-      const ofRight = both.flatMap((c) => impliedOneSidedOr(c, left));
+      const ofLeft = oneSidedOrs(both, right, () => true);
+      const ofRight = oneSidedOrs(both, left, () => true);
       return filtered(joined(rel, [...onLeft, ...ofLeft], [...onRight, ...ofRight], both), above);
     }
     case 'left': {
@@ -257,41 +243,39 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
       );
       const { yes: onRight, no: condition } = split(
         ofPairs,
-        (c) => !isVolatile(c) && !mayWait(c) && !usesAny(c, left),
+        (c) => !isVolatile(c) && isCheap(c) && !usesAny(c, left),
       );
-      return filtered(joined(rel, onLeft, onRight, condition), above);
+      const ofLeft = [...onLeft, ...oneSidedOrs(above, right)];
+      const ofRight = [...onRight, ...oneSidedOrs(condition, left)];
+      return filtered(joined(rel, ofLeft, ofRight, condition), above);
     }
     case 'semi':
     case 'anti': {
       const { yes: onRight, no: condition } = split(
         ofPairs,
-        (c) => !isVolatile(c) && !mayWait(c) && !usesAny(c, left),
+        (c) => !isVolatile(c) && isCheap(c) && !usesAny(c, left),
       );
       // A correlated subquery stays above the join, so that it runs only for the rows that the join keeps.
       const { yes: above, no: onLeft } = split(conjuncts, hasCorrelatedSubquery);
-      return filtered(joined(rel, onLeft, onRight, condition), above);
+      const ofMatched = rel.joinKind === 'semi' ? implied.filter((c) => !usesAny(c, right)) : [];
+      const ofRight = [...onRight, ...oneSidedOrs(condition, left)];
+      return filtered(joined(rel, [...onLeft, ...ofMatched], ofRight, condition), above);
     }
     case 'right':
     case 'full':
-      return filtered(joined(rel, [], [], own), conjuncts);
+      return pushIntoFullJoin(rel, conjuncts);
     default:
       return unreachable(rel.joinKind);
   }
 }
 
-/**
- * Derives a condition on one side of a join from an OR over both sides. For example, `(a.x = 1 AND b.y = 2) OR (a.x = 3
- * AND b.y = 4)` implies `a.x = 1 OR a.x = 3`. Returns an empty list if some branch has no condition on that side.
- */
-function impliedOneSidedOr(conjunct: Scalar, others: ReadonlySet<ColumnId>): Scalar[] {
-  if (conjunct.kind !== 'or') return [];
-  const operands: Scalar[] = [];
-  for (const operand of conjunct.operands) {
-    const own = conjunctsOf(operand).filter((c) => !isVolatile(c) && !usesAny(c, others));
-    if (own.length === 0) return [];
-    operands.push(and(own));
-  }
-  return [{ ...conjunct, operands }];
+function pushIntoFullJoin(rel: JoinRel, conjuncts: readonly Scalar[]): Rel {
+  const { yes, no } = split(
+    conjuncts,
+    (c) => isRewriteOn('filter full joins') && onMergedKeys(c, rel, rel.left) !== undefined,
+  );
+  const on = (side: Rel): Scalar[] => yes.flatMap((c) => onMergedKeys(c, rel, side) ?? []);
+  return filtered(joined(rel, on(rel.left), on(rel.right), conditionsOf(rel.condition)), no);
 }
 
 /** Checks whether the expression contains a correlated subquery. */
@@ -328,41 +312,41 @@ function liftOneTimeFilter(rel: Rel): { readonly input: Rel; readonly oneTime: r
   return oneTime.every(isOneTime) ? { input: rel.input, oneTime } : { input: rel, oneTime: [] };
 }
 
-function normalized(rel: JoinRel, conjuncts: readonly Scalar[]): JoinRel {
-  // Columns are identified by id and not by position, so the sides can be swapped.
-  const turned: JoinRel =
-    rel.joinKind === 'right' ? { ...rel, joinKind: 'left', left: rel.right, right: rel.left } : rel;
-  if (turned.joinKind !== 'left') return turned;
-  const right = outputIds(turned.right);
-  return conjuncts.some((c) => rejectsNull(c, right)) ? { ...turned, joinKind: 'inner' } : turned;
+/** Appends the conditions of `more` that are not in `known` yet. */
+function withNew(known: readonly Scalar[], more: readonly Scalar[]): readonly Scalar[] {
+  if (known.length === 0 || more.length === 0) return [...known, ...more];
+  const mayBeDerived = (c: Scalar): boolean =>
+    (c.kind === 'or' || c.kind === 'binary') && !isVolatile(c) && !mayWait(c);
+  const keys = new Set(known.filter(mayBeDerived).map(scalarKey));
+  return [...known, ...more.filter((c) => !mayBeDerived(c) || !keys.has(scalarKey(c)))];
 }
 
 /**
- * Checks that the condition cannot be true when all the given columns are NULL. The check is conservative and may miss
- * cases.
+ * Checks whether a condition may move to a place with more rows. A subquery or routine may do so only as a comparison
+ * value that is the same for all rows, as in `id = (SELECT ...)`, because an index can serve that.
  */
-function rejectsNull(conjunct: Scalar, ids: ReadonlySet<ColumnId>): boolean {
-  const isColumn = (scalar: Scalar): boolean =>
-    (scalar.kind === 'column' && ids.has(scalar.id)) ||
-    (scalar.kind === 'cast' && isColumn(scalar.operand));
-  switch (conjunct.kind) {
-    case 'binary':
-      return conjunct.operator.isStrict && (isColumn(conjunct.left) || isColumn(conjunct.right));
-    case 'in':
-      return isColumn(conjunct.operand);
-    case 'quantified':
-      // ALL does not reject NULL: over an empty array it is true for any operand.
-      return conjunct.quantifier === 'any' && conjunct.operator.isStrict && isColumn(conjunct.left);
-    case 'is null':
-      return conjunct.negated && isColumn(conjunct.operand);
-    default:
-      return false;
-  }
+function isCheap(conjunct: Scalar): boolean {
+  if (!mayWait(conjunct)) return true;
+  if (conjunct.kind !== 'binary' && conjunct.kind !== 'quantified') return false;
+  const isFixed = (side: Scalar): boolean =>
+    isOneTime(side) && !someScalar(side, (part) => part.kind === 'subquery' && !canCopy(part.query));
+  return (
+    isRewriteOn('push subquery values') &&
+    [conjunct.left, conjunct.right].every((side) => !mayWait(side) || isFixed(side))
+  );
 }
 
-function isWithin(used: ReadonlySet<ColumnId>, given: ReadonlySet<ColumnId>): boolean {
-  for (const id of used) if (!given.has(id)) return false;
-  return true;
+/** Each branch of a set operation gets a copy of a condition, so nested set operations would multiply the copies. */
+function canCopy(query: Rel): boolean {
+  const isComplex = ({ kind }: Rel): boolean =>
+    kind === 'set operation' || kind === 'with' || kind === 'recursion';
+  return canRepeat(query) && !relsIn(query).some(isComplex);
+}
+
+/** Checks that a condition reads no columns of `rel` but the allowed ones. */
+function readsOnly(conjunct: Scalar, rel: Rel, allowed: ReadonlySet<ColumnId>): boolean {
+  const own = outputIds(rel);
+  return [...columnsIn(conjunct)].every((id) => allowed.has(id) || !own.has(id));
 }
 
 export function split<T>(

@@ -4,6 +4,20 @@
  */
 export const REWRITES = [
   // Logical rewrites
+  'inline set functions',
+  'prune columns',
+  'remove joins',
+  'merge subqueries',
+  'merge laterals',
+  'reduce outer joins',
+  'reassociate left joins',
+  'filter full joins',
+  'anti joins from null tests',
+  'anti joins from not in',
+  'unnest limited exists',
+  'split or conditions',
+  'propagate constants',
+  'push subquery values',
 
   // Casts and access paths
   'keys of other types',

@@ -1,14 +1,14 @@
 /**
  * Subquery unnesting. EXISTS and IN become semi joins, and NOT EXISTS becomes an anti join, if the correlated
- * conditions can be pulled out of the subquery. Other subqueries remain and are evaluated for each row. NOT IN also
- * remains: it is never true if the subquery returns a NULL, and an anti join cannot express that.
+ * conditions can be pulled out of the subquery. Other subqueries remain and are evaluated for each row. NOT IN becomes
+ * an anti join only if neither side can be NULL, because a comparison with NULL makes it unknown instead of true.
  */
 import type { ColumnId, Scalar, SubqueryScalar } from '../algebra/scalar.ts';
-import type { JoinRel, ProjectRel, Rel } from '../algebra/rel.ts';
-import { outputColumns, outputIds } from '../algebra/rel.ts';
+import type { JoinRel, Rel } from '../algebra/rel.ts';
+import { outputIds } from '../algebra/rel.ts';
 import {
+  canRepeat,
   columnsIn,
-  freeColumns,
   hasSubquery,
   inputsOf,
   isLeakproof,
@@ -19,11 +19,14 @@ import {
   rewriteScalar,
   usesAny,
 } from '../algebra/walk.ts';
-import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { rowsOf } from './cardinality.ts';
 import { conjunctsOf, isHashable, guardedKey } from './conditions.ts';
 import { filtered, hasCorrelatedSubquery, split, isOuterGuard } from './push-filters.ts';
+import { isNeverNull } from './nullability.ts';
+import type { Pulled } from './pull-conditions.ts';
+import { pullConditions } from './pull-conditions.ts';
+import { isRewriteOn } from './rewrites.ts';
 import { hasKeys, deduplicatedRightSide } from './subquery-join-keys.ts';
 
 export function makeSemiJoins(rel: Rel): Rel {
@@ -120,19 +123,41 @@ function semiJoin(
     case 'exists':
       return join(left, subquery, isNegated ? 'anti' : 'semi', outside);
     case 'any':
-      return isNegated ? undefined : join(left, subquery, 'semi', outside);
+      if (!isNegated) return join(left, subquery, 'semi', outside);
+      return isNeverUnknown(subquery, left) ? join(left, subquery, 'anti', outside) : undefined;
     case 'scalar':
       return undefined;
   }
 }
 
+function isNeverUnknown({ query, comparisons }: SubqueryScalar, outer: Rel): boolean {
+  return (
+    isRewriteOn('anti joins from not in') &&
+    canRepeat(query) &&
+    comparisons.every(
+      (each) =>
+        isHashable(each) &&
+        each.left.type.name !== 'record' &&
+        isNeverNull(each.left, outer) &&
+        isNeverNull(each.right, query),
+    )
+  );
+}
+
+/** Removes the limit from `EXISTS (... LIMIT 1)`, as ORMs write it. */
+function unlimited(query: Rel): Rel {
+  if (query.kind !== 'limit' || query.offset !== undefined || !canRepeat(query)) return query;
+  const isPositive = query.limit?.kind === 'constant' && Number(query.limit.value) > 0;
+  return isPositive && isRewriteOn('unnest limited exists') ? query.input : query;
+}
+
 function join(
   left: Rel,
-  { query, comparisons }: SubqueryScalar,
+  { mode, query, comparisons }: SubqueryScalar,
   joinKind: 'semi' | 'anti',
   outside: ReadonlySet<ColumnId>,
 ): JoinRel | undefined {
-  const pulled = pullConditions(query, outside);
+  const pulled = pullConditions(mode === 'exists' ? unlimited(query) : query, outside, 'existence');
   if (pulled === undefined) return undefined;
   const given = outputIds(pulled.rel);
   const isAbout = (c: Scalar): boolean => joinKind === 'anti' || usesAny(c, given) || isVolatile(c);
@@ -177,77 +202,18 @@ export function deferSubqueryFilters(rel: JoinRel): JoinRel {
   const { joinKind, right } = rel;
   const own = conjunctsOf(rel.condition);
   if ((joinKind !== 'semi' && joinKind !== 'anti') || !own.some(isHashable)) return rel;
-  if (right.kind !== 'project' || right.input.kind !== 'filter' || right.isBarrier === true)
-    return rel;
-  const { input, condition } = right.input;
+  if (right.kind !== 'filter') return rel;
+  const { input, condition } = right;
   const { yes: late, no: early } = split(conjunctsOf(condition), hasCorrelatedSubquery);
   // An expression that can fail must only be evaluated for rows that have passed the filter.
-  const isPlain = right.items.every(({ expr }) => isLeakproof(expr)) && own.every(isLeakproof);
+  const isPlain = own.every(isLeakproof);
   if (late.length === 0 || !isPlain || isVolatile(condition) || rowsOf(rel.left) >= rowsOf(right))
     return rel;
-  const pulled = projected(right, { rel: filtered(input, early), conditions: late });
-  return { ...rel, right: pulled.rel, condition: and([...own, ...late]) };
+  return { ...rel, right: filtered(input, early), condition: and([...own, ...late]) };
 }
 
 /** Checks whether the column is produced inside the relation but is not among its outputs. */
 function insideOnly(rel: Rel, id: ColumnId): boolean {
   if (outputIds(rel).has(id)) return false;
   return inputsOf(rel).some((input) => outputIds(input).has(id) || insideOnly(input, id));
-}
-
-interface Pulled {
-  readonly rel: Rel;
-  readonly conditions: readonly Scalar[];
-}
-
-/**
- * Separates a subquery into an uncorrelated relation and its correlated conditions. Returns undefined if the conditions
- * cannot be pulled out.
- */
-function pullConditions(rel: Rel, outside: ReadonlySet<ColumnId>): Pulled | undefined {
-  if (!isCorrelated(rel, outside)) return { rel, conditions: [] };
-  switch (rel.kind) {
-    case 'filter': {
-      const { yes, no } = split(conjunctsOf(rel.condition), (c) => usesAny(c, outside));
-      const inner = pullConditions(rel.input, outside);
-      if (inner === undefined) return undefined;
-      return { rel: filtered(inner.rel, no), conditions: [...yes, ...inner.conditions] };
-    }
-    case 'project': {
-      if (rel.items.some(({ expr }) => usesAny(expr, outside))) return undefined;
-      const inner = pullConditions(rel.input, outside);
-      if (inner === undefined) return undefined;
-      return projected(rel, inner);
-    }
-    case 'sort':
-      return pullConditions(rel.input, outside);
-    default:
-      return undefined;
-  }
-}
-
-/** Applies the projection to `inner`, extended by the columns that the pulled-out conditions need. */
-function projected(rel: ProjectRel, inner: Pulled): Pulled {
-  const made = new Set(rel.items.map((item) => item.column.id));
-  const kept = [...inner.conditions.flatMap((c) => [...columnsIn(c)])];
-  const given = outputIds(inner.rel);
-  const more = [...new Set(kept)].filter((id) => given.has(id) && !made.has(id));
-  const passing = more.map((id) => passThrough(inner.rel, id)).filter((i) => i !== undefined);
-  return {
-    rel: { ...rel, input: inner.rel, items: [...rel.items, ...passing] },
-    conditions: inner.conditions,
-  };
-}
-
-function passThrough(
-  rel: Rel,
-  id: ColumnId,
-): Extract<Rel, { kind: 'project' }>['items'][number] | undefined {
-  const column = outputColumns(rel).find((candidate) => candidate.id === id);
-  return column === undefined ? undefined : { column, expr: columnScalar(column) };
-}
-
-function isCorrelated(rel: Rel, outside: ReadonlySet<ColumnId>): boolean {
-  for (const id of freeColumns(rel)) if (outside.has(id)) return true;
-  return false;
 }

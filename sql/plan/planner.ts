@@ -38,6 +38,7 @@ import { NeedsSnapshot } from '../exec/operators/latest-source.ts';
 import { isBounded } from '../optimize/access-path.ts';
 import { withParameters } from '../optimize/known-parameters.ts';
 import { STAGE_ROWS, optimize } from '../optimize/optimizer.ts';
+import { isRewriteOn } from '../optimize/rewrites.ts';
 import type { ResultColumn } from '../types/result-column.ts';
 import { noWaitLockingOf } from './build/build-lock.ts';
 import type { ChangeNode } from './changes/change-plan.ts';
@@ -133,6 +134,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
       variables: request.variables,
       top: { clause: statement.with, bindChange },
       longLists,
+      inlinesQueries: isRewriteOn('inline set functions'),
     });
     const builder = new PlanBuilder({ instruments: request.instruments });
     if (statement.kind === 'query') {
@@ -172,7 +174,7 @@ function* planQuery(
   const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
   yield STAGE_ROWS;
-  const rel = yield* optimize(known ?? whole, ctx.evalContext, statisticsOf);
+  const rel = yield* optimize(known ?? whole, ctx.evalContext, ctx.unreadTables, statisticsOf);
   yield STAGE_ROWS;
   const changes = relsIn(rel).some((part) => part.kind === 'change');
   if (changes && isCursor) {
@@ -188,7 +190,7 @@ function* planQuery(
   const locks = relsIn(rel).some((part) => part.kind === 'lock');
   const isWaiting = someInRel(rel, mayWait);
   const needsNames = someInRel(rel, looksUpObjectNames);
-  const { views, viewsOfPolicies } = ctx;
+  const { views, viewsOfPolicies, unreadTables } = ctx;
   const tables = tablesIn(bound);
   const changesSettings = someInRel(rel, isSettingChange);
   const isPlain =
@@ -196,7 +198,7 @@ function* planQuery(
     !changesSettings &&
     !mentionsCtid(ctx.text) &&
     ctx.isWithoutRoutines &&
-    views.length === 0 &&
+    views.length + unreadTables.size === 0 &&
     !tables.some(isTemporary);
   const { program, ineligibility } = isCursor
     ? ({ program: undefined, ineligibility: 'notOneRow' } as const)
@@ -247,7 +249,7 @@ function* planQuery(
     choosePartition: isCursor ? undefined : partitionChoiceOf(ctx, rel),
     ...counter,
     open: (execution) =>
-      checkingViews({ views, viewsOfPolicies }, execution, () =>
+      checkingViews({ views, viewsOfPolicies, unreadTables }, execution, () =>
         changes
           ? openWithChanges(node, project, shared.values(), execution)
           : openQuery(opened, project, execution),
@@ -314,21 +316,23 @@ function isReversible(rel: Rel): boolean {
   }
 }
 
+type UnreadRelations = Pick<BindContext, 'views' | 'viewsOfPolicies' | 'unreadTables'>;
+
 /**
  * Checks that the plan's views are unchanged, then calls `open`. A view has no rows, but it has a schema fence like a
  * table. Reading a dummy key with that fence in the statement's transaction fails if the view has changed since
- * planning.
+ * planning. The tables of removed joins are checked in the same way.
  */
 function checkingViews(
-  used: Pick<BindContext, 'views' | 'viewsOfPolicies'>,
+  used: UnreadRelations,
   execution: Execution,
   open: () => Steps<Running | undefined>,
 ): Steps<Running | undefined> {
-  return used.views.length === 0 ? open() : openAfterViews(used, execution, open);
+  return used.views.length + used.unreadTables.size === 0 ? open() : openAfterViews(used, execution, open);
 }
 
 function* openAfterViews(
-  { views, viewsOfPolicies }: Pick<BindContext, 'views' | 'viewsOfPolicies'>,
+  { views, viewsOfPolicies, unreadTables }: UnreadRelations,
   { txn, present }: Execution,
   open: () => Steps<Running | undefined>,
 ): Steps<Running | undefined> {
@@ -336,6 +340,10 @@ function* openAfterViews(
     const { key, fence } = fenceProbeOf(view);
     const reads = viewsOfPolicies.includes(view) ? present?.().reads : undefined;
     yield* wait((reads ?? txn)?.get(key, fence));
+  }
+  for (const table of unreadTables) {
+    const { key, fence } = fenceProbeOf(table);
+    yield* wait(txn?.get(key, fence));
   }
   return yield* open();
 }
@@ -427,7 +435,7 @@ function* planChange(
   const whole = secure(ctx, { kind: 'change', change: bound });
   const secured = onPartitions(ctx, whole, partitions);
   yield STAGE_ROWS;
-  const rel = yield* optimize(secured, ctx.evalContext, statisticsOf);
+  const rel = yield* optimize(secured, ctx.evalContext, ctx.unreadTables, statisticsOf);
   yield STAGE_ROWS;
   const { change } = rel as ChangeRel;
   const table = tableOf(change);
@@ -436,12 +444,12 @@ function* planChange(
   const isAlone = relsIn(rel).filter((part) => part.kind === 'change').length === 1;
   const changes = !isAlone || change.kind === 'merge';
   const needsNames = someInRel(rel, looksUpObjectNames);
-  const tables = tablesIn(rel);
+  const tables = tablesIn(secured);
   const isPlain =
     !needsNames &&
     !mentionsCtid(ctx.text) &&
     ctx.isWithoutRoutines &&
-    ctx.views.length === 0 &&
+    ctx.views.length + ctx.unreadTables.size === 0 &&
     (change.kind === 'delete' || !checksOf(table).some((check) => check.needsSession)) &&
     !ctx.hasPolicies &&
     !tables.some(isTemporary);

@@ -10,7 +10,9 @@ import {
   isVolatile,
   mayWait,
   someScalar,
+  termCount,
 } from '../../algebra/walk.ts';
+import { propagatesNull } from '../../algebra/strictness.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { isInput, labelOf, resolvedBodyOf } from '../../catalog/routines/routines.ts';
@@ -83,8 +85,10 @@ export function tryInline(
 ): Scalar | undefined {
   const { routine, result } = call;
   const { language, returnsSet, isStrict, isSecurityDefiner, settings, standardPath } = routine;
-  const isPlain = !returnsSet && !isStrict && !isSecurityDefiner && settings.length === 0;
+  const isPlain = !returnsSet && !isSecurityDefiner && settings.length === 0;
   if (language !== 'sql' || !isPlain || result.fields !== undefined) return undefined;
+  // An embedded body (`tryEmbedBody`) is as fast, but hides a condition from the indexes.
+  if (isStrict && routine.volatility === 'immutable' && result.name !== 'bool') return undefined;
   const uses = args.map(() => 0);
   // Bind a SQL-standard body without catalog names, because this session's search path does not apply to it.
   const scalar = boundBody(
@@ -93,8 +97,9 @@ export function tryInline(
     argumentsOf(routine, args, uses),
     standardPath === undefined,
   );
+  if (scalar === undefined || (isStrict && !isStrictBody(scalar, args))) return undefined;
   const isAsOften = args.every((arg, i) => uses[i] === 1 || canSubstitute(arg, must(uses[i])));
-  return scalar !== undefined && isAsOften && matchesDeclaredVolatility(routine, scalar, args)
+  return isAsOften && matchesDeclaredVolatility(routine, scalar, args)
     ? scalar
     : undefined;
 }
@@ -178,7 +183,7 @@ function expressionOf(routine: RoutineDescriptor): Expr | undefined {
   return expressions.get(routine);
 }
 
-function onlyStatement(routine: RoutineDescriptor): BodyStatement | undefined {
+export function onlyStatement(routine: RoutineDescriptor): BodyStatement | undefined {
   const [only, other] = statementsOf(routine);
   return other === undefined ? only : undefined;
 }
@@ -229,10 +234,23 @@ export function argumentsOf(
 
 /** Returns true if evaluating `arg` `times` times instead of once is cheap and has no visible effect. */
 function canSubstitute(arg: Scalar, times: number): boolean {
-  if (times === 0) return !isVolatile(arg) && !mayWait(arg);
-  if (arg.kind === 'cast' && arg.cast.isImmutable)
-    return arg.operand.kind !== 'cast' && canSubstitute(arg.operand, times);
-  return arg.kind === 'constant' || arg.kind === 'parameter' || arg.kind === 'column';
+  return times === 0 ? !isVolatile(arg) && !mayWait(arg) : isCheapArgument(arg);
+}
+
+/** Maximum size, in terms, of an argument that is copied. Nested calls would otherwise grow exponentially. */
+const COPIED_TERMS_MAX = 10;
+
+export function isCheapArgument(arg: Scalar): boolean {
+  const isSmall = termCount(arg, COPIED_TERMS_MAX) <= COPIED_TERMS_MAX;
+  const mustStay = (part: Scalar): boolean =>
+    part.kind === 'tested' || (part.kind === 'call' && part.body !== undefined);
+  return isSmall && !isVolatile(arg) && !mayWait(arg) && !someScalar(arg, mustStay);
+}
+
+/** Returns true if a body yields NULL for any NULL argument, as a STRICT function must, and has no side effects. */
+function isStrictBody(body: Scalar, args: readonly Scalar[]): boolean {
+  if (isVolatile(body) || mayWait(body)) return false;
+  return args.every((arg) => propagatesNull(body, (part) => part === arg));
 }
 
 /**

@@ -70,7 +70,7 @@ function passKeys(rel: Rel, locked: ReadonlySet<number> | undefined): WithKeys |
       };
     }
     case 'project': {
-      const found = passKeys(rel.input, locked);
+      const found = rel.isFunctionResult === true ? undefined : passKeys(rel.input, locked);
       if (found === undefined) return undefined;
       const own = new Set(rel.items.map(({ column }) => column.id));
       const missing = found.behind

@@ -20,6 +20,7 @@ import { coerceArgument, resolveUnknownAsText } from '../expressions/coerce.ts';
 import { definedType, withDefinitions } from './column-definitions.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { argumentsInOrder } from '../calls/named-arguments.ts';
+import { tryInlineQuery } from './inlined-queries.ts';
 import { outputName } from './output-name.ts';
 import { fieldAt } from '../expressions/rows.ts';
 import type { Scope } from '../scope.ts';
@@ -60,10 +61,13 @@ export function bindFunctions(
     };
     return withRoutines(binder, call, ofRoutines, ofSystem);
   });
+  const { column, args, fn } = must(calls[0]);
+  const inlined =
+    calls.length === 1 && !withOrdinality ? tryInlineQuery(ctx, { column, args, fn }) : undefined;
+  if (inlined !== undefined) return { rel: inlined, alias, isScalar: column.type.name !== 'record' };
   const ordinality = withOrdinality ? ctx.newColumn('ordinality', INT8) : undefined;
   const rel = withFields(ctx, { kind: 'function', calls, ordinality }, item.position);
   const isScalar = calls.length === 1 && !withOrdinality && rel.kind === 'function';
-  const { column, args, fn } = must(calls[0]);
   if (!isScalar || isSetCall(must(first).call) || fn.routine !== undefined)
     return { rel, alias, isScalar };
   return { rel: { kind: 'values', columns: [column], rows: [args] }, alias, isScalar };

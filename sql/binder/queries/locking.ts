@@ -90,6 +90,7 @@ function lockable(rel: Rel, isNullable: boolean): Pick<LockableFrom, 'rel' | 'fo
       return { ...input, rel: { ...rel, input: input.rel } };
     }
     case 'project': {
+      if (rel.isFunctionResult === true) return { rel, found: [] };
       const { rel: input, found } = lockable(rel.input, isNullable);
       const shownBy = new Set(rel.items.map(({ column }) => column.id));
       const isHidden = ({ scan }: FoundScan): boolean => !shownBy.has(scan.keyColumn.id);

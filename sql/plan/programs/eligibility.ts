@@ -91,7 +91,7 @@ export interface PlannedRel {
 
 export function rowProgramOf({ ctx, rel, columns, scans }: PlannedRel): RowProgram | Ineligibility {
   const change = rel.kind === 'change' ? rel.change : undefined;
-  if (change?.kind === 'merge') return 'notOneRow';
+  if (change?.kind === 'merge' || ctx.unreadTables.size > 0) return 'notOneRow';
   const parts = relsIn(rel);
   if (change && treeOfChange(change) !== undefined) return 'inheritance';
   const wanted = change?.kind === 'insert' ? outputColumns(change.source) : columns;

@@ -1,0 +1,205 @@
+/**
+ * Subquery pull-up. A view, a subquery in FROM and an inlined function all end in a projection, which hides their
+ * tables from the join search. This pass moves the projection above the filters, joins and sorts that read it, and
+ * into the next projection or aggregation. For example, `a JOIN (SELECT x + 1 AS y FROM b, c) s ON s.y = a.z` becomes
+ * a join of three tables on `x + 1 = a.z`.
+ *
+ * A projection stays in place if it is a security barrier or volatile, or if moving it would repeat a costly expression.
+ */
+import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
+import type {
+  AggregateRel,
+  FilterRel,
+  JoinRel,
+  LockRel,
+  ProjectRel,
+  Rel,
+  SortRel,
+} from '../algebra/rel.ts';
+import { outputIds } from '../algebra/rel.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
+import { isStrictIn } from '../algebra/strictness.ts';
+import {
+  canRepeat,
+  freeColumns,
+  isLeakproof,
+  isVolatile,
+  mapInputs,
+  mapScalars,
+  mayWait,
+  operandsOf,
+  scalarsOf,
+  someScalar,
+  termCount,
+} from '../algebra/walk.ts';
+import { and } from '../binder/expressions/predicates.ts';
+import { conjunctsOf } from './conditions.ts';
+import { pullConditions } from './pull-conditions.ts';
+import { filtered } from './push-filters.ts';
+import { isRewriteOn } from './rewrites.ts';
+import {
+  isPassedThrough,
+  passedThrough,
+  staysSmall,
+  substituteOuter,
+  substitution,
+} from './substitution.ts';
+
+/** Maximum size, in terms, of an expression that becomes part of another. It also bounds the depth of the result. */
+const NESTED_TERMS_MAX = 100;
+/** Maximum number of stacked projections that move above an operator. Each one is copied at every join that it passes. */
+const STACKED_MAX = 8;
+
+export function mergeSubqueries(given: Rel): Rel {
+  const rel = mapInputs(given, mergeSubqueries);
+  switch (rel.kind) {
+    case 'project':
+    case 'aggregate':
+      return absorbProjection(rel);
+    case 'filter':
+    case 'sort':
+      return belowProjection(rel);
+    case 'lock':
+      return rel.targets.some(({ isImplicit }) => isImplicit === true) ? rel : belowProjection(rel);
+    case 'join':
+      return mergeSides(rel);
+    default:
+      return rel;
+  }
+}
+
+function isPure(rel: ProjectRel): boolean {
+  return rel.isBarrier !== true && !rel.items.some(({ expr }) => isVolatile(expr));
+}
+
+/** Returns the relation if it is a projection that is worth moving, because that uncovers tables or constants. */
+function movable(rel: Rel, depth = 1): ProjectRel | undefined {
+  if (rel.kind !== 'project' || depth > STACKED_MAX || !isPure(rel)) return undefined;
+  if (isEmptyRow(rel.input)) return scalarsOf(rel).some(mayWait) ? undefined : rel;
+  let source = rel.input;
+  while (source.kind === 'filter') source = source.input;
+  const uncovers = ['scan', 'join', 'set operation'].includes(source.kind);
+  return uncovers || movable(source, depth + 1) !== undefined ? rel : undefined;
+}
+
+/** Recognizes the input of a SELECT without FROM. */
+function isEmptyRow(rel: Rel): boolean {
+  return rel.kind === 'values' && rel.rows.length === 1 && rel.columns.length === 0;
+}
+
+function isTrivial(expr: Scalar): boolean {
+  return ['column', 'constant', 'parameter'].includes(withoutLosslessCasts(expr).kind);
+}
+
+function isSmall(expr: Scalar): boolean {
+  return termCount(expr, NESTED_TERMS_MAX) <= NESTED_TERMS_MAX;
+}
+
+/** Counts how often each column is read. A subquery may read an outer column any number of times. */
+function readCounts(scalars: readonly Scalar[]): Map<ColumnId, number> {
+  const counts = new Map<ColumnId, number>();
+  const visit = (part: Scalar): void => {
+    if (part.kind === 'column') counts.set(part.id, (counts.get(part.id) ?? 0) + 1);
+    if (part.kind === 'subquery')
+      for (const id of freeColumns(part.query)) counts.set(id, Infinity);
+    operandsOf(part).forEach(visit);
+  };
+  scalars.forEach(visit);
+  return counts;
+}
+
+/** Merges the projection below `rel` into it, if each expression is then still computed only once. */
+function absorbProjection(rel: ProjectRel | AggregateRel): Rel {
+  const { input } = rel;
+  if (input.kind !== 'project' || !isPure(input)) return rel;
+  const scalars = scalarsOf(rel);
+  if (scalars.some(isVolatile)) return rel;
+  if (rel.kind === 'aggregate') {
+    // Direct arguments read the grouping columns, which can have the ids of input columns.
+    const hasDirect = rel.calls.some(({ direct }) => direct !== undefined);
+    if (hasDirect || movable(input) === undefined || scalarsOf(input).some(mayWait)) return rel;
+  }
+  const counts = readCounts(scalars);
+  const nested = readCounts(scalars.filter(({ kind }) => kind !== 'column'));
+  const fits = input.items.every(
+    ({ column: { id }, expr }) =>
+      ((counts.get(id) ?? 0) <= 1 || isTrivial(expr)) && (!nested.has(id) || isSmall(expr)),
+  );
+  return fits ? mapScalars({ ...rel, input: input.input }, substitution(input.items)) : rel;
+}
+
+/** Checks whether a filter, sort or join can compute the projected values that it reads by itself. */
+function canRecompute(reader: Rel, { items }: ProjectRel): boolean {
+  const scalars = scalarsOf(reader);
+  if (scalars.some(isVolatile)) return false;
+  const counts = readCounts(scalars);
+  if (reader.kind === 'join') for (const id of freeColumns(reader.right)) counts.set(id, Infinity);
+  const read = items.filter(({ column, expr }) => counts.has(column.id) && !isTrivial(expr));
+  const areCheap = read.every(
+    ({ column, expr }) => counts.get(column.id) !== Infinity && !mayWait(expr) && isSmall(expr),
+  );
+  const substitute = substitution(read);
+  return areCheap && scalars.every((scalar) => staysSmall(scalar, substitute(scalar), read));
+}
+
+function belowProjection(rel: FilterRel | SortRel | LockRel): Rel {
+  const project = movable(rel.input);
+  if (project === undefined || !canRecompute(rel, project)) return rel;
+  const moved = mapScalars({ ...rel, input: project.input }, substitution(project.items));
+  return { ...project, input: belowProjection(moved as typeof rel) };
+}
+
+function mergeSides(join: JoinRel): Rel {
+  const merged = mergeSide(join, 'left') ?? mergeSide(join, 'right');
+  if (merged !== undefined) return merged;
+  const { joinKind, left, right, condition } = join;
+  if (joinKind === 'inner' && (isEmptyRow(left) || isEmptyRow(right)))
+    return filtered(isEmptyRow(left) ? right : left, conjunctsOf(condition));
+  return withoutLateral(join);
+}
+
+function mergeSide(join: JoinRel, side: 'left' | 'right'): Rel | undefined {
+  const project = movable(join[side]);
+  if (project === undefined || !canRecompute(join, project)) return undefined;
+  const { joinKind, left, right, condition } = join;
+  const { items, input } = project;
+  const isNullable = joinKind === 'full' || joinKind === (side === 'left' ? 'right' : 'left');
+  if (isNullable && !keepsNullRow(project)) return undefined;
+  const below = mergeSides({
+    ...join,
+    left: side === 'left' ? input : left,
+    right: side === 'left' ? substituteOuter(right, items) : input,
+    condition: condition && substitution(items)(condition),
+  });
+  const isTest = joinKind === 'semi' || joinKind === 'anti';
+  // No operator reads the columns of a join by position, so further columns do no harm.
+  if (items.every(isPassedThrough) || (isTest && side === 'right')) return below;
+  const others = isTest ? [] : passedThrough(side === 'left' ? right : left);
+  return absorbProjection({ kind: 'project', input: below, items: [...items, ...others] });
+}
+
+/**
+ * Checks that the projection turns a null-extended row into NULLs. That must hold for each operation in it, because
+ * `a + 1 / coalesce(b, 0)` could fail on such a row.
+ */
+function keepsNullRow({ items, input }: ProjectRel): boolean {
+  const ids = outputIds(input);
+  const isComputed = (part: Scalar): boolean => !isTrivial(part) && !isStrictIn(part, ids);
+  return items.every(
+    ({ expr }) => isSmall(expr) && isStrictIn(expr, ids) && !someScalar(expr, isComputed),
+  );
+}
+
+/** Turns a lateral join into a plain one, if only conditions of its right side refer to the left side. */
+function withoutLateral(join: JoinRel): JoinRel {
+  const { joinKind, left, right, condition } = join;
+  if (joinKind !== 'inner' && joinKind !== 'left') return join;
+  if (freeColumns(right).size === 0 || !isRewriteOn('merge laterals')) return join;
+  const pulled = pullConditions(right, outputIds(left), 'rows');
+  if (pulled === undefined || pulled.conditions.length === 0 || !canRepeat(right)) return join;
+  const { rel, conditions } = pulled;
+  // A left join computes its keys for all left rows, also where another condition would have prevented an error.
+  if (conditions.some(mayWait) || (joinKind === 'left' && !conditions.every(isLeakproof)))
+    return join;
+  return { ...join, right: rel, condition: and([...conditions, ...conjunctsOf(condition)]) };
+}

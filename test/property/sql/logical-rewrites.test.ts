@@ -1,0 +1,51 @@
+/** Checks that the logical rewrites keep the answers of random queries, and that they apply where they should. */
+import fc from 'fast-check';
+import { beforeAll, expect, it } from 'vitest';
+import type { Rewrite } from '../../../sql/optimize/rewrites.ts';
+import { REWRITES, withoutRewrites } from '../../../sql/optimize/rewrites.ts';
+import type { Session } from '../../../sql/session/session-api.ts';
+import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
+import { NESTED_SCHEMA, nestedQuery } from '../../support/nested-queries.ts';
+import { scaledRuns } from '../../support/property-runs.ts';
+import { makeHarness } from '../../support/sql-harness.ts';
+
+let session: Session;
+
+async function ask(text: string): Promise<string[]> {
+  const sink = new CollectingSink(() => session.format());
+  await session.simpleQuery(text, sink);
+  return sink.results.flatMap((result) => result.rows.map((row) => row.join('|')));
+}
+
+beforeAll(async () => {
+  session = await makeHarness().open();
+  await ask(NESTED_SCHEMA);
+});
+
+it('returns the same rows with and without rewrites', async () => {
+  for (const query of fc.sample(nestedQuery(2), { seed: 1, numRuns: scaledRuns(150) })) {
+    const expected = await withoutRewrites(REWRITES, () => ask(query));
+    expect((await ask(query)).sort(), query).toEqual(expected.sort());
+  }
+});
+
+it.each<[Rewrite, string, RegExp]>([
+  ['inline set functions', 'SELECT * FROM above(1)', /Function Scan/],
+  ['prune columns', 'SELECT id FROM (SELECT id, rank() OVER (ORDER BY x) FROM p) a', /Window/],
+  ['remove joins', 'SELECT r.id FROM r LEFT JOIN p ON p.s = r.s', / on p/],
+  ['remove joins', 'SELECT count(DISTINCT p.id) FROM p LEFT JOIN r ON r.s = p.s', / on r/],
+  ['remove joins', 'SELECT p.s FROM p LEFT JOIN (SELECT x FROM r GROUP BY x) a USING (x)', / on r/],
+  ['merge subqueries', 'SELECT p.s FROM p, (SELECT 1 AS n) a WHERE id = n', /Join|Loop/],
+  ['merge laterals', 'SELECT * FROM r, LATERAL (SELECT s FROM q WHERE q.id = r.id) a', /Lateral/],
+  ['reduce outer joins', 'SELECT * FROM p FULL JOIN r USING (x) WHERE p.id = 1', /full/],
+  ['reduce outer joins', 'SELECT * FROM p LEFT JOIN r USING (x) JOIN q ON q.id = r.id', /left|right/],
+  ['filter full joins', 'SELECT * FROM p a FULL JOIN p b USING (id) WHERE id = 1', /Seq Scan/],
+  ['anti joins from null tests', 'SELECT * FROM p LEFT JOIN r USING (x) WHERE r.x IS NULL', /IS NULL/],
+  ['anti joins from not in', 'SELECT * FROM p WHERE id NOT IN (SELECT id FROM q)', /SubPlan|InitPlan/],
+  ['unnest limited exists', 'SELECT * FROM p WHERE EXISTS (SELECT FROM r WHERE x = p.x LIMIT 1)', /SubPlan/],
+  ['push subquery values', 'SELECT * FROM (TABLE p UNION ALL TABLE p) a WHERE id = (SELECT 1)', /Seq Scan/],
+])('%s: %s', async (rewrite, query, avoided) => {
+  const plan = async (): Promise<string> => (await ask(`EXPLAIN ${query}`)).join('\n');
+  expect(await plan()).not.toMatch(avoided);
+  expect(await withoutRewrites([rewrite], plan)).toMatch(avoided);
+});
