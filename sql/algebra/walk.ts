@@ -268,7 +268,8 @@ const LEAKPROOF_KINDS: ReadonlySet<Scalar['kind']> = new Set([
 export function isLeakproof(scalar: Scalar): boolean {
   return !someScalar(scalar, (part) => {
     if (part.kind === 'cast') return mayFail(part.cast);
-    if (part.kind !== 'binary' && part.kind !== 'quantified') return !LEAKPROOF_KINDS.has(part.kind);
+    if (part.kind !== 'binary' && part.kind !== 'quantified')
+      return !LEAKPROOF_KINDS.has(part.kind);
     const { symbol, leftCast, rightCast } = part.operator;
     return !COMPARISONS.has(symbol) || mayFail(leftCast) || mayFail(rightCast);
   });

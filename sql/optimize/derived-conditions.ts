@@ -4,7 +4,14 @@ import { columnUnder } from '../algebra/lossless-casts.ts';
 import type { JoinRel, Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import { columnsIn, isLeakproof, isVolatile, mayWait, rewriteScalar, usesAny } from '../algebra/walk.ts';
+import {
+  columnsIn,
+  isLeakproof,
+  isVolatile,
+  mayWait,
+  rewriteScalar,
+  usesAny,
+} from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';

@@ -56,7 +56,12 @@ export type StatisticsOf = (table: TableDescriptor) => TableStatistics | undefin
 export const STAGE_ROWS = 32;
 
 /** Adds the tables of removed joins to `removed`. The result is valid only while their schemas are unchanged. */
-export function* optimize(rel: Rel, ctx: EvalContext, removed: Set<TableDescriptor>, statisticsOf?: StatisticsOf): Work<Rel> {
+export function* optimize(
+  rel: Rel,
+  ctx: EvalContext,
+  removed: Set<TableDescriptor>,
+  statisticsOf?: StatisticsOf,
+): Work<Rel> {
   let result = prune(rel, removed);
   if (statisticsOf !== undefined) result = withStatistics(result, statisticsOf);
   for (const pass of [...STATEMENT_PASSES, ...QUERY_PASSES]) {

@@ -64,7 +64,9 @@ class Pruner {
       this.#used.has(column.id);
     switch (rel.kind) {
       case 'project': {
-        const items = rel.items.filter((item) => isUsed(item) || (!isPure && isVolatile(item.expr)));
+        const items = rel.items.filter(
+          (item) => isUsed(item) || (!isPure && isVolatile(item.expr)),
+        );
         return this.#below({ ...rel, items }, isPure && ignoresDuplicates);
       }
       case 'aggregate': {
@@ -122,9 +124,11 @@ class Pruner {
     const kept = rel.columns.flatMap(({ id }, i) => (this.#used.has(id) ? i : []));
     if (rel.operator !== 'union' || !rel.isAll || kept.length === rel.columns.length) return rel;
     const pick = <T>(all: readonly T[]): T[] => kept.map((i) => must(all[i]));
-    const inputs = rel.inputs.map(
-      (input): Rel => ({ kind: 'project', input, items: pick(passedThrough(input)) }),
-    );
+    const inputs = rel.inputs.map((input): Rel => ({
+      kind: 'project',
+      input,
+      items: pick(passedThrough(input)),
+    }));
     return { ...rel, inputs, columns: pick(rel.columns) };
   }
 

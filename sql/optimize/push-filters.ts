@@ -135,8 +135,7 @@ function pushInto(rel: Rel, conjuncts: readonly Scalar[]): Rel {
       const keys = rel.on && columnsEqualInGroups(rel.on);
       const { yes, no } = split(
         conjuncts,
-        (c) =>
-          !isVolatile(c) && (keys === undefined || (isCheap(c) && readsOnly(c, rel, keys))),
+        (c) => !isVolatile(c) && (keys === undefined || (isCheap(c) && readsOnly(c, rel, keys))),
       );
       return filtered({ ...rel, input: push(rel.input, yes) }, no);
     }
@@ -329,7 +328,8 @@ function isCheap(conjunct: Scalar): boolean {
   if (!mayWait(conjunct)) return true;
   if (conjunct.kind !== 'binary' && conjunct.kind !== 'quantified') return false;
   const isFixed = (side: Scalar): boolean =>
-    isOneTime(side) && !someScalar(side, (part) => part.kind === 'subquery' && !canCopy(part.query));
+    isOneTime(side) &&
+    !someScalar(side, (part) => part.kind === 'subquery' && !canCopy(part.query));
   return (
     isRewriteOn('push subquery values') &&
     [conjunct.left, conjunct.right].every((side) => !mayWait(side) || isFixed(side))

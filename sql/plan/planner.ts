@@ -328,7 +328,9 @@ function checkingViews(
   execution: Execution,
   open: () => Steps<Running | undefined>,
 ): Steps<Running | undefined> {
-  return used.views.length + used.unreadTables.size === 0 ? open() : openAfterViews(used, execution, open);
+  return used.views.length + used.unreadTables.size === 0
+    ? open()
+    : openAfterViews(used, execution, open);
 }
 
 function* openAfterViews(

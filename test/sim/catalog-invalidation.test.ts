@@ -127,6 +127,22 @@ describe('a view', () => {
   });
 });
 
+describe('a removed join', () => {
+  it('returns on a gateway that missed the removal of its unique index', async () => {
+    const count = 'SELECT count(*) FROM kept LEFT JOIN unread USING (a) WHERE a = 1';
+    await at(0, 'CREATE TABLE kept (a int PRIMARY KEY); INSERT INTO kept VALUES (1)');
+    await at(0, 'CREATE TABLE unread (a int); CREATE UNIQUE INDEX one_a ON unread (a)');
+    expect(await around(count, 1)).toBe('1 1 1');
+    const { cluster, world, others } = setting;
+    const [one, two] = others;
+    cluster.net.cut(cluster.at(one).id, cluster.at(two).id);
+    await at((one - 1) as 0 | 1 | 2, 'DROP INDEX one_a; INSERT INTO unread VALUES (1), (1)');
+    expect(await at((two - 1) as 0 | 1 | 2, count)).toBe('SELECT 1 2');
+    cluster.net.heal();
+    await world.run(2000);
+  });
+});
+
 describe('an unqualified name', () => {
   it('resolves to the first match in search_path, whatever the gateway has cached', async () => {
     await at(

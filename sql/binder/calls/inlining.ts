@@ -99,9 +99,7 @@ export function tryInline(
   );
   if (scalar === undefined || (isStrict && !isStrictBody(scalar, args))) return undefined;
   const isAsOften = args.every((arg, i) => uses[i] === 1 || canSubstitute(arg, must(uses[i])));
-  return isAsOften && matchesDeclaredVolatility(routine, scalar, args)
-    ? scalar
-    : undefined;
+  return isAsOften && matchesDeclaredVolatility(routine, scalar, args) ? scalar : undefined;
 }
 
 /**

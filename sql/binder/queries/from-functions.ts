@@ -64,7 +64,8 @@ export function bindFunctions(
   const { column, args, fn } = must(calls[0]);
   const inlined =
     calls.length === 1 && !withOrdinality ? tryInlineQuery(ctx, { column, args, fn }) : undefined;
-  if (inlined !== undefined) return { rel: inlined, alias, isScalar: column.type.name !== 'record' };
+  if (inlined !== undefined)
+    return { rel: inlined, alias, isScalar: column.type.name !== 'record' };
   const ordinality = withOrdinality ? ctx.newColumn('ordinality', INT8) : undefined;
   const rel = withFields(ctx, { kind: 'function', calls, ordinality }, item.position);
   const isScalar = calls.length === 1 && !withOrdinality && rel.kind === 'function';

@@ -20,7 +20,10 @@ import { Scope } from '../scope.ts';
  * Returns the function's rows, with one column for each field of a composite result. Returns undefined if the function
  * must be called. That includes an invalid body, whose error the call reports.
  */
-export function tryInlineQuery(ctx: BindContext, { fn, args, column }: SetCallRel): Rel | undefined {
+export function tryInlineQuery(
+  ctx: BindContext,
+  { fn, args, column }: SetCallRel,
+): Rel | undefined {
   const { routine } = fn;
   if (routine === undefined || !isPlainSetFunction(routine)) return undefined;
   // A call gives all its arguments their common collation.
@@ -50,7 +53,9 @@ function isPlainSetFunction(routine: RoutineDescriptor): boolean {
   const { language, returnsSet, volatility, isStrict, isSecurityDefiner, settings } = routine;
   const hasOwnPath = routine.standardPath !== undefined && resolvedBodyOf(routine) === undefined;
   const hasOwnContext = isSecurityDefiner || settings.length > 0 || hasOwnPath;
-  return language === 'sql' && returnsSet && volatility !== 'volatile' && !isStrict && !hasOwnContext;
+  return (
+    language === 'sql' && returnsSet && volatility !== 'volatile' && !isStrict && !hasOwnContext
+  );
 }
 
 /** Converts the columns of the body to the declared result. */

@@ -38,12 +38,32 @@ it.each<[Rewrite, string, RegExp]>([
   ['merge subqueries', 'SELECT p.s FROM p, (SELECT 1 AS n) a WHERE id = n', /Join|Loop/],
   ['merge laterals', 'SELECT * FROM r, LATERAL (SELECT s FROM q WHERE q.id = r.id) a', /Lateral/],
   ['reduce outer joins', 'SELECT * FROM p FULL JOIN r USING (x) WHERE p.id = 1', /full/],
-  ['reduce outer joins', 'SELECT * FROM p LEFT JOIN r USING (x) JOIN q ON q.id = r.id', /left|right/],
+  [
+    'reduce outer joins',
+    'SELECT * FROM p LEFT JOIN r USING (x) JOIN q ON q.id = r.id',
+    /left|right/,
+  ],
   ['filter full joins', 'SELECT * FROM p a FULL JOIN p b USING (id) WHERE id = 1', /Seq Scan/],
-  ['anti joins from null tests', 'SELECT * FROM p LEFT JOIN r USING (x) WHERE r.x IS NULL', /IS NULL/],
-  ['anti joins from not in', 'SELECT * FROM p WHERE id NOT IN (SELECT id FROM q)', /SubPlan|InitPlan/],
-  ['unnest limited exists', 'SELECT * FROM p WHERE EXISTS (SELECT FROM r WHERE x = p.x LIMIT 1)', /SubPlan/],
-  ['push subquery values', 'SELECT * FROM (TABLE p UNION ALL TABLE p) a WHERE id = (SELECT 1)', /Seq Scan/],
+  [
+    'anti joins from null tests',
+    'SELECT * FROM p LEFT JOIN r USING (x) WHERE r.x IS NULL',
+    /IS NULL/,
+  ],
+  [
+    'anti joins from not in',
+    'SELECT * FROM p WHERE id NOT IN (SELECT id FROM q)',
+    /SubPlan|InitPlan/,
+  ],
+  [
+    'unnest limited exists',
+    'SELECT * FROM p WHERE EXISTS (SELECT FROM r WHERE x = p.x LIMIT 1)',
+    /SubPlan/,
+  ],
+  [
+    'push subquery values',
+    'SELECT * FROM (TABLE p UNION ALL TABLE p) a WHERE id = (SELECT 1)',
+    /Seq Scan/,
+  ],
 ])('%s: %s', async (rewrite, query, avoided) => {
   const plan = async (): Promise<string> => (await ask(`EXPLAIN ${query}`)).join('\n');
   expect(await plan()).not.toMatch(avoided);
