@@ -37,13 +37,13 @@ it.each<[Rewrite, string, RegExp]>([
   ['remove joins', 'SELECT p.s FROM p LEFT JOIN (SELECT x FROM r GROUP BY x) a USING (x)', / on r/],
   ['merge subqueries', 'SELECT p.s FROM p, (SELECT 1 AS n) a WHERE id = n', /Join|Loop/],
   ['merge laterals', 'SELECT * FROM r, LATERAL (SELECT s FROM q WHERE q.id = r.id) a', /Lateral/],
-  ['reduce outer joins', 'SELECT * FROM p FULL JOIN r USING (x) WHERE p.id = 1', /full/],
+  ['reduce outer joins', 'SELECT * FROM p FULL JOIN r USING (x) WHERE p.id = 1', /Full/],
   [
     'reduce outer joins',
     'SELECT * FROM p LEFT JOIN r USING (x) JOIN q ON q.id = r.id',
-    /left|right/,
+    /Left|Right/,
   ],
-  ['filter full joins', 'SELECT * FROM p a FULL JOIN p b USING (id) WHERE id = 1', /Seq Scan/],
+  ['filter full joins', 'SELECT * FROM p a FULL JOIN p b USING (id) WHERE id = 1', /Scan on p/],
   [
     'anti joins from null tests',
     'SELECT * FROM p LEFT JOIN r USING (x) WHERE r.x IS NULL',
@@ -62,7 +62,7 @@ it.each<[Rewrite, string, RegExp]>([
   [
     'push subquery values',
     'SELECT * FROM (TABLE p UNION ALL TABLE p) a WHERE id = (SELECT 1)',
-    /Seq Scan/,
+    /Scan on p/,
   ],
 ])('%s: %s', async (rewrite, query, avoided) => {
   const plan = async (): Promise<string> => (await ask(`EXPLAIN ${query}`)).join('\n');
