@@ -171,6 +171,8 @@ export interface JoinRel {
   readonly condition: Scalar | undefined;
   /** Estimated number of output rows, from the join order search (sql/optimize/join-order.ts). */
   readonly rows?: number | undefined;
+  /** True if that search has ordered this join together with its parent. */
+  readonly isPart?: boolean;
 }
 export interface AggregateCallRel {
   readonly column: RelColumn;

@@ -307,7 +307,7 @@ function costOf(
   return read * perRow * 0.9;
 }
 
-function probeCost({ skip }: AccessPath): number {
+export function probeCost({ skip }: AccessPath): number {
   return skip === undefined ? 0 : skip.groups * (PROBE_COST + keysIn(skip.inner) * SPAN_COST);
 }
 

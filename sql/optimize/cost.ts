@@ -85,6 +85,15 @@ export function sorting(input: Costed, limit = Infinity): Costed {
   return blocking(input, Math.log2(Math.min(input.rows, limit) + 1) * PAIR_COST);
 }
 
+/** Returns the cost of matching two inputs by a hash table on the `stored` rows, or else by comparing all pairs. */
+export function matchingCost(streamed: number, stored: number, isHashed: boolean): number {
+  const hashing = stored * BUILD_COST + streamed * PROBE_COST;
+  if (isHashed) return hashing;
+  // An underestimate makes a nested loop quadratic, so tiny inputs are not taken at their word.
+  const [fewer, more] = [Math.min(streamed, stored), Math.max(streamed, stored)];
+  return hashing + Math.max(fewer, 2) * Math.max(more, 30) * PAIR_COST;
+}
+
 /** Returns `columns` together with those that the expressions use. */
 export function withColumnsOf(
   columns: Iterable<ColumnId>,

@@ -20,7 +20,7 @@ import {
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { conjunctsOf, isEquality, isHashable, guardedKey } from './conditions.ts';
-import { orderJoins } from './join-order.ts';
+import { orderJoins } from './plan-search.ts';
 import { filtered, isOuterGuard } from './push-filters.ts';
 
 /**

@@ -1,21 +1,36 @@
 /**
- * Feasibility and cost of lookup joins (index nested-loop joins), which search an index of the right table for each
- * left row.
+ * Parameterized plans. A lookup join runs its right side once for each left row, with the join conditions pushed into
+ * it. The left columns are then outer values, which an index can search for like constants.
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import type { JoinRel, Rel, ScanRel } from '../algebra/rel.ts';
+import type { Rel, ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
-import { columnsIn } from '../algebra/walk.ts';
-import type { AccessPath } from './access-path.ts';
-import { chooseAccess } from './access-path.ts';
+import {
+  canRepeat,
+  isLeakproof,
+  isVolatile,
+  mayWait,
+  relsIn,
+  rewriteScalar,
+  usesAny,
+} from '../algebra/walk.ts';
+import { TRUE } from '../binder/expressions/coerce.ts';
+import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
-import { FEW_ROWS, isAnalyzed, tableRows } from './estimate.ts';
-import { chooseInverted } from './inverted-path.ts';
+import type { PlanRequest, PlanSearch } from './cost.ts';
+import { SEEK_COST, costUntil, withColumnsOf } from './cost.ts';
+import { isAnalyzed } from './estimate.ts';
+import { filtered, pushFilters, split } from './push-filters.ts';
+import { isRewriteOn } from './rewrites.ts';
+import type { ScanCost } from './scan-cost.ts';
+import { costScan } from './scan-cost.ts';
 
-/** Cost of one lookup by key, in units of one sequentially read row. */
-export const LOOKUP_COST = 20;
-/** Default limit on the left rows of a lookup join. Above it, a hash join is used. */
-const LOOKUP_ROWS_MAX = 2000;
+/** What the planning of joins needs from the plan search. */
+export interface JoinContext extends PlanSearch {
+  /** Charges work to the search's budget. One step is the costing of one relation. */
+  spend(steps: number): void;
+  orderJoins(rel: Rel): Rel;
+}
 
 export interface ScanFound {
   readonly scan: ScanRel;
@@ -42,55 +57,108 @@ function isSame(expr: Scalar, id: ColumnId): boolean {
   return expr.kind === 'column' && expr.id === id;
 }
 
-/** Returns the access path for a lookup join, or undefined unless it uses a join equality on a leading index column. */
-export function pathByKey(
-  { scan, conjuncts }: ScanFound,
-  ties: readonly Scalar[],
-): AccessPath | undefined {
-  const equalities = ties.filter(isEquality);
-  if (equalities.length === 0) return undefined;
-  const path = chooseAccess(scan, [...conjuncts, ...equalities]);
-  const own = outputIds(scan);
-  const tied = new Set(equalities.flatMap((each) => [...columnsIn(each)]));
-  const isTied = path.equal.some(({ values }) =>
-    values.some((value) => {
-      return (
-        value !== undefined && [...columnsIn(value)].some((id) => tied.has(id) && !own.has(id))
-      );
-    }),
-  );
-  return isTied ? path : undefined;
+/** Splits a relation into its input and the conditions that filter that input. */
+export function unfiltered(rel: Rel): {
+  readonly input: Rel;
+  readonly conjuncts: readonly Scalar[];
+} {
+  const found = scanOf(rel);
+  if (found !== undefined) return { input: found.scan, conjuncts: found.conjuncts };
+  if (rel.kind !== 'filter') return { input: rel, conjuncts: [] };
+  return { input: rel.input, conjuncts: conjunctsOf(rel.condition) };
 }
 
-export interface LookUpCost {
-  /** Cost per left row, in units of one sequentially read row. */
-  readonly cost: number;
-  /** Maximum number of left rows for which a lookup join is chosen. */
-  readonly forRowsMax: number;
+/** Adds conditions to the topmost filter of a relation, after its own. */
+export function withConditions(rel: Rel, conditions: readonly Scalar[]): Rel {
+  const { input, conjuncts } = unfiltered(rel);
+  return filtered(input, [...conjuncts, ...conditions]);
 }
 
-export function lookUpCost(scan: ScanRel, path: AccessPath): LookUpCost {
-  if (!isAnalyzed(scan)) return { cost: LOOKUP_COST, forRowsMax: LOOKUP_ROWS_MAX };
-  const cost = LOOKUP_COST + path.rows * path.rowCost;
-  const worth = Math.max(FEW_ROWS, tableRows(scan)) / cost;
-  // In a writing statement, prefer lookups even for a small table. A full scan would cause a serialization conflict
-  // with every concurrent writer of the table.
-  const most =
-    scan.isOfChange === true && path.rows <= 1 ? Math.max(worth, LOOKUP_ROWS_MAX) : worth;
-  return { cost, forRowsMax: path.isPoint ? most : Math.min(most, LOOKUP_ROWS_MAX) };
+export interface LookUpPlan {
+  /** The rows that match one left row. */
+  readonly rel: Rel;
+  /** The cost for each left row. */
+  readonly each: number;
+  /** The cost that all left rows share. */
+  readonly once: number;
+  /** False for a lateral subquery, and for a search in cached rows. */
+  readonly isIndexed: boolean;
 }
+
+/** Without statistics, a key is assumed to have few rows. The adaptive cache limits the harm if it has many. */
+const GUESSED_LOOKUP_COST_MAX = 50;
+/** The matches of one left row are held in memory, so a range or a subquery must not be expected to have more. */
+const MATCHES_MAX = 10_000;
 
 /**
- * Returns true if a lookup join applies: an index can find the matches of each left row, and there are few enough left
- * rows.
+ * Plans the lookup of the rows of `rel` that satisfy the join conditions `ties`. Returns undefined unless an index is
+ * searched by a left column.
  */
-export function canLookUp(join: JoinRel, leftRows: number): boolean {
-  if (join.joinKind === 'full') return false;
-  const found = scanOf(join.right);
-  if (found === undefined) return false;
-  const ties = conjunctsOf(join.condition);
-  const path = pathByKey(found, ties);
-  if (path !== undefined) return leftRows <= lookUpCost(found.scan, path).forRowsMax;
-  // Without an equality, the only alternative compares all pairs, so any usable inverted index is better.
-  return !ties.some(isEquality) && chooseInverted(found.scan, ties) !== undefined;
+export function planLookUp(
+  search: JoinContext,
+  rel: Rel,
+  ties: readonly Scalar[],
+  request: PlanRequest,
+): LookUpPlan | undefined {
+  const outer = withColumnsOf([], ties);
+  for (const id of outputIds(rel)) outer.delete(id);
+  if (outer.size === 0 || !isRewriteOn('lookup joins')) return undefined;
+  const found = scanOf(rel);
+  if (found === undefined) return lookUpInside(search, rel, { ties, outer }, request);
+  search.spend(1);
+  const { scan } = found;
+  const conjuncts = [...found.conjuncts, ...ties];
+  const cost = costScan({ scan, conjuncts }, [], request);
+  if (!isSearchedBy(cost, outer)) return undefined;
+  const { path, requests, rows } = cost;
+  const isByKey = path.equal.some(({ values }) => values.some((v) => v && usesAny(v, outer)));
+  const isByInverted = cost.bounds.some((bound) => ties.includes(bound));
+  if (!isByKey && isSystemRelation(scan.table)) return undefined;
+  if (!isByKey && !isByInverted && Math.min(rows, request.goal) > MATCHES_MAX) return undefined;
+  // A hash table on the equality serves better than an index that ignores it (build-keyed.ts).
+  if (!isByKey && isByInverted && ties.some(isEquality)) return undefined;
+  const each = costUntil(cost, request.goal) - requests + (path.isPoint ? 0 : SEEK_COST);
+  return {
+    rel: filtered(scan, conjuncts),
+    each: isByKey && !isAnalyzed(scan) ? Math.min(each, GUESSED_LOOKUP_COST_MAX) : each,
+    once: requests,
+    isIndexed: true,
+  };
+}
+
+function isSearchedBy({ bounds }: ScanCost, outer: ReadonlySet<ColumnId>): boolean {
+  return bounds.some((bound) => usesAny(bound, outer));
+}
+
+/** Pushes the conditions through joins, unions, groups and windows, and orders the joins for the few rows that remain. */
+function lookUpInside(
+  search: JoinContext,
+  rel: Rel,
+  { ties, outer }: { readonly ties: readonly Scalar[]; readonly outer: ReadonlySet<ColumnId> },
+  request: PlanRequest,
+): LookUpPlan | undefined {
+  if (search.isExhausted || !isRewriteOn('lookups into subqueries')) return undefined;
+  const parts = relsIn(rel);
+  // The rows of a system catalog are generated, so its indexes save little.
+  const hasTable = parts.some((part) => part.kind === 'scan' && !isSystemRelation(part.table));
+  if (!hasTable || !canRepeat(rel)) return undefined;
+  search.spend(parts.length);
+  const own = outputIds(rel);
+  const { yes: inside, no: above } = split(ties, (tie) => canPush(tie, own));
+  const pushed = pushFilters(filtered(rel, inside));
+  const isIndexed = relsIn(pushed).some((part) => {
+    const found = part.kind === 'filter' && usesAny(part.condition, outer) && scanOf(part);
+    return found && isSearchedBy(costScan(found, [], request), outer);
+  });
+  if (!isIndexed) return undefined;
+  const matches = filtered(search.orderJoins(pushed), above);
+  const cost = search.best(matches, request);
+  if (Math.min(cost.rows, request.goal) > MATCHES_MAX) return undefined;
+  return { rel: matches, each: costUntil(cost, request.goal), once: 0, isIndexed: true };
+}
+
+/** A pushed condition also sees rows that the relation discards later, so no such row may make it fail. */
+function canPush(tie: Scalar, own: ReadonlySet<ColumnId>): boolean {
+  if (isVolatile(tie) || mayWait(tie)) return false;
+  return isLeakproof(rewriteScalar(tie, (part) => (usesAny(part, own) ? undefined : TRUE)));
 }

@@ -8,21 +8,23 @@
  * joined by an equality, even if the query does not state that equality.
  */
 import { must } from '../../base/assert.ts';
-import type { BinaryScalar, ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
+import { columnUnder } from '../algebra/lossless-casts.ts';
+import type { BinaryScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { JoinRel, Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { columnsIn, freeColumns, isVolatile, mapInputs, mayWait } from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
-import type { RequestedOrder } from './access-path.ts';
-import { chooseAccess } from './access-path.ts';
 import { distinctOf, distinctTogether, rowsPerLeftRow, rowsOf } from './cardinality.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
+import type { PlanRequest } from './cost.ts';
 import { FILTER_FRACTION } from './estimate.ts';
 import type { JoinGraph, JoinNode, JoinPredicate, JoinTree, NodeLookUp } from './join-search.ts';
 import { searchOrder, leftDeepTreeFrom } from './join-search.ts';
-import { lookUpCost, pathByKey, scanOf } from './join-look-ups.ts';
-import { expectedRows, keepsOrder, approximateOrder } from './order-preservation.ts';
+import type { JoinContext } from './join-look-ups.ts';
+import { planLookUp } from './join-look-ups.ts';
+import { lookUpConditions, reversedSemiJoin } from './join-sides.ts';
 import { filtered } from './push-filters.ts';
+import { matchesAtMostOne } from './unique-keys.ts';
 
 interface Leaf {
   readonly rel: Rel;
@@ -40,43 +42,65 @@ interface FlattenedJoins {
   readonly late: JoinRel[];
 }
 
-export function orderJoins(rel: Rel): Rel {
-  return ordered(rel, undefined);
-}
+/** The number of pairs that the join search costs in the time of one step of the plan search. */
+const PAIRS_PER_STEP = 50;
+/** The size of the exhaustive search once the plan search has used up its budget. */
+const CHEAP_PARTS_MAX = 4;
+/** Limits on the search for the first rows: the size of the join, and the number of first relations to try. */
+const PIPELINE_LEAVES_MAX = 32;
+const PIPELINES_MAX = 4;
 
-/** Orders the joins in `rel`. `requested` is set below a LIMIT, and gives the order in which the first rows are needed. */
-function ordered(rel: Rel, requested: RequestedOrder | undefined): Rel {
-  const joined: FlattenedJoins = { leaves: [], conditions: [], late: [] };
-  flatten(rel, joined);
-  if (joined.leaves.length + joined.late.length <= 2) {
-    const below = requestedInputOrder(rel, requested);
-    return mapInputs(rel, (input) => ordered(input, below));
-  }
-  const leaves = joined.leaves.map((leaf) => ({ ...leaf, rel: orderJoins(leaf.rel) }));
-  const [only] = leaves;
+/** Orders all joins in `rel` for the lowest total cost. */
+export function withJoinsOrdered(search: JoinContext, rel: Rel): Rel {
+  const ordered = (input: Rel): Rel => withJoinsOrdered(search, input);
+  if (rel.kind !== 'join') return mapInputs(rel, ordered);
+  const joined = flattened(rel);
+  // The estimate of an earlier search does not reflect the conditions that have been pushed down since.
+  if (joined.leaves.length + joined.late.length <= 2)
+    return mapInputs({ ...rel, rows: undefined, isPart: false }, ordered);
+  const leaves = joined.leaves.map(({ rel: leaf, join }): Leaf => {
+    const right = ordered(leaf);
+    return { rel: right, join: join && { ...join, right } };
+  });
   const inner =
-    leaves.length === 1 && only !== undefined
-      ? only.rel
-      : joinInBestOrder(leaves, joined.conditions, requested);
+    leaves.length === 1 ? must(leaves[0]).rel : joinInBestOrder(search, leaves, joined.conditions);
   return joined.late.reduce((left, join) => {
-    return { ...join, left, right: orderJoins(join.right), rows: undefined };
+    return { ...join, left, right: ordered(join.right), rows: undefined };
   }, inner);
 }
 
-function requestedInputOrder(
-  rel: Rel,
-  requested: RequestedOrder | undefined,
-): RequestedOrder | undefined {
-  switch (rel.kind) {
-    case 'limit':
-      return rel.limit === undefined ? undefined : { keys: [], limit: expectedRows(rel) };
-    case 'sort':
-      return requested && { ...requested, keys: rel.keys };
-    case 'project':
-      return requested?.keys.length === 0 ? requested : undefined;
-    default:
-      return undefined;
-  }
+/**
+ * Returns other orders of a tree of joins, which may give its first rows sooner. Each is left-deep, and starts with the
+ * relation that has the columns `sortedBy`. Without such columns, the smallest relations are tried.
+ */
+export function pipelinesOf(
+  search: JoinContext,
+  rel: JoinRel,
+  sortedBy: ReadonlySet<ColumnId>,
+): JoinRel[] {
+  const { leaves, conditions, late } = flattened(rel);
+  if (late.length > 0 || leaves.length <= 2 || leaves.length > PIPELINE_LEAVES_MAX) return [];
+  const ties = classifyConditions(leaves, conditions);
+  const owners = ties.leavesOf(sortedBy);
+  if (owners.size > 1) return [];
+  const firsts = [...(owners.size === 0 ? leaves.keys() : owners)]
+    .filter((at) => must(leaves[at]).join === undefined)
+    .sort((a, b) => rowsOf(must(leaves[a]).rel) - rowsOf(must(leaves[b]).rel))
+    .slice(0, PIPELINES_MAX);
+  if (firsts.length === 0) return [];
+  const graph = graphOf(search, leaves, ties);
+  return firsts.flatMap((first) => {
+    const tree = leftDeepTreeFrom(first, graph);
+    const joined = tree === undefined ? undefined : buildJoins(tree, leaves, ties);
+    // All orders must have the same estimate, or their costs for the first rows could not be compared.
+    return joined?.kind === 'join' ? { ...joined, rows: rowsOf(rel) } : [];
+  });
+}
+
+function flattened(rel: JoinRel): FlattenedJoins {
+  const joined: FlattenedJoins = { leaves: [], conditions: [], late: [] };
+  flatten(rel, joined);
+  return joined;
 }
 
 function flatten(rel: Rel, into: FlattenedJoins): void {
@@ -105,9 +129,16 @@ interface LeafPredicate {
   readonly leaves: ReadonlySet<number>;
 }
 
+interface Member {
+  readonly leaf: number;
+  readonly id: ColumnId;
+  /** The column, converted to the type in which its class is compared. */
+  readonly column: Scalar;
+}
+
 /** An equivalence class: columns that the join conditions make equal to each other. */
 interface EquivalenceClass {
-  readonly members: readonly { readonly leaf: number; readonly column: ColumnScalar }[];
+  readonly members: readonly Member[];
   /** The equalities in the query that define this class. */
   readonly written: readonly BinaryScalar[];
 }
@@ -132,7 +163,7 @@ function classifyConditions(
   });
   const leavesOf = (ids: Iterable<ColumnId>): Set<number> =>
     new Set([...ids].map((id) => leafOf.get(id)).filter((leaf) => leaf !== undefined));
-  const classes = new Map<ColumnId, BinaryScalar[]>();
+  const classes = new Map<string, BinaryScalar[]>();
   const others: LeafPredicate[] = [];
   const loose: Scalar[] = [];
   for (const condition of conditions) {
@@ -144,21 +175,24 @@ function classifyConditions(
     if (used.size === 0) loose.push(condition);
     else if (columns === undefined) others.push({ condition, leaves: used });
     else {
-      const [all = [], more = []] = columns.map(({ id }) => classes.get(id));
+      const [all = [], more = []] = columns.map((column) => classes.get(memberKey(column)));
       const added = [...(all === more ? [] : more), condition as BinaryScalar];
       all.push(...added);
-      for (const each of added) for (const id of columnsIn(each)) classes.set(id, all);
+      for (const { left, right } of added)
+        classes.set(memberKey(left), all).set(memberKey(right), all);
     }
   }
   const equal = [...new Set(classes.values())].map((written): EquivalenceClass => {
     const columns = new Map(
       written.flatMap(({ left, right }) =>
-        [left as ColumnScalar, right as ColumnScalar].map((column) => [column.id, column] as const),
+        [left, right].map((column) => [idUnder(column), column] as const),
       ),
     );
-    const members = [...columns.values()].map((column) => {
-      return { leaf: must(leafOf.get(column.id)), column };
-    });
+    const members = [...columns].map(([id, column]) => ({
+      leaf: must(leafOf.get(id)),
+      id,
+      column,
+    }));
     return { members, written };
   });
   return { equal, others, loose, leavesOf };
@@ -168,11 +202,23 @@ function classifyConditions(
  * Returns the two columns of a `column = column` condition. Both must have the same type, so that equality within a
  * class is transitive.
  */
-function equalColumns(condition: Scalar): readonly ColumnScalar[] | undefined {
+function equalColumns(condition: Scalar): readonly Scalar[] | undefined {
   if (!isEquality(condition)) return undefined;
   const { left, right } = condition;
-  if (left.kind !== 'column' || right.kind !== 'column') return undefined;
-  return left.type.oid === right.type.oid ? [left, right] : undefined;
+  const areColumns = [left, right].every((side) => {
+    const inner = side.kind === 'cast' ? side.operand : side;
+    return inner === columnUnder(side);
+  });
+  return areColumns && left.type.oid === right.type.oid ? [left, right] : undefined;
+}
+
+function idUnder(column: Scalar): ColumnId {
+  return must(columnUnder(column)).id;
+}
+
+/** A column that is compared in two types belongs to two classes, because each class has one operator. */
+function memberKey(column: Scalar): string {
+  return `${idUnder(column)} ${column.type.oid}`;
 }
 
 /**
@@ -188,23 +234,23 @@ function equalityOf(
   const right = members.filter(({ leaf }) => onRight(leaf)).map(({ column }) => column);
   const [one, other] = [left[0], right[0]];
   if (one === undefined || other === undefined) return undefined;
-  const [onOne, onOther] = [left, right].map((side) => new Set(side.map(({ id }) => id)));
+  const [onOne, onOther] = [left, right].map((side) => new Set(side.map(idUnder)));
   const found = written.find((equality) => {
-    const [a, b] = [equality.left as ColumnScalar, equality.right as ColumnScalar];
-    return onOne?.has(a.id) === true
-      ? onOther?.has(b.id) === true
-      : onOther?.has(a.id) === true && onOne?.has(b.id) === true;
+    const [a, b] = [idUnder(equality.left), idUnder(equality.right)];
+    return onOne?.has(a) === true
+      ? onOther?.has(b) === true
+      : onOther?.has(a) === true && onOne?.has(b) === true;
   });
   return found ?? { ...must(written[0]), left: one, right: other };
 }
 
 // ---------- building the join graph ----------
 
-function graphOf(leaves: readonly Leaf[], ties: JoinPredicates): JoinGraph {
+function graphOf(search: JoinContext, leaves: readonly Leaf[], ties: JoinPredicates): JoinGraph {
   const equalities = ties.equal.map(({ members }) => {
     const distinct = new Map<number, number>();
-    for (const { leaf, column } of members) {
-      distinct.set(leaf, distinctOf(must(leaves[leaf]).rel, column.id));
+    for (const { leaf, id } of members) {
+      distinct.set(leaf, distinctOf(must(leaves[leaf]).rel, id));
     }
     return distinct;
   });
@@ -216,7 +262,7 @@ function graphOf(leaves: readonly Leaf[], ties: JoinPredicates): JoinGraph {
     return [{ nodes: [i, ...others], fraction: 1, isEquality: isHashed }];
   });
   return {
-    nodes: leaves.map((leaf, i) => nodeOf(leaf, i, must(needs[i]), ties)),
+    nodes: needs.map((needed, i) => nodeOf(search, leaves, { at: i, needs: needed }, ties)),
     equalities,
     ties: [...written, ...bound, ...compositeKeyCorrections(leaves, ties, equalities)],
   };
@@ -229,11 +275,17 @@ function estimatePredicate(
   const nodes = [...used];
   // A condition on a single leaf links nothing, so it does not affect the estimate of any join.
   if (nodes.length === 1) return { nodes: [], fraction: 1, isEquality: false };
-  if (!isEquality(condition)) return { nodes, fraction: FILTER_FRACTION, isEquality: false };
+  if (!isEquality(condition)) {
+    if (nodes.length > 2) return { nodes, fraction: FILTER_FRACTION, isEquality: false };
+    const [left, right] = nodes.map((leaf) => must(leaves[leaf]).rel) as [Rel, Rel];
+    const rows = rowsOf({ kind: 'join', joinKind: 'inner', left, right, condition });
+    return { nodes, fraction: rows / rowsOf(left) / rowsOf(right), isEquality: false };
+  }
   const distinct = nodes.flatMap((leaf) => {
     const { rel } = must(leaves[leaf]);
     return [condition.left, condition.right].flatMap((side) => {
-      return side.kind === 'column' && outputIds(rel).has(side.id) ? distinctOf(rel, side.id) : [];
+      const id = columnUnder(side)?.id;
+      return id !== undefined && outputIds(rel).has(id) ? distinctOf(rel, id) : [];
     });
   });
   return {
@@ -262,45 +314,55 @@ function dependenciesOf(
 }
 
 function nodeOf(
-  { rel, join }: Leaf,
-  at: number,
-  needs: readonly number[],
+  search: JoinContext,
+  leaves: readonly Leaf[],
+  { at, needs }: { readonly at: number; readonly needs: readonly number[] },
   ties: JoinPredicates,
 ): JoinNode {
+  const { rel, join } = must(leaves[at]);
   const rows = rowsOf(rel);
-  const cost = readCost(rel);
+  const cost = search.best(rel, allOf(rel)).total;
   const factor = join === undefined ? rows : rowsPerLeftRow(join);
   const outside = ties.leavesOf(freeColumns(rel));
   outside.delete(at);
   if (outside.size > 0) {
     // A lateral relation is evaluated again for each outer row, so it is costed as a lookup.
-    const each = { equalities: [], ties: [], cost, forRowsMax: Infinity };
-    return { rows, factor, cost: Infinity, needs, lookUps: [each] };
+    return { rows, factor, cost: Infinity, needs, lookUps: [{ equalities: [], ties: [], cost }] };
   }
-  if (join !== undefined) {
-    const found = scanOf(rel);
-    const path = found && pathByKey(found, conjunctsOf(join.condition));
-    const isFound = found !== undefined && path !== undefined;
-    const lookUps = isFound ? [{ equalities: [], ties: [], ...lookUpCost(found.scan, path) }] : [];
-    return { rows, factor, cost, needs, lookUps };
+  if (join === undefined) {
+    const isSingle = rows <= 1 && matchesAtMostOne(rel, []);
+    return { rows, factor, cost, needs, isSingle, lookUps: lookUpsOf(search, rel, at, ties) };
   }
-  return { rows, factor, cost, needs, lookUps: lookUpsOf(rel, at, ties) };
+  const { inside, goal } = lookUpConditions(join);
+  const each = planLookUp(search, rel, inside, { columns: outputIds(rel), goal })?.each;
+  const lookUps = each === undefined ? [] : [{ equalities: [], ties: [], cost: each }];
+  const left = must(leaves[must(needs[0])]).rel;
+  const canReverse = needs.length === 1 && reversedSemiJoin({ ...join, left }) !== undefined;
+  const reversed = canReverse ? planLookUp(search, left, inside, allOf(left)) : undefined;
+  return {
+    rows,
+    factor,
+    cost,
+    needs,
+    lookUps,
+    reversedCost: reversed && cost + rows * reversed.each,
+  };
 }
 
-function readCost(rel: Rel): number {
-  const found = scanOf(rel);
-  if (found === undefined) return rowsOf(rel);
-  const { rows, rowCost } = chooseAccess(found.scan, found.conjuncts);
-  return rows * rowCost;
+function allOf(rel: Rel): PlanRequest {
+  return { columns: outputIds(rel), goal: Infinity };
 }
 
-/** Maximum number of equalities for which every subset is tried as a lookup key. */
+/** Maximum number of conditions for which every subset is tried as a lookup key. */
 const KEYS_MAX = 3;
 
-/** Returns the index lookups that can find this leaf's rows from its join equalities, used singly or in combination. */
-function lookUpsOf(rel: Rel, at: number, { equal, others }: JoinPredicates): readonly NodeLookUp[] {
-  const found = scanOf(rel);
-  if (found === undefined) return [];
+/** Returns the lookups that can find this leaf's rows from its join conditions, used singly or in combination. */
+function lookUpsOf(
+  search: JoinContext,
+  rel: Rel,
+  at: number,
+  { equal, others }: JoinPredicates,
+): readonly NodeLookUp[] {
   const keys = [
     ...equal.flatMap((each, id) => {
       const condition = equalityOf(
@@ -311,31 +373,33 @@ function lookUpsOf(rel: Rel, at: number, { equal, others }: JoinPredicates): rea
       return condition === undefined ? [] : { condition, equalities: [id], ties: [] };
     }),
     ...others.flatMap(({ condition, leaves }, id) => {
-      const isKey = leaves.size > 1 && leaves.has(at) && isEquality(condition);
+      const isKey = leaves.size > 1 && leaves.has(at) && !mayWait(condition);
       return isKey ? { condition, equalities: [], ties: [id] } : [];
     }),
   ];
   return candidateSubsets(keys).flatMap((some): NodeLookUp[] => {
-    const path = pathByKey(
-      found,
-      some.map(({ condition }) => condition),
-    );
-    // If the index cannot use every equality in the set, a smaller set gives the same lookup.
-    if (path === undefined || !some.every(({ condition }) => path.covered.has(condition)))
-      return [];
+    const conditions = some.map(({ condition }) => condition);
+    const plan = planLookUp(search, rel, conditions, allOf(rel));
+    if (plan === undefined) return [];
     return [
       {
         equalities: some.flatMap((key) => key.equalities),
         ties: some.flatMap((key) => key.ties),
-        ...lookUpCost(found.scan, path),
+        cost: plan.each,
       },
     ];
   });
 }
 
-/** Returns all non-empty subsets of `items`. Above `KEYS_MAX` items, returns only the single items and the full set. */
+/**
+ * Returns all non-empty subsets of `items`. Above `KEYS_MAX` items, returns only the single items, the adjacent pairs,
+ * such as the bounds of a range, and the full set.
+ */
 function candidateSubsets<T>(items: readonly T[]): readonly (readonly T[])[] {
-  if (items.length > KEYS_MAX) return [...items.map((item) => [item]), items];
+  if (items.length > KEYS_MAX) {
+    const pairs = items.slice(1).map((_, i) => items.slice(i, i + 2));
+    return [...items.map((item) => [item]), ...pairs, items];
+  }
   return items.reduce<readonly (readonly T[])[]>(
     (sets, item) => [...sets, ...sets.map((set) => [...set, item]), [item]],
     [],
@@ -354,7 +418,7 @@ function compositeKeyCorrections(
 ): readonly JoinPredicate[] {
   const columns = leaves.map(() => new Map<number, ColumnId>());
   equal.forEach(({ members }, id) => {
-    for (const { leaf, column } of members) must(columns[leaf]).set(id, column.id);
+    for (const member of members) must(columns[member.leaf]).set(id, member.id);
   });
   const several = leaves.flatMap((_, leaf) => (must(columns[leaf]).size > 1 ? [leaf] : []));
   return several.flatMap((a, i) =>
@@ -385,23 +449,15 @@ interface Built {
 }
 
 function joinInBestOrder(
+  search: JoinContext,
   leaves: readonly Leaf[],
   conditions: readonly Scalar[],
-  requested: RequestedOrder | undefined,
 ): Rel {
   const ties = classifyConditions(leaves, conditions);
-  const graph = graphOf(leaves, ties);
-  if (requested !== undefined && requested.keys.length > 0) {
-    const [first] = ties.leavesOf(requested.keys.flatMap(({ expr }) => [...columnsIn(expr)]));
-    const tree = first === undefined ? undefined : leftDeepTreeFrom(first, graph);
-    const joined = tree === undefined ? undefined : buildJoins(tree, leaves, ties);
-    if (
-      joined !== undefined &&
-      keepsOrder(joined, approximateOrder(joined, requested) ?? requested)
-    )
-      return joined;
-  }
-  return buildJoins(searchOrder(graph).tree, leaves, ties);
+  const partsMax = search.isExhausted ? CHEAP_PARTS_MAX : undefined;
+  const { tree, steps } = searchOrder(graphOf(search, leaves, ties), partsMax);
+  search.spend(steps / PAIRS_PER_STEP);
+  return buildJoins(tree, leaves, ties);
 }
 
 function buildJoins(tree: JoinTree, leaves: readonly Leaf[], ties: JoinPredicates): Rel {
@@ -422,9 +478,16 @@ function buildJoins(tree: JoinTree, leaves: readonly Leaf[], ties: JoinPredicate
     for (const tie of ready) waiting.delete(tie);
     const held = ready.map(({ condition }) => condition);
     const { rows } = part;
+    const isPart = part !== tree;
     const join = typeof part.right === 'number' ? must(leaves[part.right]).join : undefined;
     if (join !== undefined) {
-      const kept: JoinRel = { ...join, left: left.rel, right: right.rel, rows };
+      const kept: JoinRel = {
+        ...join,
+        left: left.rel,
+        right: right.rel,
+        rows,
+        isPart: isPart && held.length === 0,
+      };
       return { rel: filtered(kept, held), leaves: both };
     }
     const equalities = ties.equal.flatMap((each) => {
@@ -436,7 +499,10 @@ function buildJoins(tree: JoinTree, leaves: readonly Leaf[], ties: JoinPredicate
     const all = [...equalities, ...held];
     const condition = all.length === 0 ? undefined : and(all);
     const sides = { left: left.rel, right: right.rel };
-    return { rel: { kind: 'join', joinKind: 'inner', ...sides, condition, rows }, leaves: both };
+    return {
+      rel: { kind: 'join', joinKind: 'inner', ...sides, condition, rows, isPart },
+      leaves: both,
+    };
   }
 }
 

@@ -10,6 +10,7 @@
  * The work is bounded by the number of parts alone. `steps` counts the pairs that were costed.
  */
 import { must } from '../../base/assert.ts';
+import { OUTPUT_COST, matchingCost } from './cost.ts';
 
 export interface JoinGraph {
   readonly nodes: readonly JoinNode[];
@@ -33,6 +34,10 @@ export interface JoinNode {
    */
   readonly needs: readonly number[];
   readonly lookUps: readonly NodeLookUp[];
+  /** True if the relation provably has at most one row. */
+  readonly isSingle?: boolean;
+  /** For a semi join that needs one node, the whole cost of looking that node up by this node's distinct values. */
+  readonly reversedCost?: number | undefined;
 }
 
 /** A join predicate, or a correction of the estimate, that applies once all of its nodes are joined. */
@@ -49,8 +54,6 @@ export interface NodeLookUp {
   readonly ties: readonly number[];
   /** Cost per outer row. */
   readonly cost: number;
-  /** Maximum number of outer rows for which the lookup is used. */
-  readonly forRowsMax: number;
 }
 
 /** The index of a node, or a join of two trees. */
@@ -58,8 +61,8 @@ export type JoinTree = number | JoinedTrees;
 export interface JoinedTrees {
   readonly left: JoinTree;
   readonly right: JoinTree;
-  /** Estimated result rows. Absent if the tree was built without estimates. */
-  readonly rows?: number | undefined;
+  /** Estimated result rows. */
+  readonly rows: number;
 }
 
 /**
@@ -67,47 +70,25 @@ export interface JoinedTrees {
  */
 export const EXHAUSTIVE_PARTS_MAX = 9;
 
-/**
- * Costs, in units of one row read, of a hash table insert, a hash table probe, an output row and a nested-loop
- * comparison.
- */
-export const BUILD_COST = 1;
-export const PROBE_COST = 0.5;
-export const OUTPUT_COST = 0.3;
-export const PAIR_COST = 0.3;
-
-export function searchOrder(graph: JoinGraph): {
+/** `partsMax` is the number of parts at which the greedy phase ends. */
+export function searchOrder(
+  graph: JoinGraph,
+  partsMax = EXHAUSTIVE_PARTS_MAX,
+): {
   readonly tree: JoinTree;
   readonly steps: number;
 } {
   const search = new Search(graph);
-  const tree = search.run();
+  const tree = search.run(partsMax);
   return { tree, steps: search.steps };
 }
 
 /**
- * Builds a left-deep tree that starts at node `first` and adds one connected node at a time. Returns undefined if some
- * node cannot be reached, or if `first` depends on other nodes.
+ * Builds a left-deep tree for reading only the first rows of node `first`. Returns undefined if `first` depends on other
+ * nodes.
  */
-export function leftDeepTreeFrom(
-  first: number,
-  { nodes, equalities, ties }: JoinGraph,
-): JoinTree | undefined {
-  const there = new Set([first]);
-  const isJoined = (node: number): boolean => there.has(node);
-  const isTied = (node: number): boolean =>
-    equalities.some((values) => values.has(node) && [...values.keys()].some(isJoined)) ||
-    ties.some((tie) => tie.nodes.includes(node) && tie.nodes.some(isJoined));
-  let tree: JoinTree = first;
-  while (there.size < nodes.length) {
-    const next = nodes.findIndex(
-      (node, i) => !there.has(i) && node.needs.every(isJoined) && isTied(i),
-    );
-    if (next < 0) return undefined;
-    tree = { left: tree, right: next };
-    there.add(next);
-  }
-  return must(nodes[first]).needs.length === 0 ? tree : undefined;
+export function leftDeepTreeFrom(first: number, graph: JoinGraph): JoinTree | undefined {
+  return new Search(graph).pipelineFrom(first);
 }
 
 interface IndexedPredicate extends JoinPredicate {
@@ -128,6 +109,7 @@ interface Part {
   /** Predicates on this part that also need nodes outside it. */
   readonly open: readonly IndexedPredicate[];
   readonly needs: bigint;
+  readonly isSingle: boolean;
 }
 
 /** Two parts, with the estimated rows and cost of their join. */
@@ -159,24 +141,46 @@ class Search {
       distinct: must(distinct[i]),
       open: must(open[i]),
       needs: bitsOf(node.needs),
+      isSingle: node.isSingle === true && node.needs.length === 0,
     }));
   }
 
-  run(): JoinTree {
+  /** Adds the nodes one at a time: first those that can be looked up, and among them the most selective. */
+  pipelineFrom(first: number): JoinTree | undefined {
+    let joined = must(this.#parts[first]);
+    const rest = new Set(this.#parts);
+    rest.delete(joined);
+    while (rest.size > 0) {
+      let best: { part: Part; rank: number; rows: number } | undefined;
+      for (const part of rest) {
+        if (!canFollow(joined, part)) continue;
+        const rank = lookupCost(joined, part) < Infinity ? 0 : areNeighbors(joined, part) ? 1 : 2;
+        const rows = rowsOfBoth(joined, part);
+        if (best === undefined || (rank - best.rank || rows - best.rows) < 0)
+          best = { part, rank, rows };
+      }
+      if (best === undefined) return undefined;
+      rest.delete(best.part);
+      joined = this.#joined(joined, best.part);
+    }
+    return joined.tree;
+  }
+
+  run(partsMax: number): JoinTree {
     const tied = componentsOf(this.#parts).map((parts) =>
-      this.#cheapest(this.#reduceGreedily(parts)),
+      this.#cheapest(this.#reduceGreedily(parts, partsMax)),
     );
     tied.sort((a, b) => a.rows - b.rows);
     return tied.reduce((all, next) => this.#joined(all, next)).tree;
   }
 
   /**
-   * Greedily joins the pair that gives the fewest rows until `EXHAUSTIVE_PARTS_MAX` parts remain. A joinable pair always
+   * Greedily joins the pair that gives the fewest rows until `partsMax` parts remain. A joinable pair always
    * exists: the first part with unmet dependencies depends only on parts that have none, and those parts are connected
    * to each other.
    */
-  #reduceGreedily(parts: readonly Part[]): readonly Part[] {
-    if (parts.length <= EXHAUSTIVE_PARTS_MAX) return parts;
+  #reduceGreedily(parts: readonly Part[], partsMax: number): readonly Part[] {
+    if (parts.length <= partsMax) return parts;
     const left: Part[] = [];
     let pairs: Pair[] = [];
     const add = (part: Part): void => {
@@ -184,7 +188,7 @@ class Search {
       left.push(part);
     };
     parts.forEach(add);
-    while (left.length > EXHAUSTIVE_PARTS_MAX) {
+    while (left.length > partsMax) {
       const { a, b } = pairs.reduce((one, other) => (isFewer(other, one) ? other : one));
       for (const part of [a, b]) left.splice(left.indexOf(part), 1);
       pairs = pairs.filter((pair) => {
@@ -215,7 +219,7 @@ class Search {
         if (a === undefined || b === undefined || (must(neighbours[right]) & (set ^ right)) === 0) {
           continue;
         }
-        if (!canFollow(a, b) && !canFollow(b, a)) continue;
+        if (!canJoin(a, b)) continue;
         const known = best[set];
         if (known === undefined) best[set] = this.#joined(a, b);
         else {
@@ -243,7 +247,16 @@ class Search {
     for (const tie of b.open) {
       if (!isWithin(tie.bits, bits) && (tie.bits & a.bits) === 0n) open.push(tie);
     }
-    return { tree: treeOf(a, b, rows), bits, rows, cost, distinct, open, needs: 0n };
+    return {
+      tree: treeOf(a, b, rows),
+      bits,
+      rows,
+      cost,
+      distinct,
+      open,
+      needs: 0n,
+      isSingle: a.isSingle && b.isSingle,
+    };
   }
 
   #costOf(a: Part, b: Part, rows: number): number {
@@ -251,8 +264,7 @@ class Search {
     const isHashed = haveEquiJoinKey(a, b);
     const less = Math.min(nodeRows(a), nodeRows(b));
     const more = Math.max(nodeRows(a), nodeRows(b));
-    const stored = isHashed ? less * BUILD_COST + more * PROBE_COST : less * more * PAIR_COST;
-    const joined = a.cost + b.cost + stored;
+    const joined = a.cost + b.cost + matchingCost(more, less, isHashed);
     return rows * OUTPUT_COST + Math.min(joined, lookupJoinCost(a, b), lookupJoinCost(b, a));
   }
 }
@@ -279,16 +291,22 @@ function nodeRows({ node, rows }: Part): number {
 
 /** Returns the cost of a lookup join that finds rows of `b` for each row of `a`, or Infinity if no lookup applies. */
 function lookupJoinCost(a: Part, b: Part): number {
+  if (!canFollow(a, b)) return Infinity;
+  const reversed = a.bits === b.needs ? b.node?.reversedCost : undefined;
+  return Math.min(a.cost + a.rows * lookupCost(a, b), reversed ?? Infinity);
+}
+
+/** Returns the cost of the cheapest lookup into `b` for one row of `a`. */
+function lookupCost(a: Part, b: Part): number {
   let least = Infinity;
-  if (!canFollow(a, b)) return least;
-  for (const { equalities, ties, cost, forRowsMax } of b.node?.lookUps ?? []) {
-    if (a.rows > forRowsMax || a.cost + a.rows * cost >= least) continue;
+  for (const { equalities, ties, cost } of b.node?.lookUps ?? []) {
+    if (cost >= least) continue;
     const isGiven =
       equalities.every((id) => a.distinct.has(id)) &&
       ties.every((id) =>
         b.open.some((tie) => tie.id === id && isWithin(tie.bits, a.bits | b.bits)),
       );
-    if (isGiven) least = a.cost + a.rows * cost;
+    if (isGiven) least = cost;
   }
   return least;
 }
@@ -312,11 +330,14 @@ function canJoin(a: Part, b: Part): boolean {
 }
 
 /**
- * Checks whether two parts are neighbors in the search. They are if a predicate links them, or if each has at most one
- * row, which makes a cross join harmless.
+ * Checks whether two parts are neighbors in the search. They are if a predicate links them, or if each provably has at
+ * most one row, which makes a cross join harmless.
  */
 function areNeighbors(a: Part, b: Part): boolean {
-  if (a.rows <= 1 && b.rows <= 1 && a.needs === 0n && b.needs === 0n) return true;
+  return (a.isSingle && b.isSingle) || areLinked(a, b);
+}
+
+function areLinked(a: Part, b: Part): boolean {
   return haveEquiJoinKey(a, b) || a.open.some((tie) => (tie.bits & b.bits) !== 0n);
 }
 
@@ -345,7 +366,7 @@ function componentsOf(parts: readonly Part[]): readonly (readonly Part[])[] {
     // Breadth-first search: `component` grows during the iteration.
     for (const part of component) {
       for (const other of rest) {
-        if (!areNeighbors(part, other)) continue;
+        if (!areLinked(part, other)) continue;
         rest.delete(other);
         component.push(other);
       }

@@ -7,7 +7,7 @@ import { mapInputs, mapScalars, relsIn, rewriteScalar } from '../algebra/walk.ts
 import type { EvalContext } from '../functions/eval-context.ts';
 import { foldConstants } from '../compile/fold.ts';
 import { rowsOf } from './cardinality.ts';
-import { orderJoins } from './join-order.ts';
+import { orderJoins } from './plan-search.ts';
 import { pushFilters } from './push-filters.ts';
 import { makeSemiJoins } from './semi-joins.ts';
 import { rewriteInToExists } from './in-to-exists.ts';

@@ -27,6 +27,13 @@ export const REWRITES = [
   'predicate covers conditions',
 
   // Joins
+  'lookup joins',
+  'lookups into subqueries',
+  'lookups for few keys',
+  'adaptive cache',
+  'joins for first rows',
+  'sort before join',
+  'single row joins',
 
   // Order and row goals
 

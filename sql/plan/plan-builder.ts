@@ -26,7 +26,6 @@ import {
   mayWait,
   routinesCalledBy,
   scalarsOf,
-  relsIn,
 } from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import {
@@ -41,7 +40,7 @@ import { pushFilterBelowProjection } from '../exec/vectors/row-tests.ts';
 import { conjunctsOf } from '../optimize/conditions.ts';
 import { orderBelow } from '../optimize/order-preservation.ts';
 import { filtered, isOneTime, split, isOuterGuard } from '../optimize/push-filters.ts';
-import { deferSubqueryFilters } from '../optimize/semi-joins.ts';
+import { Search, passingFraction } from '../optimize/plan-search.ts';
 import { withSubqueryKey } from '../optimize/subquery-join-keys.ts';
 import { isSingle } from '../optimize/index-conditions.ts';
 import type { RequestedOrder } from '../optimize/access-path.ts';
@@ -98,7 +97,7 @@ import { narrowedScan, subqueryComparisons } from './filters/narrowed-scan.ts';
 import { planNarrowing } from './filters/narrowing.ts';
 import type { RowGoal } from './row-goal.ts';
 import { countParametersOf, goalBelow, goalOfLimit } from './row-goal.ts';
-import { FILTER_FRACTION } from '../optimize/estimate.ts';
+import { rowsOf } from '../optimize/cardinality.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import type { Advisors } from './build/note-scan-uses.ts';
 import { noteExtremes } from './build/note-scan-uses.ts';
@@ -122,7 +121,14 @@ export interface Needs {
   readonly lockCutoff?: CutoffRequest | undefined;
 }
 
+/** Limit on the fallbacks of one plan. A fallback may contain further ones, so they could multiply its size. */
+const FALLBACKS_MAX = 64;
+
 interface PlanSummary {
+  readonly search: Search;
+  /** Number of relations that are being built, one inside the other. */
+  depth: number;
+  fallbacks: number;
   readonly scans: ScanNode[];
   readonly advisors: Advisors;
   /** Plans of the CTEs that are not inlined, by CTE id. */
@@ -161,6 +167,9 @@ export class PlanBuilder {
     parts: PlanParts,
     outer?: OuterColumns,
     found: PlanSummary = {
+      search: new Search(),
+      depth: 0,
+      fallbacks: 0,
       scans: [],
       advisors: new Map(),
       shared: new Map(),
@@ -181,6 +190,24 @@ export class PlanBuilder {
   /** True if a statement may open this builder's nodes more than once, as in a subquery or a recursive CTE. */
   get mayRepeat(): boolean {
     return this.#outer !== undefined || this.found.working.size > 0;
+  }
+
+  get search(): Search {
+    return this.found.search;
+  }
+
+  /**
+   * Builds a plan that runs only if an estimate proves wrong. Its scans do not count as scans of the statement. Returns
+   * undefined if the plan has too many fallbacks.
+   */
+  fallback<T>(build: () => T): T | undefined {
+    if (this.found.fallbacks++ >= FALLBACKS_MAX) return undefined;
+    const { scans, advisors } = this.found;
+    const [count, known] = [scans.length, [...advisors]];
+    const built = build();
+    scans.length = count;
+    for (const [id, advisor] of known) advisors.set(id, advisor);
+    return built;
   }
 
   readonly newId = (): ColumnId => -++this.found.made;
@@ -215,17 +242,27 @@ export class PlanBuilder {
   }
 
   subplan(rel: Rel, columns: ReadonlySet<ColumnId>, goal?: RowGoal): Subplan {
+    return this.subplanWith(rel, (builder) =>
+      builder.build(rel, columns, undefined, Infinity, goal),
+    );
+  }
+
+  /** `build` receives the builder of the new query level, and returns the node for `rel`. */
+  subplanWith(rel: Rel, build: (builder: PlanBuilder) => PlanNode): Subplan {
     this.found.subplans++;
     const outer = new OuterColumns();
     const builder = new PlanBuilder(this.#parts, outer, this.found);
-    const node = builder.build(rel, columns, undefined, Infinity, goal);
+    const node = build(builder);
     const env = builder.env(node.columns);
     return { node, outer, env, isVolatile: isVolatileRel(rel) };
   }
 
   buildFor(rel: Rel, needs: Needs): PlanNode {
     const first = this.subqueries.length;
-    return this.#explainable(rel, this.#nodeOf(rel, needs), first);
+    this.found.depth++;
+    const node = this.#nodeOf(rel, needs);
+    if (--this.found.depth === 0) this.search.forget();
+    return this.#explainable(rel, node, first);
   }
 
   /**
@@ -373,15 +410,17 @@ export class PlanBuilder {
     const tied = withSubqueryKey(rel, this.newId);
     if (tied !== undefined) return this.buildFor(tied, needs);
     const columns = columnsIn(rel.condition, new Set(needs.columns));
-    // A filter above a join often looks for rare rows, such as those without a match. Lookups would then be slow.
-    const hasJoin = relsIn(rel.input).some(({ kind }) => kind === 'join');
-    const all = {
+    const { order } = needs;
+    const fraction = passingFraction(rel);
+    const input = this.buildFor(rel.input, {
+      ...needs,
+      columns,
+      order: order && { ...order, limit: order.limit && order.limit / fraction },
       limit: Infinity,
       limitOf: undefined,
       cutoff: undefined,
-      goal: hasJoin ? undefined : goalBelow(needs.goal, FILTER_FRACTION),
-    };
-    const input = this.buildFor(rel.input, { ...needs, columns, ...all });
+      goal: goalBelow(needs.goal, fraction),
+    });
     const compiled = this.env(input.columns).compileOffloading(rel.condition);
     const how = { mayWait: mayWait(rel.condition), withSideEffects: hasSideEffects(rel.condition) };
     const correlated = hasCorrelatedSubquery(rel.condition) ? [compiled] : [];
@@ -389,7 +428,7 @@ export class PlanBuilder {
       columns: input.columns,
       isOrdered: input.isOrdered,
       children: [input],
-      rows: Math.max(1, input.rows * 0.3),
+      rows: rowsOf(rel),
       title: 'Filter',
       details: [`Filter: ${formatScalar(rel.condition)}`],
       open: (frame) => {
@@ -403,7 +442,7 @@ export class PlanBuilder {
   #join(rel: JoinRel, needs: Needs): PlanNode {
     const tied = withSubqueryKey(rel, this.newId);
     if (tied !== undefined) return this.buildFor(tied, needs);
-    return buildJoin(this, deferSubqueryFilters(rel), needs.columns, needs.order, needs.goal);
+    return buildJoin(this, rel, needs);
   }
 
   #project(rel: ProjectRel, needs: Needs): PlanNode {
@@ -501,7 +540,7 @@ export class PlanBuilder {
     const names = new Set(rel.calls.map(({ fn }) => fn.name));
     return {
       columns: outputColumns(rel).map((column) => column.id),
-      rows: 1000,
+      rows: rowsOf(rel),
       isOrdered: false,
       details: [],
       children: [],
@@ -537,12 +576,13 @@ export class PlanBuilder {
       const found = rowCounts(counts, frame, undefined);
       return found.limit + found.offset;
     };
+    const goal = goalOfLimit(rel, limitOf, (frame) => rowCounts(counts, frame, undefined).offset);
     const input = this.buildFor(rel.input, {
       columns,
-      order: needs.order,
+      order: needs.order && { ...needs.order, limit: goal?.rows },
       limit: isKnown ? limit + offset : Infinity,
       limitOf: rel.ties === undefined ? limitOf : undefined,
-      goal: goalOfLimit(rel, limitOf, (frame) => rowCounts(counts, frame, undefined).offset),
+      goal,
     });
     this.found.countParameters.push(...countParametersOf(rel));
     const ties = rel.ties && compileSortKeys(rel.ties, this.env(input.columns));

@@ -6,6 +6,8 @@ import type { Steps } from '../../base/steps.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { Operator } from '../exec/operator.ts';
 import type { RuntimeFilter } from '../exec/vectors/row-tests.ts';
+import type { PlanRequest } from '../optimize/cost.ts';
+import type { Needs } from './plan-builder.ts';
 import type { Row } from '../types/datum.ts';
 import type { Frame } from './frame.ts';
 import type { Explained } from './explain/explained.ts';
@@ -36,3 +38,8 @@ export interface PlanNode extends Explained {
  * first frame, but may cover only a prefix of them. Each entry builds its rows when it is called.
  */
 export type LookUps = (frames: readonly Frame[]) => Steps<readonly (() => readonly Row[])[]>;
+
+/** Returns the question for the plan search that corresponds to a parent node's needs. */
+export function requestOf({ columns, order, goal, limit }: Needs): PlanRequest {
+  return { columns, goal: order?.limit ?? goal?.rows ?? limit };
+}

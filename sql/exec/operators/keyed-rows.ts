@@ -91,6 +91,18 @@ export class KeyedRows {
     return { next: () => this.#next(reading), close: () => reading.own?.close() };
   }
 
+  /** Like `reader`, for a whole cache. Returns undefined if there are more than `most` rows. */
+  find(probes: readonly Probe[], most: number): Row[] | undefined {
+    if (probes.some(({ key }) => key === ANY_KEY)) return undefined;
+    const { rows, chains } = must(this.#kept);
+    const cursors = cursorsOf(probes);
+    const found: Row[] = [];
+    for (let at = advance(cursors, chains); at !== ABSENT; at = advance(cursors, chains)) {
+      if (found.push(must(rows[at])) > most) return undefined;
+    }
+    return found;
+  }
+
   close(): void {
     this.#running?.close();
     this.#running = undefined;

@@ -1,11 +1,11 @@
 /**
- * Adaptive caching for a table that is read repeatedly through an index, by outer values. The number of reads is not
- * known in advance. The index is used until it has cost as much as caching the rows by key (build-keyed.ts). After that
- * the cache is used, if it fits in `work_mem`.
+ * Protects repeated lookups from an underestimate: those of a lookup join, a correlated subquery or a recursion. The
+ * indexes are used until they have cost as much as reading the whole relation into a hash table (build-keyed.ts). After
+ * that the hash table answers, if it fits in `work_mem`. The outer rows keep their order.
  */
 import type { Steps } from '../../../base/steps.ts';
-import type { Scalar } from '../../algebra/scalar.ts';
-import type { ScanRel } from '../../algebra/rel.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import type { Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { mayWait } from '../../algebra/walk.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
@@ -14,9 +14,14 @@ import { Yielder, visitRows } from '../../exec/operator.ts';
 import type { KeyedRows } from '../../exec/operators/keyed-rows.ts';
 import { ProjectOperator } from '../../exec/operators/row-operators.ts';
 import { chooseAccess } from '../../optimize/access-path.ts';
+import { DeferredOperator } from '../../exec/operators/deferred-operator.ts';
+import { BUILD_COST, SEEK_COST } from '../../optimize/cost.ts';
 import { isAnalyzed, tableRows } from '../../optimize/estimate.ts';
-import type { Row } from '../../types/datum.ts';
-import type { Needs } from './build-keyed.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { CONFLICT_COST } from '../../optimize/scan-cost.ts';
+import type { Frame } from '../frame.ts';
+import type { Datum, Row } from '../../types/datum.ts';
+import type { CachedInput, Needs } from './build-keyed.ts';
 import {
   canCache,
   isNarrowed,
@@ -28,7 +33,7 @@ import { statementMemo } from './build-recursion.ts';
 import { RUN_COST, breakEvenRuns } from './hashed-subquery.ts';
 import { cannotFail, outerKeysIn } from './outer-keys.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
-import type { PlanNode } from '../plan-node.ts';
+import type { LookUps, PlanNode } from '../plan-node.ts';
 
 /** Cost of caching one row, in units of one row read. */
 const KEEP_COST = 2;
@@ -50,7 +55,7 @@ export function withAdaptiveCache(
 ): PlanNode {
   const own = outputIds(scan);
   // Skip conditions with subqueries, which would be planned twice at each nesting level.
-  if (indexed.lookUps !== undefined || conjuncts.some(mayWait)) return indexed;
+  if (conjuncts.some(mayWait) || !isRewriteOn('adaptive cache')) return indexed;
   const keys = outerKeysIn(conjuncts, own);
   const order = indexed.isOrdered ? (needs.order?.keys ?? []) : [];
   const sought = { conjuncts, keys, order };
@@ -62,50 +67,151 @@ export function withAdaptiveCache(
     usesOuterValues(path, own) && !usesOuterValues({ equal }, own) && (low && high) === undefined;
   const isFound = (c: Scalar): boolean =>
     isWithin(c, own) ? cannotFail(c) : outerKeysIn([c], own).ways.length > 0;
-  const isAsGood =
-    isAnalyzed(scan) && !isPoint && keys.ways.length > 0 && [...covered].every(isFound);
+  // Without statistics, the table is assumed to be large, and only rare statements would reach the switch.
+  const isAsGood = isAnalyzed(scan) && keys.ways.length > 0 && [...covered].every(isFound);
   const isOrderPlain = order.every(({ expr }) => cannotFail(expr) && isWithin(expr, own));
   if (!(isLoose || isAsGood) || !isOrderPlain || !canCache(scan, builder)) return indexed;
 
-  const { scans } = builder.found;
-  const known = scans.length;
-  const kept = buildCachedInput(builder, scan, sought, { columns: new Set(indexed.columns) });
-  // The cache may never be filled, so its scans are removed from the statement's list of scans.
-  scans.length = known;
-  const picks = indexed.columns.map((id) => {
-    const slot = kept.input.columns.indexOf(id);
-    return (row: Row) => row[slot] ?? null;
+  const columns = new Set(indexed.columns);
+  const kept = builder.fallback(() => buildCachedInput(builder, scan, sought, { columns }));
+  if (kept === undefined) return indexed;
+  const least = isPoint && scan.isOfChange === true ? CONFLICT_COST : 0;
+  return adaptive(indexed, kept, {
+    afterRuns: breakEvenRuns(Math.max(least, tableRows(scan) * KEEP_COST), 0),
+    runsOfAll: covered.size === 0 ? 0 : (path.rows * path.rowCost) / RUN_COST,
+    // If many rows share one key, the index range finds the first match sooner than the cache does.
+    perKeyMax: isLoose ? Math.sqrt(tableRows(scan)) : Infinity,
   });
-  const afterRuns = breakEvenRuns(tableRows(scan) * KEEP_COST, 0);
-  const runsOfAll = covered.size === 0 ? 0 : (path.rows * path.rowCost) / RUN_COST;
-  // If many rows share one key, the index range finds the first match sooner than the cache does.
-  const perKeyMax = isLoose ? Math.sqrt(tableRows(scan)) : Infinity;
+}
+
+/** Wraps `indexed`, which finds the rows of the subquery `rel` that satisfy `ties` at a cost of `each`. */
+export function withAdaptiveLookUps(
+  builder: PlanBuilder,
+  indexed: PlanNode,
+  {
+    rel,
+    ties,
+    each,
+  }: { readonly rel: Rel; readonly ties: readonly Scalar[]; readonly each: number },
+  columns: ReadonlySet<ColumnId>,
+): PlanNode {
+  const keys = outerKeysIn(ties, outputIds(rel));
+  if (keys.ways.length === 0 || !canCache(rel, builder) || !isRewriteOn('adaptive cache'))
+    return indexed;
+  const kept = builder.fallback(() =>
+    buildCachedInput(builder, rel, { conjuncts: ties, keys }, { columns }),
+  );
+  if (kept === undefined) return indexed;
+  const { total, rows } = builder.search.best(rel, { columns, goal: Infinity });
+  const afterRuns = breakEvenRuns(total + rows * BUILD_COST, each);
+  return adaptive(indexed, kept, { afterRuns, runsOfAll: 0, perKeyMax: Infinity });
+}
+
+interface Limits {
+  readonly afterRuns: number;
+  /** The additional cost, in runs, of reading an index scan to its end. */
+  readonly runsOfAll: number;
+  /** The cache is not used if its keys have more rows on average. */
+  readonly perKeyMax: number;
+}
+
+function adaptive(indexed: PlanNode, kept: CachedInput, limits: Limits): PlanNode {
+  const cache = new AdaptiveCache(indexed, kept, limits);
+  const { lookUps } = indexed;
   return {
     ...indexed,
     details: [...indexed.details, 'When Read Often: Keyed Rows'],
-    open: (frame, sieve) => {
-      const memo = statementMemo(frame);
-      let spent = memo.get(picks) as Spent | undefined;
-      if (spent === undefined) memo.set(picks, (spent = { runs: 0 }));
-      if (spent.runs++ < afterRuns) {
-        return new Charged(indexed.open(frame, sieve), { spent, runsOfAll }, frame.execution);
-      }
-      const rows = kept.rowsIn(frame, (name, ports) => new MemoryBudget(name, ports));
-      const open = (): Operator =>
-        rows.isWhole === true && rows.rowsPerKey <= perKeyMax
-          ? new ProjectOperator(kept.read(rows, frame), picks, 'never')
-          : indexed.open(frame, sieve);
-      return rows.isWhole === undefined ? new OnceFilled(rows, open) : open();
-    },
+    open: (frame, sieve) => cache.open(frame, () => indexed.open(frame, sieve)),
+    lookUps: lookUps && ((frames) => cache.lookUp(frames, lookUps)),
   };
 }
 
-interface Charge {
-  readonly spent: Spent;
-  /** The additional cost, in runs, of reading an index scan to its end. */
-  readonly runsOfAll: number;
+/** Shared by all executions. The state of one execution is in its memo. */
+class AdaptiveCache {
+  readonly #kept: CachedInput;
+  readonly #limits: Limits;
+  /** Convert a cached row to the columns of the indexed plan. */
+  readonly #picks: readonly ((row: Row) => Datum)[];
+
+  constructor({ columns }: PlanNode, kept: CachedInput, limits: Limits) {
+    this.#kept = kept;
+    this.#limits = limits;
+    this.#picks = columns.map((id) => {
+      const slot = kept.input.columns.indexOf(id);
+      return (row) => row[slot] ?? null;
+    });
+  }
+
+  open(frame: Frame, byIndex: () => Operator): Operator {
+    if (frame.execution.speculation !== undefined) return byIndex();
+    const { afterRuns, runsOfAll } = this.#limits;
+    const spent = this.#spentIn(frame);
+    if (spent.runs++ < afterRuns)
+      return new Charged(byIndex(), { spent, runsOfAll }, frame.execution);
+    const rows = this.#rowsIn(frame);
+    const open = (): Operator =>
+      this.#isUsable(rows)
+        ? new ProjectOperator(this.#kept.read(rows, frame), this.#picks, 'never')
+        : byIndex();
+    return rows.isWhole === undefined
+      ? new DeferredOperator(() => onceFilled(rows, open), frame.execution)
+      : open();
+  }
+
+  *lookUp(frames: readonly Frame[], byIndex: LookUps): ReturnType<LookUps> {
+    const [first] = frames;
+    if (first === undefined || first.execution.speculation !== undefined)
+      return yield* byIndex(frames);
+    const spent = this.#spentIn(first);
+    if (spent.runs >= this.#limits.afterRuns && this.#kept.keys.ways.length > 0) {
+      yield* this.#rowsIn(first).fill();
+      const cached = this.#cachedAnswers(frames);
+      if (cached.length > 0) return cached;
+    }
+    const answers = yield* byIndex(frames);
+    spent.runs += (answers.length * SEEK_COST) / RUN_COST;
+    return answers;
+  }
+
+  /** Answers a prefix of the frames. A frame's values may replace the cache by one that is not yet filled. */
+  #cachedAnswers(frames: readonly Frame[]): (() => readonly Row[])[] {
+    const answers: (() => readonly Row[])[] = [];
+    for (const frame of frames) {
+      const rows = this.#rowsIn(frame);
+      const found = this.#isUsable(rows) ? this.#kept.find(rows, frame) : undefined;
+      if (found === undefined) break;
+      answers.push(() => found().map((row) => this.#picks.map((pick) => pick(row))));
+    }
+    return answers;
+  }
+
+  #spentIn(frame: Frame): Spent {
+    const memo = statementMemo(frame);
+    let spent = memo.get(this) as Spent | undefined;
+    if (spent === undefined) memo.set(this, (spent = { runs: 0 }));
+    return spent;
+  }
+
+  #rowsIn(frame: Frame): KeyedRows {
+    return this.#kept.rowsIn(frame, (name, ports) => new MemoryBudget(name, ports));
+  }
+
+  #isUsable(rows: KeyedRows): boolean {
+    const { perKeyMax } = this.#limits;
+    return rows.isWhole === true && (perKeyMax === Infinity || rows.rowsPerKey <= perKeyMax);
+  }
 }
 
+function* onceFilled(rows: KeyedRows, open: () => Operator): Steps<Operator> {
+  yield* rows.fill();
+  return open();
+}
+
+interface Charge extends Pick<Limits, 'runsOfAll'> {
+  readonly spent: Spent;
+}
+
+/** Charges a run with its estimated cost, and with the rows that it really returns, which a frequent key increases. */
 class Charged implements Operator {
   readonly #input: Operator;
   readonly #charge: Charge;
@@ -119,7 +225,8 @@ class Charged implements Operator {
 
   *next(): Steps<Batch | undefined> {
     const batch = yield* this.#input.next();
-    if (batch === undefined) this.#charge.spent.runs += this.#charge.runsOfAll;
+    this.#charge.spent.runs +=
+      batch === undefined ? this.#charge.runsOfAll : batch.length / RUN_COST;
     return batch;
   }
 
@@ -130,25 +237,5 @@ class Charged implements Operator {
 
   close(): void {
     this.#input.close();
-  }
-}
-
-class OnceFilled implements Operator {
-  readonly #rows: KeyedRows;
-  readonly #open: () => Operator;
-  #input: Operator | undefined;
-
-  constructor(rows: KeyedRows, open: () => Operator) {
-    this.#rows = rows;
-    this.#open = open;
-  }
-
-  *next(): Steps<Batch | undefined> {
-    yield* this.#rows.fill();
-    return yield* (this.#input ??= this.#open()).next();
-  }
-
-  close(): void {
-    this.#input?.close();
   }
 }

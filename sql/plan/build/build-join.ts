@@ -1,12 +1,9 @@
-/**
- * Chooses the join algorithm and builds its node. A lookup join is used if there are few left rows and an index finds
- * their matches. Otherwise an equi-join becomes a merge join if both tables are large and ordered by the key, or else a
- * hash join. Any other join is a nested loop.
- */
+/** Builds the node of a join, by the method that the plan search has chosen (join-methods.ts). */
+import type { Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import type { JoinRel, Rel } from '../../algebra/rel.ts';
+import type { JoinRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { columnsIn, freeColumns, isVolatile, mayWait } from '../../algebra/walk.ts';
+import { mayWait } from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import { AlternativesIndex } from '../../exec/operators/alternatives-index.ts';
 import type { JoinShape } from '../../exec/operators/join-operators.ts';
@@ -14,16 +11,30 @@ import { HashJoinOperator } from '../../exec/operators/hash-join.ts';
 import { LookupJoinOperator, LoopJoinOperator } from '../../exec/operators/loop-joins.ts';
 import { NEEDS_RIGHT } from '../../exec/operators/join-operators.ts';
 import { MergeJoinOperator } from '../../exec/operators/merge-join.ts';
-import { mergeOrder } from '../../optimize/sorted-inputs.ts';
+import type { Operator } from '../../exec/operator.ts';
+import { drain } from '../../exec/operator.ts';
+import { DeferredOperator } from '../../exec/operators/deferred-operator.ts';
+import {
+  ProjectOperator,
+  RowsOperator,
+  SlowStartOperator,
+} from '../../exec/operators/row-operators.ts';
 import { comparatorFor } from '../../types/compare.ts';
-import { must } from '../../../base/assert.ts';
+import { assert, must } from '../../../base/assert.ts';
 import type { Row } from '../../types/datum.ts';
-import { rowsOf } from '../../optimize/cardinality.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
-import { canLookUp } from '../../optimize/join-look-ups.ts';
-import { joinForFirstRows, joinInOrder } from '../../optimize/order-preservation.ts';
-import { filtered, split } from '../../optimize/push-filters.ts';
-import type { RequestedOrder } from '../../optimize/access-path.ts';
+import { withColumnsOf } from '../../optimize/cost.ts';
+import { scanOf, withConditions } from '../../optimize/join-look-ups.ts';
+import type {
+  LookupJoin,
+  MergeJoin,
+  SingleRowJoin,
+  StoredJoin,
+} from '../../optimize/join-methods.ts';
+import { KEYED_COST, columnsOfSides } from '../../optimize/join-methods.ts';
+import { isLateral, lookUpConditions, swapped } from '../../optimize/join-sides.ts';
+import { withAdaptiveLookUps } from './adaptive-cache.ts';
+import { planFewKeys } from './few-keys.ts';
 import { buildInput } from './build-keyed.ts';
 import { subplanFrames } from './build-subquery.ts';
 import type { EquiKey } from './equi-keys.ts';
@@ -32,8 +43,9 @@ import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { lookUpIn } from './look-up.ts';
 import type { PlanNode } from '../plan-node.ts';
-import type { PlanBuilder } from '../plan-builder.ts';
-import { asKeyedLookupJoin, unfiltered } from './repeated-joins.ts';
+import { requestOf } from '../plan-node.ts';
+import type { Needs, PlanBuilder } from '../plan-builder.ts';
+import { asKeyedLookupJoin } from './repeated-joins.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { FIRST_ROW, goalBelow } from '../row-goal.ts';
 import { predicateIn } from '../../compile/row-env.ts';
@@ -43,79 +55,40 @@ import { mayOffload } from '../../compile/costly-calls.ts';
 import { planSides } from '../filters/narrowed-join.ts';
 import { noteHashJoin } from './note-scan-uses.ts';
 
-export function buildJoin(
-  builder: PlanBuilder,
-  join: JoinRel,
-  needs: ReadonlySet<ColumnId>,
-  order?: RequestedOrder,
-  goal?: RowGoal,
-): PlanNode {
-  const wanted = new Set(needs);
-  if (join.condition !== undefined) columnsIn(join.condition, wanted);
-  const free = freeColumns(join.right);
-  const leftIds = outputIds(join.left);
-  const isLateral = [...free].some((id) => leftIds.has(id));
-  for (const id of free) wanted.add(id);
-  const inOrder = order && joinInOrder(join, order);
-  const repeated =
-    isLateral || inOrder !== undefined ? undefined : asKeyedLookupJoin(builder, join);
+export function buildJoin(builder: PlanBuilder, rel: JoinRel, needs: Needs): PlanNode {
+  const { search } = builder;
+  const request = requestOf(needs);
+  const keys = needs.order?.keys ?? [];
+  const choice = search.ordered(rel, keys, request);
+  if (choice === undefined) {
+    // The parent has to sort, and therefore reads all rows.
+    return buildJoin(builder, rel, { columns: needs.columns, limit: Infinity });
+  }
+  const { join, rows } = choice;
+  const wanted = columnsOfSides(join, needs.columns);
+  const facts = { needs: needs.columns, wanted, order: needs.order, goal: needs.goal };
+  if (choice.method === 'lookup') return lookupJoin(builder, choice, facts);
+  if (choice.method === 'single row') return singleRowJoin(builder, choice, facts);
+  const written = choice.method === 'stored' && choice.isSwapped ? swapped(join) : join;
+  const repeated = asKeyedLookupJoin(builder, written);
   if (repeated !== undefined) {
-    const left = builder.build(repeated.left, wanted);
-    return lookupJoin(builder, repeated, left, { needs, wanted, isLateral });
+    const matches = withConditions(repeated.right, lookUpConditions(repeated).inside);
+    const lookUp = { rel: matches, each: KEYED_COST, once: 0, isIndexed: false };
+    return lookupJoin(
+      builder,
+      { join: repeated, rows, lookUp, leftGoal: Infinity, sortsLeft: false },
+      facts,
+    );
   }
-  const early = order === undefined ? goal && joinForFirstRows(join, goal.rows) : inOrder;
-  if (early !== undefined) {
-    const leftGoal = goalBelow(goal, early.matching);
-    const leftOrder = order && { keys: order.keys, limit: leftGoal?.rows ?? order.limit };
-    const left = builder.build(early.join.left, wanted, leftOrder, Infinity, leftGoal);
-    return lookupJoin(builder, early.join, left, { needs, wanted, isLateral, goal });
-  }
-  if (!isLateral) {
-    const better =
-      lookUpLeft(builder, join, { needs, wanted }) ?? mergeJoin(builder, join, { needs, wanted });
-    if (better !== undefined) return better;
-  }
-  const { scans } = builder.found;
-  const beforeLeft = scans.length;
-  const left = buildInput(builder, { whole: join, input: join.left }, wanted);
-  const beforeRight = scans.length;
-  const looking = { needs, wanted, isLateral, goal };
-  if (isLateral) return lookupJoin(builder, join, left, looking);
-  const rows = { left: rowsOf(join.left), right: rowsOf(join.right) };
-  const canLook = canLookUp(join, rows.left);
-  if (join.joinKind !== 'inner' && canLook) return lookupJoin(builder, join, left, looking);
-  // Plan each side only once, whichever algorithm is chosen. A side can itself be a join, so planning it twice would
-  // take exponential time.
-  const right = buildInput(builder, { whole: join, input: join.right }, wanted);
-  // Columns are identified by id, so the sides can be swapped, to look up the other side or to keep the smaller one in
-  // memory.
-  const turned: JoinRel = { ...join, left: join.right, right: join.left };
-  if (join.joinKind === 'inner') {
-    // The side that is looked up is planned again, so its scans are removed from the statement's list of scans.
-    if (canLookUp(turned, rows.right) && !(canLook && rows.left <= rows.right)) {
-      scans.splice(beforeLeft, beforeRight - beforeLeft);
-      return lookupJoin(builder, turned, right, looking);
-    }
-    if (canLook) {
-      scans.length = beforeRight;
-      return lookupJoin(builder, join, left, looking);
-    }
-  }
-  // Only inner joins and hash joins are swapped. A nested-loop semi or anti join can stop at a left row's first match,
-  // so it keeps its sides.
-  const isTurned = rows.right > rows.left && (join.joinKind === 'inner' || isHashed(join));
-  return isTurned
-    ? hashOrLoopJoin(builder, turned, SWAPPED_KIND[join.joinKind], {
-        left: right,
-        right: left,
-        needs,
-      })
-    : hashOrLoopJoin(builder, join, join.joinKind, { left, right, needs });
+  return choice.method === 'merge'
+    ? mergeJoin(builder, choice, facts)
+    : hashOrLoopJoin(builder, choice, facts);
 }
 
-function isHashed({ left, right, condition }: JoinRel): boolean {
-  const ids = { left: outputIds(left), right: outputIds(right) };
-  return conjunctsOf(condition).some((conjunct) => equiKey(conjunct, ids) !== undefined);
+/** Returns the goal for a left side of which the search expects `rows` rows to be read. */
+function goalOfLeft(goal: RowGoal | undefined, rows: number): RowGoal | undefined {
+  if (goal === undefined || rows === Infinity) return undefined;
+  return { ...must(goalBelow(goal, goal.rows / rows)), rows };
 }
 
 /** The equivalent join kind after the sides are swapped. */
@@ -128,7 +101,7 @@ const SWAPPED_KIND: Readonly<Record<JoinRel['joinKind'], JoinShape['kind']>> = {
   anti: 'right anti',
 };
 
-interface Wanted {
+interface Wanted extends Pick<Needs, 'order' | 'goal'> {
   /** Columns that the nodes above the join need. */
   readonly needs: ReadonlySet<ColumnId>;
   /** The columns in `needs`, plus those that the join itself uses. */
@@ -149,48 +122,69 @@ function slotsOf(left: PlanNode, right: PlanNode, wanted: ReadonlySet<ColumnId>)
   return { left: of(left), right: of(right), columns };
 }
 
-/** Returns the columns that joined rows must have: `needs`, plus those that the conditions use. */
-function wantedAbove(
-  needs: Iterable<ColumnId>,
-  conditions: readonly Scalar[],
-): ReadonlySet<ColumnId> {
-  const wanted = new Set(needs);
-  for (const condition of conditions) columnsIn(condition, wanted);
-  return wanted;
-}
-
 // ---------- lookup joins ----------
 
-function lookupJoin(
+type LookupChoice = Omit<LookupJoin, 'method' | 'startup' | 'total'>;
+
+function leftOfLookups(
   builder: PlanBuilder,
-  rel: JoinRel,
-  left: PlanNode,
-  facts: Wanted & { readonly isLateral: boolean; readonly goal?: RowGoal | undefined },
+  { join, leftGoal, sortsLeft }: LookupChoice,
+  { wanted, order, goal }: Wanted,
 ): PlanNode {
-  const { joinKind } = rel;
-  const found = facts.isLateral ? { input: rel.right, conjuncts: [] } : unfiltered(rel.right);
-  // The condition goes into the right side, where an index can serve it.
-  const { yes: inside, no: outside } = split(conjunctsOf(rel.condition), (c) => !mayWait(c));
-  const { yes: ofLeft, no: ofRight } = split(
-    inside,
-    (c) => joinKind !== 'inner' && isOfLeft(c, left.columns),
-  );
-  const right = filtered(found.input, [...found.conjuncts, ...ofRight]);
+  const below = goalOfLeft(goal, leftGoal);
+  if (order === undefined)
+    return buildInput(builder, { whole: join, input: join.left }, wanted, below);
+  if (!sortsLeft) {
+    const limit = leftGoal === Infinity ? undefined : leftGoal;
+    return builder.build(join.left, wanted, { keys: order.keys, limit }, Infinity, below);
+  }
+  // A left join returns every left row, so the sort need not keep more rows than the join's parent reads.
+  const isExact = join.joinKind === 'left' && goal?.isExact === true;
+  const first = { rows: leftGoal, at: (isExact ? goal : below)?.at ?? (() => leftGoal), isExact };
+  const left = builder.build(join.left, wanted, undefined, Infinity, first);
+  return {
+    ...left,
+    isOrdered: true,
+    open: (frame) => new SlowStartOperator(left.open(frame), first.at(frame)),
+  };
+}
+
+function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): PlanNode {
+  const { join, lookUp, rows } = choice;
+  const { joinKind, right } = join;
+  const left = leftOfLookups(builder, choice, facts);
+  const { before: ofLeft, inside, after: outside, goal: matches } = lookUpConditions(join);
   const isKept = joinKind === 'semi' || joinKind === 'anti';
-  const isFirstOnly = isKept && outside.length === 0;
-  const subplan = builder.subplan(right, facts.wanted, isFirstOnly ? FIRST_ROW : undefined);
+  const isFirstOnly = matches === 1;
+  const subplan = builder.subplanWith(lookUp.rel, (inner) => {
+    const node = inner.build(
+      lookUp.rel,
+      facts.wanted,
+      undefined,
+      Infinity,
+      isFirstOnly ? FIRST_ROW : undefined,
+    );
+    // The scan of a single table adapts wherever it is repeated.
+    if (!lookUp.isIndexed || scanOf(right) !== undefined) return node;
+    return withAdaptiveLookUps(
+      inner,
+      node,
+      { rel: right, ties: inside, each: lookUp.each },
+      facts.wanted,
+    );
+  });
   const env = builder.env(left.columns);
   const frames = subplanFrames(subplan, env);
   const isAsked = ofLeft.length === 0 ? undefined : env.compile(and(ofLeft));
-  const slots = slotsOf(left, subplan.node, wantedAbove(facts.needs, outside));
+  const slots = slotsOf(left, subplan.node, withColumnsOf(facts.needs, outside));
   const condition =
     outside.length === 0 ? undefined : builder.env(slots.columns).compileOffloading(and(outside));
   const { goal } = facts;
   const shape = { kind: joinKind, slots, condition, mayWait: true, goal };
-  const name = facts.isLateral ? 'Lateral' : 'Lookup';
+  const name = isLateral(join) ? 'Lateral' : 'Lookup';
   return {
     columns: isKept ? left.columns : slots.columns,
-    rows: rowsOf(rel),
+    rows,
     isOrdered: left.isOrdered,
     title: `${name} Join (${joinKind})`,
     cost: lookupJoinCost,
@@ -210,74 +204,81 @@ function lookupJoin(
   };
 }
 
-/** Plans `id IN (SELECT ...)` with few values in reverse: each distinct value looks up its left rows by key. */
-function lookUpLeft(builder: PlanBuilder, join: JoinRel, facts: Wanted): PlanNode | undefined {
-  if (join.joinKind !== 'semi' || canLookUp(join, rowsOf(join.left))) return undefined;
-  const ids = { left: outputIds(join.left), right: outputIds(join.right) };
-  const conjuncts = conjunctsOf(join.condition);
-  const on = conjuncts.flatMap((conjunct) => equiKey(conjunct, ids)?.right ?? []);
-  const rows = rowsOf(join.right);
-  if (on.length < conjuncts.length || conjuncts.some(isVolatile) || rows >= rowsOf(join.left))
-    return undefined;
-  const values: Rel = { kind: 'distinct', input: join.right, on };
-  const turned: JoinRel = { ...join, joinKind: 'inner', left: values, right: join.left };
-  if (!canLookUp(turned, rows)) return undefined;
-  return lookupJoin(builder, turned, builder.build(values, facts.wanted), {
-    ...facts,
-    isLateral: false,
-  });
+function singleRowJoin(
+  builder: PlanBuilder,
+  { join, matches, rows }: SingleRowJoin,
+  { needs, wanted, order, goal }: Wanted,
+): PlanNode {
+  const left = buildInput(builder, { whole: join, input: join.left }, wanted);
+  // The parent's goal may read outer columns, which the subplan's frame does not have.
+  const below = goal && { rows: goal.rows, at: () => Math.ceil(goal.rows), isExact: false };
+  const subplan = builder.subplanWith(matches, (inner) =>
+    inner.build(matches, wanted, order, Infinity, below),
+  );
+  const { node: right } = subplan;
+  const frames = subplanFrames(subplan, builder.env(left.columns));
+  const slots = slotsOf(left, right, needs);
+  const picks = slots.right.map((slot) => (match: Row) => match[slot] ?? null);
+  return {
+    columns: slots.columns,
+    rows,
+    isOrdered: order !== undefined && right.isOrdered,
+    title: 'Lookup Join (inner)',
+    cost: lookupJoinCost,
+    details: [],
+    children: [left, right],
+    open: (frame) => {
+      const joined = (row: Row): Operator => {
+        const fixed = slots.left.map((slot) => () => row[slot] ?? null);
+        return new ProjectOperator(right.open(frames(row, frame)), [...fixed, ...picks], 'never');
+      };
+      return new DeferredOperator(() => afterOnlyRow(left.open(frame), joined), frame.execution);
+    },
+  };
 }
 
-/** Checks whether a join condition uses only left columns, so that it can rule out a lookup in advance. */
-function isOfLeft(condition: Scalar, left: readonly ColumnId[]): boolean {
-  const columns = [...columnsIn(condition)];
-  return columns.length > 0 && columns.every((id) => left.includes(id)) && !isVolatile(condition);
+function* afterOnlyRow(input: Operator, open: (row: Row) => Operator): Steps<Operator> {
+  const [row, ...others] = yield* drain(input);
+  assert(others.length === 0, 'a relation with at most one row returned several');
+  return row === undefined ? new RowsOperator([]) : open(row);
 }
 
 // ---------- merge joins ----------
 
-function mergeJoin(builder: PlanBuilder, join: JoinRel, facts: Wanted): PlanNode | undefined {
-  const turned: JoinRel = { ...join, left: join.right, right: join.left };
-  const ways = join.joinKind === 'inner' ? [join, turned] : [join];
-  for (const way of ways) {
-    const order = mergeOrder(way, facts.wanted);
-    if (order === undefined || ways.some((each) => canLookUp(each, rowsOf(each.left)))) continue;
-    const known = builder.found.scans.length;
-    const left = builder.build(way.left, facts.wanted, order.left);
-    const right = builder.build(way.right, facts.wanted, order.right);
-    if (!left.isOrdered || !right.isOrdered) {
-      builder.found.scans.length = known;
-      continue;
-    }
-    const keys = order.pairs.map((pair, i) => ({
-      leftSlot: left.columns.indexOf(pair.left.id),
-      rightSlot: right.columns.indexOf(pair.right.id),
-      compare: comparatorFor(must(order.right.keys[i]).expr.type),
-      isDescending: must(order.right.keys[i]).isDescending,
-    }));
-    const { shape, details, columns } = shapeOf(
-      builder,
-      way.joinKind,
-      { left, right, needs: facts.needs },
-      order.rest,
-    );
-    return {
-      columns,
-      rows: rowsOf(join),
-      isOrdered: false,
-      children: [left, right],
-      title: `Merge Join (${way.joinKind})`,
-      details: [`Merge Cond: ${order.pairs.map(formatJoinKey).join(' AND ')}`, ...details],
-      open: (frame) =>
-        new MergeJoinOperator(
-          { left: left.open(frame), right: right.open(frame) },
-          keys,
-          shapeIn(shape, frame),
-          frame.execution,
-        ),
-    };
-  }
-  return undefined;
+function mergeJoin(builder: PlanBuilder, choice: MergeJoin, facts: Wanted): PlanNode {
+  const { join, order, rows } = choice;
+  const left = builder.build(join.left, facts.wanted, order.left);
+  const right = builder.build(join.right, facts.wanted, order.right);
+  // The search costs a partitioned table as a whole, but each partition chooses its own index.
+  if (!left.isOrdered || !right.isOrdered)
+    return hashOrLoopJoin(builder, { join, rows, isSwapped: false, leftGoal: Infinity }, facts);
+  const keys = order.pairs.map((pair, i) => ({
+    leftSlot: left.columns.indexOf(pair.left.id),
+    rightSlot: right.columns.indexOf(pair.right.id),
+    compare: comparatorFor(must(order.right.keys[i]).expr.type),
+    isDescending: must(order.right.keys[i]).isDescending,
+  }));
+  const { shape, details, columns } = shapeOf(
+    builder,
+    join.joinKind,
+    { left, right, needs: facts.needs },
+    order.rest,
+  );
+  return {
+    columns,
+    rows,
+    isOrdered: false,
+    children: [left, right],
+    title: `Merge Join (${join.joinKind})`,
+    details: [`Merge Cond: ${order.pairs.map(formatJoinKey).join(' AND ')}`, ...details],
+    open: (frame) =>
+      new MergeJoinOperator(
+        { left: left.open(frame), right: right.open(frame) },
+        keys,
+        shapeIn(shape, frame),
+        frame.execution,
+      ),
+  };
 }
 
 // ---------- hash joins and nested loops ----------
@@ -289,16 +290,20 @@ interface Sides {
   readonly needs: ReadonlySet<ColumnId>;
 }
 
-/**
- * Builds a hash join or nested loop, both of which materialize the right side. `rel` has the sides in execution order,
- * and `joinKind` is the kind for that order.
- */
+/** Builds a hash join or nested loop, both of which materialize the right side. */
 function hashOrLoopJoin(
   builder: PlanBuilder,
-  rel: JoinRel,
-  joinKind: JoinShape['kind'],
-  { left, right, needs }: Sides,
+  { join: rel, rows, isSwapped, leftGoal }: Omit<StoredJoin, 'method' | 'startup' | 'total'>,
+  { needs, wanted, goal }: Wanted,
 ): PlanNode {
+  const joinKind = isSwapped ? SWAPPED_KIND[rel.joinKind] : rel.joinKind;
+  const left = buildInput(
+    builder,
+    { whole: rel, input: rel.left },
+    wanted,
+    goalOfLeft(goal, leftGoal),
+  );
+  const right = buildInput(builder, { whole: rel, input: rel.right }, wanted);
   const ids = { left: outputIds(rel.left), right: outputIds(rel.right) };
   const keys: EquiKey[] = [];
   const rest: Scalar[] = [];
@@ -307,10 +312,15 @@ function hashOrLoopJoin(
     if (key === undefined) rest.push(conjunct);
     else keys.push(key);
   }
-  const { shape, details, columns } = shapeOf(builder, joinKind, { left, right, needs }, rest);
+  const {
+    shape: whole,
+    details,
+    columns,
+  } = shapeOf(builder, joinKind, { left, right, needs }, rest);
+  const shape = { ...whole, goal };
   const facts = {
     columns,
-    rows: rowsOf(rel),
+    rows,
     isOrdered: false,
     children: [left, right],
   };
@@ -357,20 +367,35 @@ function hashOrLoopJoin(
   );
   const canSift = NEEDS_RIGHT.has(joinKind) && !slots.includes(-1);
   const counted = noteHashJoin(builder.found.advisors, rel, joinKind);
+  const equalities = conjunctsOf(rel.condition).filter((each) => !rest.includes(each));
+  const fewKeys = planFewKeys(builder, {
+    rel,
+    kind: joinKind,
+    equalities,
+    sides: { left, right },
+    wanted,
+    openSides,
+  });
   return {
     ...facts,
+    children: fewKeys === undefined ? [left, right] : [left, right, fewKeys.node],
     title: `Hash Join (${joinKind})`,
     cost: hashJoinCost,
-    details: [`Hash Cond: ${shown.join(' AND ')}`, ...details],
+    details: [
+      `Hash Cond: ${shown.join(' AND ')}`,
+      ...details,
+      ...(fewKeys === undefined ? [] : [fewKeys.detail]),
+    ],
     open: (frame) => {
       const sieve = canSift ? { slots, passes: (row: Row) => operator.mayMatch(row) } : undefined;
-      const sides = openSides(frame, sieve);
+      const keysOf = { left: leftKeyIn(frame), right: rightKeyIn(frame) };
+      const sides = fewKeys?.open(frame, keysOf, sieve) ?? openSides(frame, sieve);
       const operator: HashJoinOperator = new HashJoinOperator(
         {
           left: counted.left(sides.left, frame),
           right: counted.right(sides.right, frame),
         },
-        { left: leftKeyIn(frame), right: rightKeyIn(frame) },
+        keysOf,
         shapeIn(shape, frame),
         frame.execution,
       );
@@ -390,7 +415,7 @@ function shapeOf(
   rest: readonly Scalar[],
 ): Pick<PlanNode, 'columns' | 'details'> & { readonly shape: Shape } {
   const isTest = !['inner', 'left', 'right', 'full'].includes(joinKind);
-  const slots = slotsOf(left, right, wantedAbove(isTest ? [] : needs, rest));
+  const slots = slotsOf(left, right, withColumnsOf(isTest ? [] : needs, rest));
   const offloads = mayOffload(rest);
   const env = builder.env(slots.columns);
   const condition = rest.length === 0 ? undefined : env.compileOffloading(and(rest), offloads);

@@ -13,6 +13,7 @@ import { NO_ROW } from '../../compile/frame.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { Operator } from '../../exec/operator.ts';
+import { BATCH_ROWS } from '../../exec/operator.ts';
 import type { Probe } from '../../exec/operators/keyed-rows.ts';
 import { KeyedRows } from '../../exec/operators/keyed-rows.ts';
 import { FilterOperator } from '../../exec/operators/row-operators.ts';
@@ -27,6 +28,7 @@ import type { OuterKeys } from './outer-keys.ts';
 import { compileLookupKey, cannotFail, outerKeysIn, formatLookupKey } from './outer-keys.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
+import type { RowGoal } from '../row-goal.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { chooseInverted } from '../../optimize/inverted-path.ts';
 import type { JoinValues } from '../filters/join-values.ts';
@@ -80,16 +82,17 @@ export function buildInput(
   builder: PlanBuilder,
   { whole, input }: { readonly whole: Rel; readonly input: Rel },
   columns: ReadonlySet<ColumnId>,
+  goal?: RowGoal,
 ): PlanNode {
   const isExpensive = builder.mayRepeat && input.kind !== 'scan' && input.kind !== 'values';
   if (!isExpensive || !isVarying(whole, builder.found) || !canCache(input, builder)) {
-    return builder.build(input, columns);
+    return builder.build(input, columns, undefined, Infinity, goal);
   }
   const keys = { ways: [], covered: new Set<Scalar>() };
   return nodeOf(buildCachedInput(builder, input, { conjuncts: [], keys }, { columns }));
 }
 
-interface CachedInput {
+export interface CachedInput {
   readonly input: PlanNode;
   readonly keys: OuterKeys;
   /** Conditions that are evaluated on the rows found in the cache. */
@@ -97,6 +100,11 @@ interface CachedInput {
   /** Returns the statement's row cache for the outer values of `frame`, and creates it on first use. */
   rowsIn(frame: Frame, budgetOf: typeof MemoryBudget.forUnspillable): KeyedRows;
   read(rows: KeyedRows, frame: Frame): Operator;
+  /**
+   * Like `read`, for a whole cache with keys and for conditions that never wait. The result evaluates them when it is
+   * called. Returns undefined if the rows exceed a batch.
+   */
+  find(rows: KeyedRows, frame: Frame): (() => readonly Row[]) | undefined;
 }
 
 interface Cache {
@@ -138,6 +146,11 @@ export function buildCachedInput(
   const condition = rest.length === 0 ? undefined : env.compile(and(rest));
   const how = { mayWait: rest.some(mayWait), withSideEffects: rest.some(hasSideEffects) };
   const narrowing = planNarrowing(rel, [...keys.covered, ...rest], builder.env([]), builder.found);
+  const probesOf = (frame: Frame): Probe[] => {
+    const probes: Probe[] = [];
+    for (const way of ways) way.probe(frame, probes);
+    return probes;
+  };
   return {
     input,
     keys,
@@ -163,10 +176,15 @@ export function buildCachedInput(
       memo.set(ways, { rows, values } satisfies Cache).set(rows, rows);
       return rows;
     },
+    find(rows, frame) {
+      const found = rows.find(probesOf(frame), BATCH_ROWS);
+      return (
+        found &&
+        (() => (condition === undefined ? found : found.filter(predicateIn(condition, frame))))
+      );
+    },
     read(rows, frame) {
-      const probes: Probe[] = [];
-      for (const way of ways) way.probe(frame, probes);
-      const found = rows.reader(ways.length === 0 ? undefined : probes);
+      const found = rows.reader(ways.length === 0 ? undefined : probesOf(frame));
       if (condition === undefined) return found;
       return new FilterOperator(found, predicateIn(condition, frame), frame.execution, how);
     },

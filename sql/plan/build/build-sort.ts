@@ -4,7 +4,8 @@ import { columnsIn } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
 import { sortPage } from '../../exec/nearest/page-sort.ts';
 import { SortOperator } from '../../exec/operators/sort-operator.ts';
-import { keepsOrder, approximateOrder } from '../../optimize/order-preservation.ts';
+import { approximateOrder } from '../../optimize/order-preservation.ts';
+import { costUntil } from '../../optimize/cost.ts';
 import { comesInOrder } from './build-window.ts';
 import type { Frame } from '../frame.ts';
 import { sortCost } from '../explain/explain-costs.ts';
@@ -54,7 +55,13 @@ function sorted(
   const order = { keys: rel.keys, limit: limit ?? goal?.rows };
   const isGiven = comesInOrder(rel.input, order);
   const failures = failedOrders.get(rel) ?? 0;
-  const mayBeOrdered = isGiven || isOverScan(rel.input) || keepsOrder(rel.input, order);
+  const isCheaper = (): boolean => {
+    const request = { columns, goal: order.limit ?? Infinity };
+    const given = builder.search.ordered(rel.input, rel.keys, request);
+    const best = builder.search.best(rel, request);
+    return given !== undefined && costUntil(given, request.goal) <= costUntil(best, request.goal);
+  };
+  const mayBeOrdered = isGiven || isOverScan(rel.input) || isCheaper();
   const nearest =
     failures < ORDER_ATTEMPTS_MAX ? nearestRows(builder, rel, columns, goal) : undefined;
   if (nearest === undefined && mayBeOrdered && failures < ORDER_ATTEMPTS_MAX) {

@@ -11,8 +11,10 @@ import type { RequestedOrder } from '../../optimize/access-path.ts';
 import { rowsOf } from '../../optimize/cardinality.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { tableRows } from '../../optimize/estimate.ts';
-import { canLookUp, scanOf } from '../../optimize/join-look-ups.ts';
-import { keepsOrder, orderBelow } from '../../optimize/order-preservation.ts';
+import { costUntil } from '../../optimize/cost.ts';
+import { Search } from '../../optimize/plan-search.ts';
+import { planLookUp, scanOf } from '../../optimize/join-look-ups.ts';
+import { orderBelow } from '../../optimize/order-preservation.ts';
 import type { Frame } from '../frame.ts';
 import type { IndexAdvisor } from '../scans/index-advisor.ts';
 import { readExtremes } from './extremes.ts';
@@ -26,8 +28,17 @@ export function noteSort(advisors: Advisors, input: Rel, order: RequestedOrder):
   const advisor = found && advisors.get(found.scan.keyColumn.id);
   if (found === undefined || advisor === undefined) return;
   const accepts = (indexed: ScanRel): boolean =>
-    !found.isJoined || keepsOrder(withScan(input, indexed), order);
+    !found.isJoined || stopsEarly(withScan(input, indexed), order);
   advisor.sort = { order: found.order, accepts };
+}
+
+function stopsEarly(rel: Rel, { keys, limit: goal = Infinity }: RequestedOrder): boolean {
+  const [search, columns] = [new Search(), outputIds(rel)];
+  const ordered = goal === Infinity ? undefined : search.ordered(rel, keys, { columns, goal });
+  return (
+    ordered !== undefined &&
+    costUntil(ordered, goal) < search.best(rel, { columns, goal: Infinity }).total
+  );
 }
 
 /** Finds the scan whose columns are the sort keys. */
@@ -111,7 +122,9 @@ export function noteHashJoin(
     if (tableRows(scan) < Math.max(SCAN_ROWS_MIN, otherRows * SIZE_RATIO_MIN)) return [];
     const accepts = (indexed: ScanRel): boolean => {
       const right = withScan(rel[side], indexed);
-      return canLookUp({ ...rel, joinKind: 'inner', left: other, right }, otherRows);
+      const request = { columns: outputIds(right), goal: Infinity };
+      const lookUp = planLookUp(new Search(), right, conjunctsOf(rel.condition), request);
+      return lookUp !== undefined && otherRows * lookUp.each <= tableRows(scan);
     };
     advisor.join = { ties: conjunctsOf(rel.condition), accepts };
     return [advisor];

@@ -14,16 +14,14 @@ import { resolveBinary } from '../../functions/operators/operators.ts';
 import { rowsOf } from '../../optimize/cardinality.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { isAnalyzed } from '../../optimize/estimate.ts';
-import { scanOf } from '../../optimize/join-look-ups.ts';
+import { unfiltered } from '../../optimize/join-look-ups.ts';
+import { KEYED_COST } from '../../optimize/join-methods.ts';
 import { BOOL } from '../../types/sql-type.ts';
 import { canCache } from './build-keyed.ts';
 import { isVarying } from './build-shared.ts';
 import { outerKeysIn } from './outer-keys.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import { isNondeterministic } from '../../types/text/collation.ts';
-
-/** Cost of one key lookup in cached rows, measured in scanned rows. */
-const KEYED_COST = 4;
 
 /** Returns the join with the side to cache and probe on its right, or undefined if neither side qualifies. */
 export function asKeyedLookupJoin(builder: PlanBuilder, join: JoinRel): JoinRel | undefined {
@@ -45,17 +43,6 @@ function isLookedUp(builder: PlanBuilder, { left, right, condition }: JoinRel): 
   return (
     isStep || read.kind !== 'scan' || !isAnalyzed(read) || rowsOf(left) * KEYED_COST < rowsOf(read)
   );
-}
-
-/** Splits a relation into its input and the conditions that filter that input. */
-export function unfiltered(rel: Rel): {
-  readonly input: Rel;
-  readonly conjuncts: readonly Scalar[];
-} {
-  const found = scanOf(rel);
-  if (found !== undefined) return { input: found.scan, conjuncts: found.conjuncts };
-  if (rel.kind !== 'filter') return { input: rel, conjuncts: [] };
-  return { input: rel.input, conjuncts: conjunctsOf(rel.condition) };
 }
 
 /**

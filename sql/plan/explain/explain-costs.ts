@@ -1,27 +1,26 @@
 /**
- * The costs that EXPLAIN shows. They combine the planner's row estimates with the cost constants of the join order
- * search. The unit is one row read in a sequential scan. These totals are only for display and never choose a plan.
+ * The costs that EXPLAIN shows. They apply the cost model (cost.ts) to the nodes that were built, and leave out the
+ * search's allowances for round trips, skew, growth and conflicts.
  */
-import { BUILD_COST, OUTPUT_COST, PAIR_COST, PROBE_COST } from '../../optimize/join-search.ts';
 import { SCATTERED_COST } from '../../optimize/access-path.ts';
-import { LOOKUP_COST } from '../../optimize/join-look-ups.ts';
+import type { Cost, Costed } from '../../optimize/cost.ts';
+import {
+  BUILD_COST,
+  OUTPUT_COST,
+  PAIR_COST,
+  PROBE_COST,
+  SEEK_COST,
+  blocking,
+  costUntil,
+  sorting,
+} from '../../optimize/cost.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { typeLength } from '../../types/type-registry.ts';
 
-/** The cost until the first row and until the last row, including all child nodes. */
-export interface Cost {
-  readonly startup: number;
-  readonly total: number;
-}
-
-interface Input extends Cost {
-  readonly rows: number;
-}
-
 /** Computes the cost of a node from its inputs and its number of output `rows`. */
-export type CostOf = (inputs: readonly Input[], rows: number) => Cost;
+export type CostOf = (inputs: readonly Costed[], rows: number) => Cost;
 
-const NOTHING: Input = { startup: 0, total: 0, rows: 0 };
+const NOTHING: Costed = { startup: 0, total: 0, rows: 0 };
 /** Assumed width of a value whose type has no fixed size. */
 const VARYING_BYTES = 32;
 
@@ -31,10 +30,7 @@ export const streamCost: CostOf = (inputs, rows) => ({
   total: inputs.reduce((sum, { total }) => sum + total, rows * OUTPUT_COST),
 });
 
-export const aggregateCost: CostOf = ([input = NOTHING], rows) => {
-  const startup = input.total + input.rows * PROBE_COST;
-  return { startup, total: startup + rows * OUTPUT_COST };
-};
+export const aggregateCost: CostOf = ([input = NOTHING], rows) => blocking(input, PROBE_COST, rows);
 
 export const bitmapCost: CostOf = ([keys = NOTHING]) => ({
   startup: keys.total,
@@ -42,18 +38,14 @@ export const bitmapCost: CostOf = ([keys = NOTHING]) => ({
 });
 
 export function sortCost(limit = Infinity): CostOf {
-  return ([input = NOTHING], rows) => {
-    const startup = input.total + rows * Math.log2(Math.min(rows, limit) + 1) * PAIR_COST;
-    return { startup, total: startup + rows * OUTPUT_COST };
-  };
+  return ([input = NOTHING]) => sorting(input, limit);
 }
 
 export function limitCost(offset = 0): CostOf {
-  return ([input = NOTHING], rows) => {
-    const until = (row: number): number =>
-      input.startup + (input.total - input.startup) * Math.min(1, row / Math.max(1, input.rows));
-    return { startup: until(offset), total: until(offset + rows) };
-  };
+  return ([input = NOTHING], rows) => ({
+    startup: costUntil(input, offset),
+    total: costUntil(input, offset + rows),
+  });
 }
 
 export const hashJoinCost: CostOf = ([left = NOTHING, right = NOTHING], rows) =>
@@ -63,11 +55,11 @@ export const loopJoinCost: CostOf = ([left = NOTHING, right = NOTHING], rows) =>
   joinCost(left, { once: right.total, each: right.rows * PAIR_COST }, rows);
 
 export const lookupJoinCost: CostOf = ([left = NOTHING, right = NOTHING], rows) =>
-  joinCost(left, { once: 0, each: LOOKUP_COST + right.total }, rows);
+  joinCost(left, { once: 0, each: SEEK_COST + right.total }, rows);
 
 /** Computes a join's cost from a one-time cost, `once`, and a cost per left row, `each`. */
 function joinCost(
-  left: Input,
+  left: Costed,
   { once, each }: { readonly once: number; readonly each: number },
   rows: number,
 ): Cost {

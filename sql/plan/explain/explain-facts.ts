@@ -1,6 +1,6 @@
 /** The estimates and measurements that EXPLAIN reports. Each has a text form, and fields for the structured formats. */
 import type { Meter, Usage } from '../../../base/meter.ts';
-import type { Cost } from './explain-costs.ts';
+import type { Cost } from '../../optimize/cost.ts';
 import type { ExplainValue } from './explain-formats.ts';
 import type { Measured } from './measured-node.ts';
 

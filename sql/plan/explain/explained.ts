@@ -1,5 +1,6 @@
 /** Renders a plan for EXPLAIN, with the structure and names that tools for PostgreSQL expect. */
-import type { Cost, CostOf } from './explain-costs.ts';
+import type { Cost } from '../../optimize/cost.ts';
+import type { CostOf } from './explain-costs.ts';
 import { streamCost } from './explain-costs.ts';
 import type { Analysis, Fact } from './explain-facts.ts';
 import {

@@ -21,7 +21,7 @@ import type { Frame } from '../frame.ts';
 import type { Narrowing } from './narrowing.ts';
 
 /** Limits on the distinct values of one join. Beyond them, the read depends on the rows of all values. */
-const JOIN_VALUES_MAX = 128;
+export const JOIN_VALUES_MAX = 128;
 const JOIN_VALUE_BYTES_MAX = 8 << 10;
 
 /** The values of one execution of a join. They must be added before any row that is joined with them is used. */

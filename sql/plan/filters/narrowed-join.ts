@@ -24,7 +24,7 @@ import type { JoinValues } from './join-values.ts';
 import { AfterValues, joinValuesIn, narrowedFrame } from './join-values.ts';
 import { planNarrowing } from './narrowing.ts';
 
-interface Sides<T> {
+export interface Sides<T> {
   readonly left: T;
   readonly right: T;
 }
@@ -33,7 +33,13 @@ interface Sides<T> {
 export type OpenSides = (frame: Frame, sieve?: RuntimeFilter) => Sides<Operator>;
 
 /** The join kinds whose result depends only on the right rows that have a match. */
-const NEEDS_LEFT: ReadonlySet<JoinKind> = new Set(['inner', 'left', 'semi', 'anti', 'right semi']);
+export const NEEDS_LEFT: ReadonlySet<JoinKind> = new Set([
+  'inner',
+  'left',
+  'semi',
+  'anti',
+  'right semi',
+]);
 
 /** `rel` has the sides in execution order, and `kind` is the kind for that order. The join reads its right side first. */
 export function planSides(

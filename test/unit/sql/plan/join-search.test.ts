@@ -36,7 +36,7 @@ describe('the join order', () => {
   });
 
   it('uses index lookups when the outer side has few rows', () => {
-    const lookUps = [{ equalities: [1], ties: [], cost: 20, forRowsMax: 1e4 }];
+    const lookUps = [{ equalities: [1], ties: [], cost: 20 }];
     const equalities = equal([0, 1, 1e5], [0, 2, 1e4]);
     expect(orderOf({ nodes: [table(1e6), table(10), table(100)], equalities })).toBe('((0 1) 2)');
     const nodes = [table(1e6, { lookUps }), table(10), table(100)];
@@ -54,6 +54,18 @@ describe('the join order', () => {
   it('puts cross joins last', () => {
     const nodes = [table(3), table(1e4), table(2), table(1e4)];
     expect(orderOf({ nodes, equalities: equal([0, 1, 3], [2, 3, 1e4]) })).toBe('((2 3) (0 1))');
+  });
+
+  it('makes an early cross join only of relations that provably have one row', () => {
+    const equalities = equal([0, 1, 10], [0, 2, 10]);
+    const lookUps = [{ equalities: [0, 1], ties: [], cost: 20 }];
+    const nodes = (isSingle: boolean): JoinNode[] => [
+      table(1e6, { lookUps }),
+      table(1, { isSingle }),
+      table(1, { isSingle }),
+    ];
+    expect(orderOf({ nodes: nodes(true), equalities })).toContain('(1 2)');
+    expect(orderOf({ nodes: nodes(false), equalities })).not.toContain('(1 2)');
   });
 
   it('handles a semi join that depends on several tables', () => {

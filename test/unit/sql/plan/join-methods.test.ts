@@ -1,0 +1,133 @@
+/** Tests the rows that joins read, also after a wrong estimate. Each answer is compared with that of a plain join. */
+import { beforeAll, describe, expect, it } from 'vitest';
+import { withoutRewrites } from '../../../../sql/optimize/rewrites.ts';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
+import { makeHarness } from '../../../support/sql-harness.ts';
+
+let session: Session;
+
+async function ask(sql: string): Promise<string[]> {
+  const sink = new CollectingSink(() => session.format());
+  await session.simpleQuery(sql, sink);
+  return sink.results.flatMap(({ rows }) => rows.map((row) => row.join('|')));
+}
+
+/** Checks the answer, and returns the plan and the number of rows read. */
+async function run(sql: string): Promise<{ plan: string; read: number }> {
+  const answer = async (): Promise<string[]> =>
+    sql.includes(' LIMIT ') ? ask(sql) : (await ask(sql)).sort();
+  const plain = await withoutRewrites(
+    ['lookup joins', 'joins for first rows', 'adaptive cache'],
+    answer,
+  );
+  expect(plain).not.toEqual([]);
+  await ask('SELECT pg_stat_reset_queries()');
+  expect(await answer()).toEqual(plain);
+  const [read] = await ask('SELECT max(rows_read) FROM pg_stat_queries');
+  expect(Number(read)).toBeGreaterThan(0);
+  return { plan: (await ask(`EXPLAIN ${sql}`)).join('\n'), read: Number(read) };
+}
+
+beforeAll(async () => {
+  session = await makeHarness().open();
+  await ask(`CREATE TABLE shop (id int PRIMARY KEY, code varchar(9) UNIQUE, size int);
+    INSERT INTO shop SELECT g, 's' || g, g % 4 FROM generate_series(1, 2000) g;
+    CREATE TABLE sale (id int PRIMARY KEY, seller int, buyer int, note text);
+    INSERT INTO sale SELECT g, 1 + g * 7 % 2000, nullif(g * 11 % 2000, 0), g FROM generate_series(1, 6000) g;
+    CREATE INDEX ON sale (seller); CREATE INDEX ON sale (buyer);
+    CREATE TABLE grown (id int PRIMARY KEY, shop int) WITH (autovacuum_enabled = false);
+    INSERT INTO grown VALUES (0, NULL);
+    CREATE TABLE shrunk (id int PRIMARY KEY, shop int, kind int) WITH (autovacuum_enabled = false);
+    INSERT INTO shrunk SELECT g, nullif(g / 2, 0), 1 FROM generate_series(1, 3000) g`);
+  await ask('ANALYZE');
+  await ask(
+    `INSERT INTO grown SELECT g, g % 2100 FROM generate_series(1, 6000) g; DELETE FROM shrunk WHERE id > 6`,
+  );
+});
+
+describe('a few rows look up', () => {
+  it.each([
+    'JOIN (SELECT seller k FROM sale UNION ALL SELECT buyer FROM sale) x ON k = s.id',
+    'LEFT JOIN (sale a JOIN shop b ON b.id = a.buyer) ON a.seller = s.id',
+    'LEFT JOIN (sale a LEFT JOIN shop b ON b.id = a.buyer JOIN sale c ON c.id = a.id) ON a.seller = s.id',
+    'LEFT JOIN (SELECT seller, count(*) n FROM sale GROUP BY 1) x ON seller = s.id AND n > s.size',
+    'JOIN (SELECT DISTINCT seller, buyer FROM sale) x ON seller = s.id',
+    'JOIN (SELECT seller, rank() OVER (PARTITION BY seller ORDER BY id) FROM sale) x ON seller = s.id',
+    'JOIN shop t ON t.code = s.code AND EXISTS (SELECT FROM sale JOIN shop b ON b.id = buyer WHERE seller = t.id)',
+    'JOIN sale a ON a.id BETWEEN s.id AND s.id + 3',
+    'JOIN sale a ON a.seller = s.id OR a.buyer = s.id',
+    'LEFT JOIN sale a ON a.id = ANY (ARRAY[s.id, s.size, s.id])',
+  ])('%s', async (join) => {
+    const { plan, read } = await run(`SELECT * FROM shop s ${join} WHERE s.code IN ('s7', 's8')`);
+    expect(read, plan).toBeLessThan(100);
+  });
+
+  it('without evaluating a condition for rows that the subquery discards', async () => {
+    await run(`SELECT * FROM shop s LEFT JOIN (sale a JOIN shrunk b ON b.id = a.id)
+      ON a.seller = s.id AND s.id / (a.id - 2001) = 0 WHERE s.code = 's8'`);
+  });
+});
+
+describe('the first rows of a join are read in order', () => {
+  it.each([
+    'sale a JOIN shop s ON s.id = seller WHERE s.size > 1',
+    'shop s JOIN sale a ON s.id = seller JOIN shop b ON b.id = buyer WHERE s.size > 0 AND b.size > 0',
+    'sale a WHERE EXISTS (SELECT FROM sale b JOIN shop s ON s.id = b.buyer WHERE b.id = a.seller)',
+    "shop s JOIN sale a ON a.id > s.id WHERE s.code = 's9'",
+  ])('%s', async (from) => {
+    const { plan, read } = await run(`SELECT * FROM ${from} ORDER BY a.id DESC LIMIT 5 OFFSET 1`);
+    expect(read, plan).toBeLessThan(200);
+  });
+
+  it('or are sorted before their matches are looked up', async () => {
+    const { plan, read } = await run(
+      'SELECT * FROM sale a LEFT JOIN shop s ON s.id = seller WHERE a.id < 500 ORDER BY note LIMIT 5 OFFSET 2',
+    );
+    expect(read, plan).toBeLessThan(520);
+  });
+});
+
+describe('after an underestimate, lookups switch to a hash table', () => {
+  it.each([
+    ['shop x ON x.id = g.shop AND x.size <> g.id', 2000],
+    ['sale x ON x.seller = g.shop', 6000],
+    ['(SELECT seller, count(*) FROM sale GROUP BY 1) x ON x.seller = g.shop', 6000],
+  ])('%s', async (right, rows) => {
+    const { plan, read } = await run(`SELECT * FROM grown g LEFT JOIN ${right}`);
+    expect(plan).toContain('Lookup Left Join');
+    expect(read, plan).toBeLessThan(6000 + 1.5 * rows);
+  });
+
+  it('and keep the left order, also if the table does not fit', async () => {
+    const sql = 'SELECT * FROM grown g JOIN shop s ON s.id = g.shop ORDER BY g.id LIMIT 900';
+    const { plan } = await run(sql);
+    expect(await ask(`SET LOCAL work_mem = '64kB'; ${sql}`)).toEqual(await ask(sql));
+    expect(plan).toContain('When Read Often');
+  });
+});
+
+describe('after an overestimate, a hash join looks its keys up', () => {
+  it.each([
+    'shrunk k JOIN sale a ON a.seller = k.shop WHERE kind = 1',
+    'shrunk k LEFT JOIN sale a ON a.seller = k.shop AND a.id > 900 * k.id WHERE kind = 1',
+    'shrunk k LEFT JOIN shop s ON s.id = k.shop WHERE kind = 1',
+    'shrunk k JOIN shop s ON s.id = k.shop WHERE kind = 1',
+    'shrunk k WHERE kind = 1 AND NOT EXISTS (SELECT FROM sale WHERE seller = k.shop)',
+    'sale WHERE seller IN (SELECT shop FROM shrunk WHERE kind = 1)',
+    'shrunk k JOIN sale a ON a.seller = k.shop JOIN shop s ON s.id = a.buyer WHERE kind = 1',
+  ])('%s', async (from) => {
+    const { plan, read } = await run(`SELECT * FROM ${from}`);
+    expect(plan).toContain('When Few Keys');
+    expect(read, plan).toBeLessThan(100);
+  });
+});
+
+it('lookups into deeply nested subqueries are planned within the budget', async () => {
+  let query = 'SELECT id FROM shop';
+  for (let i = 0; i < 25; i++)
+    query = `SELECT x.id FROM (${query}) x JOIN shop a ON a.id = x.id JOIN shop b ON b.id = x.id GROUP BY 1`;
+  expect(
+    await ask(`SELECT x.id FROM shop s JOIN (${query}) x USING (id) WHERE s.code = 's7'`),
+  ).toEqual(['7']);
+});
