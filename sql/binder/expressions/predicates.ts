@@ -22,7 +22,14 @@ import type {
   RowConstructor,
 } from '../../parser/ast/ast.ts';
 import { commonType } from '../../types/casts/casts.ts';
-import { BOOL, BYTEA, TEXT, isArrayType, withModifier } from '../../types/sql-type.ts';
+import {
+  BOOL,
+  BYTEA,
+  TEXT,
+  isArrayType,
+  withModifier,
+  withoutDomain,
+} from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { bindArrayComparison } from './arrays.ts';
@@ -261,7 +268,7 @@ function* bindConstants(
 /** Returns the common type for an IN list, or undefined if the items must be compared one by one. */
 function sharedType(types: readonly SqlType[]): SqlType | undefined {
   // Deduplicate first: even a very long list has few distinct types.
-  const byOid = new Map(types.map((type) => [type.oid, withModifier(type, -1)]));
+  const byOid = new Map(types.map((type) => [type.oid, withModifier(withoutDomain(type), -1)]));
   try {
     const type = commonType([...byOid.values()], 'IN');
     // Arrays of different types are compared one by one, as in PostgreSQL, which has no arrays of arrays.
