@@ -27,6 +27,8 @@ export async function runPlansCommand(flags: PlansFlags): Promise<number> {
     for (const rows of sizes) {
       const all: Compared[] = [];
       for (const application of applications) {
+        // A new node is slow until V8 has compiled its code.
+        if (rows === sizes[0]) await compare(runner, application, rows, flags.runs);
         const compared = await compare(runner, application, rows, flags.runs);
         const counts =
           rows === Math.min(...sizes) ? await countOnCluster(application, rows) : undefined;
