@@ -79,6 +79,8 @@ function sortsOfAlias(x: string, s: string): Grammar {
       `${x}.#column is not null`,
       `${x}.#key > #number`,
       `${x}.id % 3 = 1`,
+      `(${x} is null) = (#id > 7)`,
+      `${x}.#key <> all (#ids::int[])`,
       `${x}.v like '%1'`,
       `${x}.k is distinct from #id`,
       `coalesce(${x}.g, 5) = #group`,
@@ -121,6 +123,7 @@ function sortsOfAlias(x: string, s: string): Grammar {
       `case when ${x}.k is null then 1 else 0 end`,
       `case when ${x}.g <> 3 then 12 / (${x}.g - 3) end`,
       `strict_one(${x}.k)`,
+      `length(to_jsonb(${x}) ->> 'v')`,
       ...times(2, `#nestedValue_${x}`),
     ],
     [`order_${x}`]: [
@@ -174,6 +177,7 @@ const RELATIONS: Grammar = {
     'select a.id, a.k, count(b.id)::int as g, a.v, a.t from items a #join #rel b on #on_ab group by a.id',
     'select id, k, (#ranking over (partition by #column order by #order_a))::int as g, v, t from #keyed a',
     'select * from #keyed a where id < 20 union all select * from #keyed b where id >= 20',
+    'select id, k, (r = r)::int as g, v, t from (select *, random() as r from #keyed a) a',
     // Only a hidden row would divide by zero.
     'select * from #guarded a where 12 / (g - 3) <> 4',
     'select id, k, 12 / (g - 3) as g, v, t from #guarded a',
@@ -202,6 +206,8 @@ const RELATIONS: Grammar = {
     ...times(2, '(select * from #keyed b where #on_ab order by #order_b #limit)'),
     '(select 1 as id, max(k) as k, count(*)::int as g, min(v) as v, max(t) as t from #rel b where #on_ab)',
     '(select 1 as id, a.id as k, #value_a as g, a.v, a.t where #maybe_a)',
+    '(select * from #keyed b where #on_ab and id < 20 union all select * from #keyed b where #on_ab and id >= 20)',
+    '(select b.id, c.k, a.g, c.v, b.t from #keyed b #join #keyed c on c.id = a.k where #on_ab)',
     '#lateralCall(a.#key)',
   ],
   lateralCall: ['items_of', 'strict_items', 'latest_notes'],
@@ -212,6 +218,8 @@ const RELATIONS: Grammar = {
   three: [
     '#two #anyJoin #rel c on #on_bc',
     '#two #anyJoin #rel c on #on_ac',
+    '#two #join lateral (select * from #rel c where #on_bc and #maybe_a) c on #maybe_c',
+    '#keyed a left join (#keyed b left join #rel c on #on_bc) on #on_ab and #maybe_c',
     '#keyed a #anyJoin (#keyed b #anyJoin #rel c on #on_bc) on #on_ab',
   ],
   from: ['#rel a #anyJoin #rel b on #on_ab', '#two', '#three'],
