@@ -16,6 +16,7 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TableStatistics } from '../catalog/tables/statistics.ts';
 import type { Work } from '../../base/work.ts';
 import { rewriteCtidComparisons } from './ctid-comparisons.ts';
+import { placeLimits } from './order/place-limits.ts';
 import { resolveDatabaseAlias } from './current-database.ts';
 import { checkIndirectCtidComparisons } from './indirect-ctid-comparisons.ts';
 import { mergeSubqueries } from './merge-subqueries.ts';
@@ -42,6 +43,7 @@ const QUERY_PASSES: readonly Pass[] = [
   { name: 'merge again', run: mergeAgain },
   { name: 'reassociate left joins', run: reassociateLeftJoins },
   { name: 'resolve database alias', run: resolveDatabaseAlias },
+  { name: 'place limits', run: placeLimits },
   { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },
   { name: 'order joins', run: orderJoins },

@@ -3,26 +3,38 @@ import { must } from '../../base/assert.ts';
 import type { LimitRel, ProjectRel, Rel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { RequestedOrder } from './access-path.ts';
-import { mayWait, relsIn, rewriteScalar, someScalar, usesAny } from '../algebra/walk.ts';
+import {
+  isVolatile,
+  mayWait,
+  relsIn,
+  rewriteScalar,
+  someScalar,
+  usesAny,
+} from '../algebra/walk.ts';
 import { DEFAULT_LIMIT } from './cardinality.ts';
 import { isVectorIndex } from '../catalog/tables/vector-indexes.ts';
 import { isDistance } from './nearest-path.ts';
 import type { Scalar } from '../algebra/scalar.ts';
-import { uncollated, withCollationAs } from '../algebra/collated.ts';
+import { withCollationAs } from '../algebra/collated.ts';
+import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
 
 /**
  * Translates a requested order to the input columns of a projection. Returns undefined unless every sort key is a
- * column that the projection passes through, or is approximate.
+ * column of the projection, or is approximate. A computed column qualifies only directly above a table, where an
+ * expression index may have its order.
  */
 export function orderBelow(
   rel: ProjectRel,
   order: RequestedOrder | undefined,
 ): RequestedOrder | undefined {
   if (order === undefined) return undefined;
+  const table = rel.input.kind === 'filter' ? rel.input.input : rel.input;
+  const mayPass = (expr: Scalar): boolean =>
+    order.keys[0]?.isApproximate ??
+    (withoutLosslessCasts(expr).kind === 'column' ||
+      (table.kind === 'scan' && !isVolatile(expr) && !mayWait(expr)));
   const passed = new Map(
-    rel.items.flatMap(({ column, expr }) =>
-      expr.kind === 'column' || order.keys[0]?.isApproximate ? [[column.id, expr] as const] : [],
-    ),
+    rel.items.filter(({ expr }) => mayPass(expr)).map(({ column, expr }) => [column.id, expr]),
   );
   const inputOf = (expr: Scalar): Scalar | undefined =>
     expr.kind === 'column' ? passed.get(expr.id) : undefined;
@@ -30,7 +42,7 @@ export function orderBelow(
   for (const key of order.keys) {
     const expr = key.isApproximate
       ? rewriteScalar(key.expr, inputOf)
-      : inputOf(uncollated(key.expr));
+      : inputOf(withoutLosslessCasts(key.expr));
     if (expr === undefined) return undefined;
     keys.push({ ...key, expr: withCollationAs(key.expr, expr) });
   }

@@ -14,16 +14,7 @@ import { inputsOf, isVolatile, scalarsOf } from '../algebra/walk.ts';
 import { rowsOf } from './cardinality.ts';
 import { conjunctsOf } from './conditions.ts';
 import type { Costed, PlanRequest } from './cost.ts';
-import {
-  OUTPUT_COST,
-  PROBE_COST,
-  blocking,
-  cheapest,
-  costUntil,
-  sorting,
-  streaming,
-  withColumnsOf,
-} from './cost.ts';
+import { OUTPUT_COST, costUntil, streaming, withColumnsOf } from './cost.ts';
 import type { JoinContext, ScanFound } from './join-look-ups.ts';
 import type { JoinChoice } from './join-methods.ts';
 import { chooseJoin } from './join-methods.ts';
@@ -31,6 +22,11 @@ import { withJoinsOrdered } from './join-order.ts';
 import { expectedRows, orderBelow } from './order-preservation.ts';
 import { isOneTime } from './push-filters.ts';
 import { costScan, evaluationCost } from './scan-cost.ts';
+import { chooseAggregate, chooseDistinct } from './order/choose-grouping.ts';
+import { chooseSetOperation } from './order/choose-set-operation.ts';
+import { chooseSort } from './order/choose-sort.ts';
+import { chooseWindow } from './order/choose-window.ts';
+import { hasOwnOrder } from './order/sort-orders.ts';
 
 /**
  * The budget of one search. Beyond it, joins are ordered greedily, ignore row goals and orders, and look up only
@@ -116,18 +112,16 @@ export class Search implements JoinContext {
         return this.ordered(rel.input, keys, request);
       case 'join':
         return chooseJoin(this, rel, keys, request);
-      case 'sort': {
-        if (keys.length > 0) return undefined;
-        const { goal } = request;
-        const columns = withColumnsOf(request.columns, scalarsOf(rel));
-        const all = sorting(this.best(rel.input, { columns, goal: Infinity }), goal);
-        return cheapest([this.ordered(rel.input, rel.keys, { columns, goal }), all], goal);
-      }
+      case 'sort':
+        return chooseSort(this, rel, keys, request);
       case 'aggregate':
+        return chooseAggregate(this, rel, keys, request);
       case 'distinct':
+        return chooseDistinct(this, rel, keys, request);
       case 'window':
-        return keys.length > 0 ? undefined : blocking(this.#unordered(rel, request), PROBE_COST);
+        return chooseWindow(this, rel, keys, request);
       case 'set operation':
+        return chooseSetOperation(this, rel, keys, request);
       case 'project set':
       case 'values':
       case 'function':
@@ -164,6 +158,8 @@ export class Search implements JoinContext {
   }
 
   #limit(rel: LimitRel, keys: Keys, request: PlanRequest): Costed | undefined {
+    // An order from above must not decide which rows are within the limit.
+    if (keys.length > 0 && !hasOwnOrder(rel.input)) return undefined;
     const goal = expectedRows(rel) ?? Infinity;
     const columns = withColumnsOf(request.columns, scalarsOf(rel));
     const input = this.ordered(rel.input, keys, { columns, goal });

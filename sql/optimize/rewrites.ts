@@ -36,6 +36,16 @@ export const REWRITES = [
   'single row joins',
 
   // Order and row goals
+  'drop redundant sort keys',
+  'incremental sort',
+  'group ordered input',
+  'merge union branches',
+  'merge scans of a list',
+  'stream windows',
+  'limit ranked rows',
+  'project after offset',
+  'read extremes',
+  'row goal of caller',
 
   // Plans for parameter values
 

@@ -6,7 +6,7 @@ import { must } from '../../base/assert.ts';
 import type { AggregateRel, JoinRel, Rel, ScanRel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId, ColumnScalar, Scalar } from '../algebra/scalar.ts';
-import { columnsIn, scalarsOf } from '../algebra/walk.ts';
+import { columnsIn } from '../algebra/walk.ts';
 import type { IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { isIntegerType } from '../types/sql-type.ts';
@@ -17,7 +17,6 @@ import { conjunctsOf, isEquality } from './conditions.ts';
 import { isLarge, tableRows } from './estimate.ts';
 import type { ScanFound } from './join-look-ups.ts';
 import { scanOf } from './join-look-ups.ts';
-import { orderBelow } from './order-preservation.ts';
 import { equalityName, ownCollation } from '../types/text/collation.ts';
 import { uncollated, withCollation, withCollationAs } from '../algebra/collated.ts';
 
@@ -33,50 +32,30 @@ const MERGED_ROWS_MIN = 5000;
  */
 const SELECTIVE_SIDE = { rows: 100_000, part: 1 / 4 };
 
-export interface GroupOrder {
-  readonly order: RequestedOrder;
-  /** True if the groups also come out in the requested order. */
-  readonly isRequestedOrder: boolean;
-}
-
-/** Returns the order in which to read the input for a streaming aggregation, or undefined to use hash aggregation. */
+/**
+ * Returns an index order that begins with `requested` and covers all group keys, for an aggregation whose groups are
+ * all read. `wanted` lists the input columns that it uses.
+ */
 export function groupOrder(
   rel: AggregateRel,
-  requested: RequestedOrder | undefined,
-): GroupOrder | undefined {
+  requested: readonly SortKeyRel[],
+  wanted: ReadonlySet<ColumnId>,
+): readonly SortKeyRel[] | undefined {
   const found = scanOf(rel.input);
   const columns = rel.groupBy.map(({ expr }) => expr).filter((expr) => expr.kind === 'column');
-  const keepsRows = rel.calls.some(({ isDistinct, orderBy, aggregate }) => {
-    return isDistinct || orderBy.length > 0 || aggregate.keepsRows;
-  });
-  const isByColumns = columns.length > 0 && columns.length === rel.groupBy.length;
-  if (found === undefined || !isByColumns || keepsRows || rel.sets !== undefined) return undefined;
-  const wanted = new Set<ColumnId>();
-  for (const scalar of scalarsOf(rel)) columnsIn(scalar, wanted);
-  const areMany = isLarge(found.scan) && rowsOf(rel) >= GROUPS_MIN;
-  const requestedBelow = orderBelow(
-    { kind: 'project', input: rel.input, items: rel.groupBy },
-    requested,
-  );
-  const starts = [
-    ...(requestedBelow !== undefined && (areMany || requestedBelow.limit !== undefined)
-      ? [requestedBelow.keys]
-      : []),
-    ...(areMany ? indexesOf(found.scan).map((index) => keysBy(found.scan, index, columns)) : []),
-  ];
-  for (const start of starts) {
-    if (!start.every(keepsEqualsTogether)) continue;
-    const isRequestedOrder = start === requestedBelow?.keys;
-    const rest = columns.filter(({ id }) => !start.some(({ expr }) => columnsIn(expr).has(id)));
-    const groups = isRequestedOrder ? requestedBelow.limit : undefined;
-    const limit = groups && (groups * rowsOf(rel.input)) / rowsOf(rel);
-    const order = {
-      keys: [...start, ...rest.map((column) => ascending(found.scan, column))],
-      limit,
-    };
-    if (givesOrder(found, order, wanted)) return { order, isRequestedOrder };
-  }
-  return undefined;
+  if (found === undefined || columns.length < rel.groupBy.length) return undefined;
+  const { scan } = found;
+  if (!isLarge(scan) || rowsOf(rel) < GROUPS_MIN) return undefined;
+  const starts =
+    requested.length > 0
+      ? [requested]
+      : indexesOf(scan).map((index) => keysBy(scan, index, columns));
+  return starts
+    .map((start) => {
+      const rest = columns.filter(({ id }) => !start.some(({ expr }) => columnsIn(expr).has(id)));
+      return [...start, ...rest.map((column) => ascending(scan, column))];
+    })
+    .find((keys) => givesOrder(found, { keys, limit: undefined }, wanted));
 }
 
 export interface MergeOrder {
@@ -194,7 +173,7 @@ function ascending(scan: ScanRel, column: ColumnScalar): SortKeyRel {
 
 /**
  * Checks whether the chosen access path, which is the cheapest or nearly so, delivers the order. A reverse scan reads
- * rows one at a time, so it is accepted only with a limit.
+ * rows one at a time, so it is not accepted.
  */
 function givesOrder(
   { scan, conjuncts }: ScanFound,
@@ -202,5 +181,5 @@ function givesOrder(
   wanted: ReadonlySet<ColumnId>,
 ): boolean {
   const { isOrdered, isReverse } = chooseAccess(scan, conjuncts, order, wanted);
-  return isOrdered && (!isReverse || order.limit !== undefined);
+  return isOrdered && !isReverse;
 }

@@ -12,6 +12,9 @@ import type { PlanNode } from './plan-node.ts';
 import type { RowGoal } from './row-goal.ts';
 import { runaheadIn, skipRows } from './speculative-frames.ts';
 import { AppendOperator } from '../exec/operators/row-operators.ts';
+import { wait } from '../../base/steps.ts';
+import type { SortKey } from '../exec/key-order.ts';
+import { TableMergeAppendOperator } from '../exec/operators/append-operators.ts';
 
 type Branch = Pick<PlanNode, 'open'>;
 
@@ -73,5 +76,19 @@ export function appendBranches(
     frame,
     options,
     (openersOf) => new AppendOperator(openersOf(branches).map((open) => open())),
+  );
+}
+
+/** Merges branches that are all in the order of `keys`. `goal` is that of each branch. */
+export function mergeBranches(
+  branches: readonly Branch[],
+  keys: readonly SortKey[],
+  frame: Frame,
+  goal: RowGoal | undefined,
+): Operator {
+  return openBranches(
+    frame,
+    { goal, isMerged: true },
+    (openersOf) => new TableMergeAppendOperator(() => wait(openersOf(branches)), keys),
   );
 }

@@ -5,7 +5,6 @@
 import { must, unreachable } from '../../base/assert.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type {
-  AggregateRel,
   FilterRel,
   FunctionRel,
   JoinRel,
@@ -44,7 +43,7 @@ import { Search, passingFraction } from '../optimize/plan-search.ts';
 import { withSubqueryKey } from '../optimize/subquery-join-keys.ts';
 import { isSingle } from '../optimize/index-conditions.ts';
 import type { RequestedOrder } from '../optimize/access-path.ts';
-import { buildAggregate, precomputed } from './build/build-aggregate.ts';
+import { buildAggregate } from './build/build-aggregate.ts';
 import { buildJoin } from './build/build-join.ts';
 import { buildChangeNode } from './changes/change-plan.ts';
 import {
@@ -75,7 +74,6 @@ import type { ExplainedSubplan } from './explain/explained.ts';
 import type { Instruments } from './explain/measured-node.ts';
 import { measured } from './explain/measured-node.ts';
 import type { PlanNode } from './plan-node.ts';
-import { readExtremes } from './build/extremes.ts';
 import { OuterColumns, RowEnv, evaluateIn, predicateIn } from '../compile/row-env.ts';
 import {
   compileRows,
@@ -100,7 +98,6 @@ import { countParametersOf, goalBelow, goalOfLimit } from './row-goal.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import type { Advisors } from './build/note-scan-uses.ts';
-import { noteExtremes } from './build/note-scan-uses.ts';
 import { IndexAdvisor } from './scans/index-advisor.ts';
 import { buildSort, exactLimitOf } from './build/build-sort.ts';
 import { buildDistinct, buildSetOperation } from './build/build-set-operation.ts';
@@ -288,7 +285,7 @@ export class PlanBuilder {
       case 'project':
         return this.#project(rel, needs);
       case 'project set':
-        return buildProjectSet(this, rel, needs.columns, needs.limit);
+        return buildProjectSet(this, rel, needs);
       case 'values':
         return this.#values(rel);
       case 'function':
@@ -296,7 +293,7 @@ export class PlanBuilder {
       case 'join':
         return this.#join(rel, needs);
       case 'aggregate':
-        return this.#aggregate(rel, needs);
+        return buildAggregate(this, rel, needs);
       case 'window':
         return buildWindow(this, rel, needs);
       case 'sort':
@@ -550,15 +547,6 @@ export class PlanBuilder {
         return new IterableOperator(rows, frame.execution);
       },
     };
-  }
-
-  #aggregate(rel: AggregateRel, needs: Needs): PlanNode {
-    const ready = precomputed(rel, this.newId);
-    const extremes = readExtremes(ready);
-    if (extremes !== undefined) return this.buildFor(extremes, needs);
-    const node = buildAggregate(this, ready, needs, this.newId);
-    noteExtremes(this.found.advisors, ready);
-    return node;
   }
 
   #limit(rel: LimitRel, needs: Needs): PlanNode {

@@ -96,6 +96,7 @@ import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 import { withVirtualColumns } from './virtual-columns.ts';
 import { mentionsVersion } from '../algebra/row-version.ts';
 import { checkXminUses } from '../binder/xmin-uses.ts';
+import { goalOfCaller } from './row-goal.ts';
 import { markExposed } from '../algebra/exposure.ts';
 import { drawUsesOf } from './draw-uses.ts';
 
@@ -165,7 +166,7 @@ function* planQuery(
     readonly columns: readonly RelColumn[];
     readonly sources: readonly (ScopeColumn | undefined)[];
   },
-  { isCursor = false, values, statisticsOf, partitions }: PlanRequest,
+  { isCursor = false, firstRows, values, statisticsOf, partitions }: PlanRequest,
 ): Work<Plan> {
   const secured = secure(ctx, query.rel);
   const bound = onPartitions(ctx, secured, partitions);
@@ -181,7 +182,8 @@ function* planQuery(
     throw notSupported('DECLARE CURSOR must not contain data-modifying statements in WITH');
   }
   const ids = [...query.columns, ...behind.flatMap(({ columns }) => columns)].map(({ id }) => id);
-  const node = builder.build(rel, new Set(ids));
+  const goal = goalOfCaller(rel, isCursor ? 'cursor' : firstRows);
+  const node = builder.build(rel, new Set(ids), undefined, Infinity, goal);
   yield STAGE_ROWS;
   const project = projection(builder, node, ids);
   const { scans, subplans, shared, keyed } = builder.found;

@@ -4,7 +4,7 @@
  * Unless a goal is exact, it affects only performance: the node must still return all its rows on demand.
  */
 import { attempt } from '../../base/kv/read-filter.ts';
-import type { LimitRel, ScanRel } from '../algebra/rel.ts';
+import type { LimitRel, Rel, ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
@@ -15,6 +15,8 @@ import { FILTER_FRACTION } from '../optimize/estimate.ts';
 import { expectedRows } from '../optimize/order-preservation.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Plan } from './statement-planner.ts';
+import { rowsOf } from '../optimize/cardinality.ts';
+import { isRewriteOn } from '../optimize/rewrites.ts';
 
 export interface RowGoal {
   /** The estimate for planning. */
@@ -39,6 +41,21 @@ function hasStableCounts({ limit, offset }: LimitRel): boolean {
   return ![limit, offset].some((each) => each && (isVolatile(each) || mayWait(each)));
 }
 
+/** A cursor is planned for this fraction of its rows, as with PostgreSQL's default `cursor_tuple_fraction`. */
+const CURSOR_FRACTION = 0.1;
+const CURSOR_FIRST_ROWS = 50;
+
+/** Returns the goal of a whole query whose caller may fetch only the first rows. */
+export function goalOfCaller(
+  rel: Rel,
+  fetched: number | 'cursor' | undefined,
+): RowGoal | undefined {
+  if (fetched === undefined || !isRewriteOn('row goal of caller')) return undefined;
+  if (fetched !== 'cursor') return { rows: fetched, at: () => fetched, isExact: false };
+  const rows = Math.ceil(rowsOf(rel) * CURSOR_FRACTION);
+  return { rows, at: () => CURSOR_FIRST_ROWS, isExact: false };
+}
+
 /** Returns the goal for the input of a LIMIT. `countOf` evaluates the sum of LIMIT and OFFSET. */
 export function goalOfLimit(
   rel: LimitRel,
@@ -60,6 +77,14 @@ export function goalBelow(goal: RowGoal | undefined, fraction: number): RowGoal 
   // The estimate may be far too low, and a further batch costs less than many unused rows.
   const at = fraction >= 1 ? goal.at : (frame: Frame): number => 2 * goal.at(frame) + 2;
   return { rows: goal.rows / fraction, at, isExact: false };
+}
+
+/** Returns the goal for the input of a node that is expected to read `rows` rows in order to reach `goal`. */
+export function goalOfInput(goal: RowGoal | undefined, rows: number): RowGoal | undefined {
+  if (goal === undefined || rows === Infinity) return undefined;
+  // As in `goalBelow`, the first batch does not rely on a high estimate.
+  const factor = Math.min(2, rows / goal.rows);
+  return { rows, at: (frame) => Math.ceil(goal.at(frame) * factor) + 1, isExact: false };
 }
 
 /** Like `goalBelow`, for a scan's filter. If it passes most rows, the scan reads only a few more than are wanted. */

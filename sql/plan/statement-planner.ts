@@ -45,6 +45,8 @@ export interface PlanRequest {
   readonly variables?: Variables | undefined;
   /** Looks up table statistics. If absent, the statement is planned without statistics. */
   readonly statisticsOf?: StatisticsOf | undefined;
+  /** The number of rows that the caller is expected to fetch, if not all. */
+  readonly firstRows?: number | undefined;
   /** True for a cursor's query. Its rows also carry the keys of the underlying table rows, for `WHERE CURRENT OF`. */
   readonly isCursor?: boolean | undefined;
   /** Parameter values, given for a custom plan that is valid only for these values. */

@@ -39,8 +39,9 @@ export function compileSqlFunction(routine: RoutineDescriptor): Program {
   const body = bodyOf(routine);
   body.forEach((sql, i) => {
     code.place = `statement ${i + 1}`;
-    const statement = new StaticStatement(sql, CONFLICT);
     const isResult = i === body.length - 1 && routine.result.name !== 'void';
+    const firstRows = isResult && !routine.returnsSet ? 1 : undefined;
+    const statement = new StaticStatement({ ...sql, firstRows }, CONFLICT);
     const closures = isResult && !routine.returnsSet ? closureSite(sql, CONFLICT) : undefined;
     code.emit((activation) => {
       const { host, resultType } = activation;

@@ -36,9 +36,10 @@ const NOTHING: Outcome = { columns: undefined, first: undefined, count: 0 };
 function compileAll(
   compiler: Compiler,
   source: RowSource,
+  firstRows?: number,
 ): (activation: Activation) => readonly Runnable[] {
   if (source.kind === 'query') {
-    const statement = new StaticStatement(source.query, compiler.conflict);
+    const statement = new StaticStatement({ ...source.query, firstRows }, compiler.conflict);
     return (activation) => [statement.in(activation)];
   }
   const written = compiler.expression(source.text);
@@ -90,7 +91,8 @@ export function compileSql(
   compiler: Compiler,
   { source, into }: Extract<Command, { kind: 'sql' }>,
 ): void {
-  const statementsIn = compileAll(compiler, source);
+  // With STRICT, the query has to run to its end.
+  const statementsIn = compileAll(compiler, source, into?.isStrict === false ? 1 : undefined);
   const isStatic = source.kind === 'query';
   const planned = isStatic ? plannedOf(source.query.parsed.statement) : undefined;
   const isChange = planned !== undefined && planned.kind !== 'query';

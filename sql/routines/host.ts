@@ -31,6 +31,8 @@ export interface CachedBinding<T> {
 export interface StatementText {
   readonly text: string;
   readonly parsed: ParsedStatement;
+  /** The number of rows that the routine is expected to fetch, if not all. */
+  readonly firstRows?: number | undefined;
 }
 
 export interface NestedStatement<Plan = HostPlan> extends StatementText {

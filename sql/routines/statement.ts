@@ -34,18 +34,18 @@ export interface Runnable extends StatementText {
 }
 
 export class StaticStatement {
-  readonly #sql: Sql;
+  readonly #sql: Sql & StatementText;
   readonly #conflict: Conflict;
   readonly #plans: Site<HostPlan>;
 
-  constructor(sql: Sql, conflict: Conflict) {
+  constructor(sql: Sql & StatementText, conflict: Conflict) {
     this.#sql = sql;
     this.#conflict = conflict;
     this.#plans = new Site(sql.names, conflict, ({ host }, variables) => host.plan(sql, variables));
   }
 
   in(activation: Activation): Runnable {
-    const { text, parsed, names } = this.#sql;
+    const { text, parsed, names, firstRows } = this.#sql;
     const variables = (): Variables => new SharingVariables(activation, names, this.#conflict);
     const parameters = activation.values.slice();
     const withCursor = withCursorNamed(parsed.statement, names, parameters);
@@ -62,6 +62,7 @@ export class StaticStatement {
         return activation.host.execute({
           text,
           parsed,
+          firstRows,
           variables,
           parameters,
           plan,

@@ -6,6 +6,7 @@
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type {
+  Lookahead,
   ResolvedWindowFunction,
   WindowView,
 } from '../../functions/windows/window-functions.ts';
@@ -36,12 +37,6 @@ export interface WindowOrder {
   readonly partitionBy: readonly SortKey[];
   readonly orderBy: readonly SortKey[];
 }
-
-/**
- * How far the input must be read before a row can be returned: to the row itself, to the end of its peer group, or to
- * the end of its partition.
- */
-export type Lookahead = 'row' | 'group' | 'partition';
 
 /** A batch ends after this many units of work, even if it has few rows. */
 const WORK_MAX = 50000;
@@ -152,8 +147,8 @@ export class WindowOperator implements Operator {
   /** Whether enough input has been read to compute the next row of the partition. */
   #isReady(): boolean {
     const { row, size, isComplete } = this.#partition;
-    if (row >= size) return false;
-    switch (this.#ahead) {
+    if (row + (isComplete ? 0 : this.#ahead.rows) >= size) return false;
+    switch (this.#ahead.until) {
       case 'row':
         return true;
       case 'group':

@@ -18,7 +18,7 @@ import type { ResultOf, ValueOf } from '../signature.ts';
 export interface WindowView<Args extends readonly unknown[] = readonly Datum[]> {
   /** Index of the current row. */
   readonly row: number;
-  /** Number of rows in the partition. Only functions whose reach is `partition` may rely on it. */
+  /** Number of rows in the partition, as far as the `Lookahead` has read it. */
   readonly size: number;
   /** Index of the first row of the current peer group. Peers are rows that ORDER BY considers equal. */
   readonly groupStart: number;
@@ -35,6 +35,14 @@ export interface WindowView<Args extends readonly unknown[] = readonly Datum[]> 
 
 /** The rows that a window function needs: the current and the previous row, the frame, or the whole partition. */
 export type Reach = 'row' | 'frame' | 'partition';
+
+/** How far the input of a window must be read before a row can be returned. */
+export interface Lookahead {
+  /** To the row itself, to the end of its peer group, or to the end of its partition. */
+  readonly until: 'row' | 'group' | 'partition';
+  /** The minimum number of following rows, as far as the partition has them. */
+  readonly rows: number;
+}
 
 export interface ResolvedWindowFunction {
   readonly name: string;

@@ -6,7 +6,6 @@ import type {
   AggregateRel,
   GroupingSetsRel,
   ProjectItem,
-  Rel,
 } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import { columnsIn, mayWait, relsIn, scalarsOf, isVolatile } from '../../algebra/walk.ts';
@@ -15,11 +14,9 @@ import { onlyWhere } from '../../binder/expressions/predicates.ts';
 import { AggregateOperator } from '../../exec/operators/aggregate-operator.ts';
 import type { GroupBy } from '../../exec/operators/aggregate-operator.ts';
 import { GroupAggregateOperator } from '../../exec/operators/group-aggregate.ts';
-import type { RequestedOrder } from '../../optimize/access-path.ts';
 import { rowsOf } from '../../optimize/cardinality.ts';
-import { groupOrder } from '../../optimize/sorted-inputs.ts';
 import { GroupingSetsOperator } from '../../exec/operators/grouping-sets-operator.ts';
-import type { Evaluate, RowEnv } from '../../compile/row-env.ts';
+import type { Evaluate } from '../../compile/row-env.ts';
 import type { RowKeyOf } from '../../exec/row-keys.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
 import { supportsPartialAggregation } from '../../functions/aggregates/partial-aggregates.ts';
@@ -31,36 +28,55 @@ import { formatScalar } from '../explain/format-scalar.ts';
 import { aggregateCost } from '../explain/explain-costs.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import { withCostlyColumns } from './costly-columns.ts';
+import type { Operator } from '../../exec/operator.ts';
+import { withColumnsOf } from '../../optimize/cost.ts';
+import type { GroupingChoice } from '../../optimize/order/choose-grouping.ts';
+import { chooseAggregate } from '../../optimize/order/choose-grouping.ts';
+import { exprsOf } from '../../optimize/order/choose-sort.ts';
+import type { Needs, PlanBuilder } from '../plan-builder.ts';
+import { requestOf } from '../plan-node.ts';
+import { noteExtremes } from './note-scan-uses.ts';
+import { buildGroupedInput, formatKeys, hashedInSegments } from './presorted-input.ts';
+import { compileSortKeys } from './sort-keys.ts';
 
-interface Builder {
-  build(rel: Rel, columns: ReadonlySet<ColumnId>, order?: RequestedOrder): PlanNode;
-  env(columns: readonly ColumnId[]): RowEnv;
-}
+const TITLES = {
+  adjacent: 'Group Aggregate',
+  segmented: 'Incremental Hash Aggregate',
+  hashed: 'Hash Aggregate',
+};
 
-interface Wanted {
-  readonly columns: ReadonlySet<ColumnId>;
-  readonly order?: RequestedOrder | undefined;
-}
-
-/** Builds an aggregation. `given` must already have been passed through `precomputed`. */
 export function buildAggregate(
-  builder: Builder,
+  builder: PlanBuilder,
+  written: AggregateRel,
+  needs: Needs,
+): PlanNode {
+  const rel = precomputed(written, builder.newId);
+  const choice = chooseAggregate(builder.search, rel, needs.order?.keys ?? [], requestOf(needs));
+  if (choice?.extremes !== undefined) return builder.build(choice.extremes, needs.columns);
+  const node = buildGroups(builder, rel, needs, choice);
+  noteExtremes(builder.found.advisors, rel);
+  return node;
+}
+
+function buildGroups(
+  builder: PlanBuilder,
   given: AggregateRel,
-  { columns: wanted, order: requested }: Wanted,
-  newId: () => ColumnId,
+  { columns: wanted, order, goal }: Needs,
+  choice: GroupingChoice | undefined,
 ): PlanNode {
   const beside = dependentGroupItems(given);
-  const used = new Set(wanted);
+  const used = withColumnsOf(wanted, exprsOf(order?.keys ?? []));
   for (const call of given.calls) call.direct?.forEach((each) => columnsIn(each, used));
   const items = given.groupBy.filter((item) => !beside.has(item) || used.has(item.column.id));
   const rel = { ...given, groupBy: items };
   const keys = items.flatMap((item, i) => (beside.has(item) ? [] : [i]));
-  const columns = new Set<ColumnId>();
-  for (const scalar of scalarsOf(rel)) columnsIn(scalar, columns);
-  const sorted = groupOrder(rel, requested);
-  const input = builder.build(rel.input, columns, sorted?.order);
-  const isSorted = sorted !== undefined && input.isOrdered;
-  const { rel: local, made } = hoisted(rel, newId, (expr) => mayOffload([expr]));
+  const columns = withColumnsOf([], [...scalarsOf(rel), ...exprsOf(choice?.presorted ?? [])]);
+  const { input, method, presorted } = buildGroupedInput(builder, rel.input, choice, {
+    columns,
+    goal,
+  });
+  const isSorted = method !== 'hashed';
+  const { rel: local, made } = hoisted(rel, builder.newId, (expr) => mayOffload([expr]));
   const inputColumns = [...input.columns, ...made.map(({ column }) => column.id)];
   const env = builder.env(inputColumns);
   const extend = withCostlyColumns(input.columns, made, env);
@@ -85,16 +101,23 @@ export function buildAggregate(
     env,
     rows,
   };
+  const segmentKeys = method === 'segmented' && {
+    presorted: compileSortKeys(presorted, env),
+    output: compileSortKeys(order?.keys ?? [], builder.env(columnsOfGroup)),
+  };
   const isWhole = groupBy.length === 0 && sets === undefined;
   const keysOfSets = sets?.members ?? [items.map((item) => !beside.has(item))];
   return {
     columns: outputColumns(rel).map((column) => column.id),
     rows,
-    isOrdered: isSorted && sorted.isRequestedOrder,
+    isOrdered: isSorted && order !== undefined,
     children: [input],
-    title: isWhole ? 'Aggregate' : isSorted ? 'Group Aggregate' : 'Hash Aggregate',
+    title: isWhole ? 'Aggregate' : TITLES[method],
     cost: isSorted ? undefined : aggregateCost,
-    details: isWhole ? [] : keysOfSets.map((members) => formatGroupKey(items, members)),
+    details: [
+      ...(isWhole ? [] : keysOfSets.map((members) => formatGroupKey(items, members))),
+      ...formatKeys('Presorted Key', segmentKeys ? presorted : []),
+    ],
     open: (frame) => {
       const { execution } = frame;
       const parts = isParted ? input.spread?.(frame, pushed) : undefined;
@@ -114,6 +137,11 @@ export function buildAggregate(
         keyOf,
         columns: keyColumns(frame),
       };
+      if (segmentKeys) {
+        const hash = (segment: Operator): Operator =>
+          new AggregateOperator(segment, by, opened, execution);
+        return hashedInSegments(source, segmentKeys, hash, frame);
+      }
       if (isSorted) return new GroupAggregateOperator(source, by, opened, execution);
       if (sets === undefined) return new AggregateOperator(source, by, opened, execution);
       const repeated = new GroupingSetsOperator(source, sets.members.length, execution);
@@ -195,7 +223,7 @@ function keyOfSome(items: readonly ProjectItem[], keys: readonly number[]): RowK
 }
 
 /** Moves expressions that may have to wait, such as subqueries, into a projection below the aggregation. */
-export function precomputed(rel: AggregateRel, newId: () => ColumnId): AggregateRel {
+function precomputed(rel: AggregateRel, newId: () => ColumnId): AggregateRel {
   if (!scalarsOf(rel).some(mayWait)) return rel;
   const { rel: rest, made } = hoisted(rel, newId, mayWait);
   const passed = outputColumns(rel.input).map((column) => ({ column, expr: columnScalar(column) }));

@@ -53,6 +53,8 @@ import { uncollated } from '../../algebra/collated.ts';
 import type { OpenersOf } from '../branches.ts';
 import { openBranches } from '../branches.ts';
 import { subqueryRunahead } from '../speculative-frames.ts';
+import { isColumnKey } from '../../optimize/order/sort-orders.ts';
+import { sortedScan } from './partial-index-scans.ts';
 
 export interface InheritanceBuilder {
   /**
@@ -177,11 +179,24 @@ function scanOf({ table, ordinals }: Member, { root, newId }: TreeScanContext): 
   };
 }
 
-function ownRows(
-  scan: ScanRel,
-  { scanOne, watched, conjuncts, needs, columns }: TreeScanContext,
-): PlanNode {
+/** A table whose best access path lacks the order is sorted by itself, so that the others can still stop early. */
+function inOrder(scan: ScanRel, reading: TreeScanContext): PlanNode {
+  const { scanOne, watched, conjuncts, needs } = reading;
   const node = watched(scanOne(scan, conjuncts, needs));
+  const { order } = needs;
+  if (node.isOrdered || order?.limit === undefined || !order.keys.every(isColumnKey)) return node;
+  const all = scanOne(scan, conjuncts, {
+    ...needs,
+    order: undefined,
+    limit: Infinity,
+    goal: undefined,
+  });
+  return watched(sortedScan(watched(all), needs, reading));
+}
+
+function ownRows(scan: ScanRel, reading: TreeScanContext): PlanNode {
+  const { columns } = reading;
+  const node = inOrder(scan, reading);
   const slots = columns.map((id) => node.columns.indexOf(id));
   if (node.columns.length === slots.length && slots.every((slot, i) => slot === i)) return node;
   const picks = slots.map((slot) => (row: Row) => row[slot] ?? null);

@@ -1,32 +1,26 @@
 /** Builds the node that evaluates set-returning functions for each input row. See `ProjectSetRel`. */
-import type { ProjectSetRel, Rel, SetCallRel } from '../../algebra/rel.ts';
-import type { ColumnId } from '../../algebra/scalar.ts';
+import type { ProjectSetRel, SetCallRel } from '../../algebra/rel.ts';
 import { columnsIn, scalarsOf } from '../../algebra/walk.ts';
 import { ProjectSetOperator } from '../../exec/operators/project-set-operator.ts';
 import type { PlanNode } from '../plan-node.ts';
-import type { RowEnv } from '../../compile/row-env.ts';
 import { evaluateIn } from '../../compile/row-env.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { compileSetCalls } from './row-sources.ts';
-
-interface Builder {
-  build(rel: Rel, columns: ReadonlySet<ColumnId>, order: undefined, limit: number): PlanNode;
-  env(columns: readonly ColumnId[]): RowEnv;
-}
+import type { Needs, PlanBuilder } from '../plan-builder.ts';
+import { goalBelow } from '../row-goal.ts';
 
 const ROWS_PER_CALL = 1000;
 
 export function buildProjectSet(
-  builder: Builder,
+  builder: PlanBuilder,
   rel: ProjectSetRel,
-  needs: ReadonlySet<ColumnId>,
-  limit: number,
+  { columns, limit, goal }: Needs,
 ): PlanNode {
-  const wanted = new Set(needs);
+  const wanted = new Set(columns);
   for (const arg of scalarsOf(rel)) columnsIn(arg, wanted);
   // If every input row produces at least one output row, the limit also applies to the input.
   const needed = rel.calls.some(isNeverEmpty) ? limit : Infinity;
-  const input = builder.build(rel.input, wanted, undefined, needed);
+  const input = builder.build(rel.input, wanted, undefined, needed, goalBelow(goal, 1));
   const env = builder.env(input.columns);
   const calls = compileSetCalls(rel.calls, env);
   return {

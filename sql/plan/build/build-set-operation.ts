@@ -1,38 +1,86 @@
 /** Plans DISTINCT, UNION, INTERSECT and EXCEPT. */
 import { must } from '../../../base/assert.ts';
-import type { Scalar } from '../../algebra/scalar.ts';
-import type { DistinctRel, ProjectItem, Rel, SetRel } from '../../algebra/rel.ts';
-import { outputColumns, outputIds } from '../../algebra/rel.ts';
-import { columnsIn } from '../../algebra/walk.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import type {
+  DistinctRel,
+  ProjectItem,
+  Rel,
+  SetRel,
+  SortKeyRel,
+  SortRel,
+} from '../../algebra/rel.ts';
+import { outputColumns } from '../../algebra/rel.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
 import { DistinctOperator, SetOperator } from '../../exec/operators/hash-operators.ts';
-import { appendBranches } from '../branches.ts';
+import { appendBranches, mergeBranches } from '../branches.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
 import type { RowKeyOf } from '../../exec/row-keys.ts';
-import { buildInput } from './build-keyed.ts';
+import { buildInput, canCache } from './build-keyed.ts';
 import type { Frame } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import { setAsJoin } from './repeated-joins.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import type { Needs, PlanBuilder } from '../plan-builder.ts';
+import type { Operator } from '../../exec/operator.ts';
+import { withoutAdjacentDuplicates } from '../../exec/operators/presorted-operators.ts';
+import { withColumnsOf } from '../../optimize/cost.ts';
+import {
+  chooseDistinct,
+  distinctKeysOf,
+  ownOrderOf,
+} from '../../optimize/order/choose-grouping.ts';
+import {
+  asDistinct,
+  branchKeys,
+  chooseSetOperation,
+  isComputed,
+} from '../../optimize/order/choose-set-operation.ts';
+import { exprsOf } from '../../optimize/order/choose-sort.ts';
+import { requestOf } from '../plan-node.ts';
+import type { RowGoal } from '../row-goal.ts';
+import { goalBelow } from '../row-goal.ts';
+import { isVarying } from './build-shared.ts';
+import { goalOfExactSort } from './build-sort.ts';
+import { buildGroupedInput, formatKeys, hashedInSegments } from './presorted-input.ts';
+import { compileSortKeys } from './sort-keys.ts';
 
 const SET_FRACTION = 0.5;
 
+const TITLES = { adjacent: 'Unique', segmented: 'Incremental Distinct', hashed: 'Distinct' };
+
 export function buildDistinct(builder: PlanBuilder, rel: DistinctRel, needs: Needs): PlanNode {
-  const outputs = outputColumns(rel.input);
-  const on = rel.on ?? outputs.map(columnScalar);
-  const columns = new Set(needs.columns);
-  for (const scalar of on) columnsIn(scalar, columns);
-  const input = builder.buildFor(rel.input, { columns, limit: Infinity });
+  const { order, goal } = needs;
+  const on = distinctKeysOf(rel);
+  const columns = withColumnsOf(needs.columns, on);
+  const request = requestOf(needs);
+  const ordered = order && chooseDistinct(builder.search, rel, order.keys, request);
+  const choice = ordered ?? must(chooseDistinct(builder.search, rel, [], request));
+  const { input, method, presorted } = buildGroupedInput(builder, rel.input, choice, {
+    columns,
+    goal,
+  });
   const keyOf = compileKey(builder, on, input);
+  const env = builder.env(input.columns);
+  const segmentKeys = method === 'segmented' && {
+    presorted: compileSortKeys(presorted, env),
+    output: compileSortKeys(ownOrderOf(rel) ?? presorted, env),
+  };
   return {
     columns: input.columns,
-    isOrdered: false,
+    isOrdered: ordered !== undefined && method !== 'hashed',
     children: [input],
-    rows: Math.max(1, input.rows * SET_FRACTION),
-    title: 'Distinct',
-    details: rel.on === undefined ? [] : [`On: ${on.map(formatScalar).join(', ')}`],
-    open: (frame) => new DistinctOperator(input.open(frame), keyOf(frame), frame.execution),
+    rows: choice.rows,
+    title: TITLES[method],
+    details: [
+      ...(rel.on === undefined ? [] : [`On: ${on.map(formatScalar).join(', ')}`]),
+      ...formatKeys('Presorted Key', segmentKeys ? presorted : []),
+    ],
+    open: (frame) => {
+      const [rows, key] = [input.open(frame), keyOf(frame)];
+      if (method === 'adjacent') return withoutAdjacentDuplicates(rows, key, frame.execution);
+      const hash = (some: Operator): Operator => new DistinctOperator(some, key, frame.execution);
+      return segmentKeys ? hashedInSegments(rows, segmentKeys, hash, frame) : hash(rows);
+    },
   };
 }
 
@@ -52,9 +100,16 @@ export function buildSetOperation(builder: PlanBuilder, rel: SetRel, needs: Need
   const joined = setAsJoin(builder, rel);
   if (joined !== undefined) return builder.build(joined, needs.columns);
   const { operator, isAll } = rel;
-  const inputs = rel.inputs.map((input) => operandOf(builder, rel, input));
+  const keys = needs.order?.keys ?? [];
+  if (keys.length > 0 && chooseSetOperation(builder.search, rel, keys, requestOf(needs)))
+    return isAll
+      ? mergedUnion(builder, rel, keys, needs)
+      : buildDistinct(builder, asDistinct(rel), needs);
+  const columns = computedColumns(rel, needs.columns);
+  const goal = operator === 'union' ? goalBelow(needs.goal, 1) : undefined;
+  const inputs = rel.inputs.map((input) => operandOf(builder, rel, input, columns, goal));
   const facts = {
-    columns: rel.columns.map((column) => column.id),
+    columns,
     isOrdered: false,
     details: [],
     children: inputs,
@@ -86,12 +141,54 @@ export function buildSetOperation(builder: PlanBuilder, rel: SetRel, needs: Need
   };
 }
 
+function mergedUnion(
+  builder: PlanBuilder,
+  rel: SetRel,
+  keys: readonly SortKeyRel[],
+  needs: Needs,
+): PlanNode {
+  const columns = computedColumns(rel, withColumnsOf(needs.columns, exprsOf(keys)));
+  const inputs = rel.inputs.map((input) => {
+    const sorted: SortRel = { kind: 'sort', input, keys: branchKeys(rel, input, keys) };
+    return operandOf(builder, rel, sorted, columns, goalOfExactSort(sorted, needs.goal));
+  });
+  const sortKeys = compileSortKeys(keys, builder.env(columns));
+  return {
+    columns,
+    isOrdered: true,
+    children: inputs,
+    rows: inputs.reduce((sum, input) => sum + input.rows, 0),
+    title: 'Merge Append',
+    details: formatKeys('Sort Key', keys),
+    open: (frame) =>
+      mergeBranches(
+        inputs,
+        sortKeys.map((key) => key(frame)),
+        frame,
+        needs.goal,
+      ),
+  };
+}
+
+function computedColumns(rel: SetRel, wanted: ReadonlySet<ColumnId>): ColumnId[] {
+  return rel.columns.map(({ id }) => id).filter((id) => isComputed(rel, id, wanted));
+}
+
 /** Plans one input of a set operation, with its columns in the order of the operation's output. */
-function operandOf(builder: PlanBuilder, rel: SetRel, side: Rel): PlanNode {
+function operandOf(
+  builder: PlanBuilder,
+  rel: SetRel,
+  side: Rel,
+  columns: readonly ColumnId[],
+  goal: RowGoal | undefined,
+): PlanNode {
   const given = outputColumns(side);
   const items = rel.columns.map((column, i): ProjectItem => {
     return { column, expr: columnScalar(must(given[i])) };
   });
   const input: Rel = { kind: 'project', input: side, items };
-  return buildInput(builder, { whole: rel, input }, outputIds(input));
+  // A cached input serves executions with different goals.
+  return builder.mayRepeat && isVarying(rel, builder.found) && canCache(input, builder)
+    ? buildInput(builder, { whole: rel, input }, new Set(columns))
+    : builder.buildFor(input, { columns: new Set(columns), limit: Infinity, goal });
 }

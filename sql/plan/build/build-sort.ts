@@ -1,17 +1,15 @@
-/** Plans a sort, unless its input can deliver the rows in the requested order. */
-import type { ProjectItem, Rel, SortRel } from '../../algebra/rel.ts';
+/** Builds a full or incremental sort, unless the input can deliver the rows in the requested order. */
+import type { ProjectItem, SortRel } from '../../algebra/rel.ts';
 import { columnsIn } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
 import { sortPage } from '../../exec/nearest/page-sort.ts';
 import { SortOperator } from '../../exec/operators/sort-operator.ts';
 import { approximateOrder } from '../../optimize/order-preservation.ts';
-import { costUntil } from '../../optimize/cost.ts';
-import { comesInOrder } from './build-window.ts';
 import type { Frame } from '../frame.ts';
 import { sortCost } from '../explain/explain-costs.ts';
 import type { PushedReduction } from '../fragments/distribute-scan.ts';
 import type { PlanNode } from '../plan-node.ts';
-import { formatSortKey, markedConstant } from '../explain/format-scalar.ts';
+import { markedConstant } from '../explain/format-scalar.ts';
 import { compileSortKeys } from './sort-keys.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import { withCostlyColumns } from './costly-columns.ts';
@@ -22,14 +20,14 @@ import type { Needs, PlanBuilder } from '../plan-builder.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import { LateLimitOperator } from './row-sources.ts';
 import type { RowGoal } from '../row-goal.ts';
+import { goalOfInput } from '../row-goal.ts';
+import { SegmentedOperator } from '../../exec/operators/presorted-operators.ts';
+import { LimitOperator } from '../../exec/operators/row-operators.ts';
+import { chooseOrder, satisfies } from '../../optimize/order/choose-sort.ts';
+import { buildPresorted, formatKeys } from './presorted-input.ts';
+import type { SortChoice } from '../../optimize/order/choose-sort.ts';
+import { buildMergedScans } from './build-merged-scans.ts';
 
-/**
- * Counts, for each sort, how often its input was planned in the hope of getting ordered rows and turned out unordered.
- * The input is then planned again, including all nested sorts, so without a limit the planning work would double with
- * each level of nesting.
- */
-const failedOrders = new WeakMap<SortRel, number>();
-const ORDER_ATTEMPTS_MAX = 4;
 /** A vector search is planned for this many rows whatever its limit, so that all of its pages have the same plan. */
 const NEAREST_PLANNED_ROWS = 10;
 
@@ -52,27 +50,33 @@ function sorted(
   for (const key of rel.keys) columnsIn(key.expr, columns);
   const limit = Number.isFinite(needs.limit) ? needs.limit : undefined;
   const { goal } = needs;
+  const isOrdered = needs.order !== undefined && satisfies(rel.input, rel.keys, needs.order.keys);
   const order = { keys: rel.keys, limit: limit ?? goal?.rows };
-  const isGiven = comesInOrder(rel.input, order);
-  const failures = failedOrders.get(rel) ?? 0;
-  const isCheaper = (): boolean => {
-    const request = { columns, goal: order.limit ?? Infinity };
-    const given = builder.search.ordered(rel.input, rel.keys, request);
-    const best = builder.search.best(rel, request);
-    return given !== undefined && costUntil(given, request.goal) <= costUntil(best, request.goal);
-  };
-  const mayBeOrdered = isGiven || isOverScan(rel.input) || isCheaper();
-  const nearest =
-    failures < ORDER_ATTEMPTS_MAX ? nearestRows(builder, rel, columns, goal) : undefined;
-  if (nearest === undefined && mayBeOrdered && failures < ORDER_ATTEMPTS_MAX) {
-    const known = builder.found.scans.length;
-    const input = builder.buildFor(rel.input, { columns, order, limit: needs.limit, goal, cutoff });
-    if (input.isOrdered) return input;
-    builder.found.scans.length = known;
-    failedOrders.set(rel, failures + 1);
+  const nearest = nearestRows(builder, rel, columns, goal);
+  const request = { columns, goal: order.limit ?? Infinity };
+  const choice = nearest ? undefined : chooseOrder(builder.search, rel.input, rel.keys, request);
+  // SKIP LOCKED keeps track of the candidates of a single scan.
+  const mayMerge = needs.lockCutoff === undefined;
+  const inOrder = (chosen: SortChoice, below: Needs): PlanNode | undefined =>
+    chosen.merged !== undefined && mayMerge
+      ? buildMergedScans(builder, chosen.merged, chosen.presorted, below)
+      : buildPresorted(builder, rel.input, chosen, below);
+  if (choice?.method === 'none') {
+    const below = { columns, limit: needs.limit, goal, cutoff };
+    const input = inOrder(choice, below);
+    if (input !== undefined) return { ...input, isOrdered };
   }
   // A limit must not be pushed below a sort.
-  const all = nearest ?? builder.buildFor(rel.input, { columns, limit: Infinity, cutoff });
+  const unlimited = { columns, limit: Infinity, cutoff };
+  const partial =
+    choice?.method === 'incremental'
+      ? inOrder(choice, {
+          ...unlimited,
+          goal: goalOfInput(goal, choice.inputGoal),
+        })
+      : undefined;
+  const presorted = (partial && choice?.presorted) ?? [];
+  const all = nearest ?? partial ?? builder.buildFor(rel.input, unlimited);
   noteSort(builder.found.advisors, rel.input, order);
   const made: ProjectItem[] = [];
   const localKeys = rel.keys.map((key) => {
@@ -85,14 +89,16 @@ function sorted(
   const env = builder.env(sortedColumns);
   const extend = withCostlyColumns(all.columns, made, env);
   const keys = compileSortKeys(localKeys, env);
+  const presortedKeys = compileSortKeys(presorted, env);
   return {
     columns: sortedColumns,
     rows: all.rows,
-    isOrdered: false,
-    title: 'Sort',
-    cost: sortCost(limit),
+    isOrdered,
+    title: partial ? 'Incremental Sort' : 'Sort',
+    cost: partial ? undefined : sortCost(limit),
     details: [
-      `Sort Key: ${rel.keys.map(formatSortKey).join(', ')}`,
+      ...formatKeys('Sort Key', rel.keys),
+      ...formatKeys('Presorted Key', presorted),
       ...(limit === undefined ? [] : [`First: ${markedConstant(String(limit))}`]),
     ],
     children: [all],
@@ -102,6 +108,15 @@ function sorted(
       if (nearest !== undefined) {
         const page = { offset: goal?.offsetAt?.(frame) ?? 0, end: most };
         return sortPage(extend(nearest.open(frame), frame), sortKeys, page, frame.execution);
+      }
+      if (partial !== undefined) {
+        const segments = new SegmentedOperator(
+          extend(partial.open(frame), frame),
+          presortedKeys.map((key) => key(frame)),
+          (rows, returned) => new SortOperator(rows, sortKeys, frame.execution, most - returned),
+          frame.execution,
+        );
+        return new LimitOperator(segments, 0, most);
       }
       const pushed: PushedReduction | undefined =
         most === Infinity
@@ -130,13 +145,13 @@ function nearestRows(
   const hasTies = rel.keys.length > 1;
   const at = hasTies ? (frame: Frame): number => goal.at(frame) + 1 : goal.at;
   const below = { rows: NEAREST_PLANNED_ROWS, at, isExact: !hasTies };
-  const known = builder.found.scans.length;
-  const input = builder.buildFor(rel.input, { columns, order, limit: Infinity, goal: below });
-  if (!input.isOrdered) {
-    builder.found.scans.length = known;
-    failedOrders.set(rel, (failedOrders.get(rel) ?? 0) + 1);
-    return undefined;
-  }
+  const wanted = { presorted: order.keys, inputGoal: NEAREST_PLANNED_ROWS };
+  const input = buildPresorted(builder, rel.input, wanted, {
+    columns,
+    limit: Infinity,
+    goal: below,
+  });
+  if (input === undefined) return undefined;
   const ties = hasTies ? compileSortKeys(order.keys, builder.env(input.columns)) : undefined;
   return {
     ...input,
@@ -157,21 +172,8 @@ export function exactLimitOf({ limit, goal }: Needs): ((frame: Frame) => number)
   return goal?.isExact === true ? goal.at : undefined;
 }
 
-/**
- * Returns true if the relation reads a single table. An index may then supply the order, and planning the relation
- * twice is cheap.
- */
-function isOverScan(rel: Rel): boolean {
-  switch (rel.kind) {
-    case 'scan':
-      return true;
-    case 'filter':
-    case 'project':
-    case 'lock':
-    case 'limit':
-    case 'aggregate':
-      return isOverScan(rel.input);
-    default:
-      return false;
-  }
+/** Returns the goal for a sort that the planner adds. An exact goal would allow it an approximate vector search. */
+export function goalOfExactSort(rel: SortRel, goal: RowGoal | undefined): RowGoal | undefined {
+  const isNearest = goal && approximateOrder(rel.input, { keys: rel.keys, limit: goal.rows });
+  return goal && { rows: goal.rows, at: goal.at, isExact: goal.isExact && !isNearest };
 }

@@ -2,8 +2,8 @@
 import type {
   FrameBoundRel,
   FrameRel,
-  Rel,
   SortKeyRel,
+  SortRel,
   WindowCallRel,
   WindowRel,
 } from '../../algebra/rel.ts';
@@ -12,10 +12,8 @@ import { columnsIn, scalarsOf } from '../../algebra/walk.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { WindowOperator } from '../../exec/operators/window-operator.ts';
-import type { Lookahead, WindowCall } from '../../exec/operators/window-operator.ts';
+import type { WindowCall } from '../../exec/operators/window-operator.ts';
 import type { FrameBound, FrameShape } from '../../exec/windows/frame.ts';
-import type { RequestedOrder } from '../../optimize/access-path.ts';
-import { approximateOrder, orderBelow } from '../../optimize/order-preservation.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
@@ -23,30 +21,32 @@ import type { Needs, PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { evaluateIn, predicateIn } from '../../compile/row-env.ts';
-import { formatSortKey } from '../explain/format-scalar.ts';
 import { compileSortKeys } from './sort-keys.ts';
+import { chooseWindow, lookaheadOf, windowOrder } from '../../optimize/order/choose-window.ts';
+import { requestOf } from '../plan-node.ts';
+import { goalOfInput } from '../row-goal.ts';
+import { goalOfExactSort } from './build-sort.ts';
+import { formatKeys } from './presorted-input.ts';
 
-export function buildWindow(
-  builder: PlanBuilder,
-  rel: WindowRel,
-  { columns, order, goal }: Needs,
-): PlanNode {
+export function buildWindow(builder: PlanBuilder, rel: WindowRel, needs: Needs): PlanNode {
+  const { columns, order, goal } = needs;
   const wanted = new Set(columns);
   for (const scalar of scalarsOf(rel)) columnsIn(scalar, wanted);
   for (const call of rel.calls) wanted.delete(call.column.id);
-  const keys = orderOf(rel);
-  const sorted: Rel = keys.length === 0 ? rel.input : { kind: 'sort', input: rel.input, keys };
-  const ahead = furthest(rel.calls.map(aheadOf));
-  const isOrdered = order !== undefined && providesOrder(rel, order.keys);
-  // The ranks of the nearest rows do not depend on later rows, so a vector index can supply the input.
-  const ranksNearest =
-    isOrdered &&
-    ahead === 'row' &&
-    goal?.isExact === true &&
-    approximateOrder(rel.input, { keys, limit: goal.rows }) !== undefined;
-  const input = ranksNearest
-    ? builder.buildFor(sorted, { columns: wanted, limit: Infinity, goal })
-    : builder.build(sorted, wanted);
+  const sorted: SortRel = { kind: 'sort', input: rel.input, keys: windowOrder(rel) };
+  const ahead = lookaheadOf(rel);
+  const choice = chooseWindow(builder.search, rel, order?.keys ?? [], requestOf(needs));
+  const isOrdered = order !== undefined && choice !== undefined;
+  const inputGoal = choice?.inputGoal ?? Infinity;
+  // If no result depends on later rows, the input can end where the output does. With an ORDER BY of the same keys
+  // above, a vector index may then supply it.
+  const endsTogether = inputGoal < Infinity && ahead.until === 'row' && ahead.rows === 0;
+  const sameGoal = isOrdered ? goal : goalOfExactSort(sorted, goal);
+  const input = builder.buildFor(sorted.keys.length === 0 ? rel.input : sorted, {
+    columns: wanted,
+    limit: Infinity,
+    goal: endsTogether ? sameGoal : goalOfInput(goal, inputGoal),
+  });
   const env = builder.env(input.columns);
   const partitionBy = compileSortKeys(rel.partitionBy, env);
   const orderBy = compileSortKeys(rel.orderBy, env);
@@ -81,66 +81,6 @@ export function buildWindow(
         frame.execution,
       ),
   };
-}
-
-function formatKeys(name: string, keys: readonly SortKeyRel[]): readonly string[] {
-  return keys.length === 0 ? [] : [`${name}: ${keys.map(formatSortKey).join(', ')}`];
-}
-
-/** Returns the sort keys for the window's input: the PARTITION BY keys, then the ORDER BY keys. */
-function orderOf({ partitionBy, orderBy }: WindowRel): readonly SortKeyRel[] {
-  const seen = new Set<string>();
-  return [...partitionBy, ...orderBy].filter(({ expr }) => {
-    const key = scalarKey(expr);
-    return expr.kind !== 'constant' && !seen.has(key) && seen.add(key);
-  });
-}
-
-/** Checks whether the window's own row order already satisfies `keys`. */
-function providesOrder(rel: WindowRel, keys: readonly SortKeyRel[]): boolean {
-  const own = orderOf(rel);
-  return keys.every((key, i) => {
-    const given = own[i];
-    return (
-      given !== undefined &&
-      scalarKey(given.expr) === scalarKey(key.expr) &&
-      given.isDescending === key.isDescending &&
-      given.isNullsFirst === key.isNullsFirst
-    );
-  });
-}
-
-/** Checks whether a window, possibly below projections, filters and limits, already delivers the requested order. */
-export function comesInOrder(rel: Rel, order: RequestedOrder | undefined): boolean {
-  if (order === undefined) return false;
-  switch (rel.kind) {
-    case 'window':
-      return providesOrder(rel, order.keys);
-    case 'project':
-      return comesInOrder(rel.input, orderBelow(rel, order));
-    case 'filter':
-    case 'limit':
-      return comesInOrder(rel.input, order);
-    default:
-      return false;
-  }
-}
-
-// ---------- how far a call reads ahead ----------
-
-function aheadOf({ fn, frame }: WindowCallRel): Lookahead {
-  if ('init' in fn || fn.reach === 'frame') return aheadOfFrame(frame);
-  return fn.reach;
-}
-
-function aheadOfFrame({ mode, end, exclusion }: FrameRel): Lookahead {
-  if (end.kind === 'following' || end.kind === 'unbounded following') return 'partition';
-  const isRow = mode === 'rows' && (exclusion === undefined || exclusion === 'current row');
-  return isRow ? 'row' : 'group';
-}
-
-function furthest(all: readonly Lookahead[]): Lookahead {
-  return (['partition', 'group'] as const).find((each) => all.includes(each)) ?? 'row';
 }
 
 // -- frames ---------------------------------------------------------------------------------------------------------

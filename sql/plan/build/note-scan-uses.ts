@@ -17,7 +17,7 @@ import { planLookUp, scanOf } from '../../optimize/join-look-ups.ts';
 import { orderBelow } from '../../optimize/order-preservation.ts';
 import type { Frame } from '../frame.ts';
 import type { IndexAdvisor } from '../scans/index-advisor.ts';
-import { readExtremes } from './extremes.ts';
+import { chooseExtremes } from '../../optimize/order/extremes.ts';
 
 /** The advisor of each table reference that has been planned, by the id of its key column. */
 export type Advisors = Map<number, IndexAdvisor>;
@@ -80,7 +80,7 @@ export function noteExtremes(advisors: Advisors, rel: AggregateRel): void {
   advisor.sort = {
     order: { keys: [{ expr, isDescending: false, isNullsFirst: false }], limit: 1 },
     accepts: (indexed) =>
-      readExtremes({ ...rel, input: withScan(rel.input, indexed) }) !== undefined,
+      chooseExtremes(new Search(), { ...rel, input: withScan(rel.input, indexed) }) !== undefined,
   };
 }
 

@@ -73,7 +73,7 @@ export function buildPartialIndexScans(
   const columns = first.columns.filter((id) => wanted.has(id));
   const children = scans.map((each) => {
     const node = builder.watched(each);
-    return isOrdered && !node.isOrdered ? builder.watched(sorted(node, needs, builder)) : node;
+    return isOrdered && !node.isOrdered ? builder.watched(sortedScan(node, needs, builder)) : node;
   });
   const picks = children.map((child) =>
     columns.map((id) => child.columns.indexOf(id)).map((slot) => (row: Row) => row[slot] ?? null),
@@ -159,8 +159,12 @@ function compileProof(conditions: readonly Scalar[], predicate: Scalar, env: Row
   });
 }
 
-/** Sorts the rows of a choice that lacks the order of the first one. */
-function sorted(input: PlanNode, needs: ScanNeeds, { makeEnv }: ChoiceBuilder): PlanNode {
+/** Sorts the rows of a scan that lacks the order of the scans beside it. */
+export function sortedScan(
+  input: PlanNode,
+  needs: ScanNeeds,
+  { makeEnv }: Pick<ChoiceBuilder, 'makeEnv'>,
+): PlanNode {
   const { keys } = must(needs.order);
   const compiled = compileSortKeys(keys, makeEnv(input.columns));
   const { goal, limit } = needs;

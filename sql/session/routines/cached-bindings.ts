@@ -74,7 +74,7 @@ export function* bindCacheable<T>(
  */
 export function* planCacheable(
   ctx: SessionContext,
-  { text, parsed }: StatementText,
+  { text, parsed, firstRows }: StatementText,
   variables: Variables,
   isRun = true,
 ): Steps<CachedBinding<Plan>> {
@@ -86,7 +86,14 @@ export function* planCacheable(
   const { planner, catalogCache } = ctx.shared;
   const evalContext = new SessionEvalContext(ctx);
   const { statisticsOf } = catalogCache;
-  const request = { text, statement, parameterTypes: variables.types, variables, statisticsOf };
+  const request = {
+    text,
+    statement,
+    parameterTypes: variables.types,
+    variables,
+    statisticsOf,
+    firstRows,
+  };
   const { value: plan, names } = yield* withNames(ctx, (catalog) =>
     inStages(
       ctx,
