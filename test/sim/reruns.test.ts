@@ -411,7 +411,7 @@ describe('a block that its client repeats', () => {
 
   it('does not reserve the source of a copy because the failed block has read it', async () => {
     const stage = await start();
-    const [actor, writer] = [await failed(stage, 1), await stage.connect(2)];
+    const [actor, writer] = [await failed(stage, 2), await stage.connect(2)];
     await actor.run('BEGIN', 'CREATE TABLE copied AS TABLE t');
     expect(await isBlocked(stage, writer.send(increment(1)))).toBe(false);
   });
@@ -456,6 +456,25 @@ describe('a block that its client repeats', () => {
       });
       await stage.sql(1, 'INSERT INTO totals (n) SELECT generate_series(1, 30)');
       expect(attempts).toBe(2);
+    }));
+
+  it('does not make other readers wait behind the large commit that it delays', () =>
+    withBulkSizes({ partBytes: 400 }, async () => {
+      const stage = await start();
+      await stage.sql(
+        1,
+        'INSERT INTO totals (id) VALUES (0)',
+        `ALTER TABLE totals SET (concurrency_mode = 'reserving')`,
+      );
+      const actor = await failed(stage, 1);
+      await actor.run('BEGIN', read(1), 'SELECT * FROM totals WHERE id BETWEEN 5 AND 6');
+      void actor.send('SELECT pause(5)');
+      const loading = (await stage.connect(1)).send(
+        'INSERT INTO totals (n) SELECT generate_series(1, 300)',
+      );
+      expect(await isBlocked(stage, loading)).toBe(true);
+      const reading = (await stage.connect(2)).send('BEGIN', 'SELECT n FROM totals WHERE id = 0');
+      expect(await isBlocked(stage, reading)).toBe(false);
     }));
 
   it('lets lock_timeout and statement_timeout end the wait of a writer', async () => {

@@ -65,7 +65,10 @@ export function mayConflict(one: Claim, other: Claim): boolean {
   if (one.mode === 'trial' || other.mode === 'trial') {
     if (!areAlike(one, other)) return false;
   } else if (one.mode === other.mode && one.mode !== 'exclusive') return false;
-  return one.txnId !== other.txnId && spansOverlap(one.span, other.span);
+  if (one.txnId === other.txnId || !spansOverlap(one.span, other.span)) return false;
+  // A large commit claims a whole index to get past the reruns that have refused it. That must delay no other reader.
+  const isLarge = ({ mode, keys }: Claim): boolean => mode === 'write' && keys === undefined;
+  return one.isFirm === true || other.isFirm === true || !(isLarge(one) || isLarge(other));
 }
 
 /** A trial conflicts only with the same kind of read, which is a trial too or has since learned to reserve. */
