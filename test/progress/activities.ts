@@ -153,12 +153,14 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
     );
   }),
   // As in sysbench, every try reads and writes other rows.
-  'random-rows': pausing(3, (dice) =>
-    block('random rows', rows(...HOT), async ({ sql }) => {
-      await sql(`SELECT score FROM account WHERE id IN (${twoOf(dice, HOT).join(', ')})`);
+  'random-rows': pausing(3, (dice) => {
+    // A repetition begins with the same statement, but may write another row.
+    const ids = twoOf(dice, HOT).join(', ');
+    return block('random rows', rows(...HOT), async ({ sql }) => {
+      await sql(`SELECT score FROM account WHERE id IN (${ids})`);
       return { score: countOf(await sql(bump(dice.pick(...HOT)))) };
-    }),
-  ),
+    });
+  }),
   savepoints: pausing(2, (dice) => {
     const id = dice.pick(0, 0, 110);
     return block('savepoint', rows(id), async (steps) => {

@@ -33,6 +33,8 @@ export interface Violation {
 /** The default of `reservation_timeout`. */
 const IDLE_MS = 1000;
 const CYCLE_MS = 1000;
+/** How long the rows of a cycle stay hot. */
+const HOT_MS = 5000;
 /** A remedy for a whole table may last this long after most of its transactions have conflicted. */
 const REMEDY_SECONDS = 3;
 /** For this long after a failure, blocks that begin alike count as its repetitions, except in a set mode. */
@@ -116,7 +118,12 @@ export class Judge {
     const waitsBeyond = (causes: readonly Interval[]): boolean =>
       longestGapMs(request, [...causes, ...this.#history.rangeChanges]) > ownMs(attempt);
     const waited = `waited for ${Math.round(lengthOf(request))} ms`;
-    if (waitsBeyond(rivals) && !(usesAccounts(attempt) && this.#mayCoverTable(request)))
+    const causes = [
+      ...rivals,
+      ...this.#inHotQueueWith(attempt),
+      ...this.#commitsScannedBy(attempt),
+    ];
+    if (waitsBeyond(causes) && !(usesAccounts(attempt) && this.#mayCoverTable(request)))
       yield { promise: 'only conflicts wait', problem: `a request ${waited} without a conflict` };
     if (this.#mode !== 'optimistic' && this.#mode !== 'locking') return;
     // A repeated block protects its reads in every mode, and a read after a write can wait for that write's lock.
@@ -124,6 +131,27 @@ export class Judge {
     if (this.#failuresBefore(attempt) > 0 || !soFar.every(isPlainRead)) return;
     if (waitsBeyond(rivals.filter(({ transaction }) => transaction.locksTable === true)))
       yield { promise: 'a set mode holds', problem: `a plain read ${waited}` };
+  }
+
+  /** Returns the users of the rows that were recently in a conflict together with one of this attempt's rows. */
+  #inHotQueueWith(attempt: Attempt): Attempt[] {
+    if (this.#mode !== 'auto') return [];
+    const others = this.#history.attempts.filter((each) => each !== attempt);
+    const shareRow = (a: Attempt, b: Attempt): boolean =>
+      a.transaction.uses.some((used) => used.includes(':') && b.transaction.uses.includes(used));
+    const recent = { startMs: attempt.startMs - HOT_MS, endMs: attempt.endMs };
+    const failed = others.filter(
+      (each) => failureOf(each) !== undefined && overlaps(each, recent) && shareRow(each, attempt),
+    );
+    return others.filter((each) => failed.some((link) => shareRow(link, each)));
+  }
+
+  /** A scan waits for the outcome of a commit in its span, whichever columns it uses. */
+  #commitsScannedBy(attempt: Attempt): Request[] {
+    if (attempt.transaction.scans !== 'account') return [];
+    return this.#history.attempts
+      .filter((each) => each !== attempt && usesAccounts(each))
+      .flatMap(({ requests }) => requests.filter(({ text }) => text === 'COMMIT'));
   }
 
   *#checkCycles({ pid }: Attempt, request: Request): Iterable<Violation> {

@@ -253,7 +253,7 @@ describe('a block that is repeated on other connections', () => {
 
   it('is not defeated by other work on the connection on which it has failed', async () => {
     const stage = await start();
-    const other = await failed(stage, 2, read(1), 'CREATE TABLE made ()');
+    const other = await failed(stage, 3, read(1), 'CREATE TABLE made ()');
     const actor = await stage.connect(1, 'BEGIN', read(1));
     const writing = other.send('BEGIN', increment(101), increment(1), 'COMMIT');
     await stage.untilBlocked();
@@ -325,7 +325,7 @@ describe('a role without a privilege on the table', () => {
   it('reserves no hidden row in a third run', async () => {
     const stage = await start();
     await stage.sql(1, ...SETUP);
-    const [actor, writer] = [await failed(stage, 2), await stage.connect(2)];
+    const [actor, writer] = [await failed(stage, 3), await stage.connect(2)];
     await actor.run('SET ROLE tenant', 'BEGIN');
     for (const from of [
       'odd',

@@ -63,6 +63,8 @@ export class Reruns implements RerunSession {
   #recognized: Failures | undefined;
   /** The failed tries that precede the open block. */
   #tries = 0;
+  /** Those of the session's last block, if the open one began differently. */
+  #possibleTries = 0;
   /** Whether the last transaction that has failed had no BEGIN. */
   #wasImplicit = false;
   /** Whether the client's current message is one statement that would end an implicit transaction. */
@@ -101,7 +103,11 @@ export class Reruns implements RerunSession {
 
   /** Whether the next transaction follows a failed one. It then defers no update, so that it sees the actual rows. */
   get isAfterFailure(): boolean {
-    return this.#retried !== undefined || this.#last !== undefined || this.#tries > 0;
+    return (
+      this.#retried !== undefined ||
+      this.#last !== undefined ||
+      this.#tries + this.#possibleTries > 0
+    );
   }
 
   /** Whether the next statement must call `protect` before it uses a table. */
@@ -162,13 +168,17 @@ export class Reruns implements RerunSession {
     const last = this.#last;
     this.#forgetLast();
     if (last === undefined || last.beginning === this.#repetitions.beginning) return last;
-    // If this is the second try after all, its failure makes the next one a third run.
-    this.#tries = Math.max(this.#tries, last.count);
-    if (last.count === 1) return undefined;
+    // It may be a repetition after all, so its protection is only one try behind.
+    this.#possibleTries = last.count;
+    const count = last.count - 1;
+    if (count === 0) return undefined;
     // Other work may write what the failed block only read. As a third run, it must queue with the real repetition.
     const { readIds = [], writtenIds } = last.failed;
-    const failed = { ...withoutReads(last.failed), writtenIds: writtenIds.concat(readIds) };
-    return { count: last.count, failed };
+    const queuedIds = count > 1 ? writtenIds.concat(readIds) : [];
+    return {
+      count,
+      failed: { ...withoutReads(last.failed), writtenIds: queuedIds, isLarge: false },
+    };
   }
 
   #forgetLast(): void {
@@ -235,7 +245,8 @@ export class Reruns implements RerunSession {
     const runs = this.#takeFailed();
     if (runs === undefined) return undefined;
     const { keptMemory, statement } = this.#ctx;
-    const count = 1 + Math.max(this.#tries, this.#last?.count ?? 0, this.#recognized?.count ?? 0);
+    const tries = Math.max(this.#tries, this.#possibleTries);
+    const count = 1 + Math.max(tries, this.#last?.count ?? 0, this.#recognized?.count ?? 0);
     this.#forgetLast();
     const all = { ...runs, readIds: [...tablesRead(runs)].filter((id) => id !== undefined) };
     // Many clients do not repeat a block, so a second try reserves nothing ahead.
@@ -260,7 +271,7 @@ export class Reruns implements RerunSession {
 
   #endTry(): void {
     if (this.#last?.hasSuccessor === true) this.#forgetLast();
-    this.#tries = 0;
+    this.#tries = this.#possibleTries = 0;
     this.#recognized = undefined;
     this.#repetitions.endBlock();
   }
