@@ -51,8 +51,8 @@ const EXPECTS_IDLE_MS = 3000;
  * For `ALERT_MS` after a cycle, the interval is only `ALERT_SHARE` of the time since then. It is at least
  * `ALERT_SWEEP_MS`, plus an allowance for each waiter.
  */
-const ALERT_MS = 600;
-const ALERT_SHARE = 1 / 6;
+const ALERT_MS = 1200;
+const ALERT_SHARE = 1 / 12;
 const ALERT_SWEEP_MS = 3;
 const ALERT_WAITER_MS = 0.25;
 /** A gateway with waiters reports at least twice a second. A report older than this is dropped. */
