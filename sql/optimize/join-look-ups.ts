@@ -87,7 +87,7 @@ export interface LookUpPlan {
 
 /** Without statistics, a key is assumed to have few rows. The adaptive cache limits the harm if it has many. */
 const GUESSED_LOOKUP_COST_MAX = 50;
-/** The matches of one left row are held in memory, so a range or a subquery must not be expected to have more. */
+/** A wider range is not looked up. No cache would stop it from being read again for each left row. */
 const MATCHES_MAX = 10_000;
 
 /**
@@ -153,7 +153,7 @@ function lookUpInside(
   if (!isIndexed) return undefined;
   const matches = filtered(search.orderJoins(pushed), above);
   const cost = search.best(matches, request);
-  if (Math.min(cost.rows, request.goal) > MATCHES_MAX) return undefined;
+  if (!inside.some(isEquality) && Math.min(cost.rows, request.goal) > MATCHES_MAX) return undefined;
   return { rel: matches, each: costUntil(cost, request.goal), once: 0, isIndexed: true };
 }
 

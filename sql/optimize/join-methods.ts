@@ -25,6 +25,7 @@ import {
   comparesAlike,
   isLateral,
   lookUpConditions,
+  orderOfLeft,
   reversedSemiJoin,
   swapped,
 } from './join-sides.ts';
@@ -44,6 +45,7 @@ interface Alternative extends Costed {
 export interface LookupJoin extends Alternative {
   readonly method: 'lookup';
   readonly lookUp: LookUpPlan;
+  readonly leftKeys: readonly SortKeyRel[];
   readonly leftGoal: number;
   /** True if the left side has been wrapped in a sort by the requested order. */
   readonly sortsLeft: boolean;
@@ -83,6 +85,8 @@ export const KEYED_COST = 4;
 const KEYED_ROWS_MAX = 20_000;
 /** Allows for rows without a match that are not spread evenly, so that the first matches come late. */
 const SKEW_FACTOR = 2;
+/** A lookup without a row goal reads at least one batch of this size. */
+const STREAMED_ROWS_MIN = 1000;
 /** A plan below this cost runs in less time than the search for another join order takes. */
 const SEARCH_COST = 1000;
 
@@ -158,16 +162,22 @@ function pipelined(
   const total = once + left.total + left.rows * each + rows * OUTPUT_COST;
   const first = once + left.startup;
   if (goal >= rows) return { rows, startup: first, total };
+  // Many matches of one left row are streamed, so the goal may need only some of them.
+  const share = Math.min(1, (Math.max(goal, STREAMED_ROWS_MIN) * left.rows) / rows);
   const atGoal =
-    once + costUntil(left, leftGoal) + Math.min(left.rows, leftGoal) * each + goal * OUTPUT_COST;
+    once +
+    costUntil(left, leftGoal) +
+    Math.min(left.rows, leftGoal) * each * share +
+    goal * OUTPUT_COST;
   // The startup cost takes up the allowance for skew, so that `costUntil` gives `atGoal`.
   return { rows, startup: Math.max(first, (atGoal * rows - total * goal) / (rows - goal)), total };
 }
 
 /** `bound` is the cost of the best alternative so far. */
 function lookupJoin(join: JoinRel, question: Question, bound: number): LookupJoin | undefined {
-  const { search, keys, columns, goal, rows } = question;
-  if (keys.some(({ expr }) => usesAny(expr, outputIds(join.right)))) return undefined;
+  const { search, columns, goal, rows } = question;
+  const keys = question.keys.length === 0 ? question.keys : orderOfLeft(join, question.keys);
+  if (keys === undefined) return undefined;
   const leftGoal = leftGoalOf(join, question);
   const leftRows = rowsOf(join.left);
   if (Math.min(leftGoal, leftRows) * SEEK_COST >= bound) return undefined;
@@ -188,7 +198,15 @@ function lookupJoin(join: JoinRel, question: Question, bound: number): LookupJoi
   const input = search.ordered(left, sortsLeft ? [] : keys, { columns, goal: leftGoal });
   if (input === undefined) return undefined;
   const cost = pipelined(input, leftGoal, lookUp, question);
-  return { method: 'lookup', join: { ...join, left }, lookUp, leftGoal, sortsLeft, ...cost };
+  return {
+    method: 'lookup',
+    join: { ...join, left },
+    lookUp,
+    leftKeys: keys,
+    leftGoal,
+    sortsLeft,
+    ...cost,
+  };
 }
 
 function lookUpOf(

@@ -70,8 +70,8 @@ export function withJoinsOrdered(search: JoinContext, rel: Rel): Rel {
 }
 
 /**
- * Returns other orders of a tree of joins, which may give its first rows sooner. Each is left-deep, and starts with the
- * relation that has the columns `sortedBy`. Without such columns, the smallest relations are tried.
+ * Returns other orders of a tree of joins, which may give its first rows sooner. Each is left-deep, and starts with one of
+ * the smallest relations that have the columns `sortedBy`, or columns equal to them.
  */
 export function pipelinesOf(
   search: JoinContext,
@@ -81,9 +81,12 @@ export function pipelinesOf(
   const { leaves, conditions, late } = flattened(rel);
   if (late.length > 0 || leaves.length <= 2 || leaves.length > PIPELINE_LEAVES_MAX) return [];
   const ties = classifyConditions(leaves, conditions);
-  const owners = ties.leavesOf(sortedBy);
-  if (owners.size > 1) return [];
-  const firsts = [...(owners.size === 0 ? leaves.keys() : owners)]
+  const owners = [...sortedBy].map((id) => {
+    const equal = ties.equal.find(({ members }) => members.some((member) => member.id === id));
+    return ties.leavesOf(equal?.members.map((member) => member.id) ?? [id]);
+  });
+  const firsts = [...leaves.keys()]
+    .filter((at) => owners.every((some) => some.size === 0 || some.has(at)))
     .filter((at) => must(leaves[at]).join === undefined)
     .sort((a, b) => rowsOf(must(leaves[a]).rel) - rowsOf(must(leaves[b]).rel))
     .slice(0, PIPELINES_MAX);

@@ -1,6 +1,6 @@
 /** How the two sides of a join depend on each other, and when they can change places. */
 import { hasSameDatums } from '../algebra/lossless-casts.ts';
-import type { JoinRel } from '../algebra/rel.ts';
+import type { JoinRel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { freeColumns, mayWait, usesAny } from '../algebra/walk.ts';
@@ -52,6 +52,37 @@ export function reversedSemiJoin(join: JoinRel): JoinRel | undefined {
     return undefined;
   const left = deduplicatedRightSide(join);
   return left && { ...join, joinKind: 'inner', left, right: join.left };
+}
+
+/**
+ * Returns the order of the left rows that gives the joined rows in the order of `keys`, if there is one. In an inner
+ * join, a left column can stand for a right column that it equals.
+ */
+export function orderOfLeft(
+  join: JoinRel,
+  keys: readonly SortKeyRel[],
+): readonly SortKeyRel[] | undefined {
+  const [onLeft, onRight] = [outputIds(join.left), outputIds(join.right)];
+  const pairs = conjunctsOf(join.joinKind === 'inner' ? join.condition : undefined)
+    .filter(isEquality)
+    .flatMap(({ left, right }) => [[left, right] as const, [right, left] as const]);
+  const found = keys.flatMap((key) => {
+    const { expr } = key;
+    if (!usesAny(expr, onRight)) return key;
+    if (expr.kind !== 'column' || expr.type.collation !== undefined) return [];
+    const equal = pairs.find(([own, other]) => {
+      const isSameOrder = other.type.oid === expr.type.oid && other.type.collation === undefined;
+      return (
+        isSameOrder &&
+        own.kind === 'column' &&
+        own.id === expr.id &&
+        other.kind === 'column' &&
+        onLeft.has(other.id)
+      );
+    });
+    return equal === undefined ? [] : { ...key, expr: equal[1] };
+  });
+  return found.length === keys.length ? found : undefined;
 }
 
 /** The conditions of a lookup join, by the place where they are evaluated. */

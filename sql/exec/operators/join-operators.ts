@@ -100,6 +100,8 @@ export abstract class JoinBase implements Operator {
   protected fetch?(left: Row): Steps<void>;
   /** Returns the next candidate since `seek`. The following call may overwrite the returned array. */
   protected abstract nextCandidate(): Row | undefined;
+  /** Fetches further candidates after `nextCandidate` has run out, and returns the first. */
+  protected fetchMore?(): Steps<Row | undefined>;
   /**
    * Marks the current candidate as matched, and returns true on its first match. Right and full joins require this
    * method and `rightRows`.
@@ -223,7 +225,9 @@ export abstract class JoinBase implements Operator {
     const isDirect = this.#isDirect;
     const holds = (): boolean => condition === undefined || condition(this.#pair);
     this.#setLeft(left);
-    for (let right = this.nextCandidate(); right !== undefined; right = this.nextCandidate()) {
+    for (;;) {
+      const right = this.nextCandidate() ?? (this.fetchMore && (yield* this.fetchMore()));
+      if (right === undefined) break;
       if (this.yielder.isDue()) yield* this.yielder.yieldNow();
       this.#setRight(right);
       const known =

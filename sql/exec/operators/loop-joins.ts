@@ -74,6 +74,12 @@ export class LoopJoinOperator extends JoinBase {
   }
 }
 
+/** The right rows of one left row. If there are many, `rest` streams those after `rows`, and the join closes it. */
+export interface Matches {
+  readonly rows: readonly Row[];
+  readonly rest: Operator | undefined;
+}
+
 /**
  * How a lookup join finds right rows: for one left row at a time, or for a batch. A batch lookup may answer only a
  * prefix of the left rows, but at least the first.
@@ -81,7 +87,7 @@ export class LoopJoinOperator extends JoinBase {
 export type LookUp =
   | {
       readonly kind: 'each';
-      readonly find: (left: Row) => Steps<readonly Row[]>;
+      readonly find: (left: Row) => Steps<Matches>;
       readonly runahead?: (expected: number | undefined) => Runahead<Row>;
     }
   | {
@@ -106,6 +112,7 @@ export class LookupJoinOperator extends JoinBase {
   #candidates: readonly Row[] = [];
   #at = 0;
   #isFetched = false;
+  #rest: Operator | undefined;
 
   constructor(left: Operator, lookUp: LookUp, shape: JoinShape, ports: ExecPorts) {
     super(left, shape, ports);
@@ -117,6 +124,7 @@ export class LookupJoinOperator extends JoinBase {
     super.close();
     this.left.close();
     this.#ready = [];
+    this.#closeRest();
     this.#runahead?.close();
   }
 
@@ -133,12 +141,28 @@ export class LookupJoinOperator extends JoinBase {
     }
     this.#isFetched = false;
     this.#at = 0;
-    return this.#candidates.length;
+    return this.#rest === undefined ? this.#candidates.length : Infinity;
+  }
+
+  protected override *fetchMore(): Steps<Row | undefined> {
+    const batch = this.#rest && (yield* this.#rest.next());
+    if (batch === undefined) this.#closeRest();
+    this.#candidates = batch ?? [];
+    this.#at = 0;
+    return this.nextCandidate();
+  }
+
+  #closeRest(): void {
+    this.#rest?.close();
+    this.#rest = undefined;
   }
 
   protected override *fetch(left: Row): Steps<void> {
     if (this.#lookUp.kind === 'each') {
-      this.#candidates = yield* this.ahead(this.#lookUp.find(left), this.#runahead);
+      this.#closeRest();
+      const { rows, rest } = yield* this.ahead(this.#lookUp.find(left), this.#runahead);
+      this.#candidates = rows;
+      this.#rest = rest;
       this.#isFetched = true;
       return;
     }

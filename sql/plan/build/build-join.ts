@@ -47,7 +47,7 @@ import { requestOf } from '../plan-node.ts';
 import type { Needs, PlanBuilder } from '../plan-builder.ts';
 import { asKeyedLookupJoin } from './repeated-joins.ts';
 import type { RowGoal } from '../row-goal.ts';
-import { FIRST_ROW, goalBelow } from '../row-goal.ts';
+import { FIRST_ROW } from '../row-goal.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { hashJoinCost, lookupJoinCost, loopJoinCost } from '../explain/explain-costs.ts';
@@ -76,7 +76,7 @@ export function buildJoin(builder: PlanBuilder, rel: JoinRel, needs: Needs): Pla
     const lookUp = { rel: matches, each: KEYED_COST, once: 0, isIndexed: false };
     return lookupJoin(
       builder,
-      { join: repeated, rows, lookUp, leftGoal: Infinity, sortsLeft: false },
+      { join: repeated, rows, lookUp, leftKeys: [], leftGoal: Infinity, sortsLeft: false },
       facts,
     );
   }
@@ -88,7 +88,9 @@ export function buildJoin(builder: PlanBuilder, rel: JoinRel, needs: Needs): Pla
 /** Returns the goal for a left side of which the search expects `rows` rows to be read. */
 function goalOfLeft(goal: RowGoal | undefined, rows: number): RowGoal | undefined {
   if (goal === undefined || rows === Infinity) return undefined;
-  return { ...must(goalBelow(goal, goal.rows / rows)), rows };
+  // The estimate may be far too high, and a further batch costs less than many unused rows.
+  const factor = Math.max(1, Math.min(2, rows / goal.rows));
+  return { rows, at: (frame) => Math.ceil(goal.at(frame) * factor), isExact: false };
 }
 
 /** The equivalent join kind after the sides are swapped. */
@@ -128,7 +130,7 @@ type LookupChoice = Omit<LookupJoin, 'method' | 'startup' | 'total'>;
 
 function leftOfLookups(
   builder: PlanBuilder,
-  { join, leftGoal, sortsLeft }: LookupChoice,
+  { join, leftKeys, leftGoal, sortsLeft }: LookupChoice,
   { wanted, order, goal }: Wanted,
 ): PlanNode {
   const below = goalOfLeft(goal, leftGoal);
@@ -136,7 +138,7 @@ function leftOfLookups(
     return buildInput(builder, { whole: join, input: join.left }, wanted, below);
   if (!sortsLeft) {
     const limit = leftGoal === Infinity ? undefined : leftGoal;
-    return builder.build(join.left, wanted, { keys: order.keys, limit }, Infinity, below);
+    return builder.build(join.left, wanted, { keys: leftKeys, limit }, Infinity, below);
   }
   // A left join returns every left row, so the sort need not keep more rows than the join's parent reads.
   const isExact = join.joinKind === 'left' && goal?.isExact === true;

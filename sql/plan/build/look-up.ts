@@ -5,7 +5,8 @@
 import type { Steps } from '../../../base/steps.ts';
 import type { Frame } from '../frame.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
-import type { LookUp } from '../../exec/operators/loop-joins.ts';
+import type { Operator } from '../../exec/operator.ts';
+import type { LookUp, Matches } from '../../exec/operators/loop-joins.ts';
 import type { Row } from '../../types/datum.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
 import { must } from '../../../base/assert.ts';
@@ -76,28 +77,35 @@ function budgeted(rows: readonly Row[], budget: MemoryBudget): readonly Row[] {
   return rows;
 }
 
+/** The matches of a left row are streamed once this many have been collected. */
+const COLLECTED_ROWS = 100;
+
 function* lookUp(
   node: PlanNode,
   left: Row,
   { frames, isAsked, isFirstOnly }: LookUpOptions,
   outer: Frame,
-): Steps<readonly Row[]> {
-  if (isAsked?.(left, outer) === false) return NONE;
+): Steps<Matches> {
+  if (isAsked?.(left, outer) === false) return { rows: NONE, rest: undefined };
   const frame = frames(left, outer);
   const operator = node.open(frame);
   const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
   const rows: Row[] = [];
   let counted = 0;
+  let rest: Operator | undefined;
   try {
     for (let b = yield* operator.next(); b !== undefined; b = yield* operator.next()) {
-      if (isFirstOnly) return b;
+      if (isFirstOnly) return { rows: b, rest };
       // The newest batch is counted by the operator that made it.
       for (; counted < rows.length; counted++) budget.addRow(must(rows[counted]));
       for (const row of b) rows.push(row);
+      if (rows.length < COLLECTED_ROWS) continue;
+      rest = operator;
+      break;
     }
   } finally {
-    operator.close();
+    if (rest === undefined) operator.close();
     budget.reset();
   }
-  return rows;
+  return { rows, rest };
 }

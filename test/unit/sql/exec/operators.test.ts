@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { run } from '../../../../base/steps.ts';
+import type { Matches } from '../../../../sql/exec/operators/loop-joins.ts';
 import type { Steps } from '../../../../base/steps.ts';
 import { EvaluationWait } from '../../../../sql/exec/evaluation-wait.ts';
 import type { ExecPorts, Operator } from '../../../../sql/exec/operator.ts';
@@ -277,8 +278,9 @@ describe('joins', () => {
 
   it.each(lookedUp)('lookup %s', async (kind) => {
     const table = await all(right());
-    const lookUp = function* (row: Row): Steps<readonly Row[]> {
-      return matches(table, row);
+    const lookUp = function* (row: Row): Steps<Matches> {
+      const rows = matches(table, row);
+      return { rows: rows.slice(0, 1), rest: new RowsOperator(rows.slice(1)) };
     };
     const whole = { ...shape, kind, condition: undefined };
     const join = new LookupJoinOperator(left(), { kind: 'each', find: lookUp }, whole, PORTS);

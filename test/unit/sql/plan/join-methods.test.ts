@@ -80,6 +80,18 @@ describe('the first rows of a join are read in order', () => {
     expect(read, plan).toBeLessThan(200);
   });
 
+  it('of a column that equals the sort key', async () => {
+    const { plan, read } = await run(
+      'SELECT s.id FROM sale a JOIN shop s ON s.id = a.seller WHERE a.seller BETWEEN 1000 AND 1100 ORDER BY s.id LIMIT 5',
+    );
+    expect(read, plan).toBeLessThan(40);
+  });
+
+  it('although one left row has more matches than fit in memory', async () => {
+    const from = 'FROM shop s, generate_series(s.id, 5000) g WHERE s.id < 3';
+    expect(await ask(`SET LOCAL work_mem = '64kB'; SELECT count(g) ${from}`)).toEqual(['9999']);
+  });
+
   it('or are sorted before their matches are looked up', async () => {
     const { plan, read } = await run(
       'SELECT * FROM sale a LEFT JOIN shop s ON s.id = seller WHERE a.id < 500 ORDER BY note LIMIT 5 OFFSET 2',
