@@ -80,7 +80,7 @@ export interface ScanRel {
   readonly tree?: Member | undefined;
   /** In a partition plan, the partitioned table that the statement names. `table` is one of its partitions. */
   readonly routedFrom?: TableDescriptor | undefined;
-  /** Returns the statistics of a table in `tree`. Replaces `statistics` when `tree` is set. */
+  /** Returns the statistics of a table in `tree`. `statistics` then describes all of them together. */
   readonly statisticsBelow?: (table: TableDescriptor) => TableStatistics | undefined;
   /**
    * Whether the statement writes. It then aborts if another transaction changes a row that it has read, so narrow reads
@@ -333,9 +333,10 @@ export interface SharedRel {
   readonly id: number;
   readonly name: string;
   readonly columns: readonly RelColumn[];
-  /** Estimated number of rows. Set by the optimizer. */
-  readonly rows?: number | undefined;
+  readonly source?: EstimateSource | undefined;
 }
+/** The query whose estimates apply to a read of a CTE. Set by the optimizer, and never executed or rewritten. */
+export type EstimateSource = Pick<SharedQuery, 'rel' | 'columns'>;
 
 /**
  * WITH RECURSIVE. Outputs the rows of `start`, then repeatedly runs `step` on the previous iteration's rows until it
@@ -357,6 +358,8 @@ export interface RecursionRel {
  */
 export interface WorkingRel {
   readonly kind: 'working';
+  /** The non-recursive term. */
+  readonly source?: EstimateSource | undefined;
   readonly id: number;
   readonly name: string;
   readonly columns: readonly RelColumn[];

@@ -18,7 +18,7 @@ import type { EvalContext, Offloader } from '../functions/eval-context.ts';
 import { unreachable } from '../../base/assert.ts';
 import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
-import { NO_ROW, frameOf } from './frame.ts';
+import { type Compiled, NO_ROW, frameOf } from './frame.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
 import { DATE } from '../types/sql-type.ts';
 import { MICROS_PER_DAY } from '../types/datetime/calendar.ts';
@@ -46,6 +46,11 @@ const NO_WAITING: Offloader = {
     throw TOO_COSTLY;
   },
 };
+
+/** Compiles an expression that needs no row. A costly call throws instead of running. */
+export function compileCheap(scalar: Scalar): Compiled {
+  return compileScalar(scalar, NOTHING, () => NO_WAITING);
+}
 
 /** Folds constants, but leaves costly calls to execution. Folding cannot wait, whereas execution can offload them. */
 export function foldCheapParts(scalar: Scalar, ctx: EvalContext): Scalar {

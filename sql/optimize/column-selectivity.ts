@@ -2,7 +2,6 @@
  * Selectivity estimates for equality and range conditions on a column, from the most common values and the histogram
  * that ANALYZE collected.
  */
-import type { ConstantScalar } from '../algebra/scalar.ts';
 import type { ColumnStatistics } from '../catalog/tables/statistics.ts';
 import { positionOf } from '../catalog/tables/statistics.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
@@ -12,33 +11,45 @@ import type { SqlType } from '../types/sql-type.ts';
 import { decodeText } from '../types/text-format.ts';
 import { SqlError } from '../errors/sql-error.ts';
 
-export interface KnownColumn {
+/** What is known about the values of a column or an expression. */
+export interface Distribution {
   readonly statistics: ColumnStatistics;
   readonly type: SqlType;
+  /** True if the user may read every row that the statistics describe. */
+  readonly isReadable: boolean;
 }
 
-interface Common {
-  readonly place: unknown;
-  readonly fraction: number;
+/** Returns a distribution of which only the number of values is known. */
+export function evenDistribution(type: SqlType, distinct: number, nullFraction = 0): Distribution {
+  return { statistics: { distinct: Math.max(1, distinct), nullFraction }, type, isReadable: false };
+}
+
+interface CommonValues {
+  /** The fraction of rows that have each value, by `comparisonKeyOf`. */
+  readonly fractions: ReadonlyMap<unknown, number>;
+  /** The fraction of rows whose value is neither NULL nor one of the most common values. */
+  readonly others: number;
 }
 
 /** Cache of the decoded most common values, shared by all estimates. */
-const commonValuesCache = new WeakMap<ColumnStatistics, readonly Common[]>();
+const commonValuesCache = new WeakMap<ColumnStatistics, CommonValues>();
 
-function commonIn({ statistics, type }: KnownColumn): readonly Common[] {
-  let common = commonValuesCache.get(statistics);
-  if (common === undefined) {
-    common = (statistics.common ?? []).flatMap(({ text, fraction }) => {
-      try {
-        return { place: comparisonKeyOf(decodeText(type, text, FOLD_CONTEXT), type), fraction };
-      } catch (error) {
-        // The column's type or its enum labels have changed since ANALYZE, so the value is ignored.
-        if (error instanceof SqlError) return [];
-        throw error;
-      }
-    });
-    commonValuesCache.set(statistics, common);
+function commonIn({ statistics, type }: Distribution): CommonValues {
+  const known = commonValuesCache.get(statistics);
+  if (known !== undefined) return known;
+  const fractions = new Map<unknown, number>();
+  let others = 1 - statistics.nullFraction;
+  for (const { text, fraction } of statistics.common ?? []) {
+    try {
+      fractions.set(comparisonKeyOf(decodeText(type, text, FOLD_CONTEXT), type), fraction);
+      others -= fraction;
+    } catch (error) {
+      // The column's type or its enum labels have changed since ANALYZE, so the value is ignored.
+      if (!(error instanceof SqlError)) throw error;
+    }
   }
+  const common = { fractions, others: Math.max(0, others) };
+  commonValuesCache.set(statistics, common);
   return common;
 }
 
@@ -47,45 +58,47 @@ function comparisonKeyOf(value: Datum, type: SqlType): unknown {
   return value === null ? undefined : (positionOf(value, type) ?? groupKeyFor(type)(value));
 }
 
-/** Returns the fraction of rows whose value is neither NULL nor one of the most common values. */
-function uncommonFraction(column: KnownColumn): number {
-  const common = commonIn(column).reduce((sum, { fraction }) => sum + fraction, 0);
-  return Math.max(0, 1 - column.statistics.nullFraction - common);
+export function averageFraction({ statistics }: Distribution): number {
+  return (1 - statistics.nullFraction) / statistics.distinct;
 }
 
 /** Estimates the fraction of rows that equal `value`. Pass undefined if the value is known only at run time. */
-export function fractionEqualTo(column: KnownColumn, value: ConstantScalar | undefined): number {
-  const { distinct, nullFraction } = column.statistics;
-  if (value === undefined) return (1 - nullFraction) / distinct;
-  const place = comparisonKeyOf(value.value, value.type);
-  const common = commonIn(column);
-  const found = common.find((each) => each.place === place);
-  return found?.fraction ?? uncommonFraction(column) / Math.max(1, distinct - common.length);
+export function fractionEqualTo(
+  column: Distribution,
+  value: Datum | undefined,
+  type: SqlType,
+): number {
+  if (value === null) return 0;
+  if (value === undefined || column.statistics.common === undefined) return averageFraction(column);
+  const { fractions, others } = commonIn(column);
+  const found = fractions.get(comparisonKeyOf(value, type));
+  return found ?? others / Math.max(1, column.statistics.distinct - fractions.size);
 }
 
-/**
- * Estimates the fraction of rows that are less than the value. Returns undefined if the column or the value cannot be
- * mapped to a numeric scale.
- */
-export function fractionBelow(
-  column: KnownColumn,
-  { value, type }: ConstantScalar,
-): number | undefined {
-  const at = positionOf(value, type);
+/** Returns true if the statistics place the column's values on the scale of `positionOf`. */
+export function hasScale(column: Distribution): boolean {
+  const { bounds, common } = column.statistics;
+  if (bounds !== undefined) return true;
+  return common !== undefined && typeof commonIn(column).fractions.keys().next().value === 'number';
+}
+
+/** Estimates the fraction of rows below a position on the column's scale. */
+export function fractionBelow(column: Distribution, at: number, isInclusive: boolean): number {
   const { bounds } = column.statistics;
-  const common = commonIn(column);
-  const isOnLine = bounds !== undefined || typeof common[0]?.place === 'number';
-  if (at === undefined || !isOnLine) return undefined;
-  const others = bounds === undefined ? 0 : uncommonFraction(column) * partBelow(bounds, at);
-  return common.reduce((sum, { place, fraction }) => {
-    return typeof place === 'number' && place < at ? sum + fraction : sum;
-  }, others);
+  const { fractions, others } = commonIn(column);
+  let below = bounds === undefined ? 0 : others * partBelow(bounds, at);
+  fractions.forEach((fraction, place) => {
+    if (typeof place === 'number' && (isInclusive ? place <= at : place < at)) below += fraction;
+  });
+  return below;
 }
 
-function partBelow(bounds: readonly number[], at: number): number {
-  const next = bounds.findIndex((bound) => bound >= at);
-  if (next < 0) return 1;
+/** Returns the fraction of a histogram that lies below a position. */
+export function partBelow(bounds: readonly number[], at: number): number {
+  let next = 0;
+  while ((bounds[next] ?? at) < at) next++;
+  if (next === bounds.length) return 1;
   if (next === 0) return 0;
-  const [from = at, to = at] = [bounds[next - 1], bounds[next]];
-  return (next - 1 + (at - from) / (to - from)) / (bounds.length - 1);
+  const from = bounds[next - 1] ?? at;
+  return (next - 1 + (at - from) / ((bounds[next] ?? at) - from)) / (bounds.length - 1);
 }

@@ -7,6 +7,7 @@ import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { FILTER_FRACTION, TABLE_ROWS, distinctIn, tableRows } from './estimate.ts';
 import { conditionsByColumn, isSingle, type KeyPart } from './index-conditions.ts';
+import { expectedLength } from './expected-values.ts';
 
 export const EQUAL_FRACTION = 0.01;
 /** A referenced row, or an object in a system table, is assumed to have ten rows that belong to it. */
@@ -15,8 +16,6 @@ export const REFERENCE_DISTINCT = TABLE_ROWS / 10;
 const FLAG_FRACTION = 0.2;
 /** A column whose values repeat this often is assumed to gain no values as the table grows. */
 const REPEATS_MIN = 10;
-/** For an array of unknown length, the element count assumed for costing. */
-const ARRAY_ELEMENTS = 10;
 
 /** Returns true if the column belongs to a system table, or is the last column of a foreign key. */
 export function isReference({ table, columns }: ScanRel, id: ColumnId): boolean {
@@ -52,5 +51,5 @@ export function defaultFilterFraction(scan: ScanRel, conjunct: Scalar): number {
 }
 
 export function countOf({ values, isArray }: KeyPart): number {
-  return isArray ? ARRAY_ELEMENTS : values.length;
+  return isArray && values[0] !== undefined ? expectedLength(values[0]) : values.length;
 }

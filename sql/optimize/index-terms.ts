@@ -128,3 +128,12 @@ export function virtualIndexFor(
     replace: (scalar) => rewriteScalar(scalar, (part) => made.get(scalarKey(part))),
   };
 }
+
+/** Returns the indexes of the table that have this expression as a key column. */
+export function indexesOnExpression(scan: ScanRel, scalar: Scalar): IndexDescriptor[] {
+  return scan.table.indexes.filter((index) => {
+    if (index.columns.every(({ expression }) => expression === undefined)) return false;
+    const { expressions } = termsOf(scan.table, index);
+    return expressions.some((each) => each && scalarKey(within(scan, each)) === scalarKey(scalar));
+  });
+}

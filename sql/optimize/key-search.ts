@@ -354,8 +354,7 @@ function rowsOfMatch({ scan, ids }: SearchedIndex, match: Match): number {
 
 function fractionOfKey(scan: ScanRel, id: ColumnId, part: KeyPart): number {
   if (id < 0) return Math.min(1, countOf(part) * EQUAL_FRACTION);
-  if (part.isArray) return Math.min(1, countOf(part) / (distinctIn(scan, [id]) ?? 1));
-  return Math.min(1, fractionOfValues(scan, id, part.values));
+  return fractionOfValues(scan, id, part.values, part.isArray);
 }
 
 function rowsOfUnion(searched: SearchedIndex, matches: readonly Match[]): number {

@@ -2,18 +2,17 @@
  * The optimizer: a fixed sequence of rewrite passes over the relational algebra. Each pass returns an equivalent
  * relation.
  */
-import type { Rel, ScanRel, SharedQuery } from '../algebra/rel.ts';
-import { mapInputs, mapScalars, relsIn, rewriteScalar } from '../algebra/walk.ts';
+import type { Rel } from '../algebra/rel.ts';
+import { mapInputs, mapScalars, rewriteScalar } from '../algebra/walk.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { foldConstants } from '../compile/fold.ts';
-import { rowsOf } from './cardinality.ts';
+import type { TableDescriptor } from '../catalog/descriptors.ts';
+import { type StatisticsOf, withCteSources, withStatistics } from './attach-statistics.ts';
 import { orderJoins } from './plan-search.ts';
 import { pushFilters } from './push-filters.ts';
 import { makeSemiJoins } from './semi-joins.ts';
 import { rewriteInToExists } from './in-to-exists.ts';
 import { joinThroughSemiJoins } from './subquery-join-keys.ts';
-import type { TableDescriptor } from '../catalog/descriptors.ts';
-import type { TableStatistics } from '../catalog/tables/statistics.ts';
 import type { Work } from '../../base/work.ts';
 import { rewriteCtidComparisons } from './ctid-comparisons.ts';
 import { placeLimits } from './order/place-limits.ts';
@@ -46,10 +45,9 @@ const QUERY_PASSES: readonly Pass[] = [
   { name: 'place limits', run: placeLimits },
   { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },
+  { name: 'link CTE sources', run: withCteSources },
   { name: 'order joins', run: orderJoins },
 ];
-
-export type StatisticsOf = (table: TableDescriptor) => TableStatistics | undefined;
 
 /**
  * The work, in rows, that one planning stage reports. It is large enough that the time slice is checked after each
@@ -72,30 +70,6 @@ export function* optimize(
   }
   yield STAGE_ROWS;
   return checkIndirectCtidComparisons(inSubqueries(result, ctx));
-}
-
-function withStatistics(rel: Rel, statisticsOf: StatisticsOf): Rel {
-  const isOfChange = relsIn(rel).some(({ kind }) => kind === 'change');
-  const sharedRows = new Map<number, number>();
-  const analyzed = (scan: ScanRel): ScanRel =>
-    scan.tree === undefined
-      ? { ...scan, isOfChange, statistics: statisticsOf(scan.table) }
-      : { ...scan, isOfChange, statisticsBelow: statisticsOf };
-  const counted = (query: SharedQuery): SharedQuery => {
-    const known = change(query.rel);
-    sharedRows.set(query.id, rowsOf(known));
-    return { ...query, rel: known };
-  };
-  const change = (each: Rel): Rel => {
-    if (each.kind === 'shared') return { ...each, rows: sharedRows.get(each.id) };
-    if (each.kind === 'with') {
-      const queries = each.queries.map(counted);
-      return { ...each, queries, input: change(each.input) };
-    }
-    const known = each.kind === 'scan' ? analyzed(each) : mapInputs(each, change);
-    return mapScalars(known, (scalar) => rewriteScalar(scalar, () => undefined, change));
-  };
-  return change(rel);
 }
 
 function merged(rel: Rel): Rel {

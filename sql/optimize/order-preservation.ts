@@ -1,6 +1,6 @@
-/** Translates a requested order and a limit for the input of a relation. */
+/** Translates a requested order for the input of a relation. */
 import { must } from '../../base/assert.ts';
-import type { LimitRel, ProjectRel, Rel, SortKeyRel } from '../algebra/rel.ts';
+import type { ProjectRel, Rel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { RequestedOrder } from './access-path.ts';
 import {
@@ -11,7 +11,6 @@ import {
   someScalar,
   usesAny,
 } from '../algebra/walk.ts';
-import { DEFAULT_LIMIT } from './cardinality.ts';
 import { isVectorIndex } from '../catalog/tables/vector-indexes.ts';
 import { isDistance } from './nearest-path.ts';
 import type { Scalar } from '../algebra/scalar.ts';
@@ -47,20 +46,6 @@ export function orderBelow(
     keys.push({ ...key, expr: withCollationAs(key.expr, expr) });
   }
   return { ...order, keys };
-}
-
-/** Estimates how many rows a LIMIT reads from its input. Returns undefined if it reads all of them. */
-export function expectedRows({ limit, offset }: LimitRel): number | undefined {
-  if (limit === undefined || (limit.kind === 'constant' && limit.value === null)) return undefined;
-  const counts = offset === undefined ? [limit] : [limit, offset];
-  const known = counts.reduce(
-    (sum, each) => sum + (each.kind === 'constant' ? Number(each.value) : 0),
-    0,
-  );
-  return Math.max(
-    1,
-    counts.every(({ kind }) => kind === 'constant') ? known : known + DEFAULT_LIMIT,
-  );
 }
 
 /**

@@ -48,6 +48,7 @@ export const REWRITES = [
   'row goal of caller',
 
   // Plans for parameter values
+  'plan variants',
 
   // Batched reads
   'runahead',

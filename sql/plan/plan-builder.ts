@@ -94,7 +94,7 @@ import { cutoffBelow, requestCutoff, withCutoff } from './filters/cutoff.ts';
 import { narrowedScan, subqueryComparisons } from './filters/narrowed-scan.ts';
 import { planNarrowing } from './filters/narrowing.ts';
 import type { RowGoal } from './row-goal.ts';
-import { countParametersOf, goalBelow, goalOfLimit } from './row-goal.ts';
+import { goalBelow, goalOfLimit } from './row-goal.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
 import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import type { Advisors } from './build/note-scan-uses.ts';
@@ -131,8 +131,6 @@ interface PlanSummary {
   /** Plans of the CTEs that are not inlined, by CTE id. */
   readonly shared: Map<number, SharedPlan>;
   readonly working: Map<number, object>;
-  /** Positions of the parameters in LIMIT and OFFSET clauses. */
-  readonly countParameters: number[];
   subplans: number;
   /** Number of relations whose rows are cached during an execution (see build-keyed.ts). */
   keyed: number;
@@ -171,7 +169,6 @@ export class PlanBuilder {
       advisors: new Map(),
       shared: new Map(),
       working: new Map(),
-      countParameters: [],
       subplans: 0,
       keyed: 0,
       made: 0,
@@ -572,7 +569,6 @@ export class PlanBuilder {
       limitOf: rel.ties === undefined ? limitOf : undefined,
       goal,
     });
-    this.found.countParameters.push(...countParametersOf(rel));
     const ties = rel.ties && compileSortKeys(rel.ties, this.env(input.columns));
     const shown = [
       ...(rel.limit === undefined ? [] : [formatScalar(rel.limit)]),

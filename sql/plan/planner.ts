@@ -83,7 +83,8 @@ import { isTableOfView } from '../catalog/tables/triggered-views.ts';
 import { checksNewRows } from '../exec/constraints/referential-work.ts';
 import { runStoredRoutinesIn } from '../compile/stored-context.ts';
 import { checkSchemaOfRejection } from './changes/rejected-rows.ts';
-import { MANY_ROWS } from './row-goal.ts';
+import { ValueUses } from './plan-variants.ts';
+import { withSample } from '../optimize/expected-values.ts';
 import { StoredCalls } from './stored-calls.ts';
 import { checkStoredCalls } from './changes/write-calls.ts';
 import { bindInsert } from '../binder/changes/insert.ts';
@@ -100,6 +101,13 @@ import { goalOfCaller } from './row-goal.ts';
 import { markExposed } from '../algebra/exposure.ts';
 import { drawUsesOf } from './draw-uses.ts';
 
+/** The cost, for each table of a statement, above which planning takes a small part of the time. */
+const CUSTOM_PLAN_COST = 20_000;
+
+interface Planning extends PlanRequest {
+  readonly uses: ValueUses;
+}
+
 export class Planner extends ConstantPlanner implements StatementPlanner {
   constructor() {
     super();
@@ -112,7 +120,12 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
     const longLists = new Map<object, unknown>();
     for (;;) {
       try {
-        return yield* this.#attempt(request, longLists);
+        const uses = new ValueUses();
+        return yield* withSample(
+          request.sample,
+          uses.probes,
+          this.#attempt({ ...request, uses }, longLists),
+        );
       } catch (error) {
         if (!(error instanceof LongListFound)) throw error;
         yield STAGE_ROWS;
@@ -121,7 +134,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
     }
   }
 
-  *#attempt(request: PlanRequest, longLists: ReadonlyMap<object, unknown>): Work<Plan> {
+  *#attempt(request: Planning, longLists: ReadonlyMap<object, unknown>): Work<Plan> {
     const { statement } = request;
     const parameters = new ParameterTypes(request.parameterTypes);
     const ctx = new BindContext({
@@ -166,7 +179,7 @@ function* planQuery(
     readonly columns: readonly RelColumn[];
     readonly sources: readonly (ScopeColumn | undefined)[];
   },
-  { isCursor = false, firstRows, values, statisticsOf, partitions }: PlanRequest,
+  { isCursor = false, firstRows, values, statisticsOf, partitions, sample, uses }: Planning,
 ): Work<Plan> {
   const secured = secure(ctx, query.rel);
   const bound = onPartitions(ctx, secured, partitions);
@@ -175,7 +188,12 @@ function* planQuery(
   const { rel: whole, behind } = isCursor ? withRowKeys(bound) : { rel: bound, behind: [] };
   const known = values && withParameters(whole, { types: parameterTypes, values });
   yield STAGE_ROWS;
-  const rel = yield* optimize(known ?? whole, ctx.evalContext, ctx.unreadTables, statisticsOf);
+  const rel = yield* optimize(
+    known ?? uses.simplified(whole, sample),
+    ctx.evalContext,
+    ctx.unreadTables,
+    statisticsOf,
+  );
   yield STAGE_ROWS;
   const changes = relsIn(rel).some((part) => part.kind === 'change');
   if (changes && isCursor) {
@@ -204,10 +222,11 @@ function* planQuery(
     !tables.some(isTemporary);
   const { program, ineligibility } = isCursor
     ? ({ program: undefined, ineligibility: 'notOneRow' } as const)
-    : programOf({ ctx, rel, columns: query.columns, scans });
+    : programOf({ ctx, rel, columns: query.columns, scans }, uses);
   const isSingle =
     scans.length === 0 ||
     (scans.length === 1 && scans.every((scan) => scan.isSingleRequest) && !readsLate(rel));
+  const outline = new PlanOutline(node, partitions !== undefined);
   return {
     columns: query.columns.map((column, i) => resultColumn(column, query.sources[i])),
     parameterTypes,
@@ -238,13 +257,9 @@ function* planQuery(
     columnUses: columnUsesOf(rel, ids, program !== undefined),
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitLocking: noWaitLockingOf(rel),
-    prefersCustomPlan: benefitsFromCustomPlan(scans),
-    // All pages of a vector search must have the same plan.
-    countParameters:
-      scans.some(({ path }) => path.rows > MANY_ROWS) &&
-      !scans.some(({ isApproximate }) => isApproximate)
-        ? builder.found.countParameters
-        : [],
+    prefersCustomPlan: benefitsFromCustomPlan(scans, outline, read.length),
+    classify: program || sample?.parameters ? undefined : uses.classifier(whole, rel, scans),
+    admits: uses.admits,
     program,
     ineligibility,
     partitions,
@@ -261,7 +276,7 @@ function* planQuery(
       const isShown = counter === undefined && ineligibility !== 'notOneRow';
       return explained(node, how, isShown ? ineligibility && INELIGIBLE[ineligibility] : undefined);
     },
-    outline: new PlanOutline(node, partitions !== undefined),
+    outline,
   };
 }
 
@@ -277,11 +292,16 @@ function readsLate(rel: Rel): boolean {
  * Returns true if planning with the actual parameter values may give a better plan. The values matter little if the
  * only table is read through an index anyway, or if a scan stops after a few rows.
  */
-function benefitsFromCustomPlan(scans: readonly ScanNode[]): boolean {
-  return scans.some(
+function benefitsFromCustomPlan(
+  scans: readonly ScanNode[],
+  outline: PlanOutline,
+  tables: number,
+): boolean {
+  const readsMuch = scans.some(
     ({ readsMany, stopsEarly, path }) =>
       readsMany && !stopsEarly && (scans.length > 1 || !isBounded(path)),
   );
+  return readsMuch && outline.cost() > CUSTOM_PLAN_COST * tables;
 }
 
 /**
@@ -352,8 +372,9 @@ function* openAfterViews(
   return yield* open();
 }
 
-function programOf(planned: PlannedRel): Pick<Plan, 'program' | 'ineligibility'> {
-  const found = rowProgramOf(planned);
+function programOf(planned: PlannedRel, uses: ValueUses): Pick<Plan, 'program' | 'ineligibility'> {
+  // A row program must be valid for all values.
+  const found = uses.admits === undefined ? rowProgramOf(planned) : 'notOneRow';
   return typeof found === 'string'
     ? { program: undefined, ineligibility: found }
     : { program: found, ineligibility: undefined };
@@ -434,12 +455,17 @@ function* planChange(
   ctx: BindContext,
   builder: PlanBuilder,
   { change: bound, returning }: Bound<Change>,
-  { statisticsOf, partitions }: PlanRequest,
+  { statisticsOf, partitions, sample, uses }: Planning,
 ): Work<Plan> {
   const whole = secure(ctx, { kind: 'change', change: bound });
   const secured = onPartitions(ctx, whole, partitions);
   yield STAGE_ROWS;
-  const rel = yield* optimize(secured, ctx.evalContext, ctx.unreadTables, statisticsOf);
+  const rel = yield* optimize(
+    uses.simplified(secured, sample),
+    ctx.evalContext,
+    ctx.unreadTables,
+    statisticsOf,
+  );
   yield STAGE_ROWS;
   const { change } = rel as ChangeRel;
   const table = tableOf(change);
@@ -466,15 +492,19 @@ function* planChange(
     !checksNewRows(table) &&
     isAlone &&
     scansIn(rel).length === 0;
-  const { program, ineligibility } = programOf({
-    ctx,
-    rel,
-    columns: [],
-    scans: builder.found.scans,
-  });
+  const { program, ineligibility } = programOf(
+    {
+      ctx,
+      rel,
+      columns: [],
+      scans: builder.found.scans,
+    },
+    uses,
+  );
   const changesSettings = someInRel(rel, isSettingChange);
   const rows = returning === undefined ? 0 : node.source.rows;
   const root = { ...node, rows, subplans, children: [node.source] };
+  const outline = new PlanOutline(root, partitions !== undefined);
   return {
     columns: returning === undefined ? undefined : returningColumns(returning),
     parameterTypes: ctx.parameters.finish(),
@@ -499,8 +529,12 @@ function* planChange(
     columnUses: columnUsesOf(rel, [], program !== undefined && change.kind !== 'insert'),
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitLocking: noWaitLockingOf(rel),
-    prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans),
-    countParameters: [],
+    prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans, outline, tables.length),
+    classify:
+      program || sample?.parameters
+        ? undefined
+        : uses.classifier(secured, rel, builder.found.scans),
+    admits: uses.admits,
     program,
     ineligibility,
     partitions,
@@ -510,7 +544,7 @@ function* planChange(
         openChange(node, change, execution, changes ? shared.values() : undefined),
       ),
     explain: (how) => explained(root, how, ineligibility && INELIGIBLE[ineligibility]),
-    outline: new PlanOutline(root, partitions !== undefined),
+    outline,
   };
 }
 

@@ -4,17 +4,11 @@
  * Unless a goal is exact, it affects only performance: the node must still return all its rows on demand.
  */
 import { attempt } from '../../base/kv/read-filter.ts';
-import type { LimitRel, Rel, ScanRel } from '../algebra/rel.ts';
-import type { Scalar } from '../algebra/scalar.ts';
-import { columnsIn, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
-import { isPlainIndex } from '../catalog/descriptors.ts';
-import type { IndexDescriptor } from '../catalog/descriptors.ts';
+import type { LimitRel, Rel } from '../algebra/rel.ts';
+import { isVolatile, mayWait } from '../algebra/walk.ts';
 import type { Frame } from './frame.ts';
-import { idOf } from '../optimize/access-path.ts';
 import { FILTER_FRACTION } from '../optimize/estimate.ts';
-import { expectedRows } from '../optimize/order-preservation.ts';
-import type { Datum } from '../types/datum.ts';
-import type { Plan } from './statement-planner.ts';
+import { expectedRows } from '../optimize/expected-values.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
 import { isRewriteOn } from '../optimize/rewrites.ts';
 
@@ -93,40 +87,4 @@ export function goalOfFiltered(goal: RowGoal | undefined, fraction: number): Row
   if (goal === undefined || below === undefined || fraction < MOST_ROWS) return below;
   const at = (frame: Frame): number => Math.ceil((goal.at(frame) * SPARE_FACTOR) / fraction) + 2;
   return { rows: below.rows, at, isExact: false };
-}
-
-/** Returns the positions of the parameters in LIMIT and OFFSET. */
-export function countParametersOf({ limit, offset }: LimitRel): number[] {
-  const found: number[] = [];
-  const note = (part: Scalar): boolean => {
-    if (part.kind === 'parameter') found.push(part.index);
-    return false;
-  };
-  for (const count of [limit, offset]) if (count !== undefined) someScalar(count, note);
-  return found;
-}
-
-/** Returns true if a query should be planned for these values. A generic plan assumes that a LIMIT is small. */
-export function needsCustomPlan(plan: Plan, parameters: readonly Datum[]): boolean {
-  if (plan.prefersCustomPlan) return parameters.length > 0;
-  return plan.countParameters.some((index) => {
-    const count = parameters[index];
-    return (typeof count !== 'bigint' && typeof count !== 'number') || count > MANY_ROWS;
-  });
-}
-
-/**
- * Returns true if an index might serve a filter of a scan through `used` once its parameters are known, as for
- * `name LIKE $1`.
- */
-export function mayUseIndexLater(scan: ScanRel, used: IndexDescriptor, filter: Scalar): boolean {
-  if (!someScalar(filter, ({ kind }) => kind === 'parameter')) return false;
-  const tested = columnsIn(filter);
-  const { primary, indexes } = scan.table;
-  const hasAll = [...tested].every((id) => used.columns.some((each) => idOf(scan, each) === id));
-  // A row comparison expands to an OR, and already bounds the scan.
-  if (hasAll && filter.kind === 'or') return false;
-  return [primary, ...indexes].some(
-    (index) => !isPlainIndex(index) || index.columns.some((each) => tested.has(idOf(scan, each))),
-  );
 }

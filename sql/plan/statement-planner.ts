@@ -21,7 +21,7 @@ import type { AsOf, Expr } from '../parser/ast/ast.ts';
 import type { Datum } from '../types/datum.ts';
 import type { Embedded, SqlType } from '../types/sql-type.ts';
 import type { ResultColumn } from '../types/result-column.ts';
-import type { StatisticsOf } from '../optimize/optimizer.ts';
+import type { StatisticsOf } from '../optimize/attach-statistics.ts';
 import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
@@ -31,6 +31,8 @@ import type { ColumnUse } from './column-uses.ts';
 import type { Ineligibility, RowProgram } from './programs/eligibility.ts';
 import type { PartitionChoice } from './partition-choice.ts';
 import type { DrawUses } from './draw-uses.ts';
+import type { ValueSample } from '../optimize/expected-values.ts';
+import type { Classifier } from './plan-variants.ts';
 
 export interface PlanRequest {
   /** The SQL text that error positions refer to. */
@@ -51,6 +53,8 @@ export interface PlanRequest {
   readonly isCursor?: boolean | undefined;
   /** Parameter values, given for a custom plan that is valid only for these values. */
   readonly values?: readonly Datum[] | undefined;
+  /** The values that estimates may see. If it has parameters, it asks for a variant (plan-variants.ts). */
+  readonly sample?: ValueSample | undefined;
   /** Asks for a partition plan. This is a result of the `choosePartition` of the statement's own plan. */
   readonly partitions?: readonly TableDescriptor[] | undefined;
   /** Collects execution statistics for EXPLAIN. An instrumented plan can be executed only once. */
@@ -116,10 +120,12 @@ export interface Plan {
   readonly cursorKeys: readonly CursorKey[];
   /** The tables and views read with `AS OF SYSTEM TIME`, with the versions that they must have had at that time. */
   readonly past: readonly HistoricalRelation[];
-  /** True if the plan reads many rows, so that a custom plan for the actual parameter values may be better. */
+  /** True if the plan does so much work that planning each execution for its exact values costs little in comparison. */
   readonly prefersCustomPlan: boolean;
-  /** Positions of the LIMIT and OFFSET parameters that the plan assumes to be small. */
-  readonly countParameters: readonly number[];
+  /** Set for a generic plan if some values need a variant of it. */
+  readonly classify: Classifier | undefined;
+  /** Set for a variant that is valid only for some values. */
+  readonly admits: ((sample: ValueSample) => boolean) | undefined;
   /**
    * True if expressions look up the names of catalog objects. The session must load these names before it opens the
    * plan.

@@ -42,6 +42,8 @@ export interface NestedStatement<Plan = HostPlan> extends StatementText {
    * Returns the plan of a query or change. Pass `mustRebind` if the previous plan was stale, to plan the statement again.
    */
   plan(mustRebind: boolean): Steps<Plan>;
+  /** True if later executions get the same plan from `plan`. */
+  readonly isCached?: boolean;
   /** True if other statements may run before this statement's last row is fetched. */
   readonly isInterleaved: boolean;
 }

@@ -66,6 +66,7 @@ export class StaticStatement {
           variables,
           parameters,
           plan,
+          isCached: true,
           isInterleaved,
         });
       },

@@ -27,6 +27,7 @@ class PlainPlanner extends Planner {
       program: undefined,
       isLatestRead: false,
       prefersCustomPlan: true,
+      classify: undefined,
     });
   }
 }

@@ -64,7 +64,7 @@ import { filteredSource, planPredicateRead, reportingClose } from '../filters/pr
 import type { FilteredScan, ScanFilters } from '../filters/scan-filter.ts';
 import { NO_FILTERS, planScanFilters } from '../filters/scan-filter.ts';
 import type { RowGoal } from '../row-goal.ts';
-import { MANY_ROWS, goalOfFiltered, mayUseIndexLater } from '../row-goal.ts';
+import { MANY_ROWS, goalOfFiltered } from '../row-goal.ts';
 import { candidateSource } from '../../exec/operators/candidate-source.ts';
 import { CountedOperator } from '../../exec/operators/counted-operator.ts';
 import type { ScanSite } from '../../exec/scan-tally.ts';
@@ -97,7 +97,7 @@ export interface ScanNode extends PlanNode {
   readonly isSingleRequest: boolean;
   /** True if the statistics predict that the scan reads many rows. */
   readonly readsMany: boolean;
-  /** True if the consumer is expected to stop after a few of those rows, whatever the values of the parameters. */
+  /** True if the consumer is expected to stop after a few of those rows. */
   readonly stopsEarly: boolean;
   /** True if the scan may search a vector index. */
   readonly isApproximate?: boolean;
@@ -218,10 +218,7 @@ function buildExactScan(
   const isBatched = path.isPoint && waiting.length === 0 && !isRowWise && !isWaiting;
   const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS;
   const passing = fractionOf(scan, unserved(path, rest));
-  const stopsEarly =
-    goal !== undefined &&
-    goal.rows / passing <= MANY_ROWS &&
-    !rest.some((each) => mayUseIndexLater(scan, path.index, each));
+  const stopsEarly = goal !== undefined && goal.rows / passing <= MANY_ROWS;
   const isLimited = compiled.goal?.isExact === true;
   const readsTooMuch =
     goal !== undefined &&

@@ -54,6 +54,8 @@ export interface ExplainRenderOptions {
   /** Set for EXPLAIN (MEMORY). */
   readonly planningBytes?: number | undefined;
   readonly hasSummary?: boolean | undefined;
+  /** Renders the constants and parameters in a detail. Defaults to `withConstants`. */
+  readonly shown?: typeof withConstants | undefined;
 }
 
 /** Everything that EXPLAIN reports about a node, independent of the output format. */
@@ -111,12 +113,33 @@ export class PlanOutline {
     return (this.#signature ||= (signatureOf(this.#plan, 0, this.#hasNames) >> 2) | 1);
   }
 
+  /** Returns the estimated cost of reading all rows. */
+  cost(): number {
+    return describe(this.#plan, {}, { subplans: 0 }).total;
+  }
+
+  /**
+   * Returns true if the plan runs the same operators as `other`, apart from their expressions. If it chooses partitions
+   * or indexes at run time, `other` may lack those that were ruled out.
+   */
+  runsLike(other: PlanOutline): boolean {
+    const [own, wanted] = [this.text(), other.text()];
+    const [all, some] = [shapeOf(own), shapeOf(wanted)];
+    if (!/chosen (by the parameters )?when it runs/.test(own)) return all.join() === some.join();
+    return all.reduce((found, line) => found + Number(line === some[found]), 0) === some.length;
+  }
+
   /** Renders the plan like EXPLAIN, without estimates and without constants. */
   text(): string {
     return linesOf(describe(this.#plan, { shown: withoutConstants }, { subplans: 0 }), '').join(
       '\n',
     );
   }
+}
+
+/** Returns the titles of a plan's nodes, and the names of their details. */
+function shapeOf(text: string): string[] {
+  return text.replaceAll(/^[ >-]+|: .*/gm, '').split('\n');
 }
 
 function signatureOf(node: Explained, seed: number, hasNames: boolean): number {
@@ -135,7 +158,7 @@ function whole({ rows, executionMs, usage }: Analysis): Measured {
 
 function describe(
   plan: Explained,
-  how: Omit<ExplainRenderOptions, 'format' | 'route'> & { readonly shown?: typeof withConstants },
+  how: Omit<ExplainRenderOptions, 'format' | 'route'>,
   count: { subplans: number },
 ): Described {
   const { rows, width = 0, cost = streamCost } = plan;

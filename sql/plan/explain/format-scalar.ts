@@ -7,9 +7,10 @@ import type { Scalar } from '../../algebra/scalar.ts';
 import type { SortKeyRel } from '../../algebra/rel.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import { formatType } from '../../types/type-registry.ts';
-import { isIntegerType } from '../../types/sql-type.ts';
+import { type SqlType, isIntegerType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { isDefaultCollation } from '../../types/text/collation.ts';
+import type { Datum } from '../../types/datum.ts';
 
 const LONG_LIST_SHOWN = 100;
 
@@ -87,6 +88,20 @@ export function markedConstant(text: string): string {
 
 export function withConstants(formatted: string): string {
   return formatted.replaceAll('\0', '');
+}
+
+/** Shows the parameters that stand for lifted literals as those literals. */
+export function withLiterals(
+  formatted: string,
+  types: readonly SqlType[],
+  values: readonly Datum[],
+): string {
+  const parts = formatted.split('\0').map((part, i) => {
+    const index = i % 2 === 1 && part.startsWith('$') ? Number(part.slice(1)) - 1 : -1;
+    const type = types[index];
+    return type ? formatConstant({ kind: 'constant', type, value: values[index] ?? null }) : part;
+  });
+  return parts.join('');
 }
 
 /** Replaces each constant with a question mark. */

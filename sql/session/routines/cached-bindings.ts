@@ -24,6 +24,7 @@ import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { StatementNames } from '../catalog/planner-names.ts';
 import { PlanDependencies } from '../run/plan-dependencies.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+import { genericSample } from '../run/variant-plans.ts';
 
 type ValidityContext = SessionWith<
   'block' | 'options' | 'settings' | 'temporary' | 'shared.catalogCache'
@@ -77,6 +78,7 @@ export function* planCacheable(
   { text, parsed, firstRows }: StatementText,
   variables: Variables,
   isRun = true,
+  sample = genericSample(ctx),
 ): Steps<CachedBinding<Plan>> {
   const statement = plannedOf(parsed.statement);
   if (statement === undefined) throw internalError(`${parsed.statement.kind} has no plan`);
@@ -98,7 +100,13 @@ export function* planCacheable(
     inStages(
       ctx,
       text,
-      planner.plan({ ...request, catalog, evalContext, privileges: isRun ? catalog : undefined }),
+      planner.plan({
+        ...request,
+        sample,
+        catalog,
+        evalContext,
+        privileges: isRun ? catalog : undefined,
+      }),
     ),
   );
   return { value: plan, basis: basisOf(ctx, names, plan) };

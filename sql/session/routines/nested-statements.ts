@@ -33,6 +33,9 @@ import { tryNewerSnapshot, wantsNewerSnapshot } from '../run/newer-snapshot.ts';
 import { programFrame } from '../../plan/frame.ts';
 import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
+import type { ValueSample } from '../../optimize/expected-values.ts';
+import { variantOf } from '../run/variant-plans.ts';
+import { planCacheable } from './cached-bindings.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -58,7 +61,8 @@ export function* runPlanned(
 ): Steps<NestedRows> {
   if (ctx.block?.hasNewAdvisoryLock === true && wantsNewerSnapshot(ctx))
     yield* tryNewerSnapshot(ctx.block);
-  const plan = yield* statement.plan(false);
+  const generic = yield* statement.plan(false);
+  const plan = generic.classify ? yield* variantFor(ctx, statement, generic) : generic;
   const { inserts } = caller;
   const isOneOfMany = plan.command === 'INSERT' && inserts.isRepeated(plan);
   const isHeld = isOneOfMany && plan.isBareInsert && caller.mayBuffer;
@@ -78,6 +82,25 @@ export function* runPlanned(
   return yield* isTracked ? trackNested(ctx, statement, plan, start) : start;
 }
 
+function variantFor(
+  ctx: SessionContext,
+  statement: NestedStatement<Plan>,
+  generic: Plan,
+): Steps<Plan> {
+  return variantOf(ctx, generic, statement.parameters, {
+    plan: (sample) => planVariant(ctx, statement, sample),
+    isCached: () => statement.isCached === true,
+  });
+}
+
+function* planVariant(
+  ctx: SessionContext,
+  statement: NestedStatement<Plan>,
+  sample: ValueSample,
+): Steps<Plan> {
+  return (yield* planCacheable(ctx, statement, statement.variables(), true, sample)).value;
+}
+
 /** Runs one attempt of a statement. If `known` is undefined, the statement is planned again. */
 function* attempt(
   ctx: SessionContext,
@@ -87,7 +110,7 @@ function* attempt(
 ): Steps<NestedRows> {
   // The restart has forgotten when the numbers that were fetched ahead were drawn.
   if (known === undefined && how.ownsDraws) yield* ctx.sequences.end();
-  const plan = known ?? (yield* statement.plan(true));
+  const plan = known ?? (yield* variantFor(ctx, statement, yield* statement.plan(true)));
   checkReadOnly(ctx, plan);
   if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
   ctx.block?.drawOrder.uses.add(plan.columnUses);

@@ -60,11 +60,14 @@ export interface PlanKey {
 export class PlanCache {
   readonly #short: SizedCache<CachedPlan>;
   readonly #long: SizedCache<CachedPlan>;
+  /** Variants of generic plans (variant-plans.ts). */
+  readonly #variants: SizedCache<Plan>;
   readonly #planners = new WeakSet<object>();
   readonly #catalog: PlanBasis;
 
   constructor(catalog: PlanBasis, pool: CachePool, plansMax = PLANS_MAX) {
     this.#short = new SizedCache(plansMax, pool, (known) => !known.isValid);
+    this.#variants = new SizedCache(plansMax, pool);
     this.#long = new SizedCache(LONG_PLANS_MAX, pool, (known) => !known.isValid);
     this.#catalog = catalog;
   }
@@ -92,13 +95,30 @@ export class PlanCache {
     if (key.length > LONG_TEXT_MAX) return;
     const madeWith = [...plan.tables, ...plan.views, ...others];
     const bytes = PLAN_BYTES * (1 + plan.tables.length) + key.length + builtBytes;
-    const sessionBytes = this.#planners.has(session) ? 0 : SESSION_BYTES;
-    this.#planners.add(session);
     this.#cacheOf(key).set(
       key,
       new CachedPlan(plan, madeWith, this.#catalog, bytes),
-      bytes + sessionBytes,
+      bytes + this.#bytesOfSession(session),
     );
+  }
+
+  variant(key: string): Plan | undefined {
+    return this.#variants.get(key);
+  }
+
+  setVariant(key: string, plan: Plan, builtBytes: number, session: object): void {
+    const bytes = PLAN_BYTES * (1 + plan.tables.length) + builtBytes;
+    this.#variants.set(key, plan, bytes + this.#bytesOfSession(session));
+  }
+
+  deleteVariant(key: string): void {
+    this.#variants.delete(key);
+  }
+
+  #bytesOfSession(session: object): number {
+    if (this.#planners.has(session)) return 0;
+    this.#planners.add(session);
+    return SESSION_BYTES;
   }
 
   delete(key: string): void {
@@ -108,6 +128,7 @@ export class PlanCache {
   clear(): void {
     this.#short.clear();
     this.#long.clear();
+    this.#variants.clear();
   }
 
   #cacheOf(key: string): SizedCache<CachedPlan> {

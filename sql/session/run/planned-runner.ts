@@ -3,7 +3,6 @@
  * statement can restart individually (statement-restart.ts) until its first row is
  * sent to the sink. After that, only a retry of the whole transaction is possible (statement-retry.ts).
  */
-import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { BUILT_IN_PLANS, sharesBuiltInPlans } from './catalog-plans.ts';
 import { must } from '../../../base/assert.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
@@ -42,10 +41,11 @@ import { withNames } from './binding.ts';
 import { checkReadOnly, openPlan } from './open-plan.ts';
 import { sizedSteps } from '../../parser/statement-size.ts';
 import type { BoundParameters, WithValues } from './bound-parameters.ts';
-import { NO_PARAMETERS, withValues } from './bound-parameters.ts';
+import { NO_PARAMETERS, fit, withValues } from './bound-parameters.ts';
 import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { respond, runProgram, type ProgramResult } from './program-runner.ts';
 import { cachedPartitionPlan, keyOfNewPlan, partitionsOf } from './partition-plans.ts';
+import { genericSample, variantOf } from './variant-plans.ts';
 
 export interface Source {
   readonly text: string;
@@ -71,8 +71,16 @@ interface Planned {
   readonly past: HistoricalReads | undefined;
 }
 
-/** Planner inputs that make a plan valid for one execution only. */
-type PlannedOnce = Pick<PlanRequest, 'values' | 'instruments' | 'partitions'>;
+/** The generic plan of a statement, and the variant of it that an execution uses. */
+export interface SharedPlans {
+  readonly source: Source;
+  readonly statement: PlannedStatement;
+  readonly generic: Executable;
+  readonly chosen: Executable;
+}
+
+/** Planner inputs that keep a plan from being cached as the statement's generic plan. */
+export type PlannedOnce = Pick<PlanRequest, 'values' | 'sample' | 'instruments' | 'partitions'>;
 
 /** The parts of a job that are needed to evaluate its AS OF SYSTEM TIME clauses. */
 type AsOfJob = Pick<Job, 'text' | 'parsed' | 'parameters'>;
@@ -165,9 +173,18 @@ export class PlannedRunner {
   *openCursor(job: Job, query: Query, mode: RunMode): Steps<Opened> {
     const source = { ...partOf(job), isCursor: true };
     const past = this.historicalReadsOf(job);
-    const plan = (): Steps<Executable> =>
-      withValues(source, job.parameters, () => this.plan(source, query, past));
+    const plan = (): Steps<Executable> => this.#planCursor(source, query, job.parameters, past);
     return yield* this.start({ plan, past }, { ...mode, maxRows: 1 });
+  }
+
+  *#planCursor(
+    source: Source,
+    query: Query,
+    bound: BoundParameters,
+    past: HistoricalReads | undefined,
+  ): Steps<Executable> {
+    const generic = yield* withValues(source, bound, () => this.plan(source, query, past));
+    return past === undefined ? yield* this.variant(source, query, generic) : generic;
   }
 
   /** Plans the query of CREATE TABLE AS without running it. `runPart` later runs the statement that fills the table. */
@@ -203,9 +220,27 @@ export class PlannedRunner {
         : { plan: ready.known.plan, parameters: bound.values };
     if (generic.plan.choosePartition !== undefined)
       generic = yield* this.#planPartition(prepared, statement, generic);
-    const isQuery = statement.kind === 'query' && past === undefined;
-    if (!isQuery || !needsCustomPlan(generic.plan, generic.parameters)) return generic;
-    return yield* this.#planCustom(prepared, statement, generic);
+    if (past !== undefined) return generic;
+    const shared = generic.plan.classify
+      ? yield* this.variant(prepared, statement, generic)
+      : generic;
+    return needsCustomPlan(statement, shared)
+      ? yield* this.#planCustom(prepared, statement, shared)
+      : shared;
+  }
+
+  /** Returns the variant of a generic plan for the execution's values. */
+  *variant(
+    source: Source,
+    statement: PlannedStatement,
+    { plan: generic, parameters }: Executable,
+  ): Steps<Executable> {
+    const { partitions, parameterTypes } = generic;
+    const plan = yield* variantOf(this.#ctx, generic, parameters, {
+      plan: (sample) => this.plan(source, statement, undefined, { sample, partitions }),
+      isCached: () => source.variables === undefined && this.#ctx.block?.catalog.isPrivate !== true,
+    });
+    return { plan: fit(parameterTypes, plan.parameterTypes) ? plan : generic, parameters };
   }
 
   #planCustom(
@@ -305,6 +340,7 @@ export class PlannedRunner {
       statisticsOf,
       partitions,
       ...once,
+      sample: once?.sample ?? genericSample(ctx),
     };
     const planning = function* (catalog: StatementNames): Steps<Plan> {
       const parameterTypes = variables?.types ?? (yield* catalog.declared(source.declaredTypes));
@@ -390,27 +426,31 @@ export class PlannedRunner {
     if (prepared !== undefined)
       return yield* this.#planPrepared({ prepared, parameters }, statement, past);
     const lifted = liftLiterals(text.slice(parsed.start, parsed.end));
-    const shared = lifted && (yield* this.#liftedPlan(lifted, past));
-    if (shared !== undefined) return shared;
+    const shared = lifted && (yield* this.liftedPlan(lifted, past));
+    if (shared !== undefined) return shared.chosen;
     const source = sourceOf(job);
     const whole = {
       plan: yield* this.plan(source, statement, past),
       parameters: parameters.values,
     };
     // A text with literals is unlikely to recur, so a second plan for it would not pay.
-    return whole.plan.choosePartition && !lifted
-      ? yield* this.#planPartition(source, statement, whole)
-      : whole;
+    const generic =
+      whole.plan.choosePartition && !lifted
+        ? yield* this.#planPartition(source, statement, whole)
+        : whole;
+    return generic.plan.classify && !past
+      ? yield* this.variant(source, statement, generic)
+      : generic;
   }
 
   /**
    * Plans a statement whose literals were lifted. Returns undefined if it must run as written, which also gives an
    * error its correct message and position.
    */
-  *#liftedPlan(
+  *liftedPlan(
     lifted: LiftedStatement,
     past: HistoricalReads | undefined,
-  ): Steps<Executable | undefined> {
+  ): Steps<SharedPlans | undefined> {
     const source: Source = {
       text: lifted.text,
       declaredTypes: Array.from(lifted.kinds, kindType),
@@ -420,8 +460,7 @@ export class PlannedRunner {
       const statement = parsed === undefined ? undefined : plannedOf(parsed.statement);
       if (statement === undefined) return undefined;
       const plan = yield* this.plan(source, statement);
-      if (plan.prefersCustomPlan && plan.choosePartition === undefined) return undefined;
-      if (plan.tables.some(hasIndexWithLiterals)) return undefined;
+      if (plan.program === undefined && plan.tables.some(hasIndexWithLiterals)) return undefined;
       // Parsing a literal that names an object, such as a `regclass`, may have to wait for the catalog.
       if (plan.parameterTypes.some(containsObjectNames)) return undefined;
       // Under a historical schema, a literal may have a different type.
@@ -432,9 +471,14 @@ export class PlannedRunner {
       if (ready !== undefined && parsed?.cutNames === undefined) {
         this.#ctx.kept.programTexts.note(lifted, ready);
       }
-      if (plan.choosePartition === undefined) return { plan, parameters };
-      const chosen = yield* this.#planPartition(source, statement, { plan, parameters });
-      return chosen.plan.prefersCustomPlan ? undefined : chosen;
+      const whole = { plan, parameters };
+      const generic = plan.choosePartition
+        ? yield* this.#planPartition(source, statement, whole)
+        : whole;
+      const chosen = generic.plan.classify
+        ? yield* this.variant(source, statement, generic)
+        : generic;
+      return chosen.plan.prefersCustomPlan ? undefined : { source, statement, generic, chosen };
     } catch (error) {
       if (error instanceof SqlError) return undefined;
       throw error;
@@ -507,6 +551,13 @@ export class PlannedRunner {
       isSuspending: messageContext.isSuspending,
     });
   }
+}
+
+export function needsCustomPlan(
+  { kind }: PlannedStatement,
+  { plan, parameters }: Executable,
+): boolean {
+  return plan.prefersCustomPlan && kind === 'query' && parameters.length > 0;
 }
 
 function closeRows(result: Opened | ProgramResult): void {

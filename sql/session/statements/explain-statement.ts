@@ -11,7 +11,6 @@ import type { Analysis } from '../../plan/explain/explain-facts.ts';
 import type { Instruments } from '../../plan/explain/measured-node.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { PlannedStatement } from '../../parser/planned-statement.ts';
-import { needsCustomPlan } from '../../plan/row-goal.ts';
 import { JSON_TYPE } from '../../types/sql-type.ts';
 import type { ExplainOptions } from '../run/explain-options.ts';
 import { explainOptions } from '../run/explain-options.ts';
@@ -20,7 +19,7 @@ import { sizedSteps } from '../../parser/statement-size.ts';
 import { PLAN_BYTES } from '../run/plan-cache.ts';
 import { serializeRow } from './explain-serializer.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
-import { planLike, sourceOf } from '../run/planned-runner.ts';
+import { planLike } from '../run/planned-runner.ts';
 import { ONLY_STATEMENT, routeOf } from '../run/statement-route.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { SessionContext } from '../state/session-context.ts';
@@ -29,14 +28,12 @@ import type { Runner } from './runner.ts';
 import { executedJob } from './sql-prepared.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { commitBlock } from './transaction-statements.ts';
-import { withValues } from '../run/bound-parameters.ts';
-import { partitionsOf } from '../run/partition-plans.ts';
+import { type PlanRecipe, explainedPlan, planBy } from './explained-plan.ts';
 
 interface Call {
   readonly job: Job;
-  readonly statement: PlannedStatement;
+  readonly recipe: PlanRecipe;
   readonly mode: RunMode;
-  readonly generic: Executable;
   readonly options: ExplainOptions;
 }
 
@@ -46,7 +43,7 @@ interface Analyzed {
 }
 
 export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode): Steps<string> {
-  const { ctx, planned } = runner;
+  const { ctx } = runner;
   const options = explainOptions(own.text, whole.options);
   const inner = whole.statement;
   const job = inner.kind === 'execute' ? ((yield* executedJob(runner, inner, own)) ?? own) : own;
@@ -57,36 +54,16 @@ export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode
       'EXPLAIN ANALYZE is not supported for statements that create a table from a query',
     );
   }
-  // In a routine, the parameters of a generic plan need not be variables.
-  const isOpen = options.isGeneric && job.parsed.parameterCount > job.parameters.values.length;
-  const source = job.prepared ?? {
-    ...sourceOf(job),
-    variables: isOpen ? undefined : job.variables,
-  };
-  let generic = yield* withValues(source, job.parameters, () =>
-    planned.planNow(job, statement, source),
+  const start = plannedOf(inner)?.position;
+  const { runs, shown, ...recipe } = yield* explainedPlan(
+    runner,
+    { job, statement, start },
+    options,
   );
-  const partitions = options.isGeneric
-    ? undefined
-    : partitionsOf(ctx, generic.plan, generic.parameters);
-  if (partitions !== undefined) {
-    generic = yield* planLike(generic, source, (same) =>
-      planned.planNow(job, statement, same, { partitions }),
-    );
-  }
-  const route = routeOf(ctx, generic.plan, ONLY_STATEMENT);
+  const route = routeOf(ctx, runs, ONLY_STATEMENT);
   const instruments = { clock: ctx.shared.env.clock, meter: meterFor(own) };
-  // Show the plan that an execution would use.
-  const isCustom =
-    !options.isGeneric &&
-    statement.kind === 'query' &&
-    job.parsed.asOf === undefined &&
-    needsCustomPlan(generic.plan, generic.parameters);
-  const once = { instruments, partitions, values: isCustom ? generic.parameters : undefined };
-  const run = (): Steps<Analyzed> =>
-    analyze(runner, { job, statement, mode, generic, options }, once);
-  const planOnce = (): Steps<Executable> =>
-    planLike(generic, source, (same) => planned.planNow(job, statement, same, once));
+  const run = (): Steps<Analyzed> => analyze(runner, { job, recipe, mode, options }, instruments);
+  const planOnce = (): Steps<Executable> => planBy(runner, job, recipe, instruments);
   const planningBytes = options.hasMemory
     ? PLAN_BYTES + (yield* sizedSteps(planOnce())).bytes
     : undefined;
@@ -94,7 +71,7 @@ export function* explain(runner: Runner, whole: Explain, own: Job, mode: RunMode
     ? { plan: (yield* planOnce()).plan }
     : yield* metered(ctx, options.hasBuffers && mode.isLast, instruments, run);
   mode.sink.columns(explainColumns(options));
-  for (const line of plan.explain({ ...options, route, analysis, planningBytes }))
+  for (const line of plan.explain({ ...options, route, analysis, planningBytes, shown }))
     yield* wait(mode.sink.row([line]));
   return 'EXPLAIN';
 }
@@ -148,14 +125,12 @@ function* metered(
 
 function* analyze(
   { ctx, planned }: Runner,
-  { job, statement, mode, generic, options }: Call,
-  once: {
-    readonly instruments: Instruments;
-    readonly values: Executable['parameters'] | undefined;
-  },
+  { job, recipe, mode, options }: Call,
+  instruments: Instruments,
 ): Steps<Analyzed> {
-  const { clock, meter } = once.instruments;
-  const source = job.prepared ?? sourceOf(job);
+  const { clock, meter } = instruments;
+  const { source, statement, generic } = recipe;
+  const once = { ...recipe.once, instruments };
   const past = planned.historicalReadsOf(job);
   const begin = clock.monotonicMs();
   let planningMs = 0;

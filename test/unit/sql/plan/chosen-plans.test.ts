@@ -23,8 +23,9 @@ beforeAll(async () => {
 describe('statistics', () => {
   it('favor an index scan for a column that is correlated with the primary key', async () => {
     expect(await ask(`SELECT correlation FROM pg_stats WHERE attname = 'along'`)).toBe('1');
-    expect(await ask('EXPLAIN SELECT * FROM t WHERE along < 300')).toMatch(/^Index Scan/);
-    expect(await ask('EXPLAIN SELECT * FROM t WHERE across < 300')).toMatch(/^Scan/);
+    // With the cast, the literal does not become a parameter, whose estimate would be rounded.
+    expect(await ask('EXPLAIN SELECT * FROM t WHERE along < 300::int')).toMatch(/^Index Scan/);
+    expect(await ask('EXPLAIN SELECT * FROM t WHERE across < 300::int')).toMatch(/^Scan/);
   });
 
   it('account for index columns that depend on each other', async () => {

@@ -1,0 +1,144 @@
+/**
+ * Finds the expressions over parameters that decide which indexes a statement can use, and simplifies the statement for
+ * one outcome of each. For example, `$1 IS NULL OR owner = $1` becomes `owner = $1`. The expressions are immutable, so
+ * the result is equivalent for all values that have the same outcomes.
+ */
+import type { Rel } from '../algebra/rel.ts';
+import type { Scalar } from '../algebra/scalar.ts';
+import {
+  columnsIn,
+  isImmutable,
+  mapInputs,
+  mapScalars,
+  operandsOf,
+  relsIn,
+  rewriteScalar,
+  scalarsOf,
+  someScalar,
+} from '../algebra/walk.ts';
+import { constant } from '../binder/expressions/coerce.ts';
+import { tablesOf } from '../catalog/partitions/inheritance-tree.ts';
+import type { Datum } from '../types/datum.ts';
+import { isUnknown } from '../types/sql-type.ts';
+import { activeCollation } from '../types/text/collation.ts';
+import type { ValueOf } from './expected-values.ts';
+import { hasParameter, isKnownAhead } from './expected-values.ts';
+
+/** Maps a value that is not NULL to its outcome. Any outcome but `ANY_VALUE` must identify the value. */
+type OutcomeOf = (value: Datum) => string;
+/** The deciding expressions of a statement. */
+export type ParameterCases = ReadonlyMap<Scalar, OutcomeOf>;
+
+const ANY_VALUE = '*';
+/** Further expressions of a statement stay as they are. */
+const CASES_MAX = 32;
+
+const truthOf: OutcomeOf = (value) => (value === true ? 't' : 'f');
+const anyValue: OutcomeOf = () => ANY_VALUE;
+
+export function parameterCasesOf(rel: Rel): ParameterCases {
+  const rels = relsIn(rel);
+  const literals = indexedLiterals(rels);
+  const ofLiteral: OutcomeOf = (value) => {
+    const at = literals.indexOf(`${value as string | number}`);
+    return at < 0 ? ANY_VALUE : `${at}`;
+  };
+  const cases = new Map<Scalar, OutcomeOf>();
+  const add = (part: Scalar | undefined, outcomeOf: OutcomeOf): void => {
+    if (part && cases.size < CASES_MAX && isFixed(part)) cases.set(part, outcomeOf);
+  };
+  const visit = (part: Scalar, isInOr: boolean): void => {
+    if (cases.has(part)) return;
+    const operands = operandsOf(part);
+    const isBranching = part.kind === 'or' || (part.kind === 'and' && isInOr);
+    if (isBranching) for (const each of operands) add(each, truthOf);
+    else if (part.kind === 'case') for (const { when } of part.branches) add(when, truthOf);
+    else if (part.kind === 'coalesce' && columnsIn(part).size > 0) add(operands[0], anyValue);
+    // As in `data ->> $1`, which matches an index on `data ->> 'kind'` for one value.
+    if (literals.length > 0 && part.type.name !== 'bool' && columnsIn(part).size > 0)
+      for (const each of operands) if (mayBeLiteral(each)) add(each, ofLiteral);
+    for (const each of operands) visit(each, isBranching);
+  };
+  for (const scalar of rels.filter(isSearching).flatMap(scalarsOf)) visit(scalar, false);
+  return cases;
+}
+
+function isSearching({ kind }: Rel): boolean {
+  return kind === 'filter' || kind === 'join' || kind === 'sort';
+}
+
+function isFixed(scalar: Scalar): boolean {
+  return (
+    !isUnknown(scalar.type) && isKnownAhead(scalar) && hasParameter(scalar) && isAlwaysSame(scalar)
+  );
+}
+
+/** The body of a function may use the session although the function is declared IMMUTABLE. */
+function isAlwaysSame(scalar: Scalar): boolean {
+  return (
+    isImmutable(scalar) &&
+    !someScalar(scalar, (part) => part.kind === 'call' && part.body !== undefined)
+  );
+}
+
+/** Returns the strings and integers in the expressions of the tables' indexes. */
+function indexedLiterals(rels: readonly Rel[]): string[] {
+  const literals = rels
+    .flatMap((rel) => (rel.kind === 'scan' ? tablesOf(rel) : []))
+    .flatMap(({ indexes }) => indexes.flatMap(({ columns }) => columns))
+    .flatMap(({ expression }) => [...(expression?.sql.matchAll(/'([^']*)'|\b\d+\b/g) ?? [])])
+    .map(([whole, quoted]) => quoted ?? whole);
+  return [...new Set(literals)];
+}
+
+function mayBeLiteral({ type }: Scalar): boolean {
+  return ['text', 'varchar', 'int4'].includes(type.name);
+}
+
+/** Returns a string that is equal for two executions only if every deciding expression has the same outcome. */
+export function outcomesOf(cases: ParameterCases, valueOf: ValueOf): string {
+  let outcomes = '';
+  for (const [scalar, outcomeOf] of cases) {
+    const value = valueOf(scalar);
+    outcomes += value === undefined ? '?,' : value === null ? 'n,' : `${outcomeOf(value)},`;
+  }
+  return outcomes;
+}
+
+/** Simplifies a statement for the outcomes of these values. Constant folding completes the work. */
+export function withOutcomes(rel: Rel, cases: ParameterCases, valueOf: ValueOf): Rel {
+  const known = (part: Scalar | undefined): Datum | undefined =>
+    part && cases.has(part) ? valueOf(part) : undefined;
+  const simplify = (scalar: Scalar): Scalar => rewriteScalar(scalar, decided, change);
+  const decided = (part: Scalar): Scalar | undefined => {
+    const value = known(part);
+    if (value === null || (value !== undefined && cases.get(part)?.(value) !== ANY_VALUE))
+      return constant(part.type, value);
+    const branch = branchTaken(part, known);
+    // The expression as a whole may have another collation than its branch.
+    const isPlain =
+      branch && (activeCollation(part.type) ?? activeCollation(branch.type)) === undefined;
+    return isPlain && branch.type.oid === part.type.oid ? simplify(branch) : undefined;
+  };
+  const change = (each: Rel): Rel => mapScalars(mapInputs(each, change), simplify);
+  return change(rel);
+}
+
+/** Returns the operand that gives the result of a COALESCE or a CASE, if that is known. */
+function branchTaken(
+  scalar: Scalar,
+  known: (part: Scalar | undefined) => Datum | undefined,
+): Scalar | undefined {
+  if (scalar.kind === 'coalesce') {
+    const [first, second, third] = scalar.operands;
+    const value = known(first);
+    if (value === null) return third === undefined ? second : undefined;
+    return value === undefined ? undefined : first;
+  }
+  if (scalar.kind !== 'case' || scalar.operand !== undefined) return undefined;
+  for (const { when, then } of scalar.branches) {
+    const value = known(when);
+    if (value !== false && value !== null) return value === true ? then : undefined;
+  }
+  return scalar.otherwise;
+}
