@@ -270,6 +270,8 @@ export interface LimitRel {
   readonly offset: Scalar | undefined;
   /** The sort keys for WITH TIES. Further rows that equal the last row on these keys are also returned. */
   readonly ties: readonly SortKeyRel[] | undefined;
+  /** True if rows that tie count as one row, as for a bound on `dense_rank()`. Set by the optimizer. */
+  readonly isDense?: boolean;
 }
 /** Keeps the first row for each value of `on` (DISTINCT ON). If `on` is undefined, all columns are compared. */
 export interface DistinctRel {

@@ -7,7 +7,15 @@
  * statement.
  */
 import { must, unreachable } from '../../base/assert.ts';
-import type { FilterRel, JoinRel, LimitRel, ProjectRel, Rel, SortKeyRel } from '../algebra/rel.ts';
+import type {
+  FilterRel,
+  JoinRel,
+  LimitRel,
+  ProjectRel,
+  ProjectSetRel,
+  Rel,
+  SortKeyRel,
+} from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import { inputsOf, isVolatile, scalarsOf } from '../algebra/walk.ts';
@@ -27,7 +35,8 @@ import { chooseAggregate, chooseDistinct } from './order/choose-grouping.ts';
 import { chooseSetOperation } from './order/choose-set-operation.ts';
 import { chooseSort } from './order/choose-sort.ts';
 import { chooseWindow } from './order/choose-window.ts';
-import { hasOwnOrder } from './order/sort-orders.ts';
+import { areColumnsOf, hasOwnOrder } from './order/sort-orders.ts';
+import { skippedRows } from './order/place-limits.ts';
 
 /**
  * The budget of one search. Beyond it, joins are ordered greedily, ignore row goals and orders, and look up only
@@ -124,6 +133,7 @@ export class Search implements JoinContext {
       case 'set operation':
         return chooseSetOperation(this, rel, keys, request);
       case 'project set':
+        return this.#projectSet(rel, keys, request);
       case 'values':
       case 'function':
       case 'shared':
@@ -158,13 +168,27 @@ export class Search implements JoinContext {
     return input && streaming(input, evaluationCost(used));
   }
 
+  #projectSet(rel: ProjectSetRel, keys: Keys, request: PlanRequest): Costed | undefined {
+    if (!areColumnsOf(rel.input, keys)) return undefined;
+    const columns = withColumnsOf(request.columns, scalarsOf(rel));
+    const input = this.ordered(rel.input, keys, { columns, goal: request.goal });
+    return input && streaming(input, (OUTPUT_COST * rowsOf(rel)) / input.rows, rowsOf(rel));
+  }
+
   #limit(rel: LimitRel, keys: Keys, request: PlanRequest): Costed | undefined {
     // An order from above must not decide which rows are within the limit.
     if (keys.length > 0 && !hasOwnOrder(rel.input)) return undefined;
-    const goal = expectedRows(rel) ?? Infinity;
+    const most = expectedRows(rel);
+    const goal = most ?? request.goal + skippedRows(rel);
     const columns = withColumnsOf(request.columns, scalarsOf(rel));
     const input = this.ordered(rel.input, keys, { columns, goal });
-    return input && { rows: rowsOf(rel), startup: input.startup, total: costUntil(input, goal) };
+    return (
+      input && {
+        rows: rowsOf(rel),
+        startup: input.startup,
+        total: costUntil(input, most ?? Infinity),
+      }
+    );
   }
 
   /** Costs a relation that has only one plan, which reads all its inputs. */

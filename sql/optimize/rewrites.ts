@@ -43,7 +43,7 @@ export const REWRITES = [
   'merge scans of a list',
   'stream windows',
   'limit ranked rows',
-  'project after offset',
+  'project late',
   'read extremes',
   'row goal of caller',
 

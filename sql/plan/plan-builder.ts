@@ -561,7 +561,12 @@ export class PlanBuilder {
       const found = rowCounts(counts, frame, undefined);
       return found.limit + found.offset;
     };
-    const goal = goalOfLimit(rel, limitOf, (frame) => rowCounts(counts, frame, undefined).offset);
+    const goal = goalOfLimit(
+      rel,
+      needs.goal,
+      limitOf,
+      (frame) => rowCounts(counts, frame, undefined).offset,
+    );
     const input = this.buildFor(rel.input, {
       columns,
       order: needs.order && { ...needs.order, limit: goal?.rows },
@@ -573,7 +578,7 @@ export class PlanBuilder {
     const shown = [
       ...(rel.limit === undefined ? [] : [formatScalar(rel.limit)]),
       ...(rel.offset === undefined ? [] : [`offset ${formatScalar(rel.offset)}`]),
-      ...(rel.ties === undefined ? [] : ['with ties']),
+      ...(rel.ties === undefined ? [] : [rel.isDense === true ? 'distinct keys' : 'with ties']),
     ];
     return {
       columns: input.columns,
@@ -587,7 +592,10 @@ export class PlanBuilder {
         const order = ties?.map((key) => key(frame));
         return new LateLimitOperator(
           input.open(frame),
-          () => rowCounts(counts, frame, order),
+          () => {
+            const found = rowCounts(counts, frame, order);
+            return rel.isDense === true ? { ...found, isDense: true } : found;
+          },
           order,
         );
       },

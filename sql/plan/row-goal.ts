@@ -11,6 +11,7 @@ import { FILTER_FRACTION } from '../optimize/estimate.ts';
 import { expectedRows } from '../optimize/expected-values.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
 import { isRewriteOn } from '../optimize/rewrites.ts';
+import { skippedRows } from '../optimize/order/place-limits.ts';
 
 export interface RowGoal {
   /** The estimate for planning. */
@@ -53,11 +54,12 @@ export function goalOfCaller(
 /** Returns the goal for the input of a LIMIT. `countOf` evaluates the sum of LIMIT and OFFSET. */
 export function goalOfLimit(
   rel: LimitRel,
+  above: RowGoal | undefined,
   countOf: (frame: Frame) => number,
   offsetOf: (frame: Frame) => number,
 ): RowGoal | undefined {
   const rows = expectedRows(rel);
-  if (rows === undefined) return undefined;
+  if (rows === undefined) return above && goalOfInput(above, above.rows + skippedRows(rel));
   if (!hasStableCounts(rel)) return { rows, at: () => rows, isExact: false };
   // The Limit node reports an invalid count.
   const at = (frame: Frame): number => attempt(() => countOf(frame)) ?? Infinity;

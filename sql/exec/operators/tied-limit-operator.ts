@@ -1,5 +1,6 @@
 /**
  * FETCH FIRST n ROWS WITH TIES: returns n rows, plus the following rows whose sort keys equal those of the n-th row.
+ * With `isDense`, it returns the rows of the first n values of the keys.
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -10,6 +11,7 @@ import { compareKeys } from '../key-order.ts';
 export class TiedLimitOperator implements Operator {
   readonly #input: Operator;
   readonly #keys: readonly SortKey[];
+  readonly #isDense: boolean;
   #skip: number;
   #left: number;
   /** The sort keys of the last row within the limit. */
@@ -17,11 +19,16 @@ export class TiedLimitOperator implements Operator {
 
   constructor(
     input: Operator,
-    counts: { readonly offset: number; readonly limit: number },
+    counts: {
+      readonly offset: number;
+      readonly limit: number;
+      readonly isDense?: boolean | undefined;
+    },
     keys: readonly SortKey[],
   ) {
     this.#input = input;
     this.#keys = keys;
+    this.#isDense = counts.isDense === true;
     this.#skip = counts.offset;
     this.#left = counts.limit;
   }
@@ -47,15 +54,14 @@ export class TiedLimitOperator implements Operator {
       this.#skip--;
       return false;
     }
-    if (this.#left > 0) {
-      this.#left--;
-      if (this.#left === 0) this.#last = this.#keysOf(row);
+    if (this.#last !== undefined && compareKeys(this.#keys, this.#last, this.#keysOf(row)) === 0)
       return true;
+    if (this.#left === 0) {
+      this.close();
+      return false;
     }
-    if (this.#last === undefined) return false;
-    const isTied = compareKeys(this.#keys, this.#last, this.#keysOf(row)) === 0;
-    if (!isTied) this.close();
-    return isTied;
+    if (--this.#left === 0 || this.#isDense) this.#last = this.#keysOf(row);
+    return true;
   }
 
   #keysOf(row: Row): readonly Datum[] {

@@ -7,7 +7,7 @@ import { withoutLosslessCasts } from '../../algebra/lossless-casts.ts';
 import type { AggregateCallRel, AggregateRel, Rel, SortKeyRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
-import { canRepeat, relsIn } from '../../algebra/walk.ts';
+import { canRepeat, columnsIn, isVolatile, mayWait, relsIn, usesAny } from '../../algebra/walk.ts';
 import { constant } from '../../binder/expressions/coerce.ts';
 import { BOOL, INT8 } from '../../types/sql-type.ts';
 import type { Cost, PlanSearch } from '../cost.ts';
@@ -15,6 +15,7 @@ import { PROBE_COST, blocking, costUntil } from '../cost.ts';
 import { filtered, pushFilters } from '../push-filters.ts';
 import { isRewriteOn } from '../rewrites.ts';
 import { scanOf } from '../join-look-ups.ts';
+import { chooseOrder } from './choose-sort.ts';
 
 /** Each call gets its own copy of the input. Nested aggregates would multiply the copies, and a CTE must be unique. */
 const UNCOPIED: readonly Rel['kind'][] = ['aggregate', 'with', 'recursion', 'working', 'limit'];
@@ -58,11 +59,14 @@ function firstRow(
   { aggregate, args: [argument] }: AggregateCallRel,
 ): { readonly rel: Rel; readonly cost: number } | undefined {
   const operand = argument && withoutLosslessCasts(argument);
-  if (argument === undefined || operand?.kind !== 'column') return undefined;
-  if (!outputIds(input).has(operand.id)) return undefined;
+  if (argument === undefined || operand === undefined) return undefined;
+  // The order of an expression can come only from an index on it, which proves that it does not fail.
+  const mayBeIndexed = scanOf(input) !== undefined && !isVolatile(operand) && !mayWait(operand);
+  if (!(operand.kind === 'column' || mayBeIndexed) || !usesAny(operand, outputIds(input)))
+    return undefined;
   const isPresent: Scalar = { kind: 'is null', type: BOOL, operand, negated: true };
   const present = pushFilters(filtered(input, [isPresent]));
-  const columns = new Set([operand.id]);
+  const columns = columnsIn(operand);
   const all = blocking(search.best(input, { columns, goal: Infinity }), PROBE_COST, 1);
   const isDescending = aggregate.name === 'max';
   // No value is NULL, so an index may have its NULLs at either end.
@@ -70,9 +74,9 @@ function firstRow(
     const keys: SortKeyRel[] = [
       { expr: withCollationAs(argument, operand), isDescending, isNullsFirst },
     ];
-    const ordered = search.ordered(present, keys, { columns, goal: 1 });
-    const cost = ordered === undefined ? Infinity : costUntil(ordered, 1);
-    if (cost > all.total) continue;
+    const ordered = chooseOrder(search, present, keys, { columns, goal: 1 });
+    const cost = costUntil(ordered, 1);
+    if (ordered.method !== 'none' || cost > all.total) continue;
     const sorted: Rel = { kind: 'sort', input: present, keys };
     const limit = constant(INT8, 1n);
     return {

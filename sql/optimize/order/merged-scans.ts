@@ -11,7 +11,6 @@ import { columnScalar } from '../../binder/bind-context.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { resolveBinary } from '../../functions/operators/operators.ts';
 import { keyKeepsValue } from '../../rowcodec/row-key.ts';
-import type { ArrayValue } from '../../types/datum.ts';
 import { BOOL, elementOf, isIntegerType } from '../../types/sql-type.ts';
 import { isNondeterministic } from '../../types/text/collation.ts';
 import { chooseAccess } from '../access-path.ts';
@@ -68,7 +67,7 @@ export function chooseMergedScans(
   if (lists.length === 0 || !isRewriteOn('merge scans of a list')) return undefined;
   if (!keys.every(isRepeatable) || !canRepeat(rel)) return undefined;
   const alternatives = lists.map((list) => {
-    const count = Math.max(1, lengthOf(list));
+    const count = countOf(list);
     if (count > MERGED_INPUTS_MAX) return undefined;
     const limit = rowsPerScan(goal, count);
     const conditions = conjuncts.map((c) => (c === list.conjunct ? list.equality : c));
@@ -92,13 +91,6 @@ export function chooseMergedScans(
     };
   });
   return cheapest(alternatives, goal);
-}
-
-function lengthOf(list: ValueList): number {
-  const [array] = list.values;
-  if (!list.isArray) return list.values.length;
-  if (array?.kind !== 'constant') return countOf(list);
-  return (array.value as ArrayValue | null)?.elements.length ?? 0;
 }
 
 /** Matches `column IN (...)` or `column = ANY (...)`, where different values cannot match the same row. */

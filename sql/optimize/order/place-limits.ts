@@ -17,10 +17,16 @@ import { conjunctsOf } from '../conditions.ts';
 import { isRewriteOn } from '../rewrites.ts';
 import { exprsOf } from './choose-sort.ts';
 import { isConstantIn, isRepeatable } from './sort-orders.ts';
+import { outputIds } from '../../algebra/rel.ts';
+import { columnScalar } from '../../binder/bind-context.ts';
+import { withColumnsOf } from '../cost.ts';
+import { expectedRows } from '../expected-values.ts';
+import { isPassedThrough, passedThrough } from '../substitution.ts';
 
 export function placeLimits(given: Rel): Rel {
   const rel = mapInputs(given, placeLimits);
-  if (rel.kind === 'limit' && isRewriteOn('project after offset')) return projectedLast(rel);
+  if (rel.kind === 'limit' && isRewriteOn('project late'))
+    return projectedLast({ ...rel, input: sortedFirst(rel.input) });
   if (rel.kind !== 'filter' || rel.input.kind === 'scan' || !isRewriteOn('limit ranked rows'))
     return rel;
   const input = conjunctsOf(rel.condition).reduce<Rel>((ranked, condition) => {
@@ -28,6 +34,36 @@ export function placeLimits(given: Rel): Rel {
     return bound === undefined ? ranked : limited(ranked, bound.id, bound.value);
   }, rel.input);
   return input === rel.input ? rel : { ...rel, input };
+}
+
+/** Estimates how many rows an OFFSET skips. */
+export function skippedRows({ offset }: LimitRel): number {
+  return expectedRows({ limit: offset, offset: undefined }) ?? 0;
+}
+
+/** Moves the costly expressions that a sort does not need from below it to above it, where a limit can stop them. */
+function sortedFirst(rel: Rel): Rel {
+  if (rel.kind === 'project') return mapInputs(rel, sortedFirst);
+  if (rel.kind !== 'sort' || rel.input.kind !== 'project') return rel;
+  const { input, items, isBarrier } = rel.input;
+  const keys = withColumnsOf([], exprsOf(rel.keys));
+  const late = items.filter(
+    ({ column, expr }) => !keys.has(column.id) && (mayWait(expr) || mayOffload([expr])),
+  );
+  if (late.length === 0 || isBarrier === true || !canRepeat(rel)) return rel;
+  const early = items.filter((item) => !late.includes(item) && !isPassedThrough(item));
+  const own = outputIds(input);
+  if (early.some(({ column }) => own.has(column.id))) return rel;
+  return {
+    kind: 'project',
+    input: {
+      ...rel,
+      input: { kind: 'project', input, items: [...passedThrough(input), ...early] },
+    },
+    items: items.map((item) =>
+      early.includes(item) ? { ...item, expr: columnScalar(item.column) } : item,
+    ),
+  };
 }
 
 /** Evaluates a costly select list above OFFSET, and so not for the rows that are skipped. */
@@ -64,7 +100,9 @@ function limitedWindow(rel: WindowRel, id: ColumnId, most: Scalar): Rel {
   const fn = rel.calls.find(({ column }) => column.id === id)?.fn;
   const isOnePartition = rel.partitionBy.every(({ expr }) => isConstantIn(rel.input, expr));
   if (fn === undefined || 'init' in fn || !isOnePartition || !canRepeat(rel)) return rel;
-  const hasTies = fn.name === 'rank' && rel.orderBy.length > 0 && rel.orderBy.every(isRepeatable);
+  const isDense = fn.name === 'dense_rank';
+  const hasTies =
+    (isDense || fn.name === 'rank') && rel.orderBy.length > 0 && rel.orderBy.every(isRepeatable);
   if (fn.name !== 'row_number' && !hasTies) return rel;
   const { type } = most;
   // No row passes a bound that is negative or NULL.
@@ -72,5 +110,5 @@ function limitedWindow(rel: WindowRel, id: ColumnId, most: Scalar): Rel {
   const isCount = most.kind === 'constant' && Number(most.value) > 0;
   const limit: Scalar = isCount ? most : { kind: 'greatest', type, operands: [most, zero] };
   const ties = hasTies ? rel.orderBy : undefined;
-  return { kind: 'limit', input: rel, limit, offset: undefined, ties };
+  return { kind: 'limit', input: rel, limit, offset: undefined, ties, isDense };
 }

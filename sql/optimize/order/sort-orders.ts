@@ -5,7 +5,7 @@ import type { ProjectItem, Rel, SortKeyRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { scalarKey } from '../../algebra/scalar-key.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { columnsIn, freeColumns, isVolatile, mayWait } from '../../algebra/walk.ts';
+import { columnsIn, freeColumns, isVolatile, mayWait, usesAny } from '../../algebra/walk.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import { keyKeepsValue } from '../../rowcodec/row-key.ts';
 import { isIntegerType } from '../../types/sql-type.ts';
@@ -56,6 +56,10 @@ export function isRepeatable({ expr, isApproximate }: SortKeyRel): boolean {
  */
 export function isColumnKey({ expr, isApproximate }: SortKeyRel): boolean {
   return isApproximate !== true && withoutLosslessCasts(expr).kind === 'column';
+}
+
+export function areColumnsOf(rel: Rel, keys: readonly SortKeyRel[]): boolean {
+  return keys.every((key) => isColumnKey(key) && usesAny(key.expr, outputIds(rel)));
 }
 
 /** Estimates how many rows of `rel` share one value of the expressions. */

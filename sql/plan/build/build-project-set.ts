@@ -8,25 +8,27 @@ import { formatScalar } from '../explain/format-scalar.ts';
 import { compileSetCalls } from './row-sources.ts';
 import type { Needs, PlanBuilder } from '../plan-builder.ts';
 import { goalBelow } from '../row-goal.ts';
+import { areColumnsOf } from '../../optimize/order/sort-orders.ts';
 
 const ROWS_PER_CALL = 1000;
 
 export function buildProjectSet(
   builder: PlanBuilder,
   rel: ProjectSetRel,
-  { columns, limit, goal }: Needs,
+  { columns, order, limit, goal }: Needs,
 ): PlanNode {
   const wanted = new Set(columns);
   for (const arg of scalarsOf(rel)) columnsIn(arg, wanted);
   // If every input row produces at least one output row, the limit also applies to the input.
   const needed = rel.calls.some(isNeverEmpty) ? limit : Infinity;
-  const input = builder.build(rel.input, wanted, undefined, needed, goalBelow(goal, 1));
+  const kept = order && areColumnsOf(rel.input, order.keys) ? order : undefined;
+  const input = builder.build(rel.input, wanted, kept, needed, goalBelow(goal, 1));
   const env = builder.env(input.columns);
   const calls = compileSetCalls(rel.calls, env);
   return {
     columns: [...input.columns, ...rel.calls.map((call) => call.column.id)],
     rows: input.rows * ROWS_PER_CALL,
-    isOrdered: false,
+    isOrdered: kept !== undefined && input.isOrdered,
     children: [input],
     title: 'ProjectSet',
     details: [

@@ -137,6 +137,7 @@ export function constantCount(scalar: Scalar | undefined, missing: number): numb
 interface Counts {
   readonly limit: number;
   readonly offset: number;
+  readonly isDense?: boolean | undefined;
 }
 
 export function rowCounts(
@@ -181,12 +182,12 @@ export class LateLimitOperator implements Operator {
 
   *next(): Steps<Batch | undefined> {
     if (this.#limit === undefined) {
-      const { limit, offset } = yield* evaluating(this.#counts);
+      const { limit, offset, isDense } = yield* evaluating(this.#counts);
       const ties = this.#ties;
       this.#limit =
         ties === undefined
           ? new LimitOperator(this.#input, offset, limit)
-          : new TiedLimitOperator(this.#input, { offset, limit }, ties);
+          : new TiedLimitOperator(this.#input, { offset, limit, isDense }, ties);
     }
     return yield* this.#limit.next();
   }

@@ -26,6 +26,7 @@ beforeAll(async () => {
     CREATE INDEX ON p (owner); CREATE INDEX ON p (kind, at); CREATE INDEX ON p (s DESC NULLS LAST);
     CREATE TABLE u (id bigint PRIMARY KEY, name text);
     INSERT INTO u SELECT i, 'n' || i % 9 FROM generate_series(1, 1200) i;
+    CREATE INDEX ON u (upper(name));
     CREATE VIEW feed AS SELECT 'p'::text AS source, id FROM p UNION ALL SELECT 'u', id FROM u;
     CREATE FUNCTION last_owner() RETURNS int LANGUAGE plpgsql AS $$
       DECLARE r p; BEGIN SELECT * INTO r FROM p ORDER BY owner DESC, id; RETURN r.id; END $$;
@@ -62,6 +63,13 @@ describe('the first page', () => {
     'SELECT * FROM (SELECT id, row_number() OVER (ORDER BY id) n FROM p) t WHERE n <= -1',
     'SELECT id, (SELECT sum(v) FROM p WHERE owner = u.id) FROM u ORDER BY id LIMIT 5 OFFSET 150',
     'SELECT id, unnest(ARRAY[v, at]) FROM p ORDER BY owner, id LIMIT 6',
+    'SELECT * FROM (SELECT id, unnest(ARRAY[v, at]) x FROM p) t ORDER BY id DESC, x LIMIT 5',
+    'SELECT * FROM (SELECT id, dense_rank() OVER (ORDER BY owner) n FROM p) t WHERE n <= 4 ORDER BY id',
+    'SELECT * FROM (SELECT * FROM p ORDER BY owner, id OFFSET 2) t LIMIT 5',
+    'SELECT max(at) FROM p WHERE kind IN (1, 2)',
+    'SELECT max(upper(name)) FROM u',
+    `SELECT id, (SELECT sum(v) FROM p WHERE owner = u.id) FROM u WHERE id < 150
+      ORDER BY (SELECT max(x) FROM unnest(ARRAY[name]) x), id LIMIT 3`,
     'SELECT last_owner()',
     'SELECT first_owner()',
     'SELECT first_value_of()',
@@ -85,7 +93,7 @@ describe('the first page', () => {
       sql`(SELECT DISTINCT a, b, c % 2 c FROM ${rows} t)`,
       sql`(SELECT DISTINCT ON (a) * FROM ${rows} t ORDER BY a ${way}, c DESC)`,
       sql`(${rows} UNION ${any('', 'ALL')} ${rows})`,
-      sql`(SELECT a, b, ${any('lead(c, 3)', 'rank()', 'sum(c)')}
+      sql`(SELECT a, b, ${any('lead(c, 3)', 'rank()', 'dense_rank()', 'sum(c)')}
         OVER (${any('ORDER BY a, c', 'PARTITION BY a ORDER BY c')}) c FROM ${rows} t)`,
       sql`(SELECT u.id a, b, c FROM u LEFT JOIN ${rows} t ON a = u.id)`,
       sql`(SELECT * FROM ${rows} t ORDER BY a ${way}, c LIMIT 50)`,
