@@ -33,7 +33,7 @@ import {
   termCount,
 } from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
-import { conjunctsOf } from './conditions.ts';
+import { conjunctsOf, isEquality } from './conditions.ts';
 import { pullConditions } from './pull-conditions.ts';
 import { filtered } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
@@ -164,7 +164,7 @@ function mergeSide(join: JoinRel, side: 'left' | 'right'): Rel | undefined {
   const { joinKind, left, right, condition } = join;
   const { items, input } = project;
   const isNullable = joinKind === 'full' || joinKind === (side === 'left' ? 'right' : 'left');
-  if (isNullable && !keepsNullRow(project)) return undefined;
+  if ((isNullable && !keepsNullRow(project)) || wouldRunPerPair(project, join)) return undefined;
   const below = mergeSides({
     ...join,
     left: side === 'left' ? input : left,
@@ -176,6 +176,13 @@ function mergeSide(join: JoinRel, side: 'left' | 'right'): Rel | undefined {
   if (items.every(isPassedThrough) || (isTest && side === 'right')) return below;
   const others = isTest ? [] : passedThrough(side === 'left' ? right : left);
   return absorbProjection({ kind: 'project', input: below, items: [...items, ...others] });
+}
+
+/** A join without an equality pairs each row with many others, so a call is cheaper below it. */
+function wouldRunPerPair({ items, input }: ProjectRel, { right, condition }: JoinRel): boolean {
+  if (conjunctsOf(condition).some(isEquality) || freeColumns(right).size > 0) return false;
+  const isCall = ({ kind }: Scalar): boolean => kind === 'call' || kind === 'subquery';
+  return !isEmptyRow(input) && items.some(({ expr }) => someScalar(expr, isCall));
 }
 
 /**

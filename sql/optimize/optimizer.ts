@@ -76,7 +76,7 @@ function merged(rel: Rel): Rel {
   return isRewriteOn('merge subqueries') ? mergeSubqueries(rel) : rel;
 }
 
-/** An outer join that has become an inner or anti join lets further subqueries merge. */
+/** Further subqueries can merge once the joins have their conditions, and outer joins are reduced. */
 function mergeAgain(rel: Rel): Rel {
   const result = merged(rel);
   return result === rel ? rel : pushFilters(reduceOuterJoins(result));

@@ -5,6 +5,7 @@
 import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import {
+  columnsIn,
   looksUpObjectNames,
   isImmutable,
   isVolatile,
@@ -232,13 +233,15 @@ export function argumentsOf(
 
 /** Returns true if evaluating `arg` `times` times instead of once is cheap and has no visible effect. */
 function canSubstitute(arg: Scalar, times: number): boolean {
-  return times === 0 ? !isVolatile(arg) && !mayWait(arg) : isCheapArgument(arg);
+  if (times === 0) return !isVolatile(arg) && !mayWait(arg);
+  const value = arg.kind === 'cast' && arg.cast.isImmutable ? arg.operand : arg;
+  return value.kind === 'column' || (canCopyArgument(arg) && columnsIn(arg).size === 0);
 }
 
 /** Maximum size, in terms, of an argument that is copied. Nested calls would otherwise grow exponentially. */
-const COPIED_TERMS_MAX = 10;
+const COPIED_TERMS_MAX = 40;
 
-export function isCheapArgument(arg: Scalar): boolean {
+export function canCopyArgument(arg: Scalar): boolean {
   const isSmall = termCount(arg, COPIED_TERMS_MAX) <= COPIED_TERMS_MAX;
   const mustStay = (part: Scalar): boolean =>
     part.kind === 'tested' || (part.kind === 'call' && part.body !== undefined);

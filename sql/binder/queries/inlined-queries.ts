@@ -12,7 +12,7 @@ import { namesInBody } from '../../catalog/stored-names.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
-import { argumentsOf, isCheapArgument, onlyStatement } from '../calls/inlining.ts';
+import { argumentsOf, canCopyArgument, onlyStatement } from '../calls/inlining.ts';
 import { tryCoerce } from '../expressions/coerce.ts';
 import { Scope } from '../scope.ts';
 
@@ -27,7 +27,7 @@ export function tryInlineQuery(
   const { routine } = fn;
   if (routine === undefined || !isPlainSetFunction(routine)) return undefined;
   // A call gives all its arguments their common collation.
-  if (!args.every((arg) => isCheapArgument(arg) && arg.type.collation === undefined))
+  if (!args.every((arg) => canCopyArgument(arg) && arg.type.collation === undefined))
     return undefined;
   try {
     const body = onlyStatement(routine);

@@ -69,3 +69,18 @@ it.each<[Rewrite, string, RegExp]>([
   expect(await plan()).not.toMatch(avoided);
   expect(await withoutRewrites([rewrite], plan)).toMatch(avoided);
 });
+
+it('computes a call once per row below a join without an equality', async () => {
+  const plan = await ask('EXPLAIN SELECT 1 FROM (SELECT md5(s) AS h FROM q) a, r WHERE h < r.s');
+  expect(plan.filter((line) => line.includes('md5')).join()).toMatch(/^ *Output: md5\(s\)$/);
+});
+
+it.each([
+  ['filters', 'SELECT a.x + a.x AS x FROM (%) a WHERE a.x > 0'],
+  ['joins', 'SELECT a.x + a.x AS x FROM (%) a JOIN p ON p.id = a.x'],
+  ['laterals', 'SELECT b.x FROM (%) a, LATERAL (SELECT a.x + a.x AS x) b'],
+])('does not double an expression at each level of nested %s', async (_, level) => {
+  let query = 'SELECT x FROM p WHERE id = 0';
+  for (let i = 0; i < 30; i++) query = level.replace('%', query);
+  expect(await ask(query)).toEqual([]);
+});
