@@ -72,13 +72,14 @@ function isPure(rel: ProjectRel): boolean {
   return rel.isBarrier !== true && !rel.items.some(({ expr }) => isVolatile(expr));
 }
 
-/** Returns the relation if it is a projection that is worth moving, because that uncovers tables or constants. */
+/** Returns the relation if it is a projection that hides tables, constants or a lateral condition, and may move. */
 function movable(rel: Rel, depth = 1): ProjectRel | undefined {
   if (rel.kind !== 'project' || depth > STACKED_MAX || !isPure(rel)) return undefined;
   if (isEmptyRow(rel.input)) return scalarsOf(rel).some(mayWait) ? undefined : rel;
   let source = rel.input;
   while (source.kind === 'filter') source = source.input;
-  const uncovers = ['scan', 'join', 'set operation'].includes(source.kind);
+  const isLateral = source !== rel.input && freeColumns(rel.input).size > freeColumns(source).size;
+  const uncovers = isLateral || ['scan', 'join', 'set operation'].includes(source.kind);
   return uncovers || movable(source, depth + 1) !== undefined ? rel : undefined;
 }
 

@@ -16,7 +16,6 @@ import {
   mayBeObservedRel,
   mayWait,
   relsIn,
-  rewriteScalar,
   someScalar,
   usesAny,
   waitsItself,
@@ -31,6 +30,7 @@ import { commutatorOf, resolveBinary } from '../../functions/operators/operators
 import { TEXT_ARRAY } from '../../functions/text/text-lists.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
 import { BOOL } from '../../types/sql-type.ts';
+import { staysSmall, substitution } from '../../optimize/substitution.ts';
 import { isNondeterministic } from '../../types/text/collation.ts';
 
 /** Limit on the comparisons of one join that are weakened. Further ones are left out. */
@@ -190,13 +190,11 @@ function atScan(rel: Rel, condition: Scalar): { scan: ScanRel; condition: Scalar
       return atScan(rel.input, condition);
     case 'project':
       // A conflict must not reveal whether a row behind a security barrier satisfies the condition.
-      return rel.isBarrier === true
-        ? undefined
-        : atScan(rel.input, substituted(condition, rel.items));
+      return rel.isBarrier === true ? undefined : atScanBelow(rel.input, condition, rel.items);
     case 'aggregate': {
       const keys = new Set(rel.groupBy.map(({ column }) => column.id));
       if (rel.sets !== undefined || !keepsGroups(condition, keys)) return undefined;
-      return atScan(rel.input, substituted(condition, rel.groupBy));
+      return atScanBelow(rel.input, condition, rel.groupBy);
     }
     case 'distinct': {
       const keys = rel.on?.flatMap((each) => (each.kind === 'column' ? each.id : []));
@@ -226,8 +224,11 @@ function keepsGroups(condition: Scalar, keys: ReadonlySet<ColumnId>): boolean {
   return left.kind === 'column' && keys.has(left.id) && commutatorOf(operator.symbol) !== undefined;
 }
 
-function substituted(condition: Scalar, items: readonly ProjectItem[]): Scalar {
-  return rewriteScalar(condition, (part) =>
-    part.kind === 'column' ? items.find(({ column }) => column.id === part.id)?.expr : undefined,
-  );
+function atScanBelow(
+  input: Rel,
+  condition: Scalar,
+  items: readonly ProjectItem[],
+): ReturnType<typeof atScan> {
+  const below = substitution(items)(condition);
+  return staysSmall(condition, below, items) ? atScan(input, below) : undefined;
 }

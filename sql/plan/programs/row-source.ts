@@ -1,11 +1,13 @@
 /** Recognizes a relation that has at most one row: a row that is named by its primary key, or one row of VALUES. */
-import type { LimitRel, Rel, ScanRel } from '../../algebra/rel.ts';
-import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { isVolatile, rewriteScalar } from '../../algebra/walk.ts';
+import { must } from '../../../base/assert.ts';
+import type { LimitRel, ProjectItem, Rel, ScanRel } from '../../algebra/rel.ts';
+import type { Scalar } from '../../algebra/scalar.ts';
+import { isVolatile } from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import { usesRevision } from '../../binder/revision-column.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { isOneTime, split } from '../../optimize/push-filters.ts';
+import { staysSmall, substitution } from '../../optimize/substitution.ts';
 import type { ScanNode } from '../build/build-scan.ts';
 
 export interface RowSource {
@@ -35,9 +37,8 @@ export function rowSourceOf(
   for (let rel = root; outputs !== undefined && sortKeys.every(isColumn); rel = rel.input) {
     switch (rel.kind) {
       case 'project': {
-        const items = new Map(rel.items.map(({ column, expr }) => [column.id, expr]));
-        outputs = inlined(outputs, items);
-        sortKeys = sortKeys.map((key) => substituted(key, items));
+        outputs = inlined(outputs, rel.items);
+        sortKeys = sortKeys.map(substitution(rel.items));
         break;
       }
       case 'sort':
@@ -62,7 +63,10 @@ export function rowSourceOf(
       case 'values': {
         const [row] = rel.rows;
         if (row === undefined || rel.rows.length > 1) return undefined;
-        outputs = inlined(outputs, new Map(rel.columns.map(({ id }, i) => [id, row[i] as Scalar])));
+        outputs = inlined(
+          outputs,
+          rel.columns.map((column, i) => ({ column, expr: row[i] as Scalar })),
+        );
         return outputs && { lookup: undefined, preconditions, conditions: [], limit, outputs };
       }
       case 'scan': {
@@ -88,19 +92,19 @@ function isColumn({ kind }: Scalar): boolean {
   return kind === 'column';
 }
 
-function substituted(scalar: Scalar, items: ReadonlyMap<ColumnId, Scalar>): Scalar {
-  return rewriteScalar(scalar, (part) => (part.kind === 'column' ? items.get(part.id) : undefined));
-}
-
-/** Replaces columns with their expressions. Returns undefined unless each volatile one is then evaluated just once. */
+/**
+ * Replaces columns with their expressions. Returns undefined if an output grows too large, or unless each volatile
+ * expression is then evaluated just once.
+ */
 function inlined(
   outputs: readonly Scalar[],
-  items: ReadonlyMap<ColumnId, Scalar>,
+  items: readonly ProjectItem[],
 ): readonly Scalar[] | undefined {
-  for (const [id, expr] of items) {
+  for (const { column, expr } of items) {
     if (!isVolatile(expr)) continue;
-    const uses = outputs.filter((each) => each.kind === 'column' && each.id === id);
+    const uses = outputs.filter((each) => each.kind === 'column' && each.id === column.id);
     if (uses.length !== 1 || !outputs.every(isColumn)) return undefined;
   }
-  return outputs.map((each) => substituted(each, items));
+  const result = outputs.map(substitution(items));
+  return result.every((each, i) => staysSmall(must(outputs[i]), each, items)) ? result : undefined;
 }

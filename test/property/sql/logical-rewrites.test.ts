@@ -37,6 +37,11 @@ it.each<[Rewrite, string, RegExp]>([
   ['remove joins', 'SELECT p.s FROM p LEFT JOIN (SELECT x FROM r GROUP BY x) a USING (x)', / on r/],
   ['merge subqueries', 'SELECT p.s FROM p, (SELECT 1 AS n) a WHERE id = n', /Join|Loop/],
   ['merge laterals', 'SELECT * FROM r, LATERAL (SELECT s FROM q WHERE q.id = r.id) a', /Lateral/],
+  [
+    'merge laterals',
+    'SELECT * FROM r, LATERAL (SELECT * FROM (SELECT id FROM q GROUP BY id) g WHERE id = r.x) a',
+    /Lateral/,
+  ],
   ['reduce outer joins', 'SELECT * FROM p FULL JOIN r USING (x) WHERE p.id = 1', /Full/],
   [
     'reduce outer joins',
@@ -75,12 +80,10 @@ it('computes a call once per row below a join without an equality', async () => 
   expect(plan.filter((line) => line.includes('md5')).join()).toMatch(/^ *Output: md5\(s\)$/);
 });
 
-it.each([
-  ['filters', 'SELECT a.x + a.x AS x FROM (%) a WHERE a.x > 0'],
-  ['joins', 'SELECT a.x + a.x AS x FROM (%) a JOIN p ON p.id = a.x'],
-  ['laterals', 'SELECT b.x FROM (%) a, LATERAL (SELECT a.x + a.x AS x) b'],
-])('does not double an expression at each level of nested %s', async (_, level) => {
+it('does not double an expression at each level of nested subqueries', async () => {
+  const level = 'SELECT b.x FROM (%) a, LATERAL (SELECT a.x + a.x AS x) b';
   let query = 'SELECT x FROM p WHERE id = 0';
   for (let i = 0; i < 30; i++) query = level.replace('%', query);
   expect(await ask(query)).toEqual([]);
+  expect(await ask(`SELECT 1 FROM (${query}) a JOIN r USING (x) ORDER BY x`)).toEqual([]);
 });
