@@ -17,8 +17,8 @@ import { outputIds } from '../algebra/rel.ts';
 import { columnsIn, isVolatile } from '../algebra/walk.ts';
 import { constant } from '../binder/expressions/coerce.ts';
 import { commutatorOf } from '../functions/operators/operators.ts';
-import { likePrefix } from '../functions/text/like.ts';
-import { regexOf } from '../functions/text/regex-functions.ts';
+import type { PatternMatch } from './prefix-bounds.ts';
+import { nextText, patternMatchOf, prefixOf, rangeOfMatches } from './prefix-bounds.ts';
 import { conjunctsOf } from './conditions.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -120,6 +120,8 @@ function conditionsOf(conjunct: Scalar, own: ReadonlySet<ColumnId>): ColumnCondi
 }
 
 function comparisonsOf(conjunct: Scalar, own: ReadonlySet<ColumnId>): ColumnCondition[] {
+  const match = patternMatchOf(conjunct);
+  if (match !== undefined) return prefixRange(conjunct, match, own);
   switch (conjunct.kind) {
     case 'column':
       // A bare boolean column.
@@ -137,15 +139,6 @@ function comparisonsOf(conjunct: Scalar, own: ReadonlySet<ColumnId>): ColumnCond
       const { value, negated } = conjunct;
       const wanted = constant(column.type, value !== negated);
       return [equalityOn(column, conjunct, negated ? [wanted, undefined] : [wanted])];
-    }
-    case 'call': {
-      const {
-        fn,
-        args: [text, prefix],
-      } = conjunct;
-      const isPrefixTest =
-        fn.name === 'starts_with' && fn.routine === undefined && conjunct.body === undefined;
-      return isPrefixTest ? prefixRange(conjunct, must(text), must(prefix), '^@', own) : [];
     }
     case 'is null': {
       const { operand, negated } = conjunct;
@@ -290,10 +283,6 @@ function elements(conjunct: QuantifiedScalar, own: ReadonlySet<ColumnId>): Colum
 
 function comparison(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): ColumnCondition[] {
   const { left, right, operator } = conjunct;
-  if (operator.symbol in PREFIXES)
-    return operator.isCollated === true
-      ? []
-      : prefixRange(conjunct, left, right, operator.symbol, own);
   if (operator.symbol === '<@') return withinRange(conjunct, left, right, own);
   if (operator.symbol === '@>') return withinRange(conjunct, right, left, own);
   if (operator.leftType.oid === INET.oid && /^(<<|>>)=?$/.test(operator.symbol))
@@ -338,31 +327,23 @@ function compared(
   }
 }
 
-/** For each pattern operator, a function that returns the literal prefix of all matches. */
-const PREFIXES: Readonly<Record<string, (pattern: string) => string>> = {
-  '~~': likePrefix,
-  '~': (pattern) => regexOf(pattern).prefix,
-  '^@': (prefix) => prefix,
-};
-
-/**
- * Derives index bounds from a pattern's literal prefix. For example, `column LIKE 'abc%'` and `column ~ '^abc'` give
- * `column >= 'abc' AND column < 'abd'`.
- */
 function prefixRange(
   conjunct: Scalar,
-  left: Scalar,
-  right: Scalar,
-  symbol: string,
+  match: PatternMatch,
   own: ReadonlySet<ColumnId>,
 ): ColumnCondition[] {
-  const column = keyColumn(left, own);
-  if (column === undefined || !hasSameDatums(column.type, TEXT)) return [];
-  if (right.kind !== 'constant' || typeof right.value !== 'string') return [];
-  const prefix = must(PREFIXES[symbol])(right.value);
+  const { symbol, subject, pattern } = match;
+  const column = keyColumn(subject, own);
+  if (column === undefined || ![column, pattern].every(({ type }) => hasSameDatums(type, TEXT)))
+    return [];
+  if (pattern.kind !== 'constant') {
+    const range = isIndependentOfRow(pattern, own) ? rangeOfMatches(match) : undefined;
+    return range === undefined ? [] : endsOfRange(column, conjunct, range);
+  }
+  const prefix = pattern.value === null ? '' : prefixOf(match, pattern.value as string);
   if (prefix === '') return [];
   // Unlike a range, an equality can also use an index that is in the order of a locale.
-  if (symbol === '~~' && prefix === right.value) return [equalityOn(column, conjunct, [right])];
+  if (symbol === '~~' && prefix === pattern.value) return [equalityOn(column, conjunct, [pattern])];
   const base = { column, conjunct, isArray: false, isExact: false };
   const found: ColumnCondition[] = [
     {
@@ -397,7 +378,7 @@ function containment(conjunct: BinaryScalar, own: ReadonlySet<ColumnId>): Column
   return [{ column: network, condition: { ...base, kind: 'equal', values, isArray: true } }];
 }
 
-/** Derives bounds from `column <@ range`. The range itself is the value of both bounds (key-placement.ts). */
+/** Derives bounds from `column <@ range`. */
 function withinRange(
   conjunct: Scalar,
   element: Scalar,
@@ -407,31 +388,16 @@ function withinRange(
   const column = keyColumn(element, own);
   if (column === undefined || range.type.subtype?.oid !== column.type.oid || holdsText(column.type))
     return [];
-  if (
-    !isIndependentOfRow(range, own) ||
-    column.type.name === 'range' ||
-    !fits(column.type, range.type)
-  )
-    return [];
-  const base = { conjunct, values: [range], isArray: false, isInclusive: true, isExact: false };
-  return (['low', 'high'] as const).map((kind) => ({ column, condition: { ...base, kind } }));
+  return isIndependentOfRow(range, own) && column.type.name !== 'range'
+    ? endsOfRange(column, conjunct, range)
+    : [];
 }
 
-const LAST_CODE_POINT = 0x10ffff;
-
-/**
- * Returns the smallest text, in code point order, that is greater than every text starting with `prefix`. Returns
- * undefined if there is none.
- */
-function nextText(prefix: string): string | undefined {
-  const points = Array.from(prefix, (char) => char.codePointAt(0) ?? 0);
-  const last = points.pop();
-  if (last === undefined) return undefined;
-  const head = String.fromCodePoint(...points);
-  if (last === LAST_CODE_POINT) return nextText(head);
-  // Skip the surrogate range, which contains no valid characters.
-  const next = last === 0xd7ff ? 0xe000 : last + 1;
-  return head + String.fromCodePoint(next);
+/** The range itself is the value of both bounds (key-placement.ts). */
+function endsOfRange(column: ColumnScalar, conjunct: Scalar, range: Scalar): ColumnCondition[] {
+  if (!fits(column.type, range.type)) return [];
+  const base = { conjunct, values: [range], isArray: false, isInclusive: true, isExact: false };
+  return (['low', 'high'] as const).map((kind) => ({ column, condition: { ...base, kind } }));
 }
 
 /** Returns the scanned column that stands for the expression in a comparison with a value of type `other`. */

@@ -1,5 +1,5 @@
 /** Selectivity estimates for LIKE, ILIKE and regular expressions. */
-import type { BinaryScalar } from '../algebra/scalar.ts';
+import type { Scalar } from '../algebra/scalar.ts';
 import { likePrefix, matchesLike } from '../functions/text/like.ts';
 import type { Datum } from '../types/datum.ts';
 import { TEXT } from '../types/sql-type.ts';
@@ -59,12 +59,10 @@ function prefixOf(symbol: string, pattern: string): string {
 }
 
 /** Returns true if the pattern of a match is expected to begin with literal text, which an index can search for. */
-export function expectsPrefix({ operator, right }: BinaryScalar): boolean {
+export function expectsPrefix(symbol: string, source: Scalar): boolean {
   const answer = expected('prefix', 1, (valueOf) => {
-    const pattern = valueOf(right);
-    return typeof pattern === 'string' && prefixOf(operator.symbol, pattern.slice(0, 2)) !== ''
-      ? YES
-      : 1;
+    const pattern = valueOf(source);
+    return typeof pattern === 'string' && prefixOf(symbol, pattern.slice(0, 2)) !== '' ? YES : 1;
   });
   return answer > 1;
 }

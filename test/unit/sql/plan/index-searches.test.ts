@@ -167,6 +167,9 @@ describe('an analyzed table', () => {
     `part = 1 AND id > 1 AND id > 1490`,
     `part = 1 AND id <@ int4range(5, 11)`,
     `(kind, k) IN ((1, 1), (2, 2), (1, 1), (1, NULL))`,
+    `lower(email) LIKE 'u149%'`,
+    `lower(email) LIKE 'u!149%' ESCAPE '!'`,
+    `lower(email) ~ '^u149'`,
     `id = 77`,
     `k IN (5, 6)`,
     `k IS NULL`,
@@ -178,6 +181,18 @@ describe('an analyzed table', () => {
     const read = Number(await ask('SELECT max(rows_read) FROM pg_stat_queries'));
     expect(read).toBeGreaterThan(0);
     expect(read).toBeLessThan(50);
+  });
+
+  it('is searched for the prefix of a parameter', async () => {
+    await ask(`PREPARE matching (text) AS SELECT count(*) FROM t WHERE lower(email) LIKE $1 || '%';
+      PREPARE starting (text) AS SELECT count(*) FROM t WHERE lower(email) ^@ $1`);
+    for (const name of ['matching', 'starting']) {
+      expect(await ask(`EXPLAIN EXECUTE ${name} ('u149')`)).toContain('Index Cond');
+      const runs = [`'u149'`, `''`, 'NULL', 'chr(1114111)'].map(
+        (value) => `EXECUTE ${name} (${value})`,
+      );
+      expect(await ask(runs.join(';'))).toBe('11\n1500\n0\n0');
+    }
   });
 
   it('needs no rows to test the predicate of a partial index', async () => {
