@@ -5,12 +5,11 @@
 import type { Batch, Operator } from '../exec/operator.ts';
 import { BATCH_ROWS, Yielder, visitRows } from '../exec/operator.ts';
 import { CoalesceOperator } from '../exec/operators/coalesce-operator.ts';
-import { prefetcherOf } from '../exec/runahead.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { Frame } from './frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import type { RowGoal } from './row-goal.ts';
-import { runaheadIn, skipRows } from './speculative-frames.ts';
+import { mayReadRemotely, runaheadIn, skipRows } from './speculative-frames.ts';
 import { AppendOperator } from '../exec/operators/row-operators.ts';
 import { wait } from '../../base/steps.ts';
 import type { SortKey } from '../exec/key-order.ts';
@@ -35,7 +34,7 @@ export function openBranches(
   combine: (openersOf: OpenersOf) => Operator,
 ): Operator {
   const { execution } = frame;
-  if ((execution.speculation ?? prefetcherOf(execution.reads ?? execution.txn)) === undefined)
+  if (!mayReadRemotely(frame))
     return combine((branches) => branches.map((branch) => () => branch.open(frame)));
   const rows = goal?.at(frame) ?? Infinity;
   const runahead = runaheadIn(

@@ -9,7 +9,7 @@ import type { Compiled } from '../compile/frame.ts';
 import type { RelatedTables } from '../exec/constraints/referential-ports.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
 import type { Operator } from '../exec/operator.ts';
-import { Runahead } from '../exec/runahead.ts';
+import { Runahead, prefetcherOf } from '../exec/runahead.ts';
 import type { Speculation } from '../exec/speculation.ts';
 import { abandonTask } from '../exec/speculation.ts';
 import type { Row } from '../types/datum.ts';
@@ -49,6 +49,10 @@ function speculativeExecution(
     isOneOfMany: false,
     related: UNCOUNTED as RelatedTables,
   };
+}
+
+export function mayReadRemotely({ execution }: Frame): boolean {
+  return (execution.speculation ?? prefetcherOf(execution.reads ?? execution.txn)) !== undefined;
 }
 
 /** Returns the runahead of a loop in `frame`. Each task gets a speculative copy of that frame. */

@@ -6,7 +6,7 @@ import { assert, must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
-import { visitBatches } from '../operator.ts';
+import { BATCH_ROWS, visitBatches } from '../operator.ts';
 import type { JoinShape, RightRow } from './join-operators.ts';
 import { JoinBase } from './join-operators.ts';
 import type { RowIndex } from './materialized-side.ts';
@@ -92,10 +92,12 @@ export type LookUp =
     }
   | {
       readonly kind: 'batch';
+      /** True if a lookup may cost a round trip, which makes larger batches worth their memory. */
+      readonly mayBeRemote?: boolean;
       readonly find: (lefts: readonly Row[]) => Steps<readonly (() => readonly Row[])[]>;
     };
 
-/** The most left rows in one batched lookup. */
+/** The most left rows in one batched lookup. Remote lookups start with this many if the join may stop early. */
 const LOOKUPS_MAX = 128;
 
 /**
@@ -113,6 +115,7 @@ export class LookupJoinOperator extends JoinBase {
   #at = 0;
   #isFetched = false;
   #rest: Operator | undefined;
+  #lookedUp = 0;
 
   constructor(left: Operator, lookUp: LookUp, shape: JoinShape, ports: ExecPorts) {
     super(left, shape, ports);
@@ -166,7 +169,10 @@ export class LookupJoinOperator extends JoinBase {
       this.#isFetched = true;
       return;
     }
-    this.#ready = yield* this.#lookUp.find(this.upcoming(LOOKUPS_MAX));
+    const expected = (this.shape.limit ?? BATCH_ROWS) + 3 * this.#lookedUp;
+    const count = Math.max(LOOKUPS_MAX, this.#lookUp.mayBeRemote === true ? expected : 0);
+    this.#ready = yield* this.#lookUp.find(this.upcoming(Math.min(count, BATCH_ROWS)));
+    this.#lookedUp += this.#ready.length;
     this.#nextReady = 0;
     assert(this.#ready.length > 0, 'a batched lookup answered no row');
   }

@@ -72,8 +72,7 @@ import { buildNearest } from './build-nearest.ts';
 import { EXACT_ROWS_MAX } from '../../exec/nearest/nearest-scan.ts';
 import { chooseNearest } from '../../optimize/nearest-path.ts';
 import { CoalesceOperator } from '../../exec/operators/coalesce-operator.ts';
-import { prefetcherOf } from '../../exec/runahead.ts';
-import { hasCorrelatedSubquery, subqueryRunahead } from '../speculative-frames.ts';
+import { hasCorrelatedSubquery, mayReadRemotely, subqueryRunahead } from '../speculative-frames.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { abandonTask } from '../../exec/speculation.ts';
 
@@ -522,10 +521,6 @@ function openScan(
   let operator: Operator;
   if (lock === undefined) {
     const source = sourceOf(scan, frame);
-    const coalescedRows =
-      scan.coalescedRows &&
-      (execution.speculation ?? prefetcherOf(source)) &&
-      scan.coalescedRows(frame);
     if (source instanceof LatestSource && Math.min(length.rows, limit) > LATEST_ROWS_MAX) {
       throw new NeedsSnapshot('the last span was too long for one request');
     }
@@ -549,8 +544,8 @@ function openScan(
         ? new ScanOperator(spec, input, execution)
         : new TentativeScan(spec, input, execution, () => openScan(whole, frame));
     operator = reportingClose(operator, indexFilter);
-    if (coalescedRows !== undefined)
-      operator = new CoalesceOperator(operator, execution, coalescedRows);
+    if (scan.coalescedRows !== undefined && mayReadRemotely(frame))
+      operator = new CoalesceOperator(operator, execution, scan.coalescedRows(frame));
   } else {
     const written = frame.execution.together?.written;
     const locking = {
@@ -630,16 +625,14 @@ function sourceOf(
   return rows;
 }
 
-/** Maximum number of keys fetched in one batch. The keys of one frame are never split, so a batch can exceed it. */
-const LOOKUP_KEYS_MAX = 256;
-
 function* lookUpPoints(
   scan: CompiledScan,
   frames: readonly Frame[],
 ): Steps<readonly (() => readonly Row[])[]> {
   const { access, spec, time, keyColumn, predicate, filters } = scan;
   const keys: (readonly Key[])[] = [];
-  const most = Math.min(LOOKUP_KEYS_MAX, keysPerRequest(spec.codec, frames.length));
+  // The keys of one frame are never split, so a batch can have more.
+  const most = keysPerRequest(spec.codec, frames.length);
   let count = 0;
   for (const frame of frames) {
     if (count >= most) break;

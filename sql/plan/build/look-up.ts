@@ -12,7 +12,7 @@ import type { LookUps, PlanNode } from '../plan-node.ts';
 import { must } from '../../../base/assert.ts';
 import { NO_STEPS } from '../../../base/steps.ts';
 import { BATCH_ROWS } from '../../exec/operator.ts';
-import { runaheadIn, skipRows } from '../speculative-frames.ts';
+import { mayReadRemotely, runaheadIn, skipRows } from '../speculative-frames.ts';
 
 type Answer = () => readonly Row[];
 
@@ -39,7 +39,11 @@ export function lookUpIn(node: PlanNode, frame: Frame, asking: LookUpOptions): L
       runahead: (expected) => runaheadIn(frame, task, expected),
     };
   }
-  return { kind: 'batch', find: (rows) => lookUpSome(lookUps, rows, asking, frame) };
+  return {
+    kind: 'batch',
+    mayBeRemote: mayReadRemotely(frame),
+    find: (rows) => lookUpSome(lookUps, rows, asking, frame),
+  };
 }
 
 const NONE: readonly Row[] = [];
