@@ -52,6 +52,7 @@ export const REWRITES = [
 
   // Batched reads
   'runahead',
+  'gathered row fetches',
   'batched upserts',
 
   // Derived join conditions

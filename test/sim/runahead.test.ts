@@ -15,7 +15,7 @@ const run = async (...texts: string[]): Promise<string> =>
 const listOf = (count: number, item: (i: number) => string | number, separator = ', '): string =>
   Array.from({ length: count }, (_, i) => item(i + 1)).join(separator);
 const sequentially = <T>(work: () => Promise<T>): Promise<T> =>
-  withoutRewrites(['runahead', 'batched upserts'], work);
+  withoutRewrites(['runahead', 'batched upserts', 'gathered row fetches'], work);
 
 beforeAll(async () => {
   at = await Setting.start(1, {}, 6);
@@ -27,7 +27,9 @@ beforeAll(async () => {
     CREATE INDEX ON c (p);
     CREATE TABLE e (id int PRIMARY KEY, p int) PARTITION BY HASH (id);
     ${listOf(16, (i) => `CREATE TABLE e${i} PARTITION OF e FOR VALUES WITH (MODULUS 16, REMAINDER ${i - 1})`, ';')};
-    CREATE TABLE tag (id serial PRIMARY KEY, name int UNIQUE, n int);
+    CREATE TABLE tag (id serial PRIMARY KEY, name int UNIQUE, n int, words int[]);
+    INSERT INTO tag (name, words) SELECT i, ARRAY[i - 100] FROM generate_series(101, 300) i;
+    CREATE INDEX ON tag USING gin (words);
     CREATE SEQUENCE s;
     CREATE FUNCTION counted(x int) RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''s''); RETURN x; END';
     INSERT INTO p SELECT i, i FROM generate_series(1, 2000) i;
@@ -88,6 +90,10 @@ const LOOPS = {
   'merged partitions': 'SELECT id FROM e ORDER BY id LIMIT 3',
   assignment: 'UPDATE p SET n = (SELECT sum(v) FROM c WHERE c.p = p.id) WHERE id <= 30 RETURNING n',
   cascade: `DELETE FROM p WHERE id IN (${LIST}); SELECT count(*) FROM c WHERE id < 200`,
+  'inverted index': `SELECT name FROM tag WHERE words && ARRAY[${LIST}]`,
+  'new unique keys': 'UPDATE tag SET name = -name WHERE id <= 40 RETURNING name',
+  'upsert by a secondary key': `INSERT INTO tag (name) SELECT generate_series(90, 130)
+    ON CONFLICT (name) DO UPDATE SET n = 1 RETURNING name, n`,
   upsert: UPSERT,
   'upsert with ordinary locks': `SET LOCAL lock_timeout = '9s'; ${UPSERT}`,
   'upsert with a serial key': `INSERT INTO tag (name, n) SELECT i % 30, i FROM generate_series(1, 40) i
@@ -163,6 +169,18 @@ it('does not use prefetched rows after the snapshot has moved', async () => {
   await at.world.run(300);
   await at.all(other, ['COMMIT']);
   expect(await at.world.settle(reading)).toMatch(/104 208 105 0$/);
+});
+
+it('holds no later row while an upsert waits for a lock', async () => {
+  const update = (id: number): string =>
+    `SELECT FROM c WHERE id = ${id} FOR UPDATE NOWAIT; UPDATE c SET v = 0 WHERE id = ${id}`;
+  await at.all(other, ['BEGIN', update(3983)]);
+  await run("BEGIN; SET LOCAL lock_timeout = '9s'");
+  const upserting = client.run(UPSERT);
+  await at.world.run(100);
+  expect(await at.all(other, [update(3985), 'COMMIT'])).toEqual(['SELECT 1; UPDATE 1', 'COMMIT']);
+  expect(await at.world.settle(upserting)).toMatch(/^INSERT 0 40 3982 3983 1 3985 1 3987/);
+  await run('ROLLBACK');
 });
 
 it('reads rows that are too wide to be prefetched', async () => {

@@ -1,7 +1,7 @@
 /**
  * Locks the rows of pipelined statements in one request. While a single-row statement asks for its locks, the client's
  * next statements may already be waiting in the input buffer. The request then includes their keys, and they find their
- * rows in `KnownRows`. The rows of a multi-row upsert are locked in the same way.
+ * rows in `KnownRows`. The unique keys of a multi-row upsert or update are locked in the same way.
  *
  * The request takes all locks or none, and never queues for a row or a table. It therefore adds no deadlocks, and a lock timeout
  * is still reported for the statement that waits. After a refusal, each statement locks its own rows.

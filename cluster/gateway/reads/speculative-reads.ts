@@ -118,6 +118,7 @@ class SpeculativeReads implements KvPrefetch {
       followerReads: {
         open: giveUp,
         isLocal: giveUp,
+        isRemote: (range) => txn.followerReads.isRemote(range),
         send: (range, request) => this.#send(range, request, 0),
       },
     };

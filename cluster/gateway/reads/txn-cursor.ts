@@ -37,11 +37,13 @@ export type ScanningTxn = TxnContext<'router'> & {
     readonly reads: Pick<Footprint['reads'], 'addSpan'>;
     readonly deferred: Pick<Footprint['deferred'], 'flush'>;
   };
-  readonly followerReads: Pick<FollowerReads, 'open' | 'send' | 'isLocal'>;
+  readonly followerReads: Pick<FollowerReads, 'open' | 'send' | 'isLocal' | 'isRemote'>;
   readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
 };
 
 const BATCH_ROWS = 1000;
+/** A long scan of a range without a local replica grows to this batch size, because each batch takes a round trip. */
+const REMOTE_BATCH_ROWS = 4000;
 const BATCH_BYTES = 512 * 1024;
 /** After a small first batch, each batch may be this many times as large as the one before. */
 const BATCH_GROWTH = 4;
@@ -95,7 +97,7 @@ export class TxnCursor implements KvCursor {
 
   nextPacked(decodedOf?: DecodedColumns): MaybePromise<readonly PackedPart[] | undefined> {
     this.#decodedOf = decodedOf;
-    this.#batchRows = BATCH_ROWS;
+    this.#batchRows = Math.max(this.#batchRows, BATCH_ROWS);
     this.#isPacked = !this.#isReverse && this.#limit === Number.POSITIVE_INFINITY;
     return thenMaybe(this.#next(), (batch) => {
       if (batch === undefined || 'parts' in batch) return batch?.parts;
@@ -161,7 +163,7 @@ export class TxnCursor implements KvCursor {
       throw new KvError('unavailable', 'no known range contains the keys to scan');
     const reply = this.#ahead.take(span, ts) ?? this.#send(span, ts);
     // Read ahead only in a long scan, because a short one may never reach the next ranges.
-    if (this.#limit === Number.POSITIVE_INFINITY && this.#batchRows === BATCH_ROWS) {
+    if (this.#limit === Number.POSITIVE_INFINITY && this.#batchRows >= BATCH_ROWS) {
       const partAfter = (part: Span): Span | undefined => this.#partOf(this.#remainderAfter(part));
       this.#ahead.prefetch(span, ts, partAfter, (part) => this.#send(part, ts));
     }
@@ -236,7 +238,7 @@ export class TxnCursor implements KvCursor {
     }
     const covered = coveredPart(span, reply.resume, this.#isReverse);
     const wanted = this.#firmBatchesLeft > 0 ? covered : this.#remaining;
-    const isLong = reply.resume !== undefined && this.#batchRows === BATCH_ROWS;
+    const isLong = reply.resume !== undefined && this.#batchRows >= BATCH_ROWS;
     const reserving = this.#txn.protection?.beforeScan(wanted, this.#filter, { isLong });
     if (reserving !== undefined) {
       this.#firmBatchesLeft--;
@@ -259,7 +261,9 @@ export class TxnCursor implements KvCursor {
     const isEnded = this.#limit <= 0 && !('parts' in batch);
     this.#addRead(isEnded ? upTo(covered, batch, this.#isReverse) : covered);
     this.#remaining = this.#remainderAfter(covered);
-    this.#batchRows = Math.min(BATCH_ROWS, this.#batchRows * BATCH_GROWTH);
+    const mayGrow = isLong && this.#txn.followerReads.isRemote(this.#rangeOf(span));
+    const rowsMax = mayGrow ? REMOTE_BATCH_ROWS : BATCH_ROWS;
+    this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH);
     this.#ahead.note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;
     if (!isEmpty) return batch;

@@ -10,10 +10,13 @@ import { mergeSort } from '../../../base/collections/merge-sort.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter, prefixEnd } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type { KvReads, KvRow, TableFence } from '../../../base/kv/kv-txn.ts';
 import { ROW_END } from '../../../base/kv/keyspace.ts';
-import type { Yielder } from '../operator.ts';
+import type { ExecPorts } from '../operator.ts';
+import { Yielder } from '../operator.ts';
+import { Runahead } from '../runahead.ts';
+import type { Speculation } from '../speculation.ts';
 
 /**
  * All rows of a posting list from some position up to `end`, exclusive. `end` is undefined if the list has no more
@@ -32,10 +35,13 @@ export interface Postings {
    * answer cheaply. With `isNeeded` it ignores the cost, and undefined means that it will never be able to answer.
    */
   read(from: string, count: number, isNeeded: boolean): Steps<Window | undefined>;
+  /** Makes the reads that `read` would make, speculatively, and changes nothing. */
+  prefetch?(from: string, count: number, speculation: Speculation): Steps<unknown>;
 }
 
 export interface PostingPorts {
-  readonly source: Pick<KvReads, 'scan'>;
+  readonly source: Pick<KvReads, 'scan' | 'prefetcher'>;
+  readonly exec: ExecPorts;
   readonly fence: TableFence;
   readonly yielder: Yielder;
   /** The remaining memory, in bytes, that all unordered lists share. */
@@ -103,6 +109,17 @@ export class KeyPostings implements Postings {
   constructor(key: Key, ports: PostingPorts) {
     this.#key = key;
     this.#ports = ports;
+  }
+
+  prefetch(from: string, count: number, { prefetch, ports }: Speculation): Steps<unknown> {
+    const copy = new KeyPostings(this.#key, {
+      ...this.#ports,
+      source: prefetch.reads,
+      yielder: new Yielder(ports),
+    });
+    copy.#last = this.#last;
+    copy.#lastFrom = this.#lastFrom;
+    return copy.read(from, count);
   }
 
   *read(from: string, count: number): Steps<Window> {
@@ -176,6 +193,19 @@ export class SpanPostings implements Postings {
   }
 }
 
+/** Returns the runahead of a loop that reads the same window of several lists. */
+function listsRunahead(
+  { source, exec }: PostingPorts,
+  from: string,
+  count: number,
+): Runahead<Postings> {
+  return new Runahead(
+    source,
+    exec,
+    (list: Postings, speculation) => list.prefetch?.(from, count, speculation) ?? NO_STEPS,
+  );
+}
+
 /** The rows that appear in at least `least` of the lists. With `least` = 1 this is their union. */
 export class SomePostings implements Postings {
   readonly isUnordered: boolean;
@@ -194,11 +224,16 @@ export class SomePostings implements Postings {
     const each = Math.max(PROBE_ROWS, Math.ceil((count * this.#least) / this.#lists.length));
     const windows: Window[] = [];
     let end: string | undefined;
-    for (const list of this.#lists) {
-      const window = yield* list.read(from, each, isNeeded);
-      if (window === undefined) return undefined;
-      windows.push(window);
-      if (end === undefined || (window.end !== undefined && window.end < end)) end = window.end;
+    const runahead = listsRunahead(this.#ports, from, each);
+    try {
+      for (const [at, list] of this.#lists.entries()) {
+        const window = yield* runahead.during(list.read(from, each, isNeeded), this.#lists, at);
+        if (window === undefined) return undefined;
+        windows.push(window);
+        if (end === undefined || (window.end !== undefined && window.end < end)) end = window.end;
+      }
+    } finally {
+      runahead.close();
     }
     const counts = new Map<string, number>();
     const rows: string[] = [];
@@ -228,8 +263,10 @@ interface Probed {
 export class AllPostings implements Postings {
   readonly isUnordered: boolean;
   readonly #lists: readonly Postings[];
+  readonly #ports: PostingPorts;
 
-  constructor(lists: readonly Postings[]) {
+  constructor(lists: readonly Postings[], ports: PostingPorts) {
+    this.#ports = ports;
     this.isUnordered = lists.every((list) => list.isUnordered);
     const sorted = lists.toSorted((a, b) => Number(a.isUnordered) - Number(b.isUnordered));
     this.#lists = sorted.slice(0, INTERSECTED_MAX);
@@ -237,12 +274,18 @@ export class AllPostings implements Postings {
 
   *read(from: string, count: number, isNeeded: boolean): Steps<Window | undefined> {
     const probed: Probed[] = [];
-    for (const list of this.#lists) {
-      const asked = list.isUnordered ? count : PROBE_ROWS;
-      const window = yield* list.read(from, asked, isNeeded && probed.length === 0);
-      if (window === undefined) continue;
-      if (window.end === undefined && window.rows.length < PROBE_ROWS) return window;
-      probed.push({ list, window });
+    const runahead = listsRunahead(this.#ports, from, PROBE_ROWS);
+    try {
+      for (const [at, list] of this.#lists.entries()) {
+        const asked = list.isUnordered ? count : PROBE_ROWS;
+        const probe = list.read(from, asked, isNeeded && probed.length === 0);
+        const window = yield* runahead.during(probe, this.#lists, at);
+        if (window === undefined) continue;
+        if (window.end === undefined && window.rows.length < PROBE_ROWS) return window;
+        probed.push({ list, window });
+      }
+    } finally {
+      runahead.close();
     }
     const [rarest, ...others] = probed.sort((a, b) =>
       reachesFurther(a.window, b.window) ? -1 : 1,

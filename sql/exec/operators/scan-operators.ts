@@ -27,6 +27,7 @@ import { appended } from '../../../base/short-list.ts';
 import type { Task } from '../runahead.ts';
 import { Runahead } from '../runahead.ts';
 import { batchOf, prefetchSpan } from './prefetch-span.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
 export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan' | 'prefetcher'> {
@@ -133,7 +134,13 @@ export class ScanOperator implements Operator {
   #isCounted = false;
   readonly #ports: ExecPorts;
   /** Set if there are several spans. They are in the order of the scan. */
-  #ahead: { readonly runahead: Runahead<Span>; readonly spans: readonly Span[] } | undefined;
+  #ahead:
+    | {
+        readonly runahead: Runahead<Span>;
+        readonly spans: readonly Span[];
+        readonly gathersKeys: boolean;
+      }
+    | undefined;
 
   constructor(spec: ScanSpec, input: ScanInput, ports: ExecPorts) {
     this.#spec = spec;
@@ -229,12 +236,25 @@ export class ScanOperator implements Operator {
       if (rows !== undefined) this.#input.source.noteEntries?.(rows);
       return rows;
     }
-    const keys = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#nextKeys());
+    let keys = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#nextKeys());
     if (keys === undefined) return undefined;
-    if (this.#unfetched === undefined) this.#entriesTs = this.#input.txn?.snapshotTs;
+    if (this.#unfetched === undefined) {
+      this.#entriesTs = this.#input.txn?.snapshotTs;
+      if (this.#ahead?.gathersKeys === true) keys = yield* this.#withLaterKeys(keys);
+    }
     const count = keysPerRequest(this.#spec.codec, keys.length);
     this.#unfetched = keys.length > count ? keys.slice(count) : undefined;
     return yield* this.#inSpan(this.#rowsOf(keys.length > count ? keys.slice(0, count) : keys));
+  }
+
+  /** Adds the keys of further spans, so that one request fetches the rows of all. */
+  *#withLaterKeys(first: readonly Key[]): Steps<readonly Key[]> {
+    const keys = [...first];
+    while (keys.length < ENTRIES_AT_ONCE && !this.#isDone) {
+      for (const key of (yield* this.#nextKeys()) ?? []) keys.push(key);
+      if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
+    }
+    return keys;
   }
 
   /** Reads the next entries of a secondary index, and returns the keys of their rows. */
@@ -333,10 +353,13 @@ export class ScanOperator implements Operator {
   #planRunahead(spans: readonly Span[], options: ScanOptions): void {
     const { codec, isPrimary, isReverse } = this.#spec;
     const { source, limit, expectedRows = limit } = this.#input;
-    const read = { codec, options, fetchesRows: !isPrimary };
+    const readsAll = expectedRows === Infinity && source.noteEntries === undefined;
+    const gathersKeys = readsAll && isRewriteOn('gathered row fetches');
+    const read = { codec, options, fetchesRows: !isPrimary && !gathersKeys };
     const task: Task<Span> = (span, { prefetch }) => prefetchSpan(prefetch.reads, span, read);
     this.#ahead = {
       runahead: new Runahead(source, this.#ports, task, expectedRows),
+      gathersKeys,
       spans: isReverse ? spans.toReversed() : spans,
     };
   }

@@ -390,7 +390,7 @@ export class TableWriter {
   }
 
   /** Updates the row whose current key is `key`. The caller must have locked it. */
-  *update(key: Key, before: Row, after: Row): Steps<void> {
+  *update(key: Key, before: Row, after: Row, upcoming?: LockOptions['upcoming']): Steps<void> {
     requireNotRefused(this.table, 'update');
     if (this.#ports.checks.length === 0) this.checkRow(after, 'update');
     else yield* evaluating(() => this.checkRow(after, 'update'));
@@ -399,7 +399,7 @@ export class TableWriter {
     const wasWritten = watcher !== undefined && txn.wrote(key);
     const { unused, writes } = updateWrites(codec, key, before, after);
     if (unused.length > 0) {
-      const used = firstUsed(unused, yield* this.#readUpdatedKeys(unused));
+      const used = firstUsed(unused, yield* this.#readUpdatedKeys(unused, upcoming));
       if (used !== undefined) throw this.#duplicate(used, after);
     }
     const writing = applyWrites(this.#writes, writes, codec.fence);
@@ -466,9 +466,12 @@ export class TableWriter {
     return (isWanted && this.#newKeyCount <= LOCKED_KEYS_MAX) || txn.mayCatchErrors?.() === true;
   }
 
-  #readUpdatedKeys(keys: readonly Key[]): Steps<readonly (Uint8Array | undefined)[]> {
+  #readUpdatedKeys(
+    keys: readonly Key[],
+    upcoming?: LockOptions['upcoming'],
+  ): Steps<readonly (Uint8Array | undefined)[]> {
     return this.#locksNewKeys(keys, true)
-      ? this.#lockInOrder(keys, [])
+      ? this.#lockInOrder(keys, [], upcoming)
       : this.#read(keys, undefined);
   }
 
@@ -476,9 +479,10 @@ export class TableWriter {
   *#lockInOrder(
     keys: readonly Key[],
     rows: readonly Row[],
+    upcoming?: LockOptions['upcoming'],
   ): Steps<readonly (Uint8Array | undefined)[]> {
     const sorted = areRising(keys) ? keys : sortStrings([...new Set(keys)]);
-    const values = yield* this.#read(sorted, this.#lockFor(rows, true));
+    const values = yield* this.#read(sorted, this.#lockFor(rows, true, upcoming));
     this.#hasLockedRow = true;
     return sorted === keys ? values : keys.map((key) => values[lowerBound(sorted, key)]);
   }

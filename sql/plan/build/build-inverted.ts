@@ -75,6 +75,7 @@ export function buildInverted(
       source: sourceOf(frame),
       fence,
       yielder: yielder,
+      exec: execution,
       room: execution.workMemBytes,
     };
     const spans = within === undefined ? [prefixSpan(prefix)] : spansOf(within(frame));
@@ -116,7 +117,7 @@ function compileTerm(term: SearchTerm, parts: InvertedParts): CompiledTerm {
   const operands = term.operands.map((operand) => compileTerm(operand, parts));
   return (frame, ports) => {
     const lists = operands.map((operand) => operand(frame, ports));
-    return term.kind === 'and' ? intersectPostings(lists) : unionPostings(lists, 1, ports);
+    return term.kind === 'and' ? intersectPostings(lists, ports) : unionPostings(lists, 1, ports);
   };
 }
 
@@ -132,15 +133,18 @@ function postingsOf(query: KeyQuery, start: string, ports: PostingPorts): Postin
     default: {
       const lists = query.operands.map((operand) => postingsOf(operand, start, ports));
       return query.kind === 'all'
-        ? intersectPostings(lists)
+        ? intersectPostings(lists, ports)
         : unionPostings(lists, query.least, ports);
     }
   }
 }
 
-function intersectPostings(lists: readonly (Postings | undefined)[]): Postings | undefined {
+function intersectPostings(
+  lists: readonly (Postings | undefined)[],
+  ports: PostingPorts,
+): Postings | undefined {
   const restrictive = lists.filter((list) => list !== undefined);
-  return restrictive.length > 1 ? new AllPostings(restrictive) : restrictive[0];
+  return restrictive.length > 1 ? new AllPostings(restrictive, ports) : restrictive[0];
 }
 
 function unionPostings(

@@ -31,10 +31,11 @@ import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
 import { withOutcome, type OldSlots } from './row-outcome.ts';
 import type { RevisionFormat } from '../../exec/operators/revision-operator.ts';
-import { runaheadIn } from '../speculative-frames.ts';
+import { mayReadRemotely, runaheadIn } from '../speculative-frames.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { TableWriter } from '../../exec/tables/table-writer.ts';
-import { UpsertKeys } from './upsert-batches.ts';
+import { conflictAmong, uniqueKeysOf, updateWrites } from '../../exec/tables/row-entries.ts';
+import { UpcomingKeys } from './upcoming-keys.ts';
 
 export interface Changed {
   readonly count: number;
@@ -323,11 +324,20 @@ class Inserter {
 
   *#upsertAll(rows: readonly Row[], conflict: ConflictWork): Steps<void> {
     const { execution } = this.#frame;
-    const keys = new UpsertKeys(codecOf(this.#writer.table), rows, execution.lock.strength);
+    const codec = codecOf(this.#writer.table);
+    const keys = new UpcomingKeys(this.#txn, {
+      codec,
+      rowCount: rows.length,
+      keysAt: (at) => uniqueKeysOf(codec, must(rows[at])),
+      strength: execution.lock.strength,
+      ownerOf:
+        conflict.update &&
+        ((claims, taken) => conflictAmong(codec, claims, taken, conflict.arbiters)?.key),
+    });
     const yielder = new Yielder(execution, ROWS_PER_WRITE);
     for (let i = 0; i < rows.length; i++) {
-      yield* wait(keys.prefetch(this.#txn, i));
-      const upcoming = conflict.looksFirst ? undefined : () => keys.locksFrom(i + 1);
+      yield* keys.before(i);
+      const upcoming = conflict.looksFirst ? undefined : keys.locks;
       yield* this.#insertOr(must(rows[i]), conflict, upcoming);
       yield* yielder.after(1);
     }
@@ -350,17 +360,18 @@ class Inserter {
       yield* this.#return(row);
       return;
     }
-    if (conflict.update !== undefined) yield* this.#update(found, row, conflict.update);
+    if (conflict.update !== undefined) yield* this.#update(found, row, conflict.update, upcoming);
   }
 
   *#update(
     { key, value: known }: RowConflict,
     row: Row,
     update: NonNullable<ConflictWork['update']>,
+    upcoming: LockOptions['upcoming'],
   ): Steps<void> {
     const frame = this.#frame;
     // A conflict on the primary key has already locked and read the row.
-    const value = known ?? (yield* this.#lockedValue(key));
+    const value = known ?? (yield* this.#lockedValue(key, upcoming));
     if (this.#touched.has(key) || (yield* this.#isWrittenByRoutine(key, value))) {
       throw new SqlError(
         SQLSTATE.CARDINALITY_VIOLATION,
@@ -411,8 +422,9 @@ class Inserter {
     return seen === undefined || Buffer.compare(seen, value) !== 0;
   }
 
-  *#lockedValue(key: Key): Steps<Uint8Array> {
-    const { lock } = this.#frame.execution;
+  *#lockedValue(key: Key, upcoming: LockOptions['upcoming']): Steps<Uint8Array> {
+    const { execution } = this.#frame;
+    const lock = upcoming === undefined ? execution.lock : { ...execution.lock, upcoming };
     const [locked] = yield* wait(this.#txn.lock([key], this.#writer.codecAt(key).fence, lock));
     if (locked?.value !== undefined) return locked.value;
     throw internalError('the conflicting row does not exist');
@@ -471,11 +483,13 @@ export function* updateRows(
   const held =
     work.isReading && !readsPreStatementState(frame) ? createRowBuffer('UPDATE', frame) : undefined;
   const { together } = frame.execution;
+  const newKeys = rows.count > 2 ? newKeysOf(rows, work, writer, frame) : undefined;
   const ahead = work.isReading ? assignmentRunahead(rows, work, frame) : undefined;
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = rows.peek(i) ?? (yield* rows.get(i));
     const before = columnsOf(row, target);
+    if (newKeys !== undefined) yield* newKeys.before(i);
     const assigning = evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
     const given = yield* ahead?.runahead.during(assigning, ahead.rows, i) ?? assigning;
     // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
@@ -490,7 +504,7 @@ export function* updateRows(
       yield* changer.confirm(read, 'updated');
     }
     if (held !== undefined) held.add([...before, ...after, key]);
-    else yield* writer.update(key, before, after);
+    else yield* writer.update(key, before, after, newKeys?.locks);
     if (work.returning !== undefined) {
       const seen = replaced(row, target, after);
       if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);
@@ -505,6 +519,34 @@ export function* updateRows(
   rows.close();
   held?.close();
   return { count, rows: returned.rows };
+}
+
+/** Predicts the new unique keys by evaluating SET without the session. */
+function newKeysOf(
+  rows: RowStore,
+  { set, target, isReading, policies }: UpdateWork,
+  writer: RowWriter,
+  frame: Frame,
+): UpcomingKeys | undefined {
+  const isPredictable = !isReading && writer.approver === undefined && policies.length === 0;
+  const isUseful = isPredictable && writer instanceof TableWriter && mayReadRemotely(frame);
+  const ctx = isUseful ? frame.ctx.forSpeculation?.() : undefined;
+  if (ctx === undefined) return undefined;
+  const codec = codecOf(writer.table);
+  const copy = { ...frame, ctx, memo: new Map() };
+  const keysAt = (at: number): readonly Key[] => {
+    const row = rows.peek(at);
+    if (row === undefined) return [];
+    const before = columnsOf(row, target);
+    const after = writer.completed(assigned(before, set, row, copy));
+    return updateWrites(codec, row[target.key] as Key, before, after).unused;
+  };
+  return new UpcomingKeys(transactionOf(frame), {
+    codec,
+    rowCount: rows.count,
+    keysAt,
+    strength: frame.execution.lock.strength,
+  });
 }
 
 /** Prefetches for the subqueries in SET, unless the rows have been spilled. */
