@@ -144,6 +144,8 @@ export class RangeSender {
     const [tableId] = trace === undefined ? [] : reads.map((read) => traceTables(trace, read));
     const event = trace?.add({ name: 'prefetch', node: to, isRequest: true, rangeId, tableId });
     const asked = this.#transport.ask(to, MESSAGES.readBatch, batch, { cancellation });
+    // TXN-46: any of the reads may wait for a commit at the leader.
+    for (const read of reads) void listed(asked, read, { cancellation });
     const replies = (await meterRound(meter, asked)) ?? [];
     trace?.finish(event, `${replies.length} of ${reads.length} reads`);
     replies.forEach((reply, i) => onReply?.(reply, reads[i]?.rangeId));
@@ -229,11 +231,11 @@ export class RangeSender {
 }
 
 /** Lets monitoring find the session of a request that may wait at its leader, but names no transaction. */
-function listed(
-  sent: Promise<SendResult>,
+function listed<Result>(
+  sent: Promise<Result>,
   request: RangeRequest,
-  { cancellation }: SendOptions,
-): Promise<SendResult> {
+  { cancellation }: Pick<SendOptions, 'cancellation'>,
+): Promise<Result> {
   if (cancellation === undefined || 'txnId' in request) return sent;
   const open = (cancellation.openRequests ??= []);
   const end = (): unknown => open.splice(open.indexOf(request), 1);
