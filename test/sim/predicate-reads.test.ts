@@ -129,6 +129,35 @@ describe('rows that a scan rejects', () => {
   });
 });
 
+it('a plan that stops early conflicts with the writes that change its page, and not with distant ones', () =>
+  onCluster(async ({ reader, writer }) => {
+    await writer.run(`CREATE TABLE s (id int PRIMARY KEY, a int, b int, c int);
+      CREATE INDEX ON s (a, b); INSERT INTO s SELECT g, g % 3, g / 9, g FROM generate_series(1, 1200) g`);
+    await reader.run('ANALYZE s');
+    for (const [plan, query] of [
+      ['Incremental Sort', 'SELECT c FROM s WHERE a = 1 ORDER BY b, c LIMIT 4'],
+      ['For Each Value', 'SELECT c FROM s WHERE a IN (1, 2) AND c <> 2 ORDER BY b, c LIMIT 6'],
+      ['Group Aggregate', 'SELECT sum(c) FROM s WHERE a = 1 GROUP BY b ORDER BY b LIMIT 2'],
+      ['Unique', 'SELECT DISTINCT ON (b) c FROM s WHERE a = 1 ORDER BY b, c LIMIT 2'],
+      [
+        'Merge Append',
+        'SELECT b, c FROM s WHERE a = 1 UNION ALL SELECT id, c FROM s ORDER BY 1, 2 LIMIT 4',
+      ],
+    ] as const) {
+      expect.soft(await reader.run(`EXPLAIN ${query}`)).toContain(plan);
+      for (const [write, outcome] of [
+        ['INSERT INTO s VALUES (5000, 1, 1, -1)', '40001'],
+        ['UPDATE s SET c = -1 WHERE id = 16', '40001'],
+        ['INSERT INTO s VALUES (5000, 1, 999, -1)', 'COMMIT'],
+      ] as const) {
+        await reader.run(`${BEGIN}; ${query}`);
+        await writer.run(write);
+        expect.soft(await reader.run('COMMIT'), `${query}; ${write}`).toBe(outcome);
+        await reader.run('DELETE FROM s WHERE id = 5000; UPDATE s SET c = 16 WHERE id = 16');
+      }
+    }
+  }));
+
 it('a skip scan and a partial index conflict with the writes that change their result', () =>
   onCluster(async ({ reader, writer }) => {
     await writer.run(`CREATE TABLE s (a int, b int, c int, is_open bool, PRIMARY KEY (a, b));

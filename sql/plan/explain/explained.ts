@@ -209,7 +209,7 @@ function titleFact(title: string): Fact {
 }
 
 /** Details that tools expect as lists in the structured formats. */
-const LISTS: ReadonlySet<string> = new Set(['Output', 'Sort Key', 'Group Key']);
+const LISTS: ReadonlySet<string> = new Set(['Output', 'Sort Key', 'Presorted Key', 'Group Key']);
 
 function detailFact(detail: string): Fact {
   const [, name = 'Note', value = detail] = /^([\w -]+): (.*)$/s.exec(detail) ?? [];
