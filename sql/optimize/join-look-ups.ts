@@ -18,8 +18,8 @@ import { TRUE } from '../binder/expressions/coerce.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import type { PlanRequest, PlanSearch } from './cost.ts';
-import { SEEK_COST, costUntil, withColumnsOf } from './cost.ts';
-import { isAnalyzed } from './estimate.ts';
+import { costUntil, withColumnsOf } from './cost.ts';
+import { isAnalyzed, isLarge } from './estimate.ts';
 import { filtered, pushFilters, split } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
 import type { ScanCost } from './scan-cost.ts';
@@ -85,6 +85,8 @@ export interface LookUpPlan {
   readonly isIndexed: boolean;
 }
 
+/** Opening a scan for one left row. Point reads are batched, and a small table prefers lookups in case it has grown. */
+const OPEN_COST = 60;
 /** Without statistics, a key is assumed to have few rows. The adaptive cache limits the harm if it has many. */
 const GUESSED_LOOKUP_COST_MAX = 50;
 /** A wider range is not looked up. No cache would stop it from being read again for each left row. */
@@ -117,7 +119,8 @@ export function planLookUp(
   if (!isByKey && !isByInverted && Math.min(rows, request.goal) > MATCHES_MAX) return undefined;
   // A hash table on the equality serves better than an index that ignores it (build-keyed.ts).
   if (!isByKey && isByInverted && ties.some(isEquality)) return undefined;
-  const each = costUntil(cost, request.goal) - requests + (path.isPoint ? 0 : SEEK_COST);
+  const each =
+    costUntil(cost, request.goal) - requests + (path.isPoint || !isLarge(scan) ? 0 : OPEN_COST);
   return {
     rel: filtered(scan, conjuncts),
     each: isByKey && !isAnalyzed(scan) ? Math.min(each, GUESSED_LOOKUP_COST_MAX) : each,

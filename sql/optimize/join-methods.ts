@@ -145,11 +145,17 @@ function chooseMethod(join: JoinRel, question: Question): JoinChoice | undefined
 }
 
 /** Estimates how many left rows the join reads until it reaches its goal. */
-function leftGoalOf({ left, joinKind }: JoinRel, { goal, rows }: Question): number {
-  if (goal === Infinity) return goal;
+function leftGoalOf({ left, right, joinKind }: JoinRel, { goal, rows }: Question): number {
+  if (goal === Infinity || (joinKind !== 'left' && filtersGroups(right))) return Infinity;
   const perRow = rowsOf(left) / rows;
   const isFiltering = perRow > 1 && joinKind !== 'left';
   return Math.ceil(goal * (isFiltering ? 1 + (perRow - 1) * SKEW_FACTOR : Math.min(1, perRow)));
+}
+
+/** No statistics describe the results of aggregates, and HAVING usually looks for rare groups. */
+function filtersGroups(rel: Rel): boolean {
+  if (rel.kind === 'project') return filtersGroups(rel.input);
+  return rel.kind === 'filter' && rel.input.kind === 'aggregate';
 }
 
 /** Costs a join that spends `once` in advance and `each` on every left row, and reaches its goal after `leftGoal`. */
@@ -191,6 +197,7 @@ function lookupJoin(join: JoinRel, question: Question, bound: number): LookupJoi
   const sortsLeft =
     keys.length > 0 &&
     goal < rows &&
+    leftGoal < Infinity &&
     !isApproximate &&
     keys.every(({ expr }) => isLeakproof(expr)) &&
     isRewriteOn('sort before join');
@@ -242,13 +249,15 @@ function cachedLookUp(
   const { input } = unfiltered(right);
   const rows = rowsOf(input);
   if (rows > KEYED_ROWS_MAX || freeColumns(right).size > 0 || !canRepeat(right)) return undefined;
-  if (!canHash(join) || !conjunctsOf(join.condition).every(comparesAlike)) return undefined;
-  return {
-    rel: withConditions(right, lookUpConditions(join).inside),
-    once: search.best(input, { columns, goal: Infinity }).total + rows * BUILD_COST,
-    each: KEYED_COST,
-    isIndexed: false,
-  };
+  const { inside } = lookUpConditions(join);
+  const rel = withConditions(right, inside);
+  const { total } = search.best(input, { columns, goal: Infinity });
+  if (canHash(join) && inside.every(comparesAlike))
+    return { rel, once: total + rows * BUILD_COST, each: KEYED_COST, isIndexed: false };
+  // Without a key, the side may be computed again for each left row.
+  return total < SEARCH_COST
+    ? { rel, once: 0, each: KEYED_COST + total, isIndexed: false }
+    : undefined;
 }
 
 function singleRowJoin(

@@ -14,10 +14,9 @@ import type { JoinRel, Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { columnsIn, freeColumns, isVolatile, mapInputs, mayWait } from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
-import { distinctOf, distinctTogether, rowsPerLeftRow, rowsOf } from './cardinality.ts';
+import { distinctOf, distinctTogether, fractionIn, rowsPerLeftRow, rowsOf } from './cardinality.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import type { PlanRequest } from './cost.ts';
-import { FILTER_FRACTION } from './estimate.ts';
 import type { JoinGraph, JoinNode, JoinPredicate, JoinTree, NodeLookUp } from './join-search.ts';
 import { searchOrder, leftDeepTreeFrom } from './join-search.ts';
 import type { JoinContext } from './join-look-ups.ts';
@@ -257,7 +256,7 @@ function graphOf(search: JoinContext, leaves: readonly Leaf[], ties: JoinPredica
     }
     return distinct;
   });
-  const written = ties.others.map((tie) => estimatePredicate(leaves, tie));
+  const written = estimatePredicates(leaves, ties.others);
   const needs = leaves.map((leaf, i) => dependenciesOf(leaf, i, leaves, ties));
   const bound = needs.flatMap((others, i): JoinPredicate[] => {
     if (others.length === 0) return [];
@@ -271,31 +270,34 @@ function graphOf(search: JoinContext, leaves: readonly Leaf[], ties: JoinPredica
   };
 }
 
-function estimatePredicate(
+/**
+ * Conditions on the same leaves are estimated together, such as the two bounds of a range. The first one carries their
+ * selectivity.
+ */
+function estimatePredicates(
   leaves: readonly Leaf[],
-  { condition, leaves: used }: LeafPredicate,
-): JoinPredicate {
-  const nodes = [...used];
-  // A condition on a single leaf links nothing, so it does not affect the estimate of any join.
-  if (nodes.length === 1) return { nodes: [], fraction: 1, isEquality: false };
-  if (!isEquality(condition)) {
-    if (nodes.length > 2) return { nodes, fraction: FILTER_FRACTION, isEquality: false };
-    const [left, right] = nodes.map((leaf) => must(leaves[leaf]).rel) as [Rel, Rel];
-    const rows = rowsOf({ kind: 'join', joinKind: 'inner', left, right, condition });
-    return { nodes, fraction: rows / rowsOf(left) / rowsOf(right), isEquality: false };
-  }
-  const distinct = nodes.flatMap((leaf) => {
-    const { rel } = must(leaves[leaf]);
-    return [condition.left, condition.right].flatMap((side) => {
-      const id = columnUnder(side)?.id;
-      return id !== undefined && outputIds(rel).has(id) ? distinctOf(rel, id) : [];
+  ties: readonly LeafPredicate[],
+): JoinPredicate[] {
+  const groups = new Map<string, Scalar[]>();
+  return ties
+    .map(({ condition, leaves: used }) => {
+      const nodes = [...used].sort((a, b) => a - b);
+      const group = groups.get(nodes.join()) ?? [];
+      groups.set(nodes.join(), group);
+      return { condition, nodes, group, isFirst: group.push(condition) === 1 };
+    })
+    .map(({ condition, nodes, group, isFirst }) => {
+      // A condition on a single leaf links nothing, so it does not affect the estimate of any join.
+      if (nodes.length === 1) return { nodes: [], fraction: 1, isEquality: false };
+      const rels = nodes.map((leaf) => must(leaves[leaf]).rel);
+      // Filters that the conditions imply have already reduced the leaves, so at least one combination is kept.
+      const least = rels.reduce((share, rel) => share / rowsOf(rel), 1);
+      return {
+        nodes,
+        fraction: isFirst ? Math.max(least, fractionIn(rels, group)) : 1,
+        isEquality: isEquality(condition),
+      };
     });
-  });
-  return {
-    nodes,
-    fraction: distinct.length === 0 ? 0.01 : 1 / Math.max(...distinct),
-    isEquality: true,
-  };
 }
 
 /**

@@ -113,9 +113,15 @@ function* chosen(
 
 /** Prefers the right side, which the join reads first anyway. */
 function driverOf({ rel: { left, right }, kind }: HashJoin): 'left' | 'right' | undefined {
-  if (NEEDS_RIGHT.has(kind) && !isWholeTable(right)) return 'right';
+  if (NEEDS_RIGHT.has(kind) && !isWholeTable(right) && !isComputed(left)) return 'right';
   const mayReadAhead = NEEDS_LEFT.has(kind) && canRepeat(left) && !mayBeObservedRel(left);
   return mayReadAhead && !isWholeTable(left) ? 'left' : undefined;
+}
+
+/** Such rows cannot be looked up, sieved or narrowed, and their number is mostly a guess. */
+function isComputed(rel: Rel): boolean {
+  if (rel.kind === 'filter' || rel.kind === 'project') return isComputed(rel.input);
+  return ['function', 'recursion', 'shared', 'limit'].includes(rel.kind);
 }
 
 /** The size of an analyzed table is known, and not estimated. */

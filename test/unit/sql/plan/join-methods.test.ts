@@ -72,6 +72,7 @@ describe('a few rows look up', () => {
 describe('the first rows of a join are read in order', () => {
   it.each([
     'sale a JOIN shop s ON s.id = seller WHERE s.size > 1',
+    'sale a LEFT JOIN (VALUES (5, 9), (9, 20)) v (low, high) ON seller >= low AND seller < high',
     'shop s JOIN sale a ON s.id = seller JOIN shop b ON b.id = buyer WHERE s.size > 0 AND b.size > 0',
     'sale a WHERE EXISTS (SELECT FROM sale b JOIN shop s ON s.id = b.buyer WHERE b.id = a.seller)',
     "shop s JOIN sale a ON a.id > s.id WHERE s.code = 's9'",
