@@ -63,6 +63,7 @@ export class StatementEntry implements StatementIdentity {
   /** The size that the node's statistics have accounted for. */
   chargedBytes = 0;
   planSignature = 0;
+  #variants: WeakSet<PlanOutline> | undefined;
   failure: ReportedStatement['failure'];
   #plan: ReportedStatement['plan'];
   #suggestions: Map<string, Suggestion> | undefined;
@@ -94,6 +95,13 @@ export class StatementEntry implements StatementIdentity {
     if (nowMs >= this.#periodEndMs) this.#advance(nowMs);
     this.#lastMs = nowMs;
     return this.#current;
+  }
+
+  /** Returns true the first time. Alternating between the cached plans for different values is no change of plan. */
+  noteVariant(outline: PlanOutline): boolean {
+    if (this.#variants?.has(outline) === true) return false;
+    (this.#variants ??= new WeakSet()).add(outline);
+    return true;
   }
 
   setPlan(outline: PlanOutline, nowMs: number): void {

@@ -585,7 +585,7 @@ export class PlanBuilder {
       isOrdered: input.isOrdered,
       children: [input],
       details: [`Count: ${shown.join(' ')}`],
-      rows: Math.min(input.rows, limit ?? input.rows),
+      rows: Math.min(input.rows, limit ?? goal?.rows ?? Infinity),
       title: 'Limit',
       cost: limitCost(offset),
       open: (frame) => {

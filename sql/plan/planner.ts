@@ -259,6 +259,7 @@ function* planQuery(
     noWaitLocking: noWaitLockingOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans, outline, read.length),
     classify: program || sample?.parameters ? undefined : uses.classifier(whole, rel, scans),
+    isVariant: sample?.parameters !== undefined,
     admits: uses.admits,
     program,
     ineligibility,
@@ -534,6 +535,7 @@ function* planChange(
       program || sample?.parameters
         ? undefined
         : uses.classifier(secured, rel, builder.found.scans),
+    isVariant: sample?.parameters !== undefined,
     admits: uses.admits,
     program,
     ineligibility,

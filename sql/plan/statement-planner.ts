@@ -124,6 +124,7 @@ export interface Plan {
   readonly prefersCustomPlan: boolean;
   /** Set for a generic plan if some values need a variant of it. */
   readonly classify: Classifier | undefined;
+  readonly isVariant: boolean;
   /** Set for a variant that is valid only for some values. */
   readonly admits: ((sample: ValueSample) => boolean) | undefined;
   /**

@@ -9,8 +9,7 @@ import { compileSetCalls } from './row-sources.ts';
 import type { Needs, PlanBuilder } from '../plan-builder.ts';
 import { goalBelow } from '../row-goal.ts';
 import { areColumnsOf } from '../../optimize/order/sort-orders.ts';
-
-const ROWS_PER_CALL = 1000;
+import { rowsOfCalls } from '../../optimize/function-rows.ts';
 
 export function buildProjectSet(
   builder: PlanBuilder,
@@ -27,7 +26,7 @@ export function buildProjectSet(
   const calls = compileSetCalls(rel.calls, env);
   return {
     columns: [...input.columns, ...rel.calls.map((call) => call.column.id)],
-    rows: input.rows * ROWS_PER_CALL,
+    rows: input.rows * rowsOfCalls(rel.calls),
     isOrdered: kept !== undefined && input.isOrdered,
     children: [input],
     title: 'ProjectSet',

@@ -13,14 +13,13 @@ import type { RowStore } from '../../exec/spill/row-store.ts';
 import { closeCachedRows } from './build-shared.ts';
 import type { Frame } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
+import { rowsOf } from '../../optimize/cardinality.ts';
 
 interface Builder {
   /** For each recursion id, the key under which a frame's memo holds the working table. */
   readonly found: { readonly working: Map<number, object> };
   build(rel: Rel): PlanNode;
 }
-
-const GROWTH = 10;
 
 export function buildRecursion(builder: Builder, rel: RecursionRel): PlanNode {
   const { name, id, isAll, columns } = rel;
@@ -31,7 +30,7 @@ export function buildRecursion(builder: Builder, rel: RecursionRel): PlanNode {
   const keyOf = isAll ? undefined : rowKeyFor(columns.map((column) => column.type));
   return {
     columns: columns.map((column) => column.id),
-    rows: start.rows * GROWTH,
+    rows: rowsOf(rel),
     isOrdered: false,
     details: [],
     children: [start, step],
@@ -48,7 +47,7 @@ export function buildWorking(builder: Builder, rel: WorkingRel): PlanNode {
   const token = must(builder.found.working.get(rel.id));
   return {
     columns: rel.columns.map((column) => column.id),
-    rows: GROWTH,
+    rows: rowsOf(rel),
     isOrdered: false,
     details: [],
     children: [],

@@ -84,9 +84,14 @@ export function* runPlanned(
 }
 
 /** A statement that is planned for one execution needs no generic plan. */
-function firstPlanOf(ctx: SessionContext, statement: NestedStatement<Plan>, mustRebind: boolean): Steps<Plan> {
+function firstPlanOf(
+  ctx: SessionContext,
+  statement: NestedStatement<Plan>,
+  mustRebind: boolean,
+): Steps<Plan> {
   const { isCached, parameters } = statement;
-  if (isCached === true || parameters.length === 0 || !isRewriteOn('plan variants')) return statement.plan(mustRebind);
+  if (isCached === true || parameters.length === 0 || !isRewriteOn('plan variants'))
+    return statement.plan(mustRebind);
   return planVariant(ctx, statement, { ...genericSample(ctx), parameters });
 }
 
@@ -118,7 +123,8 @@ function* attempt(
 ): Steps<NestedRows> {
   // The restart has forgotten when the numbers that were fetched ahead were drawn.
   if (known === undefined && how.ownsDraws) yield* ctx.sequences.end();
-  const plan = known ?? (yield* variantFor(ctx, statement, yield* firstPlanOf(ctx, statement, true)));
+  const plan =
+    known ?? (yield* variantFor(ctx, statement, yield* firstPlanOf(ctx, statement, true)));
   checkReadOnly(ctx, plan);
   if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
   ctx.block?.drawOrder.uses.add(plan.columnUses);

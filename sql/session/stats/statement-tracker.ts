@@ -163,9 +163,13 @@ export class StatementTracker {
 
   #close(entry: StatementEntry, nowMs: number, ms: number): void {
     const outline = this.#plan?.outline;
+    const hasVariants = this.#plan?.isVariant === true || this.#plan?.classify !== undefined;
     const { rows, sites } = this.#tally;
     this.discard();
-    const isReplanned = outline !== undefined && outline.signature !== entry.planSignature;
+    const isReplanned =
+      outline !== undefined &&
+      outline.signature !== entry.planSignature &&
+      (!hasVariants || entry.noteVariant(outline));
     if (isReplanned) entry.setPlan(outline, nowMs);
     const lacksIndex = sites !== undefined && rows >= SCAN_ROWS_MIN && entry.noteScans(sites, ms);
     if (lacksIndex) this.#ctx.shared.env.counters.sqlIndexMisses++;

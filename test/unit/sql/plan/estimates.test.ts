@@ -115,6 +115,19 @@ describe('plan variants', () => {
     );
   });
 
+  it('do not count as a change of plan each time they alternate', async () => {
+    const plan = "SELECT plan FROM pg_stat_queries WHERE query ILIKE '%buyer%'";
+    await ask(`SELECT pg_stat_reset_queries(); ${newest(0)}; ${newest(9)}`);
+    await ask(newest(0));
+    expect(await ask(plan)).toContain('sale_buyer_idx');
+  });
+
+  it('serve dynamic statements', async () => {
+    const sql =
+      "DO $$ BEGIN EXECUTE 'SELECT * FROM sale WHERE $1 IS NULL OR buyer = $1' USING 9; END $$";
+    expect(await rowsReadBy(sql)).toBeLessThan(100);
+  });
+
   it('follow a schema change', async () => {
     await ask(newest(0));
     await ask("ALTER TABLE sale ADD note text DEFAULT 'new'");
