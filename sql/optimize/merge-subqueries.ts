@@ -5,6 +5,7 @@
  * a join of three tables on `x + 1 = a.z`.
  *
  * A projection stays in place if it is a security barrier or volatile, or if moving it would repeat a costly expression.
+ * It also stays if it protects a join condition from errors (guarding-subqueries.ts).
  */
 import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
 import type {
@@ -31,6 +32,7 @@ import {
   scalarsOf,
   someScalar,
   termCount,
+  usesAny,
 } from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
@@ -69,7 +71,9 @@ export function mergeSubqueries(given: Rel): Rel {
 }
 
 function isPure(rel: ProjectRel): boolean {
-  return rel.isBarrier !== true && !rel.items.some(({ expr }) => isVolatile(expr));
+  return (
+    (rel.isBarrier ?? rel.isGuarding) !== true && !rel.items.some(({ expr }) => isVolatile(expr))
+  );
 }
 
 /** Returns the relation if it is a projection that hides tables, constants or a lateral condition, and may move. */
@@ -164,6 +168,11 @@ function mergeSide(join: JoinRel, side: 'left' | 'right'): Rel | undefined {
   if (project === undefined || !canRecompute(join, project)) return undefined;
   const { joinKind, left, right, condition } = join;
   const { items, input } = project;
+  // A volatile lateral side runs once for each left row only as long as it refers to that row.
+  const losesReference = items.some(
+    ({ column, expr }) => freeColumns(right).has(column.id) && !usesAny(expr, outputIds(input)),
+  );
+  if (losesReference && !canRepeat(right)) return undefined;
   const isNullable = joinKind === 'full' || joinKind === (side === 'left' ? 'right' : 'left');
   if ((isNullable && !keepsNullRow(project)) || wouldRunPerPair(project, join)) return undefined;
   const below = mergeSides({

@@ -18,6 +18,7 @@ import { rewriteCtidComparisons } from './ctid-comparisons.ts';
 import { placeLimits } from './order/place-limits.ts';
 import { resolveDatabaseAlias } from './current-database.ts';
 import { checkIndirectCtidComparisons } from './indirect-ctid-comparisons.ts';
+import { markGuardingSubqueries } from './guarding-subqueries.ts';
 import { mergeSubqueries } from './merge-subqueries.ts';
 import { reassociateLeftJoins, reduceOuterJoins } from './outer-joins.ts';
 import { prune } from './prune.ts';
@@ -36,6 +37,7 @@ const STATEMENT_PASSES: readonly Pass[] = [
 ];
 /** Passes that run separately on the main query and on each subquery that remains after `STATEMENT_PASSES`. */
 const QUERY_PASSES: readonly Pass[] = [
+  { name: 'mark guarding subqueries', run: markGuardingSubqueries },
   { name: 'merge subqueries', run: merged },
   { name: 'reduce outer joins', run: reduceOuterJoins },
   { name: 'push filters', run: pushFilters },

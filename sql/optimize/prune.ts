@@ -5,7 +5,8 @@
  * The result is unchanged for these reasons:
  * - The walk goes from the root down, and keeps every column that an enclosing relation, a subquery or a lateral join
  *   names. Below a relation that may use its input's columns without naming them, it keeps all of them.
- * - Volatile expressions and locking clauses stay.
+ * - Volatile expressions and locking clauses stay. So do the outer references in a statement that has them, because
+ *   `LATERAL (SELECT random(), t.id)` runs once for each row only as long as it refers to `t`.
  * - A removed join returns each row of its other side exactly once, or its duplicates would be discarded.
  * - Privileges were checked before the optimizer runs. The plan checks the schema fences of the removed tables, because
  *   another node may have dropped a unique index or revoked a privilege since.
@@ -17,6 +18,7 @@ import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import {
   canRepeat,
   columnsIn,
+  freeColumns,
   hasSubquery,
   isVolatile,
   mapInputs,
@@ -24,6 +26,7 @@ import {
   relsIn,
   rewriteScalar,
   scalarsOf,
+  usesAny,
 } from '../algebra/walk.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
@@ -35,7 +38,7 @@ import { matchesAtMostOne } from './unique-keys.ts';
 /** Adds the tables of the removed joins to `removed`. */
 export function prune(rel: Rel, removed: Set<TableDescriptor>): Rel {
   if (isSimple(rel) || !isRewriteOn('prune columns')) return rel;
-  return new Pruner(removed).withAllColumns(rel);
+  return new Pruner(removed, !canRepeat(rel)).withAllColumns(rel);
 }
 
 /** Recognizes the common statement with one select list and one table, which has nothing to remove. */
@@ -48,8 +51,10 @@ class Pruner {
   /** The columns that the relations visited so far need. */
   readonly #used = new Set<ColumnId>();
   readonly #removed: Set<TableDescriptor>;
+  readonly #keepsOuterReferences: boolean;
 
-  constructor(removed: Set<TableDescriptor>) {
+  constructor(removed: Set<TableDescriptor>, keepsOuterReferences: boolean) {
+    this.#keepsOuterReferences = keepsOuterReferences;
     this.#removed = removed;
   }
 
@@ -65,7 +70,10 @@ class Pruner {
     switch (rel.kind) {
       case 'project': {
         const items = rel.items.filter(
-          (item) => isUsed(item) || (!isPure && isVolatile(item.expr)),
+          (item) =>
+            isUsed(item) ||
+            (!isPure && isVolatile(item.expr)) ||
+            (this.#keepsOuterReferences && usesAny(item.expr, freeColumns(rel))),
         );
         return this.#below({ ...rel, items }, isPure && ignoresDuplicates);
       }

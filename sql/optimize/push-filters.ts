@@ -25,6 +25,7 @@ import { unreachable } from '../../base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { equalitiesWithin, impliedBy } from './implied.ts';
 import { uncollated, mentionsNondeterministic } from '../algebra/collated.ts';
+import { fallibleColumns } from '../algebra/partial-operations.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import { constantsWithin, oneSidedOrs, onMergedKeys } from './derived-conditions.ts';
 import { reducedJoin, selectsUnmatched, unmatchedRows } from './outer-joins.ts';
@@ -178,11 +179,16 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
   const substitute = substitution(rel.items);
   const { yes, no } = split(conjuncts, (c) => {
     if (isVolatile(c) || (rel.isBarrier === true && !isLeakproof(substitute(c)))) return false;
+    if (rel.isGuarding === true && mayFailOn(substitute(c), rel.input)) return false;
     const blocked = hasCorrelatedSubquery(c) ? computed : fixed;
     return !usesAny(c, blocked) && staysSmall(c, substitute(c), rel.items);
   });
   const { input, oneTime } = liftOneTimeFilter(push(rel.input, yes.map(substitute)));
   return filtered({ ...rel, input }, [...oneTime, ...no]);
+}
+
+function mayFailOn(conjunct: Scalar, rel: Rel): boolean {
+  return [...fallibleColumns(conjunct)].some((id) => outputIds(rel).has(id));
 }
 
 function pushIntoSet(rel: SetRel, conjuncts: readonly Scalar[]): Rel {
@@ -332,6 +338,7 @@ function isCheap(conjunct: Scalar): boolean {
     !someScalar(side, (part) => part.kind === 'subquery' && !canCopy(part.query));
   return (
     isRewriteOn('push subquery values') &&
+    fallibleColumns(conjunct).size === 0 &&
     [conjunct.left, conjunct.right].every((side) => !mayWait(side) || isFixed(side))
   );
 }

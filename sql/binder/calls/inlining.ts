@@ -13,6 +13,7 @@ import {
   someScalar,
   termCount,
 } from '../../algebra/walk.ts';
+import { fallibleColumns } from '../../algebra/partial-operations.ts';
 import { propagatesNull } from '../../algebra/strictness.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
@@ -251,6 +252,8 @@ export function canCopyArgument(arg: Scalar): boolean {
 /** Returns true if a body yields NULL for any NULL argument, as a STRICT function must, and has no side effects. */
 function isStrictBody(body: Scalar, args: readonly Scalar[]): boolean {
   if (isVolatile(body) || mayWait(body)) return false;
+  // A call of `a + 1 / b` does not divide if `a` is NULL.
+  if (args.length > 1 && fallibleColumns(body).size > 0) return false;
   return args.every((arg) => propagatesNull(body, (part) => part === arg));
 }
 
