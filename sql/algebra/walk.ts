@@ -271,7 +271,9 @@ export function isLeakproof(scalar: Scalar): boolean {
     if (part.kind !== 'binary' && part.kind !== 'quantified')
       return !LEAKPROOF_KINDS.has(part.kind);
     const { symbol, leftCast, rightCast } = part.operator;
-    return !COMPARISONS.has(symbol) || mayFail(leftCast) || mayFail(rightCast);
+    // The binder gives an untyped literal or parameter its type, so that cast never runs.
+    const casts = [leftCast, rightCast].filter((cast) => cast?.from.name !== 'unknown');
+    return !COMPARISONS.has(symbol) || casts.some(mayFail);
   });
 }
 

@@ -87,3 +87,12 @@ it('does not double an expression at each level of nested subqueries', async () 
   expect(await ask(query)).toEqual([]);
   expect(await ask(`SELECT 1 FROM (${query}) a JOIN r USING (x) ORDER BY x`)).toEqual([]);
 });
+
+it.each(["id = '1'", "s = 'a'", 'id IN (1, 2)', "id = ANY ('{1,2}')"])(
+  'searches an index behind a security barrier for %s',
+  async (condition) => {
+    expect((await ask(`EXPLAIN SELECT * FROM hidden WHERE ${condition}`)).join()).toContain(
+      'Index Cond',
+    );
+  },
+);
