@@ -85,8 +85,8 @@ export interface LookUpPlan {
   readonly isIndexed: boolean;
 }
 
-/** Opening a scan for one left row. Point reads are batched, and a small table prefers lookups in case it has grown. */
-const OPEN_COST = 60;
+/** Starting the lookup of one left row. Point reads are batched, while a span needs its own operator. */
+const OPEN_COST = { point: 10, span: 60 };
 /** Without statistics, a key is assumed to have few rows. The adaptive cache limits the harm if it has many. */
 const GUESSED_LOOKUP_COST_MAX = 50;
 /** A wider range is not looked up. No cache would stop it from being read again for each left row. */
@@ -119,8 +119,9 @@ export function planLookUp(
   if (!isByKey && !isByInverted && Math.min(rows, request.goal) > MATCHES_MAX) return undefined;
   // A hash table on the equality serves better than an index that ignores it (build-keyed.ts).
   if (!isByKey && isByInverted && ties.some(isEquality)) return undefined;
-  const each =
-    costUntil(cost, request.goal) - requests + (path.isPoint || !isLarge(scan) ? 0 : OPEN_COST);
+  // A small table prefers lookups, in case it has grown.
+  const opening = isLarge(scan) ? OPEN_COST[path.isPoint ? 'point' : 'span'] : 0;
+  const each = costUntil(cost, request.goal) - requests + opening;
   return {
     rel: filtered(scan, conjuncts),
     each: isByKey && !isAnalyzed(scan) ? Math.min(each, GUESSED_LOOKUP_COST_MAX) : each,

@@ -7,11 +7,11 @@ import type { Narrow } from '../vectors/selection.ts';
 export class DeferredOperator implements Operator {
   readonly #choose: () => Steps<Operator>;
   readonly #ports: ExecPorts;
-  readonly #owned: Operator | undefined;
+  readonly #owned: Pick<Operator, 'close'> | undefined;
   #chosen: Operator | undefined;
 
-  /** `owned` is closed with this operator, whether or not it is chosen. */
-  constructor(choose: () => Steps<Operator>, ports: ExecPorts, owned?: Operator) {
+  /** `owned` is closed with this operator, whatever is chosen. */
+  constructor(choose: () => Steps<Operator>, ports: ExecPorts, owned?: Pick<Operator, 'close'>) {
     this.#choose = choose;
     this.#ports = ports;
     this.#owned = owned;

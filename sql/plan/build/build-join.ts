@@ -12,6 +12,7 @@ import { LookupJoinOperator, LoopJoinOperator } from '../../exec/operators/loop-
 import { NEEDS_RIGHT } from '../../exec/operators/join-operators.ts';
 import { MergeJoinOperator } from '../../exec/operators/merge-join.ts';
 import type { Operator } from '../../exec/operator.ts';
+import { MemoryBudget } from '../../exec/memory-budget.ts';
 import { drain } from '../../exec/operator.ts';
 import { DeferredOperator } from '../../exec/operators/deferred-operator.ts';
 import {
@@ -230,11 +231,15 @@ function singleRowJoin(
     details: [],
     children: [left, right],
     open: (frame) => {
+      const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
       const joined = (row: Row): Operator => {
+        budget.addRow(row);
         const fixed = slots.left.map((slot) => () => row[slot] ?? null);
         return new ProjectOperator(right.open(frames(row, frame)), [...fixed, ...picks], 'never');
       };
-      return new DeferredOperator(() => afterOnlyRow(left.open(frame), joined), frame.execution);
+      return new DeferredOperator(() => afterOnlyRow(left.open(frame), joined), frame.execution, {
+        close: () => budget.reset(),
+      });
     },
   };
 }

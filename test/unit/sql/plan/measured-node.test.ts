@@ -39,7 +39,7 @@ it('reports the time per loop, to the first row and in total', () => {
   const meter = new Meter();
   const plan = measured(node, { clock, meter });
   for (let loop = 0; loop < 2; loop++) {
-    const operator = plan.open({} as Frame);
+    const operator = plan.open({ execution: {} } as Frame);
     while (run(operator.next()) !== undefined);
     operator.close();
   }
