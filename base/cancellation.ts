@@ -2,7 +2,7 @@
  * A lightweight cancellation token for code that needs one for every request. An `AbortSignal` costs several
  * microseconds, mostly for event and exception objects that are never used.
  */
-import type { LockGroup } from './kv/kv-advisory-lock.ts';
+import type { LockGroup } from './lock-group.ts';
 import type { Meter } from './meter.ts';
 import type { Wait } from './waits.ts';
 

@@ -6,7 +6,7 @@
  * so long that the others consider it dead. In the last case, `onLost` is called before any other session can acquire
  * the lock.
  */
-import type { Idleness } from './idleness.ts';
+import type { LockGroup } from '../lock-group.ts';
 import type { LockWait } from './kv-txn.ts';
 
 /**
@@ -25,18 +25,6 @@ export function advisoryLockNameLength(first: number): number {
 
 /** `update` is an exclusive lock. `share` conflicts only with `update`. */
 export type AdvisoryLockStrength = 'share' | 'update';
-
-/** Links all transactions and advisory locks of one session, so that a deadlock through several of them is detected. */
-export interface LockGroup {
-  /** True while the session requests a turn. The detector ends that wait with `deadlock` before it aborts another. */
-  isWaitingForTurn?: boolean;
-  /** True while the session holds or requests an advisory lock. */
-  hasAdvisoryLocks?: boolean;
-  /** The latest locks that the session took with `coord.lock()`: by name, the id under which they block others. */
-  leaseLocks?: Map<string, string>;
-  readonly idleness?: Idleness;
-  readonly processId?: number;
-}
 
 export interface AdvisoryLockOptions {
   readonly group: LockGroup;

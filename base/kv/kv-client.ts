@@ -17,12 +17,8 @@ import type { NodeId, RangeId } from '../ids.ts';
 import type { Timestamp } from '../timestamp.ts';
 import type { Shortcuts } from '../shortcuts.ts';
 import type { LockQueue } from './lock-queue.ts';
-import type {
-  HeldAdvisoryLock,
-  AdvisoryLockOptions,
-  KvAdvisoryLock,
-  LockGroup,
-} from './kv-advisory-lock.ts';
+import type { HeldAdvisoryLock, AdvisoryLockOptions, KvAdvisoryLock } from './kv-advisory-lock.ts';
+import type { LockGroup } from '../lock-group.ts';
 import type { FeedOptions, KvFeed } from './kv-feed.ts';
 import type {
   BeginOptions,

@@ -10,7 +10,7 @@ import type { DecodedColumns, PackedPart } from '../packed-rows.ts';
 import type { Key, Span } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
 import type { TableUse } from './lock-queue.ts';
-import type { LockGroup } from './kv-advisory-lock.ts';
+import type { LockGroup } from '../lock-group.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { ReadFilter } from './read-filter.ts';
 import type { ReadAdvisor } from './read-advisor.ts';

@@ -28,8 +28,8 @@ import type {
   HeldAdvisoryLock,
   AdvisoryLockOptions,
   KvAdvisoryLock,
-  LockGroup,
 } from '../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../base/lock-group.ts';
 import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import type { LockQueue } from '../../base/kv/lock-queue.ts';
 import type { SpaceAdmin } from '../../base/kv/space-admin.ts';

@@ -6,7 +6,7 @@
  * can be answered immediately completes without a promise.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import type { SessionPhase } from '../../base/kv/idleness.ts';
+import type { SessionPhase } from '../../base/idleness.ts';
 import { SqlError, queryCanceled } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Steps } from '../../base/steps.ts';

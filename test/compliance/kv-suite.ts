@@ -7,11 +7,8 @@ import type { Key } from '../../base/span.ts';
 import { prefixSpan } from '../../base/span.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { KvReads, LockOptions, SessionTxn } from '../../base/kv/kv-txn.ts';
-import type {
-  AdvisoryLockWait,
-  KvAdvisoryLock,
-  LockGroup,
-} from '../../base/kv/kv-advisory-lock.ts';
+import type { AdvisoryLockWait, KvAdvisoryLock } from '../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../base/lock-group.ts';
 import { SchemaMismatch } from '../../base/kv/kv-errors.ts';
 import { tablePrefix } from '../../base/kv/keyspace.ts';
 

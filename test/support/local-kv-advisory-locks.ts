@@ -5,8 +5,8 @@ import type {
   AdvisoryLockStrength,
   AdvisoryLockWait,
   KvAdvisoryLock,
-  LockGroup,
 } from '../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../base/lock-group.ts';
 import { ADVISORY_LOCKS_SPAN } from '../../base/kv/keyspace.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';

@@ -8,7 +8,7 @@ import { KEY_MIN } from '../../base/span.ts';
 import { isFenceKey } from '../../base/kv/keyspace.ts';
 import type { LockParty, LockQueue } from '../../base/kv/lock-queue.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
-import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../base/lock-group.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { excludes, includes } from '../../base/kv/lock-strength.ts';
 

@@ -37,7 +37,7 @@ import type {
   TableFence,
   KvWrite,
 } from '../../base/kv/kv-txn.ts';
-import type { LockGroup } from '../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../base/lock-group.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import { CandidateReads } from '../../base/kv/candidate-reads.ts';

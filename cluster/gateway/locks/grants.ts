@@ -31,7 +31,7 @@ import {
   spanHull,
   coveringSpan,
 } from '../../../base/span.ts';
-import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../../base/lock-group.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { KvError } from '../../../base/kv/kv-errors.ts';

@@ -10,7 +10,7 @@
 import { Cancellation } from '../../../base/cancellation.ts';
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { NodeId, RangeId, TxnId } from '../../../base/ids.ts';
-import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../../base/lock-group.ts';
 import type { RangeSender } from '../routing/range-sender.ts';
 import type { CensusBody } from '../../protocol/bodies/locks.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';

@@ -16,7 +16,7 @@ import type { RangeRouter } from '../routing/range-router.ts';
 import { HARMS } from '../../protocol/reservations.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { WaitReport } from '../../protocol/bodies/locks.ts';
-import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../../base/lock-group.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { SendResult } from '../routing/range-sender.ts';
 

@@ -5,7 +5,7 @@
  * ordinary transaction.
  */
 import { Cancellation, cancellationOf } from '../../../base/cancellation.ts';
-import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../../base/lock-group.ts';
 import type { AttemptId, TxnId } from '../../../base/ids.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';

@@ -6,7 +6,7 @@
  * Firm reservations must outlast a stall of this node, so their holder also reports its idle time between statements.
  */
 import type { Env, Timer } from '../../../base/env/env.ts';
-import type { IdleListener, Idleness } from '../../../base/kv/idleness.ts';
+import type { IdleListener, Idleness } from '../../../base/idleness.ts';
 import { SINCE } from '../../../base/version.ts';
 import type { Grants } from '../locks/grants.ts';
 import type { RangeRouter } from '../routing/range-router.ts';

@@ -361,7 +361,7 @@ export class Protection implements TxnReruns {
       isAhead
         ? this.sender.sendAhead([claims], run, readTs)
         : this.sender.send(claims, run, readTs),
-      (async () => fetch?.())(),
+      new Promise((resolve) => resolve(fetch?.())),
     ]);
     const { ts, isPinned } = snapshot;
     if (ts === undefined || isPinned) return;

@@ -35,7 +35,7 @@ import type { EpochName } from '../../replica/transferred-locks.ts';
 import { areSharedBySplit, isSameName } from './epoch-names.ts';
 import type { Waiting } from './row-lock.ts';
 import { compatible, isPlaceOf } from './row-lock.ts';
-import { SpanLocks } from './span-locks.ts';
+import type { SpanLocks } from './span-locks.ts';
 import type { LockEpoch } from './lock-state.ts';
 import { LockState } from './lock-state.ts';
 

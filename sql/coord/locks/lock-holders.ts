@@ -2,7 +2,7 @@
  * Connects the waiters of a lock to the session that took it, for `pg_blocking_pids()` and traces (TXN-46). A waiter's
  * node follows the lock's newest grant, and each session remembers its own grants. Only monitoring depends on this.
  */
-import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../../base/lock-group.ts';
 import type { Claim } from './lock-queue.ts';
 
 /** A session that takes more locks without releasing them is no longer shown as the holder of the oldest. */

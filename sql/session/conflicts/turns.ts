@@ -9,8 +9,8 @@
  * before its next statement or its commit. If the holder of the turn is then waiting for it, it continues without one.
  * That holder stays blocked meanwhile, and keeps the rest of the queue out.
  */
-import type { IdleListener, Idleness } from '../../../base/kv/idleness.ts';
-import type { LockGroup } from '../../../base/kv/kv-advisory-lock.ts';
+import type { IdleListener, Idleness } from '../../../base/idleness.ts';
+import type { LockGroup } from '../../../base/lock-group.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';

@@ -52,7 +52,7 @@ import type { SessionReplication } from '../node/features.ts';
 import type { Turn } from '../conflicts/turns.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';
 import type { CopyInputs } from '../conflicts/copy-inputs.ts';
-import type { Idleness } from '../../../base/kv/idleness.ts';
+import type { Idleness } from '../../../base/idleness.ts';
 
 export interface NewBlock {
   /** Overrides the setting `txn_max_bytes`. */

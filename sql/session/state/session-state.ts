@@ -72,7 +72,7 @@ import { Effects } from './effects.ts';
 import { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
 import { localeOfDatabase } from '../../catalog/roles/database-locale.ts';
-import { Idleness } from '../../../base/kv/idleness.ts';
+import { Idleness } from '../../../base/idleness.ts';
 import { Turn } from '../conflicts/turns.ts';
 import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';

@@ -9,13 +9,10 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { Idleness } from '../../../base/kv/idleness.ts';
+import type { Idleness } from '../../../base/idleness.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
-import type {
-  AdvisoryLockStrength,
-  KvAdvisoryLock,
-  LockGroup,
-} from '../../../base/kv/kv-advisory-lock.ts';
+import type { AdvisoryLockStrength, KvAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../../base/lock-group.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait, evaluationRecord } from '../../exec/evaluation-wait.ts';

@@ -204,8 +204,14 @@ async function fuzz(seed: number): Promise<void> {
   for (const { script, switches } of runs) {
     const query = queryOf(script, hasParameters);
     const expected = await expectedOf(query);
-    if (typeof expected === 'string') return count(`skipped after ${expected} in PostgreSQL`);
-    if (expected.rowsRead > POSTGRES_ROWS_MAX) return count('skipped as too large');
+    if (typeof expected === 'string') {
+      count(`skipped after ${expected} in PostgreSQL`);
+      return;
+    }
+    if (expected.rowsRead > POSTGRES_ROWS_MAX) {
+      count('skipped as too large');
+      return;
+    }
     count('queries');
     for (const off of switches) {
       const finding = await check(query, expected, off);
@@ -219,7 +225,10 @@ async function checkLine(line: string): Promise<void> {
   const [, before, text = '', values = '[]'] = /^(.*; (?!--))?(.*?);?(?: -- (.*))?$/.exec(line)!;
   const query = { before, text, values: JSON.parse(values) };
   const expected = await expectedOf(query);
-  if (typeof expected === 'string') return print(`-- ${expected} in PostgreSQL\n${line}`);
+  if (typeof expected === 'string') {
+    print(`-- ${expected} in PostgreSQL\n${line}`);
+    return;
+  }
   const finding = await check(query, expected, []);
   count(finding?.kind ?? 'right');
   print(`-- ${finding?.detail ?? 'right'}\n${line}`);

@@ -10,7 +10,7 @@
  * publishes and drops only its own index id, and a committed id is never reused. If another CREATE INDEX has replaced
  * its index meanwhile, it fails with 55000.
  */
-import type { LockGroup } from '../../../../base/kv/kv-advisory-lock.ts';
+import type { LockGroup } from '../../../../base/lock-group.ts';
 import type { KvClient } from '../../../../base/kv/kv-client.ts';
 import type { BeginOptions, KvTxn, LockOptions, SessionTxn } from '../../../../base/kv/kv-txn.ts';
 import { KvError, isAbort } from '../../../../base/kv/kv-errors.ts';

@@ -8,7 +8,6 @@
  * A wait in `coord.lock()` or `coord.watch()` counts like a wait for the client. Any client may be the one to end it, so
  * it has no edge in the waits-for graph.
  */
-import type { Clock } from '../env/env.ts';
 
 /** `paused` is a statement that waits for its client to read results or to send COPY data. */
 export type SessionPhase = 'running' | 'paused' | 'between statements';
@@ -26,11 +25,11 @@ export class Idleness {
   phase: () => SessionPhase = () => 'running';
   /** The longest `clientMs` among the sessions that this one waits for, when the deadlock detector last asked. */
   blockerMs = 0;
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #clock: { monotonicMs(): number };
   #sinceMs: number | undefined;
   #isWaitingForOthers = false;
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(clock: { monotonicMs(): number }) {
     this.#clock = clock;
   }
 
