@@ -460,7 +460,7 @@ function columnAt(table: TableDescriptor, ordinal: number): ColumnDescriptor {
 }
 
 /** One bound of an index range: values for the leading columns of the index. */
-export interface IndexBound {
+interface IndexBound {
   readonly values: readonly Datum[];
   readonly isInclusive: boolean;
 }
