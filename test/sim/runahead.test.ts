@@ -183,6 +183,32 @@ it('holds no later row while an upsert waits for a lock', async () => {
   await run('ROLLBACK');
 });
 
+it('locks ahead in several ranges, and gives all back if one lock is taken', async () => {
+  await run('ALTER TABLE tag SPLIT AT VALUES (100)', 'SELECT count(*) FROM tag');
+  const upsert = `SET LOCAL lock_timeout = '9s';
+    INSERT INTO tag (id, name) SELECT -i, i FROM generate_series(91, 120) i
+    ON CONFLICT (name) DO UPDATE SET n = 1 RETURNING id`;
+  const plain = await sequentially(() => traced(upsert));
+  const { result, trips } = await traced(upsert);
+  expect(result).toBe(plain.result);
+  expect(plain.trips).toBeGreaterThan(40);
+  expect(trips).toBeLessThanOrEqual(16);
+
+  await at.all(other, [
+    "BEGIN; SET LOCAL lock_timeout = '50ms'",
+    'INSERT INTO tag VALUES (-1, 94)',
+  ]);
+  await run('BEGIN');
+  const upserting = client.run(upsert);
+  await at.world.run(100);
+  expect(await at.all(other, ['INSERT INTO tag VALUES (-97, 97)', 'COMMIT'])).toEqual([
+    'INSERT 0 1',
+    'COMMIT',
+  ]);
+  expect(await at.world.settle(upserting)).toBe(result.replace('-94', '-1'));
+  expect(await run('COMMIT')).toBe('COMMIT');
+});
+
 it('reads rows that are too wide to be prefetched', async () => {
   await at.all(other, ["UPDATE c SET pad = repeat('x', 1100000) WHERE id = 40"]);
   expect(await run(`SELECT sum(l.n), count(*) FROM ${FEW}, ${latest('length(pad) AS n')}`)).toBe(

@@ -39,7 +39,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant } from '../../protocol/requests.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
 import type { Opener, TxnSnapshot } from '../reads/txn-snapshot.ts';
-import { byRange, placeKey } from '../routing/by-range.ts';
+import { byRange, groupByRange, placeKey } from '../routing/by-range.ts';
 import { keysWithUpcoming } from './lock-ahead.ts';
 import { OptimisticLocks } from './optimistic-locks.ts';
 import type { SpareLocks } from './spare-locks.ts';
@@ -308,7 +308,7 @@ export class TxnLocks implements LockRequests {
     this.#hasExplicitLock ||= call.options.isImplicit !== true;
     const [first] = call.keys;
     const range = first === undefined ? undefined : this.#services.router.find(first);
-    if (range === undefined || !spanHasAll(range, call.wanted)) return this.#lockSlow(call);
+    if (range === undefined || !spanHasAll(range, call.wanted)) return this.#lockAcrossRanges(call);
     const locked = this.#lockAhead(range, call) ?? this.#lockInRange(range, call);
     return thenMaybe(locked, (rows) => rows ?? this.#lockSlow(call));
   }
@@ -339,6 +339,59 @@ export class TxnLocks implements LockRequests {
             options,
           ),
     );
+  }
+
+  /** Like `#lockAhead`, for a row whose unique keys lie in several ranges. */
+  #lockAcrossRanges(call: LockCall): Promise<LockedRow[]> {
+    const { keys, table, options } = call;
+    const { upcoming, strength } = options;
+    if (upcoming === undefined || table === undefined) return this.#lockSlow(call);
+    const { router, self } = this.#services;
+    const { deferred, grants } = this.#txn.footprint;
+    const isRemote = keys.some((key) => router.leaderOf(router.find(key).rangeId) !== self);
+    const isNew = !keys.some((key) => grants.locks.has(key));
+    const tables =
+      this.#mayLockAhead && deferred.isEmpty && isRemote && isNew
+        ? keysWithUpcoming(
+            { keys, table, strength },
+            upcoming(),
+            { start: KEY_MIN, end: KEY_MAX },
+            grants.locks,
+          )
+        : undefined;
+    const all = [...(tables?.keys() ?? [])];
+    if (tables === undefined || grants.needsSpans(all)) return this.#lockSlow(call);
+    return this.#tryLockRanges(all, table, options).then(() => {
+      const known = this.#txn.footprint.rows.find(keys, table, this.#txn.snapshot.ts, strength);
+      return known === undefined ? this.#lockSlow(call) : this.#rowsOf(keys, known, options);
+    });
+  }
+
+  /** Takes all the locks or none, so that the transaction never waits while it holds the lock of a later row. */
+  async #tryLockRanges(
+    keys: readonly Key[],
+    table: TableFence,
+    options: LockOptions,
+  ): Promise<void> {
+    const { grants, rows } = this.#txn.footprint;
+    const marks = new Map(keys.map((key) => [key, grants.count]));
+    let moved: KvError | undefined;
+    for (const { range, items } of groupByRange(this.#services.router, keys, placeKey)) {
+      try {
+        const tables = new Map(items.map((key) => [key, table]));
+        if ((await this.#tryLockAll(range, tables, options)) !== undefined) continue;
+      } catch (error) {
+        if (!isSnapshotMoved(error)) throw error;
+        moved ??= error;
+        continue;
+      }
+      grants.releaseKeys(marks);
+      rows.forget(keys);
+      await grants.whenUnlocked();
+      this.#txn.checkActive();
+      return;
+    }
+    if (moved !== undefined) throw moved;
   }
 
   /** Locks all the keys and returns their values. Returns undefined if one is not free, or the range has changed. */

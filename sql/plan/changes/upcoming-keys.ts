@@ -31,7 +31,7 @@ export class UpcomingKeys {
   readonly #txn: KvTxn;
   readonly #claims: Claims;
   /** The results of `ownerOf` for the prefetched rows, by position. */
-  readonly #owners = new Map<number, Key>();
+  readonly #owners = new Map<number, Key | undefined>();
   #current = 0;
   /** The first row whose keys have not been prefetched. */
   #unfetched = 0;
@@ -50,22 +50,27 @@ export class UpcomingKeys {
 
   /** Implements `LockOptions.upcoming` for the current row. */
   readonly locks = (): UpcomingLock[] => {
-    const { codec, strength } = this.#claims;
-    return this.#predict().map((keys, i) => {
+    const { codec, strength, ownerOf } = this.#claims;
+    // A row with an unknown owner may have to wait for it, and must not hold the locks of later rows then.
+    const isKnown = (keys: readonly Key[], at: number): boolean =>
+      ownerOf === undefined ||
+      this.#owners.has(at) ||
+      keys.every((key) => key.startsWith(codec.prefix));
+    return this.#predict(isKnown).map((keys, i) => {
       const owner = this.#owners.get(this.#current + i);
       return { keys: owner === undefined ? keys : [...keys, owner], table: codec.fence, strength };
     });
   };
 
   /** Returns the keys of the current and the next rows. A row that fails reports its error when it is written. */
-  #predict(): (readonly Key[])[] {
+  #predict(accepts?: (keys: readonly Key[], at: number) => boolean): (readonly Key[])[] {
     const { rowCount, keysAt } = this.#claims;
     const rows: (readonly Key[])[] = [];
     const endSteps = stepsDone() + BULK_STEPS;
     for (let at = this.#current, count = 0; at < rowCount && stepsDone() < endSteps; at++) {
       const keys = attempt(() => keysAt(at)) ?? [];
       count += keys.length;
-      if (keys.length === 0 || count > KEYS_MAX) break;
+      if (keys.length === 0 || count > KEYS_MAX || accepts?.(keys, at) === false) break;
       rows.push(keys);
     }
     return rows;
@@ -80,12 +85,13 @@ export class UpcomingKeys {
     this.#owners.clear();
     yield* this.#prefetch(all);
     if (ownerOf === undefined || all.every((key) => key.startsWith(codec.prefix))) return;
-    const values = [...((yield* wait(this.#txn.peek?.(all, codec.fence))) ?? [])];
+    const values = (yield* wait(this.#txn.peek?.(all, codec.fence)))?.slice();
+    if (values === undefined) return;
     rows.forEach((keys, i) => {
       const owner = ownerOf(keys, values.splice(0, keys.length));
-      if (owner !== undefined) this.#owners.set(this.#current + i, owner);
+      this.#owners.set(this.#current + i, owner);
     });
-    yield* this.#prefetch([...this.#owners.values()]);
+    yield* this.#prefetch([...this.#owners.values()].filter((key) => key !== undefined));
   }
 
   #prefetch(keys: readonly Key[]): Steps<void> {
