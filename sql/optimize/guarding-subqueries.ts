@@ -9,27 +9,40 @@ import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, mapInputs, mayWait, relsIn } from '../algebra/walk.ts';
 import { conjunctsOf } from './conditions.ts';
 
+/** A view protects only join conditions. An inlined function protects all conditions, as its call would. */
 export function markGuardingSubqueries(root: Rel): Rel {
-  const joined = new Set<ColumnId>();
+  const rel = withMarks(root, 'subqueries');
+  return relsIn(rel).some(isFunctionResult) ? withMarks(rel, 'functions') : rel;
+}
+
+function isFunctionResult(rel: Rel): boolean {
+  return rel.kind === 'project' && rel.isFunctionResult === true;
+}
+
+function withMarks(root: Rel, on: 'subqueries' | 'functions'): Rel {
+  const tested = new Set<ColumnId>();
   const fallible = new Set<ColumnId>();
   const note = (scalar: Scalar): void => {
-    columnsIn(scalar, joined);
+    columnsIn(scalar, tested);
     fallibleColumns(scalar, fallible);
   };
   const marked = (rel: Rel): Rel => {
     if (rel.kind === 'filter' && rel.input.kind === 'scan') return rel;
     if (rel.kind === 'filter' || rel.kind === 'join')
       for (const each of conjunctsOf(rel.condition))
-        if (columnsIn(each).size > 1 || mayWait(each)) note(each);
+        if (on === 'functions' || columnsIn(each).size > 1 || mayWait(each)) note(each);
     if (rel.kind !== 'project') return mapInputs(rel, marked);
     let mayFail = false;
     for (const { column, expr } of rel.items) {
-      if (!joined.has(column.id)) continue;
+      if (!tested.has(column.id)) continue;
       note(expr);
       if (fallible.has(column.id)) columnsIn(expr, fallible);
       mayFail ||= fallible.has(column.id) || fallibleColumns(expr).size > 0;
     }
-    const isGuarding = mayFail && relsIn(rel.input).some(filtersLate);
+    const isGuarding =
+      mayFail &&
+      (on === 'subqueries' || isFunctionResult(rel)) &&
+      relsIn(rel.input).some(filtersLate);
     return mapInputs(isGuarding ? { ...rel, isGuarding } : rel, marked);
   };
   return marked(root);
