@@ -10,7 +10,7 @@ import { expected } from './expected-values.ts';
 const PATTERN_FRACTION = 0.05;
 /** Each literal character keeps this fraction of the rows, down to a minimum, because texts are far from random. */
 const PREFIX = { perCharacter: 0.3, min: 0.001 };
-const SUBSTRING = { perCharacter: 0.35, min: 0.01 };
+const SUBSTRING = { perCharacter: 0.35, min: PATTERN_FRACTION };
 const PATTERN_LENGTH_MAX = 256;
 /** This many common values count as a sample of the other values. */
 const SAMPLE_MIN = 50;
