@@ -44,6 +44,8 @@ export interface NestedStatement<Plan = HostPlan> extends StatementText {
   plan(mustRebind: boolean): Steps<Plan>;
   /** True if later executions get the same plan from `plan`. */
   readonly isCached?: boolean;
+  /** True if `plan` binds with the session's own role and settings, so that the host may plan again for the values. */
+  readonly allowsVariants?: boolean;
   /** True if other statements may run before this statement's last row is fetched. */
   readonly isInterleaved: boolean;
 }

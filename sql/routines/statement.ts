@@ -67,6 +67,7 @@ export class StaticStatement {
           parameters,
           plan,
           isCached: true,
+          allowsVariants: true,
           isInterleaved,
         });
       },
@@ -157,7 +158,14 @@ function plannedOnce(
   function open(isInterleaved: boolean, statement = written.statement): Steps<NestedRows> {
     const own = { text, parsed: { ...written, statement } };
     const plan = (): Steps<HostPlan> => planOf(host, own, variables);
-    return host.execute({ ...own, variables: () => variables, parameters, plan, isInterleaved });
+    return host.execute({
+      ...own,
+      variables: () => variables,
+      parameters,
+      plan,
+      allowsVariants: true,
+      isInterleaved,
+    });
   }
   return { text, parsed: written, open, given: () => [] };
 }

@@ -82,12 +82,13 @@ export function* runPlanned(
   return yield* isTracked ? trackNested(ctx, statement, plan, start) : start;
 }
 
-function variantFor(
+function* variantFor(
   ctx: SessionContext,
   statement: NestedStatement<Plan>,
   generic: Plan,
 ): Steps<Plan> {
-  return variantOf(ctx, generic, statement.parameters, {
+  if (statement.allowsVariants !== true) return generic;
+  return yield* variantOf(ctx, generic, statement.parameters, {
     plan: (sample) => planVariant(ctx, statement, sample),
     isCached: () => statement.isCached === true,
   });

@@ -145,3 +145,14 @@ describe('outcomes', () => {
     await expect(linesOf(open, 'COMMIT')).rejects.toMatchObject({ sqlState: '25Q02' });
   });
 });
+
+it('expires a lease when the plan for the table of leases depends on its values', async () => {
+  const harness = started(restoringHarness());
+  const session = await harness.open();
+  await linesOf(session, `CREATE EXTENSION coord; ${MEMBERS}`);
+  await linesOf(session, "SELECT count(coord.grant_lease('1 h')) FROM generate_series(1, 1500)");
+  await linesOf(session, 'ANALYZE coord.leases');
+  await linesOf(session, "INSERT INTO members (lease) VALUES (coord.grant_lease('2 s')), (NULL)");
+  await pass(harness, 30, 100);
+  await expectWorking(harness, session);
+});
