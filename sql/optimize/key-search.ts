@@ -4,6 +4,7 @@
  * of leading columns that have no equality.
  */
 import { must } from '../../base/assert.ts';
+import { fallibleColumns } from '../algebra/partial-operations.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
@@ -155,7 +156,13 @@ export function branchSearch(
     combinations += match.combinations;
     if (combinations > COMBINATIONS_MAX || !used.some((each) => parts.includes(each.conjunct)))
       return undefined;
-    isExact &&= parts.every((part) => used.some((each) => each.isExact && each.conjunct === part));
+    const isEnforced = parts.every((part) =>
+      used.some((each) => each.isExact && each.conjunct === part),
+    );
+    // The keys are computed first, so `o.kind = 1 AND id = o.ref::int` would lose its guard.
+    if (!isEnforced && searchValuesOf(match).some((value) => fallibleColumns(value).size > 0))
+      return undefined;
+    isExact &&= isEnforced;
     common =
       common?.filter((each) => used.includes(each)) ??
       used.filter((each) => !parts.includes(each.conjunct));
