@@ -2,7 +2,7 @@
 import type { JoinRel, Rel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
-import { canRepeat, freeColumns, isLeakproof, usesAny } from '../algebra/walk.ts';
+import { canRepeat, freeColumns, isLeakproof, isVolatileRel, usesAny } from '../algebra/walk.ts';
 import { rowsOf } from './cardinality.ts';
 import { conjunctsOf } from './conditions.ts';
 import type { Costed, PlanRequest } from './cost.ts';
@@ -29,6 +29,7 @@ import {
   reversedSemiJoin,
   swapped,
 } from './join-sides.ts';
+import { projectsSideEffects } from './order/side-effects.ts';
 import { filtered } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
 import { deferSubqueryFilters } from './semi-joins.ts';
@@ -98,7 +99,7 @@ export function chooseJoin(
   request: PlanRequest,
 ): JoinChoice | undefined {
   const isThorough = !search.isExhausted && isRewriteOn('joins for first rows');
-  if (!isThorough && keys.length > 0) return undefined;
+  if (keys.length > 0 && (!isThorough || projectsSideEffects(rel))) return undefined;
   const goal = isThorough ? request.goal : Infinity;
   const rows = rowsOf(rel);
   const methodOf = (each: JoinRel): JoinChoice | undefined => {
@@ -200,6 +201,7 @@ function lookupJoin(join: JoinRel, question: Question, bound: number): LookupJoi
     leftGoal < Infinity &&
     !isApproximate &&
     keys.every(({ expr }) => isLeakproof(expr)) &&
+    !isVolatileRel(join) &&
     isRewriteOn('sort before join');
   const left: Rel = sortsLeft ? { kind: 'sort', input: join.left, keys } : join.left;
   const input = search.ordered(left, sortsLeft ? [] : keys, { columns, goal: leftGoal });

@@ -37,6 +37,7 @@ import { chooseSort } from './order/choose-sort.ts';
 import { chooseWindow } from './order/choose-window.ts';
 import { areColumnsOf, hasOwnOrder } from './order/sort-orders.ts';
 import { skippedRows } from './order/place-limits.ts';
+import { projectsSideEffects } from './order/side-effects.ts';
 
 /**
  * The budget of one search. Beyond it, joins are ordered greedily, ignore row goals and orders, and look up only
@@ -170,6 +171,7 @@ export class Search implements JoinContext {
 
   #projectSet(rel: ProjectSetRel, keys: Keys, request: PlanRequest): Costed | undefined {
     if (!areColumnsOf(rel.input, keys)) return undefined;
+    if (keys.length > 0 && projectsSideEffects(rel)) return undefined;
     const columns = withColumnsOf(request.columns, scalarsOf(rel));
     const input = this.ordered(rel.input, keys, { columns, goal: request.goal });
     return input && streaming(input, (OUTPUT_COST * rowsOf(rel)) / input.rows, rowsOf(rel));

@@ -19,6 +19,7 @@ import { groupOrder } from '../sorted-inputs.ts';
 import type { InputRequest } from './choose-sort.ts';
 import { ROW_WISE_COST, exprsOf, inGroups, satisfies } from './choose-sort.ts';
 import { chooseExtremes } from './extremes.ts';
+import { projectsSideEffects } from './side-effects.ts';
 import {
   LEADING_KEYS_MAX,
   essentialKeys,
@@ -148,7 +149,9 @@ function overOrdered(
   keys: readonly SortKeyRel[],
 ): GroupingChoice | undefined {
   // DISTINCT ON has to keep the order of its sort, so that case is not optional.
-  if (input.kind !== 'sort' && !isRewriteOn('group ordered input')) return undefined;
+  const isOptional = input.kind !== 'sort';
+  if (isOptional && (!isRewriteOn('group ordered input') || projectsSideEffects(input)))
+    return undefined;
   if (!keys.every((key) => isGroupKey(key, by))) return undefined;
   const presorted = essentialKeys(input, keys);
   const isAdjacent =

@@ -13,6 +13,7 @@ import {
 } from './sort-orders.ts';
 import type { MergedScans } from './merged-scans.ts';
 import { chooseMergedScans } from './merged-scans.ts';
+import { projectsSideEffects } from './side-effects.ts';
 
 /** Materializing a row for an operator that would otherwise process the vectors of a scan. */
 export const ROW_WISE_COST = 1;
@@ -66,7 +67,7 @@ export function chooseOrder(
   const all = search.best(rel, { columns, goal: Infinity });
   const full = choice(sorting(all, goal), 'full', [], Infinity);
   const alternatives = [unsorted, full];
-  if (goal < all.rows && isRewriteOn('incremental sort')) {
+  if (goal < all.rows && isRewriteOn('incremental sort') && !projectsSideEffects(rel)) {
     for (let n = Math.min(keys.length - 1, LEADING_KEYS_MAX); n > 0 && !search.isExhausted; n--)
       alternatives.push(incremental(search, rel, keys.slice(0, n), { columns, goal }));
   }

@@ -8,6 +8,7 @@ import type { Costed, PlanRequest, PlanSearch } from '../cost.ts';
 import { withColumnsOf } from '../cost.ts';
 import { isRewriteOn } from '../rewrites.ts';
 import { ROW_WISE_COST, chooseOrder, exprsOf, inGroups, satisfies } from './choose-sort.ts';
+import { projectsSideEffects } from './side-effects.ts';
 import { rowsPerValue } from './sort-orders.ts';
 
 interface WindowChoice extends Costed {
@@ -43,8 +44,10 @@ export function windowOrder({ partitionBy, orderBy }: WindowRel): readonly SortK
   });
 }
 
-export function lookaheadOf({ calls }: WindowRel): Lookahead {
-  const all = calls.map(aheadOf);
+export function lookaheadOf({ calls, input }: WindowRel): Lookahead {
+  const all = calls
+    .map(aheadOf)
+    .map((each) => (typeof each === 'number' && projectsSideEffects(input) ? 'partition' : each));
   return {
     until: (['partition', 'group'] as const).find((each) => all.includes(each)) ?? 'row',
     rows: Math.max(0, ...all.filter((each) => typeof each === 'number')),
