@@ -40,7 +40,10 @@ export function buildMergedScans(
   const limit = rowsPerScan(goal.rows, count);
   const first = {
     rows: limit,
-    at: (frame: Frame) => rowsPerScan(goal.at(frame), count),
+    // In a subquery, the goal may read outer columns, which the frames of the scans do not have.
+    at: builder.mayRepeat
+      ? () => Math.ceil(limit)
+      : (frame: Frame) => rowsPerScan(goal.at(frame), count),
     isExact: false,
   };
   const { node, outer } = builder.subplanWith(each, (inner) =>
