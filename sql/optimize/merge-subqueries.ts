@@ -29,12 +29,14 @@ import {
   mapScalars,
   mayWait,
   operandsOf,
+  relsIn,
   scalarsOf,
   someScalar,
   termCount,
   usesAny,
 } from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
+import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import { pullConditions } from './pull-conditions.ts';
 import { filtered } from './push-filters.ts';
@@ -192,7 +194,10 @@ function mergeSide(join: JoinRel, side: 'left' | 'right'): Rel | undefined {
 function wouldRunPerPair({ items, input }: ProjectRel, { right, condition }: JoinRel): boolean {
   if (conjunctsOf(condition).some(isEquality) || freeColumns(right).size > 0) return false;
   const isCall = ({ kind }: Scalar): boolean => kind === 'call' || kind === 'subquery';
-  return !isEmptyRow(input) && items.some(({ expr }) => someScalar(expr, isCall));
+  if (isEmptyRow(input) || !items.some(({ expr }) => someScalar(expr, isCall))) return false;
+  // Drivers join a system catalog in this way to select a few of its rows, and a call may fail for the others.
+  const scans = relsIn(input).filter((each) => each.kind === 'scan');
+  return scans.length === 0 || !scans.every(({ table }) => isSystemRelation(table));
 }
 
 /**
