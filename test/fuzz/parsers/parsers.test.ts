@@ -4,12 +4,15 @@ import { seededRandom } from '../../../src/app/sim/world.ts';
 import { TARGETS } from './all-targets.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
-const SEEDS = Array.from({ length: scaledRuns(1) }, (_, i) => i + 1);
+const SEEDS = scaledRuns(1);
+/** A seed may choose a short script, so further seeds run until there are more inputs than this. */
+const INPUTS_MIN = 30;
+const EXTRA_SEEDS_MAX = 3;
 
 it.each(Object.entries(TARGETS))('%s', async (_, target) => {
   const problems: string[] = [];
   let inputCount = 0;
-  for (const seed of SEEDS) {
+  for (let seed = 1; seed <= SEEDS + (inputCount > INPUTS_MIN ? 0 : EXTRA_SEEDS_MAX); seed++) {
     await target(seededRandom(seed), async (input, work) => {
       inputCount++;
       await work().catch((error: unknown) => {
@@ -18,5 +21,5 @@ it.each(Object.entries(TARGETS))('%s', async (_, target) => {
     });
   }
   expect(problems).toEqual([]);
-  expect(inputCount).toBeGreaterThan(30);
+  expect(inputCount).toBeGreaterThan(INPUTS_MIN);
 });
