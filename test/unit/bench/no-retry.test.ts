@@ -62,7 +62,7 @@ it('the simulator shows that reservations prevent failures, unless they are swit
       return (await run.run(clients, 16)).failed;
     });
   expect(await failures([])).toBe(0);
-  expect(await failures(['write', 'writer', 'reader', 'contention'])).toBeGreaterThan(4);
+  expect(await failures(['write', 'writer', 'reader', 'contention', 'reruns'])).toBeGreaterThan(4);
 });
 
 it('reports bystanders that a phase has blocked, and their recovery', async () => {
