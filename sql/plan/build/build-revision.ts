@@ -26,7 +26,8 @@ import { formatScalar } from '../explain/format-scalar.ts';
 import { candidatesOf, txnOf, type Frame } from '../frame.ts';
 import type { LookUps, PlanNode } from '../plan-node.ts';
 import { goalBelow } from '../row-goal.ts';
-import { sourceAt, type ScanNeeds } from './build-scan.ts';
+import type { ScanNeeds } from '../scans/compile-scan.ts';
+import { sourceAt } from '../scans/open-scan.ts';
 
 type Needs = Pick<ScanNeeds, 'columns' | 'limit'> & Partial<Pick<ScanNeeds, 'order' | 'goal'>>;
 

@@ -32,7 +32,8 @@ import type { Row } from '../../types/datum.ts';
 import { sortCost } from '../explain/explain-costs.ts';
 import { formatSortKey } from '../explain/format-scalar.ts';
 import type { PlanNode } from '../plan-node.ts';
-import type { ScanNeeds, ScanNode } from './build-scan.ts';
+import type { ScanNeeds } from '../scans/compile-scan.ts';
+import type { ScanNode } from './build-scan.ts';
 import { compileSortKeys } from './sort-keys.ts';
 import { chooseNearest } from '../../optimize/nearest-path.ts';
 

@@ -1,0 +1,250 @@
+/** Compiles a table scan for one access path: its keys, remaining conditions, row reader and read filters. */
+import { must } from '../../../base/assert.ts';
+import { lazy } from '../../../base/lazy.ts';
+import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
+import type { LockTarget, ScanRel } from '../../algebra/rel.ts';
+import { columnsIn, hasSideEffects, isLeakproof, isVolatile, mayWait } from '../../algebra/walk.ts';
+import { and } from '../../binder/expressions/predicates.ts';
+import { isSystemRelation } from '../../catalog/system/system-table.ts';
+import type { ScanLength, ScanSpec } from '../../exec/operators/scan-operators.ts';
+import { entryReaderOf } from '../../exec/indexes/entry-readers.ts';
+import { ScanColumns } from '../../exec/vectors/scan-columns.ts';
+import type { RowReader } from '../../exec/tables/table-codec.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
+import { conjunctsOf } from '../../optimize/conditions.ts';
+import { fractionOf, isLarge } from '../../optimize/estimate.ts';
+import { split } from '../../optimize/push-filters.ts';
+import type { AccessPath, RequestedOrder } from '../../optimize/access-path.ts';
+import { isBounded, unserved } from '../../optimize/access-path.ts';
+import { isSingle } from '../../optimize/index-conditions.ts';
+import type { CompiledAccess } from './compile-access.ts';
+import { compileCountedAccess, readCounter } from './counted-access.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
+import type { PlanNode } from '../plan-node.ts';
+import type { RowEnv } from '../../compile/row-env.ts';
+import type { ScanConditions } from './scan-conditions.ts';
+import { scanConditions } from './scan-conditions.ts';
+import { mayOffload } from '../../compile/costly-calls.ts';
+import type { CutoffRequest } from '../filters/cutoff.ts';
+import type { WithPredicateRead } from '../filters/predicate-reads.ts';
+import { planPredicateRead } from '../filters/predicate-reads.ts';
+import type { FilteredScan, ScanFilters } from '../filters/scan-filter.ts';
+import { NO_FILTERS, planScanFilters } from '../filters/scan-filter.ts';
+import type { RowGoal } from '../row-goal.ts';
+import { goalOfFiltered } from '../row-goal.ts';
+import type { ScanSite } from '../../exec/scan-tally.ts';
+import { hasCorrelatedSubquery } from '../speculative-frames.ts';
+
+export interface ScanNeeds {
+  readonly columns: ReadonlySet<ColumnId>;
+  readonly order: RequestedOrder | undefined;
+  /** Number of rows needed, or Infinity for all. */
+  readonly limit: number;
+  readonly goal?: RowGoal | undefined;
+  /** The lock to take. If the scan is a point read of the primary index, rows are locked before they are read. */
+  readonly lock: LockTarget | undefined;
+  readonly cutoff?: CutoffRequest | undefined;
+}
+
+export interface ScanBuilder {
+  readonly makeEnv: (columns: readonly ColumnId[]) => RowEnv;
+  /** Wraps a node with instrumentation for EXPLAIN ANALYZE, if that is enabled. */
+  readonly watched: (node: PlanNode) => PlanNode;
+  readonly site: ScanSite;
+  /** True for EXPLAIN ANALYZE. Its row counts depend on every row that is read, so the scan has no read filter. */
+  readonly isMeasured: boolean;
+}
+
+export interface CompiledScan {
+  readonly countReads: (frame: Frame, rows: number) => void;
+  readonly site: ScanSite;
+  readonly access: CompiledAccess<Frame>;
+  /** May throw `OffloadWait`. */
+  readonly predicate: Compiled | undefined;
+  readonly inlinePredicate: Compiled | undefined;
+  /** Filters that are applied in order to the output of the scan. */
+  readonly behind: readonly PostFilter[];
+  readonly spec: ScanSpec;
+  /**
+   * The conditions of `predicate`, in a form that can test many rows at once. Undefined if rows must be tested one at a
+   * time.
+   */
+  readonly conditions: ScanConditions | undefined;
+  readonly filters: ScanFilters;
+  /** Planned on first use. Undefined if the scan has no read filters. */
+  readonly predicateRead: (() => WithPredicateRead) | undefined;
+  readonly isSecondary: boolean;
+  readonly skips: boolean;
+  /** Set if the batches of several spans may be merged. Returns the rows that the consumer is expected to read. */
+  readonly coalescedRows: ((frame: Frame) => number) | undefined;
+  readonly length: ScanLength;
+  readonly time: ScanTime;
+  readonly keyColumn: ColumnId;
+  readonly limit: number;
+  /** The goal for the rows read, before any filter. */
+  readonly goal: RowGoal | undefined;
+  readonly lock: LockTarget | undefined;
+}
+
+/** A filter above the scan, for conditions that may have to wait or must follow one that does. */
+interface PostFilter {
+  readonly condition: Compiled;
+  /** True if the condition has side effects, so it must not run for more rows than are requested. */
+  readonly withSideEffects: boolean;
+  readonly isCorrelated: boolean;
+}
+
+/**
+ * Compiles a scan. The row security guard runs first, so that conditions that could fail or otherwise leak data see
+ * only rows that pass it. Guard conditions that may wait run in a filter above the scan. In that case, all conditions
+ * that are not leakproof move after that filter.
+ */
+export function compileScan(
+  scan: ScanRel,
+  path: AccessPath,
+  conjuncts: readonly Scalar[],
+  needs: ScanNeeds,
+  {
+    env,
+    ordinals,
+    site,
+    isMeasured,
+    makeEnv,
+  }: { env: RowEnv; ordinals: readonly number[] } & Omit<ScanBuilder, 'watched'>,
+): CompiledScan {
+  const isLeft = (conjunct: Scalar): boolean => !path.covered.has(conjunct);
+  const guard = split(conjunctsOf(scan.guard).filter(isLeft), mayWait);
+  const own = conjuncts.filter(isLeft);
+  const isGuardLate = guard.yes.length > 0;
+  const { yes: early, no: late } = split(
+    own,
+    (c) => !mayWait(c) && (!isGuardLate || isLeakproof(c)),
+  );
+  const behind = [guard.yes, late].filter((conditions) => conditions.length > 0);
+  const rest = [...guard.yes, ...guard.no, ...own];
+  const withKey = needs.columns.has(scan.keyColumn.id);
+  const isLong = isLarge(scan) && !isBounded(path) && needs.limit === Infinity;
+  const offloads = mayOffload([...guard.no, ...early]);
+  const predicate = guardedPredicate(guard.no, early, env, offloads);
+  const limit = rest.length === 0 ? needs.limit : Infinity;
+  const goal =
+    rest.length === 0
+      ? needs.goal
+      : goalOfFiltered(needs.goal, fractionOf(scan, unserved(path, rest)));
+  const isStored = !isSystemRelation(scan.table) && scan.asOf === undefined;
+  // A scan that stops at its limit reads nothing beyond the cutoff.
+  const cutoff =
+    isStored && limit === Infinity && goal?.isExact !== true ? needs.cutoff : undefined;
+  if (cutoff !== undefined) cutoff.sort.isUsed = true;
+  const isForOrder = path.isOrdered && (needs.order?.keys.length ?? 0) > 0;
+  const filtered = {
+    id: scan.keyColumn.id,
+    table: scan.table,
+    ordinals,
+    env,
+    guard: [...guard.no, ...guard.yes],
+    restriction: scan.restriction,
+    exposure: scan.exposure,
+    conditions: own,
+    cutoff,
+  };
+  const asFullScan = (): FilteredScan => {
+    const wholeGuard = conjunctsOf(scan.guard);
+    const order = needs.order?.keys.map(({ expr }) => expr) ?? [];
+    const used = new Set(
+      wantedOrdinals(scan, needs.columns, [...wholeGuard, ...conjuncts, ...order]),
+    );
+    for (const ordinal of [...ordinals, ...indexOrdinalsOf(scan, path)]) used.add(ordinal);
+    const ids = Array.from(used, (ordinal) => must(scan.columns[ordinal]).id);
+    const wholeEnv = makeEnv([...ids, scan.keyColumn.id]);
+    return {
+      ...filtered,
+      ordinals: [...used],
+      env: wholeEnv,
+      guard: wholeGuard,
+      conditions: conjuncts,
+    };
+  };
+  const mayCoalesce = !path.isPoint && !path.equal.every(isSingle) && !rest.some(isVolatile);
+  const hasFilters = isStored && !isMeasured;
+  return {
+    site,
+    filters: hasFilters ? planScanFilters(filtered) : NO_FILTERS,
+    predicateRead: hasFilters ? lazy(() => planPredicateRead(asFullScan())) : undefined,
+    isSecondary: !path.isPrimary,
+    skips: path.skip !== undefined,
+    coalescedRows: mayCoalesce ? (needs.goal?.at ?? (() => needs.limit)) : undefined,
+    access: compileCountedAccess(scan.table, path, env, isForOrder),
+    countReads: readCounter(scan.table, path, isForOrder),
+    predicate,
+    inlinePredicate: offloads ? guardedPredicate(guard.no, early, env, false) : predicate,
+    behind: behind.map((conditions) => {
+      return {
+        condition: env.compileOffloading(and(conditions)),
+        withSideEffects: conditions.some(hasSideEffects),
+        isCorrelated: conditions.some(hasCorrelatedSubquery),
+      };
+    }),
+    spec: specOf(scan, path, ordinals, withKey),
+    conditions: rest.some(isVolatile) ? undefined : scanConditions([...guard.no, ...early], env),
+    length: { rows: isLong ? path.rows : 0 },
+    time: { asOf: scan.asOf, isInPolicy: scan.isInPolicy },
+    keyColumn: scan.keyColumn.id,
+    limit,
+    goal,
+    lock: needs.lock,
+  };
+}
+
+/** Returns the columns on which the entries of a secondary index depend, and so the order of a scan through it. */
+function indexOrdinalsOf({ table }: ScanRel, path: AccessPath): readonly number[] {
+  return codecOf(table).indexes.find(({ index }) => index.id === path.index.id)?.ordinals ?? [];
+}
+
+/** Compiles a predicate that evaluates `others` only for rows that pass all conditions in `first`. */
+function guardedPredicate(
+  first: readonly Scalar[],
+  others: readonly Scalar[],
+  env: RowEnv,
+  offloads: boolean,
+): Compiled | undefined {
+  const [guard, own] = [first, others].map((conditions) => {
+    return conditions.length === 0 ? undefined : env.compileOffloading(and(conditions), offloads);
+  });
+  if (guard === undefined || own === undefined) return guard ?? own;
+  return (row, frame) => guard(row, frame) === true && own(row, frame);
+}
+
+export type ScanTime = Pick<ScanRel, 'asOf' | 'isInPolicy'>;
+
+function specOf(
+  scan: ScanRel,
+  path: AccessPath,
+  ordinals: readonly number[],
+  withKey: boolean,
+): ScanSpec {
+  const { table } = scan;
+  const codec = codecOf(table);
+  const readerOf = (some: readonly number[]): RowReader =>
+    path.isIndexOnly ? entryReaderOf(table, path.index, some) : codec.narrowReaderOf(some);
+  const isAll = !path.isIndexOnly && ordinals.length === scan.columns.length;
+  return {
+    codec,
+    withKey,
+    isPrimary: path.isPrimary || path.isIndexOnly,
+    isReverse: path.isReverse,
+    read: isAll ? codec.readRow : readerOf(ordinals),
+    columns: new ScanColumns(table, ordinals, readerOf, path.isIndexOnly),
+  };
+}
+
+export function wantedOrdinals(
+  scan: ScanRel,
+  wanted: ReadonlySet<ColumnId>,
+  conjuncts: readonly Scalar[],
+): number[] {
+  const ids = new Set(wanted);
+  for (const conjunct of conjuncts) columnsIn(conjunct, ids);
+  return scan.columns.flatMap((column, ordinal) => (ids.has(column.id) ? [ordinal] : []));
+}

@@ -1,0 +1,210 @@
+/** Opens the operators of a compiled table scan for one execution. */
+import { must } from '../../../base/assert.ts';
+import type { Execution, HistoricalSource } from '../execution.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { isSystemRelation } from '../../catalog/system/system-table.ts';
+import { internalError } from '../../errors/sql-error.ts';
+import type { Operator } from '../../exec/operator.ts';
+import { decodePoints, fetchPoints } from '../../exec/operators/point-lookups.ts';
+import { FilterOperator } from '../../exec/operators/row-operators.ts';
+import { LatestSource, NeedsSnapshot } from '../../exec/operators/latest-source.ts';
+import { LockedPointsOperator } from '../../exec/operators/lock-operators.ts';
+import { ScanOperator } from '../../exec/operators/scan-operators.ts';
+import type { PendingAccess, RowSource } from '../../exec/operators/scan-operators.ts';
+import type { RuntimeFilter } from '../../exec/vectors/row-tests.ts';
+import { TentativeScan } from '../../exec/operators/tentative-scan.ts';
+import type { Row } from '../../types/datum.ts';
+import type { Access } from './compile-access.ts';
+import type { Frame } from '../frame.ts';
+import { candidatesOf, lockOptionsOf, txnOf } from '../frame.ts';
+import { predicateIn } from '../../compile/row-env.ts';
+import { keysPerRequest } from '../../exec/operators/key-chunks.ts';
+import type { IndexScanFilter } from '../filters/predicate-reads.ts';
+import { reportingClose } from '../filters/predicate-reads.ts';
+import type { ScanFilters } from '../filters/scan-filter.ts';
+import { MANY_ROWS } from '../row-goal.ts';
+import { candidateSource } from '../../exec/operators/candidate-source.ts';
+import { CountedOperator } from '../../exec/operators/counted-operator.ts';
+import { CoalesceOperator } from '../../exec/operators/coalesce-operator.ts';
+import { mayReadRemotely, subqueryRunahead } from '../speculative-frames.ts';
+import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
+import { abandonTask } from '../../exec/speculation.ts';
+import type { CompiledScan, ScanTime } from './compile-scan.ts';
+
+/** Maximum expected number of rows for which a latest read is attempted. */
+const LATEST_ROWS_MAX = 5000;
+
+/** Opens a read of the rows with the given encoded primary keys, using the compiled full-table scan. */
+export function openRows(whole: CompiledScan, pieces: readonly string[], frame: Frame): Operator {
+  const keys = pieces.map((each) => whole.spec.codec.keyOfPieces(each));
+  const countReads = ({ execution }: Frame, rows: number): void =>
+    execution.related.countReads(whole.spec.codec.table.id, 'fetch', rows);
+  return openScan({ ...whole, countReads, access: () => ({ kind: 'points', keys }) }, frame);
+}
+
+/** Only a scan that rejects some rows of its index entries can gain from a predicate read. */
+function indexFilterOf(
+  { isSecondary, predicateRead }: CompiledScan,
+  own: ReadFilter | undefined,
+  frame: Frame,
+  kind: keyof ScanFilters,
+): IndexScanFilter | undefined {
+  return isSecondary && own?.rejectsRows === true ? predicateRead?.()(own, frame, kind) : undefined;
+}
+
+/** Opens the scan. `whole` is the full table scan to fall back to if a tentative index range turns out to be large. */
+export function openScan(
+  scan: CompiledScan,
+  frame: Frame,
+  whole?: CompiledScan,
+  sieve?: RuntimeFilter,
+): Operator {
+  const { execution } = frame;
+  const { spec, goal, lock, length, conditions, site } = scan;
+  const { tally } = execution;
+  if (sieve !== undefined && tally !== undefined) tally.of(site).sieved++;
+  const expectedRows = goal?.at(frame);
+  const limit = goal?.isExact === true ? must(expectedRows) : scan.limit;
+  const access = (): Access | PendingAccess => (scan.access.yielding ?? scan.access)(frame);
+  const predicate = scan.predicate === undefined ? undefined : predicateIn(scan.predicate, frame);
+  const countReads = (rows: number): void => scan.countReads(frame, rows);
+  let operator: Operator;
+  if (lock === undefined) {
+    const source = sourceOf(scan, frame);
+    if (source instanceof LatestSource && Math.min(length.rows, limit) > LATEST_ROWS_MAX) {
+      throw new NeedsSnapshot('the last span was too long for one request');
+    }
+    const own = scan.filters.ofRows(frame);
+    const indexFilter = indexFilterOf(scan, own, frame, 'ofRows');
+    const input = {
+      access: scan.skips ? skippingAccess(scan, frame, source, indexFilter ?? own) : access,
+      predicate,
+      source,
+      limit,
+      expectedRows,
+      txn: execution.txn,
+      length,
+      site,
+      countReads,
+      filter: indexFilter ?? own,
+      conditions: conditions && (() => conditions(frame, sieve)),
+    };
+    operator =
+      whole === undefined || (expectedRows !== undefined && expectedRows <= MANY_ROWS)
+        ? new ScanOperator(spec, input, execution)
+        : new TentativeScan(spec, input, execution, () => openScan(whole, frame));
+    operator = reportingClose(operator, indexFilter);
+    if (scan.coalescedRows !== undefined && mayReadRemotely(frame))
+      operator = new CoalesceOperator(operator, execution, scan.coalescedRows(frame));
+  } else {
+    const written = frame.execution.together?.written;
+    const locking = {
+      txn: txnOf(frame),
+      lock: lockOptionsOf(lock, frame, true),
+      written,
+      reads: execution.reads,
+    };
+    operator = new LockedPointsOperator(
+      spec,
+      { access, predicate, countReads },
+      locking,
+      execution,
+    );
+  }
+  return scan.behind.length === 0 ? operator : withPostFilters(operator, scan, frame);
+}
+
+/** The probes have the scan's filter, because a row that does not match it cannot change the result. */
+function skippingAccess(
+  { access, spec }: CompiledScan,
+  frame: Frame,
+  source: RowSource,
+  filter: ReadFilter | undefined,
+): () => Access | PendingAccess {
+  return () =>
+    must(access.yielding)(frame, (span) =>
+      source.scan(span, spec.codec.fence, { limit: 1, filter }),
+    );
+}
+
+/** Applies the filters above a scan, and takes the rows that they discard out of the scan's count of passed rows. */
+function withPostFilters(rows: Operator, { behind, site }: CompiledScan, frame: Frame): Operator {
+  const { execution } = frame;
+  const counted = (input: Operator, sign: number): Operator =>
+    new CountedOperator(input, (count) => execution.tally?.add(site, 0, 0, sign * count));
+  let operator = counted(rows, -1);
+  for (const { condition, withSideEffects: acts, isCorrelated } of behind) {
+    const how = { mayWait: true, withSideEffects: acts };
+    const ahead = isCorrelated ? subqueryRunahead([condition], frame) : undefined;
+    operator = new FilterOperator(operator, predicateIn(condition, frame), execution, how, ahead);
+  }
+  return counted(operator, 1);
+}
+
+/**
+ * Returns the source for a scan that reads at a different timestamp than its statement, or undefined for an ordinary
+ * scan.
+ */
+export function sourceAt(
+  { asOf, isInPolicy }: ScanTime,
+  execution: Execution,
+): HistoricalSource | undefined {
+  if (asOf !== undefined) return must(execution.past?.[asOf]);
+  return isInPolicy === true ? execution.present?.() : undefined;
+}
+
+export function sourceOf(
+  { spec, time, keyColumn }: Pick<CompiledScan, 'spec' | 'time' | 'keyColumn'>,
+  frame: Frame,
+): RowSource {
+  const { execution, memo } = frame;
+  const { txn, kv, signal } = execution;
+  const { openSystemRows, reads = txn } = sourceAt(time, execution) ?? execution;
+  if (!isSystemRelation(spec.codec.table)) {
+    // The rows of a temporary table belong to the session, which a runahead task lacks.
+    if (execution.speculation !== undefined && isTemporaryId(spec.codec.table.id)) abandonTask();
+    if (reads === undefined) return new LatestSource(kv, signal);
+    const candidates = candidatesOf(frame, keyColumn);
+    return candidates === undefined ? reads : candidateSource(reads, spec.codec, candidates);
+  }
+  // All scans of system catalogs at this timestamp share one source.
+  let rows = memo.get(openSystemRows) as RowSource | undefined;
+  if (rows === undefined) memo.set(openSystemRows, (rows = openSystemRows(reads)));
+  return rows;
+}
+
+export function* lookUpPoints(
+  scan: CompiledScan,
+  frames: readonly Frame[],
+): Steps<readonly (() => readonly Row[])[]> {
+  const { access, spec, time, keyColumn, predicate, filters } = scan;
+  const keys: (readonly Key[])[] = [];
+  // The keys of one frame are never split, so a batch can have more.
+  const most = keysPerRequest(spec.codec, frames.length);
+  let count = 0;
+  for (const frame of frames) {
+    if (count >= most) break;
+    const found = access(frame);
+    if (found.kind !== 'points')
+      throw internalError('a point lookup has an access path that is not a list of keys');
+    keys.push(found.keys);
+    count += found.keys.length;
+  }
+  const [first] = frames;
+  if (first === undefined) return [];
+  const source = sourceOf({ spec, time, keyColumn }, first);
+  const own = filters.ofLookups(first);
+  const indexFilter = indexFilterOf(scan, own, first, 'ofLookups');
+  const fetched = yield* fetchPoints(spec, source, keys, indexFilter ?? own);
+  if (indexFilter !== undefined) indexFilter.predicateRead.isScanOpen = false;
+  const { tally } = first.execution;
+  const read = fetched.reduce((sum, rows) => sum + rows.length, 0);
+  if (tally !== undefined) tally.rows += read;
+  scan.countReads(first, read);
+  return fetched.map((rows, i) => {
+    const frame = frames[i] ?? first;
+    return () => decodePoints(spec, rows, predicate && predicateIn(predicate, frame));
+  });
+}
