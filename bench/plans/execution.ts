@@ -1,4 +1,5 @@
 /** Runs a statement on Quorate or PostgreSQL without changing the data, and observes its answer and its rows read. */
+import { must } from '../../base/assert.ts';
 import type { Clock, Sql, Value } from '../driver/database.ts';
 import type { SqlSystem } from '../targets/postgres-comparison.ts';
 
@@ -39,7 +40,9 @@ export function durationOf(sql: Sql, query: Query, clock: Clock): Promise<number
  * cache. On Quorate, this resets the statement statistics, and `before` must read fewer rows than the statement.
  */
 export async function observe(sql: Sql, system: SqlSystem, query: Query): Promise<Observed> {
-  const numberOf = async (text: string): Promise<number> => Number((await sql(text))[0]?.[0]);
+  // A missing statistic must not count as zero rows.
+  const numberOf = async (text: string): Promise<number> =>
+    Number(must((await sql(text))[0]?.[0] ?? undefined));
   if (system === 'quorate') {
     await sql('SELECT pg_stat_reset_queries()');
     const answer = await answerOf(sql, query);

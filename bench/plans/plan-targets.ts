@@ -43,7 +43,7 @@ export const PLAN_GROUP: Group = [
       const { name } = worstOf(await passOf(runner, 1));
       const worst = must((await passOf(runner, repetition)).find((each) => each.name === name));
       const { ms, rowsRead } = worst[system];
-      return { value: 1000 * ms, details: { [`rows read by ${name}`]: rowsRead } };
+      return { value: 1000 * ms, subject: name, details: { 'rows read': rowsRead } };
     },
   ),
 ];

@@ -128,7 +128,8 @@ function figureOf({ unit }: BenchmarkTargetResult, windows: Windows, seconds: nu
   if (windows === undefined) return '-';
   const { samples, failed } = windows;
   const { median } = spreadOf(samples);
-  if (unit === 'microseconds') return withSpread(`${(median / 1000).toFixed(1)} ms`, samples);
+  if (unit === 'microseconds')
+    return withSpread(`${(median / 1000).toFixed(median < 1000 ? 2 : 1)} ms`, samples);
   const share = failed === 0 ? '' : `, ${failedShareOf(windows, seconds)} failed`;
   return withSpread(median.toFixed(0), samples) + share;
 }

@@ -19,6 +19,8 @@ export interface Sample {
   readonly violations?: readonly string[];
   /** Further figures that explain the value, by their column headings. */
   readonly details?: Readonly<Record<string, number>>;
+  /** What was measured, if the run chooses it. It is appended to the target's title. */
+  readonly subject?: string;
   /** The result in the first seconds of new node processes. Only a cell's first sample can have it. */
   readonly cold?: { readonly value: number; readonly failed: number };
 }

@@ -102,7 +102,9 @@ function resultOf(target: BenchmarkTarget, outcomes: Outcomes): BenchmarkTargetR
   if (typeof theirs === 'string') return { ...head, verdict: 'not measured', why: theirs };
   const [left, right] = [cellResult(target.ours, ours), cellResult(target.theirs, theirs)];
   const ratio = left.median / right.median;
-  const measured = { ...head, ours: left, theirs: right, ratio };
+  const subject = ours[0]?.subject;
+  const shown = subject === undefined ? title : `${title} (\`${subject}\`)`;
+  const measured = { ...head, title: shown, ours: left, theirs: right, ratio };
   if (ours.some(({ violations = [] }) => violations.length > 0))
     return { ...measured, verdict: 'missed', why: 'a data check failed' };
   return { ...measured, verdict: verdictOf(target, ratio) };

@@ -112,6 +112,12 @@ describe('groups of benchmark cells', () => {
     expect(formatDetails(targets)).toContain('| a           | 20 ± 50 % |');
   });
 
+  it('name the subject of a sample in the title', async () => {
+    const measure = () => Promise.resolve({ value: 1, subject: 'login' });
+    const target = { ...targetOf('x', { name: 'a', measure }, steady('b')), title: 'The worst' };
+    expect((await run([target])).targets[0]?.title).toBe('The worst (`login`)');
+  });
+
   it('finish all repetitions of one phase before the next phase', async () => {
     const journal: Journal = { runs: [], warmUps: [] };
     await run([targetOf('x', { ...steady('a', journal), phase: 1 }, steady('b', journal))]);

@@ -58,8 +58,8 @@ const RUN: TargetsResult = {
       title: 'Scan',
       unit: 'microseconds',
       ours: { cell: 'c', median: 8000, samples: [8000], failed: 0 },
-      theirs: { cell: 'd', median: 2000, samples: [2000], failed: 0 },
-      ratio: 4,
+      theirs: { cell: 'd', median: 160, samples: [160], failed: 0 },
+      ratio: 50,
     },
   ],
   violations: [],
@@ -84,7 +84,7 @@ it('shows cold and warm rates, failures and ratios, and changes only its part of
   expect(page).toContain('commit 01234567 (clean tree)');
   expect(page).toContain('Node.js 20.19.0, PostgreSQL 15.1');
   expect(page).toContain('| 99, 1.00 % failed | 200 ± 10 % | 400 ± 0 %, 25.00 % failed | 0.50 |');
-  expect(page).toContain('| - | 8.0 ms | 2.0 ms | 0.25 |');
+  expect(page).toContain('| - | 8.0 ms | 0.16 ms | 0.02 |');
   expect(page).toContain('on Node.js 24.1.0');
   expect(readme).toContain('| Writes | PostgreSQL, serializable | 99 | 200 | 400 | 0 / 25.00 % |');
   expect(readme).not.toContain('| Scan |');
