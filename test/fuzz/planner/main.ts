@@ -1,14 +1,14 @@
 /**
  * `npm run fuzz:plans` searches for wrong answers and for cliffs: queries for which Quorate reads ten times the rows that
- * PostgreSQL reads. Each query runs with two sets of values, and with rewrites turned off. Every finding is shrunk and
- * printed. The exit code is 1 after a wrong answer or an error.
+ * PostgreSQL reads. Each query runs with two sets of values, and with rewrites turned off. Findings are shrunk, and
+ * printed unless they repeat an earlier one. The exit code is 1 after a wrong answer or an error, or if no query ran.
  *
  *   --postgres URL  default postgres://postgres@127.0.0.1:5432/postgres. The database must sort by code point.
  *                   Its schema plan_fuzzer is replaced, and the role plan_fuzzer_reader is created.
  *   --seed N        seed of the first query (default 1). Each further query takes the next seed.
  *   --seconds N     time limit (default 60). With 0, one query runs.
  *   --rows N        rows of the large tables (default 1000). With 200, wrong answers are found faster.
- *   --cliffs N      number of cliffs to shrink and print (default 20)
+ *   --cliffs N      number of cliffs to shrink (default 1000). Further ones are only counted.
  *   --match REGEX   run only the queries that match
  *   --cluster       use six simulated nodes with split tables, instead of sessions on an in-memory store
  *   --explain       print both plans of each finding
@@ -16,6 +16,7 @@
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { numbersIn } from '../../../bench/chosen.ts';
 import type { Sql } from '../../../bench/driver/database.ts';
 import { sqlStateOf } from '../../../bench/driver/database.ts';
 import type { Observed, Query } from '../../../bench/plans/execution.ts';
@@ -37,7 +38,7 @@ const { values: flags } = parseArgs({
     seed: { type: 'string', default: '1' },
     seconds: { type: 'string', default: '60' },
     rows: { type: 'string', default: '1000' },
-    cliffs: { type: 'string', default: '20' },
+    cliffs: { type: 'string', default: '1000' },
     match: { type: 'string', default: '' },
     cluster: { type: 'boolean', default: false },
     explain: { type: 'boolean', default: false },
@@ -45,14 +46,20 @@ const { values: flags } = parseArgs({
   },
 });
 
-const ROWS = Number(flags.rows);
+function integerFlag(name: 'seed' | 'seconds' | 'rows' | 'cliffs', min = 0): number {
+  return numbersIn(`--${name}`, flags[name], min, 2 ** 30)[0]!;
+}
+
+const FIRST_SEED = integerFlag('seed');
+const SECONDS = integerFlag('seconds');
+const ROWS = integerFlag('rows', 100);
 const CLIFF_RATIO = 10;
 /** Scans read ahead, so a smaller count need not grow with the table. */
 const CLIFF_ROWS_MIN = Math.max(500, ROWS * 0.75);
 /** A query that takes PostgreSQL longer, or reads more rows there, is skipped. */
-const POSTGRES_MAX_MS = Math.ceil(10 + ROWS / 200);
+const POSTGRES_MAX_MS = Math.ceil(25 + ROWS / 200);
 const POSTGRES_ROWS_MAX = 10 * ROWS;
-const QUORATE_MAX_MS = 15 * POSTGRES_MAX_MS;
+const QUORATE_MAX_MS = 30 * POSTGRES_MAX_MS;
 const TIMED_OUT = '57014';
 
 interface Finding {
@@ -83,7 +90,7 @@ async function load(url: string, timeoutMs: number): Promise<Sql> {
 
 async function loadCluster(): Promise<Sql> {
   const simulated = await startSplitCluster([...schemaOf(ROWS), ...SPLITS]);
-  const { sql } = await simulated.run(simulated.connect(Number(flags.seed) % NODES));
+  const { sql } = await simulated.run(simulated.connect(FIRST_SEED % NODES));
   await simulated.run(sql(SESSION_SET_UP));
   return (text, ...values) => simulated.run(sql(text, ...values));
 }
@@ -93,8 +100,12 @@ const quorate = flags.cluster
   ? await loadCluster()
   : await load(`postgres://127.0.0.1:${(await startLocalServer()).port}/postgres`, QUORATE_MAX_MS);
 const counts = new Map<string, number>();
-const reported: { kind: Finding['kind']; features: string[] }[] = [];
-let cliffsLeft = Number(flags.cliffs);
+const reported = new Set<string>();
+let cliffsLeft = integerFlag('cliffs');
+
+function isFailure(kind: string): boolean {
+  return kind === 'wrong answer' || kind === 'error';
+}
 
 function count(what: string): void {
   counts.set(what, (counts.get(what) ?? 0) + 1);
@@ -126,7 +137,7 @@ async function check(
     return { kind: 'cliff', detail: `${rowsRead} rows read instead of ${expected.rowsRead}` };
   } catch (error) {
     if (sqlStateOf(error) !== TIMED_OUT) return { kind: 'error', detail: String(error) };
-    return off.length > 0 ? undefined : { kind: 'timeout', detail: `over ${QUORATE_MAX_MS} ms` };
+    return { kind: 'timeout', detail: `over ${QUORATE_MAX_MS} ms` };
   }
 }
 
@@ -160,16 +171,15 @@ async function reduce(trial: Trial, finding: Finding): Promise<Trial & Finding> 
 
 async function report(trial: Trial, finding: Finding): Promise<void> {
   const { kind } = finding;
-  count(kind);
-  const features = featuresOf(trial.script);
-  const isKnown = reported.some(
-    (known) => known.kind === kind && known.features.every((each) => features.includes(each)),
-  );
-  const isSlow = kind === 'cliff' || kind === 'timeout';
-  if (isKnown || (isSlow && cliffsLeft-- <= 0)) return;
+  const isExpected = kind === 'timeout' && trial.off.length > 0;
+  count(isExpected ? 'not compared after a timeout with rewrites off' : kind);
+  if (isExpected || (kind === 'cliff' && cliffsLeft-- <= 0)) return;
   const { script, hasParameters, off, detail } =
     kind === 'timeout' ? { ...trial, ...finding } : await reduce(trial, finding);
-  reported.push({ kind, features: featuresOf(script) });
+  // Only shrunk queries are compared. A large one often contains an earlier finding's features by chance.
+  const key = JSON.stringify([kind, off, featuresOf(script)]);
+  if (reported.has(key)) return;
+  reported.add(key);
   const query = queryOf(script, hasParameters);
   print(
     `-- ${kind}, seed ${trial.seed}${off.map((name) => `, without "${name}"`).join('')}: ${detail}`,
@@ -177,7 +187,7 @@ async function report(trial: Trial, finding: Finding): Promise<void> {
   print(
     `${query.before ?? ''}${query.text};${hasParameters ? ` -- ${JSON.stringify(query.values)}` : ''}`,
   );
-  if (!isSlow) await printSuspects(query, off);
+  if (isFailure(kind)) await printSuspects(query, off);
   if (flags.explain) await printPlans(query, off);
 }
 
@@ -201,6 +211,7 @@ async function fuzz(seed: number): Promise<void> {
     { script: first, switches: [[]] },
     { script: withOtherValues(first, random), switches: [[], random.next() < 0.5 ? one : several] },
   ];
+  let isSlow = false;
   for (const { script, switches } of runs) {
     const query = queryOf(script, hasParameters);
     const expected = await expectedOf(query);
@@ -215,7 +226,10 @@ async function fuzz(seed: number): Promise<void> {
     count('queries');
     for (const off of switches) {
       const finding = await check(query, expected, off);
-      if (finding !== undefined) return report({ seed, script, hasParameters, off }, finding);
+      if (finding === undefined || (isSlow && finding.kind === 'cliff')) continue;
+      await report({ seed, script, hasParameters, off }, finding);
+      if (finding.kind !== 'cliff') return;
+      isSlow = true;
     }
   }
 }
@@ -230,20 +244,22 @@ async function checkLine(line: string): Promise<void> {
     return;
   }
   const finding = await check(query, expected, []);
-  count(finding?.kind ?? 'right');
+  count('queries');
+  if (finding !== undefined) count(finding.kind);
   print(`-- ${finding?.detail ?? 'right'}\n${line}`);
   if (flags.explain) await printPlans(query, []);
 }
 
 if (flags.sql === undefined) {
-  const endMs = performance.now() + 1000 * Number(flags.seconds);
-  let seed = Number(flags.seed);
+  const endMs = performance.now() + 1000 * SECONDS;
+  let seed = FIRST_SEED;
   do await fuzz(seed++);
   while (performance.now() < endMs);
+  print(`seeds ${FIRST_SEED} to ${seed - 1}`);
 } else {
   for (const line of flags.sql.split('\n')) await checkLine(line);
 }
 print([...counts].map(([what, n]) => `${what}: ${n}`).join(', '));
 process.stdout.write('', () =>
-  process.exit(counts.has('wrong answer') || counts.has('error') ? 1 : 0),
+  process.exit([...counts.keys()].some(isFailure) || !counts.has('queries') ? 1 : 0),
 );

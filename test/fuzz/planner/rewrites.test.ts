@@ -20,13 +20,18 @@ it('no rewrite changes the answer of a random query', async () => {
   const simulated = await SimulatedCluster.start(1, 1, { autovacuum: false });
   const { sql } = await simulated.run(simulated.connect(0));
   for (const text of schemaOf(ROWS)) await simulated.run(sql(text));
+  let refused = 0;
   for (let seed = 1; seed <= scaledRuns(200); seed++) {
     const random = seededRandom(seed);
     const query = queryOf(randomScript(random), random.next() < 0.5);
     const answer = () => simulated.run(answerOf(sql, query));
     const expected = await withoutRewrites(REWRITES, answer).catch(ignoreRefusal);
-    if (expected === undefined) continue;
+    if (expected === undefined) {
+      refused++;
+      continue;
+    }
     for (const off of [[], [REWRITES[seed % REWRITES.length]!]])
       expect(await withoutRewrites(off, answer), JSON.stringify({ off, query })).toEqual(expected);
   }
+  expect(refused).toBeLessThan(scaledRuns(200) / 4);
 });
