@@ -36,4 +36,6 @@ export const SINCE = {
   refusedOverlaps: 7,
   /** Reservations with the mode `trial`. */
   trialReservations: 7,
+  /** Indexes with `hasIntervalKeys`. */
+  intervalKeys: 7,
 } as const;

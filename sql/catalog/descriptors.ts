@@ -142,6 +142,8 @@ export interface IndexDescriptor {
    * (sql/exec/indexes/inverted-keys.ts).
    */
   readonly isInverted?: true | undefined;
+  /** True if an ordered index also has entries for searches by overlap (sql/exec/indexes/interval-keys.ts). */
+  readonly hasIntervalKeys?: true | undefined;
   /** A vector index counts as inverted. Its one key for a row is the nearest of these centroids. */
   readonly training?: VectorTraining | undefined;
   /** Set while this index is built to replace the vector index with that OID (vector-retraining.ts). */

@@ -32,6 +32,7 @@ import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
 import type { KeyRange, KeySearch, SearchedIndex } from './key-search.ts';
 import { RANGE_FRACTION, branchSearch, keysIn, rangeSearch, skipSearch } from './key-search.ts';
 import { isRewriteOn } from './rewrites.ts';
+import { intervalSearches } from './interval-search.ts';
 
 export interface AccessPath extends KeySearch {
   readonly index: IndexDescriptor;
@@ -81,6 +82,8 @@ export const ENTRY_COST = 1.05;
 const PROBE_COST = 100;
 /** Cost of starting to read one span of an index. */
 export const SPAN_COST = 20;
+/** Rows that a search of interval keys fetches for each match. */
+const INTERVAL_READS = 2;
 
 /**
  * Chooses the cheapest access path for the conditions `others` and the scan's row security guard. `wanted` lists the
@@ -168,6 +171,7 @@ function asIndexOnly(
   conjuncts: readonly Scalar[],
   wanted: ReadonlySet<ColumnId>,
 ): AccessPath | undefined {
+  if (path.interval !== undefined) return undefined;
   let { covered } = path;
   const predicate = predicateOf(scan, path.index);
   // Every entry of a partial index satisfies the predicate, so its columns are not needed to test that.
@@ -220,11 +224,12 @@ function orderedIndexes({ table }: ScanRel): IndexDescriptor[] {
   );
 }
 
-/** Returns a path for each index that the conditions restrict, by its keys or by its predicate. None is a skip scan. */
+/** Returns the paths of each index that the conditions restrict, by its keys or by its predicate. None is a skip scan. */
 export function boundedPaths(scan: ScanRel, conjuncts: readonly Scalar[]): AccessPath[] {
   const conditions = conditionsByColumn(scan, conjuncts);
   return orderedIndexes(scan)
-    .flatMap((index) => pathsOf(scan, index, conjuncts, conditions, undefined)[0] ?? [])
+    .flatMap((index) => pathsOf(scan, index, conjuncts, conditions, undefined))
+    .filter(({ skip }) => skip === undefined)
     .filter((path) => isBounded(path) || path.index.where !== undefined);
 }
 
@@ -307,14 +312,15 @@ function costOf(
   return read * perRow * 0.9;
 }
 
-export function probeCost({ skip }: AccessPath): number {
+export function probeCost({ skip, interval }: AccessPath): number {
+  if (interval !== undefined) return interval.spans * SPAN_COST;
   return skip === undefined ? 0 : skip.groups * (PROBE_COST + keysIn(skip.inner) * SPAN_COST);
 }
 
 // -- paths --------------------------------------------------------------------------------------------------------
 
 /**
- * Returns the narrowest ordinary path through an index, followed by a skip scan if there is one. Returns no path for a
+ * Returns the narrowest ordinary path through an index, then any skip scan and interval searches. Returns no path for a
  * partial index that may lack some of the wanted rows. `conditions` are those of `conjuncts` on the table's columns.
  */
 function pathsOf(
@@ -346,9 +352,13 @@ function pathsOf(
     : requested?.keys;
   const isPrimary = index === scan.table.primary;
   const predicate = predicateOf(scan, index);
-  return searchesOf(searched, conjuncts).map((search) => {
+  const searches = searchesOf(searched, conjuncts);
+  searches.push(...intervalSearches(searched, conjuncts, replace));
+  return searches.map((search) => {
     const { equal, low, high, isPresent, isPoint, branches, skip, covered, served, rows } = search;
-    const order = keys && orderOf(view.scan, view.index, equal, keys);
+    const { interval } = search;
+    const mayBeOrdered = keys !== undefined && (interval === undefined || keys.length === 0);
+    const order = mayBeOrdered ? orderOf(view.scan, view.index, equal, keys) : undefined;
     return {
       index,
       isPrimary,
@@ -359,6 +369,7 @@ function pathsOf(
       isPoint,
       branches,
       skip,
+      interval,
       covered,
       served: predicate
         ? new Set([...served, ...impliedByPredicate(predicate, conjuncts)])
@@ -366,7 +377,7 @@ function pathsOf(
       rows: Math.max(1, predicate ? rows * fractionInIndex(scan, search, predicate) : rows),
       isTentative: false,
       isIndexOnly: false,
-      rowCost: isPrimary ? 1 : fetchCost(view.scan, view.index),
+      rowCost: isPrimary ? 1 : fetchCost(view.scan, view.index) * (interval ? INTERVAL_READS : 1),
       isReverse: order === 'reverse',
       isOrdered: order !== undefined,
     };

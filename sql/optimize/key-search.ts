@@ -22,6 +22,8 @@ import {
 import type { Condition, ConditionsByColumn, KeyPart } from './index-conditions.ts';
 import { ARRAY_COMBINATIONS, fitsOrder, isSingle } from './index-conditions.ts';
 import { isRewriteOn } from './rewrites.ts';
+import type { IntervalSection } from '../catalog/tables/interval-sections.ts';
+import type { RangeOperator } from '../types/ranges/extents.ts';
 
 export interface Bound {
   readonly expr: Scalar;
@@ -55,14 +57,25 @@ interface Skip {
   readonly groups: number;
 }
 
+/** A search of interval keys for `range <operator> value`, in each of the groups that `group` selects. */
+export interface IntervalSearch {
+  readonly section: IntervalSection;
+  readonly group: KeyRange;
+  readonly operator: RangeOperator;
+  readonly value: Scalar;
+  /** Estimated number of spans. */
+  readonly spans: number;
+}
+
 /**
  * With `branches` or `skip`, the inherited fields only summarize the search: `equal` has the leading columns with one
- * value, and then one part with all other search values.
+ * value, and then one part with all other search values. With `interval`, they only list the search values.
  */
 export interface KeySearch extends KeyRange {
   /** The ranges whose union is read. */
   readonly branches: readonly KeyRange[] | undefined;
   readonly skip: Skip | undefined;
+  readonly interval?: IntervalSearch | undefined;
   /** Conditions that the search enforces exactly, so they need no recheck. */
   readonly covered: ReadonlySet<Scalar>;
   /** All conditions that narrow the search, including those that need a recheck. */

@@ -24,6 +24,7 @@ export const REWRITES = [
   'or as spans',
   'bitmap scan',
   'skip scan',
+  'interval search',
   'predicate covers conditions',
 
   // Joins

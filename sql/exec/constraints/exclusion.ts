@@ -8,12 +8,12 @@
  * One of those two is new, or the entry between them has been removed. It is therefore enough to check the neighbors of
  * each written entry.
  *
- * With other operators, the check reads all entries that the `=` columns and the next column do not rule out. Geometric
- * types have no order, so for them it scans the table.
+ * With other operators, the check searches the interval keys. Without those, it reads all entries that the `=` columns
+ * and the next column do not rule out. Geometric types have no order, so for them it scans the table.
  */
 import { must } from '../../../base/assert.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { prefixEnd, prefixSpan } from '../../../base/span.ts';
+import { prefixEnd } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { KvReads, KvRow, ScanOptions } from '../../../base/kv/kv-txn.ts';
@@ -30,6 +30,10 @@ import { isIdentical } from '../../types/identity.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
 import type { Yielder } from '../operator.ts';
+import type { IntervalKeys } from '../indexes/interval-keys.ts';
+import { endOfOrderedEntries, isIntervalKey } from '../indexes/interval-keys.ts';
+import { extentOf, limitsOf } from '../../types/ranges/extents.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 /**
  * The keys of two rows that together violate the constraint. The newer row comes first, if it is known which that is.
@@ -54,6 +58,7 @@ interface Term {
  */
 const SWEPT_ROWS_MIN = 50;
 const SWEPT_PER_ROW = 50;
+const SCANNED_ENTRIES_MAX = 64;
 
 const known = new WeakMap<IndexCodec, Exclusion>();
 
@@ -72,6 +77,8 @@ class Exclusion {
   /** Whether comparing adjacent index entries is enough to find a conflict. */
   readonly #neighborsSuffice: boolean;
   readonly #decode: KeyDecoder;
+  /** The interval keys that are grouped by the `=` columns. */
+  readonly #intervals: IntervalKeys | undefined;
 
   constructor(codec: IndexCodec) {
     const { table, index, columns } = codec;
@@ -90,6 +97,9 @@ class Exclusion {
     const isLast = next?.operator === '&&' && isInterval === true && others.length === 0;
     this.#neighborsSuffice = this.#isOrdered && (next === undefined || isLast);
     this.#decode = compileKeyDecoder(columns, [...columns.keys()]);
+    this.#intervals = codec.intervals.find(
+      ({ section }) => section.group.length === this.#equalityColumnCount,
+    );
   }
 
   /** Returns the key of a stored row that conflicts with `row`, which has not been written yet. */
@@ -112,7 +122,7 @@ class Exclusion {
       const groups = all.map((values) => this.#prefixOf(values, this.#equalityColumnCount));
       const start = groups.reduce((least, group) => (group < least ? group : least));
       const last = groups.reduce((most, group) => (group > most ? group : most));
-      const span = { start, end: prefixEnd(last) };
+      const span = { start, end: this.#endOf(last) };
       const found = yield* this.#sweep(txn, span, all.length * SWEPT_PER_ROW, yielder);
       if (found !== 'too many') return found;
     }
@@ -211,8 +221,33 @@ class Exclusion {
   *#findConflictingRow(txn: KvReads, values: Row, own: Key | undefined): Steps<Entry | undefined> {
     const isWanted = (entry: Entry): boolean =>
       entry.key !== own && this.#conflicts(values, entry.values);
-    for (const span of this.#candidates(values)) {
-      const found = yield* this.#find(txn, span, {}, isWanted);
+    let spans = this.#candidates(values);
+    if (this.#intervals !== undefined && isRewriteOn('interval search')) {
+      // A search takes a request for each length class, which does not pay for a few entries.
+      let count = 0;
+      const isLast = (entry: Entry): boolean => ++count === SCANNED_ENTRIES_MAX || isWanted(entry);
+      const last = yield* this.#findIn(txn, spans, { limit: SCANNED_ENTRIES_MAX }, isLast);
+      if (last === undefined || isWanted(last)) return last;
+      spans = this.#touching(this.#intervals, values);
+    }
+    return yield* this.#findIn(txn, spans, {}, isWanted);
+  }
+
+  /** Returns the spans of the ranges that may overlap or adjoin the one in `values`. */
+  #touching(intervals: IntervalKeys, values: Row): Span[] {
+    const { type, place } = intervals.section;
+    const limits = limitsOf('&&', extentOf(type, values[place] ?? null));
+    return intervals.spansIn(this.#index.prefix + intervals.groupOf(values), limits);
+  }
+
+  *#findIn(
+    txn: KvReads,
+    spans: readonly Span[],
+    options: ScanOptions,
+    isWanted: (entry: Entry) => boolean,
+  ): Steps<Entry | undefined> {
+    for (const span of spans) {
+      const found = yield* this.#find(txn, span, options, isWanted);
       if (found !== undefined) return found;
     }
     return undefined;
@@ -283,7 +318,13 @@ class Exclusion {
    */
   #spanOf(values: Row, count: number): Span {
     if (!this.#isOrdered) return codecOf(this.#index.table).span;
-    return prefixSpan(this.#prefixOf(values, count));
+    const start = this.#prefixOf(values, count);
+    return { start, end: this.#endOf(start) };
+  }
+
+  #endOf(start: Key): Key {
+    const { prefix, index } = this.#index;
+    return start === prefix ? endOfOrderedEntries(prefix, index) : prefixEnd(start);
   }
 
   *#find(
@@ -312,7 +353,9 @@ class Exclusion {
         return { key: row.key, values: this.#valuesOf(codec.readRow(row)) ?? [null] };
       }
       const values: Datum[] = [];
-      this.#decode(row.key, this.#index.prefix.length, values);
+      const { length } = this.#index.prefix;
+      if (isIntervalKey(row.key, length)) must(this.#intervals).decode(row.key, length, values);
+      else this.#decode(row.key, length, values);
       return { key: codec.keyOfPieces(IndexCodec.primaryPieces(row)), values };
     });
   }

@@ -168,7 +168,7 @@ export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
   /** The value of every entry that holds only the primary key. */
   let pointer: Uint8Array | undefined;
   for (const index of codec.indexes) {
-    if (index.index.isInverted || index.lists !== undefined || index.holdsColumns) {
+    if (index.hasManyEntries || index.holdsColumns) {
       for (const each of index.entries(row, pieces)) writes.push(each);
       continue;
     }
@@ -225,11 +225,12 @@ export function addIndexWrites(
 ): void {
   const isMoved = oldPieces !== newPieces;
   if (!isMoved && areSameAt(index.ordinals, before, after)) return;
-  if (index.index.isInverted) {
+  if (index.hasManyEntries) {
     const gone = new Set(index.entries(before, oldPieces).map((entry) => entry.key));
     for (const entry of index.entries(after, newPieces)) {
-      // A changed vector may stay in its list, but its entry has another code.
-      if (!gone.delete(entry.key) || index.lists !== undefined) writes.push(entry);
+      // An entry that keeps its key can have another vector code, or other INCLUDE columns.
+      if (!gone.delete(entry.key) || index.lists !== undefined || index.holdsColumns)
+        writes.push(entry);
     }
     for (const each of gone) writes.push({ key: each, value: null });
     return;

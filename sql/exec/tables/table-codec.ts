@@ -45,6 +45,8 @@ import { requireHeap } from '../../errors/out-of-memory.ts';
 import { isVectorIndex } from '../../catalog/tables/vector-indexes.ts';
 import { VectorLists } from '../nearest/vector-lists.ts';
 import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
+import { intervalSectionsOf } from '../../catalog/tables/interval-sections.ts';
+import { IntervalKeys } from '../indexes/interval-keys.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -305,6 +307,9 @@ export class IndexCodec {
   readonly holdsColumns: boolean;
   /** Set for a vector index. */
   readonly lists: VectorLists | undefined;
+  readonly intervals: readonly IntervalKeys[];
+  /** True if a row can have several entries, of which `entry` returns at most the ordered one. */
+  readonly hasManyEntries: boolean;
   readonly #encode: KeyEncoder;
   /** Positions of the index column values: in the table row, or for an expression index in the result of `#keyOf`. */
   readonly #places: readonly number[];
@@ -334,6 +339,10 @@ export class IndexCodec {
       : index.isInverted && invertedKeysOf(table, index);
     this.columns = index.isInverted ? [] : keyColumnsOf(table, index);
     this.#encode = compileKeyEncoder(this.columns, this.#places);
+    this.intervals = intervalSectionsOf(table, index).map(
+      (each) => new IntervalKeys(each, this.columns),
+    );
+    this.hasManyEntries = this.#invertedKeys !== undefined || this.intervals.length > 0;
   }
 
   /** Whether the row's index key must be unique: the index is unique, includes the row, and `mayRepeat` is false. */
@@ -358,7 +367,13 @@ export class IndexCodec {
   keySuffixes(row: Row, primaryPieces: string): string[] {
     if (this.#invertedKeys === undefined) {
       const rest = this.keySuffix(row, primaryPieces);
-      return rest === undefined ? [] : [rest];
+      if (rest === undefined) return [];
+      const rests = [rest];
+      for (const section of this.intervals) {
+        const key = section.keyOf(this.values(row));
+        if (key !== undefined) rests.push(key + primaryPieces + ROW_END);
+      }
+      return rests;
     }
     if (this.#has?.(row) === false) return [];
     return Array.from(this.#invertedKeys(this.values(row)), (key) => key + primaryPieces + ROW_END);

@@ -180,7 +180,9 @@ function compilePath(
   const marked = (key: Key): Key =>
     key.startsWith(prefix) ? ((start + key.slice(prefix.length)) as Key) : prefixEnd(start);
   const areRowsInOrder =
-    !index.isUnique && equal.length === index.columns.length && path.branches === undefined;
+    !index.isUnique &&
+    equal.length === index.columns.length &&
+    (path.branches ?? path.interval) === undefined;
   const rowOf = isPrimary ? (entry: KvRow) => codec.piecesOfKey(entry.key) : rowOfEntry;
   return (frame, ports) => {
     const spans = spansOf(access(frame)).map((span) => {

@@ -19,7 +19,7 @@ import { elementOf } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isSingle } from '../../optimize/index-conditions.ts';
 import type { AccessPath } from '../../optimize/access-path.ts';
-import type { Bound, KeyRange } from '../../optimize/key-search.ts';
+import type { Bound, IntervalSearch, KeyRange } from '../../optimize/key-search.ts';
 import { combinationsOf } from '../../optimize/key-search.ts';
 import type { Probe } from '../../exec/indexes/skip-scan.ts';
 import { skipScanSpans } from '../../exec/indexes/skip-scan.ts';
@@ -36,6 +36,8 @@ import type { Steps } from '../../../base/steps.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Yielder } from '../../exec/operator.ts';
 import type { PendingAccess, ScanAccess } from '../../exec/operators/scan-operators.ts';
+import { IntervalKeys, endOfOrderedEntries } from '../../exec/indexes/interval-keys.ts';
+import { extentOf, limitsOf } from '../../types/ranges/extents.ts';
 
 /** The index entries to read, in index order. Each point matches at most one entry. */
 export type Access =
@@ -60,6 +62,8 @@ const NOTHING: Access = { kind: 'points', keys: [] };
 /** The index columns to search. */
 interface Target {
   readonly prefix: string;
+  /** Set if other keys with the prefix follow the searched ones. */
+  readonly end: Key | undefined;
   readonly columns: readonly SearchedColumn[];
   readonly compile: (value: Scalar) => Compiled;
   /** Set if the search values are whole row keys of this table. */
@@ -78,8 +82,10 @@ export function compileAccess(
 ): CompiledAccess {
   const { index, branches, skip, isPoint } = path;
   const codec = codecOf(table);
+  const prefix = path.isPrimary ? codec.prefix : indexPrefix(storageIdOf(table), index.id);
   const target: Target = {
-    prefix: path.isPrimary ? codec.prefix : indexPrefix(storageIdOf(table), index.id),
+    prefix,
+    end: index.hasIntervalKeys && endOfOrderedEntries(prefix, index),
     columns: keyColumnsOf(table, index).map((column, i) => {
       const { columnId, expression } = must(index.columns[i]);
       const { type, isDescending, isNullsFirst } = column;
@@ -89,6 +95,7 @@ export function compileAccess(
     compile: (value) => compileScalar(value, env),
     rowKeysOf: path.isByRowKey === true ? codec : undefined,
   };
+  if (path.interval !== undefined) return compileIntervals(path.interval, target);
   if (branches !== undefined) return compileUnion(branches, isPoint, target);
   return skip === undefined ? compileRange(path, isPoint, target) : compileSkip(skip, target);
 }
@@ -171,6 +178,32 @@ function united(sorted: readonly Span[], isPoint: boolean): Access {
     : { kind: 'spans', spans };
 }
 
+/** More than `KEYS_AT_ONCE` groups are read in full, which limits the number of spans. */
+function compileIntervals(
+  { section, group, operator, value }: IntervalSearch,
+  target: Target,
+): CompiledAccess {
+  const keys = new IntervalKeys(section, target.columns);
+  const groups = compileRange(group, false, {
+    ...target,
+    prefix: target.prefix + keys.mark,
+    end: undefined,
+    columns: section.group.map((place) => must(target.columns[place])),
+  });
+  const compiled = target.compile(value);
+  const narrowed = <T extends Access | PendingAccess>(found: T, frame: ScalarFrame): T | Access => {
+    if (found.kind !== 'spans' || found.spans.length > KEYS_AT_ONCE) return found;
+    const other = compiled(NO_ROW, frame);
+    if (other === null) return NOTHING;
+    const limits = limitsOf(operator, extentOf(value.type, other));
+    const spans = found.spans.flatMap(({ start }) => keys.spansIn(start, limits));
+    return spans.length === 0 ? NOTHING : { kind: 'spans', spans };
+  };
+  const yielding = (frame: ScalarFrame): Access | PendingAccess =>
+    narrowed((groups.yielding ?? groups)(frame), frame);
+  return Object.assign((frame: ScalarFrame) => narrowed(groups(frame), frame), { yielding });
+}
+
 interface CompiledSkip {
   readonly outer: CompiledAccess;
   readonly inner: CompiledAccess;
@@ -186,6 +219,7 @@ function compileSkip(skip: NonNullable<AccessPath['skip']>, target: Target): Com
     inner: compileRange(skip.inner, false, {
       ...target,
       prefix: '',
+      end: undefined,
       columns: columns.slice(skip.depth),
     }),
     groupOf: (key) => key.slice(0, endOfGroup(key, prefix.length, [])) as Key,
@@ -461,10 +495,14 @@ function spansOf(
   const { prefix, columns } = target;
   const { equal, low, high, isPresent } = range;
   const column = columns[equal.length];
+  const lastEnd = equal.length === 0 ? target.end : undefined;
   if (column === undefined || ((low ?? high) === undefined && !isPresent))
     return (texts) => ({
       kind: 'spans',
-      spans: texts.map((text) => prefixSpan((prefix + text) as Key)),
+      spans: texts.map((text) => {
+        const start = (prefix + text) as Key;
+        return { start, end: lastEnd ?? prefixEnd(start) };
+      }),
     });
   const startOf = edgeOf(range, equal.length, 'start', target);
   const endOf = edgeOf(range, equal.length, 'end', target);
@@ -480,7 +518,7 @@ function spansOf(
       const head = (prefix + text) as Key;
       return {
         start: (head + start) as Key,
-        end: end === OPEN.end ? prefixEnd(head) : ((head + end) as Key),
+        end: end === OPEN.end ? (lastEnd ?? prefixEnd(head)) : ((head + end) as Key),
       };
     });
     return { kind: 'spans', spans };

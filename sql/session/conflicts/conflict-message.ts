@@ -37,6 +37,7 @@ import { newestAnywhere } from '../../catalog/store/catalog-reads.ts';
 import { hidePasswords, mayContainPassword } from '../../../base/hide-passwords.ts';
 import { shortenStatement } from '../../../base/shorten-statement.ts';
 import { modeSetting } from '../../catalog/tables/concurrency-mode.ts';
+import { isIntervalKey } from '../../exec/indexes/interval-keys.ts';
 
 /** The most tables that a message lists if the invalidated read is not known. */
 const TABLES_MAX = 5;
@@ -211,7 +212,7 @@ function visibleKey(
   if (index.isInverted || hasHiddenKey(table, index) || !key.endsWith(ROW_END)) return undefined;
   const { columns, prefix } = new IndexCodec(table, index);
   const types = columns.map(({ type }) => type);
-  if (!types.every(keyKeepsValue)) return undefined;
+  if (!types.every(keyKeepsValue) || isIntervalKey(key, prefix.length)) return undefined;
   const values: Datum[] = [];
   try {
     const end = compileKeyDecoder(columns, [...columns.keys()])(key, prefix.length, values);

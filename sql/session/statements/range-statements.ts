@@ -39,6 +39,7 @@ import { evaluating } from '../../exec/evaluation-wait.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import { findTable } from '../catalog/table-lookup.ts';
 import { requireOwner, requireSuperuser } from './privilege-checks.ts';
+import { isIntervalKey } from '../../exec/indexes/interval-keys.ts';
 
 export const RANGE_COLUMNS: readonly ResultColumn[] = [
   { name: 'range_id', type: INT8, tableId: 0, columnNumber: 0 },
@@ -207,6 +208,7 @@ export function formatIndexKey(
   const columns = keyColumnsOf(table, index);
   const shown: string[] = [];
   let at = indexPrefix(storageIdOf(table), index.id).length;
+  if (isIntervalKey(key, at)) return formatKey(key);
   for (const column of columns) {
     if (at >= key.length) break;
     const out: Datum[] = [null];

@@ -31,6 +31,7 @@ import {
   parameterTexts,
 } from '../storage-parameters.ts';
 import { typesOfIndex, withEmbeddedTypes } from '../../../catalog/types/embedded-types.ts';
+import { intervalKeysFlag } from '../../../catalog/tables/interval-sections.ts';
 
 export function methodOf(
   statement: Pick<CreateIndex, 'method' | 'isUnique' | 'elements' | 'include' | 'storage'>,
@@ -94,15 +95,21 @@ export function* operatorClassOf(
 }
 
 export function methodParts(
+  { ports }: SchemaEditor,
   table: TableDescriptor,
   columns: readonly IndexColumn[],
   method: IndexMethod,
   parameters: readonly StorageParameter[],
-): Pick<IndexDescriptor, 'method' | 'isInverted' | 'parameters'> {
+): Pick<IndexDescriptor, 'method' | 'isInverted' | 'hasIntervalKeys' | 'parameters'> {
   if (method === 'btree') return { parameters: parameterTexts(parameters) };
   const hasKeys = columns.some((each) => classOfColumn(table, { method }, each).keys !== 'value');
   const isInverted = method === 'gin' || hasKeys ? true : undefined;
-  return { method, isInverted, parameters: parameterTexts(parameters) };
+  const hasIntervalKeys = intervalKeysFlag(
+    table,
+    { method, isInverted, columns },
+    ports.clusterVersion(),
+  );
+  return { method, isInverted, hasIntervalKeys, parameters: parameterTexts(parameters) };
 }
 
 /** Computes the centroids of a new or rebuilt vector index. */

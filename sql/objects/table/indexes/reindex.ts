@@ -17,6 +17,7 @@ import { notOwner } from '../../../catalog/roles/denials.ts';
 import { ownedObject } from '../../../catalog/roles/role-privileges.ts';
 import { isVectorIndex } from '../../../catalog/tables/vector-indexes.ts';
 import { trainingOf } from './index-methods.ts';
+import { intervalKeysFlag } from '../../../catalog/tables/interval-sections.ts';
 
 export function* reindex(editor: SchemaEditor, { target, name, options }: Reindex): Steps<void> {
   const unknown = options.find(
@@ -99,7 +100,8 @@ export function* rebuildIndexes(
   const builder = TableBuilder.change(table);
   const renewed: IndexDescriptor[] = [];
   for (const before of old) {
-    const index = { ...before, isBuilding: undefined };
+    const hasIntervalKeys = intervalKeysFlag(table, before, editor.ports.clusterVersion());
+    const index = { ...before, isBuilding: undefined, hasIntervalKeys };
     const training = isVectorIndex(index) ? yield* trainingOf(editor, table, index) : undefined;
     renewed.push(
       builder.changeIndex(index.name, () => ({ ...index, id: builder.newIndexId(), training })),

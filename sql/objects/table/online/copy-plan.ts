@@ -244,6 +244,7 @@ function definitionOf(index: IndexDescriptor): unknown {
     isInverted,
     timing,
     index.training,
+    ...(index.hasIntervalKeys ? ['interval keys'] : []),
   ];
 }
 

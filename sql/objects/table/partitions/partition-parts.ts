@@ -26,6 +26,7 @@ import { canonicalSql } from '../../../compile/explicit-form.ts';
 const IGNORED_FIELDS: ReadonlySet<string> = new Set([
   'id', 'oid', 'name', 'comment', 'constraintOid', 'constraintComment', 'parentOid', 'training',
   'isConstraint', 'isPrimaryKey', 'isClustered', 'isReplicaIdentity', 'lacksParts', 'parameters', 'collation',
+  'hasIntervalKeys',
 ]);
 
 /**
