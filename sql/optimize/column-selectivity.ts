@@ -40,17 +40,24 @@ function commonIn({ statistics, type }: Distribution): CommonValues {
   const fractions = new Map<unknown, number>();
   let others = 1 - statistics.nullFraction;
   for (const { text, fraction } of statistics.common ?? []) {
-    try {
-      fractions.set(comparisonKeyOf(decodeText(type, text, FOLD_CONTEXT), type), fraction);
-      others -= fraction;
-    } catch (error) {
-      // The column's type or its enum labels have changed since ANALYZE, so the value is ignored.
-      if (!(error instanceof SqlError)) throw error;
-    }
+    const value = sampledValue(type, text);
+    if (value === undefined) continue;
+    fractions.set(comparisonKeyOf(value, type), fraction);
+    others -= fraction;
   }
   const common = { fractions, others: Math.max(0, others) };
   commonValuesCache.set(statistics, common);
   return common;
+}
+
+/** Returns undefined if the text is no longer valid, because the type or its enum labels have changed since ANALYZE. */
+export function sampledValue(type: SqlType, text: string): Datum | undefined {
+  try {
+    return decodeText(type, text, FOLD_CONTEXT);
+  } catch (error) {
+    if (error instanceof SqlError) return undefined;
+    throw error;
+  }
 }
 
 /** Returns a key that is identical for equal values, even for numbers of different types. */

@@ -2,7 +2,7 @@
  * Estimates which fraction of rows satisfies a condition, given the distributions of its operands. The same rules serve
  * scans, filters and joins. No function or operator of the query is ever applied to a value from the statistics.
  */
-import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
+import { hasSameDatums, withoutLosslessCasts } from '../algebra/lossless-casts.ts';
 import type { BinaryScalar, ColumnId, QuantifiedScalar, Scalar } from '../algebra/scalar.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import { columnsIn, isVolatile } from '../algebra/walk.ts';
@@ -14,6 +14,10 @@ import { averageFraction, fractionBelow, fractionEqualTo, hasScale } from './col
 import type { Estimate, ValueOf } from './expected-values.ts';
 import { HANDFUL, expected, hasParameter, isKnownAhead, lengthOf } from './expected-values.ts';
 import { fractionMatching } from './pattern-selectivity.ts';
+import { patternMatchOf } from './prefix-bounds.ts';
+import { fractionBelowValue, hasQuantiles } from './quantile-selectivity.ts';
+import { SEARCH_FRACTION, searchEstimate } from './search-selectivity.ts';
+import { datumBytes } from '../types/datum-size.ts';
 
 /** The rows that conditions are tested on: those of one input, or all combinations of the rows of several. */
 export interface Population {
@@ -31,16 +35,16 @@ export const FILTER_FRACTION = 0.3;
 const RANGE_FRACTION = 0.005;
 /** Minimum selectivity of a range at either end of the histogram, where rows may have been added since ANALYZE. */
 const EDGE_FRACTION = 0.0005;
-/** Selectivity of containment, overlap, similarity and text search. */
-const SEARCH_FRACTION = 0.01;
 const SEARCHES: ReadonlySet<string> = new Set(
-  '@> <@ && @@ @@@ @? ? ?| ?& % <% %> <<% %>> <<= >>= ^@'.split(' '),
+  '@> <@ && @@ @@@ @? ? ?| ?& % <% %> <<% %>> <<= >>='.split(' '),
 );
 const PATTERNS = /^(!?)(~~?\*?)$/;
 /** Callers divide by fractions, so none is 0. */
 const FRACTION_MIN = 1e-15;
 /** A longer list is estimated from a sample of its values. */
 const LISTED_MAX = 128;
+/** A larger bound counts as unknown. */
+const BOUND_BYTES_MAX = 1024;
 
 /** Estimates the fraction of rows that satisfy all the conditions, which are assumed to be independent. */
 export function selectivityOf(of: Population, conjuncts: readonly Scalar[]): number {
@@ -143,14 +147,33 @@ function estimateOf(of: Population, condition: Scalar): Estimate {
     case 'binary':
       return comparison(of, condition);
     default:
-      return fixed(FILTER_FRACTION);
+      return prefixMatch(of, condition) ?? fixed(FILTER_FRACTION);
   }
 }
 
-function comparison(of: Population, { operator: { symbol }, left, right }: BinaryScalar): Estimate {
+/** Estimates `starts_with`, `^@` and `LIKE ... ESCAPE`. */
+function prefixMatch(of: Population, condition: Scalar): Estimate | undefined {
+  const match = patternMatchOf(condition);
+  if (match === undefined) return undefined;
+  const column = of.distributionOf(match.subject);
+  return (valueOf) => fractionMatching(column, match.symbol, valueOf(match.pattern), match.escape);
+}
+
+function search(of: Population, condition: BinaryScalar): Estimate {
+  const ofSide = (side: Scalar, isLeft: boolean): Estimate | undefined =>
+    inputUnder(of, side) < 0
+      ? undefined
+      : searchEstimate(of.distributionOf(side), condition, isLeft);
+  const guess = SEARCHES.has(condition.operator.symbol) ? SEARCH_FRACTION : FILTER_FRACTION;
+  return ofSide(condition.left, true) ?? ofSide(condition.right, false) ?? fixed(guess);
+}
+
+function comparison(of: Population, condition: BinaryScalar): Estimate {
+  const { left, right } = condition;
+  const { symbol } = condition.operator;
   if (symbol === '=' || symbol === '<>') return equality(of, left, right, symbol === '<>');
   const [, not, match] = PATTERNS.exec(symbol) ?? [];
-  if (match === undefined) return fixed(SEARCHES.has(symbol) ? SEARCH_FRACTION : FILTER_FRACTION);
+  if (match === undefined) return prefixMatch(of, condition) ?? search(of, condition);
   const column = of.distributionOf(left);
   const matching: Estimate = (valueOf) => fractionMatching(column, match, valueOf(right));
   return negatedIf(not === '!', matching, column.statistics.nullFraction);
@@ -268,8 +291,10 @@ function onSameScale(scalar: Scalar): Scalar {
 function rangeEstimate(column: Distribution, bounds: readonly Bound[]): Estimate {
   const isClosed = bounds.some(({ isLow }) => isLow) && bounds.some(({ isLow }) => !isLow);
   const guess = isClosed ? Math.max(RANGE_FRACTION, averageFraction(column)) : FILTER_FRACTION;
-  if (!hasScale(column)) return fixed(guess);
-  const present = fractionBelow(column, Infinity, true);
+  if (!hasScale(column) && !hasQuantiles(column)) return fixed(guess);
+  const present = hasScale(column)
+    ? fractionBelow(column, Infinity, true)
+    : 1 - column.statistics.nullFraction;
   return (valueOf) => {
     let [from, to, unknown] = [0, present, 0];
     for (const bound of bounds) {
@@ -292,6 +317,11 @@ function fractionBeforeBound(
 ): number | undefined {
   const known = valueOf(value);
   if (known === null) return isLow ? 1 : 0;
-  const at = known === undefined ? undefined : positionOf(known, value.type);
+  if (known === undefined) return undefined;
+  if (!hasScale(column)) {
+    const isUsable = hasSameDatums(column.type, value.type) && datumBytes(known) <= BOUND_BYTES_MAX;
+    return isUsable ? fractionBelowValue(column, known, isLow !== isInclusive) : undefined;
+  }
+  const at = positionOf(known, value.type);
   return at === undefined ? undefined : fractionBelow(column, at, isLow !== isInclusive);
 }

@@ -22,6 +22,8 @@ import { isEquality } from './conditions.ts';
 import { isKnownAhead } from './expected-values.ts';
 import { DEFAULT_DISTINCT, DEFAULT_NULLS, distributionFrom } from './expression-distribution.ts';
 import { indexesOnExpression } from './index-terms.ts';
+import { hasQuantiles } from './quantile-selectivity.ts';
+import { searchEstimate } from './search-selectivity.ts';
 
 export { FILTER_FRACTION };
 
@@ -80,6 +82,8 @@ export function analyzedColumn(scan: ScanRel, id: ColumnId): Distribution | unde
 /** Returns the distribution of an expression over the rows of an analyzed table. */
 export function distributionIn(scan: ScanRel, scalar: Scalar): Distribution {
   const plain = withoutLosslessCasts(scalar);
+  const known = knownIn(scan, plain);
+  if (known !== undefined) return known;
   const ofColumn = (id: ColumnId): Distribution | undefined => {
     const type = scan.columns.find((column) => column.id === id)?.type;
     return (
@@ -88,7 +92,7 @@ export function distributionIn(scan: ScanRel, scalar: Scalar): Distribution {
   };
   const derived = distributionFrom(plain, ofColumn);
   const indexes = plain.kind === 'column' ? [] : indexesOnExpression(scan, plain);
-  if (indexes.some(({ isUnique, columns }) => isUnique && columns.length === 1))
+  if (indexes.some(({ index }) => index.isUnique && index.columns.length === 1))
     return evenDistribution(plain.type, tableRows(scan));
   if (indexes.length === 0 || derived.statistics.distinct !== DEFAULT_DISTINCT) return derived;
   const most = distinctIn(scan, [...columnsIn(plain)]) ?? Infinity;
@@ -212,14 +216,14 @@ export function hasEstimate(scan: ScanRel, conjunct: Scalar): boolean {
       if (operator.symbol === '=' || operator.symbol === '<>')
         return (
           column !== undefined ||
-          (isAnalyzed(scan) && indexesOnExpression(scan, tested).some(({ isUnique }) => isUnique))
+          (isAnalyzed(scan) &&
+            indexesOnExpression(scan, tested).some(({ index }) => index.isUnique))
         );
-      return (
-        /^[<>]=?$/.test(operator.symbol) &&
-        column !== undefined &&
-        hasScale(column) &&
-        isKnownAhead(other)
-      );
+      if (column === undefined || !isKnownAhead(other)) return false;
+      if (/^[<>]=?$/.test(operator.symbol)) return hasScale(column) || hasQuantiles(column);
+      if (conjunct.kind !== 'binary') return false;
+      if (operator.symbol.includes('~~')) return tested === left && hasQuantiles(column);
+      return searchEstimate(column, conjunct, tested === left) !== undefined;
     }
     default:
       return knownIn(scan, conjunct) !== undefined;
@@ -228,5 +232,14 @@ export function hasEstimate(scan: ScanRel, conjunct: Scalar): boolean {
 
 function knownIn(scan: ScanRel, scalar: Scalar): Distribution | undefined {
   const plain = withoutLosslessCasts(scalar);
-  return plain.kind === 'column' ? analyzedColumn(scan, plain.id) : undefined;
+  if (plain.kind === 'column') return analyzedColumn(scan, plain.id);
+  const expressions = scan.statistics?.expressions;
+  if (expressions === undefined) return undefined;
+  const [statistics] = indexesOnExpression(scan, plain).flatMap(
+    ({ sql }) => expressions[sql] ?? [],
+  );
+  if (statistics === undefined) return undefined;
+  return scan.restriction === undefined
+    ? { statistics, type: plain.type, isReadable: true }
+    : evenDistribution(plain.type, statistics.distinct, statistics.nullFraction);
 }

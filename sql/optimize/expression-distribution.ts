@@ -1,4 +1,4 @@
-/** Derives the distribution of an expression from those of its columns. ANALYZE collects none for expressions. */
+/** Derives the distribution of an expression without statistics from those of its columns. */
 import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { columnsIn, isVolatile, operandsOf } from '../algebra/walk.ts';

@@ -129,11 +129,18 @@ export function virtualIndexFor(
   };
 }
 
-/** Returns the indexes of the table that have this expression as a key column. */
-export function indexesOnExpression(scan: ScanRel, scalar: Scalar): IndexDescriptor[] {
-  return scan.table.indexes.filter((index) => {
-    if (index.columns.every(({ expression }) => expression === undefined)) return false;
+/** Returns the indexes of the table that have this expression as a key column, each with its text of the expression. */
+export function indexesOnExpression(
+  scan: ScanRel,
+  scalar: Scalar,
+): { readonly index: IndexDescriptor; readonly sql: string }[] {
+  return scan.table.indexes.flatMap((index) => {
+    if (index.columns.every(({ expression }) => expression === undefined)) return [];
     const { expressions } = termsOf(scan.table, index);
-    return expressions.some((each) => each && scalarKey(within(scan, each)) === scalarKey(scalar));
+    const place = expressions.findIndex(
+      (each) => each && scalarKey(within(scan, each)) === scalarKey(scalar),
+    );
+    const sql = index.columns[place]?.expression?.sql;
+    return sql === undefined ? [] : { index, sql };
   });
 }

@@ -1,6 +1,6 @@
 /**
  * Finds the scan conditions that inverted (GIN) indexes can serve, using ordinary indexes for OR branches where needed.
- * The number of rows per key is not estimated. The executor discovers it while reading the posting lists
+ * The executor discovers the number of rows per key while reading the posting lists
  * (sql/exec/indexes/postings.ts), which wastes little work if the index does not help.
  */
 import { must } from '../../base/assert.ts';
@@ -12,13 +12,14 @@ import type { IndexDescriptor } from '../catalog/descriptors.ts';
 import { classOfColumn, indexedType } from '../catalog/tables/index-classes.ts';
 import { keyRulesOf } from '../functions/inverted/key-kinds.ts';
 import type { KeyRules, QueryMaker } from '../functions/inverted/key-query.ts';
-import { anyOf } from '../functions/inverted/key-query.ts';
+import { COMMUTATORS, anyOf } from '../functions/inverted/key-query.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import type { AccessPath } from './access-path.ts';
 import { boundedPaths, idOf, pathOfBranch } from './access-path.ts';
 import { conjunctsOf } from './conditions.ts';
 import { virtualIndexFor } from './index-terms.ts';
+import { fractionOf, hasEstimate, isLarge } from './estimate.ts';
 
 /** A tree of index searches that yields the candidate rows for some conditions. */
 export type SearchTerm =
@@ -44,6 +45,8 @@ export interface InvertedPath {
 }
 
 const ALTERNATIVES_MAX = 100;
+/** If a condition is known to match more rows, a scan is faster than fetching them. */
+const FRACTION_MAX = 0.3;
 
 /** Builds the index search for the conditions, or returns undefined if no inverted index applies. */
 export function chooseInverted(
@@ -58,6 +61,8 @@ export function chooseInverted(
   for (const conjunct of conjuncts) {
     const term = termOf(scan, columns, conjunct);
     if (term === undefined || !indexesIn(term).some((index) => index.isInverted)) continue;
+    if (isLarge(scan) && hasEstimate(scan, conjunct) && fractionOf(scan, [conjunct]) > FRACTION_MAX)
+      continue;
     served.push(conjunct);
     operands.push(term);
   }
@@ -146,13 +151,6 @@ interface KeyedColumn {
   /** All columns of the table. */
   readonly own: ReadonlySet<ColumnId>;
 }
-
-/** Maps each operator to its commutator, which gives the same result with swapped operands. */
-// prettier-ignore
-const COMMUTATORS: Readonly<Record<string, string>> = {
-  '=': '=', '&&': '&&', '@@': '@@', '@@@': '@@@', '%': '%', '@>': '<@', '<@': '@>',
-  '<%': '%>', '%>': '<%', '<<%': '%>>', '%>>': '<<%',
-};
 
 function keysFor(
   condition: Scalar,

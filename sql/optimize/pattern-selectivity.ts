@@ -6,46 +6,69 @@ import { TEXT } from '../types/sql-type.ts';
 import type { Distribution } from './column-selectivity.ts';
 import { averageFraction, fractionEqualTo } from './column-selectivity.ts';
 import { expected } from './expected-values.ts';
+import { fractionBelowValue, hasQuantiles } from './quantile-selectivity.ts';
+import { QUANTILE_CHARS_MAX } from '../catalog/tables/statistics.ts';
 
 const PATTERN_FRACTION = 0.05;
 /** Each literal character keeps this fraction of the rows, down to a minimum, because texts are far from random. */
 const PREFIX = { perCharacter: 0.3, min: 0.001 };
 const SUBSTRING = { perCharacter: 0.35, min: PATTERN_FRACTION };
 const PATTERN_LENGTH_MAX = 256;
-/** This many common values count as a sample of the other values. */
+/** Without quantiles, this many common values count as a sample of the other values. */
 const SAMPLE_MIN = 50;
 /** An estimate that is in another class than 1, whatever the ratio between classes. */
 const YES = 1e9;
 
-/** Estimates the fraction of rows that match. `symbol` is one of `~~`, `~~*`, `~` and `~*`. */
+/** Estimates the fraction of rows that match. `symbol` is one of `~~`, `~~*`, `~`, `~*` and `^@`. */
 export function fractionMatching(
   column: Distribution,
   symbol: string,
   pattern: Datum | undefined,
+  escape = '\\',
 ): number {
   if (pattern === null) return 0;
   if (typeof pattern !== 'string' || pattern.length > PATTERN_LENGTH_MAX) return PATTERN_FRACTION;
-  const prefix = prefixOf(symbol, pattern);
-  if (!symbol.startsWith('~~') || pattern.endsWith('\\'))
-    return prefix === '' ? PATTERN_FRACTION : byLength(PREFIX, prefix);
-  if (prefix === pattern)
-    return symbol === '~~' ? fractionEqualTo(column, pattern, TEXT) : averageFraction(column);
+  const prefix = prefixOf(symbol, pattern, escape);
+  const isLike = symbol.startsWith('~~') && pattern.at(-1) !== escape;
+  const isFolded = symbol.endsWith('*') || column.type.name === 'citext';
+  if (isLike && prefix === pattern)
+    return isFolded ? averageFraction(column) : fractionEqualTo(column, pattern, TEXT);
   // The rest of an anchored pattern is left out, because an index scan reads all entries with the prefix.
+  if (prefix !== '' && !isFolded && hasQuantiles(column)) return fractionWithPrefix(column, prefix);
+  if (!isLike) return prefix === '' ? PATTERN_FRACTION : byLength(PREFIX, prefix);
   const guess =
     prefix === '' ? byLength(SUBSTRING, pattern.replaceAll(/[%_]/g, '')) : byLength(PREFIX, prefix);
-  // With patterns, EXPLAIN could spell out the common values of hidden rows.
-  const common = column.isReadable ? (column.statistics.common ?? []) : [];
-  let others = 1 - column.statistics.nullFraction;
+  // With patterns, EXPLAIN could spell out the values of hidden rows.
+  if (!column.isReadable) return (1 - column.statistics.nullFraction) * guess;
+  return fractionInSample(column, (text) => matchesLike(text, pattern, isFolded, escape), guess);
+}
+
+function fractionWithPrefix(column: Distribution, prefix: string): number {
+  const byCodePoint = { ...column, type: TEXT };
+  const from = fractionBelowValue(byCodePoint, prefix, false);
+  const to = fractionBelowValue(byCodePoint, `${prefix}\u{10ffff}`, true);
+  return Math.max(to - from, Math.min(PREFIX.min, averageFraction(column)));
+}
+
+function fractionInSample(
+  { statistics }: Distribution,
+  matches: (text: string) => boolean,
+  guess: number,
+): number {
+  const { common = [], quantiles = [], nullFraction } = statistics;
+  let others = 1 - nullFraction;
   let matching = 0;
-  let matches = 0;
   for (const { text, fraction } of common) {
     others -= fraction;
-    if (!matchesLike(text, pattern, symbol === '~~*')) continue;
-    matching += fraction;
-    matches++;
+    if (matches(text)) matching += fraction;
   }
-  const isSampled = common.length >= SAMPLE_MIN && matches > 1;
-  return matching + Math.max(0, others) * (isSampled ? matches / common.length : guess);
+  const sample =
+    quantiles.length > 0 || common.length < SAMPLE_MIN ? quantiles : common.map(({ text }) => text);
+  const count = sample.filter(matches).length;
+  // Truncated values hide matches, so only whole ones show that a pattern is rare.
+  const whole = quantiles.filter(({ length }) => length < QUANTILE_CHARS_MAX).length;
+  const part = count > 1 ? count / sample.length : Math.min(guess, (count + 1) / (2 * whole));
+  return matching + Math.max(0, others) * part;
 }
 
 function byLength({ perCharacter, min }: typeof PREFIX, literal: string): number {
@@ -53,8 +76,9 @@ function byLength({ perCharacter, min }: typeof PREFIX, literal: string): number
 }
 
 /** For a regular expression the result is approximate, because compiling it would take too long. */
-function prefixOf(symbol: string, pattern: string): string {
-  if (symbol.startsWith('~~')) return likePrefix(pattern);
+function prefixOf(symbol: string, pattern: string, escape?: string): string {
+  if (symbol === '^@') return pattern;
+  if (symbol.startsWith('~~')) return likePrefix(pattern, escape);
   return /^\^([^.*+?()[\]{}|\\$]*)/.exec(pattern)?.[1] ?? '';
 }
 

@@ -121,7 +121,7 @@ function combinedIndexes(
   };
 }
 
-/** The search of an inverted index has no statistics. It is assumed to save most of the scan that it replaces. */
+/** The search of an inverted index is assumed to save most of the scan that it replaces. */
 const INVERTED_FRACTION_MAX = 0.1;
 
 /** Estimates how many partitions or inheritance children a scan opens. */

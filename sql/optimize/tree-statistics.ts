@@ -77,8 +77,18 @@ function merged(parts: readonly Part[], allRows: number): ColumnStatistics | und
       : Math.max(common.length, ...parts.map(({ distinct }) => distinct)),
     common: common.length === 0 ? undefined : common.slice(0, COMMON_MAX),
     bounds: mergedBounds(parts),
+    quantiles: mergedQuantiles(parts, rows),
+    elements: parts.reduce((largest, part) => (part.rows > largest.rows ? part : largest)).elements,
     correlation: sum(parts, (part) => (part.correlation ?? 1) * part.rows) / rows,
   };
+}
+
+/** Each table contributes in proportion to its rows. */
+function mergedQuantiles(parts: readonly Part[], allRows: number): string[] | undefined {
+  if (parts.every(({ quantiles }) => quantiles === undefined)) return undefined;
+  return parts.flatMap(({ quantiles = [], rows }) =>
+    quantiles.filter((_, i) => i % Math.round(allRows / rows) === 0),
+  );
 }
 
 function mergedBounds(parts: readonly Part[]): number[] | undefined {

@@ -12,6 +12,8 @@ import type { KeyRules } from '../../functions/inverted/key-query.ts';
 import { EXTENSIONS } from '../../extensions/all-extensions.ts';
 import { displayName } from '../../types/type-registry.ts';
 import { HSTORE_OID } from '../../types/enumeration.ts';
+import { keyRulesOf } from '../../functions/inverted/key-kinds.ts';
+import { isComparable } from '../../types/compare.ts';
 
 export const METHOD_OIDS = {
   btree: 403,
@@ -160,6 +162,12 @@ export function defaultClassOf(method: IndexMethod, type: SqlType): OperatorClas
     (each) =>
       each.method === method && each.isDefault && (each.type === own || each.type === type.oid),
   );
+}
+
+/** Returns the rules by which a default GIN index splits values of the type into keys, if it does. */
+export function defaultKeyRulesOf(type: SqlType): KeyRules | undefined {
+  const { keys = 'none' } = defaultClassOf('gin', type) ?? {};
+  return keys === 'none' || keys === 'value' || !isComparable(type) ? undefined : keyRulesOf(keys);
 }
 
 /**

@@ -18,6 +18,8 @@ export interface TableStatistics {
    * correlated.
    */
   readonly keys?: readonly KeyStatistics[] | undefined;
+  /** The statistics of indexed expressions, by their SQL text. */
+  readonly expressions?: Readonly<Record<string, ColumnStatistics>> | undefined;
 }
 
 export interface KeyStatistics {
@@ -43,7 +45,33 @@ export interface AutoStatistics {
   readonly afterCount: number;
 }
 
-export interface ColumnStatistics {
+/** Statistics for types without a numeric position. The planner uses them only for a user who may read all rows. */
+export interface ValueDetails {
+  /** Evenly spaced values among those that are not in `common`, as text of at most `QUANTILE_CHARS_MAX` characters. */
+  readonly quantiles?: readonly string[] | undefined;
+  readonly elements?: ElementStatistics | undefined;
+  /** For a range type, the histograms of the lower and the upper bounds. */
+  readonly extents?: Readonly<Record<'low' | 'high', BoundStatistics>> | undefined;
+}
+
+export const QUANTILE_CHARS_MAX = 64;
+
+/** The frequencies of the keys that an inverted index would have, such as array elements and lexemes. */
+export interface ElementStatistics {
+  /** The text is the key in base64. */
+  readonly common: readonly CommonValue[];
+  /** The average fraction of rows that have one of the other keys. */
+  readonly otherFraction: number;
+}
+
+export interface BoundStatistics {
+  readonly bounds: readonly number[];
+  /** The fractions of rows whose bound is in the histogram, and whose bound is infinite. */
+  readonly finite: number;
+  readonly infinite: number;
+}
+
+export interface ColumnStatistics extends ValueDetails {
   readonly nullFraction: number;
   /** The number of distinct values, excluding NULL. */
   readonly distinct: number;

@@ -3,7 +3,6 @@
  * histogram and correlation. The sample must be in primary key order.
  */
 import { must } from '../../../base/assert.ts';
-import type { ColumnDescriptor } from '../../catalog/descriptors.ts';
 import type { ColumnStatistics, CommonValue } from '../../catalog/tables/statistics.ts';
 import { positionOf } from '../../catalog/tables/statistics.ts';
 import { comparatorFor, groupKeyFor, isComparable } from '../../types/compare.ts';
@@ -28,7 +27,7 @@ function isWide(value: Datum): boolean {
 }
 
 export function* describeColumn(
-  { type }: ColumnDescriptor,
+  type: SqlType,
   sample: readonly Datum[],
   rows: number,
 ): Work<ColumnStatistics> {
@@ -156,7 +155,7 @@ function distinctOf(
   return Math.round(Math.min(present, Math.max(found, estimate)));
 }
 
-function boundsOf(positions: readonly number[]): readonly number[] {
+export function boundsOf(positions: readonly number[]): readonly number[] {
   const sorted = Float64Array.from(positions).sort();
   return Array.from({ length: BUCKETS + 1 }, (_, i) => {
     return sorted[Math.round((i * (sorted.length - 1)) / BUCKETS)] ?? 0;

@@ -10,7 +10,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { KvCursor, KvReads, KvRow } from '../../../base/kv/kv-txn.ts';
-import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import type { IndexExpression, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
 import type {
   ColumnStatistics,
@@ -24,11 +24,23 @@ import { codecOf, columnById, ordinalOf } from './table-codec.ts';
 import { scramble } from '../scramble.ts';
 import { keyTypeOf, naturalCollation } from '../../catalog/tables/key-collations.ts';
 import { Yielder } from '../operator.ts';
+import type { Work } from '../../../base/work.ts';
+import { valueOfRow } from '../../compile/row-expressions.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import { datumBytes } from '../../types/datum-size.ts';
+import type { Datum } from '../../types/datum.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { describeDetails } from './sample-details.ts';
 
 /** Limits on the size of the sample. */
 const SAMPLE_ROWS_MAX = 16_384;
 const SAMPLE_BYTES_MAX = 16 << 20;
 const KEYS_MAX = 16;
+const EXPRESSIONS_MAX = 16;
+/** An expression can be costly, so it is evaluated for about this many of the sampled rows. */
+const EVALUATED_ROWS = 4096;
+/** Limit on the `ValueDetails` of a table, as JSON. Further columns get none. */
+const DETAIL_CHARS_MAX = 64 << 10;
 /** The number of rows read per snapshot, and the number read between two yields to the event loop. */
 const SNAPSHOT_ROWS = 100_000;
 const PAUSE_ROWS = 2000;
@@ -62,14 +74,29 @@ export function* statisticsOf(
   const columns: Record<number, ColumnStatistics> = {};
   // It yields only by time, because `yieldIfDue` counts the rows.
   const yielder = new Yielder(ports, 0);
+  let detailChars = 0;
+  function* describe(declared: SqlType, values: readonly Datum[]): Work<ColumnStatistics> {
+    const type = keyTypeOf(declared, { collation: naturalCollation(table, declared) });
+    const basic = yield* describeColumn(type, values, count);
+    if (detailChars > DETAIL_CHARS_MAX) return basic;
+    const details = yield* describeDetails(type, values, basic);
+    detailChars += JSON.stringify(details).length;
+    return detailChars > DETAIL_CHARS_MAX ? basic : { ...basic, ...details };
+  }
+  let expressions: Record<string, ColumnStatistics> | undefined;
+  for (const { sql, type } of expressionsOf(table)) {
+    const values = yield* yielder.through(evaluated(table, sql, rows));
+    if (values.length > 0)
+      (expressions ??= {})[sql] = yield* yielder.through(describe(type, values));
+    yield* yieldIfDue(ports, rows.length);
+  }
   let sincePause = 0;
   for (const [ordinal, column] of table.columns.entries()) {
     if (column.isVirtual) continue;
     const read = codec.narrowReaderOf([ordinal]);
     const values = rows.map((row) => read(row)[0] ?? null);
     yield* yieldIfDue(ports, rows.length);
-    const type = keyTypeOf(column.type, { collation: naturalCollation(table, column.type) });
-    columns[column.id] = yield* yielder.through(describeColumn({ ...column, type }, values, count));
+    columns[column.id] = yield* yielder.through(describe(column.type, values));
     // Count the columns as work too, because compiling the reader takes time for each column of the table.
     sincePause += rows.length + table.columns.length;
     yield* yieldIfDue(ports, sincePause);
@@ -83,7 +110,39 @@ export function* statisticsOf(
     keys.push({ columnIds, distinct });
     yield* yieldIfDue(ports, rows.length);
   }
-  return { rows: count, columns, keys };
+  return { rows: count, columns, keys, expressions };
+}
+
+/** The expression of a partial or unfinished index can fail for some rows, so it is left out. */
+function expressionsOf({ indexes }: TableDescriptor): IndexExpression[] {
+  const all = indexes
+    .filter(({ where, isBuilding }) => where === undefined && isBuilding !== true)
+    .flatMap(({ columns }) => columns.flatMap(({ expression }) => expression ?? []));
+  return [...new Map(all.map((each) => [each.sql, each])).values()].slice(0, EXPRESSIONS_MAX);
+}
+
+/** Returns no values if they are too large, or if the expression fails. */
+function* evaluated(table: TableDescriptor, sql: string, rows: readonly KvRow[]): Work<Datum[]> {
+  const { readRow } = codecOf(table);
+  const step = Math.ceil(rows.length / EVALUATED_ROWS);
+  const values: Datum[] = [];
+  let bytes = 0;
+  try {
+    const valueOf = valueOfRow(table, sql);
+    for (const [i, row] of rows.entries()) {
+      if (scramble(i) % step !== 0) continue;
+      const value = valueOf(readRow(row));
+      bytes += datumBytes(value);
+      if (bytes > SAMPLE_BYTES_MAX) return [];
+      values.push(value);
+      yield 0;
+    }
+  } catch (error) {
+    // The sample has committed rows, which the transaction that created the index may have deleted.
+    if (error instanceof SqlError) return [];
+    throw error;
+  }
+  return values;
 }
 
 /**

@@ -128,3 +128,10 @@ export const EMPTY_KEY = '\xfa';
 function sevenBits(bits: number): number {
   return 0x20 + (bits & 0x7f);
 }
+
+/** Maps each operator to its commutator, which gives the same result with swapped operands. */
+// prettier-ignore
+export const COMMUTATORS: Readonly<Record<string, string>> = {
+  '=': '=', '&&': '&&', '@@': '@@', '@@@': '@@@', '%': '%', '@>': '<@', '<@': '@>',
+  '<%': '%>', '%>': '<%', '<<%': '%>>', '%>>': '<<%',
+};

@@ -29,7 +29,7 @@ import { IndexCodec, codecOf } from '../../exec/tables/table-codec.ts';
 import type { KeyQuery } from '../../functions/inverted/key-query.ts';
 import type { AccessPath } from '../../optimize/access-path.ts';
 import { isBounded } from '../../optimize/access-path.ts';
-import { tableRows } from '../../optimize/estimate.ts';
+import { fractionOf, hasEstimate, tableRows } from '../../optimize/estimate.ts';
 import type { InvertedPath, SearchTerm } from '../../optimize/inverted-path.ts';
 import { indexesIn } from '../../optimize/inverted-path.ts';
 import type { Access } from '../scans/compile-access.ts';
@@ -48,7 +48,7 @@ interface InvertedParts {
 /** Returns the posting list for a search term, or undefined if any row may match. May throw `EvaluationWait`. */
 type CompiledTerm = (frame: Frame, ports: PostingPorts) => Postings | undefined;
 
-/** Assumed selectivity of an inverted index search. */
+/** Assumed selectivity of an inverted index search without statistics. */
 const FOUND_FRACTION = 0.005;
 
 /**
@@ -86,7 +86,10 @@ export function buildInverted(
       to: end.startsWith(prefix) ? end.slice(prefix.length) : undefined,
     };
   };
-  const rows = Math.max(1, Math.min(path.rows, tableRows(scan) * FOUND_FRACTION));
+  const fraction = served.every((each) => hasEstimate(scan, each))
+    ? fractionOf(scan, served)
+    : FOUND_FRACTION;
+  const rows = Math.max(1, Math.min(path.rows, tableRows(scan) * fraction));
   const names = new Set(indexesIn(whole).map(({ name }) => name));
   const shown = [...served, ...path.covered].map(formatScalar);
   return {

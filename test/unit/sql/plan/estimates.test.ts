@@ -45,13 +45,31 @@ beforeAll(async () => {
     CREATE TABLE log1 PARTITION OF log FOR VALUES FROM (1) TO (1001);
     CREATE TABLE log2 PARTITION OF log DEFAULT;
     INSERT INTO log SELECT id, tags FROM sale;
+    CREATE TABLE post AS SELECT md5(g::text)::uuid AS id, 'post ' || g AS title, ARRAY[g % 3, g] AS tags,
+      jsonb_build_object('kind', least(g, 200)) AS data, ('all w' || g % 5)::tsvector AS words,
+      int4range(g, g + 60) AS shown FROM generate_series(1, 400) g;
+    CREATE INDEX ON post ((data ->> 'kind'));
     CREATE FUNCTION sales_of(who int) RETURNS bigint LANGUAGE plpgsql AS
       'BEGIN RETURN (SELECT count(*) FROM sale WHERE who IS NULL OR buyer = who); END'`);
   await ask('ANALYZE');
 });
 
+const DETAILED = [
+  "id > 'f0000000-0000-0000-0000-000000000000'",
+  "title BETWEEN 'post 2' AND 'post 3'",
+  "title LIKE 'post 12%'",
+  "title LIKE 'post%' ESCAPE '!'",
+  "title ILIKE '%ST 1%'",
+  "tags && '{1,2}'",
+  `data @> '{"kind": 200}'`,
+  "data ->> 'kind' = '200'",
+  "words @@ 'all & w1'",
+  'shown @> 200',
+].map((condition) => `post WHERE ${condition}`);
+
 describe('the estimate is within a factor of three for', () => {
   it.each([
+    ...DETAILED,
     'sale WHERE at >= current_date - 2',
     'sale WHERE at::date >= current_date - 2',
     "sale WHERE buyer = ANY ('{5,6,7}')",
@@ -83,6 +101,23 @@ it('a pattern reveals nothing about the values of hidden rows', async () => {
   const absent = await estimateOf("SELECT * FROM sale WHERE state LIKE '%zz%'");
   await ask('RESET ROLE');
   expect(present).toBe(absent);
+});
+
+it('the estimates behind a view do not depend on the sampled values', async () => {
+  await ask(`CREATE ROLE reader; ALTER TABLE post RENAME TO secret;
+    CREATE VIEW post AS TABLE secret; GRANT SELECT ON post TO reader`);
+  const estimates = async (): Promise<number[]> => {
+    const all: number[] = [];
+    await ask('SET ROLE reader');
+    for (const from of DETAILED) all.push(await estimateOf(`SELECT * FROM ${from}`));
+    await ask('RESET ROLE');
+    return all;
+  };
+  const before = await estimates();
+  await ask(`UPDATE secret SET id = md5(title)::uuid, title = md5(title), tags = tags[2:], words = '',
+    data = jsonb_build_object('kind', -(data -> 'kind')::int), shown = int4range(0, lower(shown))`);
+  await ask('ANALYZE secret');
+  expect(await estimates()).toEqual(before);
 });
 
 describe('plan variants', () => {
