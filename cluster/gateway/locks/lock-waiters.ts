@@ -225,7 +225,11 @@ export class LockWaiters {
     { descriptor, txnId }: Waiter,
     more?: Pick<BlockersRequest, 'all' | 'inCycleWith'>,
   ): Promise<SendResult> {
-    return this.#router.sendOnce(descriptor, { kind: 'blockers', txnId, ...more }, OPTIONS);
+    const request = { kind: 'blockers', txnId, ...more } as const;
+    const asked = await this.#router.sendOnce(descriptor, request, OPTIONS);
+    // The router learns a new leader from its first reply, which a waiting request has not yet had.
+    const isHinted = asked.kind === 'reply' && this.#router.noteFailure(descriptor, asked);
+    return isHinted ? this.#router.sendOnce(descriptor, request, OPTIONS) : asked;
   }
 
   /** Builds a report from the latest answers of the leaders. */

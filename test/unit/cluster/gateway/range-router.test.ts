@@ -3,7 +3,9 @@
  */
 import { describe, expect, it } from 'vitest';
 import { nodeId, rangeId } from '../../../../base/ids.ts';
-import type { NodeId } from '../../../../base/ids.ts';
+import type { NodeId, TxnId } from '../../../../base/ids.ts';
+import type { LockCensus } from '../../../../cluster/gateway/locks/lock-census.ts';
+import { LockWaiters } from '../../../../cluster/gateway/locks/lock-waiters.ts';
 import type { Key } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
 import type { RangeDescriptor } from '../../../../cluster/protocol/range-descriptor.ts';
@@ -65,6 +67,17 @@ describe('the router', () => {
     await world.settle(Promise.resolve(router.send(range, GET, { timeoutMs: 1000 })));
     expect(asked.at(-1)).toBe(3);
     expect(asked).toHaveLength(4);
+  });
+
+  it('finds the blockers of a request that waits at a leader which has not yet replied', async () => {
+    const follower: RangeReply = { kind: 'notLeader', leader: nodeId(3) };
+    const blockers = ['holder' as TxnId];
+    const { world, router } = make({ 1: follower, 2: follower, 3: { kind: 'blockers', blockers } });
+    const clock = new SimClock(world, { skewMs: 0, rate: 1 });
+    const waiters = new LockWaiters(clock, router, {} as LockCensus);
+    const txn = { txnId: 'waiter' as TxnId, group: undefined };
+    const waiter = waiters.add(txn, router.find('x' as Key), undefined);
+    expect(await world.settle(waiters.blockersOf(waiter, false))).toEqual(blockers);
   });
 
   it('returns a reply with newer descriptors to the caller, and caches them', async () => {
