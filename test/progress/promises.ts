@@ -33,6 +33,8 @@ export interface Violation {
 /** The default of `reservation_timeout`. */
 const IDLE_MS = 1000;
 const CYCLE_MS = 1000;
+/** How long a commit in several ranges may wait for reservations. */
+const PREPARED_MS = 400;
 /** How long the rows of a cycle stay hot. */
 const HOT_MS = 5000;
 /** A remedy for a whole table may last this long after most of its transactions have conflicted. */
@@ -90,12 +92,16 @@ export class Judge {
         };
     } else if (request === firstStatementOf(attempt))
       yield { promise: 'a statement finishes', problem: 'a first statement got 40001' };
-    else if (tries.some((each) => this.#wasDisplaced(each))) return;
-    else if (
-      tries.filter((each) => failureOf(each)?.error?.code === code && !this.#isExcused(each))
-        .length === RUNS_MAX
-    )
+    else if (this.#countConflicts(tries) === RUNS_MAX)
       yield { promise: 'a statement finishes', problem: `a block got 40001 in ${RUNS_MAX} tries` };
+  }
+
+  /** A displaced try begins the count again. */
+  #countConflicts(tries: readonly Attempt[]): number {
+    const first = tries.findLastIndex((each, i) => i === 0 || this.#wasDisplaced(each));
+    return tries
+      .slice(first)
+      .filter((each) => failureOf(each)?.error?.code === '40001' && !this.#isExcused(each)).length;
   }
 
   *#checkRuns(attempt: Attempt): Iterable<Violation> {
@@ -121,7 +127,7 @@ export class Judge {
     const causes = [
       ...rivals,
       ...this.#inHotQueueWith(attempt),
-      ...this.#commitsScannedBy(attempt),
+      ...this.#commitsScannedBy(attempt, request),
     ];
     if (waitsBeyond(causes) && !(usesAccounts(attempt) && this.#mayCoverTable(request)))
       yield { promise: 'only conflicts wait', problem: `a request ${waited} without a conflict` };
@@ -133,25 +139,34 @@ export class Judge {
       yield { promise: 'a set mode holds', problem: `a plain read ${waited}` };
   }
 
-  /** Returns the users of the rows that were recently in a conflict together with one of this attempt's rows. */
+  /** The blocks on a table's hot rows share a queue. A row can be hot if a block on it has recently failed. */
   #inHotQueueWith(attempt: Attempt): Attempt[] {
-    if (this.#mode !== 'auto') return [];
-    const others = this.#history.attempts.filter((each) => each !== attempt);
-    const shareRow = (a: Attempt, b: Attempt): boolean =>
-      a.transaction.uses.some((used) => used.includes(':') && b.transaction.uses.includes(used));
-    const recent = { startMs: attempt.startMs - HOT_MS, endMs: attempt.endMs };
-    const failed = others.filter(
-      (each) => failureOf(each) !== undefined && overlaps(each, recent) && shareRow(each, attempt),
+    if (this.#mode !== 'auto' || !attempt.transaction.isBlock) return [];
+    const blocks = this.#history.attempts.filter(
+      (each) => each !== attempt && each.transaction.isBlock,
     );
-    return others.filter((each) => failed.some((link) => shareRow(link, each)));
+    const recent = { startMs: attempt.startMs - HOT_MS, endMs: attempt.endMs };
+    const hot = new Set(
+      blocks
+        .filter((each) => failureOf(each) !== undefined && overlaps(each, recent))
+        .flatMap(({ transaction }) => transaction.uses.filter((used) => used.includes(':'))),
+    );
+    const hotTablesOf = ({ transaction }: Attempt): string[] =>
+      transaction.uses.filter((used) => hot.has(used)).map(tableOf);
+    const own = hotTablesOf(attempt);
+    return blocks.filter((each) => hotTablesOf(each).some((table) => own.includes(table)));
   }
 
   /** A scan waits for the outcome of a commit in its span, whichever columns it uses. */
-  #commitsScannedBy(attempt: Attempt): Request[] {
+  #commitsScannedBy(attempt: Attempt, request: Request): Interval[] {
     if (attempt.transaction.scans !== 'account') return [];
     return this.#history.attempts
       .filter((each) => each !== attempt && usesAccounts(each))
-      .flatMap(({ requests }) => requests.filter(({ text }) => text === 'COMMIT'));
+      .flatMap(({ requests }) => requests.filter(({ text }) => text === 'COMMIT'))
+      .map(({ startMs, endMs }) => ({
+        startMs,
+        endMs: Math.min(endMs, Math.max(startMs, request.startMs) + PREPARED_MS),
+      }));
   }
 
   *#checkCycles({ pid }: Attempt, request: Request): Iterable<Violation> {
@@ -228,6 +243,7 @@ export class Judge {
     return this.#history.attempts.some(
       (each) =>
         each !== attempt &&
+        each.transaction.isBlock &&
         Math.abs(each.startMs - attempt.startMs) < ROUND_TRIPS_MS &&
         openingOf(each) === openingOf(attempt),
     );
@@ -329,15 +345,15 @@ function mayWaitFor(
         ? [...uses, scans]
         : uses;
     // The third runs of a table take turns.
-    return areThirdRuns ? all.map((used) => used.replace(/:.*/, '')) : all;
+    return areThirdRuns ? all.map(tableOf) : all;
   };
   return usedBy(waiter).some((a) => usedBy(holder).some((b) => isShared(a, b)));
 }
 
-/** A third run may reserve all rows that it scans, and so does a large second run. */
+/** A large rerun reserves all rows that it scans, and so does any run after the third. */
 function reservesSpans(attempt: Attempt, runs: number): boolean {
   const { isCopy = false, isLarge = false } = attempt.transaction;
-  return !isCopy && runs >= (isLarge ? 2 : RUNS_MAX);
+  return !isCopy && runs > (isLarge ? 1 : RUNS_MAX);
 }
 
 function usesAccounts({ transaction: { uses, scans } }: Attempt): boolean {
@@ -347,6 +363,10 @@ function usesAccounts({ transaction: { uses, scans } }: Attempt): boolean {
 /** Returns the first statement that can read or lock. */
 function openingOf({ requests }: Attempt): string | undefined {
   return requests.find(({ text }) => !/^(BEGIN|SAVEPOINT)/.test(text))?.text;
+}
+
+function tableOf(resource: string): string {
+  return resource.replace(/:.*/, '');
 }
 
 function isShared(a: string, b: string): boolean {
