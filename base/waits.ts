@@ -78,6 +78,17 @@ export const WAITS = {
     event: 'sequence',
     awaited: 'sequence numbers, or a node that is handing them out',
   },
+  'object id wait': {
+    type: 'IPC',
+    event: 'object id',
+    awaited: 'the transaction that reserves ids for new tables and other objects',
+  },
+  'notification wait': {
+    type: 'IPC',
+    event: 'notification queue',
+    awaited:
+      'its node to start listening for notifications, or to read those that the session has sent',
+  },
   'leader wait': {
     type: 'IPC',
     event: 'leader',

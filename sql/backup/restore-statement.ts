@@ -89,7 +89,7 @@ function* restore(
     const yielder = new Yielder(execPorts(ctx));
     const ports: RestorePorts = {
       kv: shared.kv,
-      objectIds: shared.objectIds,
+      objectIds: shared.objectIds.forSession(signal),
       scheduler: shared.env.scheduler,
       reserve,
       snapshot,

@@ -4,7 +4,9 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { GROUP_IDS, RECOVERY_KEY, isGroupId } from '../../base/kv/keyspace.ts';
-import type { Key } from '../../base/span.ts';
+import { type Key, pointSpan, prefixSpan } from '../../base/span.ts';
+import { cancellationOf } from '../../base/cancellation.ts';
+import { type WaitingSession, delegatedWait } from '../../base/waits.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../base/kv/run-transaction.ts';
@@ -22,37 +24,50 @@ const DIGEST_BYTES = 16;
 const TXN_BYTES = 1 << 16;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
 
+interface Batch {
+  readonly size: number;
+  next: number;
+  end: number;
+  /** The reservation in progress. Concurrent callers wait for it instead of starting another. */
+  reserving?: Promise<void> | undefined;
+}
+
 export class ObjectIds {
   readonly #kv: KvClient;
-  readonly #batchSize: number;
-  #next = 0;
-  #end = 0;
-  /** The reservation in progress. Concurrent callers wait for it instead of starting another. */
-  #reserving: Promise<void> | undefined;
+  readonly #batch: Batch;
+  readonly #session: WaitingSession;
 
-  constructor(kv: KvClient, batchSize = BATCH_SIZE) {
+  constructor(kv: KvClient, batch: Batch = emptyBatch(BATCH_SIZE), session: WaitingSession = {}) {
     this.#kv = kv;
-    this.#batchSize = batchSize;
+    this.#batch = batch;
+    this.#session = session;
+  }
+
+  /** Returns an allocator of the same ids, whose calls appear as waits of the session that has `signal` (TXN-46). */
+  forSession(signal: AbortSignal): ObjectIds {
+    return new ObjectIds(this.#kv, this.#batch, cancellationOf(signal));
   }
 
   /** Returns a separate allocator, whose first `count` ids are consecutive. */
   consecutive(count: number): ObjectIds {
     // Later objects must get higher ids, because DROP visits dependents in the order of their ids.
-    this.#next = this.#end;
-    return new ObjectIds(this.#kv, count);
+    this.#batch.next = this.#batch.end;
+    return new ObjectIds(this.#kv, emptyBatch(count), this.#session);
   }
 
   async next(): Promise<number> {
-    while (this.#next === this.#end) {
-      this.#reserving ??= this.#reserveBatch().finally(() => (this.#reserving = undefined));
-      await this.#reserving;
+    const batch = this.#batch;
+    while (batch.next === batch.end) {
+      if (batch.reserving !== undefined) await this.#asWait(batch.reserving);
+      else await (batch.reserving = this.#refill().finally(() => (batch.reserving = undefined)));
     }
-    return this.#next++;
+    return batch.next++;
   }
 
-  async #reserveBatch(): Promise<void> {
-    this.#next = await this.reserve(this.#batchSize);
-    this.#end = this.#next + this.#batchSize;
+  async #refill(): Promise<void> {
+    const batch = this.#batch;
+    batch.next = await this.reserve(batch.size);
+    batch.end = batch.next + batch.size;
   }
 
   /** Reserves `count` consecutive ids below those of the partition groups, and returns the first. */
@@ -102,8 +117,21 @@ export class ObjectIds {
   #inTransaction<T>(work: (txn: KvTxn) => Promise<T>): Promise<T> {
     const { signal } = new AbortController();
     // Retrying after an ambiguous commit is safe. At worst, some ids are lost.
-    return runTransaction(this.#kv, { txnMaxBytes: TXN_BYTES, signal, retry: 'ambiguous' }, work);
+    const options = { txnMaxBytes: TXN_BYTES, signal, retry: 'ambiguous' } as const;
+    return this.#asWait(runTransaction(this.#kv, options, work));
   }
+
+  #asWait<T>(work: Promise<T>): Promise<T> {
+    return delegatedWait(this.#session, 'object id wait', work, () => [
+      pointSpan(ID_COUNTER_KEY),
+      pointSpan(GROUP_COUNTER_KEY),
+      prefixSpan(groupKey('')),
+    ]);
+  }
+}
+
+function emptyBatch(size: number): Batch {
+  return { size, next: 0, end: 0 };
 }
 
 async function counterOf(txn: KvTxn, name: string): Promise<Key> {

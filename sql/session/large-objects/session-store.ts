@@ -50,7 +50,8 @@ export function* ensureStore(ctx: SessionContext): Steps<LargeObjectStore> {
   const block = ctx.ensureBlock();
   const found = yield* findTables(block.catalog);
   if (found !== undefined) return storeOf(ctx, block, found);
-  const { kv, objectIds, catalogCache } = ctx.shared;
+  const { kv, catalogCache } = ctx.shared;
+  const objectIds = ctx.shared.objectIds.forSession(ctx.signal);
   const { txn, catalog } = block;
   const lock = schemaLockOptions(ctx);
   if (catalog.hasChanged || block.hasSeenNoLargeObjects) {

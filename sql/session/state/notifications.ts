@@ -9,6 +9,8 @@ import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import type { NotificationHooks } from '../../functions/session-hooks.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import { sessionWait } from '../../../base/waits.ts';
 import type { Listener, Notification } from '../../notifications/notification-queue.ts';
 import type { SessionOptions } from '../session-api.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
@@ -34,6 +36,7 @@ interface NotifyingSession {
   readonly shared: Pick<SharedState, 'notifications' | 'catalogCache'>;
   readonly options: SessionOptions;
   readonly keptMemory: SessionMemory;
+  readonly signal: AbortSignal;
   ensureBlock(): { isFresh: boolean };
 }
 
@@ -180,7 +183,7 @@ export class Notifications implements Listener, NotificationHooks {
     const { notifications } = this.#ctx.shared;
     if (!this.#isEntered && this.#actions.some(({ kind }) => kind === 'listen')) {
       this.#isEntered = true;
-      yield* wait(notifications.enter(this));
+      yield* this.#waitForQueue(notifications.enter(this));
     }
     const sent = this.#actions.flatMap((action) =>
       action.kind === 'notify' ? action.notification : [],
@@ -201,7 +204,12 @@ export class Notifications implements Listener, NotificationHooks {
     const { notifications } = this.#ctx.shared;
     notifications.onCommitted();
     // A session receives its own notifications with the response to the commit, as in PostgreSQL.
-    if (this.#channels.size > 0) yield* wait(notifications.catchUp().catch(() => undefined));
+    if (this.#channels.size > 0)
+      yield* this.#waitForQueue(notifications.catchUp().catch(() => undefined));
+  }
+
+  #waitForQueue(work: Promise<void>): Steps<void> {
+    return wait(sessionWait(cancellationOf(this.#ctx.signal), 'notification wait', work));
   }
 
   close(): void {

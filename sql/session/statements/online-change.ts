@@ -171,7 +171,7 @@ class OnlineChange {
     const dependsOnSession = (): boolean => this.#runs.some((each) => each.dependsOnSession());
     const ports = { kv, scheduler: env.scheduler, signal: ctx.signal, dependsOnSession };
     yield* renewBlock(ctx);
-    const id = yield* retrying(ports, () => wait(objectIds.next()));
+    const id = yield* retrying(ports, () => wait(objectIds.forSession(ctx.signal).next()));
     const steps = new CopySteps(ports, loadKey(id), [
       this.#statement.text,
       this.#mayBypassSlots,

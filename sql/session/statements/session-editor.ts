@@ -102,7 +102,7 @@ export function makeEditor(
       checkPredicate: (table, check) => planner.check(table, check, evalContext),
     }),
     expressions: planner.schemaExpressions(job.text, evalContext),
-    objectIds: ctx.shared.objectIds,
+    objectIds: ctx.shared.objectIds.forSession(ctx.signal),
     copy: block.copy,
     journal,
     repeatedIds,

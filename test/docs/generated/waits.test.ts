@@ -24,7 +24,7 @@ it('docs/reference/waits.md is up to date', async () => {
       ),
       prose(`The blocker of \`coord lock\` is the session that took the lock, if it is still connected and has not taken 32
         further locks since. The lock itself belongs to a lease, which \`coord.locks\` shows, so ending that
-        session does not release it. A node serves \`sequence\`
+        session does not release it. A node serves \`sequence\`, \`object id\`
         and \`coord lease\` for many sessions at once, so only the views name their blockers, and a trace does not.`),
       prose(`A wait for a timer, a node or a resource has no blocking session. A statement that waits for its own
         client shows \`ClientRead\` or \`ClientWrite\`. Round trips and syncs appear only in a trace. The page on
