@@ -4,7 +4,7 @@ import { Stage, increment, read } from './mutants/stage.ts';
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import { tableIdOf } from '../../base/kv/keyspace.ts';
 import type { RangeRequest } from '../../cluster/protocol/requests.ts';
-import { RIGHT } from './reshaping.ts';
+import { RIGHT, SYSTEM } from './reshaping.ts';
 
 const WAITING = `SELECT pid, wait_event_type, wait_event, pg_blocking_pids(pid) FROM pg_stat_activity
   WHERE wait_event IS NOT NULL`;
@@ -122,6 +122,42 @@ it('follows the holder of a coord lock, and counts its waiter as idle', async ()
   void waiter.send("SELECT FROM coord.watch('t', coord.revision())");
   await stage.untilBlocked();
   expect(await stage.sql(1, WAITING)).toContain(`${waiterPid} Extension coord watch {}`);
+});
+
+it('breaks a cycle through coord.lock() only if sessions hold all its locks', async () => {
+  const { stage, holder, waiter } = await start('locking');
+  await holder.run('CREATE EXTENSION coord');
+  const grant = "SELECT coord.grant_lease('1 min')";
+  const [one, two] = [await holder.run(grant), await waiter.run(grant)];
+  await waiter.run(ADVISORY);
+  await holder.run(`SELECT coord.lock('a', ${one})`, 'BEGIN', 'LOCK coord.locks');
+  const cycle = [holder.send(ADVISORY), waiter.send(`SELECT coord.lock('b', ${two})`)];
+  expect(await within(stage, 900, Promise.race(cycle))).toBe('40P01');
+  await waiter.run('SELECT pg_advisory_unlock_all()');
+  await stage.finish(Promise.all(cycle));
+  await holder.run('ROLLBACK');
+
+  await waiter.run(`SELECT coord.lock('b', ${two})`);
+  void holder.send(`SELECT coord.lock('b', ${one})`);
+  const waiting = waiter.send(`SELECT coord.lock('a', ${two}) > 0`);
+  expect(await within(stage, 1100, waiting)).toBe('waits');
+  await stage.sql(1, "SELECT coord.unlock('a')");
+  expect(await stage.finish(waiting)).toBe('t');
+});
+
+it('shows the sessions that wait for object ids or for the notification queue', async () => {
+  const { stage, holder, waiter } = await start('locking');
+  const second = await stage.connect(2);
+  stage.holdPrepares(SYSTEM);
+  const all = [
+    waiter.send('CREATE TABLE a ()'),
+    second.send('CREATE TABLE b ()'),
+    holder.send('LISTEN c'),
+  ];
+  await stage.untilBlocked();
+  const events = "SELECT string_agg(wait_event, ', ' ORDER BY wait_event) FROM pg_stat_activity";
+  expect(await stage.sql(1, events)).toBe('notification queue, object id, object id');
+  await stage.finish(Promise.all(all));
 });
 
 it('lets a large commit block only the sequences that it changes, and names it', async () => {

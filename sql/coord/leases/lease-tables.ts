@@ -2,6 +2,7 @@
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
+import type { LockGroup } from '../../../base/lock-group.ts';
 import { run, type Steps } from '../../../base/steps.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
@@ -79,8 +80,9 @@ export function commitOnce<T>(
   { kv }: CoordDatabase,
   signal: AbortSignal,
   work: (txn: SessionTxn) => Steps<T>,
+  group?: LockGroup,
 ): Promise<T> {
-  const options = { txnMaxBytes: TXN_BYTES, signal, retry: 'never' } as const;
+  const options = { txnMaxBytes: TXN_BYTES, signal, group, retry: 'never' } as const;
   return runTransaction(kv, options, async (txn) => run(work(txn)));
 }
 

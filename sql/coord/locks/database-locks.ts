@@ -3,7 +3,7 @@
  * from the snapshot at which it joined the queue, and gets its token from there without another request.
  */
 import { must } from '../../../base/assert.ts';
-import { cancellationOf, untilAborted } from '../../../base/cancellation.ts';
+import { type Cancellation, cancellationOf, untilAborted } from '../../../base/cancellation.ts';
 import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { Timer } from '../../../base/kv/shared-feed/change-source.ts';
@@ -19,7 +19,7 @@ import { commitOnce, inOwnTransaction, retrying, spansOfTables } from '../leases
 import { lockFeed, vacancySpan, waiterSpan, type LockEvent } from './lock-feed.ts';
 import type { LockRequest, RequestMode, RequestOutcome } from './lock-queue.ts';
 import { grantIfFree, requestLock, withdrawRequest } from './lock-queue.ts';
-import { sessionWait, delegatedWait, type WaitingSession } from '../../../base/waits.ts';
+import { sessionWait, delegatedWait } from '../../../base/waits.ts';
 import { LockHolders } from './lock-holders.ts';
 
 /** How long the error of a cancelled call waits for the call to be undone. That then goes on in the background. */
@@ -115,7 +115,7 @@ export class DatabaseLocks {
   }
 
   async #decide(
-    session: WaitingSession,
+    session: Cancellation,
     request: LockRequest,
     mode: RequestMode,
     checked?: TableFence,
@@ -125,11 +125,22 @@ export class DatabaseLocks {
       const { tableId, version } = tables.locks.fence;
       if (checked !== undefined && (checked.tableId !== tableId || checked.version !== version))
         return new SchemaMismatch(checked.tableId, version);
-      const deciding = commitOnce(database, signal, (txn) => decide(txn, tables, request, mode));
-      return delegatedWait(session, 'lease wait', deciding, () => spansOfTables(tables));
+      // TXN-45: the session keeps its own locks while this transaction waits for a table lock.
+      const deciding = commitOnce(
+        database,
+        signal,
+        (txn) => decide(txn, tables, request, mode),
+        session.group,
+      );
+      return delegatedWait(session, 'lease wait', deciding, () => spansOfTables(tables)).catch(
+        (error: unknown) => {
+          if (error instanceof KvError && error.code === 'deadlock') return error;
+          throw error;
+        },
+      );
     });
-    // The caller's statement has to restart, so this error must not be retried above.
-    if (decision instanceof SchemaMismatch) throw decision;
+    // The caller's statement has to restart or fail, so these errors must not be retried above.
+    if (decision instanceof KvError) throw decision;
     return decision;
   }
 
