@@ -82,6 +82,21 @@ it('reservations share the round trips that a transaction makes anyway', async (
   expect(stage.at.node(3).status().counters).toMatchObject({ txnRetries: 2, statementRestarts: 1 });
 });
 
+it('a change that has to restart locks its remaining rows in one request', async () => {
+  const stage = await Stage.start(3);
+  await stage.sql(1, "INSERT INTO t SELECT generate_series(3, 10), 0, 'x'");
+  const client = await stage.connect(3);
+  // The volatile condition makes the scan yield one row at a time.
+  const running = client.send(`UPDATE t SET n = n + 1 WHERE id BETWEEN 1 AND 10 AND n >= ${PAUSE}`);
+  await stage.world.run(PAUSE_MS / 2);
+  await stage.sql(1, increment(1));
+  let requests = 0;
+  stage.watchRequests(({ kind }) => void (requests += Number(kind === 'lock')));
+  expect(await stage.world.settle(running)).toBe('UPDATE 10');
+  expect(stage.at.node(3).status().counters).toMatchObject({ statementRestarts: 1 });
+  expect(requests).toBeLessThanOrEqual(2 + 10);
+});
+
 it('a retry neither skips nor fails at the locks of its failed run', async () => {
   // Without firm reservations, as during an upgrade, nothing else waits for those locks.
   const stage = await Stage.start(3, { contentionOff: ['reruns'] });

@@ -180,46 +180,69 @@ export class LockOperator implements Operator {
     if (this.#chunk === 0) {
       this.#chunk = Math.max(1, Math.min(yield* evaluating(this.#limit), CHUNK_MAX));
     }
-    let moved: KvError | undefined;
     for (;;) {
       if (this.#batch.length === 0) {
         const batch = yield* this.#input.next();
         this.#txn.noteLockingScan?.();
-        if (batch === undefined && moved !== undefined) throw moved;
         if (batch === undefined) return undefined;
         this.#batch = batch;
       }
       const rows = this.#unwritten(this.#batch.splice(0, this.#chunk));
       if (rows.length === 0) continue;
-      const lockCount = this.#txn.spareLocks?.lockCount ?? 0;
-      for (const { slot, codecAt, lock } of this.#targets) {
-        const keys = sortedKeys(rows.map((row) => row[slot] as Key));
-        const { strength, timeoutMs, isImplicit } = lock;
-        const options = {
-          strength,
-          wait: lock.wait,
-          timeoutMs,
-          isImplicit,
-          ignoresValues: true,
-          inSpans: this.#inSpans,
-        };
-        try {
-          yield* lockRowsAt(this.#txn, keys, codecAt, options);
-        } catch (error) {
-          if (!isSnapshotMoved(error)) throw error;
-          moved ??= error;
-        }
-      }
+      const moved = yield* this.#lock(rows);
       if (moved === undefined) return rows;
-      // The restart locks those rows again that still qualify.
-      for (const { slot } of this.#targets)
-        this.#txn.spareLocks?.add(
-          rows.map((row) => row[slot] as Key),
-          lockCount,
-        );
       // A query may not need its remaining rows.
-      if (this.#targets.some(({ lock }) => lock.isImplicit !== true)) throw moved;
+      if (this.#targets.every(({ lock }) => lock.isImplicit === true)) yield* this.#lockRest(moved);
+      throw moved;
     }
+  }
+
+  /** These rows are not returned, so they can fill whole requests even if the input yields them one by one. */
+  *#lockRest(moved: KvError): Steps<void> {
+    const size = Math.max(this.#chunk, CHUNK_MAX);
+    let rest = this.#batch.splice(0);
+    for (let isEnded = false; !isEnded || rest.length > 0;) {
+      if (isEnded || rest.length >= size)
+        yield* this.#lock(this.#unwritten(rest.splice(0, size)), moved);
+      else {
+        const batch = yield* this.#input.next();
+        this.#txn.noteLockingScan?.();
+        if (batch === undefined) isEnded = true;
+        else rest = rest.concat(batch);
+      }
+    }
+  }
+
+  /** Returns the error that restarts the statement, if these rows or `earlier` ones have changed. */
+  *#lock(rows: Batch, earlier?: KvError): Steps<KvError | undefined> {
+    let moved = earlier;
+    const lockCount = this.#txn.spareLocks?.lockCount ?? 0;
+    for (const { slot, codecAt, lock } of this.#targets) {
+      const keys = sortedKeys(rows.map((row) => row[slot] as Key));
+      const { strength, timeoutMs, isImplicit } = lock;
+      const options = {
+        strength,
+        wait: lock.wait,
+        timeoutMs,
+        isImplicit,
+        ignoresValues: true,
+        inSpans: this.#inSpans,
+      };
+      try {
+        yield* lockRowsAt(this.#txn, keys, codecAt, options);
+      } catch (error) {
+        if (!isSnapshotMoved(error)) throw error;
+        moved ??= error;
+      }
+    }
+    if (moved === undefined) return undefined;
+    // The restart locks those rows again that still qualify.
+    for (const { slot } of this.#targets)
+      this.#txn.spareLocks?.add(
+        rows.map((row) => row[slot] as Key),
+        lockCount,
+      );
+    return moved;
   }
 
   #unwritten(rows: Batch): Batch {
