@@ -575,6 +575,35 @@ describe('only conflicts wait (TXN-44)', () => {
     expect(await shop.after(100, commit)).toBe('COMMIT');
   });
 
+  it('a shared lookup passes the writers of a row while they change other columns', async () => {
+    const shop = await Shop.open();
+    await shop.run(
+      0,
+      'create table w (k int primary key, a int, b int)',
+      'insert into w values (1, 0, 0), (7, 0, 0)',
+      'alter table w split at values (5)',
+    );
+    const [lookup, other] = ['select a from w where k = 1', 'select b from w where k = 1'];
+    const change = 'update w set b = b + 1 where k = 1';
+    // A conflict makes the table `reserving`.
+    await shop.run(2, 'begin', other, 'insert into log values (0)');
+    await shop.run(1, change);
+    expect(await shop.run(2, 'commit')).toBe('40001');
+    await shop.run(2, 'begin', other, change, 'commit');
+    await shop.at.world.run(50);
+    await shop.run(2, 'begin', other, change);
+    await shop.run(0, 'begin');
+    expect((await shop.start(0, lookup)).output).toBe('SELECT 1 0');
+    await shop.run(2, 'update w set a = 1 where k in (1, 7)');
+    const commit = await shop.start(2, 'commit');
+    expect(commit.output).toBeUndefined();
+    expect(await shop.run(0, 'insert into log values (1)', 'commit')).toBe('COMMIT');
+    expect(await shop.after(100, commit)).toBe('COMMIT');
+    await shop.run(1, 'begin', other, change);
+    await shop.run(0, 'begin');
+    expect((await shop.start(0, lookup)).output).toBeUndefined();
+  });
+
   it('a scan with a limit waits only for the rows that it reaches', async () => {
     const shop = await Shop.open();
     await shop.run(0, 'alter table t set (concurrency_mode = reserving)', 'begin', read(9));

@@ -3,9 +3,12 @@
  *
  * A commit brings its values, and is judged by the test that validation uses (`isUnaffected`). A lock or an exclusive
  * reservation names only the row. It usually conflicts if that row passes the filter. But most updates do not affect a
- * count, or a long scan of a few columns, so those claims stop a writer only at its commit.
+ * count, or a long scan of a few columns, so those claims stop a writer only at its commit. So does a shared
+ * reservation of a row whose last updates have changed only other columns.
  */
 import { lazy } from '../../../base/lazy.ts';
+import { abandon, isPromise } from '../../../base/maybe-promise.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';
@@ -22,6 +25,10 @@ import type { Claim, ClaimFilter } from './reservation-claims.ts';
  */
 const CLAIM_STEPS_MAX = 200_000;
 const CHEAP_STEPS = 200;
+/** This many updates of a row predict which columns the next one changes. */
+const RECENT_UPDATES = 8;
+/** A claim makes that prediction for at most this many rows. */
+const PREDICTED_ROWS_MAX = 16;
 
 /** `scanned` is the span that the scan has asked for, if the claim may shrink to a part of it. */
 export function claimFilterOf(
@@ -33,7 +40,7 @@ export function claimFilterOf(
   const decoded = lazy(() => ({ matcher: attempt(() => replica.host.decodeFilter(bytes, own)) }));
   const inDoubt = !isRestricted;
 
-  const judgesAtCommit = ({ mode, keys, span, isFirm }: Claim): boolean => {
+  const judgesAllAtCommit = ({ mode, keys, span, isFirm }: Claim): boolean => {
     const { matcher } = decoded();
     if (matcher === undefined || isBroken('TXN-44')) return false;
     // The holder of an exclusive claim may need the row's lock itself.
@@ -43,6 +50,21 @@ export function claimFilterOf(
       matcher.matchesAll === true && keys === undefined && isOpenEnded(replica, scanned ?? span)
     );
   };
+
+  /** A prediction must not change, because the commit of a writer that has passed the claim asks for it again. */
+  let predictions: Map<Key, boolean> | undefined;
+
+  const expectsOtherColumns = ({ mode, isFirm }: Claim, key: Key): boolean => {
+    if (mode !== 'shared' || isFirm === true || isRestricted) return false;
+    const { matcher } = decoded();
+    predictions ??= new Map();
+    if (matcher !== undefined && !predictions.has(key) && predictions.size < PREDICTED_ROWS_MAX)
+      predictions.set(key, attempt(() => hasOnlyOtherUpdates(replica, matcher, key)) === true);
+    return predictions.get(key) === true;
+  };
+
+  const judgesAtCommit: ClaimFilter['judgesAtCommit'] = (claim, key) =>
+    judgesAllAtCommit(claim) || predictions?.get(key) === true;
 
   /** An entry of a secondary index is judged by its row. That row is unknown if it lies in another range. */
   const passes = (matcher: RowMatcher, key: Key, versionsOf: VersionsOf): boolean =>
@@ -57,7 +79,7 @@ export function claimFilterOf(
 
   const test = (claim: Claim, key: Key, written: Claim['keys']): boolean | undefined => {
     const isCommit = written?.get(key) !== undefined;
-    if (!isCommit && judgesAtCommit(claim)) return false;
+    if (!isCommit && judgesAtCommit(claim, key)) return false;
     const ofKey = versionsAfter(replica, key, written);
     if (ofKey === undefined) return inDoubt;
     if (ofKey.every((value) => value === undefined)) return undefined;
@@ -72,7 +94,8 @@ export function claimFilterOf(
         return false;
       if (inDoubt) return true;
     }
-    return attempt(() => passes(matcher, key, versionsOf)) ?? inDoubt;
+    const isMatch = attempt(() => passes(matcher, key, versionsOf)) ?? inDoubt;
+    return isMatch && (isCommit || !expectsOtherColumns(claim, key));
   };
 
   /** A filter that only names columns passes every row. The waiters for a hot row ask about it again and again. */
@@ -80,8 +103,8 @@ export function claimFilterOf(
 
   const matches: ClaimFilter['matches'] = (claim, key, written, budget) => {
     if (claim.keys !== undefined && written?.get(key) === undefined) {
-      passesAll ??= inDoubt && decoded().matcher?.matchesAll === true && !judgesAtCommit(claim);
-      if (passesAll) return true;
+      passesAll ??= inDoubt && decoded().matcher?.matchesAll === true && !judgesAllAtCommit(claim);
+      if (passesAll) return !expectsOtherColumns(claim, key);
     }
     const before = (own.stepsLeft = Math.min(own.stepsLeft + CHEAP_STEPS, CLAIM_STEPS_MAX));
     const isMatch = test(claim, key, written);
@@ -107,6 +130,30 @@ function versionsAfter(replica: Replica, key: Key, written: Claim['keys']): Retu
   if (value === null) return [applied, ...pending, undefined];
   if (!bases.has(value)) bases.set(value, applied);
   return [applied, ...pending, bases.get(value), value];
+}
+
+/**
+ * Returns whether the row of a key has recent updates, and none of them has changed a column that the filter uses. Only
+ * the updates in the memtables count.
+ */
+function hasOnlyOtherUpdates(replica: Replica, matcher: RowMatcher, key: Key): boolean {
+  const { mvcc } = replica.host;
+  const entry = mvcc.newest(key)?.value;
+  if (entry === undefined) return false;
+  const rowKey = matcher.rowKeyOf(key, entry);
+  if (!replica.owns(rowKey)) return false;
+  let newer = mvcc.newest(rowKey);
+  let updates = 0;
+  for (; newer?.value !== undefined && updates < RECENT_UPDATES; updates++) {
+    if (newer.ts <= mvcc.windowFloor()) break;
+    const older = mvcc.versionAt(rowKey, (newer.ts - 1) as Timestamp);
+    if (isPromise(older)) abandon(older);
+    if (isPromise(older) || older === undefined) break;
+    if (older.value === undefined || !matcher.hasSameColumns(older.value, newer.value))
+      return false;
+    newer = older;
+  }
+  return updates > 0;
 }
 
 /** Returns whether a scan reaches an end of its index, or of the range. */

@@ -16,8 +16,8 @@ export interface ClaimFilter {
    * Any other claim also covers those that could not be tested.
    */
   readonly isRestricted: boolean;
-  /** Returns whether the claim lets rows be locked and reserved, and stops only the commits that affect it. */
-  judgesAtCommit(claim: Claim): boolean;
+  /** Returns whether the claim lets the row be locked and reserved, and stops only the commits that affect it. */
+  judgesAtCommit(claim: Claim, key: Key): boolean;
   /**
    * Returns whether a write to the key may affect the claim's read. `written` may have the value. Returns undefined if
    * the key has no row before or after. The work is charged to `budget`.
@@ -95,7 +95,8 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
   let tested = 0;
   for (const key of keys.keys()) {
     if (!hasKey(larger, key)) continue;
-    if (writer.isLocked?.(key) === true && reader.filter?.judgesAtCommit(reader) !== true) continue;
+    if (writer.isLocked?.(key) === true && reader.filter?.judgesAtCommit(reader, key) !== true)
+      continue;
     if (++tested > FILTERED_KEYS_MAX) return !isRestricted;
     // A scan's filter rejects most rows, while that of a lookup seldom does.
     if (passesFilter(larger, key, budget, written) && passesFilter(smaller, key, budget, written))
