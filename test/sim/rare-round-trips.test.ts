@@ -75,7 +75,8 @@ it('reservations share the round trips that a transaction makes anyway', async (
   );
   await rival.run(increment(1), read(102));
   expect(await client.run('COMMIT')).toBe('40001');
-  await count('repeated block', ['BEGIN', ...reads, increment(102), 'COMMIT']);
+  const limited = 'SELECT n FROM totals ORDER BY id DESC LIMIT 1';
+  await count('repeated block', ['BEGIN', ...reads, limited, increment(102), 'COMMIT']);
 
   for (const [name, bound] of Object.entries(BOUNDS))
     expect.soft(counts[name], name).toBeLessThanOrEqual(bound);

@@ -238,7 +238,8 @@ export class TxnCursor implements KvCursor {
     }
     const covered = coveredPart(span, reply.resume, this.#isReverse);
     const wanted = this.#firmBatchesLeft > 0 ? covered : this.#remaining;
-    const isLong = reply.resume !== undefined && this.#batchRows >= BATCH_ROWS;
+    const isLong =
+      reply.resume !== undefined && Math.min(this.#batchRows, this.#limit) >= BATCH_ROWS;
     const reserving = this.#txn.protection?.beforeScan(wanted, this.#filter, { isLong });
     if (reserving !== undefined) {
       this.#firmBatchesLeft--;
