@@ -4,6 +4,8 @@ import { scalarKey } from '../algebra/scalar-key.ts';
 import { isVolatile, mayWait, isLeakproof } from '../algebra/walk.ts';
 import { TRUE } from '../binder/expressions/coerce.ts';
 import { and, onlyWhere } from '../binder/expressions/predicates.ts';
+import { withoutNegations } from './negations.ts';
+import { isRewriteOn } from './rewrites.ts';
 
 /** Flattens nested ANDs into a list of conjuncts. */
 export function conjunctsOf(condition: Scalar | undefined): readonly Scalar[] {
@@ -16,7 +18,9 @@ export function conjunctsOf(condition: Scalar | undefined): readonly Scalar[] {
  * becomes `a AND (b OR c)`, so that `a` can drive an index scan or a join.
  */
 export function conditionsOf(condition: Scalar | undefined): readonly Scalar[] {
-  return conjunctsOf(condition).flatMap((conjunct) => {
+  const plain =
+    condition && isRewriteOn('push negations') ? withoutNegations(condition) : condition;
+  return conjunctsOf(plain).flatMap((conjunct) => {
     return conjunct.kind === 'or' ? withShared(conjunct) : [conjunct];
   });
 }

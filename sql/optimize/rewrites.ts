@@ -16,6 +16,7 @@ export const REWRITES = [
   'anti joins from not in',
   'unnest limited exists',
   'split or conditions',
+  'push negations',
   'propagate constants',
   'push subquery values',
 

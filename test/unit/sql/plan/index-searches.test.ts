@@ -162,6 +162,11 @@ describe('an analyzed table', () => {
     `state = 'flagged'`,
     `state = 'flagged' OR parent = 100`,
     `is_odd IS TRUE`,
+    `is_odd <> false`,
+    `NOT (parent < 1000)`,
+    `(parent = 100) = true`,
+    `part = 1 AND id NOT BETWEEN 5 AND 1490`,
+    `k IS NOT DISTINCT FROM NULL`,
     `starts_with(lower(email), 'u149')`,
     `part = 1 AND (id BETWEEN 1 AND 9 OR id BETWEEN 5 AND 15 OR id > 1490)`,
     `part = 1 AND id > 1 AND id > 1490`,
@@ -228,6 +233,7 @@ describe('an analyzed table', () => {
       const term = fc.oneof(
         test.map((each) => `${a} ${each}`),
         test.map((each) => `${b} ${each}`),
+        fc.tuple(test, test).map(([x, y]) => `NOT (${a} ${x} OR (${b} ${y}) = false)`),
         fc.tuple(test, test).map(([x, y]) => `${a} ${x} AND ${b} ${y}`),
         fc.tuple(value, test).map(([x, y]) => `${a} = ${x} AND ${b} ${y}`),
         fc
