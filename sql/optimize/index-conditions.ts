@@ -334,8 +334,9 @@ function prefixRange(
 ): ColumnCondition[] {
   const { symbol, subject, pattern } = match;
   const column = keyColumn(subject, own);
-  if (column === undefined || ![column, pattern].every(({ type }) => hasSameDatums(type, TEXT)))
-    return [];
+  if (column === undefined || !hasSameDatums(pattern.type, TEXT)) return [];
+  const isText = hasSameDatums(column.type, TEXT);
+  if (!isText && column.type.name !== 'bpchar') return [];
   if (pattern.kind !== 'constant') {
     const range = isIndependentOfRow(pattern, own) ? rangeOfMatches(match) : undefined;
     return range === undefined ? [] : endsOfRange(column, conjunct, range);
@@ -343,7 +344,8 @@ function prefixRange(
   const prefix = pattern.value === null ? '' : prefixOf(match, pattern.value as string);
   if (prefix === '') return [];
   // Unlike a range, an equality can also use an index that is in the order of a locale.
-  if (symbol === '~~' && prefix === pattern.value) return [equalityOn(column, conjunct, [pattern])];
+  if (isText && symbol === '~~' && prefix === pattern.value)
+    return [equalityOn(column, conjunct, [pattern])];
   const base = { column, conjunct, isArray: false, isExact: false };
   const found: ColumnCondition[] = [
     {

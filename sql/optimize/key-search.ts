@@ -7,7 +7,7 @@ import { must } from '../../base/assert.ts';
 import { fallibleColumns } from '../algebra/partial-operations.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
+import type { IndexDescriptor } from '../catalog/descriptors.ts';
 import { conjunctsOf } from './conditions.ts';
 import { EQUAL_FRACTION, countOf, defaultFraction } from './default-selectivity.ts';
 import {
@@ -278,8 +278,8 @@ function matchOf(searched: SearchedIndex, from: number, branch?: Branch): Match 
   const following = from + equal.length + 1;
   return {
     equal,
-    low: boundOf(lows, index.columns[following], ids[following]),
-    high: boundOf(highs, index.columns[following], ids[following]),
+    low: boundOf(lows, searched, following),
+    high: boundOf(highs, searched, following),
     isPresent: present.length > 0,
     isPoint:
       index.isUnique &&
@@ -311,24 +311,25 @@ export function combinationsOf({ values, isArray }: KeyPart): number {
   return isArray ? ARRAY_COMBINATIONS : values.length;
 }
 
-/** `following` is the index column after the bounded one, and `id` identifies it in the scan. */
+/** `position` is that of the index column after the bounded one. */
 function boundOf(
   conditions: readonly Condition[],
-  following?: IndexColumn,
-  id?: ColumnId,
+  searched: SearchedIndex,
+  position: number,
 ): Bound | undefined {
   const [first] = conditions;
   if (first === undefined) return undefined;
   const { values, isInclusive, atBound } = first;
   const expr = must(values[0]);
-  const also = boundOf(conditions.slice(1), following, id);
+  const also = boundOf(conditions.slice(1), searched, position);
+  const [following, id] = [searched.index.columns[position], searched.ids[position]];
   if (!isInclusive || atBound === undefined || following === undefined)
     return { expr, isInclusive, within: undefined, also };
   const next = atBound.flatMap(({ column, condition }) =>
     column.id === id && fitsOrder(condition, following) ? condition : [],
   );
   const [low, high] = ['low', 'high'].map((side) =>
-    boundOf(next.filter(({ kind }) => kind === side).slice(0, 1)),
+    boundOf(next.filter(({ kind }) => kind === side).slice(0, 1), searched, position + 1),
   );
   return { expr, isInclusive, within: { low, high }, also };
 }

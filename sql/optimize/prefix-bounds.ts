@@ -68,7 +68,7 @@ export function rangeOfMatches(match: PatternMatch): Scalar | undefined {
 const LAST_CODE_POINT = 0x10ffff;
 
 /**
- * Returns the smallest text, in code point order, that is greater than every text starting with `prefix`. Returns
+ * Returns a nearby text, in code point order, that is greater than every text starting with `prefix`. Returns
  * undefined if there is none.
  */
 export function nextText(prefix: string): string | undefined {
@@ -78,6 +78,7 @@ export function nextText(prefix: string): string | undefined {
   const head = String.fromCodePoint(...points);
   if (last === LAST_CODE_POINT) return nextText(head);
   // Skip the surrogate range, which contains no valid characters.
-  const next = last === 0xd7ff ? 0xe000 : last + 1;
-  return head + String.fromCodePoint(next);
+  const next = String.fromCodePoint(last === 0xd7ff ? 0xe000 : last + 1);
+  // The key of a `character(n)` would drop a trailing space.
+  return head + (next === ' ' ? '!' : next);
 }

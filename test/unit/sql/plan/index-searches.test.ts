@@ -181,9 +181,7 @@ describe('an analyzed table', () => {
     `kind > 0 AND k < 3`,
   ])('is read only in part for %s', async (condition) => {
     await expectSameAsScan(query, condition);
-    await ask('SELECT pg_stat_reset_queries()');
-    await ask(query(condition));
-    const read = Number(await ask('SELECT max(rows_read) FROM pg_stat_queries'));
+    const read = await rowsReadBy(query(condition));
     expect(read).toBeGreaterThan(0);
     expect(read).toBeLessThan(50);
   });
@@ -269,4 +267,30 @@ it('combines an OR of ranges with an inverted index', async () => {
     (where) => `SELECT id FROM tagged WHERE ${where} ORDER BY id`,
     `tags @> '{1}' AND (k BETWEEN 1 AND 5 OR k BETWEEN 9 AND 12)`,
   );
+});
+
+async function rowsReadBy(sql: string): Promise<number> {
+  await ask('SELECT pg_stat_reset_queries()');
+  await ask(sql);
+  return Number(await ask('SELECT max(rows_read) FROM pg_stat_queries'));
+}
+
+it('bounds a scan by every column of a row comparison', async () => {
+  await ask(`CREATE TABLE keyset AS SELECT g / 100 a, nullif(g / 50, 3) % 2 b, nullif(g, 70) c FROM generate_series(1, 199) g;
+    CREATE INDEX ON keyset (a, b, c)`);
+  const query = (where: string): string => `SELECT * FROM keyset WHERE ${where} ORDER BY a, b, c`;
+  for (const test of ['> (0, 1, 90)', '>= (0, 1, NULL)', '< (1, 0, 120.5)', '<= (1, 0, 120)'])
+    await expectSameAsScan(query, `(a, b, c) ${test}`);
+  expect(
+    await rowsReadBy(query('(a, b, c) > (0, 1, 97) AND (a, b, c) < (1, 0, 102)')),
+  ).toBeLessThan(9);
+});
+
+it('searches padded strings for a prefix', async () => {
+  await ask(`CREATE TABLE padded (c char(4) PRIMARY KEY);
+    INSERT INTO padded VALUES ('a'), ('a b'), ('ab'), ('a\x1f'), ('b')`);
+  const query = (where: string): string => `SELECT * FROM padded WHERE ${where} ORDER BY c`;
+  for (const pattern of ['a', 'a   ', 'a %', 'a\x1f%'])
+    await expectSameAsScan(query, `c LIKE '${pattern}'`);
+  expect(await rowsReadBy(query(`c LIKE 'ab%'`))).toBe(1);
 });
