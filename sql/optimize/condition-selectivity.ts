@@ -14,7 +14,7 @@ import { averageFraction, fractionBelow, fractionEqualTo, hasScale } from './col
 import type { Estimate, ValueOf } from './expected-values.ts';
 import { HANDFUL, expected, hasParameter, isKnownAhead, lengthOf } from './expected-values.ts';
 import { fractionMatching } from './pattern-selectivity.ts';
-import { patternMatchOf } from './prefix-bounds.ts';
+import { patternMatchOf, withoutEscapeClause } from './prefix-bounds.ts';
 import { fractionBelowValue, hasQuantiles } from './quantile-selectivity.ts';
 import { SEARCH_FRACTION, searchEstimate } from './search-selectivity.ts';
 import { datumBytes } from '../types/datum-size.ts';
@@ -84,7 +84,8 @@ function factorsOf(of: Population, conjuncts: readonly Scalar[]): Factor[] {
   conjuncts.forEach((conjunct, i) => {
     const found = readings[i] ?? [];
     const bound = found.find(({ key, isLow }) => sides.has(`${!isLow}${key}`)) ?? found[0];
-    if (bound === undefined) factors.push({ tested: conjunct, estimate: estimateOf(of, conjunct) });
+    if (bound === undefined)
+      factors.push({ tested: conjunct, estimate: estimateOf(of, withoutEscapeClause(conjunct)) });
     else if (ranges.has(bound.key)) ranges.get(bound.key)?.bounds.push(bound);
     else ranges.set(bound.key, { tested: bound.tested, bounds: [bound] });
   });
@@ -151,12 +152,12 @@ function estimateOf(of: Population, condition: Scalar): Estimate {
   }
 }
 
-/** Estimates `starts_with`, `^@` and `LIKE ... ESCAPE`. */
+/** Estimates `starts_with` and `^@`. */
 function prefixMatch(of: Population, condition: Scalar): Estimate | undefined {
   const match = patternMatchOf(condition);
   if (match === undefined) return undefined;
   const column = of.distributionOf(match.subject);
-  return (valueOf) => fractionMatching(column, match.symbol, valueOf(match.pattern), match.escape);
+  return (valueOf) => fractionMatching(column, match.symbol, valueOf(match.pattern));
 }
 
 function search(of: Population, condition: BinaryScalar): Estimate {

@@ -20,6 +20,7 @@ import { boundedPaths, idOf, pathOfBranch } from './access-path.ts';
 import { conjunctsOf } from './conditions.ts';
 import { virtualIndexFor } from './index-terms.ts';
 import { fractionOf, hasEstimate, isLarge } from './estimate.ts';
+import { withoutEscapeClause } from './prefix-bounds.ts';
 
 /** A tree of index searches that yields the candidate rows for some conditions. */
 export type SearchTerm =
@@ -137,7 +138,7 @@ function columnsOf(
     const type = indexedType(scan.table, column);
     const keyed = { id: idOf(standIn.scan, virtualColumn), type, own, rules: keyRulesOf(keys) };
     const keysTerm: SearchedColumn['termOf'] = ([condition]) => {
-      const found = condition && keysFor(standIn.replace(condition), keyed);
+      const found = condition && keysFor(withoutEscapeClause(standIn.replace(condition)), keyed);
       return found && { kind: 'keys', index, place, ...found };
     };
     return [{ termOf: keysTerm }];

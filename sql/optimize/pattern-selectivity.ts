@@ -24,12 +24,11 @@ export function fractionMatching(
   column: Distribution,
   symbol: string,
   pattern: Datum | undefined,
-  escape = '\\',
 ): number {
   if (pattern === null) return 0;
   if (typeof pattern !== 'string' || pattern.length > PATTERN_LENGTH_MAX) return PATTERN_FRACTION;
-  const prefix = prefixOf(symbol, pattern, escape);
-  const isLike = symbol.startsWith('~~') && pattern.at(-1) !== escape;
+  const prefix = prefixOf(symbol, pattern);
+  const isLike = symbol.startsWith('~~') && !pattern.endsWith('\\');
   const isFolded = symbol.endsWith('*') || column.type.name === 'citext';
   if (isLike && prefix === pattern)
     return isFolded ? averageFraction(column) : fractionEqualTo(column, pattern, TEXT);
@@ -40,14 +39,19 @@ export function fractionMatching(
     prefix === '' ? byLength(SUBSTRING, pattern.replaceAll(/[%_]/g, '')) : byLength(PREFIX, prefix);
   // With patterns, EXPLAIN could spell out the values of hidden rows.
   if (!column.isReadable) return (1 - column.statistics.nullFraction) * guess;
-  return fractionInSample(column, (text) => matchesLike(text, pattern, isFolded, escape), guess);
+  return fractionInSample(column, (text) => matchesLike(text, pattern, isFolded), guess);
 }
 
 function fractionWithPrefix(column: Distribution, prefix: string): number {
   const byCodePoint = { ...column, type: TEXT };
   const from = fractionBelowValue(byCodePoint, prefix, false);
   const to = fractionBelowValue(byCodePoint, `${prefix}\u{10ffff}`, true);
-  return Math.max(to - from, Math.min(PREFIX.min, averageFraction(column)));
+  // Interpolation misses a frequent first word, which shows in the quantiles themselves.
+  const { quantiles = [], common = [], nullFraction } = column.statistics;
+  const others = common.reduce((left, { fraction }) => left - fraction, 1 - nullFraction);
+  const sampled =
+    quantiles.filter((text) => text.startsWith(prefix)).length / (quantiles.length + 1);
+  return Math.max(to - from, (others * sampled) / 2, Math.min(PREFIX.min, averageFraction(column)));
 }
 
 function fractionInSample(
@@ -76,9 +80,9 @@ function byLength({ perCharacter, min }: typeof PREFIX, literal: string): number
 }
 
 /** For a regular expression the result is approximate, because compiling it would take too long. */
-function prefixOf(symbol: string, pattern: string, escape?: string): string {
+function prefixOf(symbol: string, pattern: string): string {
   if (symbol === '^@') return pattern;
-  if (symbol.startsWith('~~')) return likePrefix(pattern, escape);
+  if (symbol.startsWith('~~')) return likePrefix(pattern);
   return /^\^([^.*+?()[\]{}|\\$]*)/.exec(pattern)?.[1] ?? '';
 }
 

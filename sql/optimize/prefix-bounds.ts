@@ -11,6 +11,7 @@ import { lowerBound, rangeOf, upperBound } from '../types/ranges/range.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { TEXT } from '../types/sql-type.ts';
 import { expectsPrefix } from './pattern-selectivity.ts';
+import { resolveBinary } from '../functions/operators/operators.ts';
 
 export interface PatternMatch {
   readonly symbol: '~~' | '~' | '^@';
@@ -38,6 +39,40 @@ export function patternMatchOf(condition: Scalar): PatternMatch | undefined {
   return typeof unit === 'string' && unit.length <= 1
     ? { symbol: '~~', subject, pattern, escape: unit }
     : undefined;
+}
+
+/**
+ * Restates `LIKE` or `ILIKE` with `ESCAPE` as an operator, for estimates and for searches that are rechecked. Returns
+ * any other condition unchanged.
+ */
+export function withoutEscapeClause(condition: Scalar): Scalar {
+  if (condition.kind !== 'call' || (condition.fn.routine ?? condition.body) !== undefined)
+    return condition;
+  const { name, isCollated } = condition.fn;
+  const [left, pattern, escape] = condition.args;
+  if (!/^i?like_escape$/.test(name) || isCollated === true) return condition;
+  if (left === undefined || pattern?.type.name !== 'text' || escape === undefined) return condition;
+  const right = callOf('with backslashes', TEXT, [pattern, escape], ([text, unit]) =>
+    withBackslashes(text as string, unit as string),
+  );
+  const operator = resolveBinary(name === 'like_escape' ? '~~' : '~~*', TEXT, TEXT);
+  return { kind: 'binary', type: condition.type, operator, left, right };
+}
+
+/** A longer pattern is treated as if it could match anything. */
+const ESCAPED_LENGTH_MAX = 4096;
+
+function withBackslashes(pattern: string, escape: string): string {
+  // ILIKE also folds the case of the escape character.
+  if (pattern.length > ESCAPED_LENGTH_MAX || !/^\P{Cased}?$/u.test(escape)) return '%';
+  let result = '';
+  let isEscaped = false;
+  for (const char of pattern) {
+    const isEscape: boolean = !isEscaped && char === escape;
+    if (!isEscape) result += isEscaped || char === '\\' ? `\\${char}` : char;
+    isEscaped = isEscape;
+  }
+  return isEscaped ? '%' : result;
 }
 
 /** Returns the text with which all matches of the pattern begin. */

@@ -16,7 +16,7 @@ export function prefixOf(root: Node): string {
 }
 
 /** Yields the concatenated parts of `node` in order, flattening groups. */
-function* partsOf(node: Node): Generator<Node> {
+export function* partsOf(node: Node): Generator<Node> {
   if (node.kind === 'sequence') for (const part of node.parts) yield* partsOf(part);
   else if (node.kind === 'group') yield* partsOf(node.node);
   else if (node.kind === 'concat') {

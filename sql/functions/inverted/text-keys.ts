@@ -16,6 +16,11 @@ import {
   textKey,
 } from './key-query.ts';
 import type { Datum } from '../../types/datum.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
+import { optionsOf, readDirectives } from '../../regex/options.ts';
+import { parseRegex } from '../../regex/parser.ts';
+import { partsOf } from '../../regex/prefix.ts';
+import type { Node } from '../../regex/syntax.ts';
 
 function lexemesNeeded(query: Query | undefined): KeyQuery {
   if (query === undefined) return anyOf([]);
@@ -41,16 +46,32 @@ function trigramKeys(trigrams: Iterable<number>): string[] {
 const byPattern = (pattern: Datum): KeyQuery =>
   hasAllKeys(trigramKeys(trigramsOfPattern(pattern as string)));
 
-/**
- * Matches the regular expressions that a trigram index can use: only letters, digits, spaces, `.`, `.*` and `.+`, with
- * optional `^` and `$` anchors.
- */
-const PLAIN_REGEX = /^(\^?)((?:[\p{L}\d ]|\.[*+]?){0,1000})(\$?)$/u;
+const REGEX_LENGTH_MAX = 2048;
 
+/** Trigrams ignore case, so the same keys serve `~*`. The recheck reports an invalid expression. */
 function byRegex(regex: Datum): KeyQuery {
-  const [, start, middle, end] = PLAIN_REGEX.exec(regex as string) ?? [];
-  if (middle === undefined) return ANY_VALUE;
-  return byPattern((start ? '' : '%') + middle.replace(/\.[*+]?/g, '%') + (end ? '' : '%'));
+  if ((regex as string).length > REGEX_LENGTH_MAX) return ANY_VALUE;
+  const query = attempt(() => {
+    const { source, options } = readDirectives(regex as string, optionsOf(''));
+    return trigramsNeeded(parseRegex(source, { ...options, isFolded: false }).node);
+  });
+  return query ?? ANY_VALUE;
+}
+
+/** Reads the literal parts as a LIKE pattern, in which every other part is a wildcard with its own needs. */
+function trigramsNeeded(node: Node): KeyQuery {
+  const needs: KeyQuery[] = [];
+  let pattern = '';
+  for (const part of partsOf(node)) {
+    if (part.kind === 'set' && part.set.only !== undefined) pattern += `\\${part.set.only}`;
+    // Either end of the text delimits a word like a space.
+    else if (part.kind === 'edge' && (part.edge === 'textStart' || part.edge === 'textEnd'))
+      pattern += ' ';
+    else pattern += '%';
+    if (part.kind === 'either') needs.push(anyOf(part.branches.map(trigramsNeeded)));
+    if (part.kind === 'repeat' && part.min > 0) needs.push(trigramsNeeded(part.node));
+  }
+  return allOf([byPattern(`%${pattern}%`), ...needs]);
 }
 
 /** Safety margin that exceeds the rounding error of a similarity score. */

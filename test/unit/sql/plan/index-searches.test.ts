@@ -294,3 +294,23 @@ it('searches padded strings for a prefix', async () => {
     await expectSameAsScan(query, `c LIKE '${pattern}'`);
   expect(await rowsReadBy(query(`c LIKE 'ab%'`))).toBe(1);
 });
+
+it('searches trigrams for regular expressions and escaped patterns', async () => {
+  await ask(String.raw`CREATE EXTENSION pg_trgm; CREATE TABLE phrase AS
+    SELECT unnest(ARRAY['red fox', 'Red_Fox', 'red\fox', 'bored', 'redder', 'foxfox', 'fox 42', '']) s;
+    CREATE INDEX ON phrase USING gin (s gin_trgm_ops)`);
+  const query = (where: string): string => `SELECT * FROM phrase WHERE ${where} ORDER BY s`;
+  for (const test of [
+    `ILIKE '%red!_fox%' ESCAPE '!'`,
+    String.raw`LIKE 'red\fox' ESCAPE ''`,
+    `LIKE 'fox 442' ESCAPE '4'`,
+    `~* '^RED|fox$'`,
+    String.raw`~ '\mfox [0-9]+'`,
+    `~ '(bo)?red(der|)'`,
+    `~ '^(fox)+$'`,
+    `~ '(?i)red(?!der)'`,
+  ]) {
+    await expectSameAsScan(query, `s ${test}`);
+    expect(await rowsReadBy(query(`s ${test}`)), test).toBeLessThan(8);
+  }
+});
