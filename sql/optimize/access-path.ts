@@ -33,6 +33,7 @@ import type { KeyRange, KeySearch, SearchedIndex } from './key-search.ts';
 import { RANGE_FRACTION, branchSearch, keysIn, rangeSearch, skipSearch } from './key-search.ts';
 import { isRewriteOn } from './rewrites.ts';
 import { intervalSearches } from './interval-search.ts';
+import { PAIR_COST } from './cost.ts';
 
 export interface AccessPath extends KeySearch {
   readonly index: IndexDescriptor;
@@ -116,6 +117,7 @@ function cheapestAccess(
   if (byRowKey !== undefined) return byRowKey;
   let best = must(paths[0]);
   const fewestRows = Math.min(...paths.map(({ rows }) => rows));
+  const sortCost = requested === undefined ? 0 : firstRowsCost(scan, conjuncts, requested);
   const cost = (path: AccessPath): number => {
     if (requested?.limit === undefined) return costOf(path, requested, 1);
     const rest = unserved(path, conjuncts);
@@ -123,7 +125,7 @@ function cheapestAccess(
   };
   let least = Infinity;
   for (const path of paths) {
-    const total = cost(path) + probeCost(path);
+    const total = cost(path) + probeCost(path) + (path.isOrdered ? 0 : sortCost);
     if (total < least) [best, least] = [path, total];
   }
   if (best.skip !== undefined)
@@ -296,8 +298,21 @@ function rowsReadPerMatch(scan: ScanRel, filters: readonly Scalar[], widthRatio:
   // Without statistics, an equality that another index serves may match next to nothing.
   if (!isLarge(scan) && widthRatio > 1 / RANGE_FRACTION) return Infinity;
   const isKnown = isLarge(scan) && filters.every((each) => hasEstimate(scan, each));
-  const byFilters = isKnown ? SKEW_FACTOR / fractionOf(scan, filters) : ROWS_PER_MATCH;
-  return Math.max(byFilters, SKEW_FACTOR * widthRatio);
+  if (!isKnown) return Math.max(ROWS_PER_MATCH, SKEW_FACTOR * widthRatio);
+  const rejected = Math.max(1 / fractionOf(scan, filters), widthRatio) - 1;
+  return 1 + SKEW_FACTOR * rejected;
+}
+
+/** Returns the cost of sorting for a LIMIT, which matters under a large OFFSET. Only rows that are ever kept count. */
+function firstRowsCost(
+  scan: ScanRel,
+  conjuncts: readonly Scalar[],
+  { keys, limit }: RequestedOrder,
+): number {
+  if (limit === undefined || keys.length === 0 || !isLarge(scan)) return 0;
+  const rows = Math.max(1, tableRows(scan) * fractionOf(scan, conjuncts));
+  const kept = Math.max(1, Math.min(rows, limit));
+  return kept * (1 + Math.log(rows / kept)) * 2 * Math.log2(kept) * PAIR_COST;
 }
 
 function costOf(

@@ -206,6 +206,7 @@ export function hasEstimate(scan: ScanRel, conjunct: Scalar): boolean {
     case 'is null':
     case 'in':
       return knownIn(scan, conjunct.operand) !== undefined;
+    case 'is distinct':
     case 'quantified':
     case 'binary': {
       const { operator, left, right } = conjunct;

@@ -218,9 +218,12 @@ export function skipSearch(searched: SearchedIndex, plain: KeySearch): KeySearch
   };
 }
 
-/** Flattens nested ORs. */
+/** Flattens nested ORs, and leaves out branches such as `id IN (NULL)` that are never true. */
 export function alternativesOf(condition: Scalar): readonly Scalar[] {
-  return condition.kind === 'or' ? condition.operands.flatMap(alternativesOf) : [condition];
+  if (condition.kind !== 'or') return [condition];
+  const all = condition.operands.flatMap(alternativesOf);
+  const possible = all.filter((each) => each.kind !== 'constant' || each.value === true);
+  return possible.length > 0 ? possible : all;
 }
 
 /** Returns the expressions that the keys and bounds are computed from. */

@@ -163,6 +163,7 @@ describe('an analyzed table', () => {
     `state = 'flagged' OR parent = 100`,
     `is_odd IS TRUE`,
     `is_odd <> false`,
+    `id IN (NULL) OR lower(email) = 'u7'`,
     `NOT (parent < 1000)`,
     `(parent = 100) = true`,
     `part = 1 AND id NOT BETWEEN 5 AND 1490`,
@@ -202,6 +203,11 @@ describe('an analyzed table', () => {
     const count = `SELECT count(*) FROM t WHERE state = 'flagged'`;
     expect(await ask(`EXPLAIN ${count}`)).toContain('Index Only Scan');
     expect(await ask(count)).toBe('3');
+  });
+
+  it('is read in index order for a late page', async () => {
+    const plan = await ask('EXPLAIN SELECT * FROM t ORDER BY kind DESC, k LIMIT 5 OFFSET 500');
+    expect(plan).not.toContain('Sort');
   });
 
   it('looks up a long list of rows', async () => {
