@@ -170,6 +170,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     options: ConstraintLockOptions,
   ): MaybePromise<boolean> {
     if (this.options.skipsRowLocks === true) return false;
+    const releasing = this.#locks.releaseLaterRows();
+    if (isPromise(releasing))
+      return releasing.then(() => this.lockConstraintKeys(keys, table, options));
     this.#constraintLocks ??= new ConstraintLocks(this, this.#locks);
     return this.#constraintLocks.lock(keys, table, options);
   }

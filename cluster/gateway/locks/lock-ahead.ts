@@ -5,6 +5,7 @@
  *
  * The request takes all locks or none, and never queues for a row or a table. It therefore adds no deadlocks, and a lock timeout
  * is still reported for the statement that waits. After a refusal, each statement locks its own rows.
+ * If a row needs a lock that was not predicted, the statement first releases the locks of its later rows.
  */
 import type { Key, Span } from '../../../base/span.ts';
 import { spanHasAll } from '../../../base/span.ts';

@@ -20,6 +20,8 @@ export class SpareLocks implements KvSpareLocks {
   #spare: Map<Key, number> | undefined;
   /** Likewise, the keys that were locked for statements that have not run yet (lock-ahead.ts). */
   #ahead: Map<Key, number> | undefined;
+  /** Likewise, the keys that were locked for rows that the current statement has not reached yet. */
+  #laterRows: Map<Key, number> | undefined;
 
   constructor(footprint: Parts) {
     this.#footprint = footprint;
@@ -32,8 +34,9 @@ export class SpareLocks implements KvSpareLocks {
   add(keys: readonly Key[], since: number): void {
     const spare = (this.#spare ??= new Map<Key, number>());
     for (const key of keys) {
+      this.#laterRows?.delete(key);
       // Further rows have span locks, which cannot be released one by one.
-      if (spare.size >= bulkSizes.rowLocks) return;
+      if (spare.size >= bulkSizes.rowLocks) continue;
       spare.set(key, Math.min(since, spare.get(key) ?? this.#ahead?.get(key) ?? since));
     }
   }
@@ -43,11 +46,26 @@ export class SpareLocks implements KvSpareLocks {
     this.#ahead = new Map(keys.map((key) => [key, this.lockCount]));
   }
 
+  /** Call this before the request. */
+  noteLaterRows(keys: readonly Key[]): void {
+    const { locks } = this.#footprint.grants;
+    for (const key of keys)
+      if (!locks.has(key)) (this.#laterRows ??= new Map<Key, number>()).set(key, this.lockCount);
+  }
+
+  /** Returns whether there was a lock to release. */
+  releaseLaterRows(): boolean {
+    const later = this.#laterRows;
+    this.#laterRows = undefined;
+    return later !== undefined && this.#undo(later);
+  }
+
   keep(keys: readonly Key[]): void {
-    if (this.#spare === undefined && this.#ahead === undefined) return;
+    if ((this.#spare ?? this.#ahead ?? this.#laterRows) === undefined) return;
     for (const key of keys) {
       this.#spare?.delete(key);
       this.#ahead?.delete(key);
+      this.#laterRows?.delete(key);
     }
   }
 
@@ -60,6 +78,10 @@ export class SpareLocks implements KvSpareLocks {
     const spare = this.#spare;
     if (spare === undefined) return false;
     this.#spare = undefined;
+    return this.#undo(spare);
+  }
+
+  #undo(spare: Map<Key, number>): boolean {
     const { grants, writes, rows } = this.#footprint;
     for (const key of spare.keys()) if (writes.get(key) !== undefined) spare.delete(key);
     if (spare.size === 0 || !grants.releaseKeys(spare)) return false;

@@ -56,6 +56,7 @@ import type { OptimisticTxn } from './optimistic-locks.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 import type { AccessPlan, WriteAccess } from '../access/access-plan.ts';
 import type { FirstReply } from '../access/validity.ts';
+import { includes } from '../../../base/kv/lock-strength.ts';
 
 type Txn = TxnContext<'clock' | 'openingRounds'> &
   LockOwner &
@@ -66,7 +67,7 @@ type Txn = TxnContext<'clock' | 'openingRounds'> &
     readonly followerReads: Pick<FollowerReads, 'isLocal'>;
     readonly access: AccessExecutor;
     readonly statement: TxnStatement | undefined;
-    readonly spareLocks: Pick<SpareLocks, 'noteAhead'>;
+    readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'noteLaterRows' | 'releaseLaterRows'>;
     readonly reservations:
       | { excludesWriters(tableId: number, keys: readonly Key[]): boolean }
       | undefined;
@@ -100,6 +101,8 @@ export class TxnLocks implements LockRequests {
   readonly client: LockClient;
   /** False once a request for the locks of several statements has been refused. */
   #mayLockAhead = true;
+  /** Whether a statement may hold the locks of rows that it has not reached yet. */
+  #hasLaterRows = false;
   /** Whether the last lock request included the read set for validation. */
   #hasSentReads = false;
   /** Whether an explicit lock has been requested after the snapshot was taken. */
@@ -119,6 +122,8 @@ export class TxnLocks implements LockRequests {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
+    if (this.#hasLaterRows && !this.#holdsAll(keys, options.strength))
+      return thenMaybe(this.releaseLaterRows(), () => this.lock(keys, table, options));
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
     const call: LockCall = { keys, wanted, table, options, rows: undefined };
     if (table === undefined) return this.#confirmAndLock(call);
@@ -137,6 +142,19 @@ export class TxnLocks implements LockRequests {
     return thenMaybe(values, (found) =>
       found === undefined ? this.#confirmAndLock(call) : this.#rowsOf(wanted, found, options),
     );
+  }
+
+  #holdsAll(keys: readonly Key[], strength: LockStrength): boolean {
+    return keys.every((key) => includes(this.#txn.footprint.grants.locks.get(key), strength));
+  }
+
+  /** Call this before a request that may wait. Waiting with the locks of later rows could add a deadlock. */
+  releaseLaterRows(): MaybePromise<void> {
+    if (!this.#hasLaterRows) return undefined;
+    this.#hasLaterRows = false;
+    if (!this.#txn.spareLocks.releaseLaterRows()) return undefined;
+    this.#mayLockAhead = false;
+    return thenMaybe(this.#txn.footprint.grants.whenUnlocked(), () => this.#txn.checkActive());
   }
 
   /* ---------- optimistic locks (TXN-34) ---------- */
@@ -329,7 +347,7 @@ export class TxnLocks implements LockRequests {
     const { strength } = options;
     const tables = keysWithUpcoming({ keys, table, strength }, upcoming(), range, grants.locks);
     if (tables === undefined || grants.needsSpans([...tables.keys()])) return undefined;
-    this.#txn.spareLocks.noteAhead([...tables.keys()].filter((key) => !keys.includes(key)));
+    this.#noteAhead([...tables.keys()], call);
     return this.#tryLockAll(range, tables, options).then((values) =>
       values === undefined
         ? this.#lock(call)
@@ -339,6 +357,13 @@ export class TxnLocks implements LockRequests {
             options,
           ),
     );
+  }
+
+  #noteAhead(all: readonly Key[], { keys, options }: LockCall): void {
+    const further = all.filter((key) => !keys.includes(key));
+    if (options.upcoming === undefined) return this.#txn.spareLocks.noteAhead(further);
+    this.#hasLaterRows = true;
+    this.#txn.spareLocks.noteLaterRows(further);
   }
 
   /** Like `#lockAhead`, for a row whose unique keys lie in several ranges. */
@@ -361,6 +386,7 @@ export class TxnLocks implements LockRequests {
         : undefined;
     const all = [...(tables?.keys() ?? [])];
     if (tables === undefined || grants.needsSpans(all)) return this.#lockSlow(call);
+    this.#noteAhead(all, call);
     return this.#tryLockRanges(all, table, options).then(() => {
       const known = this.#txn.footprint.rows.find(keys, table, this.#txn.snapshot.ts, strength);
       return known === undefined ? this.#lockSlow(call) : this.#rowsOf(keys, known, options);
