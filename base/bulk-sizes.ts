@@ -33,6 +33,8 @@ export interface BulkSizes {
   readonly replacedRowsMin: number;
   /** Number of rows in a row page, the unit that large scans read. */
   readonly pageRows: number;
+  /** A long scan of a range without a local replica grows to this batch size, because each batch takes a round trip. */
+  readonly remoteBatchRows: number;
   /**
    * A scan records a run of `deadRunKeys` deleted keys as a dead span, and ends its batch after `deadKeysMax` deleted
    * keys.
@@ -88,6 +90,7 @@ export const bulkSizes: BulkSizes = {
   blockBytes: 4 << 10,
   replacedRowsMin: 500,
   pageRows: 1000,
+  remoteBatchRows: 4000,
   deadRunKeys: 16,
   deadKeysMax: 8192,
   indexRowsMin: 5000,

@@ -5,6 +5,7 @@ import { ReadSet } from '../../cluster/gateway/reads/read-set.ts';
 import { withoutRewrites } from '../../sql/optimize/rewrites.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 
 let at: Setting;
 let client: Client;
@@ -95,6 +96,9 @@ const LOOPS = {
   'upsert by a secondary key': `INSERT INTO tag (name) SELECT generate_series(90, 130)
     ON CONFLICT (name) DO UPDATE SET n = 1 RETURNING name, n`,
   upsert: UPSERT,
+  'upsert in a CTE': `WITH changed AS (${UPSERT}) TABLE changed`,
+  'merge that alternates': `MERGE INTO c USING generate_series(101, 140) i ON id = i + i % 2 * 5000
+    WHEN MATCHED THEN UPDATE SET p = 1 WHEN NOT MATCHED THEN INSERT VALUES (5000 + i, i) RETURNING c.*`,
   'upsert with ordinary locks': `SET LOCAL lock_timeout = '9s'; ${UPSERT}`,
   'upsert with a serial key': `INSERT INTO tag (name, n) SELECT i % 30, i FROM generate_series(1, 40) i
     ON CONFLICT (name) DO NOTHING RETURNING name, n`,
@@ -181,6 +185,39 @@ it('holds no later row while an upsert waits for a lock', async () => {
   expect(await at.all(other, [update(3985), 'COMMIT'])).toEqual(['SELECT 1; UPDATE 1', 'COMMIT']);
   expect(await at.world.settle(upserting)).toMatch(/^INSERT 0 40 3982 3983 1 3985 1 3987/);
   await run('ROLLBACK');
+});
+
+it('releases later rows before an upsert waits for a key that it has not predicted', async () => {
+  const begin = "BEGIN; SET LOCAL lock_timeout = '9s'";
+  await at.all(other, [begin, 'INSERT INTO c VALUES (-503)']);
+  await run(begin);
+  const upserting = client.run(`INSERT INTO c SELECT generate_series(501, 509)
+    ON CONFLICT (id) DO UPDATE SET id = CASE c.id WHEN 503 THEN -503 ELSE c.id END`);
+  await at.world.run(100);
+  const later = await at.all(other, ['SELECT FROM c WHERE id = 505 FOR UPDATE', 'ROLLBACK']);
+  const upserted = await at.world.settle(upserting);
+  await run('ROLLBACK');
+  expect([...later, upserted]).toEqual(['SELECT 1', 'ROLLBACK', 'INSERT 0 9']);
+});
+
+it('writes the inserts of a merge before it frees one of their keys', async () => {
+  for (const action of ['DELETE', 'UPDATE SET name = 0']) {
+    const { result } = await traced(`MERGE INTO tag USING (VALUES (0), (1)) v (i) ON id = i
+      WHEN MATCHED THEN ${action} WHEN NOT MATCHED THEN INSERT VALUES (0, 101)`);
+    expect(result).toBe('23505');
+  }
+});
+
+it('scans the same rows in fewer round trips with larger remote batches', async () => {
+  const id = (): number => 1 + Math.floor(at.world.random.next() * 4000);
+  for (const order of ['ASC', 'DESC']) {
+    const text = `DELETE FROM c WHERE id IN (${listOf(9, id)});
+      SELECT md5(array_agg(v)::text) FROM (SELECT v FROM c ORDER BY id ${order} OFFSET 1) s`;
+    const small = await withBulkSizes({ remoteBatchRows: 1000 }, () => traced(text));
+    const { result, trips } = await traced(text);
+    expect(result).toBe(small.result);
+    if (order === 'DESC') expect(trips).toBeLessThan(small.trips);
+  }
 });
 
 it('locks ahead in several ranges, and gives all back if one lock is taken', async () => {

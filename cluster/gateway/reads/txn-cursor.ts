@@ -29,6 +29,7 @@ import type { Footprint } from '../footprint.ts';
 import type { TxnSnapshot } from './txn-snapshot.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import type { Protection } from '../reservations/protection.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 
 export type ScanningTxn = TxnContext<'router'> & {
   readonly snapshot: Pick<TxnSnapshot, 'read' | 'ts'>;
@@ -42,8 +43,6 @@ export type ScanningTxn = TxnContext<'router'> & {
 };
 
 const BATCH_ROWS = 1000;
-/** A long scan of a range without a local replica grows to this batch size, because each batch takes a round trip. */
-const REMOTE_BATCH_ROWS = 4000;
 const BATCH_BYTES = 512 * 1024;
 /** After a small first batch, each batch may be this many times as large as the one before. */
 const BATCH_GROWTH = 4;
@@ -263,7 +262,7 @@ export class TxnCursor implements KvCursor {
     this.#addRead(isEnded ? upTo(covered, batch, this.#isReverse) : covered);
     this.#remaining = this.#remainderAfter(covered);
     const mayGrow = isLong && this.#txn.followerReads.isRemote(this.#rangeOf(span));
-    const rowsMax = mayGrow ? REMOTE_BATCH_ROWS : BATCH_ROWS;
+    const rowsMax = mayGrow ? bulkSizes.remoteBatchRows : BATCH_ROWS;
     this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH);
     this.#ahead.note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;

@@ -274,7 +274,9 @@ export class TableWriter {
     upcoming?: LockOptions['upcoming'],
   ): LockOptions {
     const { lock, watcher } = this.#ports;
-    const mayPrefetch = watcher !== undefined && rows.length <= PREFETCHED_ROWS_MAX;
+    // If further rows follow, the foreign key checks read the referenced rows of all in one request.
+    const mayPrefetch =
+      watcher !== undefined && upcoming === undefined && rows.length <= PREFETCHED_ROWS_MAX;
     const prefetch = mayPrefetch ? () => watcher.referencedKeys?.(rows) ?? [] : undefined;
     return {
       strength: lock.strength,

@@ -183,6 +183,8 @@ function* insertAll(
         }
         if (yielder.isDue()) yield* yielder.yieldNow();
       }
+      // Reading the source may run another change of the statement, which must find these rows written.
+      if (work.conflict !== undefined && execution.together !== undefined) yield* inserter.flush();
     }
     if (held !== undefined) {
       if (isReading) yield* inserter.returnEarly(held, yielder);
@@ -316,9 +318,9 @@ class Inserter {
 
   /** True if no expression or trigger can tell that rows are computed before the earlier ones are written. */
   get #batchesUpserts(): boolean {
-    const { together, isOneOfMany } = this.#frame.execution;
+    const { isOneOfMany } = this.#frame.execution;
     const writer = this.#writer;
-    const hasHooks = (writer.approver ?? together) !== undefined || isOneOfMany;
+    const hasHooks = writer.approver !== undefined || isOneOfMany;
     return this.#work.mayBatchUpserts && writer instanceof TableWriter && !hasHooks;
   }
 
@@ -337,7 +339,7 @@ class Inserter {
     const yielder = new Yielder(execution, ROWS_PER_WRITE);
     for (let i = 0; i < rows.length; i++) {
       yield* keys.before(i);
-      const upcoming = conflict.looksFirst ? undefined : keys.locks;
+      const upcoming = conflict.looksFirst || rows.length === 1 ? undefined : keys.locks;
       yield* this.#insertOr(must(rows[i]), conflict, upcoming);
       yield* yielder.after(1);
     }

@@ -27,6 +27,11 @@ import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
 import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import type { MergeMatch } from '../../parser/ast/ast-change.ts';
 import { withOutcome, type OldSlots, type RowAction } from './row-outcome.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
+import { isExclusion } from '../../catalog/tables/exclusion.ts';
+import { uniqueKeysOf } from '../../exec/tables/row-entries.ts';
+import { TableWriter } from '../../exec/tables/table-writer.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 export interface MergeWork {
   /** The slots of the target row. The key is NULL in source rows that have no match. */
@@ -105,6 +110,9 @@ class Merger {
   readonly #meter: BatchMeter;
   readonly returned: Returned;
   #inserted: Row[] = [];
+  /** The unique keys of the first `#claimedRows` rows of `#inserted`. */
+  readonly #claims = new Set<Key>();
+  #claimedRows = 0;
   count = 0;
   updated = 0;
   deleted = 0;
@@ -152,8 +160,26 @@ class Merger {
     const rows = this.#inserted;
     if (rows.length === 0) return;
     this.#inserted = [];
+    this.#claims.clear();
+    this.#claimedRows = 0;
     this.#meter.reset();
     yield* this.#writer.insert(rows, rows.length === 1 && this.count === 1);
+  }
+
+  /** Checks whether it could matter that a row with these versions is written before the buffered inserts. */
+  #mayInterfere(...versions: Row[]): boolean {
+    const writer = this.#writer;
+    if (this.#inserted.length === 0) return false;
+    if (!(writer instanceof TableWriter) || !isRewriteOn('batched upserts')) return true;
+    const { codec, table } = writer;
+    if (table.triggers !== undefined || table.indexes.some(isExclusion)) return true;
+    const sharesKey = attempt(() => {
+      for (const row of this.#inserted.slice(this.#claimedRows))
+        for (const key of uniqueKeysOf(codec, row)) this.#claims.add(key);
+      this.#claimedRows = this.#inserted.length;
+      return versions.some((row) => uniqueKeysOf(codec, row).some((key) => this.#claims.has(key)));
+    });
+    return sharesKey !== false;
   }
 
   *#ruleFor(row: Row): Steps<CaseWork | undefined> {
@@ -216,12 +242,13 @@ class Merger {
       if (after === undefined) return undefined;
       yield* enforcePolicies(ofNew, after, frame);
       yield* this.#changer.confirm({ key, row: before }, 'updated');
-      if (step.isMoving || this.#writer.table.triggers !== undefined) yield* this.flush();
+      const isOrdered = step.isMoving || this.#writer.table.triggers !== undefined;
+      if (isOrdered && this.#mayInterfere(before, after)) yield* this.flush();
       yield* this.#writer.update(key, before, after);
       this.updated++;
       return after;
     }
-    yield* this.flush();
+    if (this.#mayInterfere(before)) yield* this.flush();
     if (!(yield* this.#changer.mayRemove({ key, row: before }))) return undefined;
     yield* wait(this.#writer.remove(key, before));
     this.deleted++;

@@ -2,6 +2,7 @@
 import type { InsertChange } from '../../algebra/change.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import {
+  canRepeat,
   hasSubquery,
   mayBeObserved,
   mayBeObservedRel,
@@ -23,7 +24,9 @@ export function mayBatchUpserts(change: InsertChange): boolean {
   if (update?.where !== undefined) later.push(update.where);
   // A batch of VALUES is computed at once in any case.
   const isSourcePlain =
-    source.kind === 'values' ? scalarsOf(source).every(isPlain) : !mayBeObservedRel(source);
+    source.kind === 'values'
+      ? scalarsOf(source).every(isPlain)
+      : !mayBeObservedRel(source) && canRepeat(source);
   return (
     isRewriteOn('batched upserts') &&
     isSourcePlain &&

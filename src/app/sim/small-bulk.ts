@@ -29,6 +29,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     blockBytes: around(60),
     replacedRowsMin: 1 + (seed % 3),
     pageRows: around(8),
+    remoteBatchRows: seed % 2 === 0 ? 1000 : bulkSizes.remoteBatchRows,
     deadRunKeys: 2,
     deadKeysMax: 50,
     indexRowsMin: 20,
