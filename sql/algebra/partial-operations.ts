@@ -1,66 +1,102 @@
 /**
- * Recognizes the operations that fail for ordinary data, and that queries therefore guard with a condition: parsing a
- * string or a JSON value, division, and functions that reject some arguments. Unlike `isLeakproof`, this is not a
- * security check.
+ * Finds the operations that can fail for some values, and that a query may therefore guard with a condition. Every
+ * operation counts unless it is listed here as total, so an omission costs a rewrite and never adds an error. Resource
+ * limits are ignored. Unlike `isLeakproof`, this is not a security check.
  */
+import type { BinaryOperator } from '../functions/function-types.ts';
+import type { Cast } from '../types/casts/casts.ts';
+import { COMPARISONS } from '../types/comparisons.ts';
 import type { TypeName } from '../types/sql-type.ts';
-import type { ColumnId, Scalar } from './scalar.ts';
-import { columnsIn, operandsOf } from './walk.ts';
+import { isLosslessCast, isWiderTime } from './lossless-casts.ts';
+import type { Rel } from './rel.ts';
+import type { CallScalar, ColumnId, Scalar } from './scalar.ts';
+import { columnsIn, freeColumns, inputsOf, operandsOf, scalarsOf } from './walk.ts';
+import { TSVECTOR } from '../types/modules/text-search.ts';
+
+const words = (list: string): ReadonlySet<string> => new Set(list.split(' '));
 
 const STRINGS: readonly TypeName[] = ['text', 'varchar', 'bpchar', 'name', 'citext'];
-const PARSED: readonly TypeName[] = [...STRINGS, 'json', 'jsonb'];
-const DIVISIONS: readonly string[] = ['/', '%'];
-const REGEX_MATCHES: readonly string[] = ['~', '~*', '!~', '!~*'];
-const PARTIAL_FUNCTIONS: ReadonlySet<string> = new Set([
-  'to_date',
-  'to_timestamp',
-  'to_number',
-  'decode',
-  'convert_from',
-  'make_date',
-  'make_time',
-  'make_timestamp',
-  'make_timestamptz',
-  'json_array_length',
-  'jsonb_array_length',
-  'sqrt',
-  'ln',
-  'log',
-  'log10',
-  'asin',
-  'acos',
-  'mod',
-  'div',
-]);
+const TOTAL_OPERATORS = words('@> <@ && ? ?| ?& ^@');
+/** For `json`, these operators parse the text, and reject some of its escapes. */
+const JSONB_ACCESSORS = words('-> ->> #> #>>');
+/** Only the pattern can be invalid. */
+const MATCHES = words('~ ~* !~ !~* ~~ ~~* !~~ !~~*');
+const TOTAL_FUNCTIONS = words(
+  'lower upper btrim ltrim rtrim left right replace reverse starts_with strpos md5 concat concat_ws ' +
+    'char_length octet_length cardinality array_length jsonb_typeof now',
+);
 
-/** Collects the columns whose values can make such an operation in the expression fail. */
+/** Collects the columns whose values can make the expression fail. */
 export function fallibleColumns(scalar: Scalar, into = new Set<ColumnId>()): Set<ColumnId> {
-  const operands = operandsOf(scalar);
-  for (const [i, operand] of operands.entries()) {
-    if (mayReject(scalar, i)) columnsIn(operand, into);
-    else fallibleColumns(operand, into);
+  // A scalar subquery fails if it finds a second row.
+  if (scalar.kind === 'subquery' && (scalar.mode === 'scalar' || mayFailOnRows(scalar.query)))
+    for (const id of freeColumns(scalar.query)) into.add(id);
+  for (const [i, operand] of operandsOf(scalar).entries()) {
+    if (acceptsAll(scalar, i)) fallibleColumns(operand, into);
+    else columnsIn(operand, into);
   }
   return into;
 }
 
-function mayReject(scalar: Scalar, position: number): boolean {
+export function mayFailOn(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
+  return [...fallibleColumns(scalar)].some((id) => ids.has(id));
+}
+
+/** Unlike `fallibleColumns`, this includes the errors that depend on no row. */
+export function mayFail(scalar: Scalar): boolean {
+  if (scalar.kind === 'subquery' || (scalar.kind === 'call' && !isTotalCall(scalar))) return true;
+  return operandsOf(scalar).some((operand, i) => !acceptsAll(scalar, i) || mayFail(operand));
+}
+
+/** Checks whether a relation could fail if it were computed for further rows, or for further outer values. */
+export function mayFailOnRows(rel: Rel): boolean {
+  const takesArguments = ['function', 'project set', 'limit'].includes(rel.kind);
+  const columnsOf = takesArguments ? columnsIn : fallibleColumns;
+  return (
+    scalarsOf(rel).some((each) => columnsOf(each).size > 0) || inputsOf(rel).some(mayFailOnRows)
+  );
+}
+
+/** Checks whether an operation accepts every value of its operand at `position`. */
+function acceptsAll(scalar: Scalar, position: number): boolean {
   switch (scalar.kind) {
-    case 'cast': {
-      const from = scalar.operand.type.element ?? scalar.operand.type;
-      const to = scalar.operand.type.element ? (scalar.type.element ?? scalar.type) : scalar.type;
-      return PARSED.includes(from.name) && !STRINGS.includes(to.name);
-    }
-    case 'call': {
-      const isUserDefined = (scalar.fn.routine ?? scalar.body) !== undefined;
-      return isUserDefined || PARTIAL_FUNCTIONS.has(scalar.fn.name);
-    }
-    case 'binary': {
-      const symbols = STRINGS.includes(scalar.right.type.name) ? REGEX_MATCHES : DIVISIONS;
-      return position === 1 && symbols.includes(scalar.operator.symbol);
-    }
-    case 'chain':
-      return DIVISIONS.includes(scalar.steps[position - 1]?.operator.symbol ?? '');
-    default:
+    case 'cast':
+      return isTotalCast(scalar.cast);
+    case 'call':
+      return isTotalCall(scalar);
+    case 'unary':
       return false;
+    case 'binary':
+    case 'quantified':
+      return isTotalOperator(scalar.operator, position);
+    case 'chain':
+      return scalar.steps.every(
+        ({ operator, cast }) => isTotalOperator(operator, 1) && (!cast || isTotalCast(cast)),
+      );
+    default:
+      // The other kinds only compare their operands, or choose one of them.
+      return true;
   }
+}
+
+function isTotalCall({ fn, body }: CallScalar): boolean {
+  return (fn.routine ?? body) === undefined && TOTAL_FUNCTIONS.has(fn.name);
+}
+
+function isTotalCast(cast: Cast): boolean {
+  const { from, to, isRelabel, context } = cast;
+  if (isRelabel || isLosslessCast(cast)) return true;
+  if (context === undefined || to.modifier >= 0) return false;
+  return STRINGS.includes(to.name) || (to.name === 'date' && isWiderTime(to, from));
+}
+
+function isTotalOperator(
+  { symbol, leftType, resultType }: BinaryOperator,
+  position: number,
+): boolean {
+  if (MATCHES.has(symbol)) return position === 0;
+  if (JSONB_ACCESSORS.has(symbol)) return leftType.name === 'jsonb';
+  if (symbol === '||') return STRINGS.includes(resultType.name);
+  if (symbol === '@@') return leftType.oid === TSVECTOR.oid;
+  return COMPARISONS.has(symbol) || TOTAL_OPERATORS.has(symbol);
 }

@@ -155,8 +155,8 @@ export interface ProjectRel {
    * Marks a security barrier. No outer expression may observe, or raise an error on, a row that the input filters out.
    */
   readonly isBarrier?: boolean;
-  /** Marks a subquery that is not merged, because a join condition could fail on the rows that it filters out. */
-  readonly isGuarding?: boolean;
+  /** Prevents merging. A condition could fail on these columns, for the rows that the input filters out. */
+  readonly guarded?: ReadonlySet<ColumnId>;
   /** Marks the result of an inlined function. Locking clauses and WHERE CURRENT OF do not apply to its tables. */
   readonly isFunctionResult?: boolean;
 }

@@ -91,6 +91,8 @@ export interface BindOptions {
   readonly isInlining?: boolean;
   /** Whether set-returning functions may be inlined too. The caller must apply access control to the result. */
   readonly inlinesQueries?: boolean;
+  /** False prevents the substitution of arguments into scalar functions. Their bodies may still be embedded. */
+  readonly inlinesScalars?: boolean;
   /** Variables and parameters of the routine that contains the statement. */
   readonly variables?: Variables | undefined;
   /** The privileges to check. Undefined if the statement will not be executed, or not on behalf of a user. */
@@ -107,6 +109,7 @@ interface Statement {
   /** If false, functions are always called and never inlined. */
   readonly isInlining: boolean;
   readonly inlinesQueries: boolean;
+  readonly inlinesScalars: boolean;
   readonly inlined: Set<RoutineDescriptor>;
   inlinedCount: number;
   inlinedRelations: number;
@@ -208,6 +211,7 @@ export class BindContext {
       hasTriggers: false,
       isInlining: options.isInlining ?? options.notes === undefined,
       inlinesQueries: options.inlinesQueries === true,
+      inlinesScalars: options.inlinesScalars !== false,
       inlined: new Set(),
       inlinedCount: 0,
       inlinedRelations: 0,
@@ -410,6 +414,10 @@ export class BindContext {
   /** Records that a call of the routine was replaced by its body. */
   noteInlined(routine: RoutineDescriptor): void {
     this.#statement.inlined.add(routine);
+  }
+
+  get inlinesScalars(): boolean {
+    return this.#statement.inlinesScalars;
   }
 
   get inlinedRoutines(): readonly RoutineDescriptor[] {

@@ -1,54 +1,122 @@
 /**
- * Marks the subqueries whose filtering protects a join condition from an error. In `v JOIN o ON o.id = v.ref::int`, a
- * join inside the view `v` may remove the rows whose `ref` is not a number. If `v` were merged, the join search could
- * evaluate the cast first.
+ * Marks the subqueries whose filtering protects a condition from an error. In `v JOIN o ON o.id = v.ref::int`, a join
+ * inside the view `v` may remove the rows whose `ref` is not a number. If `v` were merged, the join search could
+ * evaluate the cast first. Other conditions and index lookups still enter a marked subquery.
  */
-import { fallibleColumns } from '../algebra/partial-operations.ts';
-import type { Rel } from '../algebra/rel.ts';
-import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import { columnsIn, mapInputs, mayWait, relsIn } from '../algebra/walk.ts';
+import { fallibleColumns, mayFail, mayFailOnRows } from '../algebra/partial-operations.ts';
+import type { ProjectItem, ProjectRel, Rel } from '../algebra/rel.ts';
+import { outputIds } from '../algebra/rel.ts';
+import type { ColumnId } from '../algebra/scalar.ts';
+import { columnsIn, freeColumns, mapInputs, mayWait, relsIn } from '../algebra/walk.ts';
+import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf } from './conditions.ts';
+import { isOneTime } from './push-filters.ts';
+import { branchItems } from './substitution.ts';
 
-/** A view protects only join conditions. An inlined function protects all conditions, as its call would. */
+/** A condition or a lateral relation above the current relation, in terms of the current columns. */
+interface Reader {
+  readonly columns: ReadonlySet<ColumnId>;
+  readonly fallible: ReadonlySet<ColumnId>;
+  /** True if filter pushdown moves it into a view that supplies all its columns, merged or not. */
+  readonly isPushed: boolean;
+}
+
 export function markGuardingSubqueries(root: Rel): Rel {
-  const rel = withMarks(root, 'subqueries');
-  return relsIn(rel).some(isFunctionResult) ? withMarks(rel, 'functions') : rel;
+  return marked(root, []);
 }
 
-function isFunctionResult(rel: Rel): boolean {
-  return rel.kind === 'project' && rel.isFunctionResult === true;
+function marked(rel: Rel, above: readonly Reader[]): Rel {
+  if (rel.kind === 'filter' && rel.input.kind === 'scan') return rel;
+  if (rel.kind === 'project') return markedProjection(rel, above);
+  if (rel.kind === 'aggregate' || rel.kind === 'set operation')
+    return mapInputs(rel, (input) => {
+      const items = rel.kind === 'aggregate' ? rel.groupBy : branchItems(rel, input);
+      return marked(
+        input,
+        above.map((reader) => readerBelow(items, reader)),
+      );
+    });
+  const readers = [...above.map((reader) => belowOuterJoin(rel, reader)), ...readersIn(rel)];
+  return mapInputs(rel, (input) => marked(input, readers));
 }
 
-function withMarks(root: Rel, on: 'subqueries' | 'functions'): Rel {
-  const tested = new Set<ColumnId>();
-  const fallible = new Set<ColumnId>();
-  const note = (scalar: Scalar): void => {
-    columnsIn(scalar, tested);
-    fallibleColumns(scalar, fallible);
-  };
-  const marked = (rel: Rel): Rel => {
-    if (rel.kind === 'filter' && rel.input.kind === 'scan') return rel;
-    if (rel.kind === 'filter' || rel.kind === 'join')
-      for (const each of conjunctsOf(rel.condition))
-        if (on === 'functions' || columnsIn(each).size > 1 || mayWait(each)) note(each);
-    if (rel.kind !== 'project') return mapInputs(rel, marked);
-    let mayFail = false;
-    for (const { column, expr } of rel.items) {
-      if (!tested.has(column.id)) continue;
-      note(expr);
-      if (fallible.has(column.id)) columnsIn(expr, fallible);
-      mayFail ||= fallible.has(column.id) || fallibleColumns(expr).size > 0;
-    }
-    const isGuarding =
-      mayFail &&
-      (on === 'subqueries' || isFunctionResult(rel)) &&
-      relsIn(rel.input).some(filtersLate);
-    return mapInputs(isGuarding ? { ...rel, isGuarding } : rel, marked);
-  };
-  return marked(root);
+/** A condition on the nullable side of a join runs above that join, unless the join is reduced. */
+function belowOuterJoin(rel: Rel, reader: Reader): Reader {
+  if (rel.kind !== 'join' || rel.joinKind === 'inner' || !reader.isPushed) return reader;
+  const nullable = outputIds(
+    rel.joinKind === 'full' ? rel : rel.joinKind === 'right' ? rel.left : rel.right,
+  );
+  return { ...reader, isPushed: ![...reader.columns].some((id) => nullable.has(id)) };
 }
 
-/** Any other filter is evaluated by its scan, before the join conditions. */
-function filtersLate(rel: Rel): boolean {
-  return rel.kind === 'join' || (rel.kind === 'filter' && mayWait(rel.condition));
+function readersIn(rel: Rel): Reader[] {
+  if (rel.kind !== 'filter' && rel.kind !== 'join') return [];
+  const readers = conjunctsOf(rel.condition).map((each): Reader => ({
+    columns: columnsIn(each),
+    fallible: fallibleColumns(each),
+    isPushed: !mayWait(each) && (rel.kind === 'filter' || rel.joinKind === 'inner'),
+  }));
+  if (rel.kind === 'filter') return readers;
+  const columns = freeColumns(rel.right);
+  if (columns.size === 0) return readers;
+  const fallible = mayFailOnRows(rel.right) ? columns : new Set<ColumnId>();
+  return [...readers, { columns, fallible, isPushed: false }];
+}
+
+function markedProjection(rel: ProjectRel, above: readonly Reader[]): Rel {
+  const own = outputIds(rel);
+  // A function or a lateral subquery protects all conditions, because it is defined to run before them.
+  const protectsAll = rel.isFunctionResult === true || freeColumns(rel).size > 0;
+  const guarded = new Set<ColumnId>();
+  const readers: Reader[] = [];
+  for (const reader of above) {
+    const columns = [...reader.columns];
+    if (!columns.some((id) => own.has(id))) continue;
+    const below = readerBelow(rel.items, reader);
+    readers.push(protectsAll ? { ...below, isPushed: false } : below);
+    if (protectsAll || !reader.isPushed || !columns.every((id) => own.has(id)))
+      for (const id of below.fallible) guarded.add(id);
+  }
+  const isGuarding =
+    (guarded.size > 0 && removesRowsLate(rel)) ||
+    (rel.isFunctionResult === true && mayFailUncalled(rel));
+  return mapInputs(isGuarding ? { ...rel, guarded } : rel, (input) => marked(input, readers));
+}
+
+function readerBelow(items: readonly ProjectItem[], reader: Reader): Reader {
+  const read = items.filter(({ column }) => reader.columns.has(column.id));
+  if (read.length === 0) return reader;
+  const [columns, fallible] = [new Set(reader.columns), new Set(reader.fallible)];
+  for (const { column } of read) {
+    columns.delete(column.id);
+    fallible.delete(column.id);
+  }
+  for (const { column, expr } of read) {
+    columnsIn(expr, columns);
+    (reader.fallible.has(column.id) ? columnsIn : fallibleColumns)(expr, fallible);
+  }
+  return { ...reader, columns, fallible };
+}
+
+/** Returns false if the scans apply all filters, which they do before they evaluate any other condition. */
+function removesRowsLate({ input, isFunctionResult }: ProjectRel): boolean {
+  const rels = relsIn(input);
+  const scans = rels.filter((rel) => rel.kind === 'scan');
+  // The views of the system catalogs cast most columns to domains, and clients need them merged to find one object.
+  const isCatalog = scans.length > 0 && scans.every(({ table }) => isSystemRelation(table));
+  if (isCatalog && isFunctionResult !== true) return false;
+  return rels.some((rel) => {
+    if (rel.kind !== 'filter') return rel.kind === 'join';
+    return rel.input.kind !== 'scan' || mayWait(rel.condition) || freeColumns(rel).size > 0;
+  });
+}
+
+/** Once merged, a one-time filter or the scan of a lateral body may run even if the function is never called. */
+function mayFailUncalled(body: Rel): boolean {
+  const isLateral = freeColumns(body).size > 0;
+  return relsIn(body)
+    .flatMap((rel) =>
+      rel.kind === 'filter' || rel.kind === 'join' ? conjunctsOf(rel.condition) : [],
+    )
+    .some((each) => (isLateral || isOneTime(each)) && mayFail(each));
 }

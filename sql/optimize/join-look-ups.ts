@@ -45,7 +45,7 @@ export function scanOf(rel: Rel): ScanFound | undefined {
   if (rel.kind === 'scan') return { scan: rel, conjuncts: [] };
   if (rel.kind === 'project' && rel.items.every(({ expr, column }) => isSame(expr, column.id))) {
     // Conditions above a security barrier must not be merged with those below it.
-    return (rel.isBarrier ?? rel.isGuarding) === true ? undefined : scanOf(rel.input);
+    return rel.isBarrier === true || rel.guarded !== undefined ? undefined : scanOf(rel.input);
   }
   if (rel.kind !== 'filter') return undefined;
   const inner = scanOf(rel.input);

@@ -22,6 +22,7 @@ import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { isStrictIn } from '../algebra/strictness.ts';
 import {
   canRepeat,
+  columnsIn,
   freeColumns,
   isLeakproof,
   isVolatile,
@@ -29,14 +30,12 @@ import {
   mapScalars,
   mayWait,
   operandsOf,
-  relsIn,
   scalarsOf,
   someScalar,
   termCount,
   usesAny,
 } from '../algebra/walk.ts';
 import { and } from '../binder/expressions/predicates.ts';
-import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import { pullConditions } from './pull-conditions.ts';
 import { filtered } from './push-filters.ts';
@@ -48,14 +47,20 @@ import {
   substituteOuter,
   substitution,
 } from './substitution.ts';
+import { mayFailOnRows } from '../algebra/partial-operations.ts';
 
 /** Maximum size, in terms, of an expression that becomes part of another. It also bounds the depth of the result. */
 const NESTED_TERMS_MAX = 100;
 /** Maximum number of stacked projections that move above an operator. Each one is copied at every join that it passes. */
 const STACKED_MAX = 8;
 
-export function mergeSubqueries(given: Rel): Rel {
-  const rel = mapInputs(given, mergeSubqueries);
+/** `joinedBy` collects the columns that the join conditions at or above a relation read. */
+export function mergeSubqueries(given: Rel, joinedBy = new Set<ColumnId>()): Rel {
+  if (given.kind === 'project') addSources(given, joinedBy);
+  if (given.kind === 'filter' || given.kind === 'join')
+    for (const each of conjunctsOf(given.condition))
+      if (columnsIn(each).size > 1) columnsIn(each, joinedBy);
+  const rel = mapInputs(given, (input) => mergeSubqueries(input, joinedBy));
   switch (rel.kind) {
     case 'project':
     case 'aggregate':
@@ -66,15 +71,21 @@ export function mergeSubqueries(given: Rel): Rel {
     case 'lock':
       return rel.targets.some(({ isImplicit }) => isImplicit === true) ? rel : belowProjection(rel);
     case 'join':
-      return mergeSides(rel);
+      return mergeSides(rel, joinedBy);
     default:
       return rel;
   }
 }
 
+function addSources({ items }: ProjectRel, ids: Set<ColumnId>): void {
+  for (const { column, expr } of items) if (ids.has(column.id)) columnsIn(expr, ids);
+}
+
 function isPure(rel: ProjectRel): boolean {
   return (
-    (rel.isBarrier ?? rel.isGuarding) !== true && !rel.items.some(({ expr }) => isVolatile(expr))
+    rel.isBarrier !== true &&
+    rel.guarded === undefined &&
+    !rel.items.some(({ expr }) => isVolatile(expr))
   );
 }
 
@@ -156,8 +167,8 @@ function belowProjection(rel: FilterRel | SortRel | LockRel): Rel {
   return { ...project, input: belowProjection(moved as typeof rel) };
 }
 
-function mergeSides(join: JoinRel): Rel {
-  const merged = mergeSide(join, 'left') ?? mergeSide(join, 'right');
+function mergeSides(join: JoinRel, joinedBy: ReadonlySet<ColumnId>): Rel {
+  const merged = mergeSide(join, 'left', joinedBy) ?? mergeSide(join, 'right', joinedBy);
   if (merged !== undefined) return merged;
   const { joinKind, left, right, condition } = join;
   if (joinKind === 'inner' && (isEmptyRow(left) || isEmptyRow(right)))
@@ -165,7 +176,11 @@ function mergeSides(join: JoinRel): Rel {
   return withoutLateral(join);
 }
 
-function mergeSide(join: JoinRel, side: 'left' | 'right'): Rel | undefined {
+function mergeSide(
+  join: JoinRel,
+  side: 'left' | 'right',
+  joinedBy: ReadonlySet<ColumnId>,
+): Rel | undefined {
   const project = movable(join[side]);
   if (project === undefined || !canRecompute(join, project)) return undefined;
   const { joinKind, left, right, condition } = join;
@@ -176,13 +191,17 @@ function mergeSide(join: JoinRel, side: 'left' | 'right'): Rel | undefined {
   );
   if (losesReference && !canRepeat(right)) return undefined;
   const isNullable = joinKind === 'full' || joinKind === (side === 'left' ? 'right' : 'left');
-  if ((isNullable && !keepsNullRow(project)) || wouldRunPerPair(project, join)) return undefined;
-  const below = mergeSides({
-    ...join,
-    left: side === 'left' ? input : left,
-    right: side === 'left' ? substituteOuter(right, items) : input,
-    condition: condition && substitution(items)(condition),
-  });
+  if ((isNullable && !keepsNullRow(project)) || wouldRunPerPair(project, join, joinedBy))
+    return undefined;
+  const below = mergeSides(
+    {
+      ...join,
+      left: side === 'left' ? input : left,
+      right: side === 'left' ? substituteOuter(right, items) : input,
+      condition: condition && substitution(items)(condition),
+    },
+    joinedBy,
+  );
   const isTest = joinKind === 'semi' || joinKind === 'anti';
   // No operator reads the columns of a join by position, so further columns do no harm.
   if (items.every(isPassedThrough) || (isTest && side === 'right')) return below;
@@ -190,14 +209,20 @@ function mergeSide(join: JoinRel, side: 'left' | 'right'): Rel | undefined {
   return absorbProjection({ kind: 'project', input: below, items: [...items, ...others] });
 }
 
-/** A join without an equality pairs each row with many others, so a call is cheaper below it. */
-function wouldRunPerPair({ items, input }: ProjectRel, { right, condition }: JoinRel): boolean {
+/**
+ * A join without an equality pairs each row with many others, so a call is cheaper below it. The exception is a join
+ * that selects rows by the other columns. The call then runs only for the selected rows, and may fail for the rest.
+ */
+function wouldRunPerPair(
+  { items, input }: ProjectRel,
+  { right, condition }: JoinRel,
+  joinedBy: ReadonlySet<ColumnId>,
+): boolean {
   if (conjunctsOf(condition).some(isEquality) || freeColumns(right).size > 0) return false;
   const isCall = ({ kind }: Scalar): boolean => kind === 'call' || kind === 'subquery';
   if (isEmptyRow(input) || !items.some(({ expr }) => someScalar(expr, isCall))) return false;
-  // Drivers join a system catalog in this way to select a few of its rows, and a call may fail for the others.
-  const scans = relsIn(input).filter((each) => each.kind === 'scan');
-  return scans.length === 0 || !scans.every(({ table }) => isSystemRelation(table));
+  const tested = items.filter(({ column }) => joinedBy.has(column.id));
+  return tested.length === 0 || tested.some(({ expr }) => someScalar(expr, isCall));
 }
 
 /**
@@ -217,6 +242,8 @@ function withoutLateral(join: JoinRel): JoinRel {
   const { joinKind, left, right, condition } = join;
   if (joinKind !== 'inner' && joinKind !== 'left') return join;
   if (freeColumns(right).size === 0 || !isRewriteOn('merge laterals')) return join;
+  // A plain join may compute its right side for rows that no left row asks for.
+  if (mayFailOnRows(right)) return join;
   const pulled = pullConditions(right, outputIds(left), 'rows');
   if (pulled === undefined || pulled.conditions.length === 0 || !canRepeat(right)) return join;
   const { rel, conditions } = pulled;

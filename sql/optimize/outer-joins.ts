@@ -1,7 +1,7 @@
 /** Rewrites outer joins into forms that leave the join search more freedom. */
 import type { JoinRel, Rel } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
-import type { Scalar } from '../algebra/scalar.ts';
+import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { rejectsNull } from '../algebra/strictness.ts';
 import {
   canRepeat,
@@ -9,6 +9,7 @@ import {
   isLeakproof,
   isVolatile,
   mapInputs,
+  operandsOf,
   usesAny,
 } from '../algebra/walk.ts';
 import { constant } from '../binder/expressions/coerce.ts';
@@ -16,23 +17,41 @@ import { conjunctsOf } from './conditions.ts';
 import { isNeverNull } from './nullability.ts';
 import { isRewriteOn } from './rewrites.ts';
 import { passedThrough } from './substitution.ts';
+import { mayFailOn } from '../algebra/partial-operations.ts';
 
 /**
  * Stops a join from producing the null-extended rows that the conditions above it reject: a full join becomes a left
  * join, and a left join an inner join. A right join always becomes a left join with swapped sides.
+ *
+ * After a reduction, the conditions also see rows without a match. If one could fail on such a row, only a plain column
+ * test among the `filters` directly above a one-sided join reduces it.
  */
-export function reducedJoin(join: JoinRel, above: readonly Scalar[]): JoinRel {
+export function reducedJoin(
+  join: JoinRel,
+  above: readonly Scalar[],
+  filters: readonly Scalar[] = [],
+): JoinRel {
   const { joinKind, left, right } = join;
   if (joinKind !== 'left' && joinKind !== 'right' && joinKind !== 'full') return join;
   const mayBeNull = (side: Rel): boolean => {
     const ids = outputIds(side);
-    return !isRewriteOn('reduce outer joins') || !above.some((c) => rejectsNull(c, ids));
+    const tests = above.some((c) => mayFailOn(c, ids))
+      ? filters.filter((c) => joinKind !== 'full' && testsColumn(c, ids))
+      : above;
+    return !isRewriteOn('reduce outer joins') || !tests.some((c) => rejectsNull(c, ids));
   };
   const keepsLeft = joinKind !== 'right' && mayBeNull(right);
   const keepsRight = joinKind !== 'left' && mayBeNull(left);
   if (keepsLeft && keepsRight) return join;
   const sides = keepsRight || joinKind === 'right' ? { left: right, right: left } : { left, right };
   return { ...join, ...sides, joinKind: keepsLeft || keepsRight ? 'left' : 'inner' };
+}
+
+function testsColumn(condition: Scalar, ids: ReadonlySet<ColumnId>): boolean {
+  const isColumn = (part: Scalar): boolean =>
+    part.kind === 'cast' ? isColumn(part.operand) : part.kind === 'column' && ids.has(part.id);
+  const isTest = ['binary', 'in', 'quantified', 'is null'].includes(condition.kind);
+  return isTest && operandsOf(condition).some(isColumn);
 }
 
 /**

@@ -6,6 +6,7 @@ import { and } from '../binder/expressions/predicates.ts';
 import { conjunctsOf } from './conditions.ts';
 import { filtered, split } from './push-filters.ts';
 import { passedThrough } from './substitution.ts';
+import { mayFailOnRows } from '../algebra/partial-operations.ts';
 
 export interface Pulled {
   readonly rel: Rel;
@@ -20,20 +21,23 @@ export function pullConditions(
   rel: Rel,
   outside: ReadonlySet<ColumnId>,
   need: Need,
+  mayFail: boolean = mayFailOnRows(rel),
 ): Pulled | undefined {
   if (!isCorrelated(rel, outside)) return { rel, conditions: [] };
+  // Without its correlated conditions, the relation is computed for further rows.
+  if ((rel.kind === 'join' || rel.kind === 'distinct') && mayFail) return undefined;
   if (rel.kind === 'join') return pullFromJoin(rel, outside, need);
   if (rel.kind === 'filter') {
     const { yes, no } = split(conjunctsOf(rel.condition), (c) => usesAny(c, outside));
-    const inner = pullConditions(rel.input, outside, need);
+    const inner = pullConditions(rel.input, outside, need, mayFail);
     return inner && { rel: filtered(inner.rel, no), conditions: [...inner.conditions, ...yes] };
   }
   if (need === 'rows') return undefined;
   if (rel.kind === 'sort' || (rel.kind === 'distinct' && rel.on === undefined))
-    return pullConditions(rel.input, outside, need);
+    return pullConditions(rel.input, outside, need, mayFail);
   if (rel.kind !== 'project' || rel.isBarrier === true) return undefined;
   if (rel.items.some(({ expr }) => usesAny(expr, outside))) return undefined;
-  const inner = pullConditions(rel.input, outside, need);
+  const inner = pullConditions(rel.input, outside, need, mayFail);
   return inner && projected(rel, inner);
 }
 
@@ -43,8 +47,8 @@ function pullFromJoin(
   need: Need,
 ): Pulled | undefined {
   if (join.joinKind === 'right' || join.joinKind === 'full') return undefined;
-  const left = pullConditions(join.left, outside, need);
-  const right = pullConditions(join.right, outside, need);
+  const left = pullConditions(join.left, outside, need, false);
+  const right = pullConditions(join.right, outside, need, false);
   if (left === undefined || right === undefined) return undefined;
   const { yes, no } = split(conjunctsOf(join.condition), (c) => usesAny(c, outside));
   const ofMatches = [...right.conditions, ...yes];

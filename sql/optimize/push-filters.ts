@@ -5,7 +5,7 @@
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { JoinRel, ProjectRel, Rel, SetRel } from '../algebra/rel.ts';
-import { outputColumns, outputIds } from '../algebra/rel.ts';
+import { outputIds } from '../algebra/rel.ts';
 import {
   canRepeat,
   columnsIn,
@@ -18,19 +18,18 @@ import {
   someScalar,
   usesAny,
 } from '../algebra/walk.ts';
-import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { unreachable } from '../../base/assert.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { equalitiesWithin, impliedBy } from './implied.ts';
 import { uncollated, mentionsNondeterministic } from '../algebra/collated.ts';
-import { fallibleColumns } from '../algebra/partial-operations.ts';
+import { fallibleColumns, mayFailOn } from '../algebra/partial-operations.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
 import { constantsWithin, oneSidedOrs, onMergedKeys } from './derived-conditions.ts';
 import { reducedJoin, selectsUnmatched, unmatchedRows } from './outer-joins.ts';
 import { isRewriteOn } from './rewrites.ts';
-import { staysSmall, substitution } from './substitution.ts';
+import { branchItems, staysSmall, substitution } from './substitution.ts';
 
 export function pushFilters(rel: Rel): Rel {
   return push(rel, []);
@@ -179,37 +178,28 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
   const substitute = substitution(rel.items);
   const { yes, no } = split(conjuncts, (c) => {
     if (isVolatile(c) || (rel.isBarrier === true && !isLeakproof(substitute(c)))) return false;
-    if (rel.isGuarding === true && mayFailOn(substitute(c), rel.input)) return false;
+    if (rel.guarded !== undefined && mayFailOn(substitute(c), rel.guarded)) return false;
     const blocked = hasCorrelatedSubquery(c) ? computed : fixed;
     return !usesAny(c, blocked) && staysSmall(c, substitute(c), rel.items);
   });
-  const { input, oneTime } = liftOneTimeFilter(push(rel.input, yes.map(substitute)));
+  const pushed = push(rel.input, yes.map(substitute));
+  if (rel.guarded !== undefined) return filtered({ ...rel, input: pushed }, no);
+  const { input, oneTime } = liftOneTimeFilter(pushed);
   return filtered({ ...rel, input }, [...oneTime, ...no]);
-}
-
-function mayFailOn(conjunct: Scalar, rel: Rel): boolean {
-  return [...fallibleColumns(conjunct)].some((id) => outputIds(rel).has(id));
 }
 
 function pushIntoSet(rel: SetRel, conjuncts: readonly Scalar[]): Rel {
   // A condition such as `n::text = '1.0'` must not remove the equal row 1.00 from the right side of EXCEPT.
   const isSafe = (c: Scalar): boolean => rel.operator !== 'except' || isLeakproof(c);
   const { yes, no } = split(conjuncts, (c) => isCheap(c) && !isVolatile(c) && isSafe(c));
-  const side = (input: Rel): Rel => {
-    const columns = outputColumns(input);
-    const items = rel.columns.map((column, i) => {
-      const given = columns[i];
-      return { column, expr: columnScalar(given ?? column) };
-    });
-    return push(input, yes.map(substitution(items)));
-  };
+  const side = (input: Rel): Rel => push(input, yes.map(substitution(branchItems(rel, input))));
   return filtered({ ...rel, inputs: rel.inputs.map(side) }, no);
 }
 
 // ---------- joins ----------
 
 function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
-  const rel = reducedJoin(join, conjuncts);
+  const rel = reducedJoin(join, conjuncts, conjuncts);
   if (rel.joinKind === 'left' && isRewriteOn('anti joins from null tests')) {
     const { yes, no } = split(conjuncts, (c) => selectsUnmatched(c, rel));
     if (yes.length > 0) return push(unmatchedRows(rel), no);

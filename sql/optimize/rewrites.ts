@@ -5,6 +5,7 @@
 export const REWRITES = [
   // Logical rewrites
   'inline set functions',
+  'inline scalar functions',
   'prune columns',
   'remove joins',
   'merge subqueries',

@@ -28,6 +28,7 @@ import type { Pulled } from './pull-conditions.ts';
 import { pullConditions } from './pull-conditions.ts';
 import { isRewriteOn } from './rewrites.ts';
 import { hasKeys, deduplicatedRightSide } from './subquery-join-keys.ts';
+import { mayFailOnRows } from '../algebra/partial-operations.ts';
 
 export function makeSemiJoins(rel: Rel): Rel {
   const inside = mapScalars(mapInputs(rel, makeSemiJoins), (scalar) =>
@@ -134,6 +135,7 @@ function isNeverUnknown({ query, comparisons }: SubqueryScalar, outer: Rel): boo
   return (
     isRewriteOn('anti joins from not in') &&
     canRepeat(query) &&
+    !mayFailOnRows(query) &&
     comparisons.every(
       (each) =>
         isHashable(each) &&
@@ -144,9 +146,10 @@ function isNeverUnknown({ query, comparisons }: SubqueryScalar, outer: Rel): boo
   );
 }
 
-/** Removes the limit from `EXISTS (... LIMIT 1)`, as ORMs write it. */
+/** Removes the limit from `EXISTS (... LIMIT 1)`, as ORMs write it, unless a further row could raise an error. */
 function unlimited(query: Rel): Rel {
   if (query.kind !== 'limit' || query.offset !== undefined || !canRepeat(query)) return query;
+  if (mayFailOnRows(query)) return query;
   const isPositive = query.limit?.kind === 'constant' && Number(query.limit.value) > 0;
   return isPositive && isRewriteOn('unnest limited exists') ? query.input : query;
 }

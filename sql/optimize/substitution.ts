@@ -1,5 +1,5 @@
 /** Replaces the columns of a projection by their expressions, so that an operator can move below the projection. */
-import type { ProjectItem, Rel } from '../algebra/rel.ts';
+import type { ProjectItem, Rel, SetRel } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { freeColumns, mapInputs, mapScalars, rewriteScalar, termCount } from '../algebra/walk.ts';
@@ -20,6 +20,12 @@ export function isPassedThrough({ column, expr }: ProjectItem): boolean {
 
 export function passedThrough(rel: Rel): ProjectItem[] {
   return outputColumns(rel).map((column) => ({ column, expr: columnScalar(column) }));
+}
+
+/** Defines the columns of a set operation by those of one of its inputs. */
+export function branchItems(rel: SetRel, input: Rel): ProjectItem[] {
+  const given = outputColumns(input);
+  return rel.columns.map((column, i) => ({ column, expr: columnScalar(given[i] ?? column) }));
 }
 
 export function substitution(items: readonly ProjectItem[]): (scalar: Scalar) => Scalar {

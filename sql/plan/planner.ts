@@ -134,7 +134,11 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
     }
   }
 
-  *#attempt(request: Planning, longLists: ReadonlyMap<object, unknown>): Work<Plan> {
+  *#attempt(
+    request: Planning,
+    longLists: ReadonlyMap<object, unknown>,
+    inlinesQueries = isRewriteOn('inline set functions'),
+  ): Work<Plan> {
     const { statement } = request;
     const parameters = new ParameterTypes(request.parameterTypes);
     const ctx = new BindContext({
@@ -148,15 +152,25 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
       variables: request.variables,
       top: { clause: statement.with, bindChange },
       longLists,
-      inlinesQueries: isRewriteOn('inline set functions'),
+      inlinesQueries,
+      inlinesScalars: isRewriteOn('inline scalar functions'),
     });
     const builder = new PlanBuilder({ instruments: request.instruments });
-    if (statement.kind === 'query') {
-      return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
+    try {
+      if (statement.kind === 'query') {
+        return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
+      }
+      const bound =
+        statement.kind === 'insert'
+          ? yield* bindInsert(ctx, statement)
+          : bindChange(ctx, statement);
+      return yield* planChange(ctx, builder, withNamedReturning(bound), request);
+    } catch (error) {
+      const hasInlined = inlinesQueries && ctx.inlinedRoutines.some(({ returnsSet }) => returnsSet);
+      if (!hasInlined || !(error instanceof SqlError)) throw error;
+      // An error in a function's body, such as a missing privilege, is raised only if the function runs.
+      return yield* this.#attempt(request, longLists, false);
     }
-    const bound =
-      statement.kind === 'insert' ? yield* bindInsert(ctx, statement) : bindChange(ctx, statement);
-    return yield* planChange(ctx, builder, withNamedReturning(bound), request);
   }
 }
 

@@ -12,6 +12,8 @@ export const NESTED_SCHEMA = `
   INSERT INTO q VALUES (1, 1, 'a'), (1, NULL, 'a'), (2, NULL, NULL), (5, 2, 'c');
   INSERT INTO r VALUES (1, 2, 'b'), (2, 2, 'a'), (NULL, 3, 'b'), (NULL, 3, 'b'), (2, NULL, NULL);
   CREATE VIEW hidden WITH (security_barrier) AS SELECT * FROM p WHERE id <> 4;
+  CREATE FUNCTION below(a bigint, b bigint) RETURNS bool STABLE STRICT LANGUAGE sql AS 'SELECT a < b';
+  CREATE FUNCTION either(a bigint, b bigint) RETURNS bool STABLE STRICT LANGUAGE sql AS 'SELECT a = 1 OR a = b';
   CREATE FUNCTION above(bigint) RETURNS SETOF p STABLE LANGUAGE sql AS 'SELECT * FROM p WHERE id > $1';
   CREATE FUNCTION totals(n bigint) RETURNS TABLE (id bigint, x int, s text) STABLE LANGUAGE sql
     AS 'SELECT n, count(n), max(s) FROM r WHERE x = n';`;
@@ -33,6 +35,7 @@ function value(of: Text | string): Text {
 function test(of: Text | string): Text {
   const simple = fc.oneof(
     sql`${column(of)} ${any('=', '=', '<>')} ${number}`,
+    sql`${any('below', 'either')}(${value(of)}, ${value(of)})`,
     sql`${value(of)} IS ${any('', '', 'NOT')} NULL`,
     sql`${of}.s ${any("= 'a'", "IN ('a', 'b')", "IS DISTINCT FROM 'a'")}`,
     sql`(${column(of)} = ${number}) IS ${any('', 'NOT')} ${any('TRUE', 'FALSE')}`,

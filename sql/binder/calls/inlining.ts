@@ -13,7 +13,7 @@ import {
   someScalar,
   termCount,
 } from '../../algebra/walk.ts';
-import { fallibleColumns } from '../../algebra/partial-operations.ts';
+import { fallibleColumns, mayFail } from '../../algebra/partial-operations.ts';
 import { propagatesNull } from '../../algebra/strictness.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
@@ -85,6 +85,7 @@ export function tryInline(
   call: RoutineCall,
   args: readonly Scalar[],
 ): Scalar | undefined {
+  if (!binder.ctx.inlinesScalars) return undefined;
   const { routine, result } = call;
   const { language, returnsSet, isStrict, isSecurityDefiner, settings, standardPath } = routine;
   const isPlain = !returnsSet && !isSecurityDefiner && settings.length === 0;
@@ -253,7 +254,10 @@ export function canCopyArgument(arg: Scalar): boolean {
 function isStrictBody(body: Scalar, args: readonly Scalar[]): boolean {
   if (isVolatile(body) || mayWait(body)) return false;
   // A call of `a + 1 / b` does not divide if `a` is NULL.
-  if (args.length > 1 && fallibleColumns(body).size > 0) return false;
+  // A condition may compute its search keys in any case, as in `at > now() - age`.
+  const isCondition = body.type.name === 'bool' && columnsIn(body).size > 0;
+  if (args.length > 1 && (isCondition ? fallibleColumns(body).size > 0 : mayFail(body)))
+    return false;
   return args.every((arg) => propagatesNull(body, (part) => part === arg));
 }
 

@@ -10,15 +10,17 @@ import { scaledRuns } from '../../support/property-runs.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
 let session: Session;
+let writer: Session;
 
-async function ask(text: string): Promise<string[]> {
-  const sink = new CollectingSink(() => session.format());
-  await session.simpleQuery(text, sink);
+async function ask(text: string, on: Session = session): Promise<string[]> {
+  const sink = new CollectingSink(() => on.format());
+  await on.simpleQuery(text, sink);
   return sink.results.flatMap((result) => result.rows.map((row) => row.join('|')));
 }
 
 beforeAll(async () => {
-  session = await makeHarness().open();
+  const harness = makeHarness();
+  [session, writer] = [await harness.open(), await harness.open()];
   await ask(NESTED_SCHEMA);
 });
 
@@ -31,6 +33,7 @@ it('returns the same rows with and without rewrites', async () => {
 
 it.each<[Rewrite, string, RegExp]>([
   ['inline set functions', 'SELECT * FROM above(1)', /Function Scan/],
+  ['inline scalar functions', 'SELECT * FROM p WHERE below(id, 2)', /below/],
   ['prune columns', 'SELECT id FROM (SELECT id, rank() OVER (ORDER BY x) FROM p) a', /Window/],
   ['remove joins', 'SELECT r.id FROM r LEFT JOIN p ON p.s = r.s', / on p/],
   ['remove joins', 'SELECT count(DISTINCT p.id) FROM p LEFT JOIN r ON r.s = p.s', / on r/],
@@ -96,3 +99,20 @@ it.each(["id = '1'", "s = 'a'", 'id IN (1, 2)', "id = ANY ('{1,2}')"])(
     );
   },
 );
+
+it('does not commit after a concurrent write has changed the answer of a rewritten query', async () => {
+  await ask('CREATE TABLE log (n int); SET transaction_replay = off');
+  const cases = fc.tuple(nestedQuery(1), fc.constantFrom('p', 'q', 'r'), fc.constantFrom(1, 2));
+  let changed = 0;
+  for (const [query, table, id] of fc.sample(cases, { seed: 1, numRuns: scaledRuns(120) })) {
+    const before = await ask(`BEGIN; INSERT INTO log VALUES (1); ${query}`);
+    await ask(`UPDATE ${table} SET x = -x WHERE id = ${id}`, writer);
+    const after = await ask(query, writer);
+    if (before.sort().join() === after.sort().join()) await ask('ROLLBACK');
+    else {
+      changed++;
+      await expect(ask('COMMIT'), query).rejects.toThrow(/could not serialize/);
+    }
+  }
+  expect(changed).toBeGreaterThan(0);
+});
