@@ -361,9 +361,9 @@ export class TxnLocks implements LockRequests {
 
   #noteAhead(all: readonly Key[], { keys, options }: LockCall): void {
     const further = all.filter((key) => !keys.includes(key));
-    if (options.upcoming === undefined) return this.#txn.spareLocks.noteAhead(further);
-    this.#hasLaterRows = true;
-    this.#txn.spareLocks.noteLaterRows(further);
+    this.#hasLaterRows ||= options.upcoming !== undefined;
+    if (options.upcoming === undefined) this.#txn.spareLocks.noteAhead(further);
+    else this.#txn.spareLocks.noteLaterRows(further);
   }
 
   /** Like `#lockAhead`, for a row whose unique keys lie in several ranges. */
