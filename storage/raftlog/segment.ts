@@ -16,6 +16,11 @@ import { SEGMENT_HEADER_BYTES, encodeSegmentHeader } from './segment-header.ts';
 import type { LogPosition } from './segment-header.ts';
 
 const SPARES_MAX = 2;
+/**
+ * Every start begins a new segment, and the node cannot serve until that file is filled with zeros. Later starts also
+ * read the whole file. The first segment of a process is therefore small, unless a spare exists.
+ */
+const FIRST_SEGMENT_BYTES_MAX = 8 << 20;
 const SPARE_NAME = /^spare-(\d+)$/;
 
 export function segmentName(number: number): string {
@@ -79,6 +84,7 @@ export class SegmentPool {
   readonly #segments: Segment[];
   readonly #spares: Spare[] = [];
   #spareNumber = 0;
+  #isFirstSegment = true;
   #making: Promise<void> | undefined;
   /**
    * True if creating a spare in the background has failed. `next` then tries again and reports the failure to its
@@ -142,9 +148,11 @@ export class SegmentPool {
     const name = segmentName(number);
     await this.#making;
     const isCached = (this.#spares[0]?.sizeBytes ?? 0) >= neededBytes;
+    const bytesMax = this.#isFirstSegment ? FIRST_SEGMENT_BYTES_MAX : Infinity;
+    this.#isFirstSegment = false;
     const spare = isCached
       ? must(this.#spares.shift())
-      : await this.#makeSpare(Math.max(this.#segmentBytes(), neededBytes));
+      : await this.#makeSpare(Math.max(Math.min(this.#segmentBytes(), bytesMax), neededBytes));
     await this.#promoteSpare(spare.name, name, number, start);
     const file = await this.#disk.open(name);
     const segment = new Segment(number, file, spare.sizeBytes, SEGMENT_HEADER_BYTES);

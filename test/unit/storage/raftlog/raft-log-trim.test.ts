@@ -60,3 +60,14 @@ it('makes smaller segments while the disk is short of space', async () => {
   const [name = ''] = await disk.list();
   expect((await disk.readAll(name))?.length).toBe(1024);
 });
+
+it('begins each start with a small segment, and prepares one of full size when that is half full', async () => {
+  const disk = new SimDisk();
+  for (const [i, entryBytes] of [10, 4 << 20].entries()) {
+    const { store } = await open(disk, { segmentBytes: 9 << 20 });
+    await append(store, BUSY, i + 1, entryBytes);
+    await store.close();
+  }
+  const files = await Promise.all((await disk.list()).map((name) => disk.readAll(name)));
+  expect(files.map((bytes) => bytes?.length)).toEqual([8 << 20, 8 << 20, 9 << 20]);
+});
