@@ -1,5 +1,6 @@
 /** Checks that the nodes' counters match the work that they did. */
 import { describe, expect, it } from 'vitest';
+import { collector } from '../../base/env/node/heap/collector.ts';
 import { watchProcess } from '../../base/env/node/process-usage.ts';
 import { must } from '../../base/assert.ts';
 import { descriptionOf } from '../../base/counter-descriptions.ts';
@@ -291,16 +292,14 @@ describe('process resource usage', () => {
   it('distinguishes minor from major garbage collections, and records the longest', async () => {
     const read = watchProcess('.');
     const before = read();
-    const held: unknown[][] = [];
-    // Grow the old generation until V8 runs a major collection.
-    while (read().counters['gcMajorPauses'] === 0) {
-      held.push(Array.from({ length: 10_000 }, (_, i) => ({ i })));
-      if (held.length === 300) held.length = 0;
+    collector()({ type: 'minor' });
+    collector()();
+    while (read().counters['gcMajorPauses'] === 0)
       await new Promise((resolve) => setImmediate(resolve));
-    }
     const { counters: used, gcLongest, uptimeMs, heapUsedBytes, heapLimitBytes } = read();
     const sum = (unit: string): number =>
       (used[`gcMinor${unit}`] ?? 0) + (used[`gcMajor${unit}`] ?? 0);
+    expect(used['gcMinorPauses']).toBeGreaterThan(0);
     expect(sum('Pauses')).toBe(used['gcPauses']);
     expect(sum('Ms')).toBe(used['gcMs']);
     expect(gcLongest[0]?.ms).toBe(used['gcMsMax']);

@@ -13,7 +13,7 @@ import { Command } from '../support/command.ts';
 const COMMAND = path.resolve('dist/src/bin/quorate.js');
 const DOCS = path.resolve('docs/internals/10-simulator.md');
 /** Clients with a long think time make a run cheap. */
-const LIGHT = ['--think', '900'];
+const LIGHT = ['--think', '2000'];
 let directory: string;
 
 beforeAll(() => {
