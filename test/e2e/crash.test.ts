@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { explain } from '../../src/app/check/check-history.ts';
 import type { WireClient } from '../../src/app/client/wire-client.ts';
 import { ProcessCluster, withDeadline } from '../support/process-cluster.ts';
+import { scaledSample } from '../support/property-runs.ts';
 import { BankWorkload, sqlStateOf } from './bank-workload.ts';
 import { ListWorkload } from './list-workload.ts';
 
@@ -74,7 +75,7 @@ describe('a cluster whose nodes crash', () => {
   });
 
   it('continues through a graceful rolling restart', async () => {
-    for (const id of ALL) {
+    for (const id of scaledSample(ALL)) {
       await cluster.kill(id, 'SIGTERM');
       await progress(5, ...others(id));
       cluster.startNode(id);

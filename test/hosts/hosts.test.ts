@@ -11,6 +11,7 @@ import { explain } from '../../src/app/check/check-history.ts';
 import { BankWorkload } from '../e2e/bank-workload.ts';
 import { ListWorkload } from '../e2e/list-workload.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
+import { scaledSample } from '../support/property-runs.ts';
 import { findProgram } from '../support/psql.ts';
 import { LOGIN, caFileOf, certify, startOnHosts } from './host-cluster.ts';
 import { HostNetwork } from './host-network.ts';
@@ -86,7 +87,7 @@ describe.skipIf(whyNot !== undefined)('a cluster of three hosts', () => {
   });
 
   it('survives a rolling restart of the hosts', async () => {
-    for (const id of NODES) {
+    for (const id of scaledSample(NODES)) {
       await cluster.kill(id, 'SIGTERM');
       await progress(...others(id));
       cluster.startNode(id);

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
 import { HeldCopy } from './held-copy.ts';
-import { Link, mainDirections } from './link.ts';
+import { Link, sampledDirections } from './link.ts';
 import type { Servers } from './servers.ts';
 
 /** `ledger` has no key, so a transaction that is applied twice leaves a duplicate instead of an error. */
@@ -70,7 +70,7 @@ export function testCrashes(shared: () => Servers, versions: readonly PostgresVe
     // The leader of one range starts all subscriptions, so the node that is killed also runs this copy.
     const copy = await HeldCopy.start(servers);
     const loads = await Promise.all(
-      mainDirections(versions).map(async (direction) => {
+      sampledDirections(versions, '18').map(async (direction) => {
         const link = await Link.create(servers, 'crash', direction, SCHEMA);
         await link.commit(
           `INSERT INTO accounts SELECT n, 0 FROM generate_series(0, ${ACCOUNTS - 1}) n`,

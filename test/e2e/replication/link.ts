@@ -1,5 +1,6 @@
 /** A publishing database and a subscribing database on two servers, with one publication and one subscription. */
 import { expect } from 'vitest';
+import { IS_FULL_SIZE } from '../../support/property-runs.ts';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
 import type { Database, Rows, ServerName, Servers } from './servers.ts';
 
@@ -33,6 +34,18 @@ export function allDirections(versions: readonly PostgresVersion[]): Direction[]
 export function mainDirections(versions: readonly PostgresVersion[]): Direction[] {
   return allDirections(versions).filter(
     ({ from, to, format }) => [from, to].includes('18') === (format === 'binary'),
+  );
+}
+
+/** Below full size, Quorate subscribes only to `publisher`, and publishes only to the other version. */
+export function sampledDirections(
+  versions: readonly PostgresVersion[],
+  publisher: PostgresVersion,
+): Direction[] {
+  const directions = mainDirections(versions);
+  if (IS_FULL_SIZE || versions.length === 1) return directions;
+  return directions.filter(({ from, to }) =>
+    to === 'quorate' ? from === publisher : to !== publisher,
   );
 }
 

@@ -4,7 +4,7 @@
  */
 import { expect, it } from 'vitest';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
-import { Link, mainDirections } from './link.ts';
+import { Link, sampledDirections } from './link.ts';
 import type { Servers } from './servers.ts';
 
 /** One partition is partitioned again, and another has its columns in a different order. */
@@ -20,7 +20,7 @@ export function testPublishedTables(
   shared: () => Servers,
   versions: readonly PostgresVersion[],
 ): void {
-  const directions = mainDirections(versions);
+  const directions = sampledDirections(versions, '18');
 
   it.for(directions)(
     'sends partitions as themselves or as their root from $from to $to',

@@ -3,14 +3,14 @@ import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { must } from '../../../base/assert.ts';
 import type { PostgresVersion } from '../../support/real-postgres.ts';
-import { Link, mainDirections } from './link.ts';
+import { Link, sampledDirections } from './link.ts';
 import type { Servers } from './servers.ts';
 
 /** A literal of 16 kB that does not compress, so PostgreSQL stores it out of line. */
 const LARGE = `'${createHash('shake256', { outputLength: 12_000 }).digest('base64')}'`;
 
 export function testRowChanges(shared: () => Servers, versions: readonly PostgresVersion[]): void {
-  it.for(mainDirections(versions))(
+  it.for(sampledDirections(versions, '15'))(
     'follows every replica identity and keeps TOAST values from $from to $to as $format',
     async (direction) => {
       const link = await Link.create(
@@ -56,7 +56,7 @@ export function testRowChanges(shared: () => Servers, versions: readonly Postgre
     },
   );
 
-  it.for(mainDirections(versions))(
+  it.for(sampledDirections(versions, '15'))(
     'applies key changes, swaps, cascades and TRUNCATE from $from to $to',
     async (direction) => {
       const link = await Link.create(
@@ -116,7 +116,7 @@ export function testRowChanges(shared: () => Servers, versions: readonly Postgre
     },
   );
 
-  it.for(mainDirections(versions))(
+  it.for(sampledDirections(versions, '15'))(
     'stops at a conflict, and skips its whole transaction, from $from to $to',
     async (direction) => {
       const schema = 'CREATE TABLE items (id int PRIMARY KEY, origin text)';
