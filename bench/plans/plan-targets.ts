@@ -1,6 +1,8 @@
 /** The rows of the results page that summarize `quorate bench plans`. */
 import { must } from '../../base/assert.ts';
+import { groupBy } from '../../base/collections/group-by.ts';
 import type { Runner } from '../runner.ts';
+import { spreadOf } from '../statistics.ts';
 import type { Group } from '../targets/benchmark-target.ts';
 import { againstPostgres } from '../targets/postgres-comparison.ts';
 import type { Compared } from './comparison.ts';
@@ -16,8 +18,22 @@ function passOf(runner: Runner, repetition: number): Promise<Compared[]> {
     if (repetition === 1) await passOf(runner, 0);
     const compared: Compared[] = [];
     for (const each of APPLICATIONS) compared.push(...(await compare(runner, each, ROWS, RUNS)));
+    if (repetition > 0) measuredIn(runner).push(...compared);
     return compared;
   });
+}
+
+function measuredIn(runner: Runner): Compared[] {
+  return runner.once('measured statements', (): Compared[] => []);
+}
+
+/** Judges each statement by its median over the passes so far, so that one pause does not decide. */
+function worstName(runner: Runner): string {
+  const medians = [...groupBy(measuredIn(runner), ({ name }) => name).values()].map((passes) => ({
+    ...must(passes[0]),
+    ratio: spreadOf(passes.map(({ ratio }) => ratio)).median,
+  }));
+  return worstOf(medians).name;
 }
 
 export const PLAN_GROUP: Group = [
@@ -39,9 +55,10 @@ export const PLAN_GROUP: Group = [
   againstPostgres(
     { ...HEADING, name: 'plans-worst', title: 'the statement with the worst ratio' },
     async (runner, system, { repetition }) => {
+      const pass = await passOf(runner, repetition);
       // All samples must be of the same statement.
-      const { name } = worstOf(await passOf(runner, 1));
-      const worst = must((await passOf(runner, repetition)).find((each) => each.name === name));
+      const name = runner.once('worst statement', () => worstName(runner));
+      const worst = must(pass.find((each) => each.name === name));
       const { ms, rowsRead } = worst[system];
       return { value: 1000 * ms, subject: name, details: { 'rows read': rowsRead } };
     },
