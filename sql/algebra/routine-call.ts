@@ -16,6 +16,11 @@ export interface RoutineCall {
    * True if the function is immutable and its arguments are the same for all rows, so a statement calls it only once.
    */
   readonly isInvariant?: boolean;
+  /**
+   * True if a query may reuse the result for identical arguments. That is limited to policies, whose number of
+   * evaluations depends on the plan anyway. Elsewhere, a program can rely on one call per row, as for its notices.
+   */
+  readonly isReusable?: boolean;
   /** True if the call is part of a policy. It then reads current data even during a historical read. */
   readonly isInPolicy?: boolean;
   /** The index of the AS OF SYSTEM TIME clause that applies to the call. */

@@ -84,6 +84,8 @@ export interface BinaryScalar {
   readonly operator: BinaryOperator;
   readonly left: Scalar;
   readonly right: Scalar;
+  /** For a comparison of rows: the operators that hold between their leading fields whenever it is true. */
+  readonly fieldOperators?: readonly BinaryOperator[];
 }
 /**
  * A left-associative operator chain such as `a + b + c`. It is stored flat, because a tree would be as deep as the

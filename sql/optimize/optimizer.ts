@@ -21,6 +21,7 @@ import { checkIndirectCtidComparisons } from './indirect-ctid-comparisons.ts';
 import { markGuardingSubqueries } from './guarding-subqueries.ts';
 import { mergeSubqueries } from './merge-subqueries.ts';
 import { reassociateLeftJoins, reduceOuterJoins } from './outer-joins.ts';
+import { splitRowSubqueries } from './row-subqueries.ts';
 import { prune } from './prune.ts';
 import { isRewriteOn } from './rewrites.ts';
 
@@ -37,6 +38,7 @@ const STATEMENT_PASSES: readonly Pass[] = [
 ];
 /** Passes that run separately on the main query and on each subquery that remains after `STATEMENT_PASSES`. */
 const QUERY_PASSES: readonly Pass[] = [
+  { name: 'split row subqueries', run: splitRowSubqueries },
   { name: 'mark guarding subqueries', run: markGuardingSubqueries },
   { name: 'merge subqueries', run: merged },
   { name: 'reduce outer joins', run: reduceOuterJoins },

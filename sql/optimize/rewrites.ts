@@ -20,6 +20,7 @@ export const REWRITES = [
   'push negations',
   'propagate constants',
   'push subquery values',
+  'split row subqueries',
 
   // Casts and access paths
   'keys of other types',
@@ -52,6 +53,10 @@ export const REWRITES = [
 
   // Plans for parameter values
   'plan variants',
+
+  // Subqueries and calls for each row
+  'stop at first match',
+  'reuse policy calls',
 
   // Batched reads
   'runahead',

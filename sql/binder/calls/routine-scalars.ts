@@ -26,7 +26,9 @@ export function routineScalar(
     (kind === 'parameter' && ctx.variables !== undefined);
   const isInvariant =
     volatility === 'immutable' && args.every((arg) => !isVolatile(arg) && !someScalar(arg, varies));
-  const made = isInvariant ? { ...call, isInvariant } : call;
+  const isReusable =
+    call.isInPolicy === true && volatility !== 'volatile' && !args.some(isVolatile);
+  const made = isInvariant || isReusable ? { ...call, isInvariant, isReusable } : call;
   const impl: ScalarImpl = (values, evalContext) => evalContext.callRoutine(made, values);
   return {
     kind: 'call',

@@ -23,15 +23,15 @@ export interface FieldPair {
 export function fieldPairs(
   ctx: BindContext,
   lefts: readonly Placed[],
-  privileges: readonly Placed[],
+  rights: readonly Placed[],
   position: number,
 ): readonly FieldPair[] {
-  if (lefts.length !== privileges.length) {
+  if (lefts.length !== rights.length) {
     const message = 'unequal number of entries in row expressions';
     throw ctx.error(SQLSTATE.SYNTAX_ERROR, message, position);
   }
   if (lefts.length === 0) throw ctx.refused('cannot compare rows of zero length', position);
-  return lefts.map((left, i) => ({ left, right: must(privileges[i]) }));
+  return lefts.map((left, i) => ({ left, right: must(rights[i]) }));
 }
 
 export function requireRowOperator(ctx: BindContext, symbol: string, position: number): void {
@@ -51,8 +51,12 @@ export function rowComparison(
 ): BinaryScalar {
   const fields = pairs.map((pair) => bindOperator(ctx, symbol, pair, position));
   requireRowOperator(ctx, symbol, position);
-  const equalities = pairs.map((pair) => bindOperator(ctx, '=', pair, position).operator.impl);
   const isOrder = symbol !== '=' && symbol !== '<>';
+  const implied = isOrder
+    ? [bindOperator(ctx, `${symbol.charAt(0)}=`, must(pairs[0]), position)]
+    : fields;
+  const fieldOperators = symbol === '<>' ? [] : implied.map((field) => field.operator);
+  const equalities = pairs.map((pair) => bindOperator(ctx, '=', pair, position).operator.impl);
   const impl: BinaryImpl = (leftRow, rightRow, evalContext) => {
     let isUnknown = false;
     for (const [i, isEqual] of equalities.entries()) {
@@ -82,7 +86,7 @@ export function rowComparison(
     volatility: isImmutable ? 'immutable' : 'stable',
     impl,
   } as const;
-  return { kind: 'binary', type: BOOL, operator, left, right };
+  return { kind: 'binary', type: BOOL, operator, left, right, fieldOperators };
 }
 
 function rowOfValues(values: readonly Scalar[]): Scalar {

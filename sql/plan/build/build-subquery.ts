@@ -26,7 +26,15 @@ import type { PlanNode } from '../plan-node.ts';
 import type { OuterColumns, RowEnv } from '../../compile/row-env.ts';
 import { KeySet } from '../../exec/key-map.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { columnsIn } from '../../algebra/walk.ts';
+import {
+  canRepeat,
+  columnsIn,
+  freeColumns,
+  isLeakproof,
+  mayWait,
+  relsIn,
+} from '../../algebra/walk.ts';
+import { rowsOf } from '../../optimize/cardinality.ts';
 import { decorrelate } from '../../optimize/decorrelate.ts';
 import type { ScanNode } from './build-scan.ts';
 import type { Gather, HashedPlan, ResultOf } from './hashed-subquery.ts';
@@ -34,6 +42,8 @@ import { hashedResults, breakEvenRuns } from './hashed-subquery.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import { equalityOf, planNarrowing } from '../filters/narrowing.ts';
 import { BOOL } from '../../types/sql-type.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
+import type { RowGoal } from '../row-goal.ts';
 import { FIRST_ROW } from '../row-goal.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import { identityKey } from '../../types/identity.ts';
@@ -49,6 +59,7 @@ export interface Subplan {
 }
 
 const RESULTS_MAX = 1000;
+const ANY_FIRST_ROWS = 32;
 
 /** The cached results of a subquery, by the identity of its outer values. */
 class Results<T> extends Map<IdentityKey, T> {
@@ -94,11 +105,7 @@ export function planSubquery(
   const { found } = builder;
   const columns = subqueryColumns(scalar);
   const first = found.scans.length;
-  const subplan = builder.subplan(
-    scalar.query,
-    columns,
-    scalar.mode === 'exists' ? FIRST_ROW : undefined,
-  );
+  const subplan = builder.subplan(scalar.query, columns, goalOf(scalar));
   const own = found.scans.slice(first);
   const whole = decorrelate(scalar.query, () => -++found.made);
   const keys = (whole?.ties ?? []).flatMap(({ outer, inner }) => {
@@ -130,6 +137,26 @@ export function planSubquery(
       isFirstOnly: whole.isFirstOnly === true || scalar.mode === 'exists',
     },
   };
+}
+
+function goalOf(scalar: SubqueryScalar): RowGoal | undefined {
+  if (scalar.mode === 'exists') return FIRST_ROW;
+  // A goal would let a sort become an approximate nearest-neighbor search.
+  if (!stopsAtMatch(scalar) || relsIn(scalar.query).some(({ kind }) => kind === 'sort'))
+    return undefined;
+  // The plan is chosen for all rows, because none may match.
+  return { rows: Math.max(1, rowsOf(scalar.query)), at: () => ANY_FIRST_ROWS, isExact: false };
+}
+
+/** A correlated ANY can stop at its first match, if its left side is safe to evaluate before the query ends. */
+function stopsAtMatch({ mode, query, comparisons }: SubqueryScalar): boolean {
+  return (
+    mode === 'any' &&
+    isRewriteOn('stop at first match') &&
+    comparisons.every((each) => isLeakproof(each.left) && !mayWait(each)) &&
+    freeColumns(query).size > 0 &&
+    canRepeat(query)
+  );
 }
 
 function costOf(scans: readonly ScanNode[]): number {
@@ -189,6 +216,11 @@ function* runExists(operator: Operator): Steps<Datum> {
   }
 }
 
+/** Reduces a subplan's rows to a result. It may return a partial result that `isEnough` has accepted. */
+type Run<T> = (operator: Operator, frame: Frame, isEnough?: (partial: T) => boolean) => Steps<T>;
+/** Returns whether a result, which may be partial, decides the subquery's value for an outer row. */
+type Decides<T> = (result: T, row: Row, frame: Frame) => boolean;
+
 /**
  * Returns the function that computes a subquery's result. `run` reduces the rows of the per-row subplan. `gatherIn`
  * builds the function that accumulates the rows of the hashed plan.
@@ -196,14 +228,15 @@ function* runExists(operator: Operator): Steps<Datum> {
 function resultsOf<T>(
   { subplan, hashed }: SubqueryPlans,
   env: CompileEnv,
-  run: (operator: Operator, frame: Frame) => Steps<T>,
+  run: Run<T>,
   gatherIn: (env: CompileEnv) => Gather<T>,
+  decides?: Decides<T>,
 ): ResultOf<T> {
-  if (hashed === undefined) return memoized(subplan, env, run);
+  if (hashed === undefined) return memoized(subplan, env, run, decides);
   return hashedResults(
     hashed,
     env,
-    (beforeRun) => memoized(subplan, env, run, beforeRun),
+    (beforeRun) => memoized(subplan, env, run, decides, beforeRun),
     gatherIn(hashed.env),
   );
 }
@@ -211,7 +244,8 @@ function resultsOf<T>(
 function memoized<T>(
   subplan: Subplan,
   env: CompileEnv,
-  run: (operator: Operator, frame: Frame) => Steps<T>,
+  run: Run<T>,
+  decides: Decides<T> | undefined,
   beforeRun?: (frame: Frame) => void,
 ): ResultOf<T> {
   const frameFor = subplanFrames(subplan, env);
@@ -224,19 +258,24 @@ function memoized<T>(
     if (results === undefined) frame.memo.set(subplan, (results = new Results()));
     const key = identityKey(inner.outer);
     const known = results.get(key);
-    if (known !== undefined) return known;
+    if (known !== undefined && decides?.(known, row, frame) !== false) return known;
     const { realMemo } = frame.execution;
     if (realMemo === undefined) beforeRun?.(frame);
     else {
       const real = (realMemo.get(subplan) as Results<T> | undefined)?.get(key);
-      if (real !== undefined) return real;
+      if (real !== undefined && decides?.(real, row, frame) !== false) return real;
       // Every runahead task would compute this result again.
       if (inner.outer.length === 0) abandonTask();
     }
     const kept = results;
     const keep = (result: T): void => kept.keep(key, result, frame.execution.workMemBytes);
     const hasDrawn = evaluationRecord()?.hasDrawn === true;
-    const steps = run(subplan.node.open(inner), inner);
+    // A second run for the same outer values reads all rows, so that no third is needed.
+    const isEnough =
+      decides === undefined || known !== undefined
+        ? undefined
+        : (partial: T): boolean => decides(partial, row, frame);
+    const steps = run(subplan.node.open(inner), inner, isEnough);
     const first = steps.next();
     if (first.done !== true) return suspend(() => keepResult(resumed(steps, first.value), keep));
     keep(first.value);
@@ -256,7 +295,7 @@ interface Result<T> {
 function eachTime<T>(
   subplan: Subplan,
   frameFor: (row: Row, frame: Frame) => Frame,
-  run: (operator: Operator, frame: Frame) => Steps<T>,
+  run: Run<T>,
 ): ResultOf<T> {
   return (row, frame) => {
     const record = evaluationRecord();
@@ -280,6 +319,8 @@ class Compared {
   /** Rows that have no hash key, such as those that contain a NULL. */
   readonly keyless: Row[] = [];
   bytes = 0;
+  /** True if the subquery may have further rows. */
+  isPartial = false;
 
   constructor(hasKeys: boolean) {
     this.keys = hasKeys ? new KeySet() : undefined;
@@ -345,7 +386,7 @@ function compileAny(
   };
   const gather = gatherIn(subplan.env);
 
-  const run = function* (operator: Operator, frame: Frame): Steps<Compared> {
+  const run: Run<Compared> = function* (operator, frame, isEnough) {
     const { execution } = frame;
     const isOnce = subplan.outer.columns.length === 0;
     const budget = MemoryBudget.forUnspillable('subquery', execution);
@@ -357,7 +398,15 @@ function compileAny(
       gather(compared, row, frame);
     };
     try {
-      yield* visitRows(operator, take, new Yielder(execution));
+      const yielder = new Yielder(execution);
+      if (isEnough === undefined) yield* visitRows(operator, take, yielder);
+      else {
+        do {
+          const batch = yield* operator.next();
+          compared.isPartial = batch !== undefined;
+          if (batch !== undefined) yield* yielder.each(batch, take);
+        } while (!isEnough(compared));
+      }
       compared.bytes = budget.bytes;
     } finally {
       operator.close();
@@ -388,6 +437,10 @@ function compileAny(
     }
     return result;
   };
-  const comparedOf = resultsOf(plans, env, run, gatherIn);
+  const decides: Decides<Compared> = (compared, row, frame) =>
+    !compared.isPartial || use(compared, row, frame) === true;
+  // Any other comparison would test all earlier rows again after each batch.
+  const stops = (keyOf ?? byOrder) !== undefined && stopsAtMatch(scalar);
+  const comparedOf = resultsOf(plans, env, run, gatherIn, stops ? decides : undefined);
   return (row, frame) => use(comparedOf(row, frame), row, frame);
 }

@@ -23,7 +23,7 @@ import type {
   Offloader,
   QueryingWork,
 } from '../../functions/eval-context.ts';
-import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
+import type { ArrayValue, Datum } from '../../types/datum.ts';
 import type {
   DateOrder,
   DateStyle,
@@ -59,7 +59,7 @@ import { privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import { requireExecutePrivilege } from '../statements/privilege-checks.ts';
 import { liveBytesOf } from '../../statistics/span-sizes.ts';
-import { areIdentical } from '../../types/identity.ts';
+import { CallResults } from './call-results.ts';
 import { databaseWithOid } from '../../catalog/roles/databases.ts';
 import { exportSnapshot } from '../transaction/exported-snapshots.ts';
 import { hidePasswords } from '../../../base/hide-passwords.ts';
@@ -97,6 +97,8 @@ export class SessionEvalContext implements EvalContext {
   reads: KvReads | undefined;
   /** The transactions of the statement's AS OF SYSTEM TIME clauses. */
   past: readonly { readonly reads: Pick<KvTxn, 'snapshotTs'> }[] | undefined;
+  /** True if the statement changes neither data nor settings, so that stable functions keep their results. */
+  reusesCalls = false;
   readonly #ctx: SessionContext;
   readonly #env: SessionEnv;
   /** The role that began the statement, or undefined for a superuser. A referential action does not change it. */
@@ -115,8 +117,7 @@ export class SessionEvalContext implements EvalContext {
   #serverRows: LruCache<string, readonly ArrayValue[]> | undefined;
   /** Cached results of `inSteps`. `COMPUTED_MAX` is meant to be large enough for all calls in one expression. */
   #computed: LruCache<string, string> | undefined;
-  /** The last result of each invariant call of the statement. */
-  #invariantCalls: WeakMap<RoutineCall, { readonly args: Row; readonly result: Datum }> | undefined;
+  #callResults: CallResults | undefined;
   #locks: LockView | undefined;
   #versions: VersionHooks | undefined;
   #objectNames: CatalogObjectNames | undefined;
@@ -158,7 +159,7 @@ export class SessionEvalContext implements EvalContext {
     this.#objectNames = undefined;
     this.#locks = undefined;
     this.#computed = undefined;
-    this.#invariantCalls = undefined;
+    this.#callResults = undefined;
   }
 
   get defaultCollation(): Collation | undefined {
@@ -464,14 +465,14 @@ export class SessionEvalContext implements EvalContext {
 
   callRoutine(call: RoutineCall, args: readonly Datum[]): Datum {
     const pastTs = call.asOf === undefined ? undefined : this.past?.[call.asOf]?.reads.snapshotTs;
-    if (call.isInvariant !== true) return this.#ctx.routines.call(call, args, this.reads, pastTs);
-    const known = this.#invariantCalls?.get(call);
-    if (known !== undefined && areIdentical(known.args, args)) {
-      // An evaluation that is repeated after a wait expects the same sequence of recorded actions.
-      return once(call.routine.name, () => wait(known.result));
-    }
+    const isCached = call.isInvariant === true || (call.isReusable === true && this.reusesCalls);
+    if (!isCached) return this.#ctx.routines.call(call, args, this.reads, pastTs);
+    const { config } = this.#ctx.settings;
+    const known = this.#callResults?.get(call, args, config);
+    // An evaluation that is repeated after a wait expects the same sequence of recorded actions.
+    if (known !== undefined) return once(call.routine.name, () => wait(known));
     const result = this.#ctx.routines.call(call, args, this.reads);
-    (this.#invariantCalls ??= new WeakMap()).set(call, { args, result });
+    (this.#callResults ??= new CallResults()).set(call, args, config, result);
     return result;
   }
 
@@ -489,8 +490,8 @@ export class SessionEvalContext implements EvalContext {
       sessionUser: this.sessionUser,
       setting: (name) => settings.examine(name),
       callRoutine: (call, args) => {
-        const known = this.#invariantCalls?.get(call);
-        return known !== undefined && areIdentical(known.args, args) ? known.result : abandonTask();
+        const known = this.#callResults?.get(call, args, settings.config);
+        return known === undefined ? abandonTask() : known;
       },
     });
   }

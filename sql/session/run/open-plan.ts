@@ -4,6 +4,7 @@ import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Yielder } from '../../exec/operator.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import type { Execution } from '../../plan/execution.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Datum } from '../../types/datum.ts';
@@ -125,6 +126,8 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const needsView = isWrittenBeside || plan.changesSettings;
   execution.reads = evalContext.reads =
     reads ?? (needsView ? yield* wait(ctx.block?.txn.view()) : undefined);
+  if (plan.calls === 'stable' && plan.isReadOnly && !plan.changesSettings && past === undefined)
+    evalContext.reusesCalls = isRewriteOn('reuse policy calls');
   const memory = ctx.keptMemory.forStatement();
   execution.memory = memory;
   let rows: RowStream | undefined;

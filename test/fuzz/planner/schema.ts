@@ -78,7 +78,8 @@ export function schemaOf(rows: number): string[] {
       where exists (select from kinds where kinds.id = n.g and kinds.id <> 3)`,
     'alter table secured enable row level security',
     'create policy by_group on secured using (g in (select id from kinds where id <> 3))',
-    'create policy by_owner on secured using (k = (select 7) and g <> 3)',
+    "create function is_shown(g int) returns bool language sql stable security definer as 'select g <> 3'",
+    'create policy by_owner on secured using (k = (select 7) and is_shown(g))',
     "create function all_notes() returns setof notes language sql stable as 'select * from notes'",
     `create function items_of(owner numeric) returns setof items language sql stable
       as 'select * from items where k = owner::int'`,

@@ -1,0 +1,67 @@
+/** Checks the shortcuts for subqueries and policy functions: they keep the answer, and read far fewer rows. */
+import { beforeAll, expect, it } from 'vitest';
+import type { Rewrite } from '../../../../sql/optimize/rewrites.ts';
+import { withoutRewrites } from '../../../../sql/optimize/rewrites.ts';
+import type { Session } from '../../../../sql/session/session-api.ts';
+import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
+import { makeHarness } from '../../../support/sql-harness.ts';
+
+let session: Session;
+
+/** Returns the rows of the last statement. */
+async function ask(text: string): Promise<string> {
+  const sink = new CollectingSink(() => session.format());
+  await session.simpleQuery(text, sink);
+  return sink.results.at(-1)!.rows.join(' ');
+}
+
+const READER = 'SET LOCAL ROLE reader; SET LOCAL app.bound = 1;';
+
+beforeAll(async () => {
+  session = await makeHarness().open();
+  await ask(`CREATE TABLE t (id int PRIMARY KEY, k int, v int); CREATE INDEX ON t (k, v);
+    INSERT INTO t SELECT i, i / 300, nullif(i, 599) FROM generate_series(0, 599) i;
+    CREATE FUNCTION is_shown(n int) RETURNS bool LANGUAGE sql STABLE SECURITY DEFINER
+      AS $$ SELECT n + sum(k) < current_setting('app.bound')::int FROM t WHERE id < 10 $$;
+    CREATE ROLE reader; GRANT SELECT ON t TO reader;
+    ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (is_shown(k))`);
+  await ask('ANALYZE t');
+});
+
+it.each<[Rewrite, string, string]>([
+  [
+    'split row subqueries',
+    'SELECT id FROM t WHERE (k, v) = (SELECT k, v FROM t WHERE id = 7)',
+    '7',
+  ],
+  ['split row subqueries', 'SELECT id FROM t WHERE (id, v) < (SELECT 2, 3) ORDER BY id', '0 1 2'],
+  ['split row subqueries', 'SELECT id FROM t WHERE (id, v) >= (SELECT 598, 599)', '599'],
+  [
+    'stop at first match',
+    'SELECT v >= ALL (SELECT v FROM t WHERE k = a.k) FROM t a WHERE id = 3',
+    'f',
+  ],
+  ['stop at first match', 'SELECT 5 IN (SELECT v FROM t WHERE k = a.k) FROM t a WHERE id = 3', 't'],
+  ['reuse policy calls', `${READER} SELECT count(*) FROM t WHERE id BETWEEN 285 AND 320`, '15'],
+])('%s: %s', async (rewrite, query, answer) => {
+  const rowsRead = async (): Promise<number> => {
+    await ask('SELECT pg_stat_reset_queries()');
+    expect(await ask(query)).toBe(answer);
+    return Number(await ask('SELECT max(rows_read) FROM pg_stat_queries'));
+  };
+  expect(await rowsRead()).toBeLessThan((await withoutRewrites([rewrite], rowsRead)) / 4);
+});
+
+it('reads the rest of an ANY subquery when its first rows do not decide a later comparison', async () => {
+  const query = `SELECT coalesce((n < ANY (SELECT v FROM t WHERE k = a.k))::text, 'null')
+    FROM (VALUES (0, 1), (0, 298), (0, 299), (1, 1), (1, 598), (1, 597), (2, NULL)) a (k, n)`;
+  expect(await ask(query)).toBe('true true false true null true false');
+});
+
+it("calls a policy's function again after a setting has changed", async () => {
+  await ask(`CREATE FUNCTION with_bound(n int) RETURNS int LANGUAGE plpgsql STABLE
+    AS $$ BEGIN PERFORM set_config('app.bound', n::text, true); RETURN n; END $$`);
+  const query =
+    'SELECT with_bound(n), (SELECT count(*) FROM t WHERE id = n) FROM (VALUES (1), (0)) a (n)';
+  expect(await ask(READER + query)).toBe('1,1 0,0');
+});
