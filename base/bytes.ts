@@ -111,14 +111,10 @@ export function utf8Text(bytes: Buffer, from: number, to: number): string {
 /** A growable output buffer, which at least doubles its capacity when it is full. */
 export class ByteWriter {
   #buffer: Buffer;
-  #length = 0;
+  length = 0;
 
   constructor(initialBytes = 256) {
     this.#buffer = Buffer.allocUnsafeSlow(initialBytes);
-  }
-
-  get length(): number {
-    return this.#length;
   }
 
   /** The backing buffer. Only its first `length` bytes are valid, and any write may replace it. */
@@ -127,24 +123,24 @@ export class ByteWriter {
   }
 
   u8(value: number): void {
-    if (this.#length === this.#buffer.length) this.#grow(1);
-    this.#buffer[this.#length++] = value;
+    if (this.length === this.#buffer.length) this.#grow(1);
+    this.#buffer[this.length++] = value;
   }
 
   u16(value: number): void {
     this.#reserve(2);
-    this.#length = this.#buffer.writeUInt16BE(value, this.#length);
+    this.length = this.#buffer.writeUInt16BE(value, this.length);
   }
 
   u32(value: number): void {
     this.#reserve(4);
-    this.#length = putUint32(this.#buffer, this.#length, value);
+    this.length = putUint32(this.#buffer, this.length, value);
   }
 
   f64(value: number): void {
-    if (this.#length + 8 > this.#buffer.length) this.#grow(8);
-    this.setF64(this.#length, value);
-    this.#length += 8;
+    if (this.length + 8 > this.#buffer.length) this.#grow(8);
+    this.setF64(this.length, value);
+    this.length += 8;
   }
 
   /** Overwrites a number that `f64` has written at offset `at`. */
@@ -156,20 +152,20 @@ export class ByteWriter {
 
   /** Writes a non-negative safe integer as unsigned LEB128, in 1 to 8 bytes. */
   varint(value: number): void {
-    if ((value & 127) === value && this.#length < this.#buffer.length)
-      this.#buffer[this.#length++] = value;
+    if ((value & 127) === value && this.length < this.#buffer.length)
+      this.#buffer[this.length++] = value;
     else this.#longVarint(value);
   }
 
   #longVarint(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, 'varint out of range');
-    this.#reserve(8);
+    if (this.length + 8 > this.#buffer.length) this.#grow(8);
     let rest = value;
     while (rest >= 128) {
-      this.#buffer[this.#length++] = (rest % 128) | 128;
+      this.#buffer[this.length++] = (rest % 128) | 128;
       rest = Math.floor(rest / 128);
     }
-    this.#buffer[this.#length++] = rest;
+    this.#buffer[this.length++] = rest;
   }
 
   /** Writes a varint length, followed by the bytes. */
@@ -179,9 +175,9 @@ export class ByteWriter {
   }
 
   raw(value: Uint8Array): void {
-    if (this.#length + value.length > this.#buffer.length) this.#grow(value.length);
-    this.#buffer.set(value, this.#length);
-    this.#length += value.length;
+    if (this.length + value.length > this.#buffer.length) this.#grow(value.length);
+    this.#buffer.set(value, this.length);
+    this.length += value.length;
   }
 
   /**
@@ -193,12 +189,12 @@ export class ByteWriter {
 
   /** Leaves room for bytes that the caller must fill in later. Returns the offset after them. */
   skip(count: number): number {
-    if (this.#length + count > this.#buffer.length) this.#grow(count);
-    return (this.#length += count);
+    if (this.length + count > this.#buffer.length) this.#grow(count);
+    return (this.length += count);
   }
 
   endSized(start: number): void {
-    putUint32(this.#buffer, start - 4, this.#length - start);
+    putUint32(this.#buffer, start - 4, this.length - start);
   }
 
   /** Writes a varint length, followed by a binary string with one byte per character. */
@@ -209,12 +205,12 @@ export class ByteWriter {
 
   latin1(value: string): void {
     const { length } = value;
-    if (this.#length + length > this.#buffer.length) this.#grow(length);
+    if (this.length + length > this.#buffer.length) this.#grow(length);
     const buffer = this.#buffer;
-    const at = this.#length;
+    const at = this.length;
     if (length > SHORT_TEXT) buffer.latin1Write(value, at);
     else for (let i = 0; i < length; i++) buffer[at + i] = value.charCodeAt(i);
-    this.#length = at + length;
+    this.length = at + length;
   }
 
   /** Writes a varint byte length, followed by the text in UTF-8. */
@@ -232,14 +228,14 @@ export class ByteWriter {
       for (; i < units; i++) {
         const code = value.charCodeAt(i);
         if (code >= 128) break;
-        this.#buffer[this.#length + i] = code;
+        this.#buffer[this.length + i] = code;
       }
       if (i === units) {
-        this.#length += units;
+        this.length += units;
         return;
       }
     }
-    this.#length += this.#buffer.utf8Write(value, this.#length);
+    this.length += this.#buffer.utf8Write(value, this.length);
   }
 
   /**
@@ -247,28 +243,28 @@ export class ByteWriter {
    * alive.
    */
   copy(): Buffer {
-    return copyOfPart(this.#buffer, 0, this.#length);
+    return copyOfPart(this.#buffer, 0, this.length);
   }
 
   /** Returns a view of the written bytes. The next write after `reset` overwrites it. */
   view(): Buffer {
-    return this.#buffer.subarray(0, this.#length);
+    return this.#buffer.subarray(0, this.length);
   }
 
   reset(): void {
-    this.#length = 0;
+    this.length = 0;
   }
 
   #reserve(count: number): void {
-    if (this.#length + count > this.#buffer.length) this.#grow(count);
+    if (this.length + count > this.#buffer.length) this.#grow(count);
   }
 
   #grow(count: number): void {
-    const needed = this.#length + count;
+    const needed = this.length + count;
     // One large value is usually followed by only a few more bytes.
     const size = Math.max(this.#buffer.length * 2, needed + (needed >>> 5));
     const grown = Buffer.allocUnsafeSlow(size);
-    this.#buffer.copy(grown, 0, 0, this.#length);
+    this.#buffer.copy(grown, 0, 0, this.length);
     this.#buffer = grown;
   }
 }
@@ -298,7 +294,7 @@ export class ByteReader {
   }
 
   u32(): number {
-    this.#need(4);
+    if (this.#offset + 4 > this.#end) throw truncated();
     const value = this.#buffer.readUInt32BE(this.#offset);
     this.#offset += 4;
     return value;
@@ -337,14 +333,14 @@ export class ByteReader {
   /** Returns a separate reader for a section written with `beginSized` and `endSized`, and moves past that section. */
   sized(): ByteReader {
     const length = this.u32();
-    this.#need(length);
+    if (this.#offset + length > this.#end) throw truncated();
     const start = this.#offset;
     this.#offset += length;
     return new ByteReader(this.#buffer, start, this.#offset);
   }
 
   skip(length: number): void {
-    this.#need(length);
+    if (this.#offset + length > this.#end) throw truncated();
     this.#offset += length;
   }
 
@@ -380,14 +376,10 @@ export class ByteReader {
 
   text(): string {
     const length = this.varint();
-    this.#need(length);
+    if (this.#offset + length > this.#end) throw truncated();
     const value = this.#buffer.utf8Slice(this.#offset, this.#offset + length);
     this.#offset += length;
     return value;
-  }
-
-  #need(count: number): void {
-    if (this.#offset + count > this.#end) throw truncated();
   }
 }
 

@@ -55,7 +55,7 @@ export class SortedMap<V> {
   set(key: string, value: V): void {
     const leaves = this.#own();
     if (leaves.length === 0) {
-      leaves.push({ keys: [key], values: [value], era: this.#era });
+      this.#leaves = [{ keys: [key], values: [value], era: this.#era }];
       return;
     }
     const at = leafFor(leaves, key);

@@ -62,7 +62,7 @@ function applyByKind(state: RangeState, mvcc: Mvcc, command: Command): MaybeProm
     case 'commit':
       return applyCommit(state, mvcc, command);
     case 'prepare':
-      abortIfPartsAreGone(state, command);
+      if (command.stagedParts > 0) abortIfPartsAreGone(state, command);
       if (!state.outcomes.has(command.attemptId)) state.prepared.set(command.attemptId, command);
       return NOTHING;
     case 'resolve':
@@ -125,14 +125,14 @@ function abortIfPartsAreGone(
   state: RangeState,
   { attemptId, stagedParts }: CommitCommand | PrepareCommand,
 ): void {
-  if (stagedParts === 0 || state.outcomes.has(attemptId)) return;
+  if (state.outcomes.has(attemptId)) return;
   if (state.staged.get(attemptId)?.spans.length === stagedParts) return;
   state.decide(attemptId, { commitTs: TS_ZERO, isFree: true, participants: undefined });
 }
 
 function applyCommit(state: RangeState, mvcc: Mvcc, command: CommitCommand): MaybePromise<Applied> {
   const { attemptId, ts, participants } = command;
-  abortIfPartsAreGone(state, command);
+  if (command.stagedParts > 0) abortIfPartsAreGone(state, command);
   if (state.outcomes.has(attemptId)) return NOTHING;
   // TXN-12: other participants learn the outcome from here, so it is kept until all have confirmed it.
   const isFree = participants === undefined || isBroken('TXN-12 last vote');

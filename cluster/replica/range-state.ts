@@ -143,7 +143,7 @@ export class RangeState {
     this.prepared.delete(attemptId);
     this.outcomes.decide(attemptId, outcome);
     this.lastWriteTs = maxTimestamp(this.lastWriteTs, outcome.commitTs);
-    this.dropStaged(attemptId);
+    if (this.staged.size > 0) this.dropStaged(attemptId);
   }
 
   /**

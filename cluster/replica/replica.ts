@@ -165,6 +165,7 @@ const RECENTLY_APPLIED_MS = 5000;
 const CENSUS_TICKS = 5;
 
 export class Replica {
+  readonly rangeId: RangeId;
   readonly host: ReplicaHost;
   readonly state: RangeState;
   readonly raft: RaftHandle;
@@ -181,12 +182,9 @@ export class Replica {
   constructor(host: ReplicaHost, state: RangeState, raft: RaftHandle) {
     this.host = host;
     this.state = state;
+    this.rangeId = state.rangeId;
     this.raft = raft;
     this.fences = new FenceCache(host.mvcc, state);
-  }
-
-  get rangeId(): RangeId {
-    return this.state.rangeId;
   }
 
   /** The closed timestamp. Reads at or below it can be served locally, without the leader (TXN-19). */

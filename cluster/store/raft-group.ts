@@ -111,6 +111,7 @@ interface Quiescence {
 const RETAINED_ENTRIES_MAX = 50_000;
 
 export class RaftGroup {
+  readonly rangeId: RangeId;
   readonly state: RangeState;
   readonly replica: Replica;
   readonly data = new DataCondition();
@@ -155,6 +156,7 @@ export class RaftGroup {
     this.#host = host;
     this.#options = options;
     this.state = start.state;
+    this.rangeId = start.state.rangeId;
     this.replica = new Replica(host, start.state, this.#handle());
     const isOwnLog = isHistoryOf(start.state, start.log);
     this.#raft = this.#makeRaft(start.log, isOwnLog, start.ticks);
@@ -173,10 +175,6 @@ export class RaftGroup {
       return split !== undefined && hasTrace(rangeId(split.rightId));
     });
     if (known !== undefined) this.learnCommitted(known);
-  }
-
-  get rangeId(): RangeId {
-    return this.state.rangeId;
   }
 
   get raft(): RaftNode {

@@ -96,7 +96,8 @@ export class BlockSequences {
   /** Learns from the block, and returns its loans. `mayBorrow` is asked only if a loan would have paid. */
   beforeCommit(mayBorrow: () => boolean): void {
     const used = this.#savings > 0 && mayBorrow() ? this.#used : NONE;
-    if (used.length + this.#borrowed.length > 0) this.#forecasts.learn(this.#fingerprint(), used);
+    if (used.length + this.#borrowed.length === 0) return;
+    this.#forecasts.learn(this.#fingerprint(), used);
     this.release();
   }
 

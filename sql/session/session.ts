@@ -61,6 +61,7 @@ export class QuorateSession implements Session {
   upcoming: (() => Iterable<UpcomingStatement>) | undefined;
   isQueued = false;
   clientWait: Session['clientWait'];
+  readonly timeLiterals: Session['timeLiterals'];
   readonly #ctx: SessionState;
   readonly #runner: StatementRunner;
   readonly #statements: StatementLifecycle;
@@ -74,6 +75,7 @@ export class QuorateSession implements Session {
 
   constructor(ctx: SessionState) {
     this.#ctx = ctx;
+    this.timeLiterals = ctx.time;
     this.#guard = {
       waited: ctx.waited,
       failureOf: (error) => {
@@ -142,10 +144,6 @@ export class QuorateSession implements Session {
 
   reading(): ReadContext {
     return this.#statements.evalContext();
-  }
-
-  get timeLiterals(): Session['timeLiterals'] {
-    return this.#ctx.time;
   }
 
   activity(): SessionActivity {

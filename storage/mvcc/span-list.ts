@@ -10,11 +10,7 @@ const BLOCK_MAX = 128;
 export class SpanList<T extends Span> {
   /** The items, in key order. No block is empty. */
   #blocks: T[][] = [];
-  #size = 0;
-
-  get size(): number {
-    return this.#size;
-  }
+  size = 0;
 
   get first(): T | undefined {
     return this.#blocks[0]?.[0];
@@ -65,7 +61,7 @@ export class SpanList<T extends Span> {
   }
 
   insert(item: T): void {
-    this.#size++;
+    this.size++;
     const at = this.#blockFor(item.start);
     const block = this.#blocks[at];
     if (block === undefined) {
@@ -82,7 +78,7 @@ export class SpanList<T extends Span> {
     const block = this.#blocks[at] ?? [];
     const index = firstStartingFrom(block, item.start);
     assert(block[index] === item, 'item to remove is not in the span list');
-    this.#size--;
+    this.size--;
     block.splice(index, 1);
     if (block.length === 0) this.#blocks.splice(at, 1);
   }

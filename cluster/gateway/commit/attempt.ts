@@ -63,11 +63,11 @@ export async function attemptCommit(
 ): Promise<Timestamp | Refusal> {
   const { services, footprint } = txn;
   const { list } = new Participants(txn, plan);
-  if (!areDistinct(list)) return findRanges(txn, list);
+  if (list.length > 1 && !areDistinct(list)) return findRanges(txn, list);
   if (!mayRunPrograms(txn, list)) return refusal('program');
 
   const last = list.length === 1 ? list[0] : list.find(hasPrograms);
-  const first = filtered(list, (each) => each !== last);
+  const first = list.length === 1 ? [] : filtered(list, (each) => each !== last);
   const anchor = last ?? list.find((each) => isWritten(txn, each)) ?? must(list[0]);
   const attempt = {
     attemptId: plan.attemptId,
@@ -102,9 +102,11 @@ export async function attemptCommit(
 
   const highest = highestOf(votes);
   if (highest.kind === 'prepared' && !highest.isPublished) await publish(txn, highest.ts);
-  // A range that has voted last knows the outcome already.
-  const undecided = first.map(({ prepare }) => prepare.span);
-  if (list.length > 1) void services.recovery.resolveAndForget(attempt, highest.ts, undecided);
+  if (list.length > 1) {
+    // A range that has voted last knows the outcome already.
+    const undecided = first.map(({ prepare }) => prepare.span);
+    void services.recovery.resolveAndForget(attempt, highest.ts, undecided);
+  }
   // The commit or its decision releases the locks.
   for (const { range } of list) txn.noteReleased(range.rangeId);
   count(services.env.counters, anchor);
@@ -129,9 +131,12 @@ async function prepareAll(
 
 /** A range that has committed knows the commit timestamp, and has published it. */
 function highestOf(votes: readonly YesVote[]): YesVote {
-  return (
-    votes.find(({ kind }) => kind === 'committed') ?? votes.reduce((a, b) => (b.ts > a.ts ? b : a))
-  );
+  let highest = must(votes[0]);
+  for (const vote of votes) {
+    if (vote.kind === 'committed') return vote;
+    if (vote.ts > highest.ts) highest = vote;
+  }
+  return highest;
 }
 
 async function publish({ services, cancellation }: AttemptingTxn, ts: Timestamp): Promise<void> {
@@ -156,7 +161,7 @@ function abort(txn: AttemptingTxn, attempt: Attempt, why: Refusal): Refusal {
  * own keys would wrongly count for that span too.
  */
 function areDistinct(list: readonly Participant[]): boolean {
-  return list.length === 1 || new Set(list.map(({ range }) => range.rangeId)).size === list.length;
+  return new Set(list.map(({ range }) => range.rangeId)).size === list.length;
 }
 
 async function findRanges(txn: AttemptingTxn, list: readonly Participant[]): Promise<Refusal> {

@@ -87,7 +87,7 @@ export class ReadSet {
   #mergeAbove = SPANS_MAX;
   /** The latest point read of each key that has one. Created once there are more than `FEW_SPANS` spans. */
   #points: Map<Key, Read> | undefined;
-  readonly #existenceChecks = new Set<Key>();
+  #existenceChecks: Set<Key> | undefined;
   /** The keys whose existence checks `dropSince` must not drop. */
   #keptChecks: Set<Key> | undefined;
   /**
@@ -233,8 +233,8 @@ export class ReadSet {
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
       if (rows[i] === undefined) this.addPoint(key, undefined, 'check');
-      else if (!this.#existenceChecks.has(key)) {
-        this.#existenceChecks.add(key);
+      else if (this.#existenceChecks?.has(key) !== true) {
+        (this.#existenceChecks ??= new Set()).add(key);
         const { start, end } = existenceCheckOf(key);
         this.#add({ start, end, statement: this.#statement, filter: undefined });
       }
@@ -435,7 +435,7 @@ export class ReadSet {
       const points = this.#spans.filter(isPoint);
       this.#points = new Map(points.map((span) => [span.start, span]));
     }
-    const checks = this.#existenceChecks.size;
+    const checks = this.#existenceChecks?.size ?? 0;
     if (this.#spans.length - checks > this.#mergeAbove || checks > EXISTENCE_CHECKS_MAX)
       this.#merge();
   }
@@ -443,7 +443,7 @@ export class ReadSet {
   #merge(): void {
     const filtered = keptWithFilters(this.#spans);
     this.#spans = this.#spans.filter(({ filter }) => filter === undefined);
-    const keepsChecks = this.#existenceChecks.size <= EXISTENCE_CHECKS_MAX;
+    const keepsChecks = (this.#existenceChecks?.size ?? 0) <= EXISTENCE_CHECKS_MAX;
     const checks = keepsChecks ? this.#spans.filter(isExistenceCheck) : [];
     const spans = keepsChecks
       ? this.#spans.filter((span) => !isExistenceCheck(span))
@@ -454,7 +454,7 @@ export class ReadSet {
     this.#spans = [...merged, ...filtered, ...checks];
     this.#mergeAbove = Math.max(SPANS_MAX, 2 * merged.length);
     this.#points?.clear();
-    if (!keepsChecks) this.#existenceChecks.clear();
+    if (!keepsChecks) this.#existenceChecks = undefined;
     this.#mergedAt = this.#count;
   }
 }

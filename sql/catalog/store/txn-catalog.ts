@@ -95,15 +95,15 @@ export class TxnCatalog {
   #changes: readonly Descriptor[] = [];
   #dropped: readonly number[] = [];
   #writes: CatalogWrite | undefined;
-  #hasChanged = false;
+  hasChanged = false;
   #isAtSnapshot = false;
   /** Created on first use, because most transactions change no schema. */
   #roleDependencies: RoleDependencies | undefined;
   /** True if the transaction reads AS OF SYSTEM TIME. */
   readonly isHistorical: boolean;
   /** Caches the descriptors that were read or written within the transaction. */
-  #local = new Map<number, Descriptor | undefined>();
-  #localNames = new Map<Key, NameEntry | undefined>();
+  #local: Map<number, Descriptor | undefined> | undefined;
+  #localNames: Map<Key, NameEntry | undefined> | undefined;
   /** Caches `namesIn(NO_SCHEMA)`, which most DDL needs both for event triggers and for publications. */
   #namesWithoutSchema: readonly NameEntry[] | undefined;
 
@@ -164,11 +164,7 @@ export class TxnCatalog {
    * transactions.
    */
   get isPrivate(): boolean {
-    return this.#hasChanged || this.#isAtSnapshot;
-  }
-
-  get hasChanged(): boolean {
-    return this.#hasChanged;
+    return this.hasChanged || this.#isAtSnapshot;
   }
 
   /** Makes later lookups read the catalog at the transaction's snapshot. */
@@ -189,8 +185,7 @@ export class TxnCatalog {
 
   /** Clears the cache of lookups made within the transaction, whose results may have changed. */
   refresh(): void {
-    this.#local = new Map();
-    this.#localNames = new Map();
+    this.#local = this.#localNames = undefined;
     this.#namesWithoutSchema = undefined;
   }
 
@@ -229,7 +224,7 @@ export class TxnCatalog {
    * set, like a cache hit. The schema fences verify that the result is valid.
    */
   *#readAtSnapshot<T>(read: Steps<T>): Steps<T> {
-    if (this.#hasChanged) return yield* read;
+    if (this.hasChanged) return yield* read;
     const { readCount } = this.#txn;
     const found = yield* read;
     this.#txn.forgetReads({ readCount });
@@ -248,8 +243,8 @@ export class TxnCatalog {
     const resolved = this.temporary?.byName(name) && (yield* this.inPath(schemas, name));
     if (resolved !== undefined && isTemporary(resolved))
       return { descriptor: resolved, isOwn: true };
-    const own = this.#hasChanged ? yield* this.#firstNamed(schemas, name) : undefined;
-    if (this.#hasChanged && own === undefined) return undefined;
+    const own = this.hasChanged ? yield* this.#firstNamed(schemas, name) : undefined;
+    if (this.hasChanged && own === undefined) return undefined;
     if (own !== undefined && this.#changes.some(({ id }) => id === own.id)) {
       return { descriptor: own, isOwn: true };
     }
@@ -310,7 +305,7 @@ export class TxnCatalog {
     if (own?.kind !== 'table') return own;
     const types: (Descriptor | undefined)[] = [];
     for (const id of sharedTypeIds(own)) {
-      types.push(yield* this.#hasChanged ? this.byId(id) : this.newestById(id));
+      types.push(yield* this.hasChanged ? this.byId(id) : this.newestById(id));
     }
     const now = withCurrentTypes(own, types);
     if (now === own) return own;
@@ -392,10 +387,10 @@ export class TxnCatalog {
     if (schema === TEMPORARY_SCHEMA) return this.temporary?.entry(name);
     yield* wait(this.#caller.pauseIfDue?.());
     const key = this.keys.name(schema, name);
-    if (this.#localNames.has(key)) return this.#localNames.get(key);
+    if (this.#localNames?.has(key) === true) return this.#localNames.get(key);
     const bytes = yield* wait(this.#txn.get(key, undefined));
     const entry = bytes === undefined ? undefined : decodeName(bytes);
-    this.#localNames.set(key, entry);
+    (this.#localNames ??= new Map()).set(key, entry);
     return entry;
   }
 
@@ -403,7 +398,9 @@ export class TxnCatalog {
   *prefetchNames(schema: string, names: readonly string[]): Steps<void> {
     const keys = [...new Set(names)].map((name) => this.keys.name(schema, name));
     const values = yield* wait(this.#txn.getMany(keys, undefined));
-    keys.forEach((key, i) => this.#localNames.set(key, values[i] && decodeName(values[i])));
+    keys.forEach((key, i) =>
+      (this.#localNames ??= new Map()).set(key, values[i] && decodeName(values[i])),
+    );
   }
 
   *descriptorInTxn(id: number): Steps<Descriptor | undefined> {
@@ -413,7 +410,7 @@ export class TxnCatalog {
 
   /** Records that an id has just been allocated. Ids are never reused, so no read is needed to find it unused. */
   noteNewId(id: number): void {
-    this.#local.set(id, undefined);
+    (this.#local ??= new Map()).set(id, undefined);
   }
 
   /** The schemas, extensions and comments. Do not keep the result, because `switchTxn` replaces its transaction. */
@@ -505,7 +502,7 @@ export class TxnCatalog {
       return false;
     this.#txn.forgetReads({ readCount });
     // The transaction's own stamp does not count, because it may be rolled back.
-    if (keys === this.keys && !this.#hasChanged) this.#cache.hasGraph = true;
+    if (keys === this.keys && !this.hasChanged) this.#cache.hasGraph = true;
     return true;
   }
 
@@ -592,8 +589,8 @@ export class TxnCatalog {
   }
 
   *#begin(): Steps<void> {
-    if (!this.#hasChanged) yield* this.#requireDatabaseExists();
-    this.#hasChanged = true;
+    if (!this.hasChanged) yield* this.#requireDatabaseExists();
+    this.hasChanged = true;
   }
 
   /**
@@ -621,7 +618,7 @@ export class TxnCatalog {
     const bytes = encodeDescriptor(seenFrom(FIRST_DATABASE, descriptor));
     yield* wait(this.#txn.put(keys.descriptor(id), bytes, undefined));
     if (id !== ROLES_ID) yield* writeOwningDatabase(this.#txn, id, this.database);
-    this.#local.set(descriptor.id, descriptor);
+    (this.#local ??= new Map()).set(descriptor.id, descriptor);
   }
 
   *remove(id: number): Steps<void> {
@@ -632,7 +629,7 @@ export class TxnCatalog {
     yield* wait(this.#txn.delete(this.keys.descriptor(id), undefined));
     if (this.database !== FIRST_DATABASE)
       yield* wait(this.#txn.delete(owningDatabaseKey(id), undefined));
-    this.#local.set(id, undefined);
+    (this.#local ??= new Map()).set(id, undefined);
   }
 
   *writeName(schema: string, name: string, entry: NameEntry): Steps<void> {
@@ -641,7 +638,7 @@ export class TxnCatalog {
     const key = this.keys.name(schema, name);
     yield* wait(this.#txn.put(key, encodeName(entry), undefined));
     if (schema === NO_SCHEMA) this.#namesWithoutSchema = undefined;
-    this.#localNames.set(key, entry);
+    (this.#localNames ??= new Map()).set(key, entry);
   }
 
   *removeName(schema: string, name: string): Steps<void> {
@@ -650,7 +647,7 @@ export class TxnCatalog {
     const key = this.keys.name(schema, name);
     yield* wait(this.#txn.delete(key, undefined));
     if (schema === NO_SCHEMA) this.#namesWithoutSchema = undefined;
-    this.#localNames.set(key, undefined);
+    (this.#localNames ??= new Map()).set(key, undefined);
   }
 
   mark(): CatalogMark {
@@ -658,7 +655,7 @@ export class TxnCatalog {
       changes: this.#changes,
       dropped: this.#dropped,
       writes: this.#writes,
-      hasChanged: this.#hasChanged,
+      hasChanged: this.hasChanged,
       roles: this.#roleDependencies?.mark(),
     };
   }
@@ -667,7 +664,7 @@ export class TxnCatalog {
     this.#changes = mark.changes;
     this.#dropped = mark.dropped;
     this.#writes = mark.writes;
-    this.#hasChanged = mark.hasChanged;
+    this.hasChanged = mark.hasChanged;
     this.#roleDependencies?.rollbackTo(mark.roles);
     this.refresh();
   }
@@ -694,9 +691,9 @@ export class TxnCatalog {
 
   *#describe(id: number): Steps<Descriptor | undefined> {
     if (isTemporaryId(id)) return this.temporary?.byId(id);
-    if (this.#local.has(id)) return this.#local.get(id);
+    if (this.#local?.has(id) === true) return this.#local.get(id);
     const descriptor = yield* readDescriptor(this.#txn, this.#cache, id);
-    this.#local.set(id, descriptor);
+    (this.#local ??= new Map()).set(id, descriptor);
     return descriptor;
   }
 }

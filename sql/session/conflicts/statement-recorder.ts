@@ -163,7 +163,8 @@ export class StatementRecorder {
   /** True if the recorded statement began outside a block. The implicit block that it begins takes over its log. */
   #isBeforeBlock = false;
   #isMuted = false;
-  #replayed: StatementSource | undefined;
+  /** The statement that is being replayed. */
+  replayed: StatementSource | undefined;
 
   constructor(ctx: RecordedSession) {
     this.#ctx = ctx;
@@ -172,11 +173,6 @@ export class StatementRecorder {
   /** What the running statement has sent so far. */
   get response(): Response | undefined {
     return this.#recording?.response;
-  }
-
-  /** The statement that is being replayed. */
-  get replayed(): StatementSource | undefined {
-    return this.#replayed;
   }
 
   /** Returns the sink that the session must use instead of the client's, or undefined if it must send nothing. */
@@ -237,7 +233,7 @@ export class StatementRecorder {
     const mayLoseDraws = renews || !drawn.followsLocks;
     if (drawn.isLost && !mayLoseDraws)
       throw new ReplayStopped({ kind: 'refused', reason: TOO_LARGE });
-    this.#replayed = source;
+    this.replayed = source;
     const bytesMax = log.bytesLeft + response.bytes + DRAW_BYTES * (draws?.length ?? 0);
     const recording = new Recording(this.#ctx, undefined, bytesMax);
     recording.mayLoseDraws = mayLoseDraws;
@@ -248,7 +244,7 @@ export class StatementRecorder {
 
   /** Returns the values that the replayed statement drew. The log is charged for those that it drew in addition. */
   endReplay(log: BlockLog, logged: LoggedStatement): Drawn {
-    this.#replayed = undefined;
+    this.replayed = undefined;
     const drawn = this.#drawnBy(this.stop());
     const more = DRAW_BYTES * ((drawn.values?.length ?? 0) - (logged.drawn.values?.length ?? 0));
     if (more > 0) log.charge(more, more);

@@ -192,7 +192,7 @@ export function committed(
   write: LeaderWrite,
   commit: ProgramCommit,
 ): MaybePromise<ProgramResult> {
-  ctx.noteCommit(commit.ts);
+  ctx.lastCommitTs = commit.ts;
   return thenMaybe(write.resultOf(commit), (row) =>
     changed(ctx, plan, 'row at its leader', row, write.kind),
   );

@@ -210,10 +210,10 @@ export class StatementLifecycle {
     const timer = this.#timeout.start(job);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
-      if (traits.dataStatement === undefined && startsTurn(ctx, job, traits))
+      const usesData = !traits.keepsBlockFresh && !traits.isAllowedInFailedBlock;
+      if (usesData && traits.dataStatement === undefined && startsTurn(ctx, job, traits))
         yield* takeTurn(ctx, []);
-      if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock && wantsNewerSnapshot(ctx))
-        yield* tryNewerSnapshot(must(ctx.block));
+      if (usesData && wantsNewerSnapshot(ctx)) yield* tryNewerSnapshot(must(ctx.block));
       const source = this.#joinBlock(statement, traits, job, mode);
       if (ctx.reruns.clockReader !== undefined && !traits.keepsBlockFresh && ctx.reruns.isDue)
         yield* protectBeforeClock(ctx, statement);
@@ -221,7 +221,10 @@ export class StatementLifecycle {
       for (;;) {
         const running = source === undefined ? mode : this.#record(statement, traits, job, mode);
         try {
-          if (mayDrawWithoutPlan(job, traits) && ctx.block?.txn.hasDeferred === true)
+          // FETCH and a resumed portal evaluate expressions although they open no plan and call no routine (TXN-42).
+          const mayDrawWithoutPlan =
+            traits.replay === 'forbidden' || job.portal?.rows !== undefined;
+          if (usesData && mayDrawWithoutPlan && ctx.block?.txn.hasDeferred === true)
             yield* endDeferral(ctx);
           let result = job.sentAhead && (yield* job.sentAhead());
           const call = result === undefined ? this.#readyCall(job, mode) : undefined;
@@ -428,17 +431,10 @@ function protectBeforeClock(ctx: SessionState, statement: BlockStatement): Steps
 
 /** In a serial database, a block takes its turn before a statement such as TRUNCATE can lock anything. */
 function startsTurn(ctx: SessionState, { parsed }: ClientJob, traits: StatementTraits): boolean {
-  if (traits.keepsBlockFresh || traits.isAllowedInFailedBlock) return false;
   if (ctx.block?.isExplicit !== true || databaseMode(ctx.roles) !== 'serial') return false;
   // These lock nothing themselves. A plan that one of them opens takes its own turn.
   if (traits.isReadOnly || traits.replay === 'left out') return false;
   return parsed?.statement.kind.startsWith('show') !== true;
-}
-
-/** FETCH and a resumed portal evaluate expressions although they open no plan and call no routine (TXN-42). */
-function mayDrawWithoutPlan({ portal }: ClientJob, traits: StatementTraits): boolean {
-  if (traits.keepsBlockFresh || traits.isAllowedInFailedBlock) return false;
-  return traits.replay === 'forbidden' || portal?.rows !== undefined;
 }
 
 function parametersOf(

@@ -121,8 +121,7 @@ export interface SessionContext {
   /** Undefined in a session without a client. */
   readonly replayer: BlockReplayer | undefined;
   /** The timestamp of the session's last commit that wrote something. */
-  readonly lastCommitTs: Timestamp | undefined;
-  noteCommit(ts: Timestamp): void;
+  lastCommitTs: Timestamp | undefined;
   /** Begins a transaction block and makes it the current one. The caller must end any block that it replaces. */
   beginBlock(isExplicit: boolean, options?: NewBlock): TransactionBlock;
   /** Returns the current transaction block, after beginning an implicit one if there is none. */
@@ -219,13 +218,7 @@ export type WithoutRerunRule = Exclude<
 /** A rollback of the transaction or of the statement restores these. */
 type Transactional = 'block' | 'notifications' | 'roles' | 'clientPrivileges' | 'temporary';
 /** These report to `effects` every change that a rollback does not undo. */
-type ReportsEffects =
-  | 'advisory'
-  | 'copyInputs'
-  | 'prepared'
-  | 'replication'
-  | 'lastCommitTs'
-  | 'noteCommit';
+type ReportsEffects = 'advisory' | 'copyInputs' | 'prepared' | 'replication' | 'lastCommitTs';
 /** These describe the running message or statement, and each run sets them up again. */
 type OfOneRun =
   | 'time'

@@ -317,10 +317,6 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.#closing.abort();
   }
 
-  noteCommit(ts: Timestamp): void {
-    this.lastCommitTs = ts;
-  }
-
   /** Replaces an aborted signal with a new one. Call this after the aborted work has ended. */
   renewSignal(): void {
     if (this.#abortCount === 0) return;

@@ -54,7 +54,7 @@ function* moveAfterCommit(
     settings.rollbackTo(before);
   }
   // The client may ask for the timestamp of its own commit.
-  if (lastCommitTs !== undefined) ctx.noteCommit(lastCommitTs);
+  if (lastCommitTs !== undefined) ctx.lastCommitTs = lastCommitTs;
 }
 
 /** Does nothing unless the table is a partition outside its group. No transaction may be open. */

@@ -299,7 +299,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
       roles?.hasPendingConditions === true
         ? yield* commitIfRolesAllow(block)
         : yield* wait(block.txn.commit(log !== undefined));
-    if (hasWrites) ctx.noteCommit(ts);
+    if (hasWrites) ctx.lastCommitTs = ts;
     if (block.versions !== undefined) yield* block.versions.afterCommit(hasWrites);
     if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;
     return true;

@@ -76,7 +76,7 @@ export class BackendEncoder {
   /** Views of the start of `#viewed`, by their length modulo `VIEWS_MAX`. */
   readonly #views = new Array<Buffer | undefined>(VIEWS_MAX);
   #viewed: Buffer | undefined;
-  #length = 0;
+  length = 0;
   #messageStart = -1;
   /** Total bytes returned by `take` so far. Marks are positions in the whole output stream. */
   #taken = 0;
@@ -86,16 +86,12 @@ export class BackendEncoder {
   readonly #reported = new Map<string, string>();
   readonly #changed = new Map<string, string>();
 
-  get length(): number {
-    return this.#length;
-  }
-
   /**
    * Returns the current position in the output stream. `truncate` can discard everything after it, unless that output
    * has already been taken.
    */
   mark(): number {
-    return this.#taken + this.#length;
+    return this.#taken + this.length;
   }
 
   isTakenSince(mark: number): boolean {
@@ -104,7 +100,7 @@ export class BackendEncoder {
 
   truncate(mark: number): void {
     assert(!this.isTakenSince(mark), 'results that were sent cannot be dropped');
-    this.#length = mark - this.#taken;
+    this.length = mark - this.#taken;
   }
 
   /**
@@ -112,9 +108,9 @@ export class BackendEncoder {
    */
   take(): Buffer {
     assert(this.#messageStart < 0, 'the current message is incomplete');
-    const bytes = this.#viewOf(this.#length);
-    this.#taken += this.#length;
-    this.#length = 0;
+    const bytes = this.#viewOf(this.length);
+    this.#taken += this.length;
+    this.length = 0;
     this.#spare = this.#buffer.length > KEEP_BYTES_MAX ? undefined : this.#buffer;
     this.#buffer = EMPTY;
     return bytes;
@@ -130,14 +126,9 @@ export class BackendEncoder {
     const bytes = Buffer.concat(
       taken.map(({ start, end }) => buffer.subarray(start - base, end - base)),
     );
-    this.#length = 0;
+    this.length = 0;
     for (const [i, { end }] of taken.entries())
-      this.#length += buffer.copy(
-        buffer,
-        this.#length,
-        end - base,
-        (spans[i]?.start ?? last) - base,
-      );
+      this.length += buffer.copy(buffer, this.length, end - base, (spans[i]?.start ?? last) - base);
     this.#taken += bytes.length;
     return bytes;
   }
@@ -156,7 +147,7 @@ export class BackendEncoder {
 
   /** Signals that the bytes of the last `take` are no longer in use, so that their buffer can be reused. */
   giveBack(): void {
-    if (this.#length === 0 && this.#spare !== undefined) this.#buffer = this.#spare;
+    if (this.length === 0 && this.#spare !== undefined) this.#buffer = this.#spare;
     this.#spare = undefined;
   }
 
@@ -164,61 +155,61 @@ export class BackendEncoder {
 
   begin(type: number): void {
     this.#reserve(5);
-    this.#buffer[this.#length] = type;
-    this.#messageStart = this.#length + 1;
-    this.#length += 5;
+    this.#buffer[this.length] = type;
+    this.#messageStart = this.length + 1;
+    this.length += 5;
   }
 
   end(): void {
-    putUint32(this.#buffer, this.#messageStart, this.#length - this.#messageStart);
+    putUint32(this.#buffer, this.#messageStart, this.length - this.#messageStart);
     this.#messageStart = -1;
   }
 
   /** Discards a partly written message, if there is one. */
   abandon(): void {
     if (this.#messageStart < 0) return;
-    this.#length = this.#messageStart - 1;
+    this.length = this.#messageStart - 1;
     this.#messageStart = -1;
   }
 
   byte(value: number): void {
     this.#reserve(1);
-    this.#buffer[this.#length++] = value;
+    this.#buffer[this.length++] = value;
   }
 
   int16(value: number): void {
     this.#reserve(2);
-    this.#length = this.#buffer.writeInt16BE(value, this.#length);
+    this.length = this.#buffer.writeInt16BE(value, this.length);
   }
 
   #uint16(value: number): void {
     this.#reserve(2);
-    this.#length = this.#buffer.writeUInt16BE(value, this.#length);
+    this.length = this.#buffer.writeUInt16BE(value, this.length);
   }
 
   int32(value: number): void {
     this.#reserve(4);
-    this.#length = this.#buffer.writeInt32BE(value, this.#length);
+    this.length = this.#buffer.writeInt32BE(value, this.length);
   }
 
   uint32(value: number): void {
     this.#reserve(4);
-    this.#length = putUint32(this.#buffer, this.#length, value);
+    this.length = putUint32(this.#buffer, this.length, value);
   }
 
   raw(bytes: Uint8Array): void {
     this.#reserve(bytes.length);
     const buffer = this.#buffer;
-    const at = this.#length;
+    const at = this.length;
     // For a few bytes, a loop is faster than the native `set` call.
     if (bytes.length > 48) buffer.set(bytes, at);
     else for (let i = 0; i < bytes.length; i++) buffer[at + i] = bytes[i] ?? 0;
-    this.#length = at + bytes.length;
+    this.length = at + bytes.length;
   }
 
   rawPart(bytes: Buffer, start: number, end: number): void {
     this.#reserve(end - start);
-    this.#length = copyBytes(bytes, start, end, this.#buffer, this.#length);
+    this.length = copyBytes(bytes, start, end, this.#buffer, this.length);
   }
 
   string(text: string): void {
@@ -229,9 +220,9 @@ export class BackendEncoder {
     }
     const size = Buffer.byteLength(text, 'utf8');
     this.#reserve(size + 1);
-    this.#buffer.utf8Write(text, this.#length);
-    this.#length += size;
-    this.#buffer[this.#length++] = 0;
+    this.#buffer.utf8Write(text, this.length);
+    this.length += size;
+    this.#buffer[this.length++] = 0;
   }
 
   /** Writes a value in text format: its length, then its bytes in the client's encoding. */
@@ -245,9 +236,9 @@ export class BackendEncoder {
       this.raw(bytes);
       return;
     }
-    const size = this.#buffer.utf8Write(text, this.#length + 4);
-    this.#buffer.writeInt32BE(size, this.#length);
-    this.#length += size + 4;
+    const size = this.#buffer.utf8Write(text, this.length + 4);
+    this.#buffer.writeInt32BE(size, this.length);
+    this.length += size + 4;
   }
 
   /** Writes a value that is already encoded in chunks, preceded by its total length. */
@@ -264,7 +255,7 @@ export class BackendEncoder {
    */
   #shortText(text: string): boolean {
     const buffer = this.#buffer;
-    const at = this.#length + 4;
+    const at = this.length + 4;
     for (let i = 0; i < text.length; i++) {
       const code = text.charCodeAt(i);
       if (code > 127) return false;
@@ -274,17 +265,17 @@ export class BackendEncoder {
     buffer[at - 3] = 0;
     buffer[at - 2] = 0;
     buffer[at - 1] = text.length;
-    this.#length = at + text.length;
+    this.length = at + text.length;
     return true;
   }
 
   #reserve(count: number): void {
-    const needed = this.#length + count;
+    const needed = this.length + count;
     if (needed <= this.#buffer.length) return;
     let size = Math.max(INITIAL_BYTES, this.#buffer.length * 2);
     while (size < needed) size *= 2;
     const grown = Buffer.allocUnsafeSlow(size);
-    this.#buffer.copy(grown, 0, 0, this.#length);
+    this.#buffer.copy(grown, 0, 0, this.length);
     this.#buffer = grown;
   }
 
@@ -369,7 +360,7 @@ export class BackendEncoder {
       this.raw(bytes);
       return;
     }
-    const start = this.#length;
+    const start = this.length;
     this.#describeRow(columns, formats);
     known.set(columns, this.#copyFrom(start));
   }
@@ -402,7 +393,7 @@ export class BackendEncoder {
       this.raw(known);
       return;
     }
-    const start = this.#length;
+    const start = this.length;
     this.begin(0x43);
     this.string(tag);
     this.end();
@@ -410,7 +401,7 @@ export class BackendEncoder {
   }
 
   #copyFrom(start: number): Buffer {
-    return Buffer.from(this.#buffer.subarray(start, this.#length));
+    return Buffer.from(this.#buffer.subarray(start, this.length));
   }
 
   copyResponse(type: 'G' | 'H' | 'W', isBinary: boolean, columnCount: number): void {
@@ -428,7 +419,7 @@ export class BackendEncoder {
     else if (this.encoding !== UTF8) this.raw(this.encoding.encode(data));
     else {
       this.#reserve(data.length * 3);
-      this.#length += this.#buffer.utf8Write(data, this.#length);
+      this.length += this.#buffer.utf8Write(data, this.length);
     }
     this.end();
   }
@@ -440,13 +431,13 @@ export class BackendEncoder {
   empty(type: string): void {
     this.#reserve(5);
     const buffer = this.#buffer;
-    const at = this.#length;
+    const at = this.length;
     buffer[at] = type.charCodeAt(0);
     buffer[at + 1] = 0;
     buffer[at + 2] = 0;
     buffer[at + 3] = 0;
     buffer[at + 4] = 4;
-    this.#length = at + 5;
+    this.length = at + 5;
   }
 
   /** Writes an ErrorResponse (`E`) or a NoticeResponse (`N`). */

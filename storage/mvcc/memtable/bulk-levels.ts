@@ -18,15 +18,11 @@ export class BulkLevels {
   /** The lowest level comes first. */
   readonly #levels = [new BulkRows([], undefined)];
   #count = 0;
-  #bytes = 0;
+  bytes = 0;
 
   /** Number of rows, including those hidden by newer ones. */
   get count(): number {
     return this.#count;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
   }
 
   /** All parts by level and key, so each follows the older ones that it overlaps. */
@@ -123,7 +119,7 @@ export class BulkLevels {
 
   #measure(): void {
     this.#count = this.#levels.reduce((sum, { count }) => sum + count, 0);
-    this.#bytes = this.#levels.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.bytes = this.#levels.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 }
 

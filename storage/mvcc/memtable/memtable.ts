@@ -178,8 +178,8 @@ export class Memtable {
    * row.
    */
   #promoteBulkRow(key: Key): number | undefined {
-    const row = this.#copyChain(this.#bulkVersion(key));
-    return row === NO_ROW ? undefined : this.#addEntry(key, row);
+    const version = this.#bulk.at(key, TS_MAX);
+    return version && this.#addEntry(key, this.#copyChain(version));
   }
 
   #copyChain(version: MemVersion | undefined): number {

@@ -58,15 +58,11 @@ export class VersionRows {
   #filling = -1;
   #used = 0;
   #count = 0;
-  #bytes = 0;
+  /** Total size of all rows and their values. */
+  bytes = 0;
   /** The attempt id of the last version, and its encoding. All writes of a transaction share it. */
   #attemptId: AttemptId | undefined;
   readonly #idWords = new Int32Array(ID_WORDS);
-
-  /** Total size of all rows and their values. */
-  get bytes(): number {
-    return this.#bytes;
-  }
 
   /** Appends a version and returns its row number. The value is copied. A `null` value is a tombstone. */
   add(value: Uint8Array | null, id: VersionId, isHistorical: boolean, older: number): number {
@@ -85,7 +81,7 @@ export class VersionRows {
     if (isHistorical) ints[start + ID + 3] = (this.#idWords[3] ?? 0) | HISTORICAL;
     if (value === null) ints[start + LENGTH] = TOMBSTONE;
     else this.#store(value, ints, start);
-    this.#bytes += ROW_BYTES + (value?.length ?? 0);
+    this.bytes += ROW_BYTES + (value?.length ?? 0);
     return row;
   }
 
