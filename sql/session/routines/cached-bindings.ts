@@ -109,6 +109,7 @@ export function* planCacheable(
       }),
     ),
   );
+  ctx.shared.env.counters.sqlPlans++;
   return { value: plan, basis: basisOf(ctx, names, plan) };
 }
 

@@ -34,8 +34,9 @@ import { programFrame } from '../../plan/frame.ts';
 import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 import type { ValueSample } from '../../optimize/expected-values.ts';
-import { variantOf } from '../run/variant-plans.ts';
+import { genericSample, variantOf } from '../run/variant-plans.ts';
 import { planCacheable } from './cached-bindings.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 /** What a statement needs to know about the routine that runs it. */
 export interface Caller {
@@ -61,8 +62,8 @@ export function* runPlanned(
 ): Steps<NestedRows> {
   if (ctx.block?.hasNewAdvisoryLock === true && wantsNewerSnapshot(ctx))
     yield* tryNewerSnapshot(ctx.block);
-  const generic = yield* statement.plan(false);
-  const plan = generic.classify ? yield* variantFor(ctx, statement, generic) : generic;
+  const first = yield* firstPlanOf(ctx, statement, false);
+  const plan = first.classify ? yield* variantFor(ctx, statement, first) : first;
   const { inserts } = caller;
   const isOneOfMany = plan.command === 'INSERT' && inserts.isRepeated(plan);
   const isHeld = isOneOfMany && plan.isBareInsert && caller.mayBuffer;
@@ -80,6 +81,23 @@ export function* runPlanned(
   );
   const isTracked = ctx.settings.config.tracking === 'all';
   return yield* isTracked ? trackNested(ctx, statement, plan, start) : start;
+}
+
+/** A statement that is planned for one execution needs no generic plan. */
+function firstPlanOf(
+  ctx: SessionContext,
+  statement: NestedStatement<Plan>,
+  mustRebind: boolean,
+): Steps<Plan> {
+  const { isCached, allowsVariants, parameters } = statement;
+  if (
+    isCached === true ||
+    allowsVariants !== true ||
+    parameters.length === 0 ||
+    !isRewriteOn('plan variants')
+  )
+    return statement.plan(mustRebind);
+  return planVariant(ctx, statement, { ...genericSample(ctx), parameters });
 }
 
 function* variantFor(
@@ -111,7 +129,8 @@ function* attempt(
 ): Steps<NestedRows> {
   // The restart has forgotten when the numbers that were fetched ahead were drawn.
   if (known === undefined && how.ownsDraws) yield* ctx.sequences.end();
-  const plan = known ?? (yield* variantFor(ctx, statement, yield* statement.plan(true)));
+  const plan =
+    known ?? (yield* variantFor(ctx, statement, yield* firstPlanOf(ctx, statement, true)));
   checkReadOnly(ctx, plan);
   if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
   ctx.block?.drawOrder.uses.add(plan.columnUses);
