@@ -24,8 +24,10 @@ export function costlyInvariants(scalar: Scalar): ReadonlySet<Scalar> | undefine
     if (!isVarying(part) && !kinds.includes('varying')) {
       return isCostly(part) || kinds.includes('costly') ? 'costly' : 'cheap';
     }
+    const isComparison = part.kind === 'binary' && part.type.name === 'bool';
     operands.forEach((operand, i) => {
-      if (kinds[i] === 'costly') (found ??= new Set()).add(operand);
+      if (kinds[i] === 'costly' || (isComparison && isTimeBound(operand)))
+        (found ??= new Set()).add(operand);
     });
     return 'varying';
   };
@@ -55,6 +57,20 @@ function isVarying(scalar: Scalar): boolean {
     return !isFixed || mayWait({ ...scalar, args: [] });
   }
   return scalar.kind === 'column' || scalar.kind === 'subquery' || scalar.kind === 'tested';
+}
+
+/** Stable functions of the transaction's time and the time zone. An execution fixes both on first use. */
+const TIME_FUNCTIONS: ReadonlySet<string> = new Set(
+  `now transaction_timestamp current_timestamp current_date localtimestamp date_trunc date_part extract date
+  timezone`.split(/\s+/),
+);
+
+/** Checks for an operand such as `now() - interval '7 days'`, with which a condition compares every row. */
+function isTimeBound(scalar: Scalar): boolean {
+  const isOfTime = (part: Scalar): boolean =>
+    part.kind === 'call' && part.fn.volatility === 'stable' && TIME_FUNCTIONS.has(part.fn.name);
+  if (someScalar(scalar, (part) => isVarying(part) && !isOfTime(part))) return false;
+  return someScalar(scalar, isOfTime) && !mayWait(scalar);
 }
 
 /** Any work on a value of variable size counts, because a parameter's value may be long. */

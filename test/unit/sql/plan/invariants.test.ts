@@ -7,6 +7,7 @@ import type { Frame } from '../../../../sql/plan/frame.ts';
 import { programFrame, rootFrame } from '../../../../sql/plan/frame.ts';
 import { OuterColumns, RowEnv } from '../../../../sql/compile/row-env.ts';
 import { resolveBinary } from '../../../../sql/functions/operators/operators.ts';
+import { SessionEvalContext } from '../../../../sql/session/evaluation/session-eval-context.ts';
 import type { Execution } from '../../../../sql/plan/execution.ts';
 import { mustFindCast } from '../../../../sql/types/casts/casts.ts';
 import { BOOL, DATE, TEXT } from '../../../../sql/types/sql-type.ts';
@@ -47,6 +48,17 @@ describe('invariant parts of an expression', () => {
     expect(run(rootFrame, '2000-01-01')).toEqual([true, false, false]);
     expect(run(rootFrame, '2000-01-03')).toEqual([false, false, true]);
     expect(counts.casts).toBe(2);
+  });
+
+  it('include a bound that is computed from the current time', async () => {
+    const session = await makeHarness().open();
+    const now = vi.spyOn(SessionEvalContext.prototype, 'transactionMicros', 'get');
+    const query = `SELECT count(*) FROM generate_series(now() - interval '99 h', now(), '1 h') at
+      WHERE at >= date_trunc('hour', now() - interval '9 h')`;
+    expect(await linesOf(session, query)).toEqual(['10']);
+    const { length } = now.mock.calls;
+    now.mockRestore();
+    expect(length).toBeLessThan(10);
   });
 
   it('are not kept between the executions of a point plan', () => {
