@@ -25,6 +25,8 @@ const LOOSE_ROW_COST = 8;
 const START_PAGES = 4;
 /** A load that the cache has no space for is charged this many times its cost. */
 const REFUSED_FACTOR = 16;
+/** One request for many scattered rows can earn this many loads. */
+const WANTED_MAX = 8;
 /** A load starts at most this many bytes before the key, so that its batch of a megabyte includes the key. */
 const BEFORE_BYTES_MAX = 256 << 10;
 
@@ -40,11 +42,14 @@ export interface LoaderPorts {
 export class PageLoader {
   readonly #ports: LoaderPorts;
   #credit: number;
-  #isLoading = false;
+  readonly #startCost: number;
+  /** The keys whose pages are to be loaded. The load of the first one is running. */
+  readonly #wanted: Key[] = [];
 
   constructor(ports: LoaderPorts) {
     this.#ports = ports;
-    this.#credit = -START_PAGES * ports.pageRows;
+    this.#startCost = START_PAGES * ports.pageRows;
+    this.#credit = -this.#startCost;
   }
 
   notePointRead(key: Key): void {
@@ -56,22 +61,26 @@ export class PageLoader {
   }
 
   #earn(key: Key, cost: number): void {
-    if (this.#isLoading) return;
+    if (this.#wanted.length === WANTED_MAX) return;
     this.#credit += cost;
-    if (this.#credit >= 0) void this.#loadInBackground(key);
+    if (this.#credit < 0) return;
+    this.#credit = -this.#startCost;
+    if (this.#wanted.push(key) === 1) void this.#loadInBackground();
   }
 
-  async #loadInBackground(key: Key): Promise<void> {
-    this.#isLoading = true;
-    this.#credit = -START_PAGES * this.#ports.pageRows;
+  async #loadInBackground(): Promise<void> {
+    const wanted = this.#wanted;
     try {
-      await yieldToForeground(this.#ports.scheduler);
-      this.#credit = Math.min(this.#credit, -(await this.#load(key)));
+      for (let key; (key = wanted[0]) !== undefined; wanted.shift()) {
+        await yieldToForeground(this.#ports.scheduler);
+        const cost = await this.#load(key);
+        this.#credit -= Math.max(0, cost - this.#startCost);
+      }
     } catch (error) {
       // The engine has already reported any damage, and no reader waits for these rows.
       if (!(error instanceof EngineError)) throw error;
     } finally {
-      this.#isLoading = false;
+      wanted.length = 0;
     }
   }
 

@@ -118,3 +118,13 @@ it('point reads load pages only from extents, where they are slow', async () => 
     expect(await scan(50)).toBe(isExtent ? 'aaa from memory' : 'aaa from the engine');
   }
 });
+
+it('reads that arrive during a load earn further loads', async () => {
+  const { store, idle, scan } = await open(true);
+  const low = { start: keyAt(0), end: keyAt(50) };
+  store.setPageBounds((key) => (key < low.end ? low : { start: low.end, end: keyAt(ROWS) }));
+  for (const row of [20, 70]) void store.get(keyAt(row), NOW);
+  await idle();
+  await idle();
+  expect([await scan(70), await scan(20)]).toEqual(['aaa from memory', 'aaa from memory']);
+});
