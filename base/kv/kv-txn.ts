@@ -90,6 +90,8 @@ export interface ScanOptions {
  * unless it is read to the end.
  */
 export interface KvCursor {
+  /** True if the whole span has been returned, so that the caller need not ask again. */
+  readonly isExhausted?: boolean;
   /**
    * Returns the next batch, which is never empty, or undefined at the end. Throws `schema_mismatch`, `unavailable` or
    * `cancelled`.

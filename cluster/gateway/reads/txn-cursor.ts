@@ -52,6 +52,7 @@ const FIRM_BATCHES_MAX = 100;
 type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
 export class TxnCursor implements KvCursor {
+  isExhausted: boolean;
   readonly #txn: ScanningTxn;
   readonly #table: TableFence | undefined;
   readonly #filter: ReadFilter | undefined;
@@ -83,6 +84,7 @@ export class TxnCursor implements KvCursor {
     this.#reader = reader;
     this.#writes = writes;
     this.#remaining = span;
+    this.isExhausted = span.start >= span.end;
     this.#isReverse = options.reverse ?? false;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
     const isLimited = (options.expectedRows ?? this.#limit) < Infinity;
@@ -105,7 +107,7 @@ export class TxnCursor implements KvCursor {
   }
 
   #next(): MaybePromise<Batch | undefined> {
-    if (this.#remaining.start >= this.#remaining.end || this.#limit <= 0) return undefined;
+    if (this.isExhausted || this.#limit <= 0) return undefined;
     const ready = thenMaybe(
       this.#txn.footprint.deferred.flush(this.#table),
       () =>
@@ -261,6 +263,7 @@ export class TxnCursor implements KvCursor {
     const isEnded = this.#limit <= 0 && !('parts' in batch);
     this.#addRead(isEnded ? upTo(covered, batch, this.#isReverse) : covered);
     this.#remaining = this.#remainderAfter(covered);
+    this.isExhausted = this.#remaining.start >= this.#remaining.end;
     const mayGrow = isLong && this.#txn.followerReads.isRemote(this.#rangeOf(span));
     const rowsMax = mayGrow ? bulkSizes.remoteBatchRows : BATCH_ROWS;
     this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH);

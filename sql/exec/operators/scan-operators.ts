@@ -101,6 +101,7 @@ const PACKED_ROWS_MIN = 256;
 /** A secondary index is read in packed form from fewer entries on, because only their values are needed. */
 const PACKED_ENTRIES_MIN = 64;
 const ENTRIES_AT_ONCE = 500;
+const GATHERED_BYTES_MAX = 16 << 10;
 
 export class ScanOperator implements Operator {
   readonly #spec: ScanSpec;
@@ -233,8 +234,11 @@ export class ScanOperator implements Operator {
   *#nextRows(): Steps<readonly KvRow[] | undefined> {
     if (this.#spec.isPrimary) {
       const rows = this.#isDone ? undefined : yield* this.#entries();
-      if (rows !== undefined) this.#input.source.noteEntries?.(rows);
-      return rows;
+      if (rows === undefined) return undefined;
+      this.#input.source.noteEntries?.(rows);
+      // A scan with keys feeds locks, and rows that are read early are more often outdated when they are locked.
+      const gathersRows = this.#ahead?.gathersKeys === true && !this.#spec.withKey;
+      return gathersRows ? yield* this.#withLaterRows(rows) : rows;
     }
     let keys = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#nextKeys());
     if (keys === undefined) return undefined;
@@ -245,6 +249,21 @@ export class ScanOperator implements Operator {
     const count = keysPerRequest(this.#spec.codec, keys.length);
     this.#unfetched = keys.length > count ? keys.slice(count) : undefined;
     return yield* this.#inSpan(this.#rowsOf(keys.length > count ? keys.slice(0, count) : keys));
+  }
+
+  /** Adds the rows of further short spans, so that the operators above handle one batch for all. */
+  *#withLaterRows(first: readonly KvRow[]): Steps<readonly KvRow[]> {
+    const rows: KvRow[] = [];
+    let bytes = 0;
+    for (let next = first; ; next = (yield* this.#entries()) ?? []) {
+      for (const row of next) {
+        rows.push(row);
+        bytes += row.key.length + row.value.length;
+      }
+      const isFull = rows.length >= ENTRIES_AT_ONCE || bytes >= GATHERED_BYTES_MAX;
+      if (isFull || this.#isDone || this.#cursor !== undefined) return rows;
+      if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
+    }
   }
 
   /** Adds the keys of further spans, so that one request fetches the rows of all. */
@@ -341,12 +360,14 @@ export class ScanOperator implements Operator {
       }
       const rows = yield* this.#inSpan(batchOf(this.#cursor));
       this.#spanRows += rows?.length ?? 0;
-      this.#isLong =
-        rows !== undefined && mayPack && (!isShort || this.#spanRows >= PACKED_ROWS_MIN);
-      if (rows !== undefined) return rows;
+      const hasMore = rows !== undefined && this.#cursor.isExhausted !== true;
+      this.#isLong = hasMore && mayPack && (!isShort || this.#spanRows >= PACKED_ROWS_MIN);
+      if (hasMore) return rows;
       if (length !== undefined) length.rows = this.#spanRows;
       this.#cursor.close();
       this.#cursor = undefined;
+      this.#isDone ||= this.#nextSpan === spans.length;
+      if (rows !== undefined) return rows;
     }
   }
 
