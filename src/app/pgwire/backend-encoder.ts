@@ -241,6 +241,23 @@ export class BackendEncoder {
     this.length += size + 4;
   }
 
+  /** Writes an integer like `textValue`. The usual ones need no string. */
+  integerValue(value: number | bigint): void {
+    const number = Number(value);
+    if (number < 0 || number > 0x7fffffff) {
+      this.textValue(value.toString());
+      return;
+    }
+    let digits = 1;
+    for (let limit = 10; number >= limit; limit *= 10) digits++;
+    this.#reserve(4 + digits);
+    const buffer = this.#buffer;
+    const start = putUint32(buffer, this.length, digits);
+    this.length = start + digits;
+    for (let at = this.length, rest = number | 0; at > start; rest = (rest / 10) | 0)
+      buffer[--at] = 0x30 + (rest % 10);
+  }
+
   /** Writes a value that is already encoded in chunks, preceded by its total length. */
   chunkedValue(pieces: readonly Uint8Array[]): void {
     const size = pieces.reduce((sum, { length }) => sum + length, 0);

@@ -130,7 +130,7 @@ function textWriter(type: SqlType, ctx: FormatContext): WriteValue {
     case 'int4':
     case 'int8':
     case 'oid':
-      return (out, value) => out.textValue((value as number | bigint).toString());
+      return (out, value) => out.integerValue(value as number | bigint);
     case 'bool':
       return (out, value) => out.textValue(value === true ? 't' : 'f');
     default: {

@@ -1,4 +1,4 @@
-/** Checks that the fast paths for rows in binary format write the same bytes as the general encoder. */
+/** Checks that the fast paths for rows write the same bytes as the general encoder. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../base/bytes.ts';
@@ -41,4 +41,14 @@ describe('a row in binary', () => {
       }),
     );
   });
+});
+
+it('an integer in text has the bytes of its string', () => {
+  const edges = [2n ** 31n, ...Array.from({ length: 19 }, (_, power) => 10n ** BigInt(power))];
+  const [direct, asText] = [new BackendEncoder(), new BackendEncoder()];
+  for (const value of edges.flatMap((edge) => [edge - 1n, edge, -edge])) {
+    direct.integerValue(value);
+    asText.textValue(String(value));
+  }
+  expect(direct.take()).toEqual(asText.take());
 });
