@@ -35,6 +35,13 @@ export function asBuffer(bytes: Uint8Array): Buffer {
     : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/** Node's constructor of a `Buffer` over existing memory. It skips the argument handling of `subarray`. */
+export const BufferView = Reflect.get(Buffer, Symbol.species) as new (
+  memory: ArrayBufferLike,
+  offset: number,
+  length: number,
+) => Buffer;
+
 /** Returns a copy of the bytes. A small copy comes from Node's shared buffer pool. */
 export function copyOf(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafe(bytes.length);
@@ -105,6 +112,14 @@ export function utf8Text(bytes: Buffer, from: number, to: number): string {
     if (byte >= 128) return bytes.utf8Slice(from, to);
     codes[i] = byte;
   }
+  return String.fromCharCode.apply(undefined, codes);
+}
+
+/** Returns the first `length` bytes as a flat binary string. */
+export function latin1Text(bytes: Buffer, length: number): string {
+  if (length > SHORT_TEXT) return bytes.latin1Slice(0, length);
+  const codes = CODE_LISTS[length] ?? [];
+  for (let i = 0; i < length; i++) codes[i] = bytes[i] ?? 0;
   return String.fromCharCode.apply(undefined, codes);
 }
 

@@ -4,6 +4,7 @@
  */
 import { ABBREVIATION_BYTES, AbbreviatedKeys, isWorthAbbreviating } from './abbreviated-keys.ts';
 import { must } from './assert.ts';
+import { BufferView } from './bytes.ts';
 import type { Key, Span } from './span.ts';
 
 interface PackedRow {
@@ -25,6 +26,8 @@ export class PackedRows {
   /** Start offsets of each row's key and value. One extra element holds the end offset of the last row. */
   readonly keyStarts: Uint32Array;
   readonly valueStarts: Uint32Array;
+  /** `values.buffer`, whose getter is a native call. */
+  #memory: ArrayBufferLike | undefined;
   #searches = 0;
   #abbreviated: AbbreviatedKeys | undefined;
 
@@ -56,7 +59,10 @@ export class PackedRows {
 
   /** Returns a view of the row's value. */
   value(row: number): Buffer {
-    return this.values.subarray(this.valueStarts[row], this.valueStarts[row + 1]);
+    const { values, valueStarts } = this;
+    const start = valueStarts[row] ?? 0;
+    const length = (valueStarts[row + 1] ?? 0) - start;
+    return new BufferView((this.#memory ??= values.buffer), values.byteOffset + start, length);
   }
 
   /** Returns a view of the key's value, or undefined if the key has no row. */

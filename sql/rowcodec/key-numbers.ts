@@ -69,9 +69,8 @@ export function encodeKeyInteger(value: number): string {
 }
 
 export function encodeKeyBigint(value: bigint): string {
-  if (value >= -0xffffffffffffn && value <= 0xffffffffffffn) {
-    return encodeKeyInteger(Number(value));
-  }
+  const number = Number(value);
+  if (Math.abs(number) <= 0xffffffffffff) return encodeKeyInteger(number);
   if (value > 0n && value <= 0xffffffffffffffffn) return encodeLongInteger(value);
   let limit = 1n << 56n;
   let count = 7;

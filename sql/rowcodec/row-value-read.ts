@@ -3,6 +3,7 @@
  * have checked that the payload ends within the row. A kind that is invalid for the type throws `ByteDecodeError`.
  */
 import { ByteDecodeError, utf8Text } from '../../base/bytes.ts';
+import { int64Of } from '../../base/int64.ts';
 import { blanks, padCharacters } from '../types/text/characters.ts';
 import { formatUuid } from '../types/text/uuid.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
@@ -25,8 +26,6 @@ import { listArray } from '../types/arrays/array.ts';
 /** Decodes the payload in `bytes[start, end)`, whose entry has the given `kind`. */
 export type PayloadReader = (bytes: Buffer, start: number, kind: number, end: number) => Datum;
 
-/** A 64-bit integer is a safe integer if the magnitude of its upper 32 bits is below this limit. */
-const SAFE_HIGH = 2 ** 21;
 /** An unsigned integer of up to this many bytes is always a safe integer. */
 const SAFE_BYTES = 6;
 
@@ -103,9 +102,9 @@ function readInteger(bytes: Buffer, start: number, kind: number): number {
     case 1:
       return ((bytes[start] ?? 0) << 24) >> 24;
     case 2:
-      return bytes.readInt16BE(start);
+      return (((bytes[start] ?? 0) << 24) >> 16) | (bytes[start + 1] ?? 0);
     case 3:
-      return bytes.readInt32BE(start);
+      return int32At(bytes, start);
     case 4:
       return Number(bytes.readBigInt64BE(start));
     default:
@@ -114,11 +113,14 @@ function readInteger(bytes: Buffer, start: number, kind: number): number {
 }
 
 function readBigint(bytes: Buffer, start: number, kind: number): bigint {
-  if (kind !== 4) return BigInt(readInteger(bytes, start, kind));
-  const high = bytes.readInt32BE(start);
-  // Converting a safe integer to a bigint is four times faster than assembling one from two halves.
-  if (high < -SAFE_HIGH || high >= SAFE_HIGH) return bytes.readBigInt64BE(start);
-  return BigInt(high * 2 ** 32 + bytes.readUInt32BE(start + 4));
+  if (kind === 4) return int64Of(int32At(bytes, start), int32At(bytes, start + 4));
+  const value = readInteger(bytes, start, kind);
+  return int64Of(value >> 31, value);
+}
+
+function int32At(bytes: Buffer, at: number): number {
+  const high = ((bytes[at] ?? 0) << 24) | ((bytes[at + 1] ?? 0) << 16);
+  return high | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
 }
 
 function contentStart(start: number, kind: number): number {

@@ -144,6 +144,12 @@ export function keyAt(bytes: Buffer, offset: number): Key {
 
 /** Returns the value of the write that begins at `offset` as a view, or null for a deletion. */
 export function valueAt(bytes: Buffer, offset: number): Buffer | null {
+  const keyLength = bytes[offset] ?? 128;
+  const start = offset + keyLength + 2;
+  const tag = bytes[start - 1] ?? 128;
+  // Both lengths usually take one byte.
+  if (keyLength < 128 && tag > 1 && tag < 128 && start + tag - 1 <= bytes.length)
+    return bytes.subarray(start, start + tag - 1);
   const reader = new ByteReader(bytes, offset);
   reader.skip(reader.varint());
   const size = reader.varint();

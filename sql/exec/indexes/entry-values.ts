@@ -7,7 +7,7 @@
  *   INCLUDE columns in the row value format.
  * - In a vector index: the same, with the vector's code in place of the columns.
  */
-import { copyBytes } from '../../../base/bytes.ts';
+import { copyBytes, latin1Text } from '../../../base/bytes.ts';
 import { ROW_END } from '../../../base/kv/keyspace.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';
@@ -78,7 +78,7 @@ export function rowKeyIn(prefix: Key, bytes: Buffer, start: number, end: number)
   for (let i = 0; i < prefix.length; i++) rowKey[i] = prefix.charCodeAt(i);
   const last = copyBytes(bytes, start, end, rowKey, prefix.length);
   rowKey[last] = ROW_END.charCodeAt(0);
-  return rowKey.latin1Slice(0, last + 1) as Key;
+  return latin1Text(rowKey, last + 1) as Key;
 }
 
 /** Returns a decoder that writes each INCLUDE column to its slot of `out`. Columns with a negative slot are skipped. */

@@ -167,7 +167,7 @@ export class RowPages {
     if (page === undefined || (isBelow ? page.start >= key : page.start > key)) return undefined;
     if (page.from > ts || page.rows instanceof RowOutline) return undefined;
     page.readAt = this.#reads;
-    this.#withdrawOffer(page);
+    if (page.offerIndex >= 0) this.#withdrawOffer(page);
     return page;
   }
 

@@ -93,7 +93,8 @@ function continueScan(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccSc
   while (!batch.isEnded) {
     const page = pages?.pageAt(batch.position, batch.isReverse, batch.ts);
     if (page !== undefined && (page.changedFrom > batch.ts || page.changedFrom > floorTs)) {
-      batch.mergePage(page);
+      if (page.changedFrom > batch.ts) batch.copyPage(page);
+      else batch.mergePage(page);
       continue;
     }
     if (disk === undefined) {
@@ -190,7 +191,6 @@ interface HeadSlice {
 }
 
 const NO_HEADS: HeadSlice = { heads: [], from: 0, to: 0 };
-const NO_TABLES: readonly Memtable[] = [];
 
 /** A row that needs a point lookup, because its version at the snapshot may be in the history. */
 interface PendingRow {
@@ -252,13 +252,28 @@ class ScanBatch {
    * Merges a run of heads with the memtables, from the current position to the far end of the run. The position must be
    * inside the run or on its boundary.
    */
-  mergeRun(run: HeadRun, tables = this.#tables): void {
-    do this.#mergeUntilSkip(run, tables);
+  mergeRun(run: HeadRun): void {
+    do this.#mergeUntilSkip(run);
     while (!this.isEnded && run.start < this.position && this.position < run.end);
   }
 
+  /** Takes the rows of a page that has no changes at the snapshot, and so needs no merge. */
+  copyPage({ rows, start, end }: Page): void {
+    const { isReverse, bound } = this;
+    const step = isReverse ? -1 : 1;
+    const shift = isReverse ? 1 : 0;
+    const to = rows.firstFrom(bound) - shift;
+    for (let at = rows.firstFrom(this.position) - shift; at !== to; at += step) {
+      const key = rows.key(at);
+      this.#push({ key, value: rows.value(at) });
+      if (this.#stopsAfter(key)) return;
+    }
+    this.isEnded = isReverse ? start <= bound : end >= bound;
+    this.position = this.isEnded ? bound : isReverse ? start : end;
+  }
+
   /** Like `mergeRun`, for as many of the page's rows as the batch can still take. */
-  mergePage({ rows, from: ts, changedFrom, start, end }: Page): void {
+  mergePage({ rows, from: ts, start, end }: Page): void {
     const wanted = this.limitRows - this.#rows.length;
     const near = rows.firstFrom(this.position);
     const far = rows.firstFrom(this.bound);
@@ -270,22 +285,22 @@ class ScanBatch {
       ? { start: from > far ? rows.key(from) : start, end: this.position, heads }
       : { start: this.position, end: to < far ? rows.key(to) : end, heads };
     this.#isOverPage = true;
-    this.mergeRun(run, changedFrom > this.ts ? NO_TABLES : this.#tables);
+    this.mergeRun(run);
     this.#isOverPage = false;
   }
 
-  #mergeUntilSkip({ start, end, heads }: HeadRun, tables: readonly Memtable[]): void {
+  #mergeUntilSkip({ start, end, heads }: HeadRun): void {
     const { bound } = this;
     if (this.isReverse) {
       const until = start > bound ? start : bound;
       const from = firstHeadFrom(heads, this.position) - 1;
       const to = until === start ? -1 : firstHeadFrom(heads, until) - 1;
-      this.merge({ heads, from, to }, until, tables);
+      this.merge({ heads, from, to }, until);
     } else {
       const until = end < bound ? end : bound;
       const from = firstHeadFrom(heads, this.position);
       const to = until === end ? heads.length : firstHeadFrom(heads, until);
-      this.merge({ heads, from, to }, until, tables);
+      this.merge({ heads, from, to }, until);
     }
   }
 
@@ -293,9 +308,9 @@ class ScanBatch {
    * Merges the memtables and the heads between the position and `until`. The heads must be complete for that span.
    * Returns early after a skip.
    */
-  merge({ heads, from, to }: HeadSlice, until: Key, tables = this.#tables): void {
+  merge({ heads, from, to }: HeadSlice, until: Key): void {
     const { isReverse } = this;
-    const cursors = tables.map((table) =>
+    const cursors = this.#tables.map((table) =>
       isReverse ? table.cursorBelow(this.position) : table.cursorFrom(this.position),
     );
     let inTables = this.#nextKey(cursors, until);
