@@ -16,8 +16,9 @@ export function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T)
     throw new ByteDecodeError('list length exceeds the remaining bytes');
   // Most lists are this short, and the first `push` would reserve room for 17 items.
   if (count <= 1) return count === 0 ? [] : [read(reader)];
-  const items = [read(reader), read(reader)];
-  for (let i = 2; i < count; i++) items.push(read(reader));
+  if (count === 2) return [read(reader), read(reader)];
+  const items = [read(reader), read(reader), read(reader)];
+  for (let i = 3; i < count; i++) items.push(read(reader));
   return items;
 }
 

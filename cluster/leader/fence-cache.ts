@@ -75,7 +75,9 @@ export class FenceCache {
    */
   rowsIn(spans: readonly Span[]): readonly Span[] {
     const { start } = this.#state.descriptor;
-    if (spans.every((span) => span.start !== start)) return spans;
+    let hasFence = false;
+    for (const span of spans) hasFence ||= span.start === start;
+    if (!hasFence) return spans;
     const first = keyAfter(start);
     // Drop a span that becomes empty, because an empty span would be taken for an existence check.
     return spans.flatMap((span) => {

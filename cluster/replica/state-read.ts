@@ -32,6 +32,8 @@ export function keysAt(
   at: ReadAt,
 ): MaybePromise<RangeReply> {
   const mismatch = replica.fences.mismatch(fences, at.ts);
+  if (mismatch === undefined && isVersioned !== true)
+    return ifStillReadable(replica, at.ts, valuesOf(replica, keys, at));
   const reply = thenMaybe(mismatch, (other): MaybePromise<RangeReply> => {
     if (other !== undefined) return { kind: 'schemaMismatch', ...other };
     if (isVersioned === true) return run(versionsOf(replica.host.mvcc, keys, at));

@@ -30,7 +30,9 @@ export function getKeys(
   if (first === undefined) return [];
   const range = txn.services.router.find(first);
   const values = spanHasAll(range, keys) ? getInRange(txn, range, keys, gets) : undefined;
-  return thenMaybe(values, (found) => found ?? getAcrossRanges(txn, keys, gets));
+  if (values instanceof Promise)
+    return values.then((found) => found ?? getAcrossRanges(txn, keys, gets));
+  return values ?? getAcrossRanges(txn, keys, gets);
 }
 
 /** Returns undefined if the range has split or merged. */

@@ -157,8 +157,10 @@ export class WriteBuffer {
     fetch: (missing: readonly Key[]) => MaybePromise<readonly (Uint8Array | undefined)[]>,
   ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     if (this.isEmpty) return fetch(keys);
-    const own = keys.map((key) => this.get(key));
-    if (own.every((value) => value === undefined)) return keys.length === 0 ? [] : fetch(keys);
+    let first = 0;
+    while (first < keys.length && this.get(keys[first] as Key) === undefined) first++;
+    if (first === keys.length) return first === 0 ? [] : fetch(keys);
+    const own = keys.map((key, i) => (i < first ? undefined : this.get(key)));
     const missing = keys.filter((_, i) => own[i] === undefined);
     const found = missing.length === 0 ? [] : fetch(missing);
     return thenMaybe(found, (answers) => {

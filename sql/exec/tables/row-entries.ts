@@ -164,7 +164,7 @@ export function firstUsed(
 /** The first write is that of the row itself. */
 export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
   const pieces = codec.primaryPieces(row);
-  const writes: KeyWrite[] = [{ key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) }];
+  let writes: KeyWrite[] = [{ key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) }];
   /** The value of every entry that holds only the primary key. */
   let pointer: Uint8Array | undefined;
   for (const index of codec.indexes) {
@@ -175,7 +175,7 @@ export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
     const key = index.entryKey(row, pieces);
     if (key === undefined) continue;
     pointer ??= Buffer.from(index.entryValue(row, pieces), 'latin1');
-    writes.push({ key, value: pointer });
+    writes = appended(writes, { key, value: pointer });
   }
   return writes;
 }
