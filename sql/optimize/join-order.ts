@@ -23,6 +23,7 @@ import type { JoinContext } from './join-look-ups.ts';
 import { planLookUp } from './join-look-ups.ts';
 import { lookUpConditions, reversedSemiJoin } from './join-sides.ts';
 import { filtered } from './push-filters.ts';
+import { subqueryFilterCost } from './semi-joins.ts';
 import { matchesAtMostOne } from './unique-keys.ts';
 
 interface Leaf {
@@ -351,6 +352,7 @@ function nodeOf(
     needs,
     lookUps,
     reversedCost: reversed && cost + rows * reversed.each,
+    filterCost: subqueryFilterCost(join),
   };
 }
 

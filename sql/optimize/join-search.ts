@@ -38,6 +38,8 @@ export interface JoinNode {
   readonly isSingle?: boolean;
   /** For a semi join that needs one node, the whole cost of looking that node up by this node's distinct values. */
   readonly reversedCost?: number | undefined;
+  /** For a semi or anti join, the cost of the filters that need to run only for rows with a match. */
+  readonly filterCost?: ((leftRows: number) => number) | undefined;
 }
 
 /** A join predicate, or a correction of the estimate, that applies once all of its nodes are joined. */
@@ -265,7 +267,10 @@ class Search {
     const less = Math.min(nodeRows(a), nodeRows(b));
     const more = Math.max(nodeRows(a), nodeRows(b));
     const joined = a.cost + b.cost + matchingCost(more, less, isHashed);
-    return rows * OUTPUT_COST + Math.min(joined, lookupJoinCost(a, b), lookupJoinCost(b, a));
+    const filters = b.node?.filterCost?.(a.rows) ?? a.node?.filterCost?.(b.rows) ?? 0;
+    return (
+      rows * OUTPUT_COST + filters + Math.min(joined, lookupJoinCost(a, b), lookupJoinCost(b, a))
+    );
   }
 }
 

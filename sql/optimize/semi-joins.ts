@@ -30,6 +30,9 @@ import { isRewriteOn } from './rewrites.ts';
 import { hasKeys, deduplicatedRightSide } from './subquery-join-keys.ts';
 import { mayFailOnRows } from '../algebra/partial-operations.ts';
 
+/** One run of a correlated subquery: opening its plan, and searching an index. */
+const SUBQUERY_COST = 200;
+
 export function makeSemiJoins(rel: Rel): Rel {
   const inside = mapScalars(mapInputs(rel, makeSemiJoins), (scalar) =>
     rewriteScalar(scalar, () => undefined, makeSemiJoins),
@@ -202,17 +205,30 @@ function pruneProjection(rel: Rel, conditions: readonly Scalar[]): Rel {
  * has fewer rows. The subqueries then run only for right rows that have a match.
  */
 export function deferSubqueryFilters(rel: JoinRel): JoinRel {
+  const found = deferrableFilters(rel);
+  if (found === undefined || rowsOf(rel.left) >= rowsOf(found.right)) return rel;
+  const condition = and([...conjunctsOf(rel.condition), ...found.late]);
+  return { ...rel, right: found.right, condition };
+}
+
+/** Returns the cost of the subqueries that `deferSubqueryFilters` can move, by the number of left rows. */
+export function subqueryFilterCost(rel: JoinRel): ((leftRows: number) => number) | undefined {
+  const right = deferrableFilters(rel)?.right;
+  if (right === undefined) return undefined;
+  const all = rowsOf(right);
+  const perRow = rowsOf({ ...rel, joinKind: 'inner', right, rows: undefined }) / rowsOf(rel.left);
+  return (leftRows) => SUBQUERY_COST * (leftRows < all ? Math.min(all, leftRows * perRow) : all);
+}
+
+/** Splits the right side into the conditions that can run after the join, and the relation without them. */
+function deferrableFilters(rel: JoinRel): { right: Rel; late: readonly Scalar[] } | undefined {
   const { joinKind, right } = rel;
+  if ((joinKind !== 'semi' && joinKind !== 'anti') || right.kind !== 'filter') return undefined;
   const own = conjunctsOf(rel.condition);
-  if ((joinKind !== 'semi' && joinKind !== 'anti') || !own.some(isHashable)) return rel;
-  if (right.kind !== 'filter') return rel;
-  const { input, condition } = right;
-  const { yes: late, no: early } = split(conjunctsOf(condition), hasCorrelatedSubquery);
+  const { yes: late, no: early } = split(conjunctsOf(right.condition), hasCorrelatedSubquery);
+  if (late.length === 0 || !own.some(isHashable) || isVolatile(right.condition)) return undefined;
   // An expression that can fail must only be evaluated for rows that have passed the filter.
-  const isPlain = own.every(isLeakproof);
-  if (late.length === 0 || !isPlain || isVolatile(condition) || rowsOf(rel.left) >= rowsOf(right))
-    return rel;
-  return { ...rel, right: filtered(input, early), condition: and([...own, ...late]) };
+  return own.every(isLeakproof) ? { right: filtered(right.input, early), late } : undefined;
 }
 
 /** Checks whether the column is produced inside the relation but is not among its outputs. */
