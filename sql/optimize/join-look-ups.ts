@@ -18,7 +18,7 @@ import { TRUE } from '../binder/expressions/coerce.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import type { PlanRequest, PlanSearch } from './cost.ts';
-import { costUntil, withColumnsOf } from './cost.ts';
+import { OUTPUT_COST, costUntil, withColumnsOf } from './cost.ts';
 import { isAnalyzed, isLarge } from './estimate.ts';
 import { filtered, pushFilters, split } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
@@ -89,7 +89,7 @@ export interface LookUpPlan {
 const OPEN_COST = { point: 10, span: 60 };
 /** Without statistics, a key is assumed to have few rows. The adaptive cache limits the harm if it has many. */
 const GUESSED_LOOKUP_COST_MAX = 50;
-/** A wider range is not looked up. No cache would stop it from being read again for each left row. */
+/** No cache stops a range from being read again for each left row, so a wider one is looked up only for a few. */
 const MATCHES_MAX = 10_000;
 
 /**
@@ -116,12 +116,16 @@ export function planLookUp(
   const isByKey = path.equal.some(({ values }) => values.some((v) => v && usesAny(v, outer)));
   const isByInverted = cost.bounds.some((bound) => ties.includes(bound));
   if (!isByKey && isSystemRelation(scan.table)) return undefined;
-  if (!isByKey && !isByInverted && Math.min(rows, request.goal) > MATCHES_MAX) return undefined;
+  const isWide = !isByKey && !isByInverted && Math.min(rows, request.goal) > MATCHES_MAX;
+  // Its only rival must be a nested loop, which an underestimate of the left side harms as much.
+  if (isWide && (!isAnalyzed(scan) || ties.some((tie) => isEquality(tie) || tie.kind === 'or')))
+    return undefined;
   // A hash table on the equality serves better than an index that ignores it (build-keyed.ts).
   if (!isByKey && isByInverted && ties.some(isEquality)) return undefined;
   // A small table prefers lookups, in case it has grown.
   const opening = isLarge(scan) ? OPEN_COST[path.isPoint ? 'point' : 'span'] : 0;
-  const each = costUntil(cost, request.goal) - requests + opening;
+  const each =
+    costUntil(cost, request.goal) - requests + opening + (isWide ? rows * OUTPUT_COST : 0);
   return {
     rel: filtered(scan, conjuncts),
     each: isByKey && !isAnalyzed(scan) ? Math.min(each, GUESSED_LOOKUP_COST_MAX) : each,
