@@ -35,7 +35,7 @@ import { chooseAggregate, chooseDistinct } from './order/choose-grouping.ts';
 import { chooseSetOperation } from './order/choose-set-operation.ts';
 import { chooseSort } from './order/choose-sort.ts';
 import { chooseWindow } from './order/choose-window.ts';
-import { areColumnsOf, hasOwnOrder } from './order/sort-orders.ts';
+import { areColumnsOf, hasOwnOrder, hasSharedOrder } from './order/sort-orders.ts';
 import { skippedRows } from './order/place-limits.ts';
 import { projectsSideEffects } from './order/side-effects.ts';
 
@@ -135,9 +135,12 @@ export class Search implements JoinContext {
         return chooseSetOperation(this, rel, keys, request);
       case 'project set':
         return this.#projectSet(rel, keys, request);
+      case 'shared':
+        return keys.length === 0 || (rel.source && hasSharedOrder(rel, rel.source, keys))
+          ? this.#unordered(rel, request)
+          : undefined;
       case 'values':
       case 'function':
-      case 'shared':
       case 'recursion':
       case 'working':
       case 'change':

@@ -49,6 +49,8 @@ export const REWRITES = [
   'limit ranked rows',
   'project late',
   'read extremes',
+  'sort for few matches',
+  'order of materialized queries',
   'row goal of caller',
 
   // Plans for parameter values

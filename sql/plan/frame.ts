@@ -7,6 +7,7 @@ import type { ScalarFrame } from '../compile/frame.ts';
 import { NO_MEMO, NO_ROW } from '../compile/frame.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { ChangeReader } from '../exec/operators/change-operator.ts';
+import type { CostBudget } from '../exec/operators/first-rows-operator.ts';
 import type { Row } from '../types/datum.ts';
 import type { Execution } from './execution.ts';
 import type { JoinValues } from './filters/join-values.ts';
@@ -18,6 +19,8 @@ export interface Frame extends ScalarFrame {
   readonly reader: ChangeReader | undefined;
   /** Set for the nodes below a sort with a limit. */
   readonly cutoff: Cutoff | undefined;
+  /** Set in a plan that is replaced if it costs too much. Scans and lookup joins charge their work to it. */
+  readonly costBudget: CostBudget | undefined;
   /** The values of the joins above that narrow the reads of scans below. */
   readonly joinValues: readonly JoinValues[] | undefined;
   /** Set for the nodes below SKIP LOCKED. `keyColumns` identifies the scans whose rows may be skipped. */
@@ -82,6 +85,7 @@ function newFrame(
     memo,
     reader: undefined,
     cutoff: undefined,
+    costBudget: undefined,
     joinValues: undefined,
     skipping: undefined,
   };

@@ -117,6 +117,8 @@ export interface Needs {
   readonly cutoff?: CutoffRequest | undefined;
   /** For a sort below SKIP LOCKED, its cutoff. The lock records it, because only the rows that it takes count. */
   readonly lockCutoff?: CutoffRequest | undefined;
+  /** For a sort, true if it must not rely on an order of its input. It then passes `cutoff` on to that input. */
+  readonly isFullSort?: boolean;
 }
 
 /** Limit on the fallbacks of one plan. A fallback may contain further ones, so they could multiply its size. */
@@ -307,7 +309,7 @@ export class PlanBuilder {
       case 'with':
         return buildWith(this, rel, (input) => this.buildFor(input, needs));
       case 'shared':
-        return buildShared(this, rel);
+        return buildShared(this, rel, needs.order);
       case 'recursion':
         return buildRecursion(this, rel);
       case 'working':

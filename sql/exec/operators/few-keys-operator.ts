@@ -52,6 +52,10 @@ export class FewKeysOperator implements Operator {
     return undefined;
   }
 
+  skipReadAhead(): void {
+    this.#hasStarted = true;
+  }
+
   *next(): Steps<Batch | undefined> {
     const hasEnded = (yield* this.rowPerKey()) !== undefined;
     const batch = this.#batches.shift();

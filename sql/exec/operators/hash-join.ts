@@ -27,6 +27,8 @@ export class HashJoinOperator extends JoinBase {
   readonly #keepsOne: boolean;
   readonly #budget: MemoryBudget;
   #isPrepared = false;
+  /** True once the hash table holds the whole right side. Left rows may be read ahead of that. */
+  #isComplete = false;
   #table = new JoinTable();
   #spilled: PartitionedSides | ChunkedJoin | undefined;
   /** 1 for each row of the hash table that has found a match. */
@@ -74,7 +76,7 @@ export class HashJoinOperator extends JoinBase {
 
   /** Returns false if the left row certainly has no match. Only the join key is checked. */
   mayMatch(left: Row): boolean {
-    return this.#spilled !== undefined || this.#table.first(this.#keys.left(left)) !== ABSENT;
+    return !this.#isComplete || this.#table.first(this.#keys.left(left)) !== ABSENT;
   }
 
   protected *prepare(): Steps<void> {
@@ -82,6 +84,7 @@ export class HashJoinOperator extends JoinBase {
     this.#isPrepared = true;
     yield* visitRows(this.#right, (row) => this.#addRight(row), this.yielder);
     const spilled = this.#spilled;
+    this.#isComplete = spilled === undefined;
     if (spilled === undefined) return;
     for (const { row } of this.rightRows()) {
       spilled.addRight(row, this.#keys.right(row));

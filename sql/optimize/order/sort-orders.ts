@@ -1,17 +1,28 @@
 /** Compares and simplifies lists of sort keys. */
+import { must } from '../../../base/assert.ts';
 import { uncollated } from '../../algebra/collated.ts';
 import { columnUnder, hasSameDatums, withoutLosslessCasts } from '../../algebra/lossless-casts.ts';
-import type { ProjectItem, Rel, SortKeyRel } from '../../algebra/rel.ts';
+import type { EstimateSource, ProjectItem, Rel, SharedRel, SortKeyRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { scalarKey } from '../../algebra/scalar-key.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
-import { columnsIn, freeColumns, isVolatile, mayWait, usesAny } from '../../algebra/walk.ts';
+import {
+  canRepeat,
+  columnsIn,
+  freeColumns,
+  isVolatile,
+  mayBeObservedRel,
+  mayWait,
+  usesAny,
+} from '../../algebra/walk.ts';
+import { columnScalar } from '../../binder/bind-context.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import { keyKeepsValue } from '../../rowcodec/row-key.ts';
 import { isIntegerType } from '../../types/sql-type.ts';
 import { activeCollation, isNondeterministic, orderName } from '../../types/text/collation.ts';
 import { rowsOf } from '../cardinality.ts';
 import { conjunctsOf, isEquality } from '../conditions.ts';
+import { orderBelow } from '../order-preservation.ts';
 import { isRewriteOn } from '../rewrites.ts';
 import { isUniqueOn } from '../unique-keys.ts';
 
@@ -35,6 +46,30 @@ export function startsWith(given: readonly SortKeyRel[], wanted: readonly SortKe
 export function hasOwnOrder(rel: Rel): boolean {
   if (rel.kind === 'project' || rel.kind === 'filter') return hasOwnOrder(rel.input);
   return rel.kind === 'sort' || rel.kind === 'window';
+}
+
+/** Returns true if the ORDER BY of a materialized WITH query gives its reader the order of `keys`. */
+export function hasSharedOrder(
+  reader: SharedRel,
+  { rel, columns }: EstimateSource,
+  keys: readonly SortKeyRel[],
+): boolean {
+  // A sort above would run the query to its end, with all of its side effects.
+  if (!isRewriteOn('order of materialized queries') || !canRepeat(rel) || mayBeObservedRel(rel))
+    return false;
+  const items = reader.columns.map((column, i) => ({
+    column,
+    expr: columnScalar(must(columns[i])),
+  }));
+  return isSortedBy({ kind: 'project', input: rel, items }, keys);
+}
+
+function isSortedBy(rel: Rel, keys: readonly SortKeyRel[]): boolean {
+  if (rel.kind === 'sort') return startsWith(rel.keys, keys);
+  if (rel.kind === 'limit') return isSortedBy(rel.input, keys);
+  if (rel.kind !== 'project') return false;
+  const below = orderBelow(rel, { keys, limit: undefined });
+  return below !== undefined && isSortedBy(rel.input, below.keys);
 }
 
 function comparesAlike(a: Scalar, b: Scalar): boolean {

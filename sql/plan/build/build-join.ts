@@ -200,6 +200,7 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
           frames,
           isAsked: isAsked && ((row, of) => isAsked(row, of) === true),
           isFirstOnly,
+          cost: lookUp.each,
         }),
         shapeIn(shape, frame),
         frame.execution,
@@ -235,7 +236,8 @@ function singleRowJoin(
       const joined = (row: Row): Operator => {
         budget.addRow(row);
         const fixed = slots.left.map((slot) => () => row[slot] ?? null);
-        return new ProjectOperator(right.open(frames(row, frame)), [...fixed, ...picks], 'never');
+        const inner = { ...frames(row, frame), costBudget: frame.costBudget };
+        return new ProjectOperator(right.open(inner), [...fixed, ...picks], 'never');
       };
       return new DeferredOperator(() => afterOnlyRow(left.open(frame), joined), frame.execution, {
         close: () => budget.reset(),
@@ -385,14 +387,10 @@ function hashOrLoopJoin(
   });
   return {
     ...facts,
-    children: fewKeys === undefined ? [left, right] : [left, right, fewKeys.node],
+    children: [left, right, ...(fewKeys?.nodes ?? [])],
     title: `Hash Join (${joinKind})`,
     cost: hashJoinCost,
-    details: [
-      `Hash Cond: ${shown.join(' AND ')}`,
-      ...details,
-      ...(fewKeys === undefined ? [] : [fewKeys.detail]),
-    ],
+    details: [`Hash Cond: ${shown.join(' AND ')}`, ...details, ...(fewKeys?.details ?? [])],
     open: (frame) => {
       const sieve = canSift ? { slots, passes: (row: Row) => operator.mayMatch(row) } : undefined;
       const keysOf = { left: leftKeyIn(frame), right: rightKeyIn(frame) };

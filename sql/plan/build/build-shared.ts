@@ -12,6 +12,8 @@ import type { ExecPorts, Operator } from '../../exec/operator.ts';
 import { KeyedRows } from '../../exec/operators/keyed-rows.ts';
 import { ProjectOperator } from '../../exec/operators/row-operators.ts';
 import { SharedRows } from '../../exec/operators/shared-rows.ts';
+import type { RequestedOrder } from '../../optimize/access-path.ts';
+import { hasSharedOrder } from '../../optimize/order/sort-orders.ts';
 import type { Subplan } from './build-subquery.ts';
 import { RowKeySet } from '../../exec/spill/row-key-set.ts';
 import { subplanFrames } from './build-subquery.ts';
@@ -27,6 +29,7 @@ import { abandonTask } from '../../exec/speculation.ts';
 
 export interface SharedPlan extends Subplan {
   readonly name: string;
+  readonly query: SharedQuery;
   /** The slot of each of the query's columns in the rows of its plan node. */
   readonly slots: readonly number[];
   readonly isChange: boolean;
@@ -71,25 +74,31 @@ export function isVarying(rel: Rel, { shared }: Builder['found']): boolean {
   });
 }
 
-function sharedPlan(builder: Builder, { name, rel, columns }: SharedQuery): SharedPlan {
+function sharedPlan(builder: Builder, query: SharedQuery): SharedPlan {
+  const { name, rel, columns } = query;
   const plan = builder.subplan(rel, new Set(columns.map((column) => column.id)));
   return {
     ...plan,
     name,
+    query,
     isChange: rel.kind === 'change',
     isVarying: isVarying(rel, builder.found),
     slots: columns.map((column) => must(plan.env.slotOf(column.id))),
   };
 }
 
-export function buildShared(builder: Builder, rel: SharedRel): PlanNode {
+export function buildShared(
+  builder: Builder,
+  rel: SharedRel,
+  order: RequestedOrder | undefined,
+): PlanNode {
   const plan = must(builder.found.shared.get(rel.id));
   // Compiling the query's outer columns here makes the enclosing subplan depend on them too.
   const frameFor = subplanFrames(plan, builder.env([]));
   return {
     columns: rel.columns.map((column) => column.id),
     rows: plan.node.rows,
-    isOrdered: false,
+    isOrdered: order !== undefined && hasSharedOrder(rel, plan.query, order.keys),
     details: [],
     children: [],
     title: `CTE Scan on ${rel.name}`,

@@ -26,12 +26,14 @@ import { LimitOperator } from '../../exec/operators/row-operators.ts';
 import { chooseOrder, satisfies } from '../../optimize/order/choose-sort.ts';
 import { buildPresorted, formatKeys } from './presorted-input.ts';
 import type { SortChoice } from '../../optimize/order/choose-sort.ts';
+import { withSortForFewMatches } from './few-matches.ts';
 import { buildMergedScans } from './build-merged-scans.ts';
 
 /** A vector search is planned for this many rows whatever its limit, so that all of its pages have the same plan. */
 const NEAREST_PLANNED_ROWS = 10;
 
 export function buildSort(builder: PlanBuilder, rel: SortRel, needs: Needs): PlanNode {
+  if (needs.isFullSort === true) return sorted(builder, rel, needs, needs.cutoff);
   if (needs.lockCutoff !== undefined) return sorted(builder, rel, needs, needs.lockCutoff);
   const limitOf = exactLimitOf(needs);
   const cutoff = limitOf && requestCutoff(rel.keys);
@@ -54,17 +56,26 @@ function sorted(
   const order = { keys: rel.keys, limit: limit ?? goal?.rows };
   const nearest = nearestRows(builder, rel, columns, goal);
   const request = { columns, goal: order.limit ?? Infinity };
-  const choice = nearest ? undefined : chooseOrder(builder.search, rel.input, rel.keys, request);
+  const choice =
+    nearest !== undefined || needs.isFullSort === true
+      ? undefined
+      : chooseOrder(builder.search, rel.input, rel.keys, request);
   // SKIP LOCKED keeps track of the candidates of a single scan.
   const mayMerge = needs.lockCutoff === undefined;
   const inOrder = (chosen: SortChoice, below: Needs): PlanNode | undefined =>
     chosen.merged !== undefined && mayMerge
       ? buildMergedScans(builder, chosen.merged, chosen.presorted, below)
       : buildPresorted(builder, rel.input, chosen, below);
+  const adaptive = (node: PlanNode, cost: SortChoice): PlanNode =>
+    mayMerge && cost.presorted.length > 0
+      ? withSortForFewMatches(builder, node, { rel, cost, request, goal }, () =>
+          builder.buildFor(rel, { ...needs, cutoff, isFullSort: true }),
+        )
+      : node;
   if (choice?.method === 'none') {
     const below = { columns, limit: needs.limit, goal, cutoff };
     const input = inOrder(choice, below);
-    if (input !== undefined) return { ...input, isOrdered };
+    if (input !== undefined) return adaptive({ ...input, isOrdered }, choice);
   }
   // A limit must not be pushed below a sort.
   const unlimited = { columns, limit: Infinity, cutoff };
@@ -90,7 +101,7 @@ function sorted(
   const extend = withCostlyColumns(all.columns, made, env);
   const keys = compileSortKeys(localKeys, env);
   const presortedKeys = compileSortKeys(presorted, env);
-  return {
+  const node: PlanNode = {
     columns: sortedColumns,
     rows: all.rows,
     isOrdered,
@@ -126,6 +137,7 @@ function sorted(
       return new SortOperator(extend(rows, frame), sortKeys, frame.execution, most);
     },
   };
+  return partial && choice ? adaptive(node, choice) : node;
 }
 
 /**

@@ -2,6 +2,8 @@
  * Protects a hash join from an overestimate. One side, the driver, is read first. If it proves to have few keys, the
  * other side is not scanned: its rows are looked up, once for each key. The join itself runs unchanged, because the rows
  * that are left out have no match. adaptive-cache.ts protects a lookup join from the opposite error.
+ *
+ * If the right side proves to have many keys and is expected to be large, the left side is tried as the driver too.
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { JoinRel, Rel } from '../../algebra/rel.ts';
@@ -15,6 +17,7 @@ import { NEEDS_RIGHT } from '../../exec/operators/join-operators.ts';
 import { LookupJoinOperator } from '../../exec/operators/loop-joins.ts';
 import { RowsOperator } from '../../exec/operators/row-operators.ts';
 import type { RuntimeFilter } from '../../exec/vectors/row-tests.ts';
+import { rowsOf } from '../../optimize/cardinality.ts';
 import { isAnalyzed, isLarge } from '../../optimize/estimate.ts';
 import { planLookUp, scanOf } from '../../optimize/join-look-ups.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
@@ -44,62 +47,111 @@ interface HashJoin {
 }
 
 interface FewKeys {
-  readonly node: PlanNode;
-  readonly detail: string;
+  readonly nodes: readonly PlanNode[];
+  readonly details: readonly string[];
   open(frame: Frame, keys: JoinKeys, sieve: RuntimeFilter | undefined): Sides<Operator>;
 }
 
-/** Returns undefined if no side can be looked up, or if that could save little. */
+/** Finds the rows of the other side for up to `keysMax` keys of the driver. */
+interface Driven {
+  readonly node?: PlanNode;
+  readonly keysMax: number;
+  matchesOf(rows: Row[], frame: Frame): Operator;
+}
+
+/** Without an index, a side can be skipped only if the driver has no key at all. */
+const SKIPPED: Driven = { keysMax: 0, matchesOf: () => new RowsOperator([]) };
+
+/** Returns undefined if no side can be looked up or skipped, or if that could save little. */
 export function planFewKeys(builder: PlanBuilder, join: HashJoin): FewKeys | undefined {
-  const { rel, equalities, sides, wanted, openSides } = join;
-  const driver = driverOf(join);
-  if (driver === undefined || !isRewriteOn('lookups for few keys')) return undefined;
-  const other = driver === 'left' ? 'right' : 'left';
-  if (!hasLargeTable(rel[other]) || !canRepeat(rel[other])) return undefined;
+  const { rel, equalities, sides, openSides } = join;
+  const [byLeft, byRight] = [mayLeftDrive(join), mayRightDrive(join)];
+  if (!(byLeft || byRight) || !isRewriteOn('lookups for few keys')) return undefined;
   if (equalities.some(isVolatile) || isVarying(rel, builder.found)) return undefined;
-  const { search } = builder;
-  const request = { columns: wanted, goal: Infinity };
-  const lookUp = planLookUp(search, rel[other], equalities, request);
-  if (lookUp === undefined) return undefined;
-  const worth = Math.floor(search.best(rel[other], request).total / lookUp.each / SAVING_MIN);
-  const subplan =
-    worth < 1 ? undefined : builder.fallback(() => builder.subplan(lookUp.rel, wanted));
-  if (subplan === undefined) return undefined;
-  const keysMax = Math.min(worth, READ_AHEAD_ROWS_MAX);
-  const { node } = subplan;
-  const frames = subplanFrames(subplan, builder.env(sides[driver].columns));
-  const rightSlots = sides[other].columns.map((id) => node.columns.indexOf(id));
-  const shape: JoinShape = { kind: 'inner', leftSlots: [], rightSlots, condition: undefined };
+  const isLong = byLeft && rowsOf(rel.right) > READ_AHEAD_ROWS_MAX && canRepeat(rel.right);
+  const left = byRight ? planDriven(builder, join, 'left') : undefined;
+  const indexed = !byRight || isLong ? planDriven(builder, join, 'right') : undefined;
+  const right = indexed ?? (isLong ? SKIPPED : undefined);
+  if (left === undefined && right === undefined) return undefined;
   return {
-    node,
-    detail: `When Few Keys: Look Up ${other === 'left' ? 'First' : 'Second'} Input`,
+    nodes: [left, right].flatMap((each) => each?.node ?? []),
+    details: [left && 'First', indexed && 'Second'].flatMap((name) =>
+      name === undefined ? [] : `When Few Keys: Look Up ${name} Input`,
+    ),
     open: (frame, keys, sieve) => {
       // The scans of a lookup would not record their rows as candidates of SKIP LOCKED.
       if (frame.skipping !== undefined) return openSides(frame, sieve);
+      if (byRight || indexed === undefined)
+        return rightFirst(openSides(frame, sieve), { left, right }, keys, frame);
+      // Narrowing assumes that the right side is read first. Lookups take its place, and must serve as many keys.
       const { execution } = frame;
-      // Narrowing and the sieve assume that the right side is read first. For a left driver, lookups take the place of
-      // narrowing, and must therefore serve as many keys.
-      const inputs =
-        driver === 'right'
-          ? openSides(frame, sieve)
-          : { left: sides.left.open(frame), right: sides.right.open(frame) };
-      const most = driver === 'right' ? keysMax : Math.max(keysMax, JOIN_VALUES_MAX);
-      const driving = new FewKeysOperator(inputs[driver], keys[driver], most, execution);
-      const matchesOf = (rows: Row[]): Operator => {
-        const find = lookUpIn(node, frame, { frames, isAsked: undefined, isFirstOnly: false });
-        return new LookupJoinOperator(new RowsOperator(rows), find, shape, execution);
-      };
-      const whole = inputs[other];
-      const driven = new DeferredOperator(
-        () => chosen(driving, matchesOf, whole),
-        execution,
-        whole,
-      );
-      return driver === 'left'
-        ? { left: driving, right: driven }
-        : { left: driven, right: driving };
+      const most = Math.max(indexed.keysMax, JOIN_VALUES_MAX);
+      const driver = new FewKeysOperator(sides.left.open(frame, sieve), keys.left, most, execution);
+      return { left: driver, right: drivenBy(driver, indexed, sides.right.open(frame), frame) };
     },
   };
+}
+
+function planDriven(
+  builder: PlanBuilder,
+  { rel, equalities, sides, wanted }: HashJoin,
+  side: 'left' | 'right',
+): Driven | undefined {
+  if (!hasLargeTable(rel[side]) || !canRepeat(rel[side])) return undefined;
+  const { search } = builder;
+  const request = { columns: wanted, goal: Infinity };
+  const lookUp = planLookUp(search, rel[side], equalities, request);
+  if (lookUp === undefined) return undefined;
+  const worth = Math.floor(search.best(rel[side], request).total / lookUp.each / SAVING_MIN);
+  const subplan =
+    worth < 1 ? undefined : builder.fallback(() => builder.subplan(lookUp.rel, wanted));
+  if (subplan === undefined) return undefined;
+  const { node } = subplan;
+  const driver = side === 'left' ? sides.right : sides.left;
+  const frames = subplanFrames(subplan, builder.env(driver.columns));
+  const rightSlots = sides[side].columns.map((id) => node.columns.indexOf(id));
+  const shape: JoinShape = { kind: 'inner', leftSlots: [], rightSlots, condition: undefined };
+  const options = { frames, isAsked: undefined, isFirstOnly: false, cost: lookUp.each };
+  return {
+    node,
+    keysMax: Math.min(worth, READ_AHEAD_ROWS_MAX),
+    matchesOf: (rows, frame) => {
+      const find = lookUpIn(node, frame, options);
+      return new LookupJoinOperator(new RowsOperator(rows), find, shape, frame.execution);
+    },
+  };
+}
+
+function rightFirst(
+  inputs: ReturnType<OpenSides>,
+  driven: Sides<Driven | undefined>,
+  keys: JoinKeys,
+  frame: Frame,
+): Sides<Operator> {
+  const { execution } = frame;
+  const most = driven.left?.keysMax ?? JOIN_VALUES_MAX;
+  const right = new FewKeysOperator(inputs.right, keys.right, most, execution);
+  const left = driven.left ? drivenBy(right, driven.left, inputs.left, frame) : inputs.left;
+  if (driven.right === undefined) return { left, right };
+  const driver = new FewKeysOperator(left, keys.left, driven.right.keysMax, execution);
+  const matches = drivenBy(driver, driven.right, right, frame);
+  function* choose(): Steps<Operator> {
+    const hasEnded = (yield* right.rowPerKey()) !== undefined;
+    if (!hasEnded && inputs.isOrderFixed?.() !== true) return matches;
+    driver.skipReadAhead();
+    return right;
+  }
+  return { left: driver, right: new DeferredOperator(choose, execution, right) };
+}
+
+function drivenBy(
+  driver: FewKeysOperator,
+  driven: Driven,
+  whole: Operator,
+  frame: Frame,
+): Operator {
+  const matchesOf = (rows: Row[]): Operator => driven.matchesOf(rows, frame);
+  return new DeferredOperator(() => chosen(driver, matchesOf, whole), frame.execution, whole);
 }
 
 function* chosen(
@@ -111,11 +163,12 @@ function* chosen(
   return rows === undefined ? whole : matchesOf(rows);
 }
 
-/** Prefers the right side, which the join reads first anyway. */
-function driverOf({ rel: { left, right }, kind }: HashJoin): 'left' | 'right' | undefined {
-  if (NEEDS_RIGHT.has(kind) && !isWholeTable(right) && !isComputed(left)) return 'right';
-  const mayReadAhead = NEEDS_LEFT.has(kind) && canRepeat(left) && !mayBeObservedRel(left);
-  return mayReadAhead && !isWholeTable(left) ? 'left' : undefined;
+function mayRightDrive({ rel: { left, right }, kind }: HashJoin): boolean {
+  return NEEDS_RIGHT.has(kind) && !isWholeTable(right) && !isComputed(left);
+}
+
+function mayLeftDrive({ rel: { left }, kind }: HashJoin): boolean {
+  return NEEDS_LEFT.has(kind) && !isWholeTable(left) && canRepeat(left) && !mayBeObservedRel(left);
 }
 
 /** Such rows cannot be looked up, sieved or narrowed, and their number is mostly a guess. */

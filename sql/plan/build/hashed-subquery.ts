@@ -10,7 +10,7 @@ import type { Steps } from '../../../base/steps.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
 import { compileScalar } from '../../compile/compile-scalar.ts';
 import type { Frame } from '../frame.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { isPlanDependent } from '../../errors/plan-dependent.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import { ABSENT, NumberedKeys } from '../../exec/numbered-keys.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
@@ -71,12 +71,6 @@ const ALL_COST_MIN = 5000;
 export function breakEvenRuns(costOfAll: number, costOfOne: number): number {
   return Math.max(costOfAll, ALL_COST_MIN) / (RUN_COST + costOfOne);
 }
-
-/**
- * SQLSTATE classes after which per-row execution continues: cardinality violation, data exception, insufficient
- * resources and program limit exceeded.
- */
-const FALLBACK_SQLSTATES = /^(21|22|53|54)/;
 
 /**
  * Returns a subquery evaluator that switches to the hashed plan after enough runs. `forOne` builds the per-row
@@ -146,7 +140,7 @@ function* runOnce<T>(
     frame.memo.set(budget, budget);
   } catch (error) {
     budget.reset();
-    if (!(error instanceof SqlError) || !FALLBACK_SQLSTATES.test(error.sqlState)) throw error;
+    if (!isPlanDependent(error)) throw error;
   } finally {
     operator.close();
   }

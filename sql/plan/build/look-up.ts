@@ -23,6 +23,8 @@ interface LookUpOptions {
   readonly isAsked: ((row: Row, frame: Frame) => boolean) | undefined;
   /** True if one match is enough, as in a semi-join. */
   readonly isFirstOnly: boolean;
+  /** The estimated cost of one lookup. */
+  readonly cost: number;
 }
 
 export function lookUpIn(node: PlanNode, frame: Frame, asking: LookUpOptions): LookUp {
@@ -56,7 +58,7 @@ const noMatch: Answer = () => NONE;
 function* lookUpSome(
   lookUps: LookUps,
   rows: readonly Row[],
-  { frames, isAsked }: LookUpOptions,
+  { frames, isAsked, cost }: LookUpOptions,
   frame: Frame,
 ): Steps<readonly Answer[]> {
   const asked = isAsked && rows.map((row) => isAsked(row, frame));
@@ -65,6 +67,7 @@ function* lookUpSome(
     if (asked?.[i] !== false) inner.push(frames(must(rows[i]), frame));
   }
   const found = yield* lookUps(inner);
+  frame.costBudget?.spend(found.length * cost);
   const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
   const answers: Answer[] = [];
   for (let i = 0, at = 0; i < rows.length; i++) {
@@ -87,10 +90,11 @@ const COLLECTED_ROWS = 100;
 function* lookUp(
   node: PlanNode,
   left: Row,
-  { frames, isAsked, isFirstOnly }: LookUpOptions,
+  { frames, isAsked, isFirstOnly, cost }: LookUpOptions,
   outer: Frame,
 ): Steps<Matches> {
   if (isAsked?.(left, outer) === false) return { rows: NONE, rest: undefined };
+  outer.costBudget?.spend(cost);
   const frame = frames(left, outer);
   const operator = node.open(frame);
   const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);

@@ -25,6 +25,8 @@ export interface Explained {
   /** Detail lines, such as `Filter: (v > 1)`. */
   readonly details: readonly string[];
   readonly children: readonly Explained[];
+  /** A plan that may replace this one during execution. It is shown only if it has run. */
+  readonly fallback?: Explained | undefined;
   readonly subplans?: readonly ExplainedSubplan[] | undefined;
   readonly rows: number;
   readonly width?: number | undefined;
@@ -185,6 +187,10 @@ function describe(
     const { atLeaders } = plan.measured;
     if (atLeaders !== undefined) body.push(namedFact('At Leaders', atLeaders));
     if (how.hasBuffers === true) body.push(...usageFacts(plan.measured.usage));
+  }
+  if (plan.fallback !== undefined && (plan.fallback.measured?.loops ?? 0) > 0) {
+    const node = describe(plan.fallback, how, count);
+    after.push({ node, relationship: 'SubPlan', name: 'Replaced By' });
   }
   const children = inputs.map((node, i) => {
     return { node, relationship: inputs.length > 2 ? 'Member' : i === 0 ? 'Outer' : 'Inner' };

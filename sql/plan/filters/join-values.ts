@@ -108,7 +108,7 @@ export function joinValuesIn(
 
 /** Returns the frame for filling a cache. A cache outlives the joins above it, so their values must not narrow it. */
 export function cacheFrame(frame: Frame, values: JoinValues | undefined): Frame {
-  return { ...frame, joinValues: values && [values] };
+  return { ...frame, joinValues: values && [values], costBudget: undefined };
 }
 
 export function narrowedFrame(frame: Frame, values: JoinValues): Frame {

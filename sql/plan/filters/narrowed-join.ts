@@ -29,8 +29,13 @@ export interface Sides<T> {
   readonly right: T;
 }
 
+interface OpenedSides extends Sides<Operator> {
+  /** Returns true while narrowing determines which side must be read first. */
+  readonly isOrderFixed?: () => boolean;
+}
+
 /** `sieve` is the join's runtime filter for its left side. */
-export type OpenSides = (frame: Frame, sieve?: RuntimeFilter) => Sides<Operator>;
+export type OpenSides = (frame: Frame, sieve?: RuntimeFilter) => OpenedSides;
 
 /** The join kinds whose result depends only on the right rows that have a match. */
 export const NEEDS_LEFT: ReadonlySet<JoinKind> = new Set([
@@ -68,13 +73,18 @@ export function planSides(
     const narrowed = narrowedFrame(frame, values);
     if (ofRight === undefined) {
       const source = new ValueSource(right.open(frame), values, frame);
-      return { left: left.open(narrowed, sieve), right: source };
+      return {
+        left: left.open(narrowed, sieve),
+        right: source,
+        isOrderFixed: () => values.isNarrow,
+      };
     }
     // The sieve cannot be used before the right side is read.
     const source = new ReadAhead(left.open(frame), values, frame);
     return {
       left: source,
       right: new AfterValues(right.open(narrowed), () => source.collect(), frame.execution),
+      isOrderFixed: () => true,
     };
   };
 }

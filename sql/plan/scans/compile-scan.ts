@@ -58,6 +58,7 @@ export interface ScanBuilder {
 
 export interface CompiledScan {
   readonly countReads: (frame: Frame, rows: number) => void;
+  readonly rowCost: number;
   readonly site: ScanSite;
   readonly access: CompiledAccess<Frame>;
   /** May throw `OffloadWait`. */
@@ -173,6 +174,7 @@ export function compileScan(
     filters: hasFilters ? planScanFilters(filtered) : NO_FILTERS,
     predicateRead: hasFilters ? lazy(() => planPredicateRead(asFullScan())) : undefined,
     isSecondary: !path.isPrimary,
+    rowCost: path.rowCost,
     skips: path.skip !== undefined,
     coalescedRows: mayCoalesce ? (needs.goal?.at ?? (() => needs.limit)) : undefined,
     access: compileCountedAccess(scan.table, path, env, isForOrder),

@@ -69,7 +69,10 @@ export function openScan(
   const limit = goal?.isExact === true ? must(expectedRows) : scan.limit;
   const access = (): Access | PendingAccess => (scan.access.yielding ?? scan.access)(frame);
   const predicate = scan.predicate === undefined ? undefined : predicateIn(scan.predicate, frame);
-  const countReads = (rows: number): void => scan.countReads(frame, rows);
+  const countReads = (rows: number): void => {
+    scan.countReads(frame, rows);
+    frame.costBudget?.spend(rows * scan.rowCost);
+  };
   let operator: Operator;
   if (lock === undefined) {
     const source = sourceOf(scan, frame);

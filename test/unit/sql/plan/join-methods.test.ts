@@ -136,6 +136,57 @@ describe('after an overestimate, a hash join looks its keys up', () => {
   });
 });
 
+describe('a hash join does not build a large table for a probe side that proves', () => {
+  const from = `FROM (SELECT id FROM shrunk, generate_series(1, 4) WHERE kind = 1 GROUP BY id, generate_series) k`;
+
+  it('tiny', async () => {
+    const { plan, read } = await run(`SELECT * ${from} JOIN sale a USING (id) WHERE a.note <> '3'`);
+    expect(read, plan).toBeLessThan(3000);
+  });
+
+  it('empty', async () => {
+    const { plan, read } = await run(
+      `SELECT count(*) ${from} JOIN sale a ON a.id + 1 = CASE WHEN k.id > 9 THEN k.id END`,
+    );
+    expect(read, plan).toBeLessThan(3000);
+  });
+});
+
+describe('a plan that reads in order is replaced by a sort if few rows match', () => {
+  const late = 'FROM sale WHERE seller + 0 NOT BETWEEN 2 AND 1990';
+
+  it.each([
+    `${late} ORDER BY seller, id`,
+    `${late} ORDER BY seller, note`,
+    'FROM sale a WHERE NOT EXISTS (SELECT FROM sale b WHERE b.id = a.id + 9) ORDER BY id',
+  ])('%s', async (from) => {
+    const sql = `SELECT * ${from} LIMIT 5 OFFSET 1`;
+    expect(await ask(sql)).toEqual((await ask(`SELECT * ${from}`)).slice(1, 6));
+    expect((await ask(`EXPLAIN ANALYZE ${sql}`)).join('\n')).toContain('Replaced By');
+  });
+
+  it('unless the sort fails for a row beyond the limit', async () => {
+    const sql = `SELECT seller FROM sale WHERE seller + 0 / (seller - 2000) > 1200 AND note <> '' ORDER BY seller LIMIT 2`;
+    expect(await ask(sql)).toEqual(['1201', '1201']);
+    expect((await ask(`EXPLAIN ANALYZE ${sql}`)).join('\n')).toContain('Replaced By');
+  });
+});
+
+it('a materialized CTE keeps its order', async () => {
+  const cte = 'WITH c AS MATERIALIZED (SELECT note, id FROM sale ORDER BY id) SELECT id FROM c';
+  const { plan, read } = await run(`${cte} ORDER BY id LIMIT 2`);
+  expect(read, plan).toBeLessThan(3000);
+  expect(await ask(`${cte} ORDER BY id DESC LIMIT 1`)).toEqual(['6000']);
+  expect(await ask(`${cte} ORDER BY note LIMIT 2`)).toEqual(['1', '10']);
+});
+
+it('the subquery filter of a semi join runs after the joins that leave few rows', async () => {
+  const { plan } = await run(`SELECT s.id FROM shop s JOIN shop t ON t.id = s.id + 1
+    WHERE t.code || '' = 's9' AND s.id IN (SELECT seller FROM sale a
+      WHERE a.id < 100 AND 0 < (SELECT count(*) FROM sale b WHERE b.buyer = a.buyer))`);
+  expect(plan.split('\n')[0], plan).toContain('Semi Join');
+});
+
 it('lookups into deeply nested subqueries are planned within the budget', async () => {
   let query = 'SELECT id FROM shop';
   for (let i = 0; i < 25; i++)
