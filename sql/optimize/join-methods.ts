@@ -192,7 +192,7 @@ function lookupJoin(join: JoinRel, question: Question, bound: number): LookupJoi
   // A vector index is used whenever it can be, so a join that discards most rows must not offer its order.
   if (isApproximate && rows * 5 < leftRows && leftGoal * SEEK_COST >= leftRows * SKEW_FACTOR)
     return undefined;
-  const lookUp = lookUpOf(join, question);
+  const lookUp = lookUpOf(join, question, Math.min(leftGoal, leftRows));
   if (lookUp === undefined) return undefined;
   // The keys are then computed for rows that the join discards, so they must not be able to fail.
   const sortsLeft =
@@ -221,6 +221,7 @@ function lookupJoin(join: JoinRel, question: Question, bound: number): LookupJoi
 function lookUpOf(
   join: JoinRel,
   { search, keys, columns, goal: wanted, rows }: Question,
+  count: number,
 ): LookUpPlan | undefined {
   const { right } = join;
   const { inside, goal } = lookUpConditions(join);
@@ -237,8 +238,13 @@ function lookUpOf(
   const isSearched =
     right.kind === 'join' && right.isPart === true && join.left.kind !== 'distinct';
   const indexed = isSearched ? undefined : planLookUp(search, right, inside, { columns, goal });
-  if (indexed !== undefined || keys.length === 0 || wanted >= rows) return indexed;
-  return cachedLookUp(search, join, columns);
+  if (keys.length === 0 || wanted >= rows) return indexed;
+  if (indexed === undefined) return cachedLookUp(search, join, columns);
+  // A table with a usable index is cached only adaptively.
+  const mayCache = scanOf(right) === undefined;
+  const cached = mayCache ? cachedLookUp(search, join, columns) : undefined;
+  const costOf = ({ once, each }: LookUpPlan): number => once + count * each;
+  return cached !== undefined && costOf(cached) < costOf(indexed) ? cached : indexed;
 }
 
 /** Searches a cache of the right side, which keeps the left order where no index serves the join. */

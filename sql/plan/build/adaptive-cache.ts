@@ -37,6 +37,8 @@ import type { LookUps, PlanNode } from '../plan-node.ts';
 
 /** Cost of caching one row, in units of one row read. */
 const KEEP_COST = 2;
+/** A point read opens no cursor, and costs this fraction of a run. */
+const POINT_RUNS = 0.3;
 
 /** The cost that an execution has spent on index reads, in multiples of `RUN_COST`. */
 interface Spent {
@@ -78,6 +80,7 @@ export function withAdaptiveCache(
   const least = isPoint && scan.isOfChange === true ? CONFLICT_COST : 0;
   return adaptive(indexed, kept, {
     afterRuns: breakEvenRuns(Math.max(least, tableRows(scan) * KEEP_COST), 0),
+    runsOfOpen: isPoint ? POINT_RUNS : 1,
     runsOfAll: covered.size === 0 ? 0 : (path.rows * path.rowCost) / RUN_COST,
     // If many rows share one key, the index range finds the first match sooner than the cache does.
     perKeyMax: isLoose ? Math.sqrt(tableRows(scan)) : Infinity,
@@ -104,11 +107,12 @@ export function withAdaptiveLookUps(
   if (kept === undefined) return indexed;
   const { total, rows } = builder.search.best(rel, { columns, goal: Infinity });
   const afterRuns = breakEvenRuns(total + rows * BUILD_COST, each);
-  return adaptive(indexed, kept, { afterRuns, runsOfAll: 0, perKeyMax: Infinity });
+  return adaptive(indexed, kept, { afterRuns, runsOfOpen: 1, runsOfAll: 0, perKeyMax: Infinity });
 }
 
 interface Limits {
   readonly afterRuns: number;
+  readonly runsOfOpen: number;
   /** The additional cost, in runs, of reading an index scan to its end. */
   readonly runsOfAll: number;
   /** The cache is not used if its keys have more rows on average. */
@@ -144,10 +148,12 @@ class AdaptiveCache {
 
   open(frame: Frame, byIndex: () => Operator): Operator {
     if (frame.execution.speculation !== undefined) return byIndex();
-    const { afterRuns, runsOfAll } = this.#limits;
+    const { afterRuns, runsOfOpen, runsOfAll } = this.#limits;
     const spent = this.#spentIn(frame);
-    if (spent.runs++ < afterRuns)
+    if (spent.runs < afterRuns) {
+      spent.runs += runsOfOpen;
       return new Charged(byIndex(), { spent, runsOfAll }, frame.execution);
+    }
     const rows = this.#rowsIn(frame);
     const open = (): Operator =>
       this.#isUsable(rows)

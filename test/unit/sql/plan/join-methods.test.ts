@@ -172,6 +172,16 @@ describe('a plan that reads in order is replaced by a sort if few rows match', (
   });
 });
 
+it.each([
+  'SELECT s.*, sum(a.id) FROM shop s LEFT JOIN sale a ON seller = s.id GROUP BY s.id HAVING sum(a.id) > 9 ORDER BY s.id LIMIT 5',
+  'SELECT * FROM shop s WHERE NOT EXISTS (SELECT FROM sale WHERE seller = s.id AND id < 1000) ORDER BY code LIMIT 5',
+  "SELECT * FROM sale WHERE buyer IN (SELECT a.buyer FROM sale a, shop s WHERE s.id = a.seller AND code = 's8')",
+  'SELECT * FROM sale a, LATERAL (SELECT code FROM shop WHERE id = a.seller LIMIT 1) s WHERE a.id < 90',
+])('no table is scanned for %s', async (sql) => {
+  const { plan, read } = await run(sql);
+  expect(read, plan).toBeLessThan(300);
+});
+
 it('a materialized CTE keeps its order', async () => {
   const cte = 'WITH c AS MATERIALIZED (SELECT note, id FROM sale ORDER BY id) SELECT id FROM c';
   const { plan, read } = await run(`${cte} ORDER BY id LIMIT 2`);
