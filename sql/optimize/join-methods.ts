@@ -1,4 +1,5 @@
 /** Costs the ways to run a join, and chooses the one that reaches the row goal first. build-join.ts builds it. */
+import { must } from '../../base/assert.ts';
 import type { JoinRel, Rel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
@@ -32,7 +33,7 @@ import {
 import { projectsSideEffects } from './order/side-effects.ts';
 import { filtered } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
-import { deferSubqueryFilters } from './semi-joins.ts';
+import { deferSubqueryFilters, subqueryFilterCost } from './semi-joins.ts';
 import type { MergeOrder } from './sorted-inputs.ts';
 import { mergeOrder } from './sorted-inputs.ts';
 import { matchesAtMostOne } from './unique-keys.ts';
@@ -102,11 +103,11 @@ export function chooseJoin(
   if (keys.length > 0 && (!isThorough || projectsSideEffects(rel))) return undefined;
   const goal = isThorough ? request.goal : Infinity;
   const rows = rowsOf(rel);
-  const methodOf = (each: JoinRel): JoinChoice | undefined => {
-    const join = deferSubqueryFilters(each);
-    const columns = columnsOfSides(join, request.columns);
-    return chooseMethod(join, { search, keys, columns, goal, rows });
-  };
+  const methodOf = (each: JoinRel): JoinChoice | undefined =>
+    placeSubqueryFilters(each, goal, (join) => {
+      const columns = columnsOfSides(join, request.columns);
+      return chooseMethod(join, { search, keys, columns, goal, rows });
+    });
   const given = methodOf(rel);
   const isCheap = given !== undefined && costUntil(given, goal) < SEARCH_COST;
   if (rel.isPart === true || goal >= rows || isCheap) return given;
@@ -115,6 +116,22 @@ export function chooseJoin(
     keys.map(({ expr }) => expr),
   );
   return cheapest([given, ...pipelinesOf(search, rel, sortedBy).map(methodOf)], goal);
+}
+
+/** Deferring the subquery filters of a semi join saves runs, but a small right side can then not look the left one up. */
+function placeSubqueryFilters(
+  join: JoinRel,
+  goal: number,
+  choose: (join: JoinRel) => JoinChoice | undefined,
+): JoinChoice | undefined {
+  const deferred = deferSubqueryFilters(join);
+  const late = choose(deferred);
+  if (deferred === join || rowsOf(join.left) < rowsOf(join.right)) return late;
+  const early = choose(join);
+  if (late === undefined || early === undefined) return late ?? early;
+  const costFor = must(subqueryFilterCost(join));
+  const saving = costFor(Infinity) - costFor(rowsOf(join.left));
+  return costUntil(late, goal) - saving < costUntil(early, goal) ? late : early;
 }
 
 /** Returns the columns that the sides must supply so that the join can supply `columns`. */

@@ -32,6 +32,8 @@ import { mayFailOnRows } from '../algebra/partial-operations.ts';
 
 /** One run of a correlated subquery: opening its plan, and searching an index. */
 const SUBQUERY_COST = 200;
+/** An underestimate of the runs is costly, so a lower estimate than this is not trusted. */
+const SUBQUERY_RUNS_MIN = 30;
 
 export function makeSemiJoins(rel: Rel): Rel {
   const inside = mapScalars(mapInputs(rel, makeSemiJoins), (scalar) =>
@@ -206,7 +208,7 @@ function pruneProjection(rel: Rel, conditions: readonly Scalar[]): Rel {
  */
 export function deferSubqueryFilters(rel: JoinRel): JoinRel {
   const found = deferrableFilters(rel);
-  if (found === undefined || rowsOf(rel.left) >= rowsOf(found.right)) return rel;
+  if (found === undefined || rowsOf(rel.left) >= runsOver(found.right)) return rel;
   const condition = and([...conjunctsOf(rel.condition), ...found.late]);
   return { ...rel, right: found.right, condition };
 }
@@ -215,9 +217,13 @@ export function deferSubqueryFilters(rel: JoinRel): JoinRel {
 export function subqueryFilterCost(rel: JoinRel): ((leftRows: number) => number) | undefined {
   const right = deferrableFilters(rel)?.right;
   if (right === undefined) return undefined;
-  const all = rowsOf(right);
+  const all = runsOver(right);
   const perRow = rowsOf({ ...rel, joinKind: 'inner', right, rows: undefined }) / rowsOf(rel.left);
   return (leftRows) => SUBQUERY_COST * (leftRows < all ? Math.min(all, leftRows * perRow) : all);
+}
+
+function runsOver(rel: Rel): number {
+  return Math.max(SUBQUERY_RUNS_MIN, rowsOf(rel));
 }
 
 /** Splits the right side into the conditions that can run after the join, and the relation without them. */

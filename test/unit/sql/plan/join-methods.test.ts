@@ -174,7 +174,7 @@ describe('a plan that reads in order is replaced by a sort if few rows match', (
 
 it.each([
   'SELECT s.*, sum(a.id) FROM shop s LEFT JOIN sale a ON seller = s.id GROUP BY s.id HAVING sum(a.id) > 9 ORDER BY s.id LIMIT 5',
-  'SELECT * FROM shop s WHERE NOT EXISTS (SELECT FROM sale WHERE seller = s.id AND id < 1000) ORDER BY code LIMIT 5',
+  'SELECT * FROM shop s WHERE NOT EXISTS (SELECT FROM sale WHERE seller = s.id AND id % 7 = 0) ORDER BY code LIMIT 2',
   "SELECT * FROM sale WHERE buyer IN (SELECT a.buyer FROM sale a, shop s WHERE s.id = a.seller AND code = 's8')",
   'SELECT * FROM sale a, LATERAL (SELECT code FROM shop WHERE id = a.seller LIMIT 1) s WHERE a.id < 90',
 ])('no table is scanned for %s', async (sql) => {
@@ -193,7 +193,7 @@ it('a materialized CTE keeps its order', async () => {
 it('the subquery filter of a semi join runs after the joins that leave few rows', async () => {
   const { plan } = await run(`SELECT s.id FROM shop s JOIN shop t ON t.id = s.id + 1
     WHERE t.code || '' = 's9' AND s.id IN (SELECT seller FROM sale a
-      WHERE a.id < 100 AND 0 < (SELECT count(*) FROM sale b WHERE b.buyer = a.buyer))`);
+      WHERE a.id IN (1, 2, 3) AND 0 < (SELECT count(*) FROM sale b WHERE b.buyer = a.buyer))`);
   expect(plan.split('\n')[0], plan).toContain('Semi Join');
 });
 
