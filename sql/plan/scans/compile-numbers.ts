@@ -22,6 +22,10 @@ import type { Datum } from '../../types/datum.ts';
 import type { SqlType, TypeName } from '../../types/sql-type.ts';
 import { NO_ROW } from '../../compile/frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
+import { comparedOperand } from '../../algebra/lossless-casts.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { Between, placerFor } from '../../types/casts/key-placement.ts';
+import { TIMESTAMP } from '../../types/sql-type.ts';
 
 /**
  * Evaluates an expression for a selection, or returns undefined if these rows cannot be vectorized. The result is valid
@@ -102,10 +106,15 @@ export function compileNumbers(scalar: Scalar, env: RowEnv): CompiledNumbers | u
 export function compileComparison(scalar: Scalar, env: RowEnv): CompiledComparison | undefined {
   if (scalar.kind !== 'binary') return undefined;
   const orders = COMPARISONS.get(scalar.operator.symbol);
-  const units = unitsOf(scalar.left.type, scalar.right.type);
-  if (orders === undefined || units === undefined) return undefined;
-  const [left, right] = [computeOf(scalar.left, env), computeOf(scalar.right, env)];
-  if (left === undefined || right === undefined) return undefined;
+  if (orders === undefined) return undefined;
+  const [first, second] =
+    acrossZone(scalar.left, scalar.right, env) ??
+    acrossZone(scalar.right, scalar.left, env)?.toReversed() ??
+    [scalar.left, scalar.right].map((side) => operandOf(side, env));
+  if (first === undefined || second === undefined) return undefined;
+  const units = unitsOf(first.type, second.type);
+  if (units === undefined) return undefined;
+  const [left, right] = [first.compute, second.compute];
   const [leftUnit, rightUnit] = units;
   return (selection, frame) => {
     if (!left(selection, frame, 0) || !right(selection, frame, 1)) return false;
@@ -115,6 +124,47 @@ export function compileComparison(scalar: Scalar, env: RowEnv): CompiledComparis
     keepWhere(selection, a, b, orders);
     return true;
   };
+}
+
+interface Operand {
+  readonly type: SqlType;
+  readonly compute: Compute;
+}
+
+function operandOf(scalar: Scalar, env: RowEnv): Operand | undefined {
+  const compute = computeOf(scalar, env);
+  return compute && { type: scalar.type, compute };
+}
+
+/**
+ * Compares local times with instants, as in `created_at > now()`, by converting the value as an index search does. A
+ * value at a clock change is left to row-by-row evaluation.
+ */
+function acrossZone(
+  tested: Scalar,
+  value: Scalar,
+  env: RowEnv,
+): (Operand | undefined)[] | undefined {
+  const column = comparedOperand(tested, value.type);
+  const isInstant = column.type.name === 'timestamptz';
+  if (column.kind !== 'column' || isInstant === (value.type.name === 'timestamptz'))
+    return undefined;
+  if (!isSameForAllRows(value, env) || mayWait(value) || isVolatile(value)) return undefined;
+  const type = isInstant ? column.type : TIMESTAMP;
+  const [place, form] = [placerFor(type, value.type), formOf(type)];
+  if (place === undefined || form === undefined || !isRewriteOn('keys of other types'))
+    return undefined;
+  const compiled = env.compile(value);
+  const compute: Compute = ({ count }, frame, depth) => {
+    const datum = compiled(NO_ROW, frame);
+    const placed = datum === null ? null : place(datum, frame.ctx);
+    return !(placed instanceof Between) && fill(registerAt(depth), form, placed, count);
+  };
+  return [operandOf(column, env), { type, compute }];
+}
+
+function isSameForAllRows(scalar: Scalar, env: RowEnv): boolean {
+  return [...columnsIn(scalar)].every((id) => env.slotOf(id) === undefined);
 }
 
 /**
@@ -132,7 +182,7 @@ function unitsOf(left: SqlType, right: SqlType): readonly [number, number] | und
 function computeOf(scalar: Scalar, env: RowEnv): Compute | undefined {
   const form = formOf(scalar.type);
   if (form === undefined || mayWait(scalar) || isVolatile(scalar)) return undefined;
-  if ([...columnsIn(scalar)].every((id) => env.slotOf(id) === undefined)) {
+  if (isSameForAllRows(scalar, env)) {
     const compiled = env.compile(scalar);
     return ({ count }, frame, depth) => {
       return fill(registerAt(depth), form, compiled(NO_ROW, frame), count);

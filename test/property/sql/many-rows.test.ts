@@ -161,7 +161,14 @@ const RANDOM = fc.sample(
   { seed: 1, numRuns: RUNS },
 );
 
-const QUERIES = [...EDGES, ...RANDOM];
+/** This zone skips the hour after noon on 20 January. */
+const ACROSS_ZONE = [
+  `at > timestamptz '2024-01-10 14:00Z'`,
+  `at = timestamptz '2024-01-20 15:00Z'`,
+  `timestamptz '2024-01-25 02:00Z' <= d`,
+].map((test) => `SET LOCAL TIME ZONE 'STD3DST,J20/12,J300'; SELECT count(*) FROM t WHERE ${test}`);
+
+const QUERIES = [...EDGES, ...ACROSS_ZONE, ...RANDOM];
 
 type Ask = (text: string) => Promise<string>;
 
