@@ -7,7 +7,7 @@ const RTT_MS = 40;
 const PAUSE_MS = 400;
 const PAUSE = `(SELECT 0 FROM pg_sleep(${PAUSE_MS / 1000}))`;
 
-/** The counts of version 6, which has neither trials nor firm reservations. */
+/** At most the counts of version 6, which has neither trials nor firm reservations. */
 const BOUNDS = {
   'first run': 1,
   'first run in two ranges': 1,
@@ -16,7 +16,7 @@ const BOUNDS = {
   restart: 7,
   'only run with a lookup': 3,
   'only run with a scan': 3,
-  'repeated block': 4,
+  'repeated block': 2,
 };
 
 it('reservations share the round trips that a transaction makes anyway', async () => {
