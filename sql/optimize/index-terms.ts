@@ -16,6 +16,8 @@ import { parseExpression } from '../parser/parse.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import type { BoundOverRow } from '../compile/row-expressions.ts';
 import { bindRow, bindValue } from '../compile/row-expressions.ts';
+import { not } from '../binder/expressions/predicates.ts';
+import { withoutNegations } from './negations.ts';
 
 interface Terms {
   readonly condition: BoundOverRow | undefined;
@@ -95,7 +97,7 @@ export function virtualIndexFor(
 ): VirtualIndex | undefined {
   const predicate =
     scan.provenIndexes?.has(index.id) === true ? undefined : predicateOf(scan, index);
-  if (predicate !== undefined && !implies(conjuncts, predicate)) return undefined;
+  if (predicate !== undefined && !isProven(conjuncts, predicate)) return undefined;
   const { expressions } = termsOf(scan.table, index);
   const columns = [...scan.columns];
   const descriptors: ColumnDescriptor[] = [...scan.table.columns];
@@ -120,6 +122,7 @@ export function virtualIndexFor(
       ownedSequenceId: undefined,
     });
     made.set(scalarKey(scalar), columnScalar(column));
+    if (scalar.type.name === 'bool') addRestated(made, scalar, columnScalar(column));
     return { ...key, columnId: id };
   });
   return {
@@ -127,6 +130,22 @@ export function virtualIndexFor(
     index: { ...index, columns: keys },
     replace: (scalar) => rewriteScalar(scalar, (part) => made.get(scalarKey(part))),
   };
+}
+
+/** The planner may have restated a condition that repeats the predicate (negations.ts). */
+function isProven(conjuncts: readonly Scalar[], predicate: Scalar): boolean {
+  if (implies(conjuncts, predicate)) return true;
+  const restated = withoutNegations(predicate);
+  return restated !== predicate && implies(conjuncts, restated);
+}
+
+/** An index on `(a > b)` must also match `a <= b`, because the planner turns `NOT (a > b)` into that. */
+function addRestated(made: Map<string, Scalar>, expression: Scalar, column: Scalar): void {
+  for (const isNegated of [false, true]) {
+    const restated = withoutNegations(not(expression, isNegated));
+    const key = scalarKey(restated);
+    if (restated.kind !== 'column' && !made.has(key)) made.set(key, not(column, isNegated));
+  }
 }
 
 /** Returns the indexes of the table that have this expression as a key column, each with its text of the expression. */

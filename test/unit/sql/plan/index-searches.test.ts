@@ -320,3 +320,17 @@ it('searches trigrams for regular expressions and escaped patterns', async () =>
     expect(await rowsReadBy(query(`s ${test}`)), test).toBeLessThan(8);
   }
 });
+
+it.each([
+  ['((a > b))', 'NOT (a > b)'],
+  ['((a IS NULL))', '(a IS NULL) = false'],
+  ['((NOT a = b))', 'NOT a = b'],
+  ['(b) WHERE a IS DISTINCT FROM NULL', 'b = 1 AND a IS DISTINCT FROM NULL'],
+  ['(b) WHERE NOT (a IS DISTINCT FROM b)', 'b = 1 AND NOT (a IS DISTINCT FROM b)'],
+])('uses an index on %s for the restated condition %s', async (index, condition) => {
+  await ask(`DROP TABLE IF EXISTS restated; CREATE TABLE restated (a int, b int);
+    INSERT INTO restated VALUES (1, 1), (2, 1), (1, 2), (NULL, 1); CREATE INDEX ON restated ${index}`);
+  const query = (where: string): string => `SELECT * FROM restated WHERE ${where} ORDER BY a, b`;
+  expect(await ask(`EXPLAIN ${query(condition)}`)).toContain('Index Cond');
+  await expectSameAsScan(query, condition);
+});
