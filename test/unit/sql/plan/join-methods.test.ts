@@ -165,6 +165,13 @@ describe('a plan that reads in order is replaced by a sort if few rows match', (
     expect((await ask(`EXPLAIN ANALYZE ${sql}`)).join('\n')).toContain('Replaced By');
   });
 
+  it('unless a lock may skip rows that the statement has written', async () => {
+    const sql = `BEGIN; WITH u AS (UPDATE sale SET note = '' WHERE id = 5992 RETURNING id)
+      SELECT id FROM u UNION ALL SELECT * FROM (SELECT id FROM sale a
+        WHERE NOT EXISTS (SELECT FROM sale b WHERE b.id = a.id + 9) ORDER BY id LIMIT 5 FOR UPDATE) x; ROLLBACK`;
+    expect((await ask(sql)).join(' ')).toBe('5992 5993 5994 5995 5996 5997');
+  });
+
   it('unless the sort fails for a row beyond the limit', async () => {
     const sql = `SELECT seller FROM sale WHERE seller + 0 / (seller - 2000) > 1200 AND note <> '' ORDER BY seller LIMIT 2`;
     expect(await ask(sql)).toEqual(['1201', '1201']);
