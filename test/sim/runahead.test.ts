@@ -208,6 +208,17 @@ it('writes the inserts of a merge before it frees one of their keys', async () =
   }
 });
 
+it('checks the foreign key of a merged row before a later cascade reaches it', async () => {
+  const result = await run(
+    `BEGIN; CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree ON DELETE CASCADE);
+      INSERT INTO tree VALUES (1)`,
+    `MERGE INTO tree USING (VALUES (0), (1)) v (i) ON id = i
+      WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (0, 1)`,
+  );
+  await run('ROLLBACK');
+  expect(result).toBe('23503');
+});
+
 it('scans the same rows in fewer round trips with larger remote batches', async () => {
   const id = (): number => 1 + Math.floor(at.world.random.next() * 4000);
   for (const order of ['ASC', 'DESC']) {

@@ -29,6 +29,7 @@ import type { MergeMatch } from '../../parser/ast/ast-change.ts';
 import { withOutcome, type OldSlots, type RowAction } from './row-outcome.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
+import { isReferredTo } from '../../exec/constraints/referential-work.ts';
 import { uniqueKeysOf } from '../../exec/tables/row-entries.ts';
 import { TableWriter } from '../../exec/tables/table-writer.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
@@ -173,6 +174,8 @@ class Merger {
     if (!(writer instanceof TableWriter) || !isRewriteOn('batched upserts')) return true;
     const { codec, table } = writer;
     if (table.triggers !== undefined || table.indexes.some(isExclusion)) return true;
+    // A cascade must not reach a new row, or the row that it references, before its foreign keys are checked.
+    if (table.foreignKeys.length > 0 && isReferredTo(table)) return true;
     const sharesKey = attempt(() => {
       for (const row of this.#inserted.slice(this.#claimedRows))
         for (const key of uniqueKeysOf(codec, row)) this.#claims.add(key);
