@@ -145,6 +145,15 @@ it('breaks a cycle through coord.lock() only if sessions hold all its locks', as
   expect(await stage.finish(waiting)).toBe('t');
 });
 
+it('finds no deadlock through a cancelled call of coord.lock()', async () => {
+  const { stage, holder, waiter } = await start('locking');
+  const lease = await waiter.run('CREATE EXTENSION coord', "SELECT coord.grant_lease('1 min')");
+  await holder.run('BEGIN', 'LOCK coord.locks');
+  await waiter.run(ADVISORY, 'SET statement_timeout = 200');
+  expect(await waiter.run(`SELECT coord.lock('a', ${lease})`)).toBe('57014');
+  expect(await within(stage, 1500, holder.send(ADVISORY))).toBe('waits');
+});
+
 it('shows the sessions that wait for object ids or for the notification queue', async () => {
   const { stage, holder, waiter } = await start('locking');
   const second = await stage.connect(2);

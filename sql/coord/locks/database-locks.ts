@@ -38,6 +38,12 @@ export interface LockCall extends Omit<LockRequest, 'callId'> {
   readonly timeoutMs?: number | undefined;
 }
 
+interface Caller {
+  readonly session: Cancellation;
+  /** Aborted when the session no longer waits for the decision, or the node stops. */
+  readonly detached: AbortSignal;
+}
+
 interface Decision {
   readonly outcome: RequestOutcome;
   readonly tables: LeaseTables;
@@ -65,9 +71,14 @@ export class DatabaseLocks {
     const unfollow = this.#holders.follow(name);
     const timedOut = new AbortController();
     let timer: Timer | undefined;
-    // The caller's signal does not cancel a transaction, so that the withdrawal cannot overtake its commit.
+    const detached = new AbortController();
+    const detach = (): void => detached.abort();
+    const stopping = cancellationOf(this.#ports.signal);
+    stopping.onCancel(detach);
+    if (stopping.isCancelled) detach();
+    // The caller's signal does not cancel a decision, so that the withdrawal cannot overtake its commit.
     let deciding = this.#decide(
-      session,
+      { session, detached: detached.signal },
       request,
       beginWait === undefined ? 'try' : 'wait',
       checked,
@@ -92,18 +103,20 @@ export class DatabaseLocks {
         // The transaction checks that the role may still use the lease.
         request = { ...request, role: roleNow };
         decision = await untilAborted(
-          (deciding = this.#decide(session, request, 'resume')),
+          (deciding = this.#decide({ session, detached: detached.signal }, request, 'resume')),
           waitSignal,
         );
       }
       if (decision.outcome === 'not queued') throw removedFromQueue(request);
       return decision.outcome;
     } catch (error) {
+      detach();
       if (timedOut.signal.aborted) return undefined;
       if (callId !== null) await this.#withdraw(request, deciding);
       throw error;
     } finally {
       timer?.cancel();
+      stopping.offCancel(detach);
       unfollow();
     }
   }
@@ -115,7 +128,7 @@ export class DatabaseLocks {
   }
 
   async #decide(
-    session: Cancellation,
+    { session, detached }: Caller,
     request: LockRequest,
     mode: RequestMode,
     checked?: TableFence,
@@ -125,12 +138,14 @@ export class DatabaseLocks {
       const { tableId, version } = tables.locks.fence;
       if (checked !== undefined && (checked.tableId !== tableId || checked.version !== version))
         return new SchemaMismatch(checked.tableId, version);
+      const work = (txn: KvTxn): Steps<Decision> => decide(txn, tables, request, mode);
       // TXN-45: the session keeps its own locks while this transaction waits for a table lock.
-      const deciding = commitOnce(
-        database,
-        signal,
-        (txn) => decide(txn, tables, request, mode),
-        session.group,
+      const deciding = commitOnce(database, detached, work, session.group).catch(
+        (error: unknown) => {
+          if (!detached.aborted || signal.aborted) throw error;
+          // A wait that stayed in the session's lock group could appear as a deadlock.
+          return commitOnce(database, signal, work);
+        },
       );
       return delegatedWait(session, 'lease wait', deciding, () => spansOfTables(tables)).catch(
         (error: unknown) => {
