@@ -37,6 +37,8 @@ export interface WaitingTxn {
   readonly group: LockGroup | undefined;
 }
 
+type Census = Pick<LockCensus, 'groupOf' | 'txnIds'>;
+
 export type WaitEnd = 'deadlock' | 'lost';
 
 export interface Waiter {
@@ -72,7 +74,7 @@ export interface Waiter {
 export class LockWaiters {
   readonly #clock: Clock;
   readonly #router: RangeRouter;
-  readonly #census: LockCensus;
+  readonly #census: Census;
   readonly #waiters = new ChurnMap<TxnId, Waiter>();
   /** An index of `#waiters`, built on demand because most waits end before any round. */
   #byGroup: ReadonlyMap<LockGroup, readonly Waiter[]> | undefined;
@@ -80,7 +82,7 @@ export class LockWaiters {
   readonly #pendingRanges = new Set<RangeId>();
   #lastNumber = 0;
 
-  constructor(clock: Clock, router: RangeRouter, census: LockCensus) {
+  constructor(clock: Clock, router: RangeRouter, census: Census) {
     this.#clock = clock;
     this.#router = router;
     this.#census = census;

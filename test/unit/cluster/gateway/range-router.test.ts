@@ -4,7 +4,6 @@
 import { describe, expect, it } from 'vitest';
 import { nodeId, rangeId } from '../../../../base/ids.ts';
 import type { NodeId, TxnId } from '../../../../base/ids.ts';
-import type { LockCensus } from '../../../../cluster/gateway/locks/lock-census.ts';
 import { LockWaiters } from '../../../../cluster/gateway/locks/lock-waiters.ts';
 import type { Key } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
@@ -74,7 +73,7 @@ describe('the router', () => {
     const blockers = ['holder' as TxnId];
     const { world, router } = make({ 1: follower, 2: follower, 3: { kind: 'blockers', blockers } });
     const clock = new SimClock(world, { skewMs: 0, rate: 1 });
-    const waiters = new LockWaiters(clock, router, {} as LockCensus);
+    const waiters = new LockWaiters(clock, router, { groupOf: () => undefined, txnIds: () => [] });
     const txn = { txnId: 'waiter' as TxnId, group: undefined };
     const waiter = waiters.add(txn, router.find('x' as Key), undefined);
     expect(await world.settle(waiters.blockersOf(waiter, false))).toEqual(blockers);
