@@ -21,7 +21,7 @@ const MIB = 2 ** 20;
 /**
  * A command prefix that limits the size of files, so that the first write of the Raft log fails as on a broken disk.
  */
-const SMALL_FILES = ['bash', '-c', 'ulimit -f 20000; exec "$@"', '-'];
+const SMALL_FILES = ['bash', '-c', 'ulimit -f 4000; exec "$@"', '-'];
 
 class Start extends Command {
   constructor(args: readonly string[], prefix: readonly string[] = []) {
