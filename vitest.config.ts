@@ -23,7 +23,7 @@ const TOO_SLOW = [
   'test/unit/import/{ambiguity,import-file,text-forms,xlsx}.test.ts',
   'test/unit/sql/exec/{copy,index-filler,large-cascades,node-memory,offloaded-calls,spilling}.test.ts',
   'test/unit/sql/{introspection/{catalog-work,system-catalog},parser/parse,replication/subscription-worker}.test.ts',
-  'test/unit/sql/plan/{complexity,correlated,rows-read}.test.ts',
+  'test/unit/sql/plan/{complexity,correlated,index-searches,rows-read}.test.ts',
   'test/unit/sql-checker/oracle.test.ts',
   'test/unit/sql/session/{access-matrix,large-statements,long-texts,privileges}.test.ts',
   'test/unit/sql/{additions,backup/restore,monitoring/index-suggestions}.test.ts',
