@@ -28,25 +28,33 @@ export class DataCondition {
    * gets a snapshot.
    */
   isStalled = false;
-  /**
-   * True if the replica has no usable data: the data was given up, never arrived, or was partly replaced by an
-   * interrupted snapshot.
-   */
-  isBroken = false;
-  isInstalling = false;
+  #isBroken = false;
+  #isInstalling = false;
   /** Ticks during which the replica has needed a snapshot and had a node to ask. */
   #requestTicks = 0;
   /** During an install, ticks since the last snapshot chunk arrived. Undefined once all chunks have arrived. */
   #ticksSinceChunk: number | undefined;
   #onAbandoned: (() => void) | undefined;
 
+  /**
+   * True if the replica has no usable data: the data was given up, never arrived, or was partly replaced by an
+   * interrupted snapshot.
+   */
+  get isBroken(): boolean {
+    return this.#isBroken;
+  }
+
+  get isInstalling(): boolean {
+    return this.#isInstalling;
+  }
+
   get isWhole(): boolean {
-    return !this.isInstalling && !this.isBroken && !this.isDamaged;
+    return !this.#isInstalling && !this.#isBroken && !this.isDamaged;
   }
 
   /** True if the replica cannot make progress without a snapshot. */
   get needsSnapshot(): boolean {
-    return this.isBroken || this.isStalled;
+    return this.#isBroken || this.isStalled;
   }
 
   /** Increases with each snapshot request, and is used to ask the peers in rotation. */
@@ -55,7 +63,7 @@ export class DataCondition {
   }
 
   markBroken(): void {
-    this.isBroken = true;
+    this.#isBroken = true;
     this.#requestTicks = 0;
   }
 
@@ -65,7 +73,7 @@ export class DataCondition {
   }
 
   beginInstall(onAbandoned: (() => void) | undefined): void {
-    this.isInstalling = true;
+    this.#isInstalling = true;
     this.isDamaged = false;
     this.#onAbandoned = onAbandoned;
     this.#ticksSinceChunk = 0;
@@ -88,14 +96,14 @@ export class DataCondition {
   tickInstall(isFirst: boolean): void {
     const quietMax = isFirst ? FIRST_INSTALL_TIMEOUT_TICKS : INSTALL_TIMEOUT_TICKS;
     if (this.#ticksSinceChunk === undefined || ++this.#ticksSinceChunk < quietMax) return;
-    this.isInstalling = false;
-    this.isBroken = true;
+    this.#isInstalling = false;
+    this.#isBroken = true;
     this.#onAbandoned?.();
   }
 
   endInstall(): void {
-    this.isInstalling = false;
-    this.isBroken = false;
+    this.#isInstalling = false;
+    this.#isBroken = false;
     this.isStalled = false;
     this.#onAbandoned = undefined;
   }

@@ -110,8 +110,7 @@ export class Grants {
   #lastRequest: RequestedLocks | undefined;
   /** Whether a lock request has ended without a reply. */
   #hasUnanswered = false;
-  /** True after `unlock`. A leader then ignores the transaction's cast lock requests, so it must await them (TXN-34). */
-  hasReleasedLocks = false;
+  #hasReleasedLocks = false;
   /** Resolves when the leaders have handled the releases that are in flight. */
   #unlocking: Promise<void> | undefined;
 
@@ -261,9 +260,14 @@ export class Grants {
     if (this.#ranges !== NO_RANGES) this.#addRange(rangeId);
   }
 
+  /** True after `unlock`. A leader then ignores the transaction's cast lock requests, so it must await them (TXN-34). */
+  get hasReleasedLocks(): boolean {
+    return this.#hasReleasedLocks;
+  }
+
   /** Releases or downgrades locks at their leaders, but keeps their records. Every partial release must use this. */
   unlock(unlocked: Unlocked): MaybePromise<void> {
-    this.hasReleasedLocks = true;
+    this.#hasReleasedLocks = true;
     return unlock(this.#services.router, this.txnId, unlocked);
   }
 

@@ -68,8 +68,7 @@ export class WriteBuffer {
    * lets the lookup of a new key skip those runs.
    */
   #packedKeys: KeyFilter | undefined;
-  /** The sequence number of the newest write, which serves as a mark for `rollbackTo`. */
-  seq = 0;
+  #seq = 0;
 
   constructor(room: SpillOptions) {
     this.#spill = room;
@@ -80,12 +79,17 @@ export class WriteBuffer {
     this.#store?.close();
   }
 
+  /** The sequence number of the newest write, which serves as a mark for `rollbackTo`. */
+  get seq(): number {
+    return this.#seq;
+  }
+
   /**
    * Allocates a sequence number for an operation that is not buffered here but is ordered among the writes, such as a
    * deferred program.
    */
   takeSeq(): number {
-    return ++this.seq;
+    return ++this.#seq;
   }
 
   get isEmpty(): boolean {
@@ -106,7 +110,7 @@ export class WriteBuffer {
   }
 
   set(key: Key, value: Uint8Array | null): void {
-    const seq = ++this.seq;
+    const seq = ++this.#seq;
     if (this.isLarge) {
       if (this.#store === undefined) this.#freeze();
       if (this.#tryAppend(key, value, seq)) return;
@@ -192,7 +196,7 @@ export class WriteBuffer {
 
   /** Drops every write with a sequence number above `seq`. */
   rollbackTo(seq: number): void {
-    if (seq === this.seq) return;
+    if (seq === this.#seq) return;
     const kept = new SortedMap<readonly Version[]>();
     let bytes = 0;
     let count = 0;
@@ -221,9 +225,9 @@ export class WriteBuffer {
     copy.#active = this.#active;
     copy.#runs = [...this.#runs];
     copy.#packedKeys = this.#packedKeys;
-    copy.seq = this.seq;
+    copy.#seq = this.#seq;
     copy.rollbackTo(seq);
-    copy.seq = seq;
+    copy.#seq = seq;
     return copy;
   }
 
@@ -286,8 +290,8 @@ export class WriteBuffer {
     if (activeSource(this.#active, span).key !== undefined) return false;
     const tail = this.#tailOf(span.start);
     if (tail === undefined || !tail.run.endsBefore(span.start)) return false;
-    tail.run.appendAll(part, this.seq + 1);
-    this.seq += to - from;
+    tail.run.appendAll(part, this.#seq + 1);
+    this.#seq += to - from;
     if (this.#areTailsFiltered())
       for (let i = from; i < to; i++) this.#notePacked(hashOf(rows.key(i)));
     return true;

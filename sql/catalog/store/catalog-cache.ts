@@ -75,11 +75,7 @@ export class CatalogCache {
    */
   #generation = 0;
   #stamp = { generation: 0 };
-  /**
-   * Incremented whenever a name may have come into existence. A lookup that began in an earlier epoch does not prove
-   * that a name is absent.
-   */
-  epoch = 0;
+  #epoch = 0;
   #overloadedNames: readonly string[] = [];
   #collation: Collation | undefined;
   /** Called when a new version of the roles descriptor is cached. */
@@ -109,6 +105,14 @@ export class CatalogCache {
   get stamp(): object {
     if (this.#stamp.generation !== this.#generation) this.#stamp = { generation: this.#generation };
     return this.#stamp;
+  }
+
+  /**
+   * Incremented whenever a name may have come into existence. A lookup that began in an earlier epoch does not prove
+   * that a name is absent.
+   */
+  get epoch(): number {
+    return this.#epoch;
   }
 
   /**
@@ -160,7 +164,7 @@ export class CatalogCache {
    * through the path.
    */
   putInPath(path: readonly string[], descriptor: Descriptor, epoch: number): void {
-    if (epoch !== this.epoch || descriptor.schema === path[0]) return;
+    if (epoch !== this.#epoch || descriptor.schema === path[0]) return;
     if (this.#resolutionCount >= RESOLUTIONS_MAX) this.#clearResolutions();
     const name = keyNameOf(descriptor);
     let meanings = this.#resolutions.get(name);
@@ -218,12 +222,12 @@ export class CatalogCache {
     const { overloadedNames = [] } = own;
     if (overloadedNames.length > this.#overloadedNames.length) {
       this.#overloadedNames = overloadedNames;
-      this.epoch++;
+      this.#epoch++;
     }
     if (!isSameBehavior(this.#collation, defaultCollationIn(own))) {
       this.#collation = defaultCollationIn(own);
       this.#overloadedNames = [...this.#overloadedNames];
-      this.epoch++;
+      this.#epoch++;
     }
     this.onRoles(own);
   }
@@ -237,7 +241,7 @@ export class CatalogCache {
     const name = keyNameOf(descriptor);
     const known = this.byId(id);
     if (known === undefined || nameOf(known) !== nameOf(descriptor)) {
-      this.epoch++;
+      this.#epoch++;
       this.#forgetResolutions(name);
       for (const other of this.#idsByUnqualifiedName.get(name) ?? []) this.forget(other);
       if (descriptor.kind === 'overloads' && this.#overloadedNames.includes(descriptor.name)) {
@@ -292,7 +296,7 @@ export class CatalogCache {
     this.#evictedVersions.clear();
     this.#ids.clear();
     this.#idsByUnqualifiedName.clear();
-    this.epoch++;
+    this.#epoch++;
     this.#generation++;
   }
 

@@ -95,7 +95,7 @@ export class TxnCatalog {
   #changes: readonly Descriptor[] = [];
   #dropped: readonly number[] = [];
   #writes: CatalogWrite | undefined;
-  hasChanged = false;
+  #hasChanged = false;
   #isAtSnapshot = false;
   /** Created on first use, because most transactions change no schema. */
   #roleDependencies: RoleDependencies | undefined;
@@ -164,7 +164,11 @@ export class TxnCatalog {
    * transactions.
    */
   get isPrivate(): boolean {
-    return this.hasChanged || this.#isAtSnapshot;
+    return this.#hasChanged || this.#isAtSnapshot;
+  }
+
+  get hasChanged(): boolean {
+    return this.#hasChanged;
   }
 
   /** Makes later lookups read the catalog at the transaction's snapshot. */
@@ -224,7 +228,7 @@ export class TxnCatalog {
    * set, like a cache hit. The schema fences verify that the result is valid.
    */
   *#readAtSnapshot<T>(read: Steps<T>): Steps<T> {
-    if (this.hasChanged) return yield* read;
+    if (this.#hasChanged) return yield* read;
     const { readCount } = this.#txn;
     const found = yield* read;
     this.#txn.forgetReads({ readCount });
@@ -243,8 +247,8 @@ export class TxnCatalog {
     const resolved = this.temporary?.byName(name) && (yield* this.inPath(schemas, name));
     if (resolved !== undefined && isTemporary(resolved))
       return { descriptor: resolved, isOwn: true };
-    const own = this.hasChanged ? yield* this.#firstNamed(schemas, name) : undefined;
-    if (this.hasChanged && own === undefined) return undefined;
+    const own = this.#hasChanged ? yield* this.#firstNamed(schemas, name) : undefined;
+    if (this.#hasChanged && own === undefined) return undefined;
     if (own !== undefined && this.#changes.some(({ id }) => id === own.id)) {
       return { descriptor: own, isOwn: true };
     }
@@ -305,7 +309,7 @@ export class TxnCatalog {
     if (own?.kind !== 'table') return own;
     const types: (Descriptor | undefined)[] = [];
     for (const id of sharedTypeIds(own)) {
-      types.push(yield* this.hasChanged ? this.byId(id) : this.newestById(id));
+      types.push(yield* this.#hasChanged ? this.byId(id) : this.newestById(id));
     }
     const now = withCurrentTypes(own, types);
     if (now === own) return own;
@@ -502,7 +506,7 @@ export class TxnCatalog {
       return false;
     this.#txn.forgetReads({ readCount });
     // The transaction's own stamp does not count, because it may be rolled back.
-    if (keys === this.keys && !this.hasChanged) this.#cache.hasGraph = true;
+    if (keys === this.keys && !this.#hasChanged) this.#cache.hasGraph = true;
     return true;
   }
 
@@ -589,8 +593,8 @@ export class TxnCatalog {
   }
 
   *#begin(): Steps<void> {
-    if (!this.hasChanged) yield* this.#requireDatabaseExists();
-    this.hasChanged = true;
+    if (!this.#hasChanged) yield* this.#requireDatabaseExists();
+    this.#hasChanged = true;
   }
 
   /**
@@ -655,7 +659,7 @@ export class TxnCatalog {
       changes: this.#changes,
       dropped: this.#dropped,
       writes: this.#writes,
-      hasChanged: this.hasChanged,
+      hasChanged: this.#hasChanged,
       roles: this.#roleDependencies?.mark(),
     };
   }
@@ -664,7 +668,7 @@ export class TxnCatalog {
     this.#changes = mark.changes;
     this.#dropped = mark.dropped;
     this.#writes = mark.writes;
-    this.hasChanged = mark.hasChanged;
+    this.#hasChanged = mark.hasChanged;
     this.#roleDependencies?.rollbackTo(mark.roles);
     this.refresh();
   }
