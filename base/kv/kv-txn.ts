@@ -396,8 +396,13 @@ export interface KvTxn {
    * read set, and leaves errors to the reads. Absent in implementations that have no cluster behind them.
    */
   prefetch?(keys: () => readonly FencedKey[]): MaybePromise<void>;
-  /** Reads keys without adding them to the read set. The values may serve only to choose what to prefetch. */
-  peek?(keys: readonly Key[], table: TableFence): MaybePromise<readonly (Uint8Array | undefined)[]>;
+  /**
+   * Like `prefetch`, for the many keys of a statement's later rows. The values may serve only to choose what to prefetch
+   * or lock next. Returns undefined after an error.
+   */
+  lookAhead?(
+    keys: readonly FencedKey[],
+  ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined>;
   /** Returns undefined while this node has had a replica of every range that it has read. */
   prefetcher?(): KvPrefetcher | undefined;
   /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */

@@ -106,9 +106,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       return thenMaybe(this.flush(before), () => this.lock(keys, table, options));
     }
     if (table !== undefined && !this.#parents().tryAddWriter(table.tableId))
-      return this.#parents()
-        .queueAsWriter(table.tableId, options)
-        .then(() => this.lock(keys, table, options));
+      return thenMaybe(this.#createdLocks?.releaseLaterRows(), () =>
+        this.#parents()
+          .queueAsWriter(table.tableId, options)
+          .then(() => this.lock(keys, table, options)),
+      );
     this.reservations?.tracker.noteLock(this.advisor, table, keys, options);
     const reserving = this.protection?.beforeLock(keys, options.alsoRead);
     if (isPromise(reserving)) return reserving.then(() => this.lock(keys, table, options));

@@ -32,7 +32,7 @@ import type { RangeReply } from '../protocol/replies.ts';
 import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { Footprint } from './footprint.ts';
 import { KEPT_KEYS_MAX } from './reads/known-rows.ts';
-import { prefetch, prefetchWhile } from './reads/prefetch.ts';
+import { lookAhead, prefetch, prefetchWhile } from './reads/prefetch.ts';
 import type { Opener } from './reads/txn-snapshot.ts';
 import { getKeys } from './reads/range-gets.ts';
 import type { Reader } from './reservations/txn-reservations.ts';
@@ -208,6 +208,10 @@ export abstract class ReadingTxn {
     return this.snapshot.ts === undefined ? undefined : prefetch(this, keys);
   }
 
+  lookAhead(keys: readonly FencedKey[]): MaybePromise<Values | undefined> {
+    return keys.length === 0 ? [] : lookAhead(this, keys);
+  }
+
   prefetcher(writes?: () => WriteBuffer): KvPrefetcher | undefined {
     return this.services.router.hasReadRemotely ? new Prefetcher(this, writes) : undefined;
   }
@@ -340,11 +344,10 @@ export abstract class ReadingTxn {
   }
 
   #valuesOf(keys: readonly Key[], table: TableFence | undefined): MaybePromise<Values> {
-    if (table === undefined || keys.length > KEPT_KEYS_MAX)
-      return this.#readKeys(keys, table, false);
+    if (table === undefined) return this.#readKeys(keys, table, false);
     const known = this.footprint.rows.find(keys, table, this.snapshot.ts);
     if (known !== undefined) return known;
-    return keys.length > 1 && this.hasSeveralRanges
+    return keys.length > 1 && keys.length <= KEPT_KEYS_MAX && this.hasSeveralRanges
       ? this.#valuesOfSeveral(keys, table)
       : this.#readKeys(keys, table, false);
   }

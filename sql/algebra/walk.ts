@@ -190,7 +190,7 @@ export function hasSideEffects(scalar: Scalar): boolean {
   return isVolatile(scalar) && mayWait(scalar);
 }
 
-const WAITING_FUNCTIONS = new Set([
+export const WAITING_FUNCTIONS: ReadonlySet<string> = new Set([
   'nextval',
   'currval',
   'lastval',

@@ -25,7 +25,7 @@ export type PrefetchSource = Pick<KvReads, 'prefetcher'>;
 export type Task<Item> = (item: Item, speculation: Speculation) => Steps<unknown>;
 
 /** The iterations of a loop, usually as an array. */
-interface Items<Item> {
+export interface Items<Item> {
   readonly length: number;
   slice(from: number, to: number): readonly Item[];
 }

@@ -22,6 +22,10 @@ export function abandonTask(): never {
   throw ABANDONED;
 }
 
+export function isAbandonment(error: unknown): boolean {
+  return error === ABANDONED;
+}
+
 /** The ports of the operators in a task. */
 export interface SpeculativePorts extends ExecPorts {
   readonly speculation?: Speculation | undefined;

@@ -64,6 +64,7 @@ export const REWRITES = [
   'runahead',
   'gathered row fetches',
   'batched upserts',
+  'batched key checks',
 
   // Derived join conditions
   'join through semi joins',

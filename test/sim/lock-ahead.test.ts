@@ -154,7 +154,9 @@ describe('pipelined single-row statements in a block', () => {
 
   it('fetch large rows one by one', async () => {
     const { setting, other, counted } = await open();
-    await setting.all(other, ["INSERT INTO wide SELECT generate_series(1, 3), repeat('x', 40000)"]);
+    await setting.all(other, [
+      "INSERT INTO wide SELECT generate_series(1, 3), repeat('x', 400000)",
+    ]);
     expect((await counted([1, 2, 3].map((id) => ['claim', id])))[1]).toBe(4);
   });
 

@@ -16,7 +16,10 @@ const run = async (...texts: string[]): Promise<string> =>
 const listOf = (count: number, item: (i: number) => string | number, separator = ', '): string =>
   Array.from({ length: count }, (_, i) => item(i + 1)).join(separator);
 const sequentially = <T>(work: () => Promise<T>): Promise<T> =>
-  withoutRewrites(['runahead', 'batched upserts', 'gathered row fetches'], work);
+  withoutRewrites(
+    ['runahead', 'batched upserts', 'batched key checks', 'gathered row fetches'],
+    work,
+  );
 
 beforeAll(async () => {
   at = await Setting.start(1, {}, 6);
@@ -35,6 +38,19 @@ beforeAll(async () => {
     CREATE FUNCTION counted(x int) RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''s''); RETURN x; END';
     INSERT INTO p SELECT i, i FROM generate_series(1, 2000) i;
     INSERT INTO c SELECT i, (i + 1) / 2, i FROM generate_series(1, 4000) i;
+    CREATE TABLE item (id serial PRIMARY KEY, sku int UNIQUE, p int REFERENCES p, n int, at timestamptz);
+    CREATE INDEX ON item (n);
+    INSERT INTO item (sku, p, n) SELECT i, 1000 + i, i FROM generate_series(1, 40) i;
+    CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS
+      'BEGIN IF NEW.n < 0 THEN RAISE ''negative''; END IF; NEW.at := now(); NEW.sku := abs(NEW.sku); RETURN NEW; END';
+    CREATE TRIGGER touch BEFORE INSERT OR UPDATE ON item FOR EACH ROW EXECUTE FUNCTION touch();
+    CREATE ROLE member;
+    GRANT ALL ON item, c, item_id_seq TO member;
+    ALTER TABLE item ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY own ON item USING (true) WITH CHECK (EXISTS (SELECT FROM c WHERE c.id = sku + 99));
+    CREATE TABLE slot (item int REFERENCES item ON UPDATE CASCADE, id int, place int UNIQUE DEFERRABLE,
+      during int4range, PRIMARY KEY (item, id), EXCLUDE USING gist (during WITH &&));
+    INSERT INTO slot SELECT 1, i, i, int4range(9 * i, 9 * i + 2) FROM generate_series(1, 30) i;
     INSERT INTO e SELECT i, i FROM generate_series(1, 64) i`);
   expect(created).toMatch(/64$/);
   await run('ANALYZE', 'ALTER TABLE c SPLIT AT VALUES (30)');
@@ -104,13 +120,108 @@ const LOOPS = {
     ON CONFLICT (name) DO NOTHING RETURNING name, n`,
 };
 
-it.each(Object.entries(LOOPS))('batches the reads of: %s', async (_, text) => {
+const sumAt = (value: string): string => `(SELECT sum(v) FROM c d WHERE d.p = ${value})`;
+const upsertItems = (
+  last: number,
+): string => `INSERT INTO item (sku, n) SELECT -i, i FROM generate_series(25, ${last}) i
+  ON CONFLICT (sku) DO UPDATE SET n = item.n + 1 RETURNING sku, n`;
+const BOOKINGS =
+  'INSERT INTO slot SELECT 2, i, NULL, int4range(9 * i + 3, 9 * i + 5) FROM generate_series(1, 20) i';
+
+const WRITES = {
+  'upsert with a trigger': upsertItems(55),
+  'upsert with a policy': `SET LOCAL ROLE member; ${upsertItems(55).replace('-i', 'i')}`,
+  'ignored conflicts with a policy': `SET LOCAL ROLE member; INSERT INTO item (sku) SELECT generate_series(25, 55) ON CONFLICT DO NOTHING`,
+  'upsert into partitions': `INSERT INTO e SELECT generate_series(50, 80) ON CONFLICT (id) DO UPDATE SET p = -e.p RETURNING p`,
+  'insert into partitions': 'INSERT INTO e SELECT generate_series(100, 180)',
+  'moves between partitions': 'UPDATE e SET id = id + 100 WHERE p <= 30 RETURNING id',
+  'key update with a trigger': 'UPDATE item SET sku = sku + 100 RETURNING sku',
+  'key update from a subquery': `UPDATE tag SET name = -${sumAt('tag.id')} WHERE id <= 20 RETURNING name`,
+  'key update by a cascade': 'UPDATE item SET id = -1 WHERE id = 1',
+  'merge with a trigger and new keys': `MERGE INTO item USING generate_series(1, 30) i ON id = i
+    WHEN MATCHED THEN UPDATE SET sku = sku + 100 RETURNING sku`,
+  'merge between foreign keys': `MERGE INTO item USING generate_series(1, 40) i ON id = i + i % 2 * 5000
+    WHEN MATCHED THEN UPDATE SET n = 0 WHEN NOT MATCHED THEN INSERT VALUES (-i, 100 + i, i) RETURNING sku`,
+  'deferrable key': 'UPDATE slot SET place = 31 - place RETURNING place',
+  'deferred key':
+    'SET CONSTRAINTS ALL DEFERRED; UPDATE slot SET place = place + 1; SET CONSTRAINTS ALL IMMEDIATE',
+  exclusion: BOOKINGS,
+  'exclusion as an arbiter': `${BOOKINGS} ON CONFLICT ON CONSTRAINT slot_during_excl DO NOTHING`,
+  'policy of an update': 'SET LOCAL ROLE member; UPDATE item SET n = 0',
+  'returning of an insert': `INSERT INTO p SELECT -i, i FROM generate_series(1, 20) i RETURNING ${sumAt('n')}`,
+  'returning of an update': `UPDATE p SET n = n + 99 WHERE id <= 20 RETURNING ${sumAt('n')}`,
+  'returning of a delete': `DELETE FROM tag WHERE id <= 20 RETURNING ${sumAt('name')}`,
+  'subquery of an upsert': `INSERT INTO p SELECT generate_series(1, 20) ON CONFLICT (id) DO UPDATE SET n = ${sumAt('p.n')} RETURNING n`,
+  'subquery of a merge': `MERGE INTO p USING generate_series(1, 20) i ON id = i
+    WHEN MATCHED AND ${sumAt('i')} > 9 THEN UPDATE SET n = ${sumAt('i + 99')} RETURNING n`,
+  'condition of a lookup join': `SELECT c.id FROM ${FEW} LEFT JOIN c ON c.p = p.id AND ${sumAt('c.v + n')} > 99`,
+  'condition of a hash join': `SELECT n, i FROM ${FEW} FULL JOIN generate_series(1, 20) i ON i = n AND ${sumAt('i + n')} > 99`,
+};
+
+it.each(Object.entries({ ...LOOPS, ...WRITES }))('batches the reads of: %s', async (_, text) => {
   const plain = await sequentially(() => traced(text));
   const { result, trips } = await traced(text);
   expect(result).toBe(plain.result);
   expect(result).not.toMatch(/^\w{5}$/);
   expect(plain.trips).toBeGreaterThan(14);
   expect(trips).toBeLessThanOrEqual(12);
+});
+
+it('upserts hundreds of rows in a few round trips', async () => {
+  const { result, trips } = await traced(`SET LOCAL lock_timeout = '9s'; ${upsertItems(624)}`);
+  expect(result).toMatch(/INSERT 0 600/);
+  expect(trips).toBeLessThanOrEqual(15);
+});
+
+it('writes the same rows and raises the same errors, with random keys', async () => {
+  const pick = (count: number): number => Math.floor(at.world.random.next() * count);
+  for (let i = 0; i < 24; i++) {
+    const rows = `(VALUES ${listOf(3 + pick(5), () => `(${pick(90) - 10}, ${pick(50) - 1})`)}) v (a, b)`;
+    const change = [
+      `INSERT INTO item (sku, n) SELECT * FROM ${rows} ON CONFLICT (sku) DO UPDATE SET sku = excluded.n + 35`,
+      `INSERT INTO e SELECT * FROM ${rows} ON CONFLICT (id) DO UPDATE SET p = excluded.p`,
+      `MERGE INTO item USING ${rows} ON id = a WHEN MATCHED THEN UPDATE SET sku = b + 38
+        WHEN NOT MATCHED THEN INSERT VALUES (a, b + 38)`,
+      `UPDATE slot SET place = (place * ${pick(5)} + ${pick(5)}) % 7 WHERE id < ${6 + pick(3)}`,
+    ][i % 4];
+    const outcome = (): Promise<string[]> =>
+      at.all(client, [
+        `BEGIN; SET LOCAL lock_timeout = ${i < 12 ? 0 : 9000}`,
+        must(change),
+        'SELECT sum(sku * n), (SELECT sum(id * p) FROM e), (SELECT sum(id * place) FROM slot) FROM item',
+        'ROLLBACK',
+      ]);
+    expect(await outcome(), change).toEqual(await sequentially(outcome));
+  }
+});
+
+it.each([
+  ["currval('s')", '101 102'],
+  ['counted(0) + NEW.id', '101 103'],
+])('does not compute rows ahead of a trigger that calls %s', async (call, expected) => {
+  const result = await run(
+    `BEGIN; SELECT setval('s', 100); CREATE TABLE t (id int DEFAULT nextval('s'), k int UNIQUE, n int);
+     INSERT INTO t VALUES (0, 1), (0, 2);
+     CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN NEW.n := ${call}; RETURN NEW; END$$;
+     CREATE TRIGGER f BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()`,
+    'INSERT INTO t (k) SELECT generate_series(1, 2) ON CONFLICT (k) DO UPDATE SET id = excluded.id RETURNING n',
+  );
+  await run('ROLLBACK');
+  expect(result).toBe(`INSERT 0 2 ${expected}`);
+});
+
+it('releases the lock of a predicted key that no row has claimed', async () => {
+  await run(
+    "BEGIN; SET LOCAL lock_timeout = '9s'",
+    'UPDATE item SET sku = CASE id WHEN 3 THEN -3 ELSE 100 + id END WHERE id <= 3',
+  );
+  const results = await at.all(other, [
+    "BEGIN; SET LOCAL lock_timeout = '50ms'; SET LOCAL session_replication_role = replica",
+    'INSERT INTO item VALUES (-3, -3)',
+    'ROLLBACK',
+  ]);
+  await run('ROLLBACK');
+  expect(results[1]).toBe('INSERT 0 1');
 });
 
 it('raises only the errors of rows that are reached', async () => {

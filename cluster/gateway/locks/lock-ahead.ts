@@ -25,6 +25,7 @@ export function keysWithUpcoming(
   upcoming: Iterable<UpcomingLock>,
   range: Span,
   held: ReadonlyMap<Key, LockStrength>,
+  keysMax = KEYS_MAX,
 ): ReadonlyMap<Key, TableFence> | undefined {
   const tables = new Map(own.keys.map((key) => [key, own.table]));
   const ownCount = tables.size;
@@ -33,7 +34,7 @@ export function keysWithUpcoming(
     // A refusal would not undo the upgrade of a lock.
     if (keys.some((key) => !includes(held.get(key) ?? strength, strength))) break;
     for (const key of keys) if (!tables.has(key)) tables.set(key, table);
-    if (tables.size >= KEYS_MAX) break;
+    if (tables.size >= keysMax) break;
   }
   return tables.size > ownCount ? tables : undefined;
 }

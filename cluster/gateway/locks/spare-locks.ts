@@ -75,10 +75,10 @@ export class SpareLocks implements KvSpareLocks {
 
   /** Returns whether there was a lock to release. */
   release(): boolean {
+    const hadLaterRows = this.releaseLaterRows();
     const spare = this.#spare;
-    if (spare === undefined) return false;
     this.#spare = undefined;
-    return this.#undo(spare);
+    return (spare !== undefined && this.#undo(spare)) || hadLaterRows;
   }
 
   #undo(spare: Map<Key, number>): boolean {

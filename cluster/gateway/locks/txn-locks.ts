@@ -324,9 +324,11 @@ export class TxnLocks implements LockRequests {
 
   #lock(call: LockCall): MaybePromise<LockedRow[]> {
     this.#hasExplicitLock ||= call.options.isImplicit !== true;
+    const withLaterRows = this.#lockWithLaterRows(call);
+    if (withLaterRows !== undefined) return withLaterRows;
     const [first] = call.keys;
     const range = first === undefined ? undefined : this.#services.router.find(first);
-    if (range === undefined || !spanHasAll(range, call.wanted)) return this.#lockAcrossRanges(call);
+    if (range === undefined || !spanHasAll(range, call.wanted)) return this.#lockSlow(call);
     const locked = this.#lockAhead(range, call) ?? this.#lockInRange(range, call);
     return thenMaybe(locked, (rows) => rows ?? this.#lockSlow(call));
   }
@@ -336,9 +338,7 @@ export class TxnLocks implements LockRequests {
     const { keys, table, options } = call;
     if (table === undefined || options.alsoRead !== undefined) return undefined;
     const { deferred, grants } = this.#txn.footprint;
-    const upcoming = deferred.isEmpty
-      ? (options.upcoming ?? this.#txn.statement?.upcomingLocks)
-      : undefined;
+    const upcoming = deferred.isEmpty ? this.#txn.statement?.upcomingLocks : undefined;
     if (upcoming === undefined || !this.#mayLockAhead || options.inSpans === true) return undefined;
     const { router, self } = this.#services;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
@@ -347,7 +347,7 @@ export class TxnLocks implements LockRequests {
     const { strength } = options;
     const tables = keysWithUpcoming({ keys, table, strength }, upcoming(), range, grants.locks);
     if (tables === undefined || grants.needsSpans([...tables.keys()])) return undefined;
-    this.#noteAhead([...tables.keys()], call);
+    this.#txn.spareLocks.noteAhead([...tables.keys()].filter((key) => !keys.includes(key)));
     return this.#tryLockAll(range, tables, options).then((values) =>
       values === undefined
         ? this.#lock(call)
@@ -359,52 +359,43 @@ export class TxnLocks implements LockRequests {
     );
   }
 
-  #noteAhead(all: readonly Key[], { keys, options }: LockCall): void {
-    const further = all.filter((key) => !keys.includes(key));
-    this.#hasLaterRows ||= options.upcoming !== undefined;
-    if (options.upcoming === undefined) this.#txn.spareLocks.noteAhead(further);
-    else this.#txn.spareLocks.noteLaterRows(further);
-  }
-
-  /** Like `#lockAhead`, for a row whose unique keys lie in several ranges. */
-  #lockAcrossRanges(call: LockCall): Promise<LockedRow[]> {
+  /** Like `#lockAhead`, for the later rows of the same statement. They may lie in any range. */
+  #lockWithLaterRows(call: LockCall): Promise<LockedRow[]> | undefined {
     const { keys, table, options } = call;
     const { upcoming, strength } = options;
-    if (upcoming === undefined || table === undefined) return this.#lockSlow(call);
+    if (upcoming === undefined || table === undefined || !this.#mayLockAhead) return undefined;
     const { router, self } = this.#services;
-    const { deferred, grants } = this.#txn.footprint;
+    const { deferred, grants, rows } = this.#txn.footprint;
     const isRemote = keys.some((key) => router.leaderOf(router.find(key).rangeId) !== self);
-    const isNew = !keys.some((key) => grants.locks.has(key));
-    const tables =
-      this.#mayLockAhead && deferred.isEmpty && isRemote && isNew
-        ? keysWithUpcoming(
-            { keys, table, strength },
-            upcoming(),
-            { start: KEY_MIN, end: KEY_MAX },
-            grants.locks,
-          )
-        : undefined;
+    if (!isRemote || !deferred.isEmpty || keys.some((key) => grants.locks.has(key)))
+      return undefined;
+    const anywhere = { start: KEY_MIN, end: KEY_MAX };
+    const tables = keysWithUpcoming(
+      { keys, table, strength },
+      upcoming(),
+      anywhere,
+      grants.locks,
+      Infinity,
+    );
     const all = [...(tables?.keys() ?? [])];
-    if (tables === undefined || grants.needsSpans(all)) return this.#lockSlow(call);
-    this.#noteAhead(all, call);
-    return this.#tryLockRanges(all, table, options).then(() => {
-      const known = this.#txn.footprint.rows.find(keys, table, this.#txn.snapshot.ts, strength);
+    if (tables === undefined || grants.needsSpans(all)) return undefined;
+    this.#hasLaterRows = true;
+    this.#txn.spareLocks.noteLaterRows(all.slice(new Set(keys).size));
+    return this.#tryLockRanges(tables, options).then(() => {
+      const known = rows.find(keys, table, this.#txn.snapshot.ts, strength);
       return known === undefined ? this.#lockSlow(call) : this.#rowsOf(keys, known, options);
     });
   }
 
   /** Takes all the locks or none, so that the transaction never waits while it holds the lock of a later row. */
-  async #tryLockRanges(
-    keys: readonly Key[],
-    table: TableFence,
-    options: LockOptions,
-  ): Promise<void> {
+  async #tryLockRanges(all: ReadonlyMap<Key, TableFence>, options: LockOptions): Promise<void> {
+    const keys = [...all.keys()];
     const { grants, rows } = this.#txn.footprint;
     const marks = new Map(keys.map((key) => [key, grants.count]));
     let moved: KvError | undefined;
     for (const { range, items } of groupByRange(this.#services.router, keys, placeKey)) {
       try {
-        const tables = new Map(items.map((key) => [key, table]));
+        const tables = new Map(items.map((key) => [key, must(all.get(key))]));
         if ((await this.#tryLockAll(range, tables, options)) !== undefined) continue;
       } catch (error) {
         if (!isSnapshotMoved(error)) throw error;
@@ -442,6 +433,7 @@ export class TxnLocks implements LockRequests {
     if (reply === undefined) return undefined;
     await this.onLocked(range, reply);
     const values = new Map(keys.map((key, i) => [key, reply.rows[i]?.value]));
+    this.#txn.footprint.rows.enlarge();
     for (const [key, table] of tables) this.keepRows([key], [values.get(key)], table, strength);
     return values;
   }

@@ -22,6 +22,9 @@ export type Values = readonly (Uint8Array | undefined)[];
 /** The limits on the rows that one transaction keeps. The oldest rows are dropped first. */
 const ROWS_MAX = 128;
 const BYTES_MAX = 64 << 10;
+/** The limits once the transaction has fetched or locked rows ahead of their use. */
+const AHEAD_ROWS_MAX = 4096;
+const AHEAD_BYTES_MAX = 1 << 20;
 /** The rows of a larger request are not kept, because they would displace the others. */
 export const KEPT_KEYS_MAX = 64;
 
@@ -36,6 +39,11 @@ interface KnownRow extends Validity {
 export class KnownRows {
   #rows: Map<Key, KnownRow> | undefined;
   #bytes = 0;
+  #isEnlarged = false;
+
+  enlarge(): void {
+    this.#isEnlarged = true;
+  }
 
   add(
     keys: readonly Key[],
@@ -46,12 +54,13 @@ export class KnownRows {
     strength?: LockStrength,
   ): void {
     if (keys.length > KEPT_KEYS_MAX) return;
+    const bytesMax = this.#isEnlarged ? AHEAD_BYTES_MAX : BYTES_MAX;
     const rows = (this.#rows ??= new Map<Key, KnownRow>());
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
       const value = values[i];
       const bytes = bytesOf(key, value);
-      if (bytes > BYTES_MAX) continue;
+      if (bytes > bytesMax) continue;
       const known = rows.get(key);
       if (known !== undefined) {
         // A read adds nothing to a known row, and must not hide its lock.
@@ -61,7 +70,8 @@ export class KnownRows {
       rows.set(key, { value, table, since, until, strength });
       this.#bytes += bytes;
     }
-    while (rows.size > ROWS_MAX || this.#bytes > BYTES_MAX)
+    const rowsMax = this.#isEnlarged ? AHEAD_ROWS_MAX : ROWS_MAX;
+    while (rows.size > rowsMax || this.#bytes > bytesMax)
       this.#delete(must(rows.keys().next().value));
   }
 

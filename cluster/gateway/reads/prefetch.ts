@@ -20,6 +20,7 @@ import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import type { GettingTxn } from './range-gets.ts';
+import type { Values } from './known-rows.ts';
 
 type Txn = TxnContext<'self' | 'hlc' | 'openingRounds'> &
   GettingTxn & {
@@ -87,4 +88,29 @@ export function prefetchWhile<T>(
   const fetching = prefetch(txn, wanted);
   if (fetching === undefined) return work();
   return allEnded([(async () => work())(), fetching]).then(([result]) => result);
+}
+
+/** Implements `KvTxn.lookAhead`. All tables and ranges are read at once. */
+export async function lookAhead(
+  txn: Txn,
+  wanted: readonly FencedKey[],
+): Promise<Values | undefined> {
+  const ts = await txn.snapshot.read();
+  const { rows, writes, fences } = txn.footprint;
+  const found = new Map<Key, Uint8Array | undefined>();
+  const fetch = async (keys: readonly Key[], table: TableFence): Promise<void> => {
+    const gets = { ts, fences: fences.fencesToCheck(table), isVersioned: false };
+    const values = rows.find(keys, table, ts) ?? (await getKeys(txn, keys, gets));
+    keys.forEach((key, i) => {
+      found.set(key, values[i]);
+      rows.add([key], [values[i]], table, ts);
+    });
+  };
+  rows.enlarge();
+  const stored = wanted.filter(({ key }) => writes.get(key) === undefined);
+  const fetches = Array.from(byTable(stored), ({ keys, first }) =>
+    fetch([...new Set(keys)], first.table),
+  );
+  const isDone = await allEnded(fetches).then(() => true, ignoreKvError);
+  return isDone === true ? wanted.map(({ key }) => writes.get(key) ?? found.get(key)) : undefined;
 }

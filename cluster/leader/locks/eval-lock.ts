@@ -79,7 +79,7 @@ const REFUSALS = {
  */
 const LOCKS_PER_TXN_MAX = 200_000;
 /** A look-ahead request is refused if its rows are larger than this. Its gateway could not keep them. */
-const AHEAD_BYTES_MAX = 60 << 10;
+const AHEAD_BYTES_MAX = 960 << 10;
 
 export function lockRows(
   replica: Replica,

@@ -29,11 +29,12 @@ import { categoryOf } from '../../types/type-registry.ts';
 import { isIdentical } from '../../types/identity.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { IndexCodec, codecOf } from '../tables/table-codec.ts';
-import type { Yielder } from '../operator.ts';
+import type { ExecPorts, Yielder } from '../operator.ts';
 import type { IntervalKeys } from '../indexes/interval-keys.ts';
 import { endOfOrderedEntries, isIntervalKey } from '../indexes/interval-keys.ts';
 import { extentOf, limitsOf } from '../../types/ranges/extents.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { Runahead } from '../runahead.ts';
 
 /**
  * The keys of two rows that together violate the constraint. The newer row comes first, if it is known which that is.
@@ -116,7 +117,12 @@ class Exclusion {
    * Looks for a conflict that involves one of `rows`. They have been written, and may have been updated or deleted
    * since.
    */
-  *conflict(txn: KvReads, rows: readonly Row[], yielder: Yielder): Steps<Conflict | undefined> {
+  *conflict(
+    ports: ExecPorts & { readonly txn: KvReads },
+    rows: readonly Row[],
+    yielder: Yielder,
+  ): Steps<Conflict | undefined> {
+    const { txn } = ports;
     const all = rows.map((row) => this.#valuesOf(row)).filter((values) => values !== undefined);
     if (this.#neighborsSuffice && all.length >= SWEPT_ROWS_MIN) {
       const groups = all.map((values) => this.#prefixOf(values, this.#equalityColumnCount));
@@ -126,12 +132,19 @@ class Exclusion {
       const found = yield* this.#sweep(txn, span, all.length * SWEPT_PER_ROW, yielder);
       if (found !== 'too many') return found;
     }
-    for (const values of all) {
-      const found = yield* this.#conflictAt(txn, values);
-      if (found !== undefined) return found;
-      yield* yielder.after(SWEPT_PER_ROW);
+    const runahead = new Runahead<Row>(txn, ports, (values, { prefetch }) =>
+      this.#conflictAt(prefetch.reads, values),
+    );
+    try {
+      for (const [at, values] of all.entries()) {
+        const found = yield* runahead.during(this.#conflictAt(txn, values), all, at);
+        if (found !== undefined) return found;
+        yield* yielder.after(SWEPT_PER_ROW);
+      }
+      return undefined;
+    } finally {
+      runahead.close();
     }
-    return undefined;
   }
 
   /** Looks for a conflict between any two rows of the table. */

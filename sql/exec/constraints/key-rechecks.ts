@@ -8,7 +8,7 @@ import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvTxn } from '../../../base/kv/kv-txn.ts';
+import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { uniqueViolation } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';
@@ -23,6 +23,8 @@ import type { RelatedTables } from './referential-ports.ts';
 import type { IndexCodec } from '../tables/table-codec.ts';
 import { codecOf, indexSpan } from '../tables/table-codec.ts';
 import type { EventHandler } from '../triggers/event-queue.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { Runahead } from '../runahead.ts';
 
 /** The most queued rows that are examined to choose the row that an exclusion violation reports. */
 const BLAMED_ROWS_MAX = 5000;
@@ -46,6 +48,11 @@ export class KeyRecheck implements EventHandler {
    */
   readonly #unique = new Set<Key>();
   #uniqueBytes = 0;
+  /**
+   * For the key of each event that awaits `select`, the rows that have taken it since, minus those that have given it
+   * up. The event's own row counts. This lets one batch of reads tell which keys were duplicates when they were written.
+   */
+  readonly #growth = new Map<Key, number>();
 
   constructor(context: EventContext, index: IndexCodec) {
     const { constraintOid: oid, timing } = index.index;
@@ -55,20 +62,40 @@ export class KeyRecheck implements EventHandler {
     this.#isExclusion = isExclusion(index.index);
     this.deferral = { kind: 'key', constraint: { oid, timing }, table: index.table.id };
     this.firesFirst = timing === undefined;
-    this.selectsAtOnce = !this.#isExclusion;
+    this.selectsAtOnce = !this.#isExclusion && !isRewriteOn('batched key checks');
   }
 
   inserted(row: Row): void {
     if (this.#index.index.isTemporal) requireNonEmptyPeriod(this.#index, row);
     this.#forgetUnique();
-    if (this.#index.has(row) && !this.#index.mayRepeat(row))
-      this.#context.queue.add(this, [...row]);
+    if (!this.#isChecked(row)) return;
+    this.#context.queue.add(this, [...row]);
+    if (this.#isExclusion) return;
+    const key = this.#keyOf(row);
+    this.#growth.set(key, (this.#growth.get(key) ?? 0) + 1);
+  }
+
+  removed(row: Row): void {
+    if (this.#growth.size === 0 || !this.#isChecked(row)) return;
+    const key = this.#keyOf(row);
+    const growth = this.#growth.get(key);
+    if (growth !== undefined) this.#growth.set(key, growth - 1);
+  }
+
+  #isChecked(row: Row): boolean {
+    return this.#index.has(row) && !this.#index.mayRepeat(row);
+  }
+
+  #keyOf(row: Row): Key {
+    return must(this.#index.entryKey(row, ''));
   }
 
   updated(before: Row, after: Row): void {
     const { ordinals } = this.#index;
     const isSame = ordinals.every((i) => isIdentical(before[i] ?? null, after[i] ?? null));
-    if (!isSame) this.inserted(after);
+    if (isSame) return;
+    this.removed(before);
+    this.inserted(after);
   }
 
   /**
@@ -77,24 +104,33 @@ export class KeyRecheck implements EventHandler {
   *select(rows: readonly Row[]): Steps<readonly boolean[]> {
     const { ports, queue } = this.#context;
     if (this.#isExclusion) {
-      const found = yield* exclusionOf(this.#index).conflict(ports.txn, rows, queue.yielder);
+      const found = yield* exclusionOf(this.#index).conflict(ports, rows, queue.yielder);
       return rows.map(() => found !== undefined);
     }
-    const keys = rows.map((row) => must(this.#index.entry(row, '')).key);
+    const keys = rows.map((row) => this.#keyOf(row));
     const lock = this.#context.constraintLock(this.deferral.constraint, 'update');
     const { fence } = codecOf(this.#index.table);
     if (!lock.isDeferred) yield* wait(ports.txn.lockConstraintKeys?.(keys, fence, lock));
-    const counts = new Map<Key, number>();
-    for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
+    const runahead = new Runahead<Row>(ports.txn, ports, (row, { prefetch }) =>
+      countWithKey(prefetch.reads, this.#index, row, 2),
+    );
     const selected: boolean[] = [];
+    const seen = new Set<Key>();
     for (const [i, key] of keys.entries()) {
-      // The first row with a key is a duplicate only if there are more rows with it than this batch has.
-      const own = counts.get(key);
-      counts.delete(key);
-      const row = must(rows[i]);
-      selected.push(own === undefined || (yield* this.#hasMoreThan(own, this.#index, row, key)));
+      if (seen.has(key)) {
+        selected.push(true);
+        continue;
+      }
+      seen.add(key);
+      // The first row with a key was a duplicate if more rows have the key than have been added since.
+      const growth = this.#growth.get(key) ?? 1;
+      // The key is read in any case, so that `fire` finds the result in `#unique`.
+      const counting = this.#hasMoreThan(Math.max(1, growth), this.#index, must(rows[i]), key);
+      selected.push((yield* runahead.during(counting, rows, i)) || growth < 1);
       yield* queue.yielder.after(1);
     }
+    runahead.close();
+    this.#growth.clear();
     return selected;
   }
 
@@ -111,12 +147,12 @@ export class KeyRecheck implements EventHandler {
       throw uniqueViolation(index.table, index.index.name, detail);
     }
     const exclusion = exclusionOf(index);
-    const own = yield* exclusion.conflict(txn, [row], queue.yielder);
+    const own = yield* exclusion.conflict(ports, [row], queue.yielder);
     if (own === undefined) return;
     // If two new rows conflict, the error names the later one first.
     const rows: Row[] = [];
     yield* queue.readAhead(this, (event) => rows.push(event) < BLAMED_ROWS_MAX);
-    const found = (yield* exclusion.conflict(txn, rows.reverse(), queue.yielder)) ?? own;
+    const found = (yield* exclusion.conflict(ports, rows.reverse(), queue.yielder)) ?? own;
     throw yield* exclusionViolation(txn, index, found, { format, isNew: false });
   }
 
@@ -150,7 +186,7 @@ export function* currentIndex(
 }
 
 /** Counts the rows that have the key of `row`, and stops at `limit`. */
-function* countWithKey(txn: KvTxn, index: IndexCodec, row: Row, limit: number): Steps<number> {
+function* countWithKey(txn: KvReads, index: IndexCodec, row: Row, limit: number): Steps<number> {
   const bound = { values: index.values(row), isInclusive: true };
   const span = indexSpan(index.prefix, index.columns, bound, bound);
   const cursor = txn.scan(span, codecOf(index.table).fence, { limit });

@@ -33,6 +33,7 @@ import type { ChangeScope } from '../triggers/statement-triggers.ts';
 import { rowOfRoot } from '../triggers/statement-triggers.ts';
 import { checkNotRefused } from '../tables/refused-writes.ts';
 import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
+import { UpcomingKeys, claimOfUpdate } from '../tables/upcoming-keys.ts';
 
 /** The most removed keys that one request locks. */
 const LOCKED_AT_ONCE = 200;
@@ -230,17 +231,43 @@ export class ReferentialActionHandler implements EventHandler {
     if (tree === undefined)
       this.#context.countChanges(link.from.id, this.#deletes ? 'delete' : 'update', found.count);
     const changer = new RowChanger(writer, ports.txn, ports.tables.triggers, since);
+    const isRedirected = this.#action === 'cascade' && !this.#deletes && found.count > 2;
+    const newKeys = isRedirected ? this.#newKeysOf(target, found, event) : undefined;
+    const mayLock =
+      isRedirected && (writer.approver === undefined || (yield* writer.approver.isPure()));
+    const upcoming = mayLock ? newKeys?.locks : undefined;
     for (let i = 0; i < found.count; i++) {
       const kept = found.peek(i) ?? (yield* found.get(i));
       const read = { key: kept[0] as Key, row: kept.slice(1) };
       if (this.#deletes) {
         if (yield* changer.mayRemove(read)) yield* wait(writer.remove(read.key, read.row));
       } else {
+        if (newKeys !== undefined) yield* newKeys.before(i);
         const after = yield* changer.updated(read, yield* this.#assigned(link, read.row, event));
-        if (after !== undefined) yield* writer.update(read.key, read.row, after);
+        if (after !== undefined) yield* writer.update(read.key, read.row, after, upcoming);
       }
       yield* queue.yielder.after(1);
     }
+  }
+
+  /** Announces the unique keys that ON UPDATE CASCADE gives the rows. */
+  #newKeysOf({ link, writer }: Target, found: RowStore, event: Row): UpcomingKeys {
+    const { txn, lock, ctx } = this.#context.ports;
+    const referenced = referencedRow(link, event, link.toOrdinals.length);
+    return new UpcomingKeys(txn, {
+      strength: lock.strength,
+      rowCount: found.count,
+      claimAt: (at) => {
+        const [key, ...row] = found.peek(at) ?? [];
+        if (key === undefined || writer === undefined) return undefined;
+        return claimOfUpdate(
+          writer,
+          key as Key,
+          row,
+          writer.completed(link.redirected(row, referenced, ctx)),
+        );
+      },
+    });
   }
 
   /** Returns a referencing row with the new values that the action assigns. */
@@ -267,7 +294,14 @@ export class ReferentialActionHandler implements EventHandler {
       this.#tableWriter(table, must(scope), shared);
     if (tree === undefined) return yield* writerOf(link.from);
     const count = context.countChanges.bind(context);
-    return new InheritanceWriter(tree, { ...shared, checks: [], writerOf, newRowId, count });
+    return new InheritanceWriter(tree, {
+      ...shared,
+      scope: must(scope),
+      checks: [],
+      writerOf,
+      newRowId,
+      count,
+    });
   }
 
   *#tableWriter(

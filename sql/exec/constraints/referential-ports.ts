@@ -24,6 +24,8 @@ export interface RelatedTables {
   stampFor(table: TableDescriptor): object | undefined;
   /** Returns the newest descriptor of the table that this node has cached. */
   cached(id: number): TableDescriptor | undefined;
+  /** Returns the number of rows that the last analysis found, or undefined if there are no statistics. */
+  estimatedRows(table: TableDescriptor): number | undefined;
   /** Drops the cached descriptor of a table, because it may be outdated. */
   forget(id: number): void;
   /** Reports that `rows` rows of the table have been written. */

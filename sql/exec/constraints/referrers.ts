@@ -63,8 +63,10 @@ interface Wanted {
 /** Passes the referenced rows of the current and later events to `visit`, until it returns false. */
 export type UpcomingRows = (visit: (row: Row) => boolean) => Steps<void>;
 
-/** Up to this many referenced rows are looked up in the index one by one. For more, the table is scanned once. */
+/** One search looks up at most this many referenced rows in the index. A search for more scans the table. */
 const SEARCHES_MAX = 1000;
+/** The number of scanned rows that cost as much as one lookup. */
+const ROWS_PER_LOOKUP = 10;
 
 export class Referrers {
   readonly #context: EventContext;
@@ -81,6 +83,7 @@ export class Referrers {
   #writeCount = 0;
   /** How many referenced rows the next search covers. It shrinks when a cache was useless or too large. */
   #window = Infinity;
+  #windowMax = Infinity;
 
   /** `tree` is the partition tree of the referencing table, if that is partitioned. */
   constructor(
@@ -170,6 +173,10 @@ export class Referrers {
         this.#dropCache(this.#window);
         return;
       }
+      if (count > SEARCHES_MAX && this.#areLookupsCheaper(count)) {
+        this.#dropCache((this.#windowMax = SEARCHES_MAX));
+        continue;
+      }
       const isWanted = (key: Key): boolean => this.#cache.get(key) !== undefined;
       const seen = { isForbidden: false };
       const visit: Visit = (referrer, referenced) =>
@@ -181,7 +188,17 @@ export class Referrers {
       }
       this.#dropCache(count / 4);
     }
-    this.#window = Math.max(1, this.#window) * 2;
+    this.#window = Math.min(Math.max(1, this.#window) * 2, this.#windowMax);
+  }
+
+  #areLookupsCheaper(count: number): boolean {
+    const { tables } = this.#context.ports;
+    let saved = 0;
+    for (const { link } of this.#referencingTables.values()) {
+      if (!link.isIndexed) return false;
+      saved += (tables.estimatedRows(link.from) ?? 0) - count * ROWS_PER_LOOKUP;
+    }
+    return saved > 0;
   }
 
   #tryCache(referrer: Referrer, referenced: Key): boolean {

@@ -142,6 +142,18 @@ export class HashJoinOperator extends JoinBase {
     return this.#table.row(this.#given);
   }
 
+  protected override peekCandidates(left: Row, count: number): readonly Row[] {
+    const table = this.#table;
+    const rows: Row[] = [];
+    for (
+      let at = table.first(this.#keys.left(left));
+      at !== ABSENT && rows.length < count;
+      at = table.next(at)
+    )
+      rows.push(table.copyOfRow(at));
+    return rows;
+  }
+
   protected override markCandidate(): boolean {
     this.#matched ??= new Uint8Array(this.#table.count);
     const isFirst = this.#matched[this.#given] === 0;

@@ -38,6 +38,8 @@ export interface JoinShape {
   readonly mayWait?: boolean;
   /** Whether the condition waits only for offloaded calls, so that it can first be tried without `evaluating`. */
   readonly onlyOffloads?: boolean | undefined;
+  /** Set if the condition has a correlated subquery. Each task evaluates it for the candidates of one left row. */
+  readonly runahead?: ((candidatesOf: (left: Row) => readonly Row[]) => Runahead<Row>) | undefined;
   /** A hint that the consumer will probably read at most this many rows. */
   readonly limit?: number | undefined;
 }
@@ -47,6 +49,9 @@ export type JoinKeyOf = (row: Row) => RowKey | undefined;
 
 /** A left row with at most this many candidates is joined in one synchronous step, without yielding. */
 export const FEW_ROWS = 8;
+
+/** The candidates of one left row for which subqueries are prefetched. */
+const PEEKED_ROWS_MAX = 128;
 
 export interface JoinKeys {
   readonly left: JoinKeyOf;
@@ -73,7 +78,10 @@ export abstract class JoinBase implements Operator {
   readonly #pair: Datum[];
   readonly #needsRight: boolean;
   readonly #marksRight: boolean;
+  readonly #runahead: Runahead<Row> | undefined;
   #pending: Batch = [];
+  /** `#pending` shifted by one place, so that a window of `#runahead` starts with the rest of the current row. */
+  #shifted: readonly Row[] = [];
   #batchRows: number;
   #at = 0;
   #isLeftDone = false;
@@ -88,6 +96,7 @@ export abstract class JoinBase implements Operator {
     this.#batchRows = Math.max(1, Math.min(shape.limit ?? BATCH_ROWS, BATCH_ROWS));
     this.#needsRight = NEEDS_RIGHT.has(shape.kind);
     this.#marksRight = shape.kind === 'full' || shape.kind.startsWith('right');
+    this.#runahead = shape.runahead?.((row) => this.peekCandidates?.(row, PEEKED_ROWS_MAX) ?? []);
     this.#pair = nulls(shape.leftSlots.length + shape.rightSlots.length);
   }
 
@@ -100,6 +109,8 @@ export abstract class JoinBase implements Operator {
   protected fetch?(left: Row): Steps<void>;
   /** Returns the next candidate since `seek`. The following call may overwrite the returned array. */
   protected abstract nextCandidate(): Row | undefined;
+  /** Returns up to `count` candidates of any left row that are in memory, without moving the position. */
+  protected peekCandidates?(left: Row, count: number): readonly Row[];
   /** Fetches further candidates after `nextCandidate` has run out, and returns the first. */
   protected fetchMore?(): Steps<Row | undefined>;
   /**
@@ -113,6 +124,7 @@ export abstract class JoinBase implements Operator {
 
   close(): void {
     this.#meter.reset();
+    this.#runahead?.close();
   }
 
   *next(): Steps<Batch | undefined> {
@@ -191,6 +203,7 @@ export abstract class JoinBase implements Operator {
       if (left === undefined) {
         const batch = yield* this.left.next();
         this.#pending = batch ?? [];
+        if (this.#runahead !== undefined) this.#shifted = [[], ...this.#pending];
         this.#at = 0;
         this.#isLeftDone = batch === undefined;
         continue;
@@ -232,13 +245,18 @@ export abstract class JoinBase implements Operator {
       this.#setRight(right);
       const known =
         isDirect || this.shape.onlyOffloads === true ? unlessOffloaded(holds) : undefined;
-      if (!(known ?? (yield* evaluating(holds)))) continue;
+      if (!(known ?? (yield* this.#evaluate(holds)))) continue;
       probe.isMatched = true;
       if (!this.#visitPair(right, visit)) break;
       if (!isWanted()) return;
     }
     this.#probe = undefined;
     this.#visitLeft(left, probe.isMatched, visit);
+  }
+
+  #evaluate(holds: () => boolean): Steps<boolean> {
+    const steps = evaluating(holds);
+    return this.#runahead?.during(steps, this.#shifted, this.#at - 1) ?? steps;
   }
 
   #setLeft(row: Row): void {

@@ -54,6 +54,11 @@ export class JoinTable {
     return this.most === 1 ? ABSENT : (this.#next[at] ?? ABSENT);
   }
 
+  copyOfRow(at: number): Row {
+    const width = this.#row.length;
+    return this.#values.slice(at * width, (at + 1) * width);
+  }
+
   /** Returns the row with number `at`, in an array that the next call overwrites. */
   row(at: number): Row {
     const row = this.#row;

@@ -2,7 +2,14 @@
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { KvReads, KvRow, KvTxn, LockedRow, LockOptions } from '../../../base/kv/kv-txn.ts';
+import type {
+  KvReads,
+  KvRow,
+  KvTxn,
+  LockedRow,
+  LockOptions,
+  UpcomingLock,
+} from '../../../base/kv/kv-txn.ts';
 import { KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -17,6 +24,7 @@ import type { ScanTally } from '../scan-tally.ts';
 import { keysToLockAfter } from './failed-locks.ts';
 import { sortStrings } from '../../../base/collections/merge-sort.ts';
 import { decodeRow, type ScanInput, type ScanSpec } from './scan-operators.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 const LOCKS_AT_ONCE = 2048;
 
@@ -299,8 +307,13 @@ export function* lockRowsAt(
   let moved: KvError | undefined;
   for (let from = 0; from < keys.length;) {
     const to = endOfTable(keys, codecAt, from);
+    // One request can lock the rows of a change in several partitions.
+    const mayLockAhead = to < keys.length && lock.isImplicit === true && isRewriteOn('runahead');
+    const options = mayLockAhead
+      ? { ...lock, upcoming: () => locksOf(keys.slice(to), codecAt, lock) }
+      : lock;
     try {
-      yield* lockRows(txn, keys.slice(from, to), codecAt(must(keys[from])), lock);
+      yield* lockRows(txn, keys.slice(from, to), codecAt(must(keys[from])), options);
     } catch (error) {
       if (!isSnapshotMoved(error)) throw error;
       moved ??= error;
@@ -308,6 +321,14 @@ export function* lockRowsAt(
     from = to;
   }
   if (moved !== undefined) throw moved;
+}
+
+function locksOf(
+  keys: readonly Key[],
+  codecAt: CodecAt,
+  { strength }: LockOptions,
+): UpcomingLock[] {
+  return keys.map((key) => ({ keys: [key], table: codecAt(key).fence, strength }));
 }
 
 /** Converts a `lock_not_available` error to an SQL error that names the table. Other errors are returned unchanged. */

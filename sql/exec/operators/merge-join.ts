@@ -71,6 +71,10 @@ export class MergeJoinOperator extends JoinBase {
     return candidate;
   }
 
+  protected override peekCandidates(left: Row): readonly Row[] {
+    return this.#batch?.filter((right) => this.#compare(left, right) === 0) ?? [];
+  }
+
   protected hasNoRight(): boolean {
     return this.#batch === undefined;
   }

@@ -13,7 +13,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { run, wait } from '../../../base/steps.ts';
-import type { KvRow } from '../../../base/kv/kv-txn.ts';
+import type { KvRow, LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
@@ -40,7 +40,14 @@ import {
 } from './partition-routes.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
-import type { RowApprover, RowWriter, TableWriter, WriterPorts } from './table-writer.ts';
+import type {
+  Arbiters,
+  Placement,
+  RowApprover,
+  RowWriter,
+  TableWriter,
+  WriterPorts,
+} from './table-writer.ts';
 import { rowOfRoot } from '../triggers/statement-triggers.ts';
 import { evaluating, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
@@ -51,10 +58,20 @@ import {
   isConfirmedByPartitions,
 } from '../../catalog/partitions/partition-groups.ts';
 import type { RowWrite } from '../scan-tally.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
+import { prefetcherOf } from '../runahead.ts';
+import type { ChangeScope } from '../triggers/statement-triggers.ts';
+import { isStatementError } from '../triggers/trigger-host.ts';
+import { uniqueKeysOf } from './row-entries.ts';
+import { UpcomingKeys } from './upcoming-keys.ts';
+
+/** A batch for at most this many partitions is checked in one after another, without prefetching. */
+const FEW_PARTITIONS = 2;
 
 /** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
 export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
   readonly shapes: RowShapes;
+  readonly scope: ChangeScope;
   writerOf(table: TableDescriptor): Steps<TableWriter>;
   newRowId(): bigint;
   /** Reports that `rows` rows of a table have been written. */
@@ -113,6 +130,7 @@ export class InheritanceWriter implements RowWriter {
    */
   #approverOfMembers(): RowApprover {
     return {
+      isPure: () => this.#ports.scope.hasOnlyPureTriggers(),
       insert: (row) => this.#approveInsert(row, 'insert'),
       update: (...asked) => this.#approveUpdate(...asked),
       remove: (key, before) => this.#approveRemoval(key, before),
@@ -189,6 +207,39 @@ export class InheritanceWriter implements RowWriter {
     return codecOf(memberAt(this.#tree, key).table);
   }
 
+  placeOf(given: Row, arbiters?: Arbiters): Placement | undefined {
+    const member = leafFor(this.#tree, given);
+    if (member === undefined) return undefined;
+    // No row of a partition may be locked before the tables above it (RANGE-8).
+    const isDirect =
+      member === this.#tree || member.table.family?.places?.[0]?.parentId === this.table.id;
+    if (!isDirect && !this.#writers.has(member)) return undefined;
+    const codec = codecOf(member.table);
+    const row = codec.withGenerated(rowAt(given, member.ordinals));
+    return { codec, row, arbiters: arbiters && this.#partitionIndexIds(arbiters, member) };
+  }
+
+  /** Routes the rows in advance, because that may take locks which must precede those of later rows. */
+  *expect(rows: readonly Row[]): Steps<void> {
+    if (prefetcherOf(this.#ports.txn) === undefined) return;
+    const placed: Routed[] = [];
+    try {
+      for (const row of rows) placed.push(yield* this.#placed(row, 'insert'));
+    } catch (error) {
+      // The row fails again in its turn.
+      if (!isStatementError(error)) throw error;
+    }
+    yield* this.#prefetchReferenced(placed);
+  }
+
+  /** Each partition checks its own foreign keys, which would take a round trip for each. */
+  *#prefetchReferenced(rows: readonly Routed[]): Steps<void> {
+    const { txn } = this.#ports;
+    if (this.#writers.size <= FEW_PARTITIONS || prefetcherOf(txn) === undefined) return;
+    const keys = attempt(() => rows.flatMap(({ writer, row }) => writer.referencedKeys([row])));
+    yield* wait(txn.lookAhead?.(keys ?? []));
+  }
+
   keyOf(row: Row): Key {
     const { member, writer, given, row: own } = must(this.#proposed);
     return writer.keyOf(row === given ? own : changed(member, own, row));
@@ -239,8 +290,14 @@ export class InheritanceWriter implements RowWriter {
     const all = [...shares.values()];
     // A CHECK may call a routine that writes, so all of them run before the first key is read.
     for (const share of all) failure = (yield* checkConstraints(share, failure)) ?? failure;
-    if (failure !== undefined || !this.#presumes(ordered))
-      for (const share of all) failure = (yield* checkUniqueKeys(share, locks, failure)) ?? failure;
+    if (failure !== undefined || !this.#presumes(ordered)) {
+      const keys = all.length > FEW_PARTITIONS ? this.#upcomingKeysOf(all) : undefined;
+      for (const [at, share] of all.entries()) {
+        if (keys !== undefined) yield* keys.before(at);
+        failure = (yield* checkUniqueKeys(share, locks, failure, keys?.locks)) ?? failure;
+      }
+      if (keys !== undefined) yield* this.#prefetchReferenced(ordered);
+    }
     if (failure !== undefined) {
       this.failedRow = failure.place;
       throw failure.error;
@@ -257,6 +314,21 @@ export class InheritanceWriter implements RowWriter {
     }
   }
 
+  #upcomingKeysOf(shares: readonly MemberBatch[]): UpcomingKeys {
+    const { txn, lock } = this.#ports;
+    return new UpcomingKeys(txn, {
+      strength: lock.strength,
+      rowCount: shares.length,
+      claimAt: (at) => {
+        const { writer, rows } = must(shares[at]);
+        return {
+          codec: writer.codec,
+          keys: rows.flatMap((row) => uniqueKeysOf(writer.codec, row)),
+        };
+      },
+    });
+  }
+
   #presumes(rows: readonly Routed[]): boolean {
     const { txn, format, lock } = this.#ports;
     if (txn.presumptions === undefined) return false;
@@ -265,8 +337,9 @@ export class InheritanceWriter implements RowWriter {
 
   *conflictOf(
     given: Row,
-    arbiters: ReadonlySet<number> | undefined,
+    arbiters: Arbiters,
     locks: boolean,
+    upcoming?: LockOptions['upcoming'],
   ): Steps<RowConflict | undefined> {
     const { member, writer, row } = yield* this.#routed(given, 'insert');
     this.#proposed = { member, writer, row, given };
@@ -275,6 +348,7 @@ export class InheritanceWriter implements RowWriter {
       row,
       arbiters && this.#partitionIndexIds(arbiters, member),
       locks,
+      upcoming,
     );
   }
 
@@ -303,7 +377,7 @@ export class InheritanceWriter implements RowWriter {
     return writer.insertChecked(row);
   }
 
-  *update(key: Key, before: Row, after: Row): Steps<void> {
+  *update(key: Key, before: Row, after: Row, upcoming?: LockOptions['upcoming']): Steps<void> {
     const from = this.#erased.get(key) ?? (yield* this.#stored(key, before));
     const { member, writer, row } = from;
     const isStaying = !this.#erased.has(key) && this.#stays(member, after);
@@ -312,13 +386,13 @@ export class InheritanceWriter implements RowWriter {
     if (isStaying) {
       const stored = writer.completed(changed(member, own, after));
       this.#written = [{ writer, row: stored }];
-      yield* writer.update(key, row, stored);
-    } else yield* this.#move(key, from, after);
+      yield* writer.update(key, row, stored, upcoming);
+    } else yield* this.#move(key, from, after, upcoming);
     if (this.#ports.checks.length > 0) yield* evaluating(() => this.checkRow(after, 'update'));
     this.#ports.count(member.table.id, isStaying ? 'update' : 'delete', 1);
   }
 
-  *#move(key: Key, from: Routed, after: Row): Steps<void> {
+  *#move(key: Key, from: Routed, after: Row, upcoming: LockOptions['upcoming']): Steps<void> {
     if (this.#proposed !== undefined) {
       throw notSupported('invalid ON UPDATE specification').with({
         detail: 'The result tuple would appear in a different partition than the original tuple.',
@@ -331,7 +405,7 @@ export class InheritanceWriter implements RowWriter {
     yield* wait(from.writer.afterWrite());
     yield* evaluating(() => writer.checkRow(row, 'update'));
     this.#written = [{ writer, row }];
-    yield* writer.insert([row], false, true);
+    yield* writer.insert([row], false, true, upcoming);
     this.#ports.count(writer.table.id, 'insert', 1);
   }
 
@@ -378,7 +452,7 @@ export class InheritanceWriter implements RowWriter {
     const { format, shapes } = this.#ports;
     const confirming = this.#confirmingPartition(given);
     // A trigger may skip the row, and no write would then check the partition's fence.
-    if (confirming !== undefined && this.approver !== undefined)
+    if (confirming !== undefined && this.#hasInsertTrigger(confirming))
       yield* this.#checkFence(confirming);
     let member = confirming ?? this.#tree;
     while (isPartitioned(member.table)) {
@@ -395,6 +469,10 @@ export class InheritanceWriter implements RowWriter {
     const rowId = member.table.columns.findIndex(({ isHidden }) => isHidden);
     if (rowId >= 0) row[rowId] ??= this.#ports.newRowId();
     return { member, writer: this.#writers.get(member) ?? (yield* this.#openWriter(member)), row };
+  }
+
+  #hasInsertTrigger({ table }: Member): boolean {
+    return this.#ports.scope.triggersOf(table, 'before', 'insert', true).length > 0;
   }
 
   /** Returns the partition that accepts the row, if there is one and its fence confirms the whole route. */
@@ -454,11 +532,12 @@ function* checkUniqueKeys(
   share: MemberBatch,
   locks: boolean,
   earlier: Failure | undefined,
+  upcoming: LockOptions['upcoming'],
 ): Steps<Failure | undefined> {
   const { writer, places } = share;
   const rows = rowsBefore(share, earlier);
   try {
-    if (rows.length > 0) yield* writer.checkNew(rows, locks, true);
+    if (rows.length > 0) yield* writer.checkNew(rows, locks, true, upcoming);
     return undefined;
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;

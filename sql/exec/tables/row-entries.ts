@@ -248,6 +248,16 @@ export function addIndexWrites(
   if (next !== undefined) writes.push(next);
 }
 
+/** Whether an update changes no column that a foreign key could reference. */
+export function keepsUniqueColumns(codec: TableCodec, before: Row, after: Row): boolean {
+  return (
+    areSameAt(codec.primaryOrdinals, before, after) &&
+    codec.indexes.every(
+      ({ index, ordinals }) => !index.isUnique || areSameAt(ordinals, before, after),
+    )
+  );
+}
+
 function areSameAt(ordinals: readonly number[], before: Row, after: Row): boolean {
   for (const i of ordinals) if (!isIdentical(before[i] ?? null, after[i] ?? null)) return false;
   return true;

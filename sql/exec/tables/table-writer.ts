@@ -15,7 +15,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { FencedKey, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
+import type { FencedKey, KvReads, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { Datum, Row } from '../../types/datum.ts';
@@ -56,6 +56,16 @@ const PREFETCHED_ROWS_MAX = 32;
 /** A statement with more new unique keys is a bulk write. */
 const LOCKED_KEYS_MAX = 100;
 
+/** The ids of the indexes in which ON CONFLICT looks for a conflict, or undefined for all. */
+export type Arbiters = ReadonlySet<number> | undefined;
+
+/** A row and its arbiters, converted for the table that would store it. */
+export interface Placement {
+  readonly codec: TableCodec;
+  readonly row: Row;
+  readonly arbiters: Arbiters;
+}
+
 /** A row that an update moves to another partition, with that partition. */
 export interface MovedRow {
   readonly table: TableDescriptor;
@@ -67,6 +77,8 @@ export interface MovedRow {
  * write. Undefined or false means that the row is skipped.
  */
 export interface RowApprover {
+  /** Whether the triggers only compute or reject their rows (pure-triggers.ts). */
+  isPure(): Steps<boolean>;
   insert(row: Row): Steps<Row | undefined>;
   /**
    * Approves an update. If the row moves to another partition, this may already delete it from the old one. It then
@@ -145,6 +157,7 @@ export type RowWriter = Pick<
   | 'keyOf'
   | 'writtenKey'
   | 'rowOf'
+  | 'placeOf'
   | 'checkRow'
   | 'insert'
   | 'conflictOf'
@@ -154,6 +167,8 @@ export type RowWriter = Pick<
 > & {
   /** Returns the codec of the table that stores the row with this key. */
   codecAt(key: Key): TableCodec;
+  /** Announces rows that will be upserted one by one. */
+  expect?(rows: readonly Row[]): Steps<void>;
 };
 
 export class TableWriter {
@@ -182,6 +197,15 @@ export class TableWriter {
    */
   completed(row: Row): Row {
     return this.codec.withGenerated(row);
+  }
+
+  /** Predicts where a row would be stored, without any side effect. Returns undefined if that is not known. */
+  placeOf(row: Row, arbiters?: Arbiters): Placement | undefined {
+    return { codec: this.codec, row, arbiters };
+  }
+
+  referencedKeys(rows: readonly Row[]): readonly FencedKey[] {
+    return this.#ports.watcher?.referencedKeys?.(rows) ?? [];
   }
 
   codecAt(): TableCodec {
@@ -217,8 +241,13 @@ export class TableWriter {
    * Inserts rows, and throws 23505 for the first one with a duplicate key. `locks` is set for a single row, whose keys
    * are then locked. `areChecked` means that the caller has already run `checkRow`.
    */
-  *insert(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
-    if (!this.#presumes(rows)) yield* this.checkNew(rows, locks, areChecked);
+  *insert(
+    rows: readonly Row[],
+    locks: boolean,
+    areChecked = false,
+    upcoming?: LockOptions['upcoming'],
+  ): Steps<void> {
+    if (!this.#presumes(rows)) yield* this.checkNew(rows, locks, areChecked, upcoming);
     yield* this.putNew(rows);
     if (this.isWatched) yield* wait(this.afterWrite());
   }
@@ -246,14 +275,19 @@ export class TableWriter {
   /**
    * The first step of `insert`: checks constraints and uniqueness. No routine may run between this call and `putNew`.
    */
-  *checkNew(rows: readonly Row[], locks: boolean, areChecked = false): Steps<void> {
+  *checkNew(
+    rows: readonly Row[],
+    locks: boolean,
+    areChecked = false,
+    upcoming?: LockOptions['upcoming'],
+  ): Steps<void> {
     // A missing fencing token takes precedence over a duplicate key, and must not wait for a lock.
     if (this.#writes.requireToken !== undefined) yield* wait(this.#writes.requireToken());
     const { claims, owners, failure } = yield* this.#checkRows(rows, areChecked);
     const checked = failure === undefined ? rows : rows.slice(0, failure.row);
     const taken = yield* locks
       ? this.#read(claims, this.#lockFor(checked, true))
-      : this.#readBatch(claims, checked);
+      : this.#readBatch(claims, checked, upcoming);
     const lost = firstDuplicateClaim(claims, taken);
     if (lost !== undefined) {
       this.failedRow = owners[lost] ?? 0;
@@ -277,7 +311,7 @@ export class TableWriter {
     // If further rows follow, the foreign key checks read the referenced rows of all in one request.
     const mayPrefetch =
       watcher !== undefined && upcoming === undefined && rows.length <= PREFETCHED_ROWS_MAX;
-    const prefetch = mayPrefetch ? () => watcher.referencedKeys?.(rows) ?? [] : undefined;
+    const prefetch = mayPrefetch ? () => this.referencedKeys(rows) : undefined;
     return {
       strength: lock.strength,
       wait: lock.wait,
@@ -346,7 +380,7 @@ export class TableWriter {
    */
   *conflictOf(
     row: Row,
-    arbiters: ReadonlySet<number> | undefined,
+    arbiters: Arbiters,
     locks: boolean,
     upcoming?: LockOptions['upcoming'],
   ): Steps<RowConflict | undefined> {
@@ -356,29 +390,12 @@ export class TableWriter {
       locks ? this.#lockFor([row], false, upcoming) : undefined,
     );
     const found =
-      (yield* this.#excludedBy(row, arbiters)) ??
+      (yield* excludedBy(this.#ports.txn, { codec: this.codec, row, arbiters })) ??
       conflictAmong(this.codec, claims, taken, arbiters);
     // PostgreSQL checks the arbiter indexes first. Another duplicate is an error only if none of them has a conflict.
     const used = found === undefined ? firstUsed(claims, taken) : undefined;
     if (used !== undefined) throw this.#duplicate(used, row);
     return found;
-  }
-
-  /**
-   * Returns a row that conflicts with `row` under an arbiter exclusion constraint. Other exclusion constraints are
-   * checked at the end of the statement.
-   */
-  *#excludedBy(
-    row: Row,
-    arbiters: ReadonlySet<number> | undefined,
-  ): Steps<RowConflict | undefined> {
-    for (const codec of this.codec.indexes) {
-      const { index } = codec;
-      if (!isExclusion(index) || arbiters?.has(index.id) === false) continue;
-      const key = yield* exclusionOf(codec).findConflictingKey(this.#ports.txn, row);
-      if (key !== undefined) return { key, value: undefined };
-    }
-    return undefined;
   }
 
   /** Inserts a row for which `conflictOf` has found no conflict. */
@@ -496,9 +513,11 @@ export class TableWriter {
   *#readBatch(
     claims: readonly Key[],
     batch: readonly Row[],
+    upcoming: LockOptions['upcoming'],
   ): Steps<readonly (Uint8Array | undefined)[]> {
     const { txn, isInBlock } = this.#ports;
-    if (this.#locksNewKeys(claims, isInBlock)) return yield* this.#lockInOrder(claims, batch);
+    if (this.#locksNewKeys(claims, isInBlock))
+      return yield* this.#lockInOrder(claims, batch, upcoming);
     const [row] = batch;
     // The automatic rebuild of a vector index is a schema change, which must not abort a long load.
     const locks = isInBlock || this.codec.indexes.some(({ lists }) => lists !== undefined);
@@ -518,6 +537,23 @@ export class TableWriter {
   #duplicate(key: Key, row: Row): SqlError {
     return duplicateKey(this.codec, key, row, this.#ports.format);
   }
+}
+
+/**
+ * Returns a row that conflicts with a new one under an arbiter exclusion constraint. Other exclusion constraints are
+ * checked at the end of the statement.
+ */
+export function* excludedBy(
+  reads: KvReads,
+  { codec, row, arbiters }: Placement,
+): Steps<RowConflict | undefined> {
+  for (const each of codec.indexes) {
+    const { index } = each;
+    if (!isExclusion(index) || arbiters?.has(index.id) === false) continue;
+    const key = yield* exclusionOf(each).findConflictingKey(reads, row);
+    if (key !== undefined) return { key, value: undefined };
+  }
+  return undefined;
 }
 
 /**

@@ -175,6 +175,7 @@ function constraintListeners({ incoming, outgoing, keys }: TableConstraints): Li
       name: isPrimary ? 'PK_ConstraintTrigger_' : 'Unique_ConstraintTrigger_',
       inserted: (row) => recheck.inserted(row),
       updated: (before, after) => recheck.updated(before, after),
+      removed: (row) => recheck.removed(row),
     })),
   ];
 }

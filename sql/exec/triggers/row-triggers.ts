@@ -34,6 +34,10 @@ export class ApprovingTriggers implements RowApprover {
     return insert.length + update.length + remove.length === 0;
   }
 
+  isPure(): Steps<boolean> {
+    return this.#scope.hasOnlyPureTriggers();
+  }
+
   insert(row: Row): Steps<Row | undefined> {
     return this.#fireAll('insert', undefined, row);
   }

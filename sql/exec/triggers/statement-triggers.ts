@@ -10,7 +10,7 @@ import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
-import { membersById } from '../../catalog/partitions/inheritance-tree.ts';
+import { tablesOf, membersById } from '../../catalog/partitions/inheritance-tree.ts';
 import { generatedFrom } from '../../catalog/tables/generated.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { recordOf } from '../../catalog/types/row-types.ts';
@@ -20,6 +20,7 @@ import type { ReferentialPorts } from '../constraints/referential-ports.ts';
 import type { EventHandler, EventQueue } from './event-queue.ts';
 import { TransitionTable } from './transition-table.ts';
 import type { Transition } from './trigger-host.ts';
+import { ROW_WRITES } from '../scan-tally.ts';
 
 /** Describes one data-modifying operation: its target table and the kinds of events that it may cause. */
 export interface TableChange {
@@ -178,6 +179,23 @@ export class ChangeScope {
         (trigger.firing === role || trigger.firing === 'always') &&
         isCausedBy(trigger, table, event, this.change),
     );
+  }
+
+  /** Returns the row triggers that can fire in the target table or its descendants. */
+  #rowTriggers(timing: TriggerTiming): readonly TriggerDescriptor[] {
+    // A row that moves to another partition is deleted and inserted.
+    const events = this.change.tree === undefined ? this.change.events : ROW_WRITES;
+    return tablesOf(this.change).flatMap((table) =>
+      events.flatMap((event) => this.triggersOf(table, timing, event, true)),
+    );
+  }
+
+  /** Implements `RowApprover.isPure`. */
+  hasOnlyPureTriggers(): Steps<boolean> {
+    return this.ports.tables.triggers.arePure([
+      ...this.#rowTriggers('before'),
+      ...this.#rowTriggers('instead of'),
+    ]);
   }
 
   /** Returns the number of the group whose transition tables receive the rows of `event`, or -1 if there is none. */

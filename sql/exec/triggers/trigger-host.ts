@@ -69,6 +69,8 @@ export interface TriggerHost {
    * `reads`.
    */
   fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined>;
+  /** Whether all the triggers only compute or reject their row (pure-triggers.ts). */
+  arePure(triggers: readonly TriggerDescriptor[]): Steps<boolean>;
   /** Flushes the buffered inserts of queued AFTER triggers. */
   settle(): Steps<void>;
   /** Incremented by each statement in a routine that may have changed the schema. */

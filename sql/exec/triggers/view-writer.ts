@@ -43,6 +43,7 @@ export class ViewWriter implements RowWriter {
   readonly insert = done;
   readonly update = done;
   readonly remove = (): undefined => undefined;
+  readonly placeOf = (): undefined => undefined;
   readonly keyOf = noStoredRows;
   readonly writtenKey = noStoredRows;
   readonly rowOf = noStoredRows;

@@ -55,6 +55,8 @@ import { hashJoinCost, lookupJoinCost, loopJoinCost } from '../explain/explain-c
 import { mayOffload } from '../../compile/costly-calls.ts';
 import { planSides } from '../filters/narrowed-join.ts';
 import { noteHashJoin } from './note-scan-uses.ts';
+import { hasCorrelatedSubquery } from '../speculative-frames.ts';
+import { type Pairs, pairRunahead } from './pair-runahead.ts';
 
 export function buildJoin(builder: PlanBuilder, rel: JoinRel, needs: Needs): PlanNode {
   const { search } = builder;
@@ -183,7 +185,14 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
   const condition =
     outside.length === 0 ? undefined : builder.env(slots.columns).compileOffloading(and(outside));
   const { goal } = facts;
-  const shape = { kind: joinKind, slots, condition, mayWait: true, goal };
+  const shape = {
+    kind: joinKind,
+    slots,
+    condition,
+    mayWait: true,
+    goal,
+    isCorrelated: outside.some(hasCorrelatedSubquery),
+  };
   const name = isLateral(join) ? 'Lateral' : 'Lookup';
   return {
     columns: isKept ? left.columns : slots.columns,
@@ -202,7 +211,7 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
           isFirstOnly,
           cost: lookUp.each,
         }),
-        shapeIn(shape, frame),
+        shapeIn(shape, frame, (row, copy) => subplan.node.open(frames(row, copy))),
         frame.execution,
       ),
   };
@@ -426,7 +435,14 @@ function shapeOf(
   const condition = rest.length === 0 ? undefined : env.compileOffloading(and(rest), offloads);
   const waits = rest.some(mayWait);
   const onlyOffloads = offloads && !waits;
-  const shape = { kind: joinKind, slots, condition, mayWait: offloads || waits, onlyOffloads };
+  const shape = {
+    kind: joinKind,
+    slots,
+    condition,
+    mayWait: offloads || waits,
+    onlyOffloads,
+    isCorrelated: rest.some(hasCorrelatedSubquery),
+  };
   const details = rest.length === 0 ? [] : [`Join Filter: ${rest.map(formatScalar).join(' AND ')}`];
   return { shape, details, columns: columnsGiven(joinKind, { left, right }, slots) };
 }
@@ -469,18 +485,26 @@ interface Shape {
   readonly condition: Compiled | undefined;
   readonly mayWait: boolean;
   readonly onlyOffloads?: boolean;
+  /** Whether the condition has a correlated subquery. */
+  readonly isCorrelated: boolean;
   readonly goal?: RowGoal | undefined;
 }
 
 function shapeIn(
-  { kind, slots, condition, mayWait: waits, onlyOffloads, goal }: Shape,
+  { kind, slots, condition, mayWait: waits, onlyOffloads, goal, isCorrelated }: Shape,
   frame: Frame,
+  lookUp?: Pairs['lookUp'],
 ): JoinShape {
+  const limit = goal?.at(frame);
   return {
     kind,
     mayWait: waits,
     onlyOffloads,
-    limit: goal?.at(frame),
+    limit,
+    runahead:
+      isCorrelated && condition
+        ? pairRunahead({ condition, slots, lookUp }, frame, limit)
+        : undefined,
     leftSlots: slots.left,
     rightSlots: slots.right,
     condition: condition === undefined ? undefined : predicateIn(condition, frame),

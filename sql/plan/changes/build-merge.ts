@@ -3,7 +3,7 @@ import { must } from '../../../base/assert.ts';
 import type { MergeChange, MergeRule } from '../../algebra/change.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import { scalarsOfChange } from '../../algebra/change-parts.ts';
-import { columnsIn } from '../../algebra/walk.ts';
+import { columnsIn, hasSubquery } from '../../algebra/walk.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { checksKeys, isReferredTo } from '../../exec/constraints/referential-work.ts';
 import type { ChangeParts } from './change-plan.ts';
@@ -15,6 +15,7 @@ import { compilePolicies } from './policy-checks.ts';
 import { rowShapesOf } from './row-shapes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { uncommittedRevision } from '../../algebra/row-version.ts';
+import { tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 
 export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangeParts {
   const { scan, cases, sourceMarker, returning = [] } = change;
@@ -32,6 +33,10 @@ export function buildMerge(builder: PlanBuilder, change: MergeChange): ChangePar
     uncommittedRevision: uncommittedRevision(scan.revisionColumn),
     returning: compileReturning(builder, change, source.columns),
     oldSlots: oldSlotsIn(change, source.columns),
+    hasSubqueries: scalarsOfChange(change).some(hasSubquery),
+    hasAfterTriggers: tablesOf(scan).some(({ triggers }) =>
+      triggers?.some(({ timing }) => timing === 'after'),
+    ),
     returnsKey: returning.some(({ expr }) => columnsIn(expr).has(scan.keyColumn.id)),
   };
   const isLinked = checksKeys(table) || isReferredTo(table);

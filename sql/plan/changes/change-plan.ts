@@ -61,6 +61,7 @@ import { withRefusals } from './refused-changes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { revisionFormatOf } from '../../exec/operators/revision-operator.ts';
 import { mayBatchUpserts } from './upsert-batches.ts';
+import { scalarsOfChange } from '../../algebra/change-parts.ts';
 
 export interface ChangeNode {
   readonly source: PlanNode;
@@ -207,6 +208,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
     oldSlots: change.outcome?.old.map((_, slot) => slot),
     returnsCtid,
     policies: compilePolicies(change.policyChecks, rowEnv, rowShapesOf(change).insert),
+    hasSubqueries: scalarsOfChange(change).some(hasSubquery),
     mayBatchUpserts: mayBatchUpserts(change),
     isSelfReading:
       change.policyChecks.some(({ condition }) => hasSubquery(condition)) ||

@@ -31,11 +31,20 @@ import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
 import { withOutcome, type OldSlots } from './row-outcome.ts';
 import type { RevisionFormat } from '../../exec/operators/revision-operator.ts';
-import { mayReadRemotely, runaheadIn } from '../speculative-frames.ts';
-import { codecOf } from '../../exec/tables/table-codec.ts';
-import { TableWriter } from '../../exec/tables/table-writer.ts';
-import { conflictAmong, uniqueKeysOf, updateWrites } from '../../exec/tables/row-entries.ts';
-import { UpcomingKeys } from './upcoming-keys.ts';
+import { isExclusion } from '../../catalog/tables/exclusion.ts';
+import { excludedBy } from '../../exec/tables/table-writer.ts';
+import { conflictAmong, uniqueKeysOf } from '../../exec/tables/row-entries.ts';
+import { UpcomingKeys, claimOfInsert, claimOfUpdate } from '../../exec/tables/upcoming-keys.ts';
+import type { NewKeys, RowRunahead, SetWork } from './later-rows.ts';
+import {
+  NO_RUNAHEAD,
+  guessAssigned,
+  guessValues,
+  newKeysOf,
+  passesPolicies,
+  rowRunahead,
+  subqueriesAhead,
+} from './later-rows.ts';
 
 export interface Changed {
   readonly count: number;
@@ -66,11 +75,9 @@ export class Returned {
     return this.#items !== undefined;
   }
 
-  *addAll(rows: RowStore, yielder: Yielder): Steps<void> {
-    for (let i = 0; i < rows.count; i++) {
-      yield* this.add(yield* rows.get(i));
-      yield* yielder.after(1);
-    }
+  /** Evaluates the clause in a runahead task. */
+  guess(row: Row, copy: Frame): Row {
+    return guessValues(this.#items ?? [], row, copy);
   }
 
   *add(row: Row): Steps<void> {
@@ -108,6 +115,8 @@ export interface InsertWork {
   readonly isSelfReading: boolean;
   /** True if the expressions allow computing several rows before their conflicts are resolved. */
   readonly mayBatchUpserts: boolean;
+  /** True if an expression outside the source has a subquery. */
+  readonly hasSubqueries: boolean;
   /** True if RETURNING has subqueries, which must see the tables as they were before the statement. */
   readonly isReading: boolean;
 }
@@ -132,11 +141,6 @@ export interface ConflictWork {
         readonly ofNew: readonly CompiledPolicy[];
       }
     | undefined;
-}
-
-export interface SetWork {
-  readonly ordinal: number;
-  readonly value: Compiled;
 }
 
 export function insertRows(
@@ -169,11 +173,10 @@ function* insertAll(
         yield* inserter.addAll(batch, yielder);
         continue;
       }
+      const ahead = inserter.policiesAhead(batch);
       for (let i = 0; i < batch.length; i++) {
-        const row = yield* inserter.rowOf(
-          must(batch[i]),
-          isTrickling ? undefined : batch.length - i,
-        );
+        const left = isTrickling ? undefined : batch.length - i;
+        const row = yield* ahead.during(inserter.rowOf(must(batch[i]), left), i);
         if (row === undefined) continue;
         if (held === undefined) yield* inserter.add(row);
         else held.add(row);
@@ -183,6 +186,7 @@ function* insertAll(
         }
         if (yielder.isDue()) yield* yielder.yieldNow();
       }
+      ahead.close();
       // Reading the source may run another change of the statement, which must find these rows written.
       if (work.conflict !== undefined && execution.together !== undefined) yield* inserter.flush();
     }
@@ -215,6 +219,7 @@ class Inserter {
   #batch: Row[] = [];
   #count = 0;
   #updated = 0;
+  #batchesUpserts: boolean | undefined;
   /** Rows that this statement has inserted or updated: ON CONFLICT DO UPDATE must not meet them again. */
   readonly #touched: RowKeySet;
 
@@ -244,6 +249,15 @@ class Inserter {
     return row;
   }
 
+  /** Returns the runahead for calls of `rowOf`. */
+  policiesAhead(given: readonly Row[]): RowRunahead {
+    const { values, policies, hasSubqueries } = this.#work;
+    if (!hasSubqueries || policies.length === 0) return NO_RUNAHEAD;
+    return subqueriesAhead(this.#frame, given, (row, copy) =>
+      passesPolicies(policies, guessValues(values, row, copy), copy),
+    );
+  }
+
   /** True if nothing happens between the evaluation of a row and its entry into the batch. */
   get isPlain(): boolean {
     const { conflict, policies } = this.#work;
@@ -268,7 +282,10 @@ class Inserter {
   }
 
   *add(row: Row): Steps<void> {
-    if (this.#work.conflict !== undefined && !this.#batchesUpserts) {
+    if (
+      this.#work.conflict !== undefined &&
+      !(this.#batchesUpserts ??= yield* this.#mayBatchUpserts())
+    ) {
       yield* this.#insertOr(row, this.#work.conflict);
       return;
     }
@@ -291,7 +308,20 @@ class Inserter {
     const { returning, isReading } = this.#work;
     const isReturned = isReading && !readsPreStatementState(this.#frame);
     if (returning === undefined || isReturned) return;
-    for (let i = 0; i < rows.length; i++) yield* this.#return(must(rows[i]), i);
+    const ahead = isReading ? this.#returningAhead(rows) : NO_RUNAHEAD;
+    for (let i = 0; i < rows.length; i++) yield* ahead.during(this.#return(must(rows[i]), i), i);
+    ahead.close();
+  }
+
+  #returningAhead(rows: RowStore | readonly Row[]): RowRunahead {
+    return subqueriesAhead(this.#frame, rows, (row, copy) => this.#guessReturned(row, copy));
+  }
+
+  #guessReturned(row: Row, copy: Frame, old?: Row): Row {
+    return this.returned.guess(
+      withOutcome(this.#work.oldSlots, old ? 'UPDATE' : 'INSERT', old, row),
+      copy,
+    );
   }
 
   #return(row: Row, index = 0, old?: Row): Steps<void> {
@@ -302,10 +332,12 @@ class Inserter {
 
   /** Evaluates RETURNING for rows that have not been written yet. */
   *returnEarly(rows: RowStore, yielder: Yielder): Steps<void> {
+    const ahead = this.#returningAhead(rows);
     for (let i = 0; i < rows.count; i++) {
-      yield* this.#return(yield* rows.get(i));
+      yield* ahead.during(this.#return(yield* rows.get(i)), i);
       yield* yielder.after(1);
     }
+    ahead.close();
   }
 
   close(): void {
@@ -316,33 +348,59 @@ class Inserter {
     return { count: this.#count, updated: this.#updated, rows: this.returned.rows };
   }
 
-  /** True if no expression or trigger can tell that rows are computed before the earlier ones are written. */
-  get #batchesUpserts(): boolean {
-    const { isOneOfMany } = this.#frame.execution;
-    const writer = this.#writer;
-    const hasHooks = writer.approver !== undefined || isOneOfMany;
-    return this.#work.mayBatchUpserts && writer instanceof TableWriter && !hasHooks;
+  /** Returns true if no expression or trigger can tell that rows are computed before the earlier ones are written. */
+  *#mayBatchUpserts(): Steps<boolean> {
+    const { approver } = this.#writer;
+    return this.#work.mayBatchUpserts && (approver === undefined || (yield* approver.isPure()));
   }
 
   *#upsertAll(rows: readonly Row[], conflict: ConflictWork): Steps<void> {
     const { execution } = this.#frame;
-    const codec = codecOf(this.#writer.table);
+    const writer = this.#writer;
+    if (writer.expect !== undefined) yield* writer.expect(rows);
     const keys = new UpcomingKeys(this.#txn, {
-      codec,
       rowCount: rows.length,
-      keysAt: (at) => uniqueKeysOf(codec, must(rows[at])),
+      claimAt: (at) => claimOfInsert(writer, must(rows[at]), conflict.arbiters),
       strength: execution.lock.strength,
-      ownerOf:
-        conflict.update &&
-        ((claims, taken) => conflictAmong(codec, claims, taken, conflict.arbiters)?.key),
+      onConflict: conflict.update ? 'keys and row' : conflict.looksFirst ? 'nothing' : 'keys',
     });
+    const upcoming = rows.length === 1 ? undefined : keys.locks;
+    const ahead =
+      this.#work.hasSubqueries || writer.table.indexes.some(isExclusion)
+        ? rowRunahead(this.#frame, rows, (row, copy) => this.#guessUpsert(row, conflict, copy))
+        : NO_RUNAHEAD;
     const yielder = new Yielder(execution, ROWS_PER_WRITE);
     for (let i = 0; i < rows.length; i++) {
       yield* keys.before(i);
-      const upcoming = conflict.looksFirst || rows.length === 1 ? undefined : keys.locks;
-      yield* this.#insertOr(must(rows[i]), conflict, upcoming);
+      yield* ahead.during(this.#insertOr(must(rows[i]), conflict, upcoming), i);
       yield* yielder.after(1);
     }
+    ahead.close();
+  }
+
+  /** The runahead task of `#insertOr`. */
+  *#guessUpsert(row: Row, { arbiters, update }: ConflictWork, copy: Frame): Steps<unknown> {
+    const place = this.#writer.placeOf(row, arbiters);
+    const reads = must(copy.execution.reads);
+    if (place === undefined || (yield* excludedBy(reads, place)) !== undefined) return undefined;
+    const { codec } = place;
+    const keys = update === undefined ? [] : uniqueKeysOf(codec, place.row);
+    const found = conflictAmong(
+      codec,
+      keys,
+      yield* wait(reads.getMany(keys, codec.fence)),
+      place.arbiters,
+    );
+    const value = found && (found.value ?? (yield* wait(reads.get(found.key, codec.fence))));
+    const before = found && value && this.#writer.rowOf({ key: found.key, value });
+    return yield* evaluating(() => {
+      if (before === undefined || update === undefined) return this.#guessReturned(row, copy);
+      const both = [...before, ...row];
+      if (!passesPolicies(update.ofOld, before, copy) || update.where?.(both, copy) === false)
+        return false;
+      const after = guessAssigned(before, update.set, both, copy);
+      return passesPolicies(update.ofNew, after, copy) && this.#guessReturned(after, copy, before);
+    });
   }
 
   *#insertOr(row: Row, conflict: ConflictWork, upcoming?: LockOptions['upcoming']): Steps<void> {
@@ -485,15 +543,18 @@ export function* updateRows(
   const held =
     work.isReading && !readsPreStatementState(frame) ? createRowBuffer('UPDATE', frame) : undefined;
   const { together } = frame.execution;
-  const newKeys = rows.count > 2 ? newKeysOf(rows, work, writer, frame) : undefined;
-  const ahead = work.isReading ? assignmentRunahead(rows, work, frame) : undefined;
+  const newKeys =
+    rows.count > 1 && held === undefined
+      ? yield* assignedKeys(rows, work, writer, frame)
+      : undefined;
+  const ahead = work.isReading ? updatesAhead(rows, work, returned, frame) : NO_RUNAHEAD;
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = rows.peek(i) ?? (yield* rows.get(i));
     const before = columnsOf(row, target);
     if (newKeys !== undefined) yield* newKeys.before(i);
     const assigning = evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
-    const given = yield* ahead?.runahead.during(assigning, ahead.rows, i) ?? assigning;
+    const given = yield* ahead.during(assigning, i);
     // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
@@ -502,7 +563,7 @@ export function* updateRows(
     if (after === undefined) continue;
     count++;
     if (work.policies.length > 0) {
-      yield* enforcePolicies(work.policies, after, frame);
+      yield* ahead.during(enforcePolicies(work.policies, after, frame), i);
       yield* changer.confirm(read, 'updated');
     }
     if (held !== undefined) held.add([...before, ...after, key]);
@@ -510,66 +571,70 @@ export function* updateRows(
     if (work.returning !== undefined) {
       const seen = replaced(row, target, after);
       if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);
-      yield* returned.add(withOutcome(work.oldSlots, 'UPDATE', row, seen));
+      yield* ahead.during(returned.add(withOutcome(work.oldSlots, 'UPDATE', row, seen)), i);
     }
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
     yield* yielder.after(1);
   }
-  ahead?.runahead.close();
-  if (held !== undefined) yield* writeHeld(held, target.columns.length, writer, yielder);
+  ahead.close();
+  if (held !== undefined) yield* writeHeld(held, target.columns.length, writer, frame);
   // Release the buffers now, because cascades and triggers run next and need the memory.
   rows.close();
   held?.close();
   return { count, rows: returned.rows };
 }
 
-/** Predicts the new unique keys by evaluating SET without the session. */
-function newKeysOf(
+function assignedKeys(
   rows: RowStore,
-  { set, target, isReading, policies }: UpdateWork,
+  { set, target, policies }: UpdateWork,
   writer: RowWriter,
   frame: Frame,
-): UpcomingKeys | undefined {
-  const isPredictable = !isReading && writer.approver === undefined && policies.length === 0;
-  const isUseful = isPredictable && writer instanceof TableWriter && mayReadRemotely(frame);
-  const ctx = isUseful ? frame.ctx.forSpeculation?.() : undefined;
-  if (ctx === undefined) return undefined;
-  const codec = codecOf(writer.table);
-  const copy = { ...frame, ctx, memo: new Map() };
-  const keysAt = (at: number): readonly Key[] => {
-    const row = rows.peek(at);
-    if (row === undefined) return [];
-    const before = columnsOf(row, target);
-    const after = writer.completed(assigned(before, set, row, copy));
-    return updateWrites(codec, row[target.key] as Key, before, after).unused;
-  };
-  return new UpcomingKeys(transactionOf(frame), {
-    codec,
+): Steps<NewKeys | undefined> {
+  return newKeysOf(writer, frame, {
     rowCount: rows.count,
-    keysAt,
-    strength: frame.execution.lock.strength,
+    hasPolicies: policies.length > 0,
+    claimAt: (at, copy) => {
+      const row = rows.peek(at);
+      if (row === undefined) return undefined;
+      const before = columnsOf(row, target);
+      const after = writer.completed(guessAssigned(before, set, row, copy));
+      return claimOfUpdate(writer, row[target.key] as Key, before, after);
+    },
   });
 }
 
-/** Prefetches for the subqueries in SET, unless the rows have been spilled. */
-function assignmentRunahead(store: RowStore, { set, target }: UpdateWork, frame: Frame) {
-  const runahead = runaheadIn(frame, (row: Row | undefined, copy) =>
-    evaluating(() => row && assigned(columnsOf(row, target), set, row, copy)),
-  );
-  const slice = (from: number, to: number): (Row | undefined)[] =>
-    Array.from({ length: Math.min(to, store.count) - from }, (_, i) => store.peek(from + i));
-  return { runahead, rows: { length: store.count, slice } };
+function updatesAhead(
+  rows: RowStore,
+  { set, target, policies, oldSlots }: UpdateWork,
+  returned: Returned,
+  frame: Frame,
+): RowRunahead {
+  return subqueriesAhead(frame, rows, (row, copy) => {
+    const after = guessAssigned(columnsOf(row, target), set, row, copy);
+    if (passesPolicies(policies, after, copy))
+      returned.guess(withOutcome(oldSlots, 'UPDATE', row, replaced(row, target, after)), copy);
+  });
 }
 
-function* writeHeld(
-  held: RowStore,
-  width: number,
-  writer: RowWriter,
-  yielder: Yielder,
-): Steps<void> {
+function* writeHeld(held: RowStore, width: number, writer: RowWriter, frame: Frame): Steps<void> {
+  const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
+  const partsOf = (row: Row): [Key, Row, Row] => [
+    row.at(-1) as Key,
+    row.slice(0, width),
+    row.slice(width, -1),
+  ];
+  const newKeys = yield* newKeysOf(writer, frame, {
+    rowCount: held.count,
+    hasPolicies: false,
+    claimAt: (at) => {
+      const row = held.peek(at);
+      return row && claimOfUpdate(writer, ...partsOf(row));
+    },
+  });
   for (let i = 0; i < held.count; i++) {
     const row = yield* held.get(i);
-    yield* writer.update(row.at(-1) as Key, row.slice(0, width), row.slice(width, -1));
+    if (newKeys !== undefined) yield* newKeys.before(i);
+    yield* writer.update(...partsOf(row), newKeys?.locks);
     yield* yielder.after(1);
   }
 }
@@ -602,7 +667,13 @@ export function* deleteRows(
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   const { together } = frame.execution;
   const isReturned = work.isReading && !readsPreStatementState(frame);
-  if (isReturned) yield* returned.addAll(rows, yielder);
+  const ahead = work.isReading
+    ? subqueriesAhead(frame, rows, (row, copy) => returned.guess(row, copy))
+    : NO_RUNAHEAD;
+  for (let i = 0; i < (isReturned ? rows.count : 0); i++) {
+    yield* ahead.during(returned.add(yield* rows.get(i)), i);
+    yield* yielder.after(1);
+  }
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = rows.peek(i) ?? (yield* rows.get(i));
@@ -612,10 +683,11 @@ export function* deleteRows(
     if (!(yield* changer.mayRemove({ key, row: before, slots: target.columns }))) continue;
     count++;
     yield* wait(writer.remove(key, before));
-    if (!isReturned) yield* returned.add(row);
+    if (!isReturned && returned.isWanted) yield* ahead.during(returned.add(row), i);
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
     yield* yielder.after(1);
   }
+  ahead.close();
   rows.close();
   return { count, rows: returned.rows };
 }

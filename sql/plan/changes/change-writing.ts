@@ -9,7 +9,7 @@ import { stepsOfChange } from '../../algebra/change-parts.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { columnsIn } from '../../algebra/walk.ts';
+import { columnsIn, hasSubquery } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Frame } from '../frame.ts';
 import { txnOf } from '../frame.ts';
@@ -19,19 +19,21 @@ import { ReferentialWork } from '../../exec/constraints/referential-work.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { RowWatcher, RowWriter } from '../../exec/tables/table-writer.ts';
 import { TableWriter } from '../../exec/tables/table-writer.ts';
-import type { Changed, SetWork, TargetSlots } from './change-rows.ts';
+import type { Changed, TargetSlots } from './change-rows.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { ChangeScope, TableChange } from '../../exec/triggers/statement-triggers.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import type { TableCheck } from '../../compile/table-checks.ts';
 import { compiledChecks } from '../../exec/tables/row-entries.ts';
+import type { SetWork } from './later-rows.ts';
 
 export function compileSet(set: readonly Assignment[], env: RowEnv): SetWork[] {
   const offloads = mayOffload(set.map(({ expr }) => expr));
   return set.map(({ ordinal, expr }) => ({
     ordinal,
     value: env.compileOffloading(expr, offloads),
+    hasSubquery: hasSubquery(expr),
   }));
 }
 

@@ -44,6 +44,7 @@ export function createInheritanceWriter(
     lock: execution.lock,
     format: execution.evalContext,
     shapes,
+    scope,
     isInBlock: execution.isInBlock,
     checks: compiledChecks(viewChecks, frame),
     newRowId: () => execution.kv.uniqueInt(),

@@ -16,8 +16,8 @@ import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
 import { lockRowsAt } from '../../exec/operators/lock-operators.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import type { Row, Datum } from '../../types/datum.ts';
-import type { Changed, InsertWork, SetWork, TargetSlots } from './change-rows.ts';
-import { Returned, assigned, changerOf, replaced, rowOfValues } from './change-rows.ts';
+import type { Changed, InsertWork, TargetSlots } from './change-rows.ts';
+import { Returned, assigned, changerOf, columnsOf, replaced, rowOfValues } from './change-rows.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { enforcePolicies } from './policy-checks.ts';
 import type { CodecAt } from '../../exec/operators/lock-operators.ts';
@@ -30,8 +30,20 @@ import { withOutcome, type OldSlots, type RowAction } from './row-outcome.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { isReferredTo } from '../../exec/constraints/referential-work.ts';
-import { uniqueKeysOf } from '../../exec/tables/row-entries.ts';
-import { TableWriter } from '../../exec/tables/table-writer.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
+import type { Claim } from '../../exec/tables/upcoming-keys.ts';
+import { claimOfInsert, claimOfUpdate } from '../../exec/tables/upcoming-keys.ts';
+import { keepsUniqueColumns, uniqueKeysOf } from '../../exec/tables/row-entries.ts';
+import type { SetWork } from './later-rows.ts';
+import {
+  NO_RUNAHEAD,
+  guessAssigned,
+  guessValues,
+  newKeysOf,
+  passesPolicies,
+  rowRunahead,
+} from './later-rows.ts';
+import { must } from '../../../base/assert.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 export interface MergeWork {
@@ -46,6 +58,8 @@ export interface MergeWork {
   readonly oldSlots: OldSlots;
   /** True if RETURNING uses the key of the written row, for `ctid` or `tableoid`. */
   readonly returnsKey: boolean;
+  readonly hasSubqueries: boolean;
+  readonly hasAfterTriggers: boolean;
 }
 
 export interface CaseWork {
@@ -114,6 +128,7 @@ class Merger {
   /** The unique keys of the first `#claimedRows` rows of `#inserted`. */
   readonly #claims = new Set<Key>();
   #claimedRows = 0;
+  #areTriggersPure: boolean | undefined;
   count = 0;
   updated = 0;
   deleted = 0;
@@ -128,18 +143,61 @@ class Merger {
   }
 
   *add(rows: readonly Row[]): Steps<void> {
-    const chosen: Chosen[] = [];
-    for (const row of rows) {
-      const rule = yield* this.#ruleFor(row);
-      if (rule !== undefined && rule.step.kind !== 'nothing') chosen.push({ row, rule });
-    }
+    const { approver } = this.#writer;
+    const { hasSubqueries, cases } = this.#work;
+    const frame = this.#frame;
+    this.#areTriggersPure ??= approver === undefined || (yield* approver.isPure());
+    const chosen = yield* this.#choose(rows);
     yield* this.#lock(chosen);
-    for (const each of chosen) {
-      const changed = yield* this.#do(each);
+    const newKeys = yield* newKeysOf(this.#writer, frame, {
+      rowCount: chosen.length,
+      hasPolicies: cases.some(({ ofNew, ofTarget }) => ofNew.length + ofTarget.length > 0),
+      claimAt: (at, copy) => this.#guessClaim(must(chosen[at]), copy),
+    });
+    const ahead = hasSubqueries
+      ? rowRunahead(frame, chosen, (each, copy) => evaluating(() => this.#guess(each, copy)))
+      : NO_RUNAHEAD;
+    for (const [at, each] of chosen.entries()) {
+      if (newKeys !== undefined) yield* newKeys.before(at);
+      const changed = yield* ahead.during(this.#do(each, newKeys?.locks), at);
       if (changed === undefined) continue;
       this.count++;
-      if (this.returned.isWanted) yield* this.#return(each, changed);
+      if (this.returned.isWanted) yield* ahead.during(this.#return(each, changed), at);
     }
+    ahead.close();
+  }
+
+  *#choose(rows: readonly Row[]): Steps<Chosen[]> {
+    const frame = this.#frame;
+    const ahead = this.#work.hasSubqueries
+      ? rowRunahead(frame, rows, (row, copy) => this.#ruleFor(row, copy))
+      : NO_RUNAHEAD;
+    const chosen: Chosen[] = [];
+    for (const [at, row] of rows.entries()) {
+      const rule = yield* ahead.during(this.#ruleFor(row, frame), at);
+      if (rule !== undefined && rule.step.kind !== 'nothing') chosen.push({ row, rule });
+    }
+    ahead.close();
+    return chosen;
+  }
+
+  /** The runahead task of `#do` and `#return`. */
+  #guess({ row, rule: { step, ofTarget, ofNew } }: Chosen, copy: Frame): void {
+    const { target, oldSlots } = this.#work;
+    let changed: Row = columnsOf(row, target);
+    if (!passesPolicies(ofTarget, changed, copy)) return;
+    if (step.kind === 'insert') changed = guessValues(step.values, row, copy);
+    if (step.kind === 'update') changed = guessAssigned(changed, step.set, row, copy);
+    if (!passesPolicies(ofNew, changed, copy)) return;
+    const action = step.kind.toUpperCase() as RowAction;
+    this.returned.guess(withOutcome(oldSlots, action, row, replaced(row, target, changed)), copy);
+  }
+
+  #guessClaim({ row, rule: { step } }: Chosen, copy: Frame): Claim | undefined {
+    if (step.kind !== 'update' || !step.isMoving) return undefined;
+    const before = columnsOf(row, this.#work.target);
+    const after = this.#writer.completed(guessAssigned(before, step.set, row, copy));
+    return claimOfUpdate(this.#writer, must(this.#keyOf(row)), before, after);
   }
 
   *#return({ row, rule }: Chosen, changed: Row): Steps<void> {
@@ -167,31 +225,47 @@ class Merger {
     yield* this.#writer.insert(rows, rows.length === 1 && this.count === 1);
   }
 
-  /** Checks whether it could matter that a row with these versions is written before the buffered inserts. */
-  #mayInterfere(...versions: Row[]): boolean {
-    const writer = this.#writer;
-    if (this.#inserted.length === 0) return false;
-    if (!(writer instanceof TableWriter) || !isRewriteOn('batched upserts')) return true;
-    const { codec, table } = writer;
-    if (table.triggers !== undefined || table.indexes.some(isExclusion)) return true;
-    // A cascade must not reach a new row, or the row that it references, before its foreign keys are checked.
-    if (table.foreignKeys.length > 0 && isReferredTo(table)) return true;
-    const sharesKey = attempt(() => {
-      for (const row of this.#inserted.slice(this.#claimedRows))
-        for (const key of uniqueKeysOf(codec, row)) this.#claims.add(key);
-      this.#claimedRows = this.#inserted.length;
-      return versions.some((row) => uniqueKeysOf(codec, row).some((key) => this.#claims.has(key)));
-    });
-    return sharesKey !== false;
+  /** Whether a trigger could tell in which order the rows are written. */
+  get #isObserved(): boolean {
+    return this.#work.hasAfterTriggers || this.#areTriggersPure !== true;
   }
 
-  *#ruleFor(row: Row): Steps<CaseWork | undefined> {
+  /** Checks whether it could matter that a row is updated, or else deleted, before the buffered inserts. */
+  #mayInterfere(key: Key, before: Row, after?: Row): boolean {
+    if (this.#inserted.length === 0) return false;
+    if (this.#isObserved || !isRewriteOn('batched upserts')) return true;
+    return attempt(() => this.#isIndependent(key, before, after)) !== true;
+  }
+
+  #isIndependent(key: Key, before: Row, after: Row | undefined): boolean {
+    const writer = this.#writer;
+    const codec = writer.codecAt(key);
+    const { table } = codec;
+    const [from, to] = [writer.placeOf(before), writer.placeOf(after ?? before)];
+    if (from?.codec !== codec || to?.codec !== codec || table.indexes.some(isExclusion))
+      return false;
+    // A cascade must not reach a new row, or the row that it references, before its foreign keys are checked.
+    const mayCascade =
+      isReferredTo(table) && (after === undefined || !keepsUniqueColumns(codec, from.row, to.row));
+    if (mayCascade && (table !== writer.table || table.foreignKeys.length > 0)) return false;
+    for (const row of this.#inserted.slice(this.#claimedRows)) {
+      const claim = claimOfInsert(writer, row);
+      if (claim === undefined) return false;
+      for (const each of claim.keys) this.#claims.add(each);
+    }
+    this.#claimedRows = this.#inserted.length;
+    return ![from, to].some(({ row }) =>
+      uniqueKeysOf(codec, row).some((each) => this.#claims.has(each)),
+    );
+  }
+
+  *#ruleFor(row: Row, frame: Frame): Steps<CaseWork | undefined> {
     const match = this.#matchOf(row);
     for (const rule of this.#work.cases) {
       if (rule.match !== match) continue;
       const { condition } = rule;
       if (condition === undefined) return rule;
-      if (yield* evaluating(() => condition(row, this.#frame) === true)) return rule;
+      if (yield* evaluating(() => condition(row, frame) === true)) return rule;
     }
     return undefined;
   }
@@ -218,7 +292,7 @@ class Merger {
   }
 
   /** Executes the chosen action and returns the written or deleted row, or undefined if a trigger skips it. */
-  *#do({ row, rule }: Chosen): Steps<Row | undefined> {
+  *#do({ row, rule }: Chosen, upcoming: LockOptions['upcoming']): Steps<Row | undefined> {
     const { step, ofTarget, ofNew } = rule;
     const frame = this.#frame;
     if (step.kind === 'insert') {
@@ -240,18 +314,19 @@ class Merger {
       const given = yield* evaluating(() => assigned(before, step.set, row, frame));
       // The `approver` may delete a row whose key changes. Flush first, so that an earlier insert still conflicts with
       // that row.
-      if (step.isMoving && this.#writer.approver !== undefined) yield* this.flush();
+      const mayErase = this.#writer.approver?.hasErased !== undefined || !this.#areTriggersPure;
+      if (step.isMoving && mayErase) yield* this.flush();
       const after = yield* this.#changer.updated({ key, row: before }, given);
       if (after === undefined) return undefined;
       yield* enforcePolicies(ofNew, after, frame);
       yield* this.#changer.confirm({ key, row: before }, 'updated');
       const isOrdered = step.isMoving || this.#writer.table.triggers !== undefined;
-      if (isOrdered && this.#mayInterfere(before, after)) yield* this.flush();
-      yield* this.#writer.update(key, before, after);
+      if (isOrdered && this.#mayInterfere(key, before, after)) yield* this.flush();
+      yield* this.#writer.update(key, before, after, upcoming);
       this.updated++;
       return after;
     }
-    if (this.#mayInterfere(before)) yield* this.flush();
+    if (this.#mayInterfere(key, before)) yield* this.flush();
     if (!(yield* this.#changer.mayRemove({ key, row: before }))) return undefined;
     yield* wait(this.#writer.remove(key, before));
     this.deleted++;

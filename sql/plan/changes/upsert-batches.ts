@@ -3,7 +3,7 @@ import type { InsertChange } from '../../algebra/change.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import {
   canRepeat,
-  hasSubquery,
+  isVolatile,
   mayBeObserved,
   mayBeObservedRel,
   isSettingChange,
@@ -17,11 +17,12 @@ import { isRewriteOn } from '../../optimize/rewrites.ts';
 /** Defaults such as `nextval` do not prevent batches, as long as no other expression draws values between them. */
 export function mayBatchUpserts(change: InsertChange): boolean {
   const { onConflict, source, values, returning, policyChecks, table } = change;
-  if (onConflict === undefined || policyChecks.length > 0) return false;
+  if (onConflict === undefined) return false;
   if (source.kind === 'values' && source.rows.length === 1) return false;
   const { update } = onConflict;
   const later = [...(update?.set ?? []), ...(returning ?? [])].map(({ expr }) => expr);
   if (update?.where !== undefined) later.push(update.where);
+  const policies = [...policyChecks, ...(update?.policyChecks ?? [])];
   // A batch of VALUES is computed at once in any case.
   const isSourcePlain =
     source.kind === 'values'
@@ -31,7 +32,8 @@ export function mayBatchUpserts(change: InsertChange): boolean {
     isRewriteOn('batched upserts') &&
     isSourcePlain &&
     values.every((value) => value === undefined || isPlain(value)) &&
-    !later.some((each) => mayBeObserved(each) || hasSubquery(each)) &&
+    !later.some(mayBeObserved) &&
+    !policies.some(({ condition }) => isVolatile(condition)) &&
     !checksOf(table).some(({ needsSession }) => needsSession === true)
   );
 }

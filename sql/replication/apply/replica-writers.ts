@@ -107,6 +107,7 @@ export class ReplicaStatement {
     return new InheritanceWriter(tree, {
       ...ports,
       shapes,
+      scope,
       checks: [],
       writerOf,
       newRowId: () => ctx.shared.kv.uniqueInt(),

@@ -19,6 +19,7 @@ import {
   triggerActivation,
 } from './trigger-calls.ts';
 import type { SessionTriggers } from './session-routines.ts';
+import { isPureTrigger } from '../../routines/pure-triggers.ts';
 
 const CONDITIONS = new TriggerConditions();
 /** Maps the settings of a restricted operation to its table. */
@@ -121,6 +122,16 @@ export class TriggerRunner implements SessionTriggers {
   requireDeferralAllowed(): void {
     if (this.actingFor === undefined)
       this.#ctx.settings.mustBeUnrestricted('fire deferred trigger');
+  }
+
+  *arePure(triggers: readonly TriggerDescriptor[]): Steps<boolean> {
+    for (const trigger of triggers) {
+      const { routine: id, routineVersion } = trigger;
+      const routine =
+        typeof id === 'string' ? undefined : yield* this.#ctx.routines.routine(id, routineVersion);
+      if (!isPureTrigger(trigger, routine)) return false;
+    }
+    return true;
   }
 
   settle(): Steps<void> {

@@ -38,6 +38,7 @@ export function relatedTables(
       const found = catalogCache.byId(id);
       return found?.kind === 'table' ? found : undefined;
     },
+    estimatedRows: (table) => catalogCache.statisticsOf(table)?.rows,
     forget: (id) => catalogCache.forget(id),
     triggers,
     lockGuard: new SessionLockGuard(ctx),

@@ -320,6 +320,7 @@ function* writerInto(
   if (tree === undefined) return yield* writerOf(table);
   return new InheritanceWriter(tree, {
     ...ports,
+    scope,
     checks: [],
     writerOf,
     newRowId: () => ctx.shared.kv.uniqueInt(),

@@ -33,6 +33,7 @@ import type {
   TableFence,
   TxnStatement,
   KvWrite,
+  FencedKey,
 } from '../../../base/kv/kv-txn.ts';
 import type { TableUse } from '../../../base/kv/lock-queue.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
@@ -126,6 +127,12 @@ export class TemporaryTxn implements SessionTxn {
   scan(span: Span, table: Fence, options?: ScanOptions): KvCursor {
     if (!isTemporaryTable(table)) return this.#txn.scan(span, table, options);
     return scanIn(this.#store.rows.state(), span, options);
+  }
+
+  lookAhead(keys: readonly FencedKey[]): MaybePromise<readonly Value[] | undefined> {
+    return keys.some(({ table }) => isTemporaryTable(table))
+      ? undefined
+      : this.#txn.lookAhead?.(keys);
   }
 
   prefetcher(): KvPrefetcher | undefined {
