@@ -25,6 +25,13 @@ const TOTAL_FUNCTIONS = words(
   'lower upper btrim ltrim rtrim left right replace reverse starts_with strpos md5 concat concat_ws ' +
     'char_length octet_length cardinality array_length jsonb_typeof now',
 );
+/** The internal functions that build a whole row and test it for NULL. */
+const ROW_FUNCTIONS: ReadonlySet<string> = new Set([
+  'row',
+  'row if there',
+  'row is null',
+  'row is not null',
+]);
 
 /** Collects the columns whose values can make the expression fail. */
 export function fallibleColumns(scalar: Scalar, into = new Set<ColumnId>()): Set<ColumnId> {
@@ -80,7 +87,8 @@ function acceptsAll(scalar: Scalar, position: number): boolean {
 }
 
 function isTotalCall({ fn, body }: CallScalar): boolean {
-  return (fn.routine ?? body) === undefined && TOTAL_FUNCTIONS.has(fn.name);
+  if ((fn.routine ?? body) !== undefined) return false;
+  return TOTAL_FUNCTIONS.has(fn.name) || ROW_FUNCTIONS.has(fn.name);
 }
 
 function isTotalCast(cast: Cast): boolean {

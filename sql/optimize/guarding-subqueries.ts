@@ -6,9 +6,10 @@
 import { fallibleColumns, mayFail, mayFailOnRows } from '../algebra/partial-operations.ts';
 import type { ProjectItem, ProjectRel, Rel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
-import type { ColumnId } from '../algebra/scalar.ts';
-import { columnsIn, freeColumns, mapInputs, mayWait, relsIn } from '../algebra/walk.ts';
+import type { BinaryScalar, ColumnId } from '../algebra/scalar.ts';
+import { columnsIn, freeColumns, mapInputs, mayWait, relsIn, usesAny } from '../algebra/walk.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
+import { COMPARISONS } from '../types/comparisons.ts';
 import { conjunctsOf } from './conditions.ts';
 import { isOneTime } from './push-filters.ts';
 import { branchItems } from './substitution.ts';
@@ -19,6 +20,8 @@ interface Reader {
   readonly fallible: ReadonlySet<ColumnId>;
   /** True if filter pushdown moves it into a view that supplies all its columns, merged or not. */
   readonly isPushed: boolean;
+  /** Set for a comparison. Its operands keep their original columns. */
+  readonly comparison?: BinaryScalar | undefined;
 }
 
 export function markGuardingSubqueries(root: Rel): Rel {
@@ -55,6 +58,7 @@ function readersIn(rel: Rel): Reader[] {
     columns: columnsIn(each),
     fallible: fallibleColumns(each),
     isPushed: !mayWait(each) && (rel.kind === 'filter' || rel.joinKind === 'inner'),
+    comparison: each.kind === 'binary' && COMPARISONS.has(each.operator.symbol) ? each : undefined,
   }));
   if (rel.kind === 'filter') return readers;
   const columns = freeColumns(rel.right);
@@ -74,13 +78,44 @@ function markedProjection(rel: ProjectRel, above: readonly Reader[]): Rel {
     if (!columns.some((id) => own.has(id))) continue;
     const below = readerBelow(rel.items, reader);
     readers.push(protectsAll ? { ...below, isPushed: false } : below);
-    if (protectsAll || !reader.isPushed || !columns.every((id) => own.has(id)))
-      for (const id of below.fallible) guarded.add(id);
+    if (below.fallible.size === 0) continue;
+    if (!protectsAll && reader.isPushed && columns.every((id) => own.has(id))) continue;
+    const unprotected = protectsAll ? [] : searchKeyColumns(reader, above, own);
+    for (const id of below.fallible) if (!unprotected.includes(id)) guarded.add(id);
   }
   const isGuarding =
     (guarded.size > 0 && removesRowsLate(rel)) ||
     (rel.isFunctionResult === true && mayFailUncalled(rel));
   return mapInputs(isGuarding ? { ...rel, guarded } : rel, (input) => marked(input, readers));
+}
+
+/**
+ * Returns the columns of a search key such as `o.ref::int` in `v.id = o.ref::int`, where `own` are the columns of `v`.
+ * The view does not protect the key, which is computed for every row of `o`, unless another condition pairs the rows
+ * first. The other bound of a range does not count.
+ */
+function searchKeyColumns(
+  reader: Reader,
+  all: readonly Reader[],
+  own: ReadonlySet<ColumnId>,
+): ColumnId[] {
+  const foreignIn = ({ columns }: Reader): ColumnId[] => [...columns].filter((id) => !own.has(id));
+  const { comparison } = reader;
+  if (comparison === undefined) return [];
+  const foreign = new Set(foreignIn(reader));
+  const [key, second] = [comparison.left, comparison.right].filter((side) =>
+    usesAny(side, foreign),
+  );
+  const used = key === undefined || second !== undefined ? [] : [...columnsIn(key)];
+  const pairsRows = (other: Reader): boolean =>
+    other !== reader &&
+    ![0, other.columns.size].includes(foreignIn(other).length) &&
+    !(isBound(reader) && isBound(other));
+  return used.every((id) => foreign.has(id)) && !all.some(pairsRows) ? used : [];
+}
+
+function isBound({ comparison }: Reader): boolean {
+  return comparison !== undefined && !['=', '<>'].includes(comparison.operator.symbol);
 }
 
 function readerBelow(items: readonly ProjectItem[], reader: Reader): Reader {

@@ -5,16 +5,8 @@
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { Rel, ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
-import {
-  canRepeat,
-  isLeakproof,
-  isVolatile,
-  mayWait,
-  relsIn,
-  rewriteScalar,
-  usesAny,
-} from '../algebra/walk.ts';
-import { TRUE } from '../binder/expressions/coerce.ts';
+import { canRepeat, isVolatile, mayWait, relsIn, usesAny } from '../algebra/walk.ts';
+import { mayFailOn } from '../algebra/partial-operations.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import type { PlanRequest, PlanSearch } from './cost.ts';
@@ -167,6 +159,5 @@ function lookUpInside(
 
 /** A pushed condition also sees rows that the relation discards later, so no such row may make it fail. */
 function canPush(tie: Scalar, own: ReadonlySet<ColumnId>): boolean {
-  if (isVolatile(tie) || mayWait(tie)) return false;
-  return isLeakproof(rewriteScalar(tie, (part) => (usesAny(part, own) ? undefined : TRUE)));
+  return !isVolatile(tie) && !mayWait(tie) && !mayFailOn(tie, own);
 }

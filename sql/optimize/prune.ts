@@ -78,7 +78,8 @@ class Pruner {
         return this.#below({ ...rel, items }, isPure && ignoresDuplicates);
       }
       case 'aggregate': {
-        const calls = isPure && rel.groupBy.length > 0 ? rel.calls.filter(isUsed) : rel.calls;
+        const keepsColumn = rel.groupBy.length > 0 || rel.calls.some(isUsed);
+        const calls = isPure && keepsColumn ? rel.calls.filter(isUsed) : rel.calls;
         return this.#below({ ...rel, calls }, isPure && calls.every((call) => call.isDistinct));
       }
       case 'window':

@@ -14,6 +14,7 @@ import {
   isVolatile,
   mapInputs,
   mayWait,
+  operandsOf,
   relsIn,
   someScalar,
   usesAny,
@@ -29,7 +30,7 @@ import { scalarKey } from '../algebra/scalar-key.ts';
 import { constantsWithin, oneSidedOrs, onMergedKeys } from './derived-conditions.ts';
 import { reducedJoin, selectsUnmatched, unmatchedRows } from './outer-joins.ts';
 import { isRewriteOn } from './rewrites.ts';
-import { branchItems, staysSmall, substitution } from './substitution.ts';
+import { branchItems, passedThrough, staysSmall, substitution } from './substitution.ts';
 
 export function pushFilters(rel: Rel): Rel {
   return push(rel, []);
@@ -204,6 +205,8 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
     const { yes, no } = split(conjuncts, (c) => selectsUnmatched(c, rel));
     if (yes.length > 0) return push(unmatchedRows(rel), no);
   }
+  const reduced = reducedBelowFallible(rel, conjuncts);
+  if (reduced !== undefined) return reduced;
   const left = outputIds(rel.left);
   const right = outputIds(rel.right);
   const own = conditionsOf(rel.condition);
@@ -227,8 +230,11 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
       );
       const { yes: onLeft, no: rest } = split(simple, (c) => !usesAny(c, right));
       const { yes: onRight, no: both } = split(rest, (c) => !usesAny(c, left));
-      const ofLeft = oneSidedOrs(both, right, () => true);
-      const ofRight = oneSidedOrs(both, left, () => true);
+      const without = (side: ReadonlySet<ColumnId>): Scalar[] => [
+        ...oneSidedOrs(both, side, () => true),
+        ...oneSidedOrs(above.filter(mayWait), side),
+      ];
+      const [ofLeft, ofRight] = [without(right), without(left)];
       return filtered(joined(rel, [...onLeft, ...ofLeft], [...onRight, ...ofRight], both), above);
     }
     case 'left': {
@@ -262,6 +268,22 @@ function pushIntoJoin(join: JoinRel, conjuncts: readonly Scalar[]): Rel {
     default:
       return unreachable(rel.joinKind);
   }
+}
+
+/**
+ * Reduces an outer join by its other conditions, if some could fail on a row without a match. Those stay above a
+ * guarding projection, so that they still see only joined rows.
+ */
+function reducedBelowFallible(join: JoinRel, conjuncts: readonly Scalar[]): Rel | undefined {
+  if (join.joinKind !== 'left' && join.joinKind !== 'full') return undefined;
+  const guarded = outputIds(join.joinKind === 'left' ? join.right : join);
+  const { yes: above, no: total } = split(conjuncts, (c) => mayFailOn(c, guarded));
+  if (above.length === 0 || conjuncts.some(isVolatile)) return undefined;
+  if (reducedJoin(join, total).joinKind === join.joinKind) return undefined;
+  return filtered(
+    { kind: 'project', input: push(join, total), items: passedThrough(join), guarded },
+    above,
+  );
 }
 
 function pushIntoFullJoin(rel: JoinRel, conjuncts: readonly Scalar[]): Rel {
@@ -322,14 +344,16 @@ function withNew(known: readonly Scalar[], more: readonly Scalar[]): readonly Sc
  */
 function isCheap(conjunct: Scalar): boolean {
   if (!mayWait(conjunct)) return true;
-  if (conjunct.kind !== 'binary' && conjunct.kind !== 'quantified') return false;
+  if (conjunct.kind === 'and' || conjunct.kind === 'or')
+    return conjunct.operands.every(isCheap) && fallibleColumns(conjunct).size === 0;
+  if (!['binary', 'quantified', 'in'].includes(conjunct.kind)) return false;
   const isFixed = (side: Scalar): boolean =>
     isOneTime(side) &&
     !someScalar(side, (part) => part.kind === 'subquery' && !canCopy(part.query));
   return (
     isRewriteOn('push subquery values') &&
     fallibleColumns(conjunct).size === 0 &&
-    [conjunct.left, conjunct.right].every((side) => !mayWait(side) || isFixed(side))
+    operandsOf(conjunct).every((side) => !mayWait(side) || isFixed(side))
   );
 }
 
