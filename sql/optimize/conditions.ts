@@ -4,6 +4,7 @@ import { scalarKey } from '../algebra/scalar-key.ts';
 import { isVolatile, mayWait, isLeakproof } from '../algebra/walk.ts';
 import { TRUE } from '../binder/expressions/coerce.ts';
 import { and, onlyWhere } from '../binder/expressions/predicates.ts';
+import { expandArrayComparison } from './array-comparisons.ts';
 import { withoutNegations } from './negations.ts';
 import { isRewriteOn } from './rewrites.ts';
 
@@ -20,9 +21,9 @@ export function conjunctsOf(condition: Scalar | undefined): readonly Scalar[] {
 export function conditionsOf(condition: Scalar | undefined): readonly Scalar[] {
   const plain =
     condition && isRewriteOn('push negations') ? withoutNegations(condition) : condition;
-  return conjunctsOf(plain).flatMap((conjunct) => {
-    return conjunct.kind === 'or' ? withShared(conjunct) : [conjunct];
-  });
+  return conjunctsOf(plain)
+    .map(expandArrayComparison)
+    .flatMap((each) => (each.kind === 'or' ? withShared(each) : conjunctsOf(each)));
 }
 
 function withShared(alternatives: LogicalScalar): readonly Scalar[] {

@@ -33,6 +33,8 @@ import { activeCollation, orderName, equalityName, holdsText } from '../types/te
 import { uncollated } from '../algebra/collated.ts';
 import { comparedOperand, hasSameDatums } from '../algebra/lossless-casts.ts';
 import { isAmbiguous, placerFor } from '../types/casts/key-placement.ts';
+import { columnScalar } from '../binder/bind-context.ts';
+import { isDeclaredNotNull } from './nullability.ts';
 import { isRewriteOn } from './rewrites.ts';
 
 /**
@@ -86,7 +88,27 @@ export function conditionsByColumn(
     for (const { column, condition } of conditionsOf(replace?.(conjunct) ?? conjunct, own))
       add(column, replace === undefined ? condition : { ...condition, conjunct });
   }
+  const impossible = impossibleNullTest(scan, conjuncts);
+  if (impossible !== undefined) add(impossible.column, impossible.condition);
   return byColumn;
+}
+
+/**
+ * Treats IS NULL on a NOT NULL column as a search for NULL in the primary key, which finds no row either. Unlike a
+ * constant false, that read checks the table's schema fence. Another node may have dropped the constraint.
+ */
+function impossibleNullTest(
+  scan: ScanRel,
+  conjuncts: readonly Scalar[],
+): ColumnCondition | undefined {
+  const test = conjuncts.find((each) => {
+    if (each.kind !== 'is null' || each.negated || each.operand.kind !== 'column') return false;
+    return isDeclaredNotNull(scan, each.operand.id);
+  });
+  if (test === undefined || !isRewriteOn('impossible null tests')) return undefined;
+  const { columns, primary } = scan.table;
+  const key = scan.columns[columns.findIndex(({ id }) => id === primary.columns[0]?.columnId)];
+  return key && equalityOn(columnScalar(key), test, [undefined]);
 }
 
 interface ColumnCondition {

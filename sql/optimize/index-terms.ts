@@ -16,7 +16,8 @@ import { parseExpression } from '../parser/parse.ts';
 import { FOLD_CONTEXT } from '../compile/fold-context.ts';
 import type { BoundOverRow } from '../compile/row-expressions.ts';
 import { bindRow, bindValue } from '../compile/row-expressions.ts';
-import { not } from '../binder/expressions/predicates.ts';
+import { and, not } from '../binder/expressions/predicates.ts';
+import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { withoutNegations } from './negations.ts';
 
 interface Terms {
@@ -132,11 +133,11 @@ export function virtualIndexFor(
   };
 }
 
-/** The planner may have restated a condition that repeats the predicate (negations.ts). */
+/** The planner may have restated a condition that repeats the predicate. */
 function isProven(conjuncts: readonly Scalar[], predicate: Scalar): boolean {
   if (implies(conjuncts, predicate)) return true;
-  const restated = withoutNegations(predicate);
-  return restated !== predicate && implies(conjuncts, restated);
+  const [written, restated] = [conjunctsOf(predicate), conditionsOf(predicate)];
+  return restated.some((each, i) => each !== written[i]) && implies(conjuncts, and(restated));
 }
 
 /** An index on `(a > b)` must also match `a <= b`, because the planner turns `NOT (a > b)` into that. */

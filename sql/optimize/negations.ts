@@ -3,14 +3,13 @@
  * difference between false and NULL.
  */
 import type { BinaryScalar, Scalar } from '../algebra/scalar.ts';
-import { isLeakproof, rewriteScalar, someScalar } from '../algebra/walk.ts';
-import { TRUE } from '../binder/expressions/coerce.ts';
+import { fallibleColumns } from '../algebra/partial-operations.ts';
+import { columnsIn, isLeakproof, isVolatile, mayWait, someScalar } from '../algebra/walk.ts';
 import { not } from '../binder/expressions/predicates.ts';
 import { negatorOf, resolveBinary } from '../functions/operators/operators.ts';
 import { isComparable } from '../types/compare.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import { BOOL, isScalarType } from '../types/sql-type.ts';
-import { isKnownAhead } from './expected-values.ts';
 
 /** A larger condition, such as a long NOT IN list of rows, would become too many conjuncts to plan. */
 const PARTS_MAX = 64;
@@ -48,9 +47,14 @@ export function withoutNegations(condition: Scalar): Scalar {
 function canRestate(condition: Scalar): boolean {
   let parts = 0;
   if (someScalar(condition, () => ++parts > PARTS_MAX)) return false;
-  // A single comparison has no part that could guard its value, such as `now()`.
-  if (condition.kind !== 'binary') return isLeakproof(condition);
-  return isLeakproof(rewriteScalar(condition, (part) => (isKnownAhead(part) ? TRUE : undefined)));
+  if (isLeakproof(condition)) return true;
+  if (isVolatile(condition) || mayWait(condition) || fallibleColumns(condition).size > 0)
+    return false;
+  // A value such as `$1::int` fails for all rows or for none. A test such as `$1 = ''` may be there to guard it.
+  const isGuard = (part: Scalar): boolean =>
+    (part.kind === 'and' || part.kind === 'or') &&
+    part.operands.some((each) => columnsIn(each).size === 0);
+  return !someScalar(condition, isGuard);
 }
 
 /** Restates `(a = 1) = true` and `flag <> false`. An index already serves `flag = true`. */

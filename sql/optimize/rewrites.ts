@@ -18,6 +18,7 @@ export const REWRITES = [
   'unnest limited exists',
   'split or conditions',
   'push negations',
+  'expand array comparisons',
   'propagate constants',
   'push subquery values',
   'split row subqueries',
@@ -28,6 +29,7 @@ export const REWRITES = [
   'bitmap scan',
   'skip scan',
   'interval search',
+  'impossible null tests',
   'predicate covers conditions',
 
   // Joins
@@ -38,6 +40,7 @@ export const REWRITES = [
   'joins for first rows',
   'sort before join',
   'single row joins',
+  'skip after empty input',
 
   // Order and row goals
   'drop redundant sort keys',

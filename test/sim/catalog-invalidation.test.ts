@@ -143,6 +143,24 @@ describe('a removed join', () => {
   });
 });
 
+describe('IS NULL on a NOT NULL column', () => {
+  it('finds rows on a gateway that missed the removal of the constraint', async () => {
+    const count = 'SELECT count(*) FROM required WHERE b IS NULL';
+    await at(0, 'CREATE TABLE required (a int PRIMARY KEY, b int NOT NULL)');
+    expect(await around(count, 1)).toBe('0 0 0');
+    const { cluster, world, others } = setting;
+    const [one, two] = others;
+    cluster.net.cut(cluster.at(one).id, cluster.at(two).id);
+    await at(
+      (one - 1) as 0 | 1 | 2,
+      'ALTER TABLE required ALTER b DROP NOT NULL; INSERT INTO required VALUES (1)',
+    );
+    expect(await at((two - 1) as 0 | 1 | 2, count)).toBe('SELECT 1 1');
+    cluster.net.heal();
+    await world.run(2000);
+  });
+});
+
 describe('an unqualified name', () => {
   it('resolves to the first match in search_path, whatever the gateway has cached', async () => {
     await at(

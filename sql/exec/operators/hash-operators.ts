@@ -91,11 +91,12 @@ export class SetOperator implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    const counts = (this.#counts ??= yield* this.#countRight());
+    if (this.#operation.maySkipInput !== true) this.#counts ??= yield* this.#countRight();
     for (;;) {
       const batch = yield* this.#left.next();
       if (batch === undefined)
         return this.#spilled === undefined ? undefined : yield* this.#spilled.next();
+      const counts = (this.#counts ??= yield* this.#countRight());
       const kept = yield* this.#yielder.filter(batch, (row) => this.#keeps(row, counts));
       if (kept.length > 0) return kept;
     }
@@ -158,4 +159,6 @@ export class SetOperator implements Operator {
 interface SetOperation {
   readonly kind: 'intersect' | 'except';
   readonly isAll: boolean;
+  /** True if the inputs have no side effects. The right one is then read only once the left one has a row. */
+  readonly maySkipInput?: boolean;
 }

@@ -10,6 +10,7 @@ import type {
   SortRel,
 } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
+import { canRepeat, mayBeObservedRel } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
 import { DistinctOperator, SetOperator } from '../../exec/operators/hash-operators.ts';
 import { appendBranches, mergeBranches } from '../branches.ts';
@@ -36,6 +37,7 @@ import {
   isComputed,
 } from '../../optimize/order/choose-set-operation.ts';
 import { exprsOf } from '../../optimize/order/choose-sort.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { requestOf } from '../plan-node.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { goalBelow } from '../row-goal.ts';
@@ -127,6 +129,8 @@ export function buildSetOperation(builder: PlanBuilder, rel: SetRel, needs: Need
     };
   }
   const [left, right] = [must(inputs[0]), must(inputs[1])];
+  const maySkipInput =
+    canRepeat(rel) && !mayBeObservedRel(rel) && isRewriteOn('skip after empty input');
   return {
     ...facts,
     rows: Math.max(1, left.rows * SET_FRACTION),
@@ -134,7 +138,7 @@ export function buildSetOperation(builder: PlanBuilder, rel: SetRel, needs: Need
     open: (frame) =>
       new SetOperator(
         { left: left.open(frame), right: right.open(frame) },
-        { kind: operator, isAll },
+        { kind: operator, isAll, maySkipInput },
         keyOf,
         frame.execution,
       ),

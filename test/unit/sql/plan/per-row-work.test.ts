@@ -1,4 +1,4 @@
-/** Checks the shortcuts for subqueries and policy functions: they keep the answer, and read far fewer rows. */
+/** Checks the shortcuts for conditions, subqueries and policies: they keep the answer, and read far fewer rows. */
 import { beforeAll, expect, it } from 'vitest';
 import type { Rewrite } from '../../../../sql/optimize/rewrites.ts';
 import { withoutRewrites } from '../../../../sql/optimize/rewrites.ts';
@@ -19,8 +19,9 @@ const READER = 'SET LOCAL ROLE reader; SET LOCAL app.bound = 1;';
 
 beforeAll(async () => {
   session = await makeHarness().open();
-  await ask(`CREATE TABLE t (id int PRIMARY KEY, k int, v int); CREATE INDEX ON t (k, v);
-    INSERT INTO t SELECT i, i / 300, nullif(i, 599) FROM generate_series(0, 599) i;
+  await ask(`CREATE TABLE t (id int PRIMARY KEY, k int, v int, copy int UNIQUE, required int NOT NULL DEFAULT 0);
+    CREATE INDEX ON t (k, v);
+    INSERT INTO t SELECT i, i / 300, nullif(i, 599), i FROM generate_series(0, 599) i;
     CREATE FUNCTION is_shown(n int) RETURNS bool LANGUAGE sql STABLE SECURITY DEFINER
       AS $$ SELECT n + sum(k) < current_setting('app.bound')::int FROM t WHERE id < 10 $$;
     CREATE ROLE reader; GRANT SELECT ON t TO reader;
@@ -42,6 +43,41 @@ it.each<[Rewrite, string, string]>([
     'f',
   ],
   ['stop at first match', 'SELECT 5 IN (SELECT v FROM t WHERE k = a.k) FROM t a WHERE id = 3', 't'],
+  ['push negations', "SELECT id FROM t WHERE NOT (id <> abs(-7) OR lower(v::text) = 'x')", '7'],
+  [
+    'expand array comparisons',
+    'SELECT id FROM t WHERE id > ANY (ARRAY[598, NULL, 597])',
+    '598 599',
+  ],
+  ['expand array comparisons', 'SELECT id FROM t WHERE id > ALL (ARRAY[598, 597])', '599'],
+  [
+    'expand array comparisons',
+    'SELECT a.id FROM t a JOIN t b ON b.id = ANY (ARRAY[a.id, a.copy]) WHERE b.id = 7',
+    '7',
+  ],
+  ['impossible null tests', 'SELECT id FROM t WHERE id = 7 OR required IS NULL', '7'],
+  ['skip after empty input', 'SELECT v FROM t WHERE id < 0 EXCEPT SELECT v FROM t', ''],
+  [
+    'push subquery values',
+    'SELECT b.v FROM t a JOIN t b ON b.id = a.v WHERE a.id = 7 OR a.id IN (7, (SELECT 7))',
+    '7',
+  ],
+  [
+    'split or conditions',
+    'SELECT b.v FROM t a JOIN t b ON b.id = a.v WHERE a.id = 7 OR a.id = 8 AND b.k = (SELECT 1)',
+    '7',
+  ],
+  [
+    'reduce outer joins',
+    `SELECT a.id FROM t a LEFT JOIN t b ON b.v = a.id WHERE (b.id = 7 OR b.id = 599) AND 1 / (b.id - 599) = 0`,
+    '7',
+  ],
+  ['prune columns', 'SELECT top FROM (SELECT max(id) AS top, count(*) FROM t) s', '599'],
+  [
+    'lookup joins',
+    `SELECT s.v FROM t JOIN (SELECT a.id, b.v FROM t a JOIN t b ON b.id = a.v) s ON s.id = t.v + 1 WHERE t.id = 7`,
+    '8',
+  ],
   ['reuse policy calls', `${READER} SELECT count(*) FROM t WHERE id BETWEEN 285 AND 320`, '15'],
 ])('%s: %s', async (rewrite, query, answer) => {
   const rowsRead = async (): Promise<number> => {
@@ -50,6 +86,22 @@ it.each<[Rewrite, string, string]>([
     return Number(await ask('SELECT max(rows_read) FROM pg_stat_queries'));
   };
   expect(await rowsRead()).toBeLessThan((await withoutRewrites([rewrite], rowsRead)) / 4);
+});
+
+it.each([
+  [
+    "SELECT count(*) FROM t WHERE NOT (id <> -1 AND (current_user <> '' OR id <> current_user::text::int))",
+    '0',
+  ],
+  ['SELECT count(*) FROM t WHERE id > ALL (ARRAY[]::int[]) AND id = ANY (ARRAY[[v], [k]])', '599'],
+  ["SELECT '' WHERE false EXCEPT SELECT set_config('app.ran', 'y', true); SHOW app.ran", 'y'],
+  [
+    `SELECT count(*) FROM t JOIN (SELECT a.* FROM t a JOIN t b ON b.id = a.v AND b.v <> 7) s
+      ON s.id = t.id AND s.v > 1 / (t.v - 7) WHERE t.copy = 7`,
+    '0',
+  ],
+])('takes no shortcut in %s', async (query, answer) => {
+  expect(await ask(query)).toBe(answer);
 });
 
 it('reads the rest of an ANY subquery when its first rows do not decide a later comparison', async () => {
