@@ -104,7 +104,7 @@ export const bulkSizes: BulkSizes = {
   unlistedReads: 3000,
   rowLocks: 100_000,
   denseRowLocks: 10_000,
-  valuelessLocks: 200,
+  valuelessLocks: 65,
   batchedRows: 200,
   batchedInserts: 1,
   feedBatchBytes: 1 << 20,

@@ -139,3 +139,11 @@ export function coveringSpan(keys: Iterable<Key>): Span {
   }
   return { start: least, end: keyAfter(most) };
 }
+
+/** V8 represents a substring of at least this length as a slice of its source. */
+const SLICE_LENGTH_MIN = 13;
+
+/** Copies a key that may be a slice of a page. V8 compares a slice several times more slowly, and keeps its source. */
+export function detachedKey(key: Key): Key {
+  return key.length < SLICE_LENGTH_MIN ? key : ((key.charAt(0) + key.slice(1)) as Key);
+}

@@ -52,20 +52,22 @@ export class SortedMap<V> {
     return getIn(this.#leaves, key);
   }
 
-  set(key: string, value: V): void {
+  /** Returns the value that it replaces. */
+  set(key: string, value: V): V | undefined {
     const leaves = this.#own();
     if (leaves.length === 0) {
       this.#leaves = [{ keys: [key], values: [value], era: this.#era }];
-      return;
+      return undefined;
     }
     const at = leafFor(leaves, key);
     const leaf = this.#ownLeaf(leaves, at);
-    if (leaf === undefined) return;
+    if (leaf === undefined) return undefined;
     const { keys, values } = leaf;
     const index = lowerBound(keys, key);
     if (keys[index] === key) {
+      const replaced = values[index];
       values[index] = value;
-      return;
+      return replaced;
     }
     if (index === keys.length) {
       keys.push(key);
@@ -74,10 +76,11 @@ export class SortedMap<V> {
       keys.splice(index, 0, key);
       values.splice(index, 0, value);
     }
-    if (keys.length <= LEAF_MAX) return;
+    if (keys.length <= LEAF_MAX) return undefined;
     const half = keys.length >>> 1;
     const upper = { keys: keys.splice(half), values: values.splice(half), era: this.#era };
     leaves.splice(at + 1, 0, upper);
+    return undefined;
   }
 
   delete(key: string): void {

@@ -210,6 +210,20 @@ it.each([
   expect(result).toBe(`INSERT 0 2 ${expected}`);
 });
 
+it('reports the duplicate of a deferrable key whose first row is written first', async () => {
+  // Place 3 is a duplicate from row 1 on, although row 3 gives it up before row 4 takes it.
+  const result = await run(
+    `BEGIN; DO $$DECLARE detail text; BEGIN
+      UPDATE slot SET place = (ARRAY[3, 9, 99, 3])[id] WHERE item = 1 AND id <= 4;
+    EXCEPTION WHEN unique_violation THEN
+      GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL; PERFORM set_config('my.detail', detail, true);
+    END$$`,
+    'SHOW my.detail',
+  );
+  await run('ROLLBACK');
+  expect(result).toContain('(place)=(3)');
+});
+
 it('releases the lock of a predicted key that no row has claimed', async () => {
   await run(
     "BEGIN; SET LOCAL lock_timeout = '9s'",

@@ -239,7 +239,8 @@ export class ConstraintLocks implements Assumptions {
       placeKey,
       async (range, keys) => {
         const alsoRead = options.alsoRead?.filter((key) => spanContains(range, key)) ?? [];
-        const wanted = { keys, fences: [], options: { ...options, alsoRead } };
+        const skipsValues = alsoRead.length === 0 && keys.length > 1;
+        const wanted = { keys, fences: [], options: { ...options, alsoRead }, skipsValues };
         const reply = await this.#locks.request(range, wanted);
         if (reply !== undefined && reply.newestTs > must(this.#txn.snapshot.ts))
           alsoRead.forEach((key, i) =>

@@ -6,7 +6,6 @@
  * Each value has the interval of snapshots for which its reply is valid, and its schema version. It is used only within
  * both, so it is what a snapshot read would return. COMMIT still validates the read, and verifies the lock (TXN-6).
  */
-import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
@@ -71,8 +70,13 @@ export class KnownRows {
       this.#bytes += bytes;
     }
     const rowsMax = this.#isEnlarged ? AHEAD_ROWS_MAX : ROWS_MAX;
-    while (rows.size > rowsMax || this.#bytes > bytesMax)
-      this.#delete(must(rows.keys().next().value));
+    if (rows.size <= rowsMax && this.#bytes <= bytesMax) return;
+    // An iterator steps over all deleted entries, so a large map drops many rows at a time.
+    const share = this.#isEnlarged ? 7 / 8 : 1;
+    for (const key of rows.keys()) {
+      if (rows.size <= rowsMax * share && this.#bytes <= bytesMax * share) break;
+      this.#delete(key);
+    }
   }
 
   /**

@@ -18,7 +18,7 @@ import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
 import { unpacked } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { hasPrefix, keyAfter } from '../../../base/span.ts';
+import { hasPrefix, keyAfter, prefixSpan } from '../../../base/span.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import { SortedMap, entryAt, moveNext, positionOf } from '../../../base/collections/sorted-map.ts';
 import { appended } from '../../../base/short-list.ts';
@@ -50,6 +50,8 @@ interface Version {
 interface Tail {
   readonly prefix: Key;
   readonly run: WriteRun;
+  /** False if the sorted map has no key of the index above the run's last. It gets no such key while the tail is open. */
+  readonly mayBeShadowed: boolean;
 }
 
 export class WriteBuffer {
@@ -116,8 +118,8 @@ export class WriteBuffer {
       if (this.#tryAppend(key, value, seq)) return;
     }
     const version: Version = { seq, value };
-    const known = this.#active.get(key);
-    this.#active.set(key, known === undefined ? [version] : [...known, version]);
+    const known = this.#active.set(key, [version]);
+    if (known !== undefined) this.#active.set(key, [...known, version]);
     this.#activeBytes += key.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
     this.#activeCount++;
     if (this.#activeBytes > bulkSizes.runBytes) this.#freeze();
@@ -214,7 +216,7 @@ export class WriteBuffer {
     this.#runs = this.#runs.map((run) => run.upTo(seq)).filter((run) => !run.isEmpty);
     this.#runBytes = this.#runs.reduce((sum, run) => sum + run.sizeBytes, 0);
     this.#tails = this.#tails
-      .map(({ prefix, run }) => ({ prefix, run: run.upTo(seq) }))
+      .map(({ prefix, run }) => ({ prefix, run: run.upTo(seq), mayBeShadowed: true }))
       .filter(({ run }) => !run.isEmpty);
   }
 
@@ -277,7 +279,7 @@ export class WriteBuffer {
   #tryAppend(key: Key, value: Uint8Array | null, seq: number): boolean {
     const tail = this.#tailOf(key);
     if (tail === undefined || !tail.run.endsBefore(key)) return false;
-    if (this.#activeCount > 0 && this.#active.get(key) !== undefined) return false;
+    if (tail.mayBeShadowed && this.#active.get(key) !== undefined) return false;
     tail.run.append(key, value, seq);
     if (this.#areTailsFiltered()) this.#notePacked(hashOf(key));
     return true;
@@ -310,7 +312,8 @@ export class WriteBuffer {
     const prefix = this.#tails.length < TAILS_MAX ? indexPrefixOf(key) : undefined;
     if (prefix === undefined) return undefined;
     this.#store ??= new PageStore(this.#spill);
-    const tail = { prefix, run: new WriteRun(this.#store) };
+    const mayBeShadowed = activeSource(this.#active, prefixSpan(prefix)).key !== undefined;
+    const tail = { prefix, run: new WriteRun(this.#store), mayBeShadowed };
     this.#tails.push(tail);
     return tail;
   }
@@ -320,15 +323,20 @@ export class WriteBuffer {
     this.#store ??= new PageStore(this.#spill);
     const filter = new KeyFilter(this.#activeCount);
     const run = new WriteRun(this.#store, filter);
-    for (const [key, versions] of entriesOf(this.#active)) {
-      const hash = hashOf(key);
-      if (this.#runs.length >= UNFILTERED_RUNS) this.#notePacked(hash);
-      filter.add(hash);
-      // Keep every version, oldest first, so that a rollback can restore the previous one.
-      versions.forEach(({ seq, value }, i) => {
-        if (i === 0) run.append(key, value, seq);
-        else run.appendVersion(value, seq);
-      });
+    for (const { keys, values } of this.#active.state()) {
+      for (let at = 0; at < keys.length; at++) {
+        const key = keys[at] as Key;
+        const versions = must(values[at]);
+        const hash = hashOf(key);
+        if (this.#runs.length >= UNFILTERED_RUNS) this.#notePacked(hash);
+        filter.add(hash);
+        // Keep every version, oldest first, so that a rollback can restore the previous one.
+        for (let i = 0; i < versions.length; i++) {
+          const { seq, value } = must(versions[i]);
+          if (i === 0) run.append(key, value, seq);
+          else run.appendVersion(value, seq);
+        }
+      }
     }
     this.#addRun(run);
     this.#active = new SortedMap();

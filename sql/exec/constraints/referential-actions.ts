@@ -185,6 +185,9 @@ export class ReferentialActionHandler implements EventHandler {
   *#act(target: Target, key: Key, event: Row): Steps<void> {
     const { link, tree, referrers } = target;
     const { ports } = this.#context;
+    // An earlier event has taken the locks and made the checks, so only a statement trigger could tell.
+    if (target.scope !== undefined && link.from.triggers === undefined && referrers.hasNone(key))
+      return;
     if (hasParentLock(link.from))
       yield* wait(ports.txn.shareParents([storageIdOf(link.from)], ports.lock));
     yield* checkNotRefused(ports.txn, link.from, this.#deletes ? 'delete' : 'update');
@@ -240,7 +243,9 @@ export class ReferentialActionHandler implements EventHandler {
       const kept = found.peek(i) ?? (yield* found.get(i));
       const read = { key: kept[0] as Key, row: kept.slice(1) };
       if (this.#deletes) {
-        if (yield* changer.mayRemove(read)) yield* wait(writer.remove(read.key, read.row));
+        const isApproved = !changer.hasHooks || (yield* changer.mayRemove(read));
+        const removing = isApproved ? writer.remove(read.key, read.row) : undefined;
+        if (removing !== undefined) yield* wait(removing);
       } else {
         if (newKeys !== undefined) yield* newKeys.before(i);
         const after = yield* changer.updated(read, yield* this.#assigned(link, read.row, event));

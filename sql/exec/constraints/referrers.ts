@@ -24,7 +24,8 @@ import { must } from '../../../base/assert.ts';
 import { partitionFor } from '../tables/partition-routes.ts';
 import type { SpanRead } from '../operators/prefetch-span.ts';
 import { prefetchSpan } from '../operators/prefetch-span.ts';
-import { Runahead } from '../runahead.ts';
+import { Runahead, prefetcherOf } from '../runahead.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 /** A table that holds referencing rows: the table of the foreign key, or one of its partitions. */
 interface ReferencingTable {
@@ -58,6 +59,8 @@ interface Wanted {
   readonly visit: Visit;
   readonly first: ReferencingTable | undefined;
   readonly isBulk: boolean;
+  /** The scanned rows or index entries that have not been visited yet. */
+  readonly entries: KvRow[];
 }
 
 /** Passes the referenced rows of the current and later events to `visit`, until it returns false. */
@@ -65,6 +68,8 @@ export type UpcomingRows = (visit: (row: Row) => boolean) => Steps<void>;
 
 /** One search looks up at most this many referenced rows in the index. A search for more scans the table. */
 const SEARCHES_MAX = 1000;
+/** The rows of several spans are fetched together, once there are this many. */
+const GATHERED_ROWS = 128;
 /** The number of scanned rows that cost as much as one lookup. */
 const ROWS_PER_LOOKUP = 10;
 
@@ -120,6 +125,12 @@ export class Referrers {
       if (referrer !== undefined && !visit(referrer, key)) return;
       if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
     }
+  }
+
+  /** Returns true if the cache shows that no row references `key`. */
+  hasNone(key: Key): boolean {
+    if (this.#isOutdated()) this.#dropCache(1);
+    return this.#cache.get(key)?.length === 0;
   }
 
   /** Adds a row that a referential action has written to the cache, if it references a cached key. */
@@ -239,7 +250,15 @@ export class Referrers {
     const runahead = new Runahead<SpanSearch>(ports.txn, ports, (each, { prefetch }) =>
       prefetchSpan(prefetch.reads, each.span, each),
     );
-    const wanted = { isWanted, visit, first: holders[0], isBulk: rows.length > SEARCHES_MAX };
+    const wanted = {
+      isWanted,
+      visit,
+      first: holders[0],
+      isBulk: rows.length > SEARCHES_MAX,
+      entries: [],
+    };
+    // With runahead, the rows of each span are prefetched together with it.
+    const mayGather = isRewriteOn('gathered row fetches') && prefetcherOf(ports.txn) === undefined;
     const tablesAtOnce = Math.ceil(SEARCHES_MAX / rows.length);
     try {
       for (let from = 0; from < holders.length; from += tablesAtOnce) {
@@ -247,7 +266,9 @@ export class Referrers {
           .slice(from, from + tablesAtOnce)
           .flatMap((holder) => this.#searchesIn(holder, rows, limit));
         for (const [at, search] of searches.entries()) {
-          if (!(yield* runahead.during(this.#searchSpan(search, wanted), searches, at)))
+          const gathers =
+            mayGather && search.fetchesRows && searches[at + 1]?.holder === search.holder;
+          if (!(yield* runahead.during(this.#searchSpan(search, wanted, gathers), searches, at)))
             return false;
           yield* queue.yielder.after(1);
         }
@@ -277,33 +298,47 @@ export class Referrers {
     }));
   }
 
-  /** Returns false if `visit` has stopped the search. */
-  *#searchSpan(
-    { holder, span, oid, codec, options, fetchesRows }: SpanSearch,
-    { isWanted, visit, first, isBulk }: Wanted,
-  ): Steps<boolean> {
-    const { ports, queue } = this.#context;
-    const { link } = holder;
-    ports.tables.countScans(link.from, oid, 1);
+  /** Returns false if `visit` has stopped the search. With `gathers`, it may leave entries to the table's next span. */
+  *#searchSpan(search: SpanSearch, wanted: Wanted, gathers: boolean): Steps<boolean> {
+    const { holder, span, oid, codec, options } = search;
+    const { ports } = this.#context;
+    const { entries } = wanted;
+    ports.tables.countScans(holder.link.from, oid, 1);
+    // All partitions count as one scan of the foreign key's table.
+    ports.tally?.add(this.#link, holder === wanted.first ? 1 : 0, 0, 0);
     const cursor = ports.txn.scan(span, codec.fence, options);
-    const counts = { read: 0, found: 0 };
     try {
       for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
-        for (const stored of fetchesRows ? yield* this.#rowsOf(link, batch, options) : batch) {
-          const row = codec.readRow(stored);
-          const referenced = this.#referenceOf(holder, row);
-          const isFound = referenced !== undefined && isWanted(referenced);
-          counts.read++;
-          if (isFound) counts.found++;
-          if (isFound && !visit({ holder, key: stored.key, row }, referenced)) return false;
-          if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
-        }
+        for (const entry of batch) entries.push(entry);
+        if (gathers && entries.length < GATHERED_ROWS) continue;
+        if (!(yield* this.#visitEntries(search, wanted))) return false;
       }
     } finally {
       cursor.close();
-      // All partitions count as one scan of the foreign key's table. An index would not replace a bulk scan.
-      const runs = holder === first ? 1 : 0;
-      ports.tally?.add(this.#link, runs, counts.read, isBulk ? counts.read : counts.found);
+    }
+    return gathers || entries.length === 0 || (yield* this.#visitEntries(search, wanted));
+  }
+
+  *#visitEntries(
+    { holder, codec, options, fetchesRows }: SpanSearch,
+    { isWanted, visit, isBulk, entries }: Wanted,
+  ): Steps<boolean> {
+    const { ports, queue } = this.#context;
+    const batch = entries.splice(0);
+    const counts = { read: 0, found: 0 };
+    try {
+      for (const stored of fetchesRows ? yield* this.#rowsOf(holder.link, batch, options) : batch) {
+        const row = codec.readRow(stored);
+        const referenced = this.#referenceOf(holder, row);
+        const isFound = referenced !== undefined && isWanted(referenced);
+        counts.read++;
+        if (isFound) counts.found++;
+        if (isFound && !visit({ holder, key: stored.key, row }, referenced)) return false;
+        if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
+      }
+    } finally {
+      // An index would not replace a bulk scan.
+      ports.tally?.add(this.#link, 0, counts.read, isBulk ? counts.read : counts.found);
     }
     return true;
   }
@@ -352,10 +387,9 @@ export class Referrers {
     const codec = codecOf(from);
     const keys = entries.map((entry) => codec.keyOfEntry(entry));
     const values = yield* wait(this.#context.ports.txn.getMany(keys, codec.fence, filter));
-    return keys.flatMap((key, i) => {
-      const value = values[i];
-      return value === undefined ? [] : [{ key, value }];
-    });
+    return keys
+      .map((key, i) => ({ key, value: values[i] }))
+      .filter((row): row is KvRow => row.value !== undefined);
   }
 }
 

@@ -1,5 +1,5 @@
 /** Operators that lock table rows, either before or after reading them. */
-import type { Key } from '../../../base/span.ts';
+import { type Key, detachedKey, hasPrefix } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type {
@@ -226,7 +226,7 @@ export class LockOperator implements Operator {
     let moved = earlier;
     const lockCount = this.#txn.spareLocks?.lockCount ?? 0;
     for (const { slot, codecAt, lock } of this.#targets) {
-      const keys = sortedKeys(rows.map((row) => row[slot] as Key));
+      const keys = sortedKeys(rows.map((row) => detachedKey(row[slot] as Key)));
       const { strength, timeoutMs, isImplicit } = lock;
       const options = {
         strength,
@@ -293,7 +293,11 @@ export type CodecAt = (key: Key) => TableCodec;
 export function endOfTable(keys: readonly Key[], codecAt: CodecAt, from: number): number {
   const codec = codecAt(must(keys[from]));
   let to = from + 1;
-  while (to < keys.length && codecAt(must(keys[to])) === codec) to++;
+  while (
+    to < keys.length &&
+    (hasPrefix(must(keys[to]), codec.prefix) || codecAt(must(keys[to])) === codec)
+  )
+    to++;
   return to;
 }
 

@@ -10,7 +10,7 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import type { Key } from '../../../base/span.ts';
+import { type Key, hasPrefix } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { run, wait } from '../../../base/steps.ts';
 import type { KvRow, LockOptions } from '../../../base/kv/kv-txn.ts';
@@ -117,6 +117,8 @@ export class InheritanceWriter implements RowWriter {
   #proposed: (Routed & { readonly given: Row }) | undefined;
   /** The rows of the last insert or update. */
   #written: readonly Omit<Routed, 'member'>[] = [];
+  /** The table of a recent deletion, whose further rows need neither routing nor another read. */
+  #lastRemoved: Omit<Routed, 'row'> | undefined;
 
   constructor(tree: Member, ports: InheritanceWriterPorts) {
     this.table = tree.table;
@@ -410,11 +412,16 @@ export class InheritanceWriter implements RowWriter {
   }
 
   remove(key: Key, before: Row): MaybePromise<void> {
-    return run(this.#remove(key, before));
+    const last = this.#lastRemoved;
+    if (last === undefined || !hasPrefix(key, last.writer.codec.prefix))
+      return run(this.#remove(key, before));
+    this.#ports.count(last.writer.table.id, 'delete', 1);
+    return last.writer.remove(key, rowAt(before, last.member.ordinals));
   }
 
   *#remove(key: Key, before: Row): Steps<void> {
-    const { writer, row } = yield* this.#stored(key, before);
+    const { member, writer, row } = yield* this.#stored(key, before);
+    if (!member.ordinals.includes(-1)) this.#lastRemoved = { member, writer };
     yield* wait(writer.remove(key, row));
     this.#ports.count(writer.table.id, 'delete', 1);
   }

@@ -10,7 +10,7 @@
  * transaction block locks one row, which makes schema changes wait until the transaction commits.
  */
 import { must } from '../../../base/assert.ts';
-import type { Key } from '../../../base/span.ts';
+import { type Key, detachedKey } from '../../../base/span.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -454,7 +454,11 @@ export class TableWriter {
   /** The part of `remove` that deletes the row and its index entries. */
   erase(key: Key, before: Row): MaybePromise<void> {
     this.#ports.written?.add(key);
-    return applyWrites(this.#writes, deleteWrites(this.codec, key, before), this.codec.fence);
+    return applyWrites(
+      this.#writes,
+      deleteWrites(this.codec, detachedKey(key), before),
+      this.codec.fence,
+    );
   }
 
   #putRow(row: Row): MaybePromise<void> {

@@ -39,13 +39,17 @@ export class RowChanger {
     this.#since = since;
   }
 
+  /** False if `mayRemove` would just return true. */
+  get hasHooks(): boolean {
+    return this.#writer.approver !== undefined || this.#haveRoutinesWritten;
+  }
+
   /**
    * Runs the BEFORE UPDATE triggers and returns the row to write, with its generated columns. Returns undefined if a
    * trigger skips the update.
    */
   updated(read: RowAsRead, given: Row): Steps<Row | undefined> {
-    const hasHooks = this.#writer.approver !== undefined || this.#haveRoutinesWritten;
-    return hasHooks ? this.#approved(read, given) : wait(this.#writer.completed(given));
+    return this.hasHooks ? this.#approved(read, given) : wait(this.#writer.completed(given));
   }
 
   *#approved(read: RowAsRead, given: Row): Steps<Row | undefined> {

@@ -12,7 +12,6 @@ import type {
   PolicyCheck,
   UpdateChange,
 } from '../../algebra/change.ts';
-import type { ColumnId } from '../../algebra/scalar.ts';
 import type { ChangeRel, Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
 import { columnsIn, hasSubquery, relsIn } from '../../algebra/walk.ts';
@@ -54,7 +53,7 @@ import { checksOf, type TableCheck } from '../../compile/table-checks.ts';
 import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { usesCtid } from '../../binder/ctid-column.ts';
-import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
+import { type Member, membersOf, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import type { TableChange } from '../../exec/triggers/statement-triggers.ts';
 import { withRefusals } from './refused-changes.ts';
@@ -305,17 +304,25 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange): ChangeParts {
   };
 }
 
+/** A deletion reads the indexed columns, and the primary key if other rows may reference it. Triggers need all. */
+function ordinalsToDelete(scan: ScanRel): readonly number[] {
+  const { table, tree, columns } = scan;
+  if (tablesOf(scan).some(({ triggers }) => triggers !== undefined)) return [...columns.keys()];
+  const ordinalsOf = (each: TableDescriptor): number[] => {
+    const { indexes, primaryOrdinals } = codecOf(each);
+    return [...(isReferredTo(each) ? primaryOrdinals : []), ...indexes.flatMap((i) => i.ordinals)];
+  };
+  if (tree === undefined) return ordinalsOf(table);
+  return membersOf(tree)
+    .flatMap((member) => ordinalsOf(member.table).map((i) => must(member.ordinals[i])))
+    .filter((ordinal) => ordinal >= 0);
+}
+
 function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeParts {
   const { scan, returning } = change;
   const { table } = scan;
   const isLinked = isReferredTo(table);
-  // Read the indexed columns, to delete the row's index entries, and the primary key if other rows may reference it.
-  const needed = new Set<ColumnId>();
-  const { indexes, primaryOrdinals } = codecOf(table);
-  const ordinals = [...(isLinked ? primaryOrdinals : []), ...indexes.flatMap((i) => i.ordinals)];
-  const isWhole = scan.tree !== undefined || table.triggers !== undefined;
-  for (const ordinal of isWhole ? scan.columns.keys() : ordinals)
-    needed.add(must(scan.columns[ordinal]).id);
+  const needed = new Set(ordinalsToDelete(scan).map((ordinal) => must(scan.columns[ordinal]).id));
   const { source, env, target } = locatedSource(builder, change, needed);
   const work: DeleteWork = {
     target,

@@ -680,9 +680,14 @@ export function* deleteRows(
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
     const before = columnsOf(row, target);
-    if (!(yield* changer.mayRemove({ key, row: before, slots: target.columns }))) continue;
+    if (
+      changer.hasHooks &&
+      !(yield* changer.mayRemove({ key, row: before, slots: target.columns }))
+    )
+      continue;
     count++;
-    yield* wait(writer.remove(key, before));
+    const removing = writer.remove(key, before);
+    if (removing !== undefined) yield* wait(removing);
     if (!isReturned && returned.isWanted) yield* ahead.during(returned.add(row), i);
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
     yield* yielder.after(1);

@@ -1,0 +1,44 @@
+/** Counts the reads of cascades on one node, and compares their results without gathered row fetches. */
+import { beforeAll, expect, it } from 'vitest';
+import { must } from '../../base/assert.ts';
+import { withoutRewrites } from '../../sql/optimize/rewrites.ts';
+import type { Client } from './setting.ts';
+import { Setting } from './setting.ts';
+
+let at: Setting;
+let client: Client;
+
+beforeAll(async () => {
+  at = await Setting.start(1, {}, 1);
+  client = await at.world.settle(at.connect(1));
+  await at.all(client, [
+    `CREATE TABLE p (id int PRIMARY KEY);
+     CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p ON DELETE CASCADE);
+     CREATE INDEX ON c (p) WHERE p IS NOT NULL;
+     INSERT INTO p SELECT generate_series(1, 1010);
+     INSERT INTO c SELECT i, CASE WHEN i <= 600 THEN 1010 - i * i % 97 END FROM generate_series(1, 11000) i`,
+    'ANALYZE',
+  ]);
+});
+
+async function rolledBack(text: string): Promise<string> {
+  return must((await at.all(client, ['BEGIN', text, 'ROLLBACK']))[1]);
+}
+
+it('does not scan a large table for the few rows that reference many deleted ones', async () => {
+  const result = await rolledBack(
+    'EXPLAIN ANALYZE DELETE FROM p; SELECT count(*) FROM c WHERE p > 0',
+  );
+  expect(Number(/rows_read=(\d+)/.exec(result)?.[1])).toBeLessThan(5000);
+  expect(result).toMatch(/SELECT 1 0$/);
+});
+
+it('deletes the same rows when it fetches those of several keys together', async () => {
+  for (let i = 0; i < 4; i++) {
+    const first = 900 + Math.floor(at.world.random.next() * 60);
+    const text = `DELETE FROM p WHERE id BETWEEN ${first} AND ${first + 40}; SELECT sum(id) FROM c WHERE p > 0`;
+    const plain = await withoutRewrites(['gathered row fetches'], () => rolledBack(text));
+    expect(await rolledBack(text)).toBe(plain);
+    expect(plain).toMatch(/^DELETE 41/);
+  }
+});
