@@ -22,8 +22,6 @@ const PURE_STATEMENTS: readonly PlStatement['kind'][] = [
   'assert',
   'null',
 ];
-/** The volatile functions that have no side effect. */
-const HARMLESS_FUNCTIONS = ['clock_timestamp', 'gen_random_uuid'];
 
 const known = new WeakMap<object, boolean>();
 
@@ -48,7 +46,7 @@ function isPure(source: object, nodes: () => readonly object[]): boolean {
 function isPureNode(node: object): boolean {
   if (isCall(node)) return isPureCall(node);
   if (!('kind' in node)) return true;
-  if (!('line' in node)) return node.kind !== 'table ref';
+  if (!('line' in node)) return node.kind !== 'table ref' && !('query' in node);
   const statement = node as PlStatement;
   if (statement.kind === 'block') return statement.exceptions === undefined;
   if (statement.kind === 'raise') return statement.level === 'exception';
@@ -57,7 +55,7 @@ function isPureNode(node: object): boolean {
 
 function isPureCall({ schema = 'pg_catalog', name }: FunctionCall): boolean {
   if (schema !== 'pg_catalog' || WAITING_FUNCTIONS.has(name)) return false;
-  if (HARMLESS_FUNCTIONS.includes(name)) return true;
+  if (name === 'clock_timestamp') return true;
   const { functions } = functionsWhere((each) => each === name);
   return functions.length > 0 && functions.every(({ volatility }) => volatility !== 'volatile');
 }

@@ -133,6 +133,8 @@ const WRITES = {
   'upsert with a policy': `SET LOCAL ROLE member; ${upsertItems(55).replace('-i', 'i')}`,
   'ignored conflicts with a policy': `SET LOCAL ROLE member; INSERT INTO item (sku) SELECT generate_series(25, 55) ON CONFLICT DO NOTHING`,
   'upsert into partitions': `INSERT INTO e SELECT generate_series(50, 80) ON CONFLICT (id) DO UPDATE SET p = -e.p RETURNING p`,
+  'upsert from a volatile source': `INSERT INTO tag (id, name) SELECT -i - floor(random()), i FROM generate_series(90, 110) i
+    ON CONFLICT (name) DO UPDATE SET n = 1 RETURNING id`,
   'insert into partitions': 'INSERT INTO e SELECT generate_series(100, 180)',
   'moves between partitions': 'UPDATE e SET id = id + 100 WHERE p <= 30 RETURNING id',
   'key update with a trigger': 'UPDATE item SET sku = sku + 100 RETURNING sku',

@@ -59,7 +59,7 @@ import type { TableChange } from '../../exec/triggers/statement-triggers.ts';
 import { withRefusals } from './refused-changes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { revisionFormatOf } from '../../exec/operators/revision-operator.ts';
-import { mayBatchUpserts } from './upsert-batches.ts';
+import { isPlainSource, mayBatchUpserts } from './upsert-batches.ts';
 import { scalarsOfChange } from '../../algebra/change-parts.ts';
 
 export interface ChangeNode {
@@ -208,6 +208,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
     returnsCtid,
     policies: compilePolicies(change.policyChecks, rowEnv, rowShapesOf(change).insert),
     hasSubqueries: scalarsOfChange(change).some(hasSubquery),
+    flushesEachBatch: change.onConflict !== undefined && !isPlainSource(change),
     mayBatchUpserts: mayBatchUpserts(change),
     isSelfReading:
       change.policyChecks.some(({ condition }) => hasSubquery(condition)) ||

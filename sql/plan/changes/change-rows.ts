@@ -115,6 +115,8 @@ export interface InsertWork {
   readonly isSelfReading: boolean;
   /** True if the expressions allow computing several rows before their conflicts are resolved. */
   readonly mayBatchUpserts: boolean;
+  /** True if the rows must be written before the source is asked for more. */
+  readonly flushesEachBatch: boolean;
   /** True if an expression outside the source has a subquery. */
   readonly hasSubqueries: boolean;
   /** True if RETURNING has subqueries, which must see the tables as they were before the statement. */
@@ -188,7 +190,8 @@ function* insertAll(
       }
       ahead.close();
       // Reading the source may run another change of the statement, which must find these rows written.
-      if (work.conflict !== undefined && execution.together !== undefined) yield* inserter.flush();
+      const mayRunChange = work.conflict !== undefined && execution.together !== undefined;
+      if (mayRunChange || work.flushesEachBatch) yield* inserter.flush();
     }
     if (held !== undefined) {
       if (isReading) yield* inserter.returnEarly(held, yielder);

@@ -23,19 +23,20 @@ export function mayBatchUpserts(change: InsertChange): boolean {
   const later = [...(update?.set ?? []), ...(returning ?? [])].map(({ expr }) => expr);
   if (update?.where !== undefined) later.push(update.where);
   const policies = [...policyChecks, ...(update?.policyChecks ?? [])];
-  // A batch of VALUES is computed at once in any case.
-  const isSourcePlain =
-    source.kind === 'values'
-      ? scalarsOf(source).every(isPlain)
-      : !mayBeObservedRel(source) && canRepeat(source);
   return (
     isRewriteOn('batched upserts') &&
-    isSourcePlain &&
     values.every((value) => value === undefined || isPlain(value)) &&
     !later.some(mayBeObserved) &&
     !policies.some(({ condition }) => isVolatile(condition)) &&
     !checksOf(table).some(({ needsSession }) => needsSession === true)
   );
+}
+
+/** Returns false if the source could tell whether its earlier rows have been written, when it computes further ones. */
+export function isPlainSource({ source }: InsertChange): boolean {
+  return source.kind === 'values'
+    ? scalarsOf(source).every(isPlain)
+    : !mayBeObservedRel(source) && canRepeat(source);
 }
 
 /** Returns false if the expression could read the table or change a setting. */
