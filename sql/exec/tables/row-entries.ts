@@ -181,11 +181,11 @@ export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
 }
 
 export function deleteWrites(codec: TableCodec, key: Key, row: Row): KeyWrite[] {
-  const writes: KeyWrite[] = [{ key, value: null }];
+  let writes: KeyWrite[] = [{ key, value: null }];
   const pieces = codec.piecesOfKey(key);
   for (const index of codec.indexes) {
     for (const suffix of index.keySuffixes(row, pieces))
-      writes.push({ key: (index.prefix + suffix) as Key, value: null });
+      writes = appended(writes, { key: (index.prefix + suffix) as Key, value: null });
   }
   return writes;
 }
