@@ -98,7 +98,8 @@ export interface LockedReply {
   readonly grant: LockGrant;
   /**
    * Timestamp of the newest version among the returned values and the schema fences that were checked. For an
-   * `isOpening` request, it is also at or above the commits of all previous lock holders (TXN-31).
+   * `isOpening` request, it is also at or above the commits of all previous lock holders (TXN-31). For other
+   * requests, it may leave out versions at or below `readTs`.
    */
   readonly newestTs: Timestamp;
   readonly hlc: Timestamp;

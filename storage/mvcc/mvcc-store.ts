@@ -263,6 +263,15 @@ export class MvccStore implements Mvcc {
     return newerOf(best, head === undefined ? undefined : decodeHead(head));
   }
 
+  newestValue(key: Key, seenTs: Timestamp | undefined): Omit<VersionInfo, 'attemptId'> | undefined {
+    // Every version above the floor is in the memtables. If they lack the key, its value at `seenTs` is the newest.
+    const isRecent = seenTs !== undefined && seenTs >= this.windowFloor();
+    const page = isRecent ? this.#pages.pageValidFor(key, seenTs) : undefined;
+    if (page === undefined || (this.#active.newest(key) ?? this.#frozen?.newest(key)) !== undefined)
+      return this.newest(key);
+    return { ts: TS_ZERO, value: page.rows.find(key) };
+  }
+
   scan(span: Span, ts: Timestamp, options: MvccScanOptions = {}): MaybePromise<MvccScanResult> {
     const isShort = (options.limitRows ?? Infinity) <= SHORT_SCAN_ROWS;
     const layers = this.#scanLayers(this.#pages, this.#heads, isShort ? this.#noteScan : undefined);

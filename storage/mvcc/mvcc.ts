@@ -47,6 +47,8 @@ export interface Mvcc {
    * that decodes its fields on demand. Do not spread it, and do not keep it, because it keeps its memtable alive.
    */
   newest(key: Key): VersionInfo | undefined;
+  /** Like `newest`. A version at or below `seenTs` may come from a cached page, and then has the timestamp zero. */
+  newestValue(key: Key, seenTs: Timestamp | undefined): Omit<VersionInfo, 'attemptId'> | undefined;
   /**
    * Returns one bounded batch of the rows visible at `ts`, in key order. It completes synchronously if the data is in
    * memory.

@@ -370,12 +370,14 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const { mvcc, hlc, clock } = replica.host;
   let rows: LockedValue[] = [];
   let bytes = 0;
+  // Only a first request needs the timestamps of rows that are not newer than its `readTs` (TXN-31).
+  const seenTs = request.isOpening ? undefined : request.readTs;
   for (const key of keysToRead(job)) {
     if (job.skipped?.has(key) === true) {
       rows.push({ value: undefined, isGranted: false });
       continue;
     }
-    const newest = mvcc.newest(key);
+    const newest = mvcc.newestValue(key, seenTs);
     if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
     if (job.changed?.has(key) === true)
       rows.push({ value: newest?.value, isGranted: false, isChanged: true });
@@ -384,7 +386,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     if (request.isAhead === true && bytes > AHEAD_BYTES_MAX) return refuseNowait(job);
   }
   for (const key of request.alsoRead) {
-    const newest = mvcc.newest(key);
+    const newest = mvcc.newestValue(key, seenTs);
     if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
     rows.push({ value: newest?.value, isGranted: true });
   }

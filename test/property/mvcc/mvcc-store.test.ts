@@ -283,6 +283,11 @@ async function run(bench: Bench, step: Command): Promise<void> {
       expect(text(await store.get(key, ts))).toBe(model.at(key, ts)?.value);
       expect((await store.versionAt(key, ts))?.ts).toBe(model.at(key, ts)?.ts);
       expect(store.newest(key)?.ts ?? 0).toBe(model.newestTs(key));
+      for (const each of KEYS) {
+        const cached = store.newestValue(each, ts);
+        expect(text(cached?.value)).toBe(text(store.newest(each)?.value));
+        expect(Math.max(ts, cached?.ts ?? 0)).toBe(Math.max(ts, model.newestTs(each)));
+      }
       return;
     }
     case 'scan':

@@ -581,3 +581,20 @@ describe('old values of many changes', () => {
     },
   );
 });
+
+it('takes the newest value from a page only if the key has no later version', async () => {
+  const newestTs = (): Timestamp | undefined => store.newestValue('m1' as Key, 20 as Timestamp)?.ts;
+  const emptyMemtables = async (ts: number): Promise<void> => {
+    await checkpoint();
+    put('z', 'other', ts);
+    await checkpoint();
+  };
+  put('m1', 'old', 10);
+  await emptyMemtables(11);
+  await store.scanPacked({ start: 'm' as Key, end: 'n' as Key }, 20 as Timestamp, 1000);
+  expect(newestTs()).toBe(0);
+  put('m1', 'new', 30);
+  expect(newestTs()).toBe(30);
+  await emptyMemtables(31);
+  expect(newestTs()).toBe(30);
+});
