@@ -108,8 +108,13 @@ export class Activation {
     this.host = host;
     this.#program = program;
     this.resultType = resultType;
-    this.values = new Array<Datum>(program.slotCount).fill(null);
-    this.types = new Array<SqlType>(program.slotCount).fill(TEXT);
+    this.values = new Array<Datum>(program.slotCount);
+    this.types = new Array<SqlType>(program.slotCount);
+    // For a few slots, a loop is much faster than `fill`, which calls into V8's runtime.
+    for (let slot = 0; slot < program.slotCount; slot++) {
+      this.values[slot] = null;
+      this.types[slot] = TEXT;
+    }
     this.declaredTypes = this.types.slice();
   }
 

@@ -75,6 +75,15 @@ interface Running {
   readonly reads: KvReads | undefined;
 }
 
+function standardPathOf(routine: RoutineDescriptor): RoutineDescriptor['standardPath'] {
+  return resolvedBodyOf(routine) === undefined ? routine.standardPath : undefined;
+}
+
+function hasOwnSettings(routine: RoutineDescriptor): boolean {
+  const { settings, isSecurityDefiner } = routine;
+  return settings.length > 0 || isSecurityDefiner || standardPathOf(routine) !== undefined;
+}
+
 export class RoutineRunner implements SessionRoutines {
   readonly inserts = new BufferedInserts();
   event: EventFiring | undefined;
@@ -184,7 +193,10 @@ export class RoutineRunner implements SessionRoutines {
   ): Steps<Datum> {
     if (call.folding !== undefined) return yield* fold(this, call.folding, args[0] ?? null);
     const { id, name } = call.routine;
-    const routine = id === ANONYMOUS_ID ? call.routine : yield* this.#currentVersionOf(id, name);
+    const routine =
+      id === ANONYMOUS_ID
+        ? call.routine
+        : (this.#checkedVersionOf(id) ?? (yield* this.#currentVersionOf(id, name)));
     // Without an ACL, every role has EXECUTE. A native function checks no table privileges, so its role must exist.
     if (routine.acl !== undefined || routine.language === 'internal')
       yield* this.#requireExecutePrivilege(routine);
@@ -219,6 +231,14 @@ export class RoutineRunner implements SessionRoutines {
     const privileges = privilegesOfRole(yield* this.#block.catalog.roles(), user.oid);
     if (!privileges.privileges('f', routine).includes('X'))
       throw permissionDenied(routine.word, routine.name);
+  }
+
+  /** Returns the result of `#currentVersionOf` if it needs no read, as from the second call in a transaction on. */
+  #checkedVersionOf(id: number): RoutineDescriptor | undefined {
+    const { routinesInForce, catalog } = this.#block;
+    if (routinesInForce?.has(id) !== true || catalog.isPrivate) return undefined;
+    const known = this.#ctx.shared.catalogCache.byId(id);
+    return known?.kind === 'routine' ? known : undefined;
   }
 
   *#currentVersionOf(id: number, name: string): Steps<RoutineDescriptor> {
@@ -318,7 +338,7 @@ export class RoutineRunner implements SessionRoutines {
     if (running.length === 0) this.#evalContext = undefined;
     const isVolatile = routine.volatility === 'volatile';
     const reads = isVolatile ? undefined : (callerReads ?? running.at(-1)?.reads);
-    const leave = yield* this.#enter(routine);
+    const leave = hasOwnSettings(routine) ? yield* this.#enter(routine) : undefined;
     running.push({ activation, isVolatile, reads });
     try {
       if (running.length % CALLS_PER_STACK !== 0) yield* activation.run();
@@ -334,11 +354,10 @@ export class RoutineRunner implements SessionRoutines {
     }
   }
 
-  /** Switches to the routine's own settings and user, if it has any. Returns the function that switches back. */
-  *#enter(routine: RoutineDescriptor): Steps<(() => void) | undefined> {
+  /** Switches to the routine's own settings and user. Returns the function that switches back. */
+  *#enter(routine: RoutineDescriptor): Steps<() => void> {
     const { settings, isSecurityDefiner } = routine;
-    const standardPath = resolvedBodyOf(routine) === undefined ? routine.standardPath : undefined;
-    if (settings.length === 0 && standardPath === undefined && !isSecurityDefiner) return undefined;
+    const standardPath = standardPathOf(routine);
     // Load the roles first, because the session may not have the owner cached yet.
     const needsOwner = isSecurityDefiner || standardPath !== undefined;
     const roles = needsOwner ? yield* this.#block.catalog.roles() : undefined;
