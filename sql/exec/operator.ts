@@ -26,6 +26,8 @@ export interface Operator {
   next(): Steps<Batch | undefined>;
   /** Optional push-based path behind `visitRows`, for operators that can pass rows on without allocating each one. */
   visit?(visit: Visit, first?: Narrow): Steps<void>;
+  /** Asks the operator, before its first batch, to leave out its first `count` rows. Returns true if it will. */
+  skip?(count: number): boolean;
   close(): void;
   /** For EXPLAIN: describes the work that this operator pushes down to range leaders. */
   readonly atLeaders?: string | undefined;

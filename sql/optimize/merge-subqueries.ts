@@ -101,7 +101,7 @@ function movable(rel: Rel, depth = 1): ProjectRel | undefined {
 }
 
 /** Recognizes the input of a SELECT without FROM. */
-function isEmptyRow(rel: Rel): boolean {
+export function isEmptyRow(rel: Rel): boolean {
   return rel.kind === 'values' && rel.rows.length === 1 && rel.columns.length === 0;
 }
 

@@ -22,6 +22,7 @@ import { markGuardingSubqueries } from './guarding-subqueries.ts';
 import { mergeSubqueries } from './merge-subqueries.ts';
 import { reassociateLeftJoins, reduceOuterJoins } from './outer-joins.ts';
 import { splitRowSubqueries } from './row-subqueries.ts';
+import { inlineTablelessSubqueries } from './tableless-subqueries.ts';
 import { prune } from './prune.ts';
 import { isRewriteOn } from './rewrites.ts';
 
@@ -95,11 +96,12 @@ function optimizeQuery(rel: Rel, ctx: EvalContext): Rel {
 
 function inSubqueries(rel: Rel, ctx: EvalContext): Rel {
   const inputs = mapInputs(rel, (input) => inSubqueries(input, ctx));
-  return mapScalars(inputs, (scalar) =>
+  const optimized = mapScalars(inputs, (scalar) =>
     rewriteScalar(
       scalar,
       () => undefined,
       (query) => optimizeQuery(query, ctx),
     ),
   );
+  return inlineTablelessSubqueries(optimized);
 }

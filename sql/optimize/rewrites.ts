@@ -51,6 +51,7 @@ export const REWRITES = [
   'stream windows',
   'limit ranked rows',
   'project late',
+  'offset in scan',
   'read extremes',
   'sort for few matches',
   'order of materialized queries',
@@ -62,6 +63,8 @@ export const REWRITES = [
   // Subqueries and calls for each row
   'stop at first match',
   'reuse policy calls',
+  'reuse lateral rows',
+  'inline tableless subqueries',
 
   // Batched reads
   'runahead',

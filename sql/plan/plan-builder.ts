@@ -578,6 +578,7 @@ export class PlanBuilder {
       goal,
     });
     const ties = rel.ties && compileSortKeys(rel.ties, this.env(input.columns));
+    const maySkip = goal?.skipped !== undefined;
     const shown = [
       ...(rel.limit === undefined ? [] : [formatScalar(rel.limit)]),
       ...(rel.offset === undefined ? [] : [`offset ${formatScalar(rel.offset)}`]),
@@ -597,7 +598,7 @@ export class PlanBuilder {
           input.open(frame),
           () => {
             const found = rowCounts(counts, frame, order);
-            return rel.isDense === true ? { ...found, isDense: true } : found;
+            return { limit: found.limit, offset: found.offset, isDense: rel.isDense, maySkip };
           },
           order,
         );

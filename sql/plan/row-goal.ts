@@ -5,7 +5,7 @@
  */
 import { attempt } from '../../base/kv/read-filter.ts';
 import type { LimitRel, Rel } from '../algebra/rel.ts';
-import { isVolatile, mayWait } from '../algebra/walk.ts';
+import { canRepeat, isVolatile, mayBeObservedRel, mayWait } from '../algebra/walk.ts';
 import type { Frame } from './frame.ts';
 import { FILTER_FRACTION } from '../optimize/estimate.ts';
 import { expectedRows } from '../optimize/expected-values.ts';
@@ -22,6 +22,8 @@ export interface RowGoal {
   readonly isExact: boolean;
   /** Returns how many of those rows an OFFSET discards. */
   readonly offsetAt?: (frame: Frame) => number;
+  /** The estimate of `offsetAt`. Set only if nothing can observe whether the discarded rows are computed. */
+  readonly skipped?: number | undefined;
 }
 
 export const FIRST_ROW: RowGoal = { rows: 1, at: () => 1, isExact: false };
@@ -64,7 +66,10 @@ export function goalOfLimit(
   // The Limit node reports an invalid count.
   const at = (frame: Frame): number => attempt(() => countOf(frame)) ?? Infinity;
   const offsetAt = (frame: Frame): number => attempt(() => offsetOf(frame)) ?? 0;
-  return { rows, at, isExact: rel.ties === undefined, offsetAt };
+  const isExact = rel.ties === undefined;
+  const maySkip = isExact && rel.offset !== undefined && canRepeat(rel) && !mayBeObservedRel(rel);
+  const skipped = maySkip && isRewriteOn('offset in scan') ? skippedRows(rel) : undefined;
+  return { rows, at, isExact, offsetAt, skipped };
 }
 
 /** Returns the goal for the input of a node that is expected to pass on `fraction` of its rows. */

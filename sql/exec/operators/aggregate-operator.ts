@@ -140,7 +140,7 @@ export class AggregateOperator implements Operator {
     this.#lists = MemoryBudget.forUnspillable('aggregate', ports);
     this.#hasFinish = calls.some((call) => call.finish !== undefined);
     const { scratch } = ports;
-    if (scratch !== undefined)
+    if (scratch !== undefined && calls.some((call) => call.distinct !== undefined))
       this.#spilledDistinct = new DistinctAggregateSpill(scratch, this.#budget);
     this.#ports = ports;
     this.#orders = calls.map(({ orderBy }) => {
@@ -199,8 +199,8 @@ export class AggregateOperator implements Operator {
         this.#addLeading(all, selection, selection.count);
       };
       yield* visitRows(this.#input, (row) => this.#add(only, row), this.#yielder, takeAll);
-      yield* this.#addSpilledDistinct([only]);
-      yield* this.#sortSpilled(() => [only]);
+      if (this.#spilledDistinct?.isUsed === true) yield* this.#addSpilledDistinct([only]);
+      if (this.#hasOrder) yield* this.#sortSpilled(() => [only]);
       return [only];
     }
     const groups = new KeyMap<Group>();

@@ -50,6 +50,10 @@ export class CoalesceOperator implements Operator {
     if (!this.#isDone) yield* visitRows(this.#input, visit, new Yielder(this.#ports), first);
   }
 
+  skip(count: number): boolean {
+    return this.#input.skip?.(count) === true;
+  }
+
   close(): void {
     this.#meter.reset();
     this.#input.close();

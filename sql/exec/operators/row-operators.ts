@@ -192,6 +192,10 @@ export class ProjectOperator implements Operator {
     return batch;
   }
 
+  skip(count: number): boolean {
+    return this.#input.skip?.(count) === true;
+  }
+
   close(): void {
     this.#input.close();
     this.#rest = undefined;

@@ -133,6 +133,8 @@ export class ScanOperator implements Operator {
   /** Rows that have passed the predicate since the last `#count`. */
   #passed = 0;
   #isCounted = false;
+  /** The entries that `skip` has still to leave out. A scan with a limit and no predicate reads none in packed form. */
+  #unskipped = 0;
   readonly #ports: ExecPorts;
   /** Set if there are several spans. They are in the order of the scan. */
   #ahead:
@@ -184,6 +186,14 @@ export class ScanOperator implements Operator {
         this.#count(part.to - part.from);
       }
     }
+  }
+
+  /** The skipped index entries are read and validated like any others. Their rows cannot affect the result. */
+  skip(count: number): boolean {
+    const { predicate, filter, limit } = this.#input;
+    if (predicate !== undefined || filter?.rejectsRows === true || limit === Infinity) return false;
+    this.#unskipped = count;
+    return true;
   }
 
   close(): void {
@@ -292,6 +302,19 @@ export class ScanOperator implements Operator {
   }
 
   #entries(): Steps<readonly KvRow[] | undefined> {
+    return this.#unskipped > 0 ? this.#entriesAfterOffset() : this.#nextEntries();
+  }
+
+  *#entriesAfterOffset(): Steps<readonly KvRow[] | undefined> {
+    const entries = yield* this.#nextEntries();
+    const count = Math.min(this.#unskipped, entries?.length ?? 0);
+    this.#unskipped -= count;
+    if (this.#spec.isPrimary) this.#count(count);
+    yield* this.#yielder.after(count);
+    return entries?.slice(count);
+  }
+
+  #nextEntries(): Steps<readonly KvRow[] | undefined> {
     const access = this.#access;
     if (access === undefined) return this.#firstEntries();
     if (access.kind === 'spans') return this.#nextOfSpans(access.spans);
@@ -305,7 +328,7 @@ export class ScanOperator implements Operator {
   *#firstEntries(): Steps<readonly KvRow[] | undefined> {
     const access = yield* evaluating(this.#input.access);
     this.#access = access.kind === 'pending' ? yield* access.finish(this.#yielder) : access;
-    return yield* this.#entries();
+    return yield* this.#nextEntries();
   }
 
   *#nextPoints(all: readonly Key[]): Steps<readonly KvRow[]> {

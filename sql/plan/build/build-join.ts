@@ -42,6 +42,7 @@ import type { EquiKey } from './equi-keys.ts';
 import { compileKey, equiKey } from './equi-keys.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
+import { canReuseRows } from './lateral-cache.ts';
 import { lookUpIn } from './look-up.ts';
 import type { PlanNode } from '../plan-node.ts';
 import { requestOf } from '../plan-node.ts';
@@ -193,6 +194,7 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
     goal,
     isCorrelated: outside.some(hasCorrelatedSubquery),
   };
+  const isCached = isLateral(join) && canReuseRows(lookUp.rel);
   const name = isLateral(join) ? 'Lateral' : 'Lookup';
   return {
     columns: isKept ? left.columns : slots.columns,
@@ -210,6 +212,7 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
           isAsked: isAsked && ((row, of) => isAsked(row, of) === true),
           isFirstOnly,
           cost: lookUp.each,
+          isCached,
         }),
         shapeIn(shape, frame, (row, copy) => subplan.node.open(frames(row, copy))),
         frame.execution,

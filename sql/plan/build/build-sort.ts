@@ -28,9 +28,15 @@ import { buildPresorted, formatKeys } from './presorted-input.ts';
 import type { SortChoice } from '../../optimize/order/choose-sort.ts';
 import { withSortForFewMatches } from './few-matches.ts';
 import { buildMergedScans } from './build-merged-scans.ts';
+import { chooseAccess } from '../../optimize/access-path.ts';
+import { conjunctsOf } from '../../optimize/conditions.ts';
+import { scanOf } from '../../optimize/join-look-ups.ts';
+import { essentialKeys } from '../../optimize/order/sort-orders.ts';
 
 /** A vector search is planned for this many rows whatever its limit, so that all of its pages have the same plan. */
 const NEAREST_PLANNED_ROWS = 10;
+/** Skipping an index entry costs this fraction of fetching its row. */
+const SKIPPED_ENTRY_ROWS = 0.1;
 
 export function buildSort(builder: PlanBuilder, rel: SortRel, needs: Needs): PlanNode {
   if (needs.isFullSort === true) return sorted(builder, rel, needs, needs.cutoff);
@@ -53,7 +59,10 @@ function sorted(
   const limit = Number.isFinite(needs.limit) ? needs.limit : undefined;
   const { goal } = needs;
   const isOrdered = needs.order !== undefined && satisfies(rel.input, rel.keys, needs.order.keys);
-  const order = { keys: rel.keys, limit: limit ?? goal?.rows };
+  const order = {
+    keys: rel.keys,
+    limit: goalWithSkipping(rel, columns, goal) ?? limit ?? goal?.rows,
+  };
   const nearest = nearestRows(builder, rel, columns, goal);
   const request = { columns, goal: order.limit ?? Infinity };
   const choice =
@@ -138,6 +147,24 @@ function sorted(
     },
   };
   return partial && choice ? adaptive(node, choice) : node;
+}
+
+/** Returns a lower row goal if an index has the order and serves all conditions. OFFSET then skips only its entries. */
+function goalWithSkipping(
+  { input, keys }: SortRel,
+  columns: ReadonlySet<ColumnId>,
+  goal: RowGoal | undefined,
+): number | undefined {
+  if (goal?.skipped === undefined || goal.skipped === 0) return undefined;
+  const found = scanOf(input);
+  if (found === undefined || found.scan.tree !== undefined) return undefined;
+  const { scan, conjuncts } = found;
+  const limit = Math.ceil(
+    Math.max(1, goal.rows - goal.skipped) + goal.skipped * SKIPPED_ENTRY_ROWS,
+  );
+  const path = chooseAccess(scan, conjuncts, { keys: essentialKeys(input, keys), limit }, columns);
+  const coversAll = [...conjunctsOf(scan.guard), ...conjuncts].every((c) => path.covered.has(c));
+  return path.isOrdered && coversAll ? limit : undefined;
 }
 
 /**

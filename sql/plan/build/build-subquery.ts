@@ -59,7 +59,7 @@ export interface Subplan {
 }
 
 const RESULTS_MAX = 1000;
-const ANY_FIRST_ROWS = 32;
+const ANY_FIRST_ROWS = 8;
 
 /** The cached results of a subquery, by the identity of its outer values. */
 class Results<T> extends Map<IdentityKey, T> {

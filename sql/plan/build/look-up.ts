@@ -13,6 +13,8 @@ import { must } from '../../../base/assert.ts';
 import { NO_STEPS } from '../../../base/steps.ts';
 import { BATCH_ROWS } from '../../exec/operator.ts';
 import { mayReadRemotely, runaheadIn, skipRows } from '../speculative-frames.ts';
+import { identityKey } from '../../types/identity.ts';
+import { LateralCache } from './lateral-cache.ts';
 
 type Answer = () => readonly Row[];
 
@@ -25,6 +27,8 @@ interface LookUpOptions {
   readonly isFirstOnly: boolean;
   /** The estimated cost of one lookup. */
   readonly cost: number;
+  /** True if the matches are kept for left rows with the same outer values. */
+  readonly isCached?: boolean;
 }
 
 export function lookUpIn(node: PlanNode, frame: Frame, asking: LookUpOptions): LookUp {
@@ -90,12 +94,16 @@ const COLLECTED_ROWS = 100;
 function* lookUp(
   node: PlanNode,
   left: Row,
-  { frames, isAsked, isFirstOnly, cost }: LookUpOptions,
+  { frames, isAsked, isFirstOnly, cost, isCached }: LookUpOptions,
   outer: Frame,
 ): Steps<Matches> {
   if (isAsked?.(left, outer) === false) return { rows: NONE, rest: undefined };
-  outer.costBudget?.spend(cost);
   const frame = frames(left, outer);
+  const cache = isCached === true ? LateralCache.of(node, frame) : undefined;
+  const key = cache === undefined ? null : identityKey(frame.outer);
+  const known = cache?.get(key);
+  if (known !== undefined) return { rows: known, rest: undefined };
+  outer.costBudget?.spend(cost);
   const operator = node.open(frame);
   const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
   const rows: Row[] = [];
@@ -115,5 +123,6 @@ function* lookUp(
     if (rest === undefined) operator.close();
     budget.reset();
   }
+  if (rest === undefined) cache?.set(key, rows);
   return { rows, rest };
 }

@@ -138,6 +138,8 @@ interface Counts {
   readonly limit: number;
   readonly offset: number;
   readonly isDense?: boolean | undefined;
+  /** True if the input need not compute the rows that the offset discards. */
+  readonly maySkip?: boolean;
 }
 
 export function rowCounts(
@@ -182,11 +184,12 @@ export class LateLimitOperator implements Operator {
 
   *next(): Steps<Batch | undefined> {
     if (this.#limit === undefined) {
-      const { limit, offset, isDense } = yield* evaluating(this.#counts);
+      const { limit, offset, isDense, maySkip } = yield* evaluating(this.#counts);
+      const isSkipped = maySkip === true && offset > 0 && this.#input.skip?.(offset) === true;
       const ties = this.#ties;
       this.#limit =
         ties === undefined
-          ? new LimitOperator(this.#input, offset, limit)
+          ? new LimitOperator(this.#input, isSkipped ? 0 : offset, limit)
           : new TiedLimitOperator(this.#input, { offset, limit, isDense }, ties);
     }
     return yield* this.#limit.next();

@@ -112,6 +112,10 @@ class MeasuredOperator implements Operator {
     this.#note(begin, rows);
   }
 
+  skip(count: number): boolean {
+    return this.#operator.skip?.(count) === true;
+  }
+
   close(): void {
     this.#operator.close();
   }

@@ -129,3 +129,18 @@ describe('the first page', () => {
     await ask('RESET work_mem');
   });
 });
+
+it('gives the same later page, with its nested rows, without rewrites', async () => {
+  const page = sql`SELECT * FROM p
+    WHERE ${any('true', 'kind = 2', 'kind IN (1, 3)', 'v > 2', 'id IN (3, 9, 27, 81)', 'owner > 900')}
+    ORDER BY ${any('id', 'id DESC', 'owner, id', 'kind, at, id', 'kind DESC, at DESC, id DESC')}
+    LIMIT ${any('1', '12')} OFFSET ${any('0', '2', '595', '1000', '2995')}`;
+  const nested = any(
+    'SELECT name FROM u WHERE id = a.v LIMIT 1',
+    'SELECT count(*) + a.kind FROM p WHERE owner = a.v',
+    'SELECT id FROM u WHERE id > a.v ORDER BY id LIMIT 101 OFFSET a.kind',
+    'SELECT to_json((SELECT e FROM (SELECT a.v, name) e)) FROM u WHERE id < a.kind OFFSET 0',
+  );
+  const query = sql`SELECT a.id, b::text FROM (${page}) a LEFT JOIN LATERAL (${nested}) b ON true ORDER BY 1, 2`;
+  await fc.assert(fc.asyncProperty(query, expectSameWithoutRewrites), { numRuns: scaledRuns(25) });
+});

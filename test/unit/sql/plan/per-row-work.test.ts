@@ -24,9 +24,11 @@ beforeAll(async () => {
     INSERT INTO t SELECT i, i / 300, nullif(i, 599), i FROM generate_series(0, 599) i;
     CREATE FUNCTION is_shown(n int) RETURNS bool LANGUAGE sql STABLE SECURITY DEFINER
       AS $$ SELECT n + sum(k) < current_setting('app.bound')::int FROM t WHERE id < 10 $$;
+    CREATE TABLE wide (id int PRIMARY KEY, n int, s text); CREATE INDEX ON wide (n);
+    INSERT INTO wide SELECT i, -i, 'x' FROM generate_series(1, 1200) i;
     CREATE ROLE reader; GRANT SELECT ON t TO reader;
     ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (is_shown(k))`);
-  await ask('ANALYZE t');
+  await ask('ANALYZE t, wide');
 });
 
 it.each<[Rewrite, string, string]>([
@@ -78,6 +80,12 @@ it.each<[Rewrite, string, string]>([
     `SELECT s.v FROM t JOIN (SELECT a.id, b.v FROM t a JOIN t b ON b.id = a.v) s ON s.id = t.v + 1 WHERE t.id = 7`,
     '8',
   ],
+  [
+    'reuse lateral rows',
+    'SELECT sum(n) FROM t a, LATERAL (SELECT count(v) n FROM t WHERE id BETWEEN a.k AND a.k + 19) s WHERE id BETWEEN 290 AND 309',
+    '400',
+  ],
+  ['offset in scan', 'SELECT * FROM wide ORDER BY n DESC LIMIT 1 OFFSET 1100', '1101,-1101,x'],
   ['reuse policy calls', `${READER} SELECT count(*) FROM t WHERE id BETWEEN 285 AND 320`, '15'],
 ])('%s: %s', async (rewrite, query, answer) => {
   const rowsRead = async (): Promise<number> => {
@@ -102,6 +110,23 @@ it.each([
   ],
 ])('takes no shortcut in %s', async (query, answer) => {
   expect(await ask(query)).toBe(answer);
+});
+
+it('evaluates volatile calls for skipped rows and for repeated lateral keys', async () => {
+  await ask(`CREATE SEQUENCE s`);
+  expect(await ask(`SELECT nextval('s') FROM wide ORDER BY n LIMIT 1 OFFSET 4`)).toBe('5');
+  const lateral = `SELECT count(DISTINCT n) FROM t a, LATERAL (SELECT nextval('s') n FROM t WHERE k = a.k LIMIT 1) s
+    WHERE id < 3`;
+  expect(await ask(lateral)).toBe('3');
+});
+
+it('needs no subplan for a correlated subquery without a table', async () => {
+  const query =
+    'SELECT row_to_json((SELECT e FROM (SELECT t.id, t.v AS w) e)) FROM t WHERE id > 598';
+  expect(await ask(query)).toBe('{"id":599,"w":null}');
+  const plan = (): Promise<string> => ask(`EXPLAIN ${query}`);
+  expect(await plan()).not.toMatch(/Result/);
+  expect(await withoutRewrites(['inline tableless subqueries'], plan)).toMatch(/Result/);
 });
 
 it('reads the rest of an ANY subquery when its first rows do not decide a later comparison', async () => {
