@@ -143,6 +143,8 @@ interface PlanSummary {
   narrowings: number;
   /** True if a scan reads `row_revision`, which needs a transaction. */
   readsRevisions: boolean;
+  /** True if a locking read may have to skip rows, because another part of the statement has written them. */
+  hasChangesWithin: boolean;
 }
 
 /** Dependencies shared by all builders of one plan. */
@@ -177,6 +179,7 @@ export class PlanBuilder {
       made: 0,
       narrowings: 0,
       readsRevisions: false,
+      hasChangesWithin: false,
     },
   ) {
     this.#parts = parts;
@@ -609,11 +612,12 @@ export class PlanBuilder {
   #lock(rel: LockRel, needs: Needs): PlanNode {
     const columns = new Set(needs.columns);
     addLockColumns(rel, columns);
-    const locked = this.#lockedPoints(rel, { ...needs, columns, cutoff: undefined });
-    if (locked !== undefined) return locked;
-    const limit = isSkipping(rel) ? Infinity : needs.limit;
+    const dropsRows = isSkipping(rel) || this.found.hasChangesWithin;
+    const limit = dropsRows ? Infinity : needs.limit;
     const contention = { skipped: 0 };
-    const goal = isSkipping(rel) ? candidatesGoal(needs.goal, contention) : needs.goal;
+    const goal = dropsRows ? candidatesGoal(needs.goal, contention) : needs.goal;
+    const locked = this.#lockedPoints(rel, { ...needs, columns, limit, goal, cutoff: undefined });
+    if (locked !== undefined) return locked;
     const most = exactLimitOf(needs);
     const hasFirstRows = isSkipping(rel) && rel.input.kind === 'sort' && most !== undefined;
     const lockCutoff = hasFirstRows ? requestCutoff(rel.input.keys, true) : undefined;

@@ -214,6 +214,7 @@ function* planQuery(
     throw notSupported('DECLARE CURSOR must not contain data-modifying statements in WITH');
   }
   const ids = [...query.columns, ...behind.flatMap(({ columns }) => columns)].map(({ id }) => id);
+  builder.found.hasChangesWithin = changes;
   const goal = goalOfCaller(rel, isCursor ? 'cursor' : firstRows);
   const node = builder.build(rel, new Set(ids), undefined, Infinity, goal);
   yield STAGE_ROWS;
@@ -484,10 +485,11 @@ function* planChange(
   yield STAGE_ROWS;
   const { change } = rel as ChangeRel;
   const table = tableOf(change);
-  const node = buildChange(builder, change);
-  yield STAGE_ROWS;
   const isAlone = relsIn(rel).filter((part) => part.kind === 'change').length === 1;
   const changes = !isAlone || change.kind === 'merge';
+  builder.found.hasChangesWithin = changes;
+  const node = buildChange(builder, change);
+  yield STAGE_ROWS;
   const needsNames = someInRel(rel, looksUpObjectNames);
   const tables = tablesIn(secured);
   const isPlain =

@@ -90,7 +90,7 @@ function keyColumnsOf(rel: LockRel): ColumnId[] {
 /** Candidates that SKIP LOCKED reads beyond those that it wants, even if it has recently skipped none. */
 const SPARE_CANDIDATES = 2;
 
-/** Returns the goal for the input of SKIP LOCKED, which has to supply the skipped rows too. */
+/** Returns the goal for the input of a lock that may skip rows. The input has to supply those too. */
 export function candidatesGoal(
   goal: RowGoal | undefined,
   contention: Contention,

@@ -56,8 +56,6 @@ export function withSortForFewMatches(
       // A latest read cannot be followed by a second read, and SKIP LOCKED tracks the candidates of a single scan.
       if (frame.execution.txn === undefined || frame.skipping !== undefined)
         return ordered.open(frame);
-      // A locking read skips the rows that its statement has written, and may then need more rows than the sort keeps.
-      if (frame.execution.together?.written !== undefined) return ordered.open(frame);
       return new FirstRowsOperator(
         {
           rows: goal.at(frame),

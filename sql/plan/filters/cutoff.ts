@@ -83,9 +83,7 @@ export function withCutoff(
   return {
     ...node,
     open: (frame, sieve) => {
-      const { txn, together } = frame.execution;
-      // A locking read skips the rows that its statement has written, and may then read beyond the limit.
-      if (txn === undefined || together?.written !== undefined) return node.open(frame, sieve);
+      if (frame.execution.txn === undefined) return node.open(frame, sieve);
       const cutoff: Cutoff = { sort, last: undefined };
       return new CutoffOperator(
         node.open({ ...frame, cutoff }, sieve),

@@ -46,6 +46,18 @@ beforeAll(async () => {
   );
 });
 
+it.each([
+  'shop ORDER BY id + 0 LIMIT 3 FOR UPDATE',
+  'shop ORDER BY id LIMIT 3 FOR SHARE',
+  'shop WHERE id IN (1, 2, 3, 4, 5) LIMIT 3 FOR UPDATE',
+  'shop LEFT JOIN sale USING (id) ORDER BY shop.id + 0 LIMIT 3 FOR UPDATE OF shop',
+])('a limit does not count the rows that the statement has written in %s', async (from) => {
+  const update = 'WITH u AS (UPDATE shop SET size = 0 WHERE id = 1 RETURNING id)';
+  const query = `TABLE u UNION ALL (SELECT shop.id FROM ${from})`;
+  for (const sql of [query, `INSERT INTO shrunk SELECT -id FROM (${query}) s RETURNING -id`])
+    expect((await ask(`BEGIN; ${update} ${sql}; ROLLBACK`)).join(' ')).toBe('1 2 3 4');
+});
+
 describe('a few rows look up', () => {
   it.each([
     'JOIN (SELECT seller k FROM sale UNION ALL SELECT buyer FROM sale) x ON k = s.id',
