@@ -120,6 +120,7 @@ const MVCC_DEFAULTS: Omit<MvccOptions, keyof BulkSizes> = {
   batchWritesMax: 500,
   headCacheBytes: 32 << 20,
   pageBytes: 128 << 20,
+  copiesPages: true,
   spreadMs: 0,
   nextFill: () => 1,
 };
@@ -289,6 +290,7 @@ export class MvccStore implements Mvcc {
       tables: this.#tables(),
       disk: this.#isEngineEmpty ? undefined : { engine: this.#engine, heads, onRead },
       pages,
+      copiesPages: this.#options.copiesPages,
       floorTs: this.windowFloor(),
       deadSpans: this.#deadSpans,
       highestTs: this.#highestTs,

@@ -77,6 +77,8 @@ export interface MvccOptions {
   readonly pageBytes: number;
   /** Maximum number of rows in a newly built row page. */
   readonly pageRows: number;
+  /** If false, scans merge even unchanged pages with the memtables. Tests compare both ways. */
+  readonly copiesPages: boolean;
   /** Target size of an extent's block. A block ends with the row that reaches this size. */
   readonly blockBytes: number;
   /** Minimum size of a part that is stored as an extent. A smaller part is not worth an extent's memory overhead. */

@@ -69,6 +69,7 @@ export interface ScanLayers {
   /** Undefined if the engine holds no versions. */
   readonly disk: HeadSource | undefined;
   readonly pages: RowPages | undefined;
+  readonly copiesPages: boolean;
   /** The memtables hold every version above this timestamp. */
   readonly floorTs: Timestamp;
   readonly deadSpans: DeadSpans;
@@ -93,7 +94,7 @@ function continueScan(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccSc
   while (!batch.isEnded) {
     const page = pages?.pageAt(batch.position, batch.isReverse, batch.ts);
     if (page !== undefined && (page.changedFrom > batch.ts || page.changedFrom > floorTs)) {
-      if (page.changedFrom > batch.ts) batch.copyPage(page);
+      if (page.changedFrom > batch.ts && layers.copiesPages) batch.copyPage(page);
       else batch.mergePage(page);
       continue;
     }

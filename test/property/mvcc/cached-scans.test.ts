@@ -119,7 +119,7 @@ class Bench {
     this.engine = engine;
   }
 
-  static async start(cacheBytes: number): Promise<Bench> {
+  static async start(cacheBytes: number, copiesPages: boolean): Promise<Bench> {
     const engine = new SlowEngine();
     await engine.open();
     const opening = MvccStore.open(new ManualScheduler('automatic'), engine, {
@@ -128,6 +128,7 @@ class Bench {
       headCacheBytes: cacheBytes,
       pageBytes: cacheBytes,
       pageRows: 3,
+      copiesPages,
     });
     await Promise.resolve();
     while (!engine.isIdle) await engine.release(0);
@@ -329,16 +330,17 @@ class Bench {
 
 describe('scans over cached newest versions and row pages', () => {
   it.each([
-    ['everything fits', 1 << 20, 1],
-    ['nearly nothing fits', 4_000, 0],
-    ['there is no cache', 0, 0],
-  ])('match the model when %s', async (_, cacheBytes, syncMin) => {
+    ['everything fits', 1 << 20, 1, true],
+    ['unchanged pages are merged too', 1 << 20, 1, false],
+    ['nearly nothing fits', 4_000, 0, true],
+    ['there is no cache', 0, 0, true],
+  ])('match the model when %s', async (_, cacheBytes, syncMin, copiesPages) => {
     let syncScans = 0;
     let syncPackedScans = 0;
     let pagesWithoutRows = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 20, maxLength: 120 }), async (commands) => {
-        const bench = await Bench.start(cacheBytes);
+        const bench = await Bench.start(cacheBytes, copiesPages);
         for (const step of commands) await bench.run(step);
         await bench.finish();
         await bench.verify();
