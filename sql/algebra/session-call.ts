@@ -1,7 +1,7 @@
 /** Builds the calls behind system columns. They are strict, and by default stable, because most depend on the session. */
 import type { ScalarImpl, Volatility } from '../functions/function-types.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import type { Scalar } from './scalar.ts';
+import type { CallScalar, Scalar } from './scalar.ts';
 
 export function sessionCall(
   name: string,
@@ -9,7 +9,7 @@ export function sessionCall(
   given: Scalar | readonly Scalar[],
   impl: ScalarImpl,
   volatility: Volatility = 'stable',
-): Scalar {
+): CallScalar {
   const args = [given].flat();
   const signature = { argTypes: args.map((arg) => arg.type), resultType: type };
   const fn = { name, ...signature, isStrict: true, volatility, impl };

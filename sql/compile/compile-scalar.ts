@@ -26,6 +26,7 @@ import { comparatorFor, groupKeyFor, isSameKey } from '../types/compare.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
 import type { Compiled, ScalarFrame } from './frame.ts';
 import { NO_ROW } from './frame.ts';
+import { isValueError } from '../errors/plan-dependent.ts';
 import { costlyInvariants, oncePerExecution } from './invariants.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
 import { datumBytes } from '../types/datum-size.ts';
@@ -67,6 +68,8 @@ export interface CompileEnv {
   readonly tested?: Compiled | undefined;
   /** The subexpressions that are evaluated only once per execution. */
   readonly invariants?: ReadonlySet<Scalar> | undefined;
+  /** If false, a bound such as `now() - interval '1 day'` is computed for each row. */
+  readonly reusesTimeBounds?: boolean;
   /** Absent if the caller cannot wait, in which case costly calls run inline. */
   readonly offloaderOf?: OffloaderOf | undefined;
 }
@@ -76,7 +79,7 @@ export function compileScalar(
   env: CompileEnv,
   offloaderOf?: OffloaderOf,
 ): Compiled {
-  const invariants = costlyInvariants(scalar);
+  const invariants = costlyInvariants(scalar, env.reusesTimeBounds);
   const isPlain = invariants === undefined && offloaderOf === undefined;
   return compilePart(scalar, isPlain ? env : { ...copyOf(env), invariants, offloaderOf });
 }
@@ -299,7 +302,8 @@ function compileChain(scalar: ChainScalar, env: CompileEnv): Compiled {
 
 function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
   const args = scalar.args.map((arg) => compilePart(arg, env));
-  const { isStrict } = scalar.fn;
+  const { isStrict, resultOnError } = scalar.fn;
+  if (resultOnError !== undefined) return catching(scalar.fn, must(args[0]), resultOnError);
   const inline = guardedCall(scalar.fn);
   const impl = costlyImpl(scalar, inline, env) ?? inline;
   const body = scalar.body && compilePart(scalar.body, env);
@@ -317,6 +321,22 @@ function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
     if (hasNull && isStrict) return null;
     if (body === undefined) return impl(values, frame.ctx);
     return body(row, { ...frame, parameters: values, memo: new Map() });
+  };
+}
+
+function catching({ impl }: ResolvedFunction, arg: Compiled, resultOnError: Datum): Compiled {
+  return (row, frame) => {
+    // Many rows may fail, and the stack trace is the most expensive part of an error.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    try {
+      return impl([arg(row, frame)], frame.ctx);
+    } catch (error) {
+      if (!isValueError(error)) throw error;
+      return resultOnError;
+    } finally {
+      Error.stackTraceLimit = stackTraceLimit;
+    }
   };
 }
 

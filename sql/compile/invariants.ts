@@ -16,7 +16,10 @@ import { costlyCallOf } from './costly-calls.ts';
  * Returns the largest invariant subexpressions that cost more to evaluate than to look up, or undefined if there are
  * none.
  */
-export function costlyInvariants(scalar: Scalar): ReadonlySet<Scalar> | undefined {
+export function costlyInvariants(
+  scalar: Scalar,
+  withTimeBounds = true,
+): ReadonlySet<Scalar> | undefined {
   let found: Set<Scalar> | undefined;
   const visit = (part: Scalar): 'varying' | 'cheap' | 'costly' => {
     const operands = operandsOf(part);
@@ -26,7 +29,7 @@ export function costlyInvariants(scalar: Scalar): ReadonlySet<Scalar> | undefine
     }
     const isComparison = part.kind === 'binary' && part.type.name === 'bool';
     operands.forEach((operand, i) => {
-      if (kinds[i] === 'costly' || (isComparison && isTimeBound(operand)))
+      if (kinds[i] === 'costly' || (withTimeBounds && isComparison && isTimeBound(operand)))
         (found ??= new Set()).add(operand);
     });
     return 'varying';

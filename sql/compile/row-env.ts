@@ -21,6 +21,7 @@ export class OuterColumns {
 
 /** Compiles expressions over the rows of a node. */
 export class RowEnv implements CompileEnv {
+  reusesTimeBounds = true;
   readonly #slots = new Map<ColumnId, number>();
   readonly #outer: OuterColumns | undefined;
   readonly #compileSubquery: (scalar: SubqueryScalar, env: CompileEnv) => Compiled;

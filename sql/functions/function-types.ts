@@ -84,6 +84,8 @@ export interface ResolvedFunction {
   readonly isStrict: boolean;
   readonly volatility: Volatility;
   readonly impl: ScalarImpl;
+  /** If set, the call returns this when the evaluation of its only argument fails for a value. */
+  readonly resultOnError?: Datum;
   /** Equals `impl` if `resolveFunction` finds this implementation by `name` and `argTypes`. */
   readonly builtInImpl?: ScalarImpl | undefined;
   /** For a function of an extension, the operator that gives the same result for the same arguments. */

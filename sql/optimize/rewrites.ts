@@ -41,6 +41,7 @@ export const REWRITES = [
   'sort before join',
   'single row joins',
   'skip after empty input',
+  'defer errors',
 
   // Order and row goals
   'drop redundant sort keys',
@@ -65,6 +66,7 @@ export const REWRITES = [
   'reuse policy calls',
   'reuse lateral rows',
   'inline tableless subqueries',
+  'reuse time bounds',
 
   // Batched reads
   'runahead',

@@ -53,6 +53,9 @@ import {
   candidatesGoal,
   isSkipping,
 } from './build/build-lock.ts';
+import { isSelfContained, withErrorFallback } from './build/error-fallback.ts';
+import { hasEarlyErrors } from '../optimize/defer-errors.ts';
+import { isRewriteOn } from '../optimize/rewrites.ts';
 import { oneTimeFilter } from './build/one-time-filter.ts';
 import { buildProjectSet } from './build/build-project-set.ts';
 import { buildKeyed } from './build/build-keyed.ts';
@@ -145,6 +148,8 @@ interface PlanSummary {
   readsRevisions: boolean;
   /** True if a locking read may have to skip rows, because another part of the statement has written them. */
   hasChangesWithin: boolean;
+  /** False below a relation that has an error fallback or needs none, and in such a fallback. */
+  needsErrorFallback: boolean;
 }
 
 /** Dependencies shared by all builders of one plan. */
@@ -180,6 +185,7 @@ export class PlanBuilder {
       narrowings: 0,
       readsRevisions: false,
       hasChangesWithin: false,
+      needsErrorFallback: isRewriteOn('defer errors'),
     },
   ) {
     this.#parts = parts;
@@ -228,7 +234,7 @@ export class PlanBuilder {
    * reference none of these columns, so that environments sharing the map plan each subquery only once.
    */
   env(columns: readonly ColumnId[], planned?: Map<Scalar, Compiled>): RowEnv {
-    return new RowEnv(columns, this.#outer, (scalar, env) => {
+    const rowEnv = new RowEnv(columns, this.#outer, (scalar, env) => {
       const known = planned?.get(scalar);
       if (known !== undefined) return known;
       const { subplan, hashed } = planSubquery(this, scalar, env);
@@ -239,6 +245,8 @@ export class PlanBuilder {
       planned?.set(scalar, compiled);
       return compiled;
     });
+    rowEnv.reusesTimeBounds = isRewriteOn('reuse time bounds');
+    return rowEnv;
   }
 
   subplan(rel: Rel, columns: ReadonlySet<ColumnId>, goal?: RowGoal): Subplan {
@@ -258,6 +266,25 @@ export class PlanBuilder {
   }
 
   buildFor(rel: Rel, needs: Needs): PlanNode {
+    const { found } = this;
+    if (!found.needsErrorFallback) return this.#build(rel, needs);
+    const mayFail = hasEarlyErrors(rel);
+    if (mayFail && (needs.order !== undefined || !isSelfContained(rel)))
+      return this.#build(rel, needs);
+    found.needsErrorFallback = false;
+    const node = this.#build(rel, needs);
+    found.needsErrorFallback = true;
+    return mayFail ? withErrorFallback(node, rel, needs, () => this.#fallbackBuilder()) : node;
+  }
+
+  #fallbackBuilder(): PlanBuilder {
+    const builder = new PlanBuilder(this.#parts);
+    builder.found.needsErrorFallback = false;
+    builder.found.made = this.found.made;
+    return builder;
+  }
+
+  #build(rel: Rel, needs: Needs): PlanNode {
     const first = this.subqueries.length;
     this.found.depth++;
     const node = this.#nodeOf(rel, needs);

@@ -51,7 +51,7 @@ export function withSortForFewMatches(
   return {
     ...ordered,
     details: [...ordered.details, 'When Few Rows Match: Read All'],
-    fallback: sorted,
+    fallbacks: [sorted],
     open: (frame) => {
       // A latest read cannot be followed by a second read, and SKIP LOCKED tracks the candidates of a single scan.
       if (frame.execution.txn === undefined || frame.skipping !== undefined)

@@ -25,8 +25,8 @@ export interface Explained {
   /** Detail lines, such as `Filter: (v > 1)`. */
   readonly details: readonly string[];
   readonly children: readonly Explained[];
-  /** A plan that may replace this one during execution. It is shown only if it has run. */
-  readonly fallback?: Explained | undefined;
+  /** Plans that may replace this one during execution. Each is shown only if it has run. */
+  readonly fallbacks?: readonly Explained[] | undefined;
   readonly subplans?: readonly ExplainedSubplan[] | undefined;
   readonly rows: number;
   readonly width?: number | undefined;
@@ -188,8 +188,9 @@ function describe(
     if (atLeaders !== undefined) body.push(namedFact('At Leaders', atLeaders));
     if (how.hasBuffers === true) body.push(...usageFacts(plan.measured.usage));
   }
-  if (plan.fallback !== undefined && (plan.fallback.measured?.loops ?? 0) > 0) {
-    const node = describe(plan.fallback, how, count);
+  for (const fallback of plan.fallbacks ?? []) {
+    if ((fallback.measured?.loops ?? 0) === 0) continue;
+    const node = describe(fallback, how, count);
     after.push({ node, relationship: 'SubPlan', name: 'Replaced By' });
   }
   const children = inputs.map((node, i) => {

@@ -13,7 +13,9 @@ async function ask(text: string): Promise<string> {
   return sink.results.flatMap(({ rows }) => rows.map((row) => row.join('|'))).join('\n');
 }
 
-const count = (from: string): Promise<string> => ask(`SELECT count(*) FROM ${from}`);
+/** A second plan would conceal that the first one has failed for a hidden row. */
+const count = (from: string): Promise<string> =>
+  withoutRewrites(['defer errors'], () => ask(`SELECT count(*) FROM ${from}`));
 
 // The even items are hidden, and their `n` and `list` make expressions fail.
 beforeAll(async () => {

@@ -7,6 +7,9 @@ import type { Frame } from '../../../../sql/plan/frame.ts';
 import { programFrame, rootFrame } from '../../../../sql/plan/frame.ts';
 import { OuterColumns, RowEnv } from '../../../../sql/compile/row-env.ts';
 import { resolveBinary } from '../../../../sql/functions/operators/operators.ts';
+import fc from 'fast-check';
+import { withoutRewrites } from '../../../../sql/optimize/rewrites.ts';
+import { scaledRuns } from '../../../support/property-runs.ts';
 import { SessionEvalContext } from '../../../../sql/session/evaluation/session-eval-context.ts';
 import type { Execution } from '../../../../sql/plan/execution.ts';
 import { mustFindCast } from '../../../../sql/types/casts/casts.ts';
@@ -57,8 +60,40 @@ describe('invariant parts of an expression', () => {
       WHERE at >= date_trunc('hour', now() - interval '9 h')`;
     expect(await linesOf(session, query)).toEqual(['10']);
     const { length } = now.mock.calls;
+    await withoutRewrites(['reuse time bounds'], () => linesOf(session, query));
+    const forEachRow = now.mock.calls.length - length;
     now.mockRestore();
     expect(length).toBeLessThan(10);
+    expect(forEachRow).toBeGreaterThan(99);
+  });
+
+  it('give the same answers as time bounds that are computed for each row', async () => {
+    const harness = makeHarness();
+    const session = await harness.open();
+    const steps = fc.constantFrom(
+      "% - interval '5 h'",
+      "% + i * interval '20 min'",
+      "% + j * interval '7 h'",
+      "date_trunc('day', %)",
+      'date(%)',
+      "timezone('Asia/Tokyo', %)",
+    );
+    const bounds = fc
+      .tuple(
+        fc.constantFrom('now()', 'current_date', 'localtimestamp'),
+        fc.array(steps, { maxLength: 3 }),
+      )
+      .map(([start, all]) => all.reduce<string>((inner, step) => step.replace('%', inner), start));
+    const check = async (bound: string): Promise<void> => {
+      const query = `SELECT (SELECT count(*) FROM generate_series(-40, 40) i
+        WHERE now() + i * interval '1 h' < ${bound}) FROM generate_series(1, 2) j`;
+      // The cached plan must not keep the bound of this execution.
+      await linesOf(session, `SET TIME ZONE 'UTC'; ${query}; SET TIME ZONE 'America/Lima'`);
+      harness.time.advance(5_000_000);
+      const answer = (): Promise<unknown> => linesOf(session, query);
+      expect(await answer()).toEqual(await withoutRewrites(['reuse time bounds'], answer));
+    };
+    await fc.assert(fc.asyncProperty(bounds, check), { numRuns: scaledRuns(30) });
   });
 
   it('are not kept between the executions of a point plan', () => {
