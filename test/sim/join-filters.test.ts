@@ -19,6 +19,7 @@ async function withClients(work: (reader: Client, writer: Client) => Promise<voi
 
 const PAGES = `CREATE TABLE page (id int PRIMARY KEY, slug text);
   CREATE TABLE body (id serial PRIMARY KEY, lang text, page bigint, slug varchar(9), UNIQUE (lang, page));
+  CREATE VIEW barrier WITH (security_barrier) AS TABLE body;
   INSERT INTO page SELECT g, 'p' || g FROM generate_series(1, 300) g;
   INSERT INTO body (lang, page, slug) SELECT 'en', id, slug FROM page`;
 
@@ -43,6 +44,7 @@ const NARROWED = [
   'SELECT lang FROM body JOIN (VALUES (1), (2)) v (id) ON page = v.id',
 ];
 const WIDE = [
+  'SELECT b.lang FROM page p JOIN barrier b ON b.page + 0 = p.id WHERE p.id = 1',
   "SELECT lang FROM body WHERE slug = 'p200' AND lang || '' = 'de' AND page = (SELECT id FROM page)",
   'SELECT (SELECT count(*) FROM body WHERE page = p.id) FROM page p WHERE id < 190',
   'SELECT count(*) FROM page p JOIN body b ON b.page = p.id WHERE p.id < 190',

@@ -35,6 +35,8 @@ beforeAll(async () => {
     CREATE POLICY shown ON secured USING ((SELECT is_shown FROM kind k WHERE k.id = kind));
     CREATE VIEW shown AS SELECT item.* FROM item JOIN kind k ON k.id = kind WHERE is_shown;
     CREATE VIEW barrier WITH (security_barrier) AS TABLE shown;
+    CREATE VIEW filtered WITH (security_barrier) AS
+      SELECT * FROM item WHERE (SELECT is_shown FROM kind k WHERE k.id = kind);
     CREATE SEQUENCE drawn;
     CREATE DOMAIN small AS bigint CHECK (VALUE < 1000);
     CREATE ROLE reader;
@@ -95,6 +97,7 @@ const SHAPES = [
   '% v WHERE n::int < 5',
   '% v WHERE id = 2 OR id < 5 AND n::int > 0',
   'few JOIN % v ON id = i AND n::int > 0',
+  'few JOIN % v ON id = i AND n::int >= i',
   'few LEFT JOIN % v ON id = i AND n::int > 0 WHERE id IS NULL',
   'few FULL JOIN % v ON id = i WHERE i > 0 AND n::int > 0',
   'few WHERE i IN (SELECT n::int FROM % v)',
@@ -106,7 +109,7 @@ const SHAPES = [
   'few WHERE i >= (SELECT min(id) FROM % v WHERE id > 1)',
 ];
 
-it.each(['barrier', 'secured', 'secured()'])('hides the rows of %s', async (source) => {
+it.each(['barrier', 'filtered', 'secured', 'secured()'])('hides the rows of %s', async (source) => {
   for (const [i, shape] of SHAPES.entries()) {
     const from = shape.replace('%', source);
     for (const off of [[], REWRITES.filter((_, at) => at % SHAPES.length === i)])
