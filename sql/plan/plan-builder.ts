@@ -52,6 +52,7 @@ import {
   keepingLocks,
   candidatesGoal,
   isSkipping,
+  skipsTakenRows,
 } from './build/build-lock.ts';
 import { isSelfContained, withErrorFallback } from './build/error-fallback.ts';
 import { hasEarlyErrors } from '../optimize/defer-errors.ts';
@@ -649,7 +650,10 @@ export class PlanBuilder {
     const hasFirstRows = isSkipping(rel) && rel.input.kind === 'sort' && most !== undefined;
     const lockCutoff = hasFirstRows ? requestCutoff(rel.input.keys, true) : undefined;
     const below = { ...needs, columns, limit, goal, cutoff: undefined, lockCutoff };
-    const input = this.buildFor(rel.input, below);
+    const input = this.buildFor(
+      rel.input,
+      skipsTakenRows(rel) ? { ...below, limitOf: undefined } : below,
+    );
     const { limitOf = () => needs.limit } = needs;
     const env = this.env(input.columns);
     const hasCutoff = lockCutoff?.sort.isUsed === true;

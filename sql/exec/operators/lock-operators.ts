@@ -254,9 +254,7 @@ export class LockOperator implements Operator {
   }
 
   #unwritten(rows: Batch): Batch {
-    const written = this.#written;
-    if (written === undefined || written.isEmpty) return rows;
-    return rows.filter((row) => !this.#targets.some(({ slot }) => written.has(row[slot] as Key)));
+    return unwrittenRows(rows, this.#targets, this.#written);
   }
 
   close(): void {
@@ -266,6 +264,15 @@ export class LockOperator implements Operator {
 }
 
 const CHUNK_MAX = 500;
+
+export function unwrittenRows(
+  rows: Batch,
+  targets: readonly Pick<LockSlot, 'slot'>[],
+  written: LockPorts['written'],
+): Batch {
+  if (written === undefined || written.isEmpty) return rows;
+  return rows.filter((row) => !targets.some(({ slot }) => written.has(row[slot] as Key)));
+}
 
 /** Returns the distinct keys in ascending order, in which a scan of the primary index already has them. */
 function sortedKeys(keys: Key[]): Key[] {

@@ -15,19 +15,14 @@ import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { CandidateOutcome, CandidateReads } from '../../../base/kv/candidate-reads.ts';
-import type {
-  SkipLockedOptions,
-  SkipLockedResult,
-  KvTxn,
-  LockOptions,
-} from '../../../base/kv/kv-txn.ts';
+import type { SkipLockedOptions, SkipLockedResult, LockOptions } from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { RowKeySet } from '../spill/row-key-set.ts';
-import type { CodecAt } from './lock-operators.ts';
-import { endOfTable, lockRowsAt } from './lock-operators.ts';
+import type { CodecAt, LockPorts } from './lock-operators.ts';
+import { endOfTable, lockRowsAt, unwrittenRows } from './lock-operators.ts';
 import { must } from '../../../base/assert.ts';
 
 /** A table whose rows are locked. */
@@ -48,8 +43,7 @@ export interface SkipLockedTarget {
   readonly refresh: ((row: Row, value: Uint8Array) => Row | 'gone' | 'unknown') | undefined;
 }
 
-export interface SkipOptions {
-  readonly txn: KvTxn;
+export interface SkipOptions extends LockPorts {
   /** The number of rows that the statement will consume. */
   readonly limit: () => number;
   /** Receives the reads of the scans whose rows may be skipped. */
@@ -157,9 +151,10 @@ export class SkipLockedOperator implements Operator {
   }
 
   *#readCandidates(): Steps<Batch | undefined> {
-    const { txn, reads } = this.#options;
+    const { txn, reads, written } = this.#options;
     reads.firstTs ??= txn.snapshotTs;
-    const batch = yield* this.#input.next();
+    const found = yield* this.#input.next();
+    const batch = found && unwrittenRows(found, this.#targets, written);
     reads.firstTs ??= txn.snapshotTs;
     txn.noteLockingScan?.();
     const returned = this.#returned;

@@ -71,6 +71,17 @@ export function isSkipping({ targets }: LockRel): boolean {
   return targets.some((target) => target.isSkipping);
 }
 
+/** Checks whether a lock may skip rows that a SKIP LOCKED below it has taken. That one must not stop at the limit. */
+export function skipsTakenRows({ input, targets }: LockRel): boolean {
+  const below = relsIn(input).flatMap((part) => (part.kind === 'lock' ? part.targets : []));
+  const isHeld = ({ keyColumn, strength }: LockTarget): boolean =>
+    below.some((each) => each.keyColumn.id === keyColumn.id && each.strength === strength);
+  return (
+    below.some((each) => each.isSkipping) &&
+    targets.some((each) => each.isSkipping && !isHeld(each))
+  );
+}
+
 export function addLockColumns(rel: LockRel, columns: Set<ColumnId>): void {
   for (const { keyColumn } of rel.targets) columns.add(keyColumn.id);
   if (!isSkipping(rel)) return;
@@ -197,6 +208,7 @@ function openSkipping(
     const candidates = input.open({ ...frame, skipping: { keyColumns, reads } });
     return new SkipLockedOperator(candidates, targets, {
       txn: txnOf(frame),
+      written: frame.execution.together?.written,
       reads,
       mayBeClaim: isExclusive && frame.execution.hasStrictClaims !== true,
       hasCutoff,

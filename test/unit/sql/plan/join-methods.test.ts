@@ -3,8 +3,9 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { withoutRewrites } from '../../../../sql/optimize/rewrites.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
-import { makeHarness } from '../../../support/sql-harness.ts';
+import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
+const harness = makeHarness();
 let session: Session;
 
 async function ask(sql: string): Promise<string[]> {
@@ -30,7 +31,7 @@ async function run(sql: string): Promise<{ plan: string; read: number }> {
 }
 
 beforeAll(async () => {
-  session = await makeHarness().open();
+  session = await harness.open();
   await ask(`CREATE TABLE shop (id int PRIMARY KEY, code varchar(9) UNIQUE, size int);
     INSERT INTO shop SELECT g, 's' || g, g % 4 FROM generate_series(1, 2000) g;
     CREATE TABLE sale (id int PRIMARY KEY, seller int, buyer int, note text);
@@ -49,6 +50,8 @@ beforeAll(async () => {
 it.each([
   'shop ORDER BY id + 0 LIMIT 3 FOR UPDATE',
   'shop ORDER BY id LIMIT 3 FOR SHARE',
+  'shop ORDER BY id LIMIT 3 FOR UPDATE SKIP LOCKED',
+  '(SELECT id FROM shop ORDER BY id FOR SHARE SKIP LOCKED) shop LIMIT 3 FOR UPDATE',
   'shop WHERE id IN (1, 2, 3, 4, 5) LIMIT 3 FOR UPDATE',
   'shop LEFT JOIN sale USING (id) ORDER BY shop.id + 0 LIMIT 3 FOR UPDATE OF shop',
 ])('a limit does not count the rows that the statement has written in %s', async (from) => {
@@ -56,6 +59,15 @@ it.each([
   const query = `TABLE u UNION ALL (SELECT shop.id FROM ${from})`;
   for (const sql of [query, `INSERT INTO shrunk SELECT -id FROM (${query}) s RETURNING -id`])
     expect((await ask(`BEGIN; ${update} ${sql}; ROLLBACK`)).join(' ')).toBe('1 2 3 4');
+});
+
+it('a limit does not count the rows that only the outer of two locks skips', async () => {
+  const other = await harness.open();
+  await linesOf(other, 'BEGIN; SELECT FROM shop WHERE id = 1 FOR SHARE');
+  const rows = await ask(`SELECT id FROM (SELECT id FROM shop ORDER BY id FOR SHARE SKIP LOCKED) s
+    LIMIT 3 FOR UPDATE SKIP LOCKED`);
+  await linesOf(other, 'ROLLBACK');
+  expect(rows).toEqual(['2', '3', '4']);
 });
 
 describe('a few rows look up', () => {
