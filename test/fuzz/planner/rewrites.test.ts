@@ -30,7 +30,8 @@ it('no rewrite changes the answer of a random query', async () => {
       refused++;
       continue;
     }
-    for (const off of [[], [REWRITES[seed % REWRITES.length]!]])
+    // A second plan would conceal that the first one has failed for a hidden row.
+    for (const off of [[], [REWRITES[seed % REWRITES.length]!, 'defer errors']] as const)
       expect(await withoutRewrites(off, answer), JSON.stringify({ off, query })).toEqual(expected);
   }
   expect(refused).toBeLessThan(scaledRuns(200) / 4);
