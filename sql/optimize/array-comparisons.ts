@@ -14,8 +14,12 @@ import { isRewriteOn } from './rewrites.ts';
 
 const ELEMENTS_MAX = 8;
 
-/** Returns any other condition unchanged. */
+/** Also expands the branches of an OR. Returns any other condition unchanged. */
 export function expandArrayComparison(condition: Scalar): Scalar {
+  if (condition.kind === 'or') {
+    const operands = condition.operands.map(expandArrayComparison);
+    return operands.every((each, i) => each === condition.operands[i]) ? condition : or(operands);
+  }
   if (condition.kind !== 'quantified' || !canExpand(condition)) return condition;
   const { operator, quantifier, left } = condition;
   const parts = elementsOf(condition.right).map((right): Scalar => {

@@ -4,6 +4,8 @@ import type { JoinRel, Rel, SortKeyRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import { canRepeat, freeColumns, isLeakproof, isVolatileRel, usesAny } from '../algebra/walk.ts';
+import { rejectsNull } from '../algebra/strictness.ts';
+import { BOOL } from '../types/sql-type.ts';
 import { rowsOf } from './cardinality.ts';
 import { conjunctsOf } from './conditions.ts';
 import type { Costed, PlanRequest } from './cost.ts';
@@ -30,6 +32,7 @@ import {
   reversedSemiJoin,
   swapped,
 } from './join-sides.ts';
+import { isNeverNull } from './nullability.ts';
 import { projectsSideEffects } from './order/side-effects.ts';
 import { filtered } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
@@ -220,7 +223,8 @@ function lookupJoin(join: JoinRel, question: Question, bound: number): LookupJoi
     keys.every(({ expr }) => isLeakproof(expr)) &&
     !isVolatileRel(join) &&
     isRewriteOn('sort before join');
-  const left: Rel = sortsLeft ? { kind: 'sort', input: join.left, keys } : join.left;
+  const read = withoutLeadingNulls(join, keys);
+  const left: Rel = sortsLeft ? { kind: 'sort', input: read, keys } : read;
   const input = search.ordered(left, sortsLeft ? [] : keys, { columns, goal: leftGoal });
   if (input === undefined) return undefined;
   const cost = pipelined(input, leftGoal, lookUp, question);
@@ -233,6 +237,18 @@ function lookupJoin(join: JoinRel, question: Question, bound: number): LookupJoi
     sortsLeft,
     ...cost,
   };
+}
+
+/** Returns the left side without the NULLs of a join key, if they would come first. They have no match. */
+function withoutLeadingNulls(
+  { joinKind, left, condition }: JoinRel,
+  [key]: readonly SortKeyRel[],
+): Rel {
+  if (joinKind !== 'inner' || key?.isNullsFirst !== true || key.expr.kind !== 'column') return left;
+  const operand = key.expr;
+  const isRejected = condition !== undefined && rejectsNull(condition, new Set([operand.id]));
+  if (!isRejected || scanOf(left) === undefined || isNeverNull(operand, left)) return left;
+  return withConditions(left, [{ kind: 'is null', type: BOOL, operand, negated: true }]);
 }
 
 function lookUpOf(

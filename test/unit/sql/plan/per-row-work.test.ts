@@ -51,7 +51,11 @@ it.each<[Rewrite, string, string]>([
     'SELECT id FROM t WHERE id > ANY (ARRAY[598, NULL, 597])',
     '598 599',
   ],
-  ['expand array comparisons', 'SELECT id FROM t WHERE id > ALL (ARRAY[598, 597])', '599'],
+  [
+    'expand array comparisons',
+    'SELECT id FROM t WHERE id < 0 OR id > ALL (ARRAY[598, 597])',
+    '599',
+  ],
   [
     'expand array comparisons',
     'SELECT a.id FROM t a JOIN t b ON b.id = ANY (ARRAY[a.id, a.copy]) WHERE b.id = 7',
@@ -127,6 +131,19 @@ it('needs no subplan for a correlated subquery without a table', async () => {
   const plan = (): Promise<string> => ask(`EXPLAIN ${query}`);
   expect(await plan()).not.toMatch(/Result/);
   expect(await withoutRewrites(['inline tableless subqueries'], plan)).toMatch(/Result/);
+});
+
+it('skips the NULLs of a join key that come first in the order', async () => {
+  await ask(`CREATE TABLE child (id int PRIMARY KEY, parent bigint); CREATE INDEX ON child (parent);
+    INSERT INTO child SELECT i, CASE WHEN i < 50 THEN i END FROM generate_series(1, 300) i`);
+  const first = (kind: string): Promise<string> =>
+    ask(
+      `SELECT coalesce(t.v, -1) FROM child ${kind} JOIN t ON t.id = parent ORDER BY parent DESC LIMIT 1`,
+    );
+  expect(await first('LEFT')).toBe('-1');
+  await ask('SELECT pg_stat_reset_queries()');
+  expect(await first('INNER')).toBe('49');
+  expect(Number(await ask('SELECT max(rows_read) FROM pg_stat_queries'))).toBeLessThan(50);
 });
 
 it('reads the rest of an ANY subquery when its first rows do not decide a later comparison', async () => {
