@@ -63,6 +63,7 @@ export const REWRITES = [
 
   // Subqueries and calls for each row
   'stop at first match',
+  'bound cached scans',
   'reuse policy calls',
   'reuse lateral rows',
   'inline tableless subqueries',

@@ -30,6 +30,8 @@ import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
+import { fallibleColumns } from '../../algebra/partial-operations.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { chooseInverted } from '../../optimize/inverted-path.ts';
 import type { JoinValues } from '../filters/join-values.ts';
 import { cacheFrame, joinValuesIn } from '../filters/join-values.ts';
@@ -66,7 +68,8 @@ export function buildKeyed(
   if (rel.kind === 'scan') {
     if (!isNarrowed({ conjuncts, keys }, own) || isIndexed(rel, conjuncts, needs)) return undefined;
   }
-  const cached = buildCachedInput(builder, rel, { conjuncts, keys }, needs);
+  const bounds = rel.kind === 'scan' ? indexBounds(rel, conjuncts) : [];
+  const cached = buildCachedInput(builder, rel, { conjuncts, keys, bounds }, needs);
   const ties = conjuncts.filter((c) => !isWithin(c, own));
   return nodeOf(
     cached,
@@ -115,6 +118,8 @@ interface Cache {
 interface CacheLookup {
   readonly conjuncts: readonly Scalar[];
   readonly keys: OuterKeys;
+  /** Conditions that narrow the cache even though their values could fail. */
+  readonly bounds?: readonly Scalar[];
   /** The required order of the rows within each key. */
   readonly order?: RequestedOrder['keys'];
 }
@@ -125,13 +130,13 @@ export function buildCachedInput(
   sought: CacheLookup,
   needs: Needs,
 ): CachedInput {
-  const { conjuncts, keys, order = [] } = sought;
+  const { conjuncts, keys, bounds = [], order = [] } = sought;
   const own = outputIds(rel);
   // A condition that can fail must run only for rows with the matching key, so it is not applied when the cache is
   // filled.
   const { yes: inside, no: rest } = split(
     conjuncts.filter((c) => !keys.covered.has(c)),
-    (c) => cannotFail(c) && isWithin(c, own),
+    (c) => (cannotFail(c) || bounds.includes(c)) && isWithin(c, own),
   );
   const columns = new Set(needs.columns);
   for (const scalar of [...keys.covered, ...rest]) columnsIn(scalar, columns);
@@ -217,6 +222,15 @@ export function isNarrowed({ conjuncts, keys }: CacheLookup, own: ReadonlySet<Co
 
 export function isWithin(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean {
   return [...columnsIn(scalar)].every((id) => own.has(id));
+}
+
+/** Returns conditions such as `ts > now() - $1`, whose values an uncached scan would also compute before any row. */
+function indexBounds(scan: ScanRel, conjuncts: readonly Scalar[]): Scalar[] {
+  if (conjuncts.every(cannotFail) || !isRewriteOn('bound cached scans')) return [];
+  const { served } = chooseAccess(scan, conjuncts);
+  return [...served].filter(
+    (c) => c.kind === 'binary' && !mayWait(c) && fallibleColumns(c).size === 0,
+  );
 }
 
 /** Checks whether an index can find the rows by the outer values. */

@@ -78,6 +78,11 @@ it.each<[Rewrite, string, string]>([
     `SELECT a.id FROM t a LEFT JOIN t b ON b.v = a.id WHERE (b.id = 7 OR b.id = 599) AND 1 / (b.id - 599) = 0`,
     '7',
   ],
+  [
+    'bound cached scans',
+    'SELECT (SELECT count(*) FROM t WHERE v = a.id AND id < length(current_date::text)) FROM t a WHERE id = 7',
+    '1',
+  ],
   ['prune columns', 'SELECT top FROM (SELECT max(id) AS top, count(*) FROM t) s', '599'],
   [
     'lookup joins',
