@@ -252,6 +252,8 @@ function eitherOf({ condition, values }: Either, other: Condition): Condition | 
     const isMultiple = condition.isMultiple === true || other.isMultiple === true;
     return { ...condition, isMultiple, isExact: condition.isExact && other.isExact };
   }
+  // An empty list, as in `= ANY ('{}')`, has no value to share with a bound.
+  if (values.length === 0 || other.values.length === 0) return undefined;
   const [open, second] = condition.kind === 'equal' ? [other, condition] : [condition, other];
   const isBound = open.kind === 'low' || open.kind === 'high';
   if (!isBound || (second.kind !== 'equal' && second.kind !== open.kind)) return undefined;

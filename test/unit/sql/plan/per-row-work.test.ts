@@ -111,6 +111,8 @@ it.each([
     '0',
   ],
   ['SELECT count(*) FROM t WHERE id > ALL (ARRAY[]::int[]) AND id = ANY (ARRAY[[v], [k]])', '599'],
+  ["SELECT count(*) FROM t WHERE id < 7 OR id = ANY ('{}'::int[])", '7'],
+  ["SELECT count(*) FROM t WHERE id = ANY ('{}'::int[]) OR id < 7", '7'],
   ["SELECT '' WHERE false EXCEPT SELECT set_config('app.ran', 'y', true); SHOW app.ran", 'y'],
   [
     `SELECT count(*) FROM t JOIN (SELECT a.* FROM t a JOIN t b ON b.id = a.v AND b.v <> 7) s
