@@ -224,6 +224,7 @@ export class MvccStore implements Mvcc {
     this.#loader = new PageLoader({
       scheduler,
       pageRows: start.options.pageRows,
+      pageBytes: start.options.pageBytes,
       boundsOf: (key) => this.#pageBoundsOf?.(key),
       highestTs: () => this.#highestTs,
       sources: () => this.#pageSources(),

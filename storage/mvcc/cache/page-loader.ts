@@ -6,6 +6,9 @@
  * Loading costs far more than one such read, and is wasted if the rows are not read again. So every slow read earns
  * credit, and a load, which runs in the background, uses it up. Loading thus costs about as much as the slow reads did,
  * even if the cache is too small to help.
+ *
+ * At that rate, a new node would read the engine for thousands of statements while its cache stays almost empty. So a
+ * load from an extent costs only the minimum, until such loads have added as many bytes as the cache can hold.
  */
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -33,6 +36,8 @@ const BEFORE_BYTES_MAX = 256 << 10;
 export interface LoaderPorts {
   readonly scheduler: Scheduler;
   readonly pageRows: number;
+  /** The capacity of the cache. */
+  readonly pageBytes: number;
   /** Returns the span around the key that pages may cover, or undefined if the key must not be cached. */
   readonly boundsOf: (key: Key) => Span | undefined;
   readonly highestTs: () => Timestamp;
@@ -43,6 +48,7 @@ export class PageLoader {
   readonly #ports: LoaderPorts;
   #credit: number;
   readonly #startCost: number;
+  #warmUpBytesLeft: number;
   /** The keys whose pages are to be loaded. The load of the first one is running. */
   readonly #wanted: Key[] = [];
 
@@ -50,6 +56,7 @@ export class PageLoader {
     this.#ports = ports;
     this.#startCost = START_PAGES * ports.pageRows;
     this.#credit = -this.#startCost;
+    this.#warmUpBytesLeft = ports.pageBytes;
   }
 
   notePointRead(key: Key): void {
@@ -100,6 +107,10 @@ export class PageLoader {
       const { packed, until } = await readPages(sources(), { start, end: gap.end }, ts);
       const isKept = pages.finishLoad({ start, end: until }, packed, ts);
       if (isKept) reached('bulk: pages were loaded for short reads');
+      if (isKept && extent !== undefined && this.#warmUpBytesLeft > 0) {
+        for (const { bytes } of packed) this.#warmUpBytesLeft -= bytes;
+        return 0;
+      }
       const rows = packed.reduce((sum, { count }) => sum + count, 0);
       return rows * (extent === undefined ? LOOSE_ROW_COST : 1) * (isKept ? 1 : REFUSED_FACTOR);
     } finally {

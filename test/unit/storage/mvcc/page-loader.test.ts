@@ -128,3 +128,15 @@ it('reads that arrive during a load earn further loads', async () => {
   await idle();
   expect([await scan(70), await scan(20)]).toEqual(['aaa from memory', 'aaa from memory']);
 });
+
+it('a large load does not delay the next one while the cache warms up', async () => {
+  const { store, idle, scan } = await open(true);
+  const low = { start: keyAt(0), end: keyAt(90) };
+  store.setPageBounds((key) => (key < low.end ? low : { start: low.end, end: keyAt(ROWS) }));
+  for (const row of [20, 95]) {
+    await store.get(keyAt(row), NOW);
+    await idle();
+    await idle();
+  }
+  expect(await scan(95)).toBe('aaa from memory');
+});
