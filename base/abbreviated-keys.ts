@@ -30,6 +30,9 @@ export class AbbreviatedKeys {
   readonly sharedBytes: number;
   readonly #first: Key;
   readonly #abbreviations: Int32Array;
+  readonly #lowest: number;
+  /** The difference between neighboring abbreviations if it is constant, as for serial keys, and otherwise 0. */
+  readonly #step: number;
 
   /** `count` must be at least 1. `byteAt` returns a byte of a key without building a string, or 0 beyond its end. */
   constructor(
@@ -50,6 +53,9 @@ export class AbbreviatedKeys {
         word = (word << 8) | byteAt(i, at);
       this.#abbreviations[i] = word ^ SIGN_BIT;
     }
+    const lowest = (this.#lowest = this.#abbreviations[0] ?? 0);
+    const step = (this.#abbreviations[1] ?? lowest) - lowest;
+    this.#step = this.#abbreviations.every((each, i) => each === lowest + i * step) ? step : 0;
   }
 
   /** Sets `low` and `high` for a search of `key`. */
@@ -63,6 +69,11 @@ export class AbbreviatedKeys {
       return;
     }
     const wanted = abbreviationOf(key, this.sharedBytes);
+    if (this.#step > 0) {
+      this.low = Math.min(Math.max(0, Math.ceil((wanted - this.#lowest) / this.#step)), count) | 0;
+      this.high = Math.min(this.low + 1, count);
+      return;
+    }
     const low = (this.low = this.#firstFrom(wanted, 0));
     const hasTies = low + 1 < count && abbreviations[low + 1] === wanted;
     this.high = hasTies ? this.#firstFrom(wanted + 1, low) : Math.min(low + 1, count);

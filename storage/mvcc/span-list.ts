@@ -11,6 +11,8 @@ export class SpanList<T extends Span> {
   /** The items, in key order. No block is empty. */
   #blocks: T[][] = [];
   size = 0;
+  /** The last result of `endingAbove`. The keys of one request often lie in the same item. */
+  #lastFound: T | undefined;
 
   get first(): T | undefined {
     return this.#blocks[0]?.[0];
@@ -18,6 +20,8 @@ export class SpanList<T extends Span> {
 
   /** Returns the first item whose end is above `key`. That item contains `key` or comes after it. */
   endingAbove(key: Key): T | undefined {
+    const last = this.#lastFound;
+    if (last !== undefined && last.start <= key && key < last.end) return last;
     const at = this.#blockFor(key);
     const block = this.#blocks[at] ?? [];
     let low = 0;
@@ -28,7 +32,7 @@ export class SpanList<T extends Span> {
       if (item !== undefined && item.end <= key) low = middle + 1;
       else high = middle;
     }
-    return block[low] ?? this.#blocks[at + 1]?.[0];
+    return (this.#lastFound = block[low] ?? this.#blocks[at + 1]?.[0]);
   }
 
   /**
@@ -79,6 +83,7 @@ export class SpanList<T extends Span> {
     const index = firstStartingFrom(block, item.start);
     assert(block[index] === item, 'item to remove is not in the span list');
     this.size--;
+    this.#lastFound = undefined;
     block.splice(index, 1);
     if (block.length === 0) this.#blocks.splice(at, 1);
   }

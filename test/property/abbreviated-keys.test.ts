@@ -7,12 +7,18 @@ import { ChunkWrites, encodeChunk } from '../../storage/codec/write-chunk.ts';
 /** Few different bytes make many keys share their abbreviation, and zeros look like its padding. */
 const text = fc.string({ unit: fc.constantFrom('\0', '\x01', '\x80', '\xff'), maxLength: 7 });
 const prefixes = fc.oneof(text, fc.constant('\x80'.repeat(125)));
+/** Evenly spaced keys are found without a search. */
+const serial = fc
+  .tuple(fc.nat(130), fc.integer({ min: 1, max: 3 }), text)
+  .map(([first, step, end]) =>
+    Array.from({ length: 40 }, (_, i) => String.fromCharCode(first + i * step) + end),
+  );
 
 it('finds keys in pages and chunks before and after they are abbreviated', () => {
   const stored = fc.uniqueArray(text, { minLength: 32, maxLength: 200, size: 'max' });
   const others = fc.array(text, { minLength: 30 });
   fc.assert(
-    fc.property(prefixes, stored, others, (prefix, suffixes, wanted) => {
+    fc.property(prefixes, fc.oneof(stored, serial), others, (prefix, suffixes, wanted) => {
       const keys = suffixes.map((suffix) => (prefix + suffix) as Key).sort();
       const rows = keys.map((key, i) => ({ key, value: Buffer.of(i) }));
       const page = packRows(rows);
@@ -32,6 +38,6 @@ it('finds keys in pages and chunks before and after they are abbreviated', () =>
       });
       expect(found).toEqual(expected);
     }),
-    { numRuns: 40 },
+    { numRuns: 60 },
   );
 });

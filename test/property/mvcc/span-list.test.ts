@@ -30,7 +30,9 @@ it('key lookups match those of a sorted array', () => {
           list.insert(span);
           naive.push(span);
         } else if (isRemoval) {
+          expect(list.endingAbove(there.start)).toBe(there);
           list.remove(there);
+          expect(list.endingAbove(there.start)).not.toBe(there);
           naive = naive.filter((other) => other !== there);
         }
       }
