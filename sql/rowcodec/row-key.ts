@@ -26,6 +26,7 @@
  * same piece (see `keyKeepsValue`). A malformed piece throws `ByteDecodeError`.
  */
 import { ByteDecodeError } from '../../base/bytes.ts';
+import { int64Of } from '../../base/int64.ts';
 import { lowerCase, padCharacters } from '../types/text/characters.ts';
 import { formatUuid, writeUuid } from '../types/text/uuid.ts';
 import { incomparable, trimBlanks, comparedTextFor } from '../types/compare.ts';
@@ -197,9 +198,10 @@ const CODECS: { readonly [Name in Representation]: PieceCodec<RepresentedAs[Name
     (key, cursor, header, mask) =>
       integerToDate(Number(decodeKeyInteger(key, cursor, header, mask))),
   ),
-  int8: exact(encodeKeyBigint, (key, cursor, header, mask) =>
-    BigInt(decodeKeyInteger(key, cursor, header, mask)),
-  ),
+  int8: exact(encodeKeyBigint, (key, cursor, header, mask) => {
+    const value = decodeKeyInteger(key, cursor, header, mask);
+    return typeof value === 'bigint' ? value : int64Of(Math.floor(value / 2 ** 32), value | 0);
+  }),
   float4: FLOAT,
   float8: FLOAT,
   numeric: {

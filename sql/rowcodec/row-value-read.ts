@@ -181,7 +181,8 @@ function arrayReader(read: PayloadReader): PayloadReader {
       return entry === 0 ? null : readEntry(bytes, payload, entry, at);
     };
     const dimensions = next(readInteger) as number;
-    const shape = Array.from({ length: dimensions * 2 }, () => next(readInteger) as number);
+    const shape: number[] = [];
+    while (shape.length < dimensions * 2) shape.push(next(readInteger) as number);
     const elements: Datum[] = [];
     while (at < end) elements.push(next(read));
     return { lengths: shape.slice(0, dimensions), lowerBounds: shape.slice(dimensions), elements };
