@@ -103,6 +103,8 @@ import { drawUsesOf } from './draw-uses.ts';
 
 /** The cost, for each table of a statement, above which planning takes a small part of the time. */
 const CUSTOM_PLAN_COST = 20_000;
+/** Exact values pay off in a scan of this many rows. The cost of many short lookups does not depend on them. */
+const CUSTOM_PLAN_ROWS = 10_000;
 
 interface Planning extends PlanRequest {
   readonly uses: ValueUses;
@@ -315,7 +317,10 @@ function benefitsFromCustomPlan(
 ): boolean {
   const readsMuch = scans.some(
     ({ readsMany, stopsEarly, path }) =>
-      readsMany && !stopsEarly && (scans.length > 1 || !isBounded(path)),
+      readsMany &&
+      path.rows > CUSTOM_PLAN_ROWS &&
+      !stopsEarly &&
+      (scans.length > 1 || !isBounded(path)),
   );
   return readsMuch && outline.cost() > CUSTOM_PLAN_COST * tables;
 }

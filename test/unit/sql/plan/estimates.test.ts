@@ -198,3 +198,9 @@ describe('plan variants', () => {
     expect(await ask(runs)).toBe(generic);
   });
 });
+
+it('a costly join of small scans is not planned for each value', async () => {
+  await ask(`PREPARE costly (int) AS
+    SELECT count(*) FROM sale a JOIN sale b ON a.tags < b.tags WHERE a.id + b.id > $1`);
+  expect(await ask('EXPLAIN EXECUTE costly(7)')).toContain('$1');
+});
