@@ -53,7 +53,7 @@ it('the serialized fields of expressions are stable, and another program format 
   ]);
   const queries = [
     `SELECT -v, sum(abs(v)::numeric) FILTER (WHERE ok IS NOT TRUE) FROM t
-     WHERE NOT ok OR v IS NULL OR v IS DISTINCT FROM k OR v IN (1, 2) OR v > ALL ('{1}') GROUP BY 1`,
+     WHERE NOT ok OR v IS NULL OR v IS DISTINCT FROM k OR v IN (1, 2) OR v > ALL ('{1,2,3,4,5,6,7,8,9}') GROUP BY 1`,
     `SELECT k FROM t ORDER BY CASE abs(v) WHEN 1 THEN coalesce(nullif(v, k), greatest(v, k)) END DESC LIMIT 2`,
     `SELECT k FROM t WHERE v ${'+ k '.repeat(150)} > 0 LIMIT 3`,
   ];
