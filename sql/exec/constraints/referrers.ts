@@ -266,8 +266,9 @@ export class Referrers {
           .slice(from, from + tablesAtOnce)
           .flatMap((holder) => this.#searchesIn(holder, rows, limit));
         for (const [at, search] of searches.entries()) {
+          // The first span belongs to the current event, so one of its rows can end the search.
           const gathers =
-            mayGather && search.fetchesRows && searches[at + 1]?.holder === search.holder;
+            mayGather && at > 0 && search.fetchesRows && searches[at + 1]?.holder === search.holder;
           if (!(yield* runahead.during(this.#searchSpan(search, wanted, gathers), searches, at)))
             return false;
           yield* queue.yielder.after(1);
