@@ -108,7 +108,8 @@ it('keeps the row locks of a transaction that encounters corrupt data', async ()
 });
 
 it('keeps serving when two nodes are corrupt in different ranges', async () => {
-  const at = await start();
+  // Otherwise the gateway reads its own replica, and a leader may grant the locks without reading a row.
+  const at = await start(3, 0, { shortcutsOff: ['opening-round'] });
   await at.lead(RIGHT, 2);
   await damage(at, 1, LEFT);
   await damage(at, 2, RIGHT);
