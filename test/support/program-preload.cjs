@@ -9,9 +9,15 @@ const LOADED_AFTER_CPU_US = 1_000_000;
 const PROGRAMS = /(quorate\.js|test\/\w+\/main\.js|\/npm)$/;
 
 if (process.versions.node.startsWith('20.') && PROGRAMS.test(process.argv[1] ?? '')) {
+  const v8 = require('node:v8');
+  const { setFlagsFromString } = v8;
+  // A node would lower the budget again (early-optimization.ts).
+  v8.setFlagsFromString = (flags) => {
+    if (!flags.includes('--interrupt-budget=')) setFlagsFromString(flags);
+  };
   const timer = setInterval(() => {
     if (process.cpuUsage().user < LOADED_AFTER_CPU_US) return;
     clearInterval(timer);
-    require('node:v8').setFlagsFromString('--interrupt-budget=1000000');
+    setFlagsFromString('--interrupt-budget=1000000');
   }, 100).unref();
 }
