@@ -6,10 +6,6 @@
  *               newest versions                 kept until the                    a head for each key,
  *                                               next freeze                       history, local state
  *
- * A read checks the memtables first and then the engine. In the engine, the newest version of a key, its *head*, has a
- * fixed key. A read at a recent timestamp is therefore one synchronous point lookup. Only a snapshot that is older than
- * the head reads the history, asynchronously. Scans use cached heads where possible (head-cache.ts).
- *
  * The frozen memtable is kept after it is flushed. All versions above `windowFloor()` are thus in memory, and
  * validating a recent snapshot needs no disk access even just after a checkpoint.
  *
@@ -21,17 +17,13 @@
  * another quarter before writers are blocked (`isFull`).
  *
  * The store does not decide when to checkpoint, knows nothing of locks or undecided writes, and does not validate
- * timestamps. See mvcc-key.ts for the layout, mvcc-checkpoint.ts and mvcc-install.ts for crash safety, and mvcc-scan.ts
- * for scans during writes.
+ * timestamps. See mvcc-key.ts for the layout, mvcc-checkpoint.ts and mvcc-install.ts for crash safety, and
+ * mvcc-reader.ts for reads.
  */
 import { assert } from '../../base/assert.ts';
 import type { BulkSizes } from '../../base/bulk-sizes.ts';
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import type { AttemptId, RangeId } from '../../base/ids.ts';
-import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { isPromise } from '../../base/maybe-promise.ts';
-import type { DecodedColumns } from '../../base/packed-rows.ts';
-import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, keyAfter } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -43,10 +35,8 @@ import { ignoreDamagedEntry } from '../engine/engine.ts';
 import { readEntries } from '../engine/read-entries.ts';
 import { BatchWriter } from './maintenance/batch-writer.ts';
 import { CheckpointPacer } from './maintenance/checkpoint-pace.ts';
-import { DeadSpans } from './cache/dead-spans.ts';
 import { ExtentEngine } from './extents/extent-engine.ts';
 import { GarbageLists } from './maintenance/garbage-list.ts';
-import { HeadCache } from './cache/head-cache.ts';
 import { Memtable } from './memtable/memtable.ts';
 import { flushMemtable } from './maintenance/mvcc-checkpoint.ts';
 import { collectStep } from './maintenance/mvcc-gc.ts';
@@ -57,13 +47,9 @@ import {
   SpanInstallation,
 } from './maintenance/mvcc-install.ts';
 import {
-  decodeHead,
   decodeTimestamp,
   encodeTimestamp,
-  headKey,
   headSpan,
-  headTimestamp,
-  headValue,
   HIGHEST_TS_KEY,
   LOCAL_SPAN,
   localFromEngine,
@@ -71,37 +57,24 @@ import {
   stagedSpan,
 } from './mvcc-key.ts';
 import { purgeStep } from './maintenance/mvcc-purge.ts';
-import type { ScanLayers } from './scan/mvcc-scan.ts';
-import { hasNewerHead, hasNewerHeadInAny } from './scan/newer-heads.ts';
 import { readStaged, stagedDeletions } from './staged-parts.ts';
-import { newerMem, newerOf, readHistory, scanLayers } from './scan/mvcc-scan.ts';
 import type {
   ApplyOptions,
-  ChangePage,
-  ChangeQuery,
   CollectCursor,
   CollectStep,
   CompactionEffort,
   Installation,
   LocalWrite,
   MvccOptions,
-  MvccScanOptions,
-  MvccScanResult,
   MvccWrite,
-  PackedScanResult,
-  PageBatch,
   Thresholds,
   Unflushed,
-  VersionInfo,
   VersionStream,
 } from './mvcc-types.ts';
+import type { StartState } from './mvcc-reader.ts';
+import { MvccReader } from './mvcc-reader.ts';
 import type { Mvcc } from './mvcc.ts';
-import type { PageSources } from './scan/packed-scan.ts';
-import { readPages, scanPacked } from './scan/packed-scan.ts';
-import { PageLoader } from './cache/page-loader.ts';
-import { RowPages } from './cache/row-pages.ts';
-import type { MemVersion, VersionId } from './memtable/version-rows.ts';
-import { readChanges } from './scan/changes.ts';
+import type { VersionId } from './memtable/version-rows.ts';
 import { MergedVersionStream } from './scan/version-stream.ts';
 import { WriterLock } from './maintenance/writer-lock.ts';
 import { applyStagedParts } from './memtable/staged-commit.ts';
@@ -129,39 +102,10 @@ const MVCC_DEFAULTS: Omit<MvccOptions, keyof BulkSizes> = {
  * Options for a batch that the Raft log or a peer will depend on. Its loss is detected at the next start (ENGINE-6).
  */
 const RELIED_ON = { sync: true, isReliedOn: true };
-/** A scan with a larger limit is background work, such as measuring a range, and does not load pages. */
-const SHORT_SCAN_ROWS = 1000;
-const NO_HEAD_CACHE = new HeadCache(0);
 
-export class MvccStore implements Mvcc {
-  readonly #scheduler: Scheduler;
-  readonly #engine: ExtentEngine;
-  readonly #options: MvccOptions;
+export class MvccStore extends MvccReader implements Mvcc {
   readonly #lock = new WriterLock();
-  /** Cache of the heads that scans have read from the engine. */
-  readonly #heads: HeadCache;
-  readonly #pages: RowPages;
-  readonly #loader: PageLoader;
-  #pageBoundsOf: ((key: Key) => Span | undefined) | undefined;
-  /** The reads that fill pages. Their scans bypass both caches. */
-  readonly #forPages: PageSources['versions'] = {
-    get: (key, ts) => this.get(key, ts),
-    scan: (span, ts, options = {}) =>
-      scanLayers(this.#scanLayers(undefined, NO_HEAD_CACHE), span, ts, options),
-    newerInMemory: (span, ts) => this.newerInMemory(span, ts),
-    windowFloor: () => this.windowFloor(),
-  };
-  readonly #deadSpans = new DeadSpans({
-    tables: () => this.#tables(),
-    floor: () => this.windowFloor(),
-  });
   readonly #lists: GarbageLists;
-  /** The memtable that receives all applied versions. */
-  #active: Memtable;
-  /**
-   * The previous memtable, which is being flushed or is kept for validation. Only `clear` and `clearStaged` modify it.
-   */
-  #frozen: Memtable | undefined;
   /** True once the frozen memtable and its range-local state are completely in the engine. */
   #isFrozenFlushed = true;
   /** True if the engine's write buffer may hold heads, which its size estimates miss. */
@@ -170,12 +114,6 @@ export class MvccStore implements Mvcc {
   #isCheckpointing = false;
   /** True if the store is about to close, so that checkpoints run without pauses. */
   #isPacingDisabled = false;
-  /** True if no version was ever written to the engine, so that reads can skip it. */
-  #isEngineEmpty: boolean;
-  /** The highest timestamp applied or installed. */
-  #highestTs: Timestamp;
-  /** The highest timestamp that a snapshot installation wrote to the engine without passing through the memtables. */
-  #installedTs = TS_ZERO;
   /** The size at which the active memtable needs a checkpoint. */
   #targetBytes: number;
   /** True once `onCheckpointNeeded` has been called for the active memtable. */
@@ -209,172 +147,15 @@ export class MvccStore implements Mvcc {
   private constructor(
     scheduler: Scheduler,
     engine: ExtentEngine,
-    start: {
-      options: MvccOptions;
-      highestTs: Timestamp;
-      isEngineEmpty: boolean;
-      lists: GarbageLists;
-    },
+    start: StartState & { readonly lists: GarbageLists },
   ) {
-    this.#scheduler = scheduler;
-    this.#engine = engine;
-    this.#options = start.options;
-    this.#heads = new HeadCache(start.options.headCacheBytes);
-    this.#pages = new RowPages(start.options);
-    this.#loader = new PageLoader({
-      scheduler,
-      pageRows: start.options.pageRows,
-      pageBytes: start.options.pageBytes,
-      boundsOf: (key) => this.#pageBoundsOf?.(key),
-      highestTs: () => this.#highestTs,
-      sources: () => this.#pageSources(),
-    });
+    super(scheduler, engine, start);
     this.#lists = start.lists;
-    this.#highestTs = start.highestTs;
-    this.#isEngineEmpty = start.isEngineEmpty;
-    this.#active = new Memtable(start.highestTs);
-    this.#targetBytes = this.#options.tableBytesMax * this.#options.nextFill();
-  }
-
-  get(key: Key, ts: Timestamp): MaybePromise<Uint8Array | undefined> {
-    const page = this.#pages.pageValidFor(key, ts);
-    if (page !== undefined) return page.rows.find(key);
-    const best = this.#inMemory(key, ts);
-    if (this.#isFinalInMemory(best)) return best?.value;
-    const { blockReads } = this.#engine;
-    const head = this.#engine.getSync(headKey(key));
-    if (this.#engine.blockReads > blockReads) this.#loader.notePointRead(key);
-    if (best === undefined && (head === undefined || headTimestamp(head) <= ts)) {
-      return head === undefined ? undefined : headValue(head);
-    }
-    const version = this.#belowHead(key, ts, best, head);
-    return isPromise(version) ? version.then((found) => found?.value) : version?.value;
-  }
-
-  versionAt(key: Key, ts: Timestamp): MaybePromise<VersionInfo | undefined> {
-    const best = this.#inMemory(key, ts);
-    if (this.#isFinalInMemory(best)) return best;
-    return this.#belowHead(key, ts, best, this.#engine.getSync(headKey(key)));
-  }
-
-  newest(key: Key): VersionInfo | undefined {
-    const active = this.#active.newest(key);
-    const best = this.#hidesFrozen(active) ? active : newerMem(active, this.#frozen?.newest(key));
-    if (this.#isFinalInMemory(best)) return best;
-    const head = this.#engine.getSync(headKey(key));
-    return newerOf(best, head === undefined ? undefined : decodeHead(head));
-  }
-
-  newestValue(key: Key, seenTs: Timestamp | undefined): Omit<VersionInfo, 'attemptId'> | undefined {
-    // Every version above the floor is in the memtables. If they lack the key, its value at `seenTs` is the newest.
-    const isRecent = seenTs !== undefined && seenTs >= this.windowFloor();
-    const page = isRecent ? this.#pages.pageValidFor(key, seenTs) : undefined;
-    if (page === undefined || (this.#active.newest(key) ?? this.#frozen?.newest(key)) !== undefined)
-      return this.newest(key);
-    return { ts: TS_ZERO, value: page.rows.find(key) };
-  }
-
-  scan(span: Span, ts: Timestamp, options: MvccScanOptions = {}): MaybePromise<MvccScanResult> {
-    const isShort = (options.limitRows ?? Infinity) <= SHORT_SCAN_ROWS;
-    const layers = this.#scanLayers(this.#pages, this.#heads, isShort ? this.#noteScan : undefined);
-    return scanLayers(layers, span, ts, options);
-  }
-
-  readonly #noteScan = (key: Key): void => this.#loader.noteScan(key);
-
-  #scanLayers(
-    pages: RowPages | undefined,
-    heads: HeadCache,
-    onRead?: (key: Key) => void,
-  ): ScanLayers {
-    return {
-      tables: this.#tables(),
-      disk: this.#isEngineEmpty ? undefined : { engine: this.#engine, heads, onRead },
-      pages,
-      copiesPages: this.#options.copiesPages,
-      floorTs: this.windowFloor(),
-      deadSpans: this.#deadSpans,
-      highestTs: this.#highestTs,
-      scheduler: this.#scheduler,
-    };
-  }
-
-  /** Number of keys that scans have stepped over because they had no row at the snapshot. */
-  get deadKeysScanned(): number {
-    return this.#deadSpans.steppedCount;
-  }
-
-  scanPacked(
-    span: Span,
-    ts: Timestamp,
-    limitBytes: number,
-    decodedOf?: DecodedColumns,
-  ): MaybePromise<PackedScanResult> {
-    return scanPacked(this.#pageSources(decodedOf), span, ts, limitBytes);
-  }
-
-  readPages(span: Span, ts: Timestamp): MaybePromise<PageBatch> {
-    return readPages(this.#pageSources(), span, ts);
-  }
-
-  #pageSources(decodedOf?: DecodedColumns): PageSources {
-    const { pageRows } = this.#options;
-    const layers = { tables: this.#tables(), engine: this.#engine, pageRows };
-    return { versions: this.#forPages, pages: this.#pages, layers, decodedOf };
-  }
-
-  setPageBounds(boundsOf: (key: Key) => Span | undefined): void {
-    this.#pageBoundsOf = boundsOf;
-  }
-
-  hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {
-    if (this.newerInMemory(span, afterTs)) return true;
-    if (afterTs >= this.windowFloor() || this.#isEngineEmpty) return false;
-    return hasNewerHead(this.#engine, span, afterTs);
-  }
-
-  hasNewerInAny(spans: readonly Span[], afterTs: Timestamp): MaybePromise<boolean> {
-    if (spans.some((span) => this.newerInMemory(span, afterTs))) return true;
-    return hasNewerHeadInAny(this.#engine, spans, afterTs);
-  }
-
-  newerInMemory(span: Span, afterTs: Timestamp): boolean {
-    return (
-      this.#active.hasNewer(span, afterTs) ||
-      this.#frozenAbove(afterTs)?.hasNewer(span, afterTs) === true
-    );
-  }
-
-  firstNewerInMemory(span: Span, afterTs: Timestamp): Key | undefined {
-    const active = this.#active.firstNewer(span, afterTs);
-    const frozen = this.#frozenAbove(afterTs)?.firstNewer(span, afterTs);
-    return active === undefined || (frozen !== undefined && frozen < active) ? frozen : active;
+    this.#targetBytes = this.options.tableBytesMax * this.options.nextFill();
   }
 
   freezeCount(): number {
     return this.#freezeCount;
-  }
-
-  windowFloor(): Timestamp {
-    return maxTimestamp((this.#frozen ?? this.#active).floorTs, this.#installedTs);
-  }
-
-  highestTs(): Timestamp {
-    return this.#highestTs;
-  }
-
-  hasChangesInMemory(span: Span, afterTs: Timestamp): boolean | undefined {
-    // FEED-8: the versions of a Raft snapshot do not pass through the memtables.
-    const floor = isBroken('FEED-8') ? (this.#frozen ?? this.#active).floorTs : this.windowFloor();
-    return afterTs >= floor || this.#isEngineEmpty ? this.newerInMemory(span, afterTs) : undefined;
-  }
-
-  changes(query: ChangeQuery): Promise<ChangePage> {
-    const { span, after } = query;
-    const isRecent = this.hasChangesInMemory(span, after) !== undefined;
-    const engine = isRecent ? undefined : this.#engine.withNewer(span, after);
-    const whole = this.#isEngineEmpty ? undefined : this.#engine;
-    return readChanges({ tables: this.#tables(), engine, whole }, query);
   }
 
   apply(
@@ -385,22 +166,22 @@ export class MvccStore implements Mvcc {
   ): void {
     const id = { ts, attemptId };
     const isHistorical = options?.isHistorical === true;
-    for (const { key, value } of writes) this.#active.put(key, value, id, isHistorical);
+    for (const { key, value } of writes) this.active.put(key, value, id, isHistorical);
     // Out-of-order writes are schema fences that a split copies to the start of the new range. A fence is not a row, so
     // drop the page that covers it instead of patching the fence in.
     if (isHistorical)
-      for (const { key } of writes) this.#pages.removeSpan({ start: key, end: keyAfter(key) });
-    else this.#pages.note(writes, ts);
-    this.#deadSpans.noteWrites(writes, ts);
-    this.#highestTs = maxTimestamp(this.#highestTs, ts);
+      for (const { key } of writes) this.pages.removeSpan({ start: key, end: keyAfter(key) });
+    else this.pages.note(writes, ts);
+    this.deadSpans.noteWrites(writes, ts);
+    this.latestTs = maxTimestamp(this.latestTs, ts);
     this.#maybeRequestCheckpoint();
   }
 
   applyStaged(names: readonly Key[], ts: Timestamp, attemptId: AttemptId): Promise<void> {
     const target: CommitTarget = {
       store: this,
-      scheduler: this.#scheduler,
-      active: () => this.#active,
+      scheduler: this.scheduler,
+      active: () => this.active,
       whenNoBacklog: () => this.#whenSpaceIsFreed(),
       tryAddPart: (part, id, from) => this.#tryAddPart(part, id, from),
     };
@@ -408,25 +189,25 @@ export class MvccStore implements Mvcc {
   }
 
   #tryAddPart(part: Buffer, id: VersionId, from?: Key): boolean {
-    if (!this.#active.tryAddPart(part, id, from)) return false;
+    if (!this.active.tryAddPart(part, id, from)) return false;
     const span = chunkSpan(part);
-    this.#pages.removeSpan(span);
-    this.#deadSpans.noteSpan(span, id.ts);
-    this.#highestTs = maxTimestamp(this.#highestTs, id.ts);
+    this.pages.removeSpan(span);
+    this.deadSpans.noteSpan(span, id.ts);
+    this.latestTs = maxTimestamp(this.latestTs, id.ts);
     this.#maybeRequestCheckpoint();
     return true;
   }
 
   isFull(): boolean {
-    return this.#active.bytes >= this.#options.tableBytesMax * FULL_FACTOR;
+    return this.active.bytes >= this.options.tableBytesMax * FULL_FACTOR;
   }
 
   hasCheckpointBacklog(): boolean {
-    return this.#active.bytes >= this.#options.tableBytesMax;
+    return this.active.bytes >= this.options.tableBytesMax;
   }
 
   isOverfull(): boolean {
-    return this.#active.bytes >= this.#options.tableBytesMax * OVERFULL_FACTOR;
+    return this.active.bytes >= this.options.tableBytesMax * OVERFULL_FACTOR;
   }
 
   whenNotFull(): Promise<void> {
@@ -446,25 +227,25 @@ export class MvccStore implements Mvcc {
   }
 
   memoryBytes(): number {
-    return this.#active.bytes + (this.#frozen?.bytes ?? 0);
+    return this.active.bytes + (this.frozen?.bytes ?? 0);
   }
 
   stage(name: Key, bytes: Uint8Array): void {
-    this.#active.stage(name, bytes);
+    this.active.stage(name, bytes);
     this.#maybeRequestCheckpoint();
   }
 
   staged(name: Key): Buffer | undefined {
-    for (const table of this.#tables()) {
+    for (const table of this.tables()) {
       const bytes = table.staged.get(name);
       if (bytes !== undefined) return bytes;
       if (table.unstaged.has(name)) return undefined;
     }
-    return readStaged(this.#engine, name);
+    return readStaged(this.engine, name);
   }
 
   unstage(name: Key): void {
-    this.#active.unstage(name);
+    this.active.unstage(name);
   }
 
   needsCheckpoint(): boolean {
@@ -482,17 +263,17 @@ export class MvccStore implements Mvcc {
       await this.#exclusive(async () => {
         const table = this.#freeze();
         const local = collectLocal();
-        const highestTs = this.#highestTs;
+        const highestTs = this.latestTs;
         const out = this.#newWriter();
         const options = {
-          isEngineEmpty: this.#isEngineEmpty,
+          isEngineEmpty: this.isEngineEmpty,
           pace: this.#paceOf(table, isUrgent),
           thresholdOf,
         };
-        await flushMemtable(this.#engine, table, out, options);
-        if (table.size > 0) this.#isEngineEmpty = false;
-        const unstaged = [...table.unstaged].flatMap((name) => stagedDeletions(this.#engine, name));
-        await this.#engine.batch([...this.#localBatch(local, highestTs), ...unstaged], RELIED_ON);
+        await flushMemtable(this.engine, table, out, options);
+        if (table.size > 0) this.isEngineEmpty = false;
+        const unstaged = [...table.unstaged].flatMap((name) => stagedDeletions(this.engine, name));
+        await this.engine.batch([...this.#localBatch(local, highestTs), ...unstaged], RELIED_ON);
         this.#isFrozenFlushed = true;
         this.#hasBufferedHeads ||= table.size > 0;
       });
@@ -507,32 +288,32 @@ export class MvccStore implements Mvcc {
   }
 
   async readLocal(): Promise<readonly { readonly key: Key; readonly value: Buffer }[]> {
-    const entries = await readEntries(this.#engine.iterate(LOCAL_SPAN.start, LOCAL_SPAN.end));
+    const entries = await readEntries(this.engine.iterate(LOCAL_SPAN.start, LOCAL_SPAN.end));
     return entries.map(([key, value]) => ({ key: localFromEngine(key), value }));
   }
 
   writeLocal(writes: readonly LocalWrite[]): Promise<void> {
-    return this.#exclusive(() => this.#engine.batch(localWrites(writes), RELIED_ON));
+    return this.#exclusive(() => this.engine.batch(localWrites(writes), RELIED_ON));
   }
 
   versions(span: Span, afterTs?: Timestamp): VersionStream {
-    return new MergedVersionStream(this.#tables(), this.#engine, span, afterTs ?? -1);
+    return new MergedVersionStream(this.tables(), this.engine, span, afterTs ?? -1);
   }
 
   async install(range: RangeId, span: Span, mark: readonly LocalWrite[]): Promise<Installation> {
     await Promise.all([this.clear(span, mark, []), this.clearStaged(range)]);
-    this.#isEngineEmpty = false;
+    this.isEngineEmpty = false;
     return new SpanInstallation(
       {
-        engine: this.#engine,
+        engine: this.engine,
         exclusive: (step) => this.#exclusive(step).finally(() => (this.#hasBufferedHeads = true)),
         newWriter: () => this.#newWriter(),
         raiseFloor: (ts) => {
-          this.#installedTs = maxTimestamp(this.#installedTs, ts);
-          this.#highestTs = maxTimestamp(this.#highestTs, ts);
+          this.installedTs = maxTimestamp(this.installedTs, ts);
+          this.latestTs = maxTimestamp(this.latestTs, ts);
         },
         dropCaches: () => this.#dropCaches(span),
-        localBatch: (local) => this.#localBatch(local, this.#highestTs),
+        localBatch: (local) => this.#localBatch(local, this.latestTs),
       },
       span,
     );
@@ -540,27 +321,27 @@ export class MvccStore implements Mvcc {
 
   clear(span: Span, before: readonly LocalWrite[], after: readonly LocalWrite[]): Promise<void> {
     return this.#exclusive(async () => {
-      if (before.length > 0) await this.#engine.batch(localWrites(before), { sync: true });
-      this.#active.removeSpan(span);
-      this.#frozen?.removeSpan(span);
+      if (before.length > 0) await this.engine.batch(localWrites(before), { sync: true });
+      this.active.removeSpan(span);
+      this.frozen?.removeSpan(span);
       this.#dropCaches(span);
-      await clearEngineSpan(this.#engine, () => this.#newWriter(), span);
+      await clearEngineSpan(this.engine, () => this.#newWriter(), span);
       this.#dropCaches(span);
-      if (after.length > 0) await this.#engine.batch(localWrites(after), RELIED_ON);
+      if (after.length > 0) await this.engine.batch(localWrites(after), RELIED_ON);
       this.#wakeWaiters();
     });
   }
 
   collect(thresholds: Thresholds, from?: CollectCursor): Promise<CollectStep> {
     const isInMemory = (key: Key): boolean => {
-      if (this.#active.newest(key) !== undefined) return true;
+      if (this.active.newest(key) !== undefined) return true;
       // A tombstone in the frozen memtable already hides that memtable's older versions, and is dropped together with
       // them.
-      const frozen = this.#frozen?.newest(key);
+      const frozen = this.frozen?.newest(key);
       return frozen !== undefined && (frozen.value !== undefined || frozen.isHistorical);
     };
     return this.#exclusive(async () => {
-      const target = { engine: this.#engine, lists: this.#lists, out: this.#newWriter() };
+      const target = { engine: this.engine, lists: this.#lists, out: this.#newWriter() };
       const step = collectStep(target, { thresholds, isInMemory }, from);
       // If an entry is damaged, the garbage list is kept for a pass after the repair.
       return (await step.catch(ignoreDamagedEntry)) ?? { deletedCount: 0 };
@@ -572,17 +353,17 @@ export class MvccStore implements Mvcc {
   }
 
   unflushed(): Unflushed {
-    const frozenBytes = this.#isFrozenFlushed ? 0 : (this.#frozen?.storedBytes ?? 0);
-    const { size, storedBytes, deletions } = this.#active;
+    const frozenBytes = this.#isFrozenFlushed ? 0 : (this.frozen?.storedBytes ?? 0);
+    const { size, storedBytes, deletions } = this.active;
     return { hasVersions: size > 0, bytes: storedBytes + frozenBytes, deletions };
   }
 
   async purge({ start, end }: Span, isAllowed: () => boolean): Promise<boolean> {
     const step = async (span: Span): Promise<Key | undefined | false> => {
       if (!isAllowed()) return false;
-      this.#pages.removeSpan(span);
+      this.pages.removeSpan(span);
       try {
-        return await purgeStep(this.#engine, this.#newWriter(), span);
+        return await purgeStep(this.engine, this.#newWriter(), span);
       } catch (error) {
         ignoreDamagedEntry(error);
         return false;
@@ -598,7 +379,7 @@ export class MvccStore implements Mvcc {
 
   async flushEngine(): Promise<void> {
     this.#hasBufferedHeads = false;
-    await this.#engine.loose.compact?.(KEY_MAX, KEY_MAX);
+    await this.engine.loose.compact?.(KEY_MAX, KEY_MAX);
   }
 
   async compact(
@@ -606,18 +387,18 @@ export class MvccStore implements Mvcc {
     isStopped: () => boolean,
     thoroughIn: readonly Span[] = [],
   ): Promise<void> {
-    await this.#exclusive(() => this.#engine.finishDrops());
-    for (const number of this.#engine.mostlyHidden()) {
+    await this.#exclusive(() => this.engine.finishDrops());
+    for (const number of this.engine.mostlyHidden()) {
       if (isStopped()) return;
-      await this.#exclusive(() => this.#engine.dropHiddenRows(number).catch(ignoreDamagedEntry));
+      await this.#exclusive(() => this.engine.dropHiddenRows(number).catch(ignoreDamagedEntry));
     }
-    await this.#engine.debt.pay(effort, isStopped, thoroughIn);
+    await this.engine.debt.pay(effort, isStopped, thoroughIn);
   }
 
   clearStaged(range: RangeId): Promise<void> {
     return this.#exclusive(async () => {
-      for (const table of this.#tables()) table.forgetStaged(stagedPrefix(range));
-      await deleteEntries(this.#engine, this.#newWriter(), [stagedSpan(range)]);
+      for (const table of this.tables()) table.forgetStaged(stagedPrefix(range));
+      await deleteEntries(this.engine, this.#newWriter(), [stagedSpan(range)]);
       this.#wakeWaiters();
     });
   }
@@ -631,88 +412,51 @@ export class MvccStore implements Mvcc {
    * registered with `setDamageHandler` will repair them.
    */
   canRepair(engineKey: string): boolean {
-    const span = this.#engine.spanOf(engineKey);
+    const span = this.engine.spanOf(engineKey);
     return span !== undefined && this.#damageHandler?.(span) === true;
   }
 
   async sizeOf(span: Span): Promise<number> {
     const inMemory = this.#unflushedBytesIn(span);
-    return this.#isEngineEmpty ? inMemory : inMemory + (await engineBytesIn(this.#engine, span));
+    return this.isEngineEmpty ? inMemory : inMemory + (await engineBytesIn(this.engine, span));
   }
 
   async headBytes(span: Span, precision: 'rough' | 'precise'): Promise<number> {
     if (precision === 'precise' && this.#hasBufferedHeads) await this.flushEngine();
     const { start, end } = headSpan(span);
-    return this.#unflushedBytesIn(span) + (await this.#engine.approximateSize(start, end));
+    return this.#unflushedBytesIn(span) + (await this.engine.approximateSize(start, end));
   }
 
   #unflushedBytesIn(span: Span): number {
-    const frozen = this.#isFrozenFlushed ? 0 : (this.#frozen?.bytesIn(span) ?? 0);
-    return this.#active.bytesIn(span) + frozen;
+    const frozen = this.#isFrozenFlushed ? 0 : (this.frozen?.bytesIn(span) ?? 0);
+    return this.active.bytesIn(span) + frozen;
   }
 
   #dropCaches(span: Span): void {
-    this.#pages.removeSpan(span);
-    this.#deadSpans.removeSpan(span);
-  }
-
-  /** Returns the memtables, newest first. */
-  #tables(): Memtable[] {
-    return this.#frozen === undefined ? [this.#active] : [this.#active, this.#frozen];
-  }
-
-  #inMemory(key: Key, ts: Timestamp): MemVersion | undefined {
-    const active = this.#active.at(key, ts);
-    return this.#hidesFrozen(active) ? active : newerMem(active, this.#frozen?.at(key, ts));
-  }
-
-  /** Returns true if a version of the active memtable is newer than the whole frozen one. */
-  #hidesFrozen(active: MemVersion | undefined): boolean {
-    return this.#frozen === undefined || (active !== undefined && active.ts > this.#active.floorTs);
-  }
-
-  /** Returns the frozen memtable if it may have versions above `ts`. */
-  #frozenAbove(ts: Timestamp): Memtable | undefined {
-    return ts < this.#active.floorTs ? this.#frozen : undefined;
-  }
-
-  /** Returns whether the memtable result is final, so that the engine need not be read. */
-  #isFinalInMemory(best: MemVersion | undefined): boolean {
-    return this.#isEngineEmpty || (best !== undefined && !best.isHistorical);
-  }
-
-  #belowHead(
-    key: Key,
-    ts: Timestamp,
-    best: MemVersion | undefined,
-    head: Buffer | undefined,
-  ): MaybePromise<VersionInfo | undefined> {
-    if (head === undefined) return newerOf(best, undefined);
-    const newest = decodeHead(head);
-    if (newest.ts <= ts) return newerOf(best, newest);
-    return readHistory(this.#engine, key, ts).then((older) => newerOf(best, older));
+    this.pages.removeSpan(span);
+    this.deadSpans.removeSpan(span);
   }
 
   #freeze(): Memtable {
-    const table = this.#active;
-    this.#frozen = table;
+    const table = this.active;
+    this.frozen = table;
     this.#freezeCount++;
-    this.#deadSpans.noteFreeze();
+    this.deadSpans.noteFreeze();
     this.#isFrozenFlushed = false;
-    this.#active = new Memtable(this.#highestTs);
-    this.#targetBytes = this.#options.tableBytesMax * this.#options.nextFill();
+    this.active = new Memtable(this.latestTs);
+    this.#targetBytes = this.options.tableBytesMax * this.options.nextFill();
     this.#isCheckpointRequested = false;
     this.#wakeWaiters();
     return table;
   }
 
   #paceOf(table: Memtable, isUrgent: () => boolean): CheckpointPacer {
-    const { tableBytesMax, spreadMs } = this.#options;
+    const { tableBytesMax, spreadMs } = this.options;
     const share = Math.min(1, table.bytes / tableBytesMax);
-    return new CheckpointPacer(this.#scheduler, spreadMs * share, () =>
+    return new CheckpointPacer(this.scheduler, spreadMs * share, () =>
       this.#isPacingDisabled || this.#lock.hasWaiters || isUrgent()
         ? 0
-        : tableBytesMax - this.#active.bytes,
+        : tableBytesMax - this.active.bytes,
     );
   }
 
@@ -723,10 +467,8 @@ export class MvccStore implements Mvcc {
   }
 
   #newWriter(): BatchWriter {
-    const target = { engine: this.#engine, heads: this.#heads, lists: this.#lists };
-    return new BatchWriter(target, this.#scheduler, this.#options, () =>
-      this.hasCheckpointBacklog(),
-    );
+    const target = { engine: this.engine, heads: this.heads, lists: this.#lists };
+    return new BatchWriter(target, this.scheduler, this.options, () => this.hasCheckpointBacklog());
   }
 
   async #exclusive<T>(step: () => Promise<T>): Promise<T> {
@@ -746,12 +488,12 @@ export class MvccStore implements Mvcc {
   }
 
   #hasReachedTargetSize(): boolean {
-    return this.#active.bytes >= this.#targetBytes;
+    return this.active.bytes >= this.#targetBytes;
   }
 
   #requestCheckpoint(): void {
     this.#isCheckpointRequested = true;
-    this.#options.onCheckpointNeeded?.();
+    this.options.onCheckpointNeeded?.();
   }
 
   #wakeWaiters(): void {
