@@ -12,6 +12,7 @@ export const ABBREVIATION_BYTES = 4;
 const SIGN_BIT = 1 << 31;
 /** Building the index costs about as much as one search for every this many keys. */
 const KEYS_PER_SEARCH = 16;
+const SHARED_BYTES_MAX = 128;
 /** Fewer keys are searched fast enough without an index. */
 const KEYS_MIN = 32;
 
@@ -28,7 +29,8 @@ export class AbbreviatedKeys {
   low = 0;
   high = 0;
   readonly sharedBytes: number;
-  readonly #first: Key;
+  /** The shared bytes. A key may be a slice of a page, whose characters are slow to read. */
+  readonly #prefix: readonly number[];
   readonly #abbreviations: Int32Array;
   readonly #lowest: number;
   /** The difference between neighboring abbreviations if it is constant, as for serial keys, and otherwise 0. */
@@ -43,8 +45,9 @@ export class AbbreviatedKeys {
     const first = keyOf(0);
     const last = keyOf(count - 1);
     let shared = 0;
-    while (shared < first.length && first[shared] === last[shared]) shared++;
-    this.#first = first;
+    while (shared < first.length && shared < SHARED_BYTES_MAX && first[shared] === last[shared])
+      shared++;
+    this.#prefix = Array.from({ length: shared }, (_, at) => first.charCodeAt(at));
     this.sharedBytes = shared;
     this.#abbreviations = new Int32Array(count);
     for (let i = 0; i < count; i++) {
@@ -63,7 +66,7 @@ export class AbbreviatedKeys {
     const abbreviations = this.#abbreviations;
     const count = abbreviations.length;
     for (let at = 0; at < this.sharedBytes; at++) {
-      const order = at < key.length ? key.charCodeAt(at) - this.#first.charCodeAt(at) : -1;
+      const order = at < key.length ? key.charCodeAt(at) - (this.#prefix[at] ?? 0) : -1;
       if (order === 0) continue;
       this.low = this.high = order < 0 ? 0 : count;
       return;
@@ -77,6 +80,14 @@ export class AbbreviatedKeys {
     const low = (this.low = this.#firstFrom(wanted, 0));
     const hasTies = low + 1 < count && abbreviations[low + 1] === wanted;
     this.high = hasTies ? this.#firstFrom(wanted + 1, low) : Math.min(low + 1, count);
+  }
+
+  /** Returns the probable index of the key, if it is among the keys. It is always a valid index. */
+  guess(key: Key): number {
+    const wanted = abbreviationOf(key, this.sharedBytes);
+    const at =
+      this.#step > 0 ? ((wanted - this.#lowest) / this.#step) | 0 : this.#firstFrom(wanted, 0);
+    return Math.max(0, Math.min(at, this.#abbreviations.length - 1));
   }
 
   #firstFrom(wanted: number, from: number): number {

@@ -18,6 +18,9 @@ export interface KeyChange {
   readonly value: Uint8Array | null | undefined;
 }
 
+/** Receives the bytes that `findEach` prefetches, because V8 would remove a load whose result is unused. */
+const PREFETCHED = new Uint8Array(1);
+
 export class PackedRows {
   readonly count: number;
   /** All keys concatenated, and all values concatenated, without separators. */
@@ -69,6 +72,37 @@ export class PackedRows {
   find(key: Key): Buffer | undefined {
     const row = this.#search(key);
     return row < 0 ? undefined : this.value(row);
+  }
+
+  /**
+   * Like `find`, for each key in the page at the same index, if there is one. Scattered rows cost mostly CPU cache
+   * misses. Those of different rows overlap in a short loop, so one such loop visits all rows before they are compared.
+   */
+  static findEach(
+    pages: readonly (PackedRows | undefined)[],
+    keys: readonly Key[],
+  ): (Buffer | undefined)[] {
+    const guesses = new Array<number>(keys.length);
+    for (let i = 0; i < keys.length; i++) {
+      const page = pages[i];
+      guesses[i] = (page && page.#abbreviated?.guess(keys[i] as Key)) ?? -1;
+    }
+    for (let i = 0; i < keys.length; i++) {
+      const page = pages[i];
+      const row = guesses[i] as number;
+      if (page === undefined || row < 0) continue;
+      PREFETCHED[0] =
+        page.keys.charCodeAt(page.keyStarts[row] ?? 0) ^
+        (page.values[page.valueStarts[row] ?? 0] ?? 0);
+    }
+    const values = new Array<Buffer | undefined>(keys.length);
+    for (let i = 0; i < keys.length; i++) {
+      const page = pages[i];
+      const row = guesses[i] as number;
+      const key = keys[i] as Key;
+      values[i] = row >= 0 && page?.key(row) === key ? page.value(row) : page?.find(key);
+    }
+    return values;
   }
 
   /** Returns the index of the first row whose key is at or above `key`. */

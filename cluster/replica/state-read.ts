@@ -3,7 +3,7 @@
  * timestamp. Used by the leader (`eval-read.ts`) and by follower reads (`closed-read.ts`).
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { abandon, isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { KEY_MIN, intersectSpans, keyAfter, prefixSpan, spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -13,7 +13,6 @@ import type { GetRequest, ScanRequest, Unrouted } from '../protocol/requests.ts'
 import type { LogPosition, PackedReply, RangeReply, RowsReply } from '../protocol/replies.ts';
 import { encodeVersioned } from '../protocol/versioned-values.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
-import { appended } from '../../base/short-list.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Replica } from './replica.ts';
 
@@ -45,28 +44,33 @@ export function keysAt(
 export function rowsAt(
   replica: Replica,
   request: Unrouted<ScanRequest>,
-  { ts, closedBehind }: ReadAt,
+  at: ReadAt,
 ): MaybePromise<RangeReply> {
-  const { span, fences, limitRows, limitBytes, reverse } = request;
-  const mismatch = replica.fences.mismatch(fences, ts);
-  const reply = thenMaybe(mismatch, (other): MaybePromise<RangeReply> => {
-    if (other !== undefined) return { kind: 'schemaMismatch', ...other };
-    const rowSpan = withoutFence(span, replica.state.descriptor.start);
-    const { mvcc } = replica.host;
-    if (request.isPacked === true) {
-      return thenMaybe(
-        mvcc.scanPacked(rowSpan, ts, limitBytes, request.decodedOf),
-        ({ parts, resume }): PackedReply => {
-          return { kind: 'packed', parts, resume, closedBehind };
-        },
-      );
-    }
-    const batch = mvcc.scan(rowSpan, ts, { limitRows, limitBytes, reverse });
-    return thenMaybe(batch, ({ rows, resume }): RowsReply => {
-      return { kind: 'rows', rows, resume, closedBehind };
-    });
-  });
-  return ifStillReadable(replica, ts, reply);
+  const mismatch = replica.fences.mismatch(request.fences, at.ts);
+  if (mismatch === undefined) return ifStillReadable(replica, at.ts, rowsOf(replica, request, at));
+  const reply = thenMaybe(mismatch, (other): MaybePromise<RangeReply> =>
+    other === undefined ? rowsOf(replica, request, at) : { kind: 'schemaMismatch', ...other },
+  );
+  return ifStillReadable(replica, at.ts, reply);
+}
+
+function rowsOf(
+  { host: { mvcc }, state }: Replica,
+  request: Unrouted<ScanRequest>,
+  { ts, closedBehind }: ReadAt,
+): MaybePromise<RowsReply | PackedReply> {
+  const { limitRows, limitBytes, reverse } = request;
+  const span = withoutFence(request.span, state.descriptor.start);
+  if (request.isPacked === true) {
+    return thenMaybe(
+      mvcc.scanPacked(span, ts, limitBytes, request.decodedOf),
+      ({ parts, resume }): PackedReply => ({ kind: 'packed', parts, resume, closedBehind }),
+    );
+  }
+  const batch = mvcc.scan(span, ts, { limitRows, limitBytes, reverse });
+  if (!isPromise(batch))
+    return { kind: 'rows', rows: batch.rows, resume: batch.resume, closedBehind };
+  return batch.then(({ rows, resume }) => ({ kind: 'rows', rows, resume, closedBehind }));
 }
 
 /**
@@ -154,31 +158,18 @@ function areAbsent(mvcc: Mvcc, keys: readonly Key[], ts: Timestamp): MaybePromis
   });
 }
 
+function listOf<T>(item: T): T[] {
+  return [item];
+}
+
 function readEachKey(
   replica: Replica,
   keys: readonly Key[],
   { ts, closedBehind }: ReadAt,
 ): MaybePromise<RangeReply> {
   const { mvcc } = replica.host;
-  let values: (Uint8Array | undefined)[] = [];
-  for (const key of keys) {
-    const value = mvcc.get(key, ts);
-    if (isPromise(value)) {
-      abandon(value);
-      return valuesSlow(replica, keys, { ts, closedBehind });
-    }
-    values = appended(values, value);
-  }
-  return { kind: 'values', values, closedBehind };
-}
-
-async function valuesSlow(
-  replica: Replica,
-  keys: readonly Key[],
-  { ts, closedBehind }: ReadAt,
-): Promise<RangeReply> {
-  const { mvcc } = replica.host;
-  const values: (Uint8Array | undefined)[] = [];
-  for (const key of keys) values.push(await mvcc.get(key, ts));
-  return { kind: 'values', values, closedBehind };
+  const values =
+    keys.length === 1 ? thenMaybe(mvcc.get(keys[0] as Key, ts), listOf) : mvcc.getMany(keys, ts);
+  if (!isPromise(values)) return { kind: 'values', values, closedBehind };
+  return values.then((found) => ({ kind: 'values', values: found, closedBehind }));
 }

@@ -9,14 +9,17 @@
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import type { DecodedColumns } from '../../base/packed-rows.ts';
+import { PackedRows } from '../../base/packed-rows.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { maxTimestamp, TS_ZERO } from '../../base/timestamp.ts';
+import { maxTimestamp, TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
 import type { Scheduler } from '../../base/env/env.ts';
 import { DeadSpans } from './cache/dead-spans.ts';
 import { ExtentEngine } from './extents/extent-engine.ts';
 import { HeadCache } from './cache/head-cache.ts';
+import { BulkVersion } from './memtable/bulk-rows.ts';
+import { scanPage } from './scan/page-scan.ts';
 import { Memtable } from './memtable/memtable.ts';
 import { decodeHead, headKey, headTimestamp, headValue } from './mvcc-key.ts';
 import type { ScanLayers } from './scan/mvcc-scan.ts';
@@ -41,6 +44,8 @@ import { readChanges } from './scan/changes.ts';
 
 /** A scan with a larger limit is background work, such as measuring a range, and does not load pages. */
 const SHORT_SCAN_ROWS = 1000;
+/** A read of fewer keys loads no pages for single heads. Short transactions would soon outdate those pages. */
+const BATCH_KEYS_MIN = 32;
 const NO_HEAD_CACHE = new HeadCache(0);
 
 export interface StartState {
@@ -104,12 +109,44 @@ export abstract class MvccReader {
 
   get(key: Key, ts: Timestamp): MaybePromise<Uint8Array | undefined> {
     const page = this.pages.pageValidFor(key, ts);
-    if (page !== undefined) return page.rows.find(key);
+    return page === undefined ? this.#getUncached(key, ts, false) : page.rows.find(key);
+  }
+
+  getMany(keys: readonly Key[], ts: Timestamp): MaybePromise<(Uint8Array | undefined)[]> {
+    const pages = new Array<PackedRows | undefined>(keys.length);
+    for (let i = 0; i < keys.length; i++)
+      pages[i] = this.pages.pageValidFor(keys[i] as Key, ts)?.rows;
+    const values: (Uint8Array | undefined)[] = PackedRows.findEach(pages, keys);
+    for (let i = 0; i < keys.length; i++) {
+      if (pages[i] !== undefined) continue;
+      const key = keys[i] as Key;
+      const value = this.#getUncached(key, ts, keys.length >= BATCH_KEYS_MIN);
+      if (isPromise(value)) return this.#getRest(keys, ts, values.slice(0, i), value);
+      values[i] = value;
+    }
+    return values;
+  }
+
+  async #getRest(
+    keys: readonly Key[],
+    ts: Timestamp,
+    values: (Uint8Array | undefined)[],
+    next: Promise<Uint8Array | undefined>,
+  ): Promise<(Uint8Array | undefined)[]> {
+    values.push(await next);
+    for (const key of keys.slice(values.length)) values.push(await this.get(key, ts));
+    return values;
+  }
+
+  #getUncached(key: Key, ts: Timestamp, isInBatch: boolean): MaybePromise<Uint8Array | undefined> {
     const best = this.#inMemory(key, ts);
+    if (best instanceof BulkVersion) this.#loader.noteRow(key);
     if (this.#isFinalInMemory(best)) return best?.value;
     const { blockReads } = this.engine;
     const head = this.engine.getSync(headKey(key));
     if (this.engine.blockReads > blockReads) this.#loader.notePointRead(key);
+    else if (isInBatch && head !== undefined && this.pages.pageAt(key, false, TS_MAX) === undefined)
+      this.#loader.noteRow(key);
     if (best === undefined && (head === undefined || headTimestamp(head) <= ts)) {
       return head === undefined ? undefined : headValue(head);
     }
@@ -141,21 +178,18 @@ export abstract class MvccReader {
   }
 
   scan(span: Span, ts: Timestamp, options: MvccScanOptions = {}): MaybePromise<MvccScanResult> {
+    const inPage = this.options.copiesPages ? scanPage(this.pages, span, ts, options) : undefined;
+    if (inPage !== undefined) return inPage;
     const isShort = (options.limitRows ?? Infinity) <= SHORT_SCAN_ROWS;
-    const layers = this.#scanLayers(this.pages, this.heads, isShort ? this.#noteScan : undefined);
+    const layers = this.#scanLayers(this.pages, this.heads, isShort ? this.#loader : undefined);
     return scanLayers(layers, span, ts, options);
   }
 
-  readonly #noteScan = (key: Key): void => this.#loader.noteScan(key);
-
-  #scanLayers(
-    pages: RowPages | undefined,
-    heads: HeadCache,
-    onRead?: (key: Key) => void,
-  ): ScanLayers {
+  #scanLayers(pages: RowPages | undefined, heads: HeadCache, loader?: PageLoader): ScanLayers {
     return {
       tables: this.tables(),
-      disk: this.isEngineEmpty ? undefined : { engine: this.engine, heads, onRead },
+      disk: this.isEngineEmpty ? undefined : { engine: this.engine, heads },
+      loader,
       pages,
       copiesPages: this.options.copiesPages,
       floorTs: this.windowFloor(),

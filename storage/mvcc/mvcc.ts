@@ -37,6 +37,8 @@ export interface Mvcc {
   // Reads.
   /** Returns the value of the newest version at or below `ts`, or undefined if there is none or it is a tombstone. */
   get(key: Key, ts: Timestamp): MaybePromise<Uint8Array | undefined>;
+  /** Like `get`, for each of the keys. */
+  getMany(keys: readonly Key[], ts: Timestamp): MaybePromise<(Uint8Array | undefined)[]>;
   /**
    * Returns the newest version at or below `ts` with its timestamp and attempt id. A tombstone is returned with an
    * undefined `value`.

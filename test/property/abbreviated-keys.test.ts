@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { packRows } from '../../base/packed-rows.ts';
+import { PackedRows, packRows } from '../../base/packed-rows.ts';
 import type { Key } from '../../base/span.ts';
 import { ChunkWrites, encodeChunk } from '../../storage/codec/write-chunk.ts';
 
@@ -37,6 +37,13 @@ it('finds keys in pages and chunks before and after they are abbreviated', () =>
         ];
       });
       expect(found).toEqual(expected);
+      const values = PackedRows.findEach(
+        asked.map(() => page),
+        asked,
+      );
+      expect(values.map((value) => value?.[0] ?? -1)).toEqual(
+        asked.map((key) => keys.indexOf(key)),
+      );
     }),
     { numRuns: 60 },
   );

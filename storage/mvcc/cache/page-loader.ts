@@ -1,27 +1,28 @@
 /**
  * Loads row pages (row-pages.ts) for short reads, which makes the page cache the node's buffer pool. A short scan of
  * the engine needs several trips through the thread pool, and a point read in an extent fetches and verifies a whole
- * block. A page serves both at once.
+ * block. A page serves both at once. It is also faster than a search of the bulk parts in the memtables.
  *
  * Loading costs far more than one such read, and is wasted if the rows are not read again. So every slow read earns
  * credit, and a load, which runs in the background, uses it up. Loading thus costs about as much as the slow reads did,
  * even if the cache is too small to help.
  *
  * At that rate, a new node would read the engine for thousands of statements while its cache stays almost empty. So a
- * load from an extent costs only the minimum, until such loads have added as many bytes as the cache can hold.
+ * load of bulk rows costs only the minimum, until such loads have added as many bytes as the cache can hold.
  */
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { pointSpan } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Scheduler } from '../../../base/env/env.ts';
 import { EngineError } from '../../engine/engine.ts';
 import { yieldToForeground } from '../../../base/run-queue.ts';
 import type { PageSources } from '../scan/packed-scan.ts';
+import { bulkStartAt } from '../scan/bulk-scan.ts';
 import { readPages } from '../scan/packed-scan.ts';
 
 /** Costs, in units of one row that is loaded from an extent. */
 const POINT_READ_COST = 64;
+const ROW_READ_COST = 16;
 const SCAN_COST = 1024;
 const LOOSE_ROW_COST = 8;
 /** The first load waits for this many times the cost of a page. The same is charged for a load that finds no work. */
@@ -63,6 +64,11 @@ export class PageLoader {
     this.#earn(key, POINT_READ_COST);
   }
 
+  /** Notes a row that was read from a bulk part of a memtable, or from a single head. */
+  noteRow(key: Key): void {
+    this.#earn(key, ROW_READ_COST);
+  }
+
   noteScan(key: Key): void {
     this.#earn(key, SCAN_COST);
   }
@@ -101,18 +107,18 @@ export class PageLoader {
     try {
       // This timestamp covers every write applied so far. The cache records the later ones, whatever their timestamps.
       const ts = highestTs();
-      const extent = layers.engine.firstIn(pointSpan(key));
-      const first = extent?.start ?? (await this.#pageStartBefore(key, gap, ts));
+      const bulkStart = bulkStartAt(layers, key);
+      const first = bulkStart ?? (await this.#pageStartBefore(key, gap, ts));
       const start = first > gap.start ? first : gap.start;
       const { packed, until } = await readPages(sources(), { start, end: gap.end }, ts);
       const isKept = pages.finishLoad({ start, end: until }, packed, ts);
       if (isKept) reached('bulk: pages were loaded for short reads');
-      if (isKept && extent !== undefined && this.#warmUpBytesLeft > 0) {
+      if (isKept && bulkStart !== undefined && this.#warmUpBytesLeft > 0) {
         for (const { bytes } of packed) this.#warmUpBytesLeft -= bytes;
         return 0;
       }
       const rows = packed.reduce((sum, { count }) => sum + count, 0);
-      return rows * (extent === undefined ? LOOSE_ROW_COST : 1) * (isKept ? 1 : REFUSED_FACTOR);
+      return rows * (bulkStart === undefined ? LOOSE_ROW_COST : 1) * (isKept ? 1 : REFUSED_FACTOR);
     } finally {
       pages.endLoad();
     }

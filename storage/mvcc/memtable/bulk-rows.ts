@@ -183,7 +183,7 @@ export function overlaps(part: BulkPart, { start, end }: Span): boolean {
   return part.first < end && part.end > start;
 }
 
-class BulkVersion implements MemVersion {
+export class BulkVersion implements MemVersion {
   readonly isHistorical = false;
   readonly #lookUp: BulkLookup | undefined;
   readonly #writes: ChunkWrites;

@@ -8,7 +8,7 @@
 import type { KeyChange, PackedRows } from '../../../base/packed-rows.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { keyAfter, spansOverlap } from '../../../base/span.ts';
+import { keyAfter, pointSpan, spansOverlap } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { packBlocks } from '../../codec/row-block.ts';
 import type { EngineSnapshot } from '../../engine/engine.ts';
@@ -59,6 +59,15 @@ export function firstStretch(
       first = stretchOfPart(part, within(spanOfPart(part), before), pageRows);
   }
   return first;
+}
+
+/** Returns the start of the extent or part around the key, if it can be read as a stretch. */
+export function bulkStartAt({ tables, engine }: BulkLayers, key: Key): Key | undefined {
+  const span = pointSpan(key);
+  const parts = tables.map(({ bulk }) => bulk.firstIn(span));
+  return (
+    engine.firstIn(span)?.start ?? parts.find((part) => part?.writes.hasDeletions === false)?.first
+  );
 }
 
 /**

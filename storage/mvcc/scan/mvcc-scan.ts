@@ -30,6 +30,8 @@ import type { DeadSpans } from '../cache/dead-spans.ts';
 import type { TableCursor } from '../memtable/entry-blocks.ts';
 import type { Head, HeadCache, HeadRun } from '../cache/head-cache.ts';
 import { firstHeadFrom, headOf } from '../cache/head-cache.ts';
+import type { PageLoader } from '../cache/page-loader.ts';
+import { BulkVersion } from '../memtable/bulk-rows.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import {
   decodeHead,
@@ -46,8 +48,8 @@ import type { MvccScanOptions, MvccScanResult, ScanRow, VersionInfo } from '../m
 import type { Page, RowPages } from '../cache/row-pages.ts';
 import type { MemVersion } from '../memtable/version-rows.ts';
 
-const LIMIT_ROWS_DEFAULT = 10_000;
-const LIMIT_BYTES_DEFAULT = 1 << 20;
+export const LIMIT_ROWS_DEFAULT = 10_000;
+export const LIMIT_BYTES_DEFAULT = 1 << 20;
 /**
  * Bounds on the number of heads read from the engine at a time. Reading a few too many is cheaper than a second read.
  */
@@ -59,8 +61,6 @@ const LOOKUPS_MAX = 32;
 interface HeadSource {
   readonly engine: Engine;
   readonly heads: HeadCache;
-  /** Called with a key near the place at which a scan has had to read the engine. */
-  readonly onRead: ((key: Key) => void) | undefined;
 }
 
 /** The state of the store at the time of the call. */
@@ -70,6 +70,8 @@ export interface ScanLayers {
   readonly disk: HeadSource | undefined;
   readonly pages: RowPages | undefined;
   readonly copiesPages: boolean;
+  /** Learns of the reads that a page would have served faster. */
+  readonly loader: Pick<PageLoader, 'noteScan' | 'noteRow'> | undefined;
   /** The memtables hold every version above this timestamp. */
   readonly floorTs: Timestamp;
   readonly deadSpans: DeadSpans;
@@ -112,7 +114,7 @@ function continueScan(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccSc
 
 /** Continues where the cache ends, until the batch is complete or skips past the entries that were read. */
 async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
-  const { engine, heads: cache, onRead } = source;
+  const { engine, heads: cache } = source;
   const { isReverse, position, span } = batch;
   const { start, end } = headSpan(
     isReverse ? { start: span.start, end: position } : { start: position, end: span.end },
@@ -150,7 +152,7 @@ async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
   } finally {
     await cursor.close();
   }
-  onRead?.(firstKey ?? span.start);
+  batch.loader?.noteScan(firstKey ?? span.start);
   if (seen !== undefined && cache.isEnabled) {
     if (isReverse) cache.add({ start: until, end: position }, seen.toReversed(), generation);
     else {
@@ -205,6 +207,7 @@ class ScanBatch {
   readonly limitRows: number;
   readonly span: Span;
   readonly dead: DeadRun;
+  readonly loader: ScanLayers['loader'];
   readonly ts: Timestamp;
   readonly #tables: readonly Memtable[];
   readonly #limitBytes: number;
@@ -224,6 +227,7 @@ class ScanBatch {
 
   constructor(layers: ScanLayers, span: Span, ts: Timestamp, options: MvccScanOptions) {
     this.#tables = layers.tables;
+    this.loader = layers.loader;
     this.span = span;
     this.ts = ts;
     this.isReverse = options.reverse === true;
@@ -395,6 +399,7 @@ class ScanBatch {
 
   #addVersion(key: Key, best: MemVersion | undefined): void {
     const value = best?.value;
+    if (best instanceof BulkVersion && !this.#isOverPage) this.loader?.noteRow(key);
     if (value !== undefined) this.#push({ key, value });
     else this.#maySkip = this.dead.step();
   }

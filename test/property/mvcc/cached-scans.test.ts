@@ -26,6 +26,7 @@ import { MvccModel } from './mvcc-model.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 const KEY_COUNT = 24;
+const SCATTERED_KEYS = Array.from({ length: 32 }, (_, i) => keyAt((7 * i) % KEY_COUNT));
 
 /** How a write is applied: normally, as a backfill (`historical`), or as a part of a large transaction (`staged`). */
 type How = 'plain' | 'historical' | 'staged';
@@ -162,6 +163,7 @@ class Bench {
         this.#scanPacked(spanOf(step.from, step.to), step.age);
         return;
       case 'get':
+        if (step.key % 2 === 0) this.#getMany(step.age);
         this.#get(keyAt(step.key), step.age);
         return;
       case 'release':
@@ -255,6 +257,9 @@ class Bench {
       }));
       // A batch may be short, because a key with no visible version still counts against the limit.
       expect(found).toEqual(rows.slice(0, result.resume === undefined ? limit : found.length));
+      const { resume } = result;
+      const rest = rows.filter(({ key }) => resume !== undefined && key < resume === reverse);
+      expect(found.length + rest.length).toBe(rows.length);
     };
     if (!isPromise(answer)) {
       this.syncScans++;
@@ -271,6 +276,20 @@ class Bench {
       expect(value && Buffer.from(value).toString()).toBe(row?.value);
     });
     if (isPromise(done)) this.#watch(ts, done);
+  }
+
+  #getMany(age: number): void {
+    const ts = this.#snapshot(age);
+    const expected = SCATTERED_KEYS.map((key) => this.model.at(key, ts)?.value);
+    const done = thenMaybe(this.#store.getMany(SCATTERED_KEYS, ts), (values) => {
+      expect(values.map(textOf)).toEqual(expected);
+    });
+    if (isPromise(done)) this.#watch(ts, done);
+    const seen = (version: ReturnType<MvccStore['newestValue']>): string =>
+      `${textOf(version?.value)} ${Math.max(ts, version?.ts ?? 0)}`;
+    expect(SCATTERED_KEYS.map((key) => seen(this.#store.newestValue(key, ts)))).toEqual(
+      SCATTERED_KEYS.map((key) => seen(this.#store.newest(key))),
+    );
   }
 
   #scanPacked(span: Span, age: number): void {
@@ -460,6 +479,10 @@ describe('HeadCache', () => {
 
 function headAt(i: number, ts: number): Head {
   return { key: keyAt(i), value: Buffer.from(`${i}@${ts}`), ts: ts as Timestamp };
+}
+
+function textOf(value: Uint8Array | undefined): string | undefined {
+  return value && Buffer.from(value).toString();
 }
 
 function keyAt(i: number): Key {

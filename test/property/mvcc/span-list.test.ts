@@ -39,7 +39,8 @@ it('key lookups match those of a sorted array', () => {
       naive.sort((a, b) => (a.start < b.start ? -1 : 1));
       expect(list.size).toBe(naive.length);
       expect(list.first).toBe(naive[0]);
-      for (const key of looks.map(keyAt)) {
+      // Neighboring keys test the bounds of the remembered item.
+      for (const key of looks.flatMap((i) => [i, i + 1, i, i - 1]).map(keyAt)) {
         expect(list.endingAbove(key)).toBe(naive.find(({ end }) => end > key));
         expect(list.endingFrom(key)).toBe(naive.find(({ end }) => end >= key));
       }

@@ -15,8 +15,8 @@ const NOW = 1000 as Timestamp;
 const keyAt = (i: number): Key => `k${String(i).padStart(3, '0')}` as Key;
 const idAt = (ts: number) => makeAttemptId(ts as Timestamp, nodeId(1), 0);
 
-/** Returns a store whose rows are only in the engine. Pages may cover rows 10 to 89. */
-async function open(isExtent: boolean, pageBytes = 1 << 20) {
+/** Returns a store whose rows are only in the engine, if `isFlushed`. Pages may cover rows 10 to 89. */
+async function open(isExtent: boolean, pageBytes = 1 << 20, isFlushed = true) {
   const engine = new SlowEngine();
   await engine.open();
   const idle = async (): Promise<void> => {
@@ -48,7 +48,7 @@ async function open(isExtent: boolean, pageBytes = 1 << 20) {
   const flush = async (): Promise<void> => {
     for (let i = 0; i < 2; i++) await finish(store.checkpoint(() => []));
   };
-  await flush();
+  if (isFlushed) await flush();
   const bounds = { start: keyAt(10), end: keyAt(90) };
   store.setPageBounds((key) => (key >= bounds.start && key < bounds.end ? bounds : undefined));
   /** Returns the values of three rows, and whether the scan needed the engine. */
@@ -60,6 +60,23 @@ async function open(isExtent: boolean, pageBytes = 1 << 20) {
   };
   return { store, engine, idle, put, flush, scan };
 }
+
+it.each(['gets in a memtable', 'scans in a memtable', 'a batch of single heads'])(
+  'loads pages for %s',
+  async (reads) => {
+    const { store, idle, scan } = await open(false, undefined, reads.endsWith('heads'));
+    const keys = Array.from({ length: 40 }, (_, i) => keyAt(30 + i));
+    if (reads.startsWith('scans')) await Promise.all([scan(40), scan(50)]);
+    else await store.getMany(keys, NOW);
+    await idle();
+    // Only a value from a page has no timestamp.
+    if (reads.endsWith('heads')) expect(store.newestValue(keyAt(50), NOW)?.ts).toBe(0);
+    else
+      expect(isPromise(store.scanPacked({ start: keyAt(40), end: keyAt(50) }, NOW, 1000))).toBe(
+        false,
+      );
+  },
+);
 
 describe.each([true, false])('short reads (rows in an extent: %s)', (isExtent) => {
   it('load the pages around them, within the bounds', async () => {
