@@ -58,6 +58,8 @@ export interface BulkSizes {
   readonly filteredVersions: number;
   /** After this many reads, the rows that a scan locks join the read set as key lists. */
   readonly unlistedReads: number;
+  /** After this many reads at its own node's leaders, a transaction reads closed ranges directly (TXN-16). */
+  readonly routedReads: number;
   /** Maximum number of row locks in a transaction. Further rows get span locks (lock escalation). */
   readonly rowLocks: number;
   /** Outside a transaction block, an UPDATE or DELETE of all rows of a span takes span locks after this many rows. */
@@ -102,6 +104,7 @@ export const bulkSizes: BulkSizes = {
   sortedRows: 1000,
   filteredVersions: 2000,
   unlistedReads: 3000,
+  routedReads: 32,
   rowLocks: 100_000,
   denseRowLocks: 10_000,
   valuelessLocks: 65,

@@ -284,6 +284,8 @@ export interface KvPrefetch {
 export interface BeginOptions {
   /** The session's `txn_max_bytes` setting, which limits the size of the transaction's writes. */
   readonly txnMaxBytes: number;
+  /** True if the transaction will only read. A large read set may then be coarser, which is safe even if it writes. */
+  readonly isQuery?: boolean;
   /** True if the session's previous transaction has failed with a conflict. No update is then deferred. */
   readonly hasRecentConflict?: boolean;
   /**

@@ -52,7 +52,7 @@ const START: KvMark = {
 
 export class Footprint {
   /** A replay replaces these four, so callers must not keep them. */
-  reads = new ReadSet();
+  reads: ReadSet;
   writes: WriteBuffer;
   fences = new TxnFences();
   deferred: DeferredPrograms;
@@ -72,6 +72,7 @@ export class Footprint {
   constructor(txn: Txn) {
     const { services, options } = txn;
     this.#txn = txn;
+    this.reads = new ReadSet(options.isQuery);
     this.writes = new WriteBuffer(services.writeRoom);
     this.deferred = new DeferredPrograms(txn);
     this.grants = new Grants(services, txn.txnId, options.group);

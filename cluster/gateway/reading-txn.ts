@@ -33,7 +33,7 @@ import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { Footprint } from './footprint.ts';
 import { KEPT_KEYS_MAX } from './reads/known-rows.ts';
 import { lookAhead, prefetch, prefetchWhile } from './reads/prefetch.ts';
-import type { Opener } from './reads/txn-snapshot.ts';
+import type { RangeGets } from './reads/range-gets.ts';
 import { getKeys } from './reads/range-gets.ts';
 import type { Reader } from './reservations/txn-reservations.ts';
 import { TxnReservations } from './reservations/txn-reservations.ts';
@@ -124,7 +124,7 @@ export abstract class ReadingTxn {
       return thenMaybe(this.flush(table), () => this.get(k, table, filter));
     const own = this.footprint.writes.isEmpty ? undefined : this.footprint.writes.get(k);
     if (own !== undefined) return own ?? undefined;
-    return thenMaybe(this.#fetch([k], table, filter), ([value]) => value);
+    return thenMaybe(this.#fetch([k], table, filter), firstOf);
   }
 
   getMany(
@@ -134,7 +134,9 @@ export abstract class ReadingTxn {
   ): MaybePromise<Values> {
     if (this.footprint.deferred.needsFlush(table))
       return thenMaybe(this.flush(table), () => this.getMany(keys, table, filter));
-    return this.footprint.writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
+    const { writes } = this.footprint;
+    if (writes.isEmpty) return this.#fetch(keys, table, filter);
+    return writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
   }
 
   /** Reads keys like `getMany`, but ignores the transaction's own writes. */
@@ -287,14 +289,24 @@ export abstract class ReadingTxn {
         : thenMaybe(learned, () =>
             protection.beforeGet(keys, filter, { fetch: this.#remoteFetch(keys, table) }),
           );
-    // The keys join the read set afterwards, because they must not keep the snapshot from moving.
-    return thenMaybe(reserving, () => {
-      if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined)
+    if (!(reserving instanceof Promise)) return this.#fetchReserved(keys, table, filter, reader);
+    return reserving.then(() => this.#fetchReserved(keys, table, filter, reader));
+  }
+
+  /** The keys join the read set only after their reservations, because they must not keep the snapshot from moving. */
+  #fetchReserved(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    filter: ReadFilter | undefined,
+    reader: Reader | undefined,
+  ): MaybePromise<Values> {
+    if (reader !== undefined) {
+      if (isBroken('TXN-22') && reader.advisor.adviceFor(reader.tableId) !== undefined)
         return this.#valuesOf(keys, table);
-      if (reader !== undefined && keys.length === 1) return this.#lookUp(keys, table, reader);
-      this.footprint.reads.addPoints(keys, filter);
-      return this.#valuesOf(keys, table);
-    });
+      if (keys.length === 1) return this.#lookUp(keys, table, reader);
+    }
+    this.footprint.reads.addPoints(keys, filter);
+    return this.#valuesOf(keys, table);
   }
 
   /** Returns a function that makes the rows known, if that takes a round trip. */
@@ -347,7 +359,11 @@ export abstract class ReadingTxn {
     if (table === undefined) return this.#readKeys(keys, table, false);
     const known = this.footprint.rows.find(keys, table, this.snapshot.ts);
     if (known !== undefined) return known;
-    return keys.length > 1 && keys.length <= KEPT_KEYS_MAX && this.hasSeveralRanges
+    const maySaveRequests = this.snapshot.ts === undefined || !this.footprint.rows.isEmpty;
+    return maySaveRequests &&
+      keys.length > 1 &&
+      keys.length <= KEPT_KEYS_MAX &&
+      this.hasSeveralRanges
       ? this.#valuesOfSeveral(keys, table)
       : this.#readKeys(keys, table, false);
   }
@@ -378,17 +394,29 @@ export abstract class ReadingTxn {
     isVersioned: boolean,
   ): MaybePromise<Values> {
     const fences = this.footprint.fences.fencesToCheck(table);
-    const open: Opener = () => this.#openFor(keys, fences, isVersioned);
-    return thenMaybe(this.snapshot.read(open), (readTs) => {
-      const ts = isBroken('TXN-2') ? this.services.hlc.read() : readTs;
-      const values = getKeys(this, keys, { ts, fences, isVersioned });
-      // Only statements in a block have an advisor. A protected run fetches rows beside their reservation.
-      if (table === undefined || isVersioned || (this.advisor ?? this.protection) === undefined)
-        return values;
-      return thenMaybe(values, (found) => {
-        this.footprint.rows.add(keys, found, table, ts);
-        return found;
-      });
+    const ts =
+      this.snapshot.ts ?? this.snapshot.read(() => this.#openFor(keys, fences, isVersioned));
+    if (!(ts instanceof Promise)) return this.#readAt(keys, table, { ts, fences, isVersioned });
+    return ts.then((taken) => this.#readAt(keys, table, { ts: taken, fences, isVersioned }));
+  }
+
+  #readAt(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    asked: RangeGets,
+  ): MaybePromise<Values> {
+    const gets = isBroken('TXN-2') ? { ...asked, ts: this.services.hlc.read() } : asked;
+    const values = getKeys(this, keys, gets);
+    // Only statements in a block have an advisor. A protected run fetches rows beside their reservation.
+    if (
+      table === undefined ||
+      gets.isVersioned === true ||
+      (this.advisor ?? this.protection) === undefined
+    )
+      return values;
+    return thenMaybe(values, (found) => {
+      this.footprint.rows.add(keys, found, table, gets.ts);
+      return found;
     });
   }
 
@@ -449,4 +477,8 @@ export abstract class ReadingTxn {
   sendOptions(): SendOptions {
     return { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: this.cancellation };
   }
+}
+
+function firstOf(values: Values): Uint8Array | undefined {
+  return values[0];
 }

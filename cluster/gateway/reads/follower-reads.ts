@@ -5,9 +5,13 @@
  *
  * An opening round closes the ranges that this node has replicas of (txn-rounds.ts), and any reply of a leader can close
  * its range for further reads. This file keeps those positions, and sends each read where access-plan.ts says.
+ *
+ * The rule holds for the leader's own replica too. A transaction with many reads uses it to bypass routing and admission.
+ * Its first reads do not, because placement counts the requests that a leader admits.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { RangeId } from '../../../base/ids.ts';
@@ -58,6 +62,8 @@ export class FollowerReads {
   buffers: Set<ReadBuffer> | undefined;
   /** See `KvPrefetcher.remoteReads`. A read with a reservation does not count, because it cannot be prefetched. */
   remoteReads = 0;
+  /** The reads that have been routed to a leader on this node. */
+  #ledReads = 0;
 
   constructor(txn: Txn) {
     this.#services = txn.services;
@@ -189,6 +195,13 @@ export class FollowerReads {
     const { rangeId } = descriptor;
     const { ts } = request;
     const isLed = router.leaderOf(rangeId) === self;
+    if (
+      isLed &&
+      ++this.#ledReads > bulkSizes.routedReads &&
+      meter === undefined &&
+      request.reservation === undefined
+    )
+      return this.#readLed(descriptor, request);
     const isPast = ts !== TS_ZERO && ts <= closedTimes.of(rangeId);
     const mark = isPast || isLed ? undefined : this.#closedPosition(descriptor, ts);
     let closure: ReadAccess['closure'] = isPast ? 'past' : mark === undefined ? 'open' : 'closed';
@@ -232,6 +245,28 @@ export class FollowerReads {
           tableId: traceTables(meter.trace, request),
         }),
       );
+      return reply;
+    });
+  }
+
+  /** Reads a range that this node leads, directly once a reply has closed it at the snapshot. */
+  #readLed(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
+    const mark = this.#closedPositions?.get(descriptor.rangeId);
+    const reply =
+      mark?.ts === request.ts ? this.#readLocally(descriptor, request, mark) : undefined;
+    if (reply === undefined) return this.#askOwnLeader(descriptor, request);
+    this.#services.env.counters.rangeReadsLocal++;
+    if (!(reply instanceof Promise) && isRead(reply)) return reply;
+    return thenMaybe(reply, (answer) =>
+      isRead(answer) ? answer : this.#request(descriptor, request),
+    );
+  }
+
+  #askOwnLeader(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
+    this.#txn.access.rounds?.noteRead(descriptor.rangeId);
+    return thenMaybe(this.#request(descriptor, request), (reply) => {
+      if (isRead(reply) && reply.closedBehind !== undefined)
+        this.#noteClosed(descriptor, request.ts, reply);
       return reply;
     });
   }

@@ -40,6 +40,10 @@ export class KnownRows {
   #bytes = 0;
   #isEnlarged = false;
 
+  get isEmpty(): boolean {
+    return this.#rows === undefined;
+  }
+
   enlarge(): void {
     this.#isEnlarged = true;
   }
@@ -71,8 +75,8 @@ export class KnownRows {
     }
     const rowsMax = this.#isEnlarged ? AHEAD_ROWS_MAX : ROWS_MAX;
     if (rows.size <= rowsMax && this.#bytes <= bytesMax) return;
-    // An iterator steps over all deleted entries, so a large map drops many rows at a time.
-    const share = this.#isEnlarged ? 7 / 8 : 1;
+    // An iterator steps over all deleted entries, so many rows are dropped at a time.
+    const share = 7 / 8;
     for (const key of rows.keys()) {
       if (rows.size <= rowsMax * share && this.#bytes <= bytesMax * share) break;
       this.#delete(key);

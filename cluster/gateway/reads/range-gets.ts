@@ -18,7 +18,7 @@ export type GettingTxn = TxnContext<'env' | 'router' | 'readLeases'> & {
   readonly followerReads: Pick<FollowerReads, 'send'>;
 };
 
-type RangeGets = Pick<GetRequest, 'ts' | 'fences' | 'isVersioned'>;
+export type RangeGets = Pick<GetRequest, 'ts' | 'fences' | 'isVersioned'>;
 
 /** Returns the values in the order of `keys`, with undefined for a key that has no row. */
 export function getKeys(

@@ -5,7 +5,7 @@
  *
  * Beyond `SPANS_MAX` spans, neighbors within one index are merged into covering spans. This can cause false conflicts
  * in that index, but never hides a real one. Catalog keys are never merged, so a read set covers no table, index or
- * sequence that the transaction has not read.
+ * sequence that the transaction has not read. Only a large query that is a whole transaction covers whole tables.
  *
  * A read may have a filter (TXN-20). Removing a filter is always safe, and a merge does so if there are too many. The
  * reads of a scan through a secondary index can be replaced by the scan's predicate read.
@@ -47,6 +47,8 @@ export const SPANS_MAX = 5000;
  * spans.
  */
 const EXISTENCE_CHECKS_MAX = 50_000;
+/** A buffered key takes a fraction of the memory of a span. */
+const BUFFERED_KEYS_MAX = 5 * SPANS_MAX;
 /** A merge keeps this many reads with filters. */
 const MERGED_FILTERS_MAX = 1000;
 /** The size of all key lists of a transaction. Further keys are point reads, and are merged. */
@@ -65,6 +67,11 @@ interface Read extends Span {
   by?: 'lock' | 'check' | 'several statements' | undefined;
 }
 
+type BufferedRead = { readonly filter: ReadFilter | undefined } & (
+  | { readonly keys: readonly Key[]; readonly span: undefined }
+  | { readonly keys: undefined; readonly span: Span }
+);
+
 interface SkippingScan {
   /** The value of `ReadSet.count` before the scan's first read. */
   at: number;
@@ -77,11 +84,12 @@ export class ReadSet {
   #statement: { readonly isCopy?: boolean } | undefined;
   #spans: Read[] = [];
   /**
-   * Batches of point reads that are not in `#spans` yet. A query that is a whole transaction seldom uses its read set,
-   * and then never pays for adding them. Everything that counts or returns reads must call `#addBuffered` first.
+   * The latest reads, which are not in `#spans` yet. A query that is a whole transaction seldom uses its read set, and
+   * then never pays for adding them. Everything else that adds, counts or returns reads must call `#addBuffered` first.
    */
-  #buffered: { readonly keys: readonly Key[]; readonly filter: ReadFilter | undefined }[] = [];
-  #bufferedKeys = 0;
+  #buffered: BufferedRead[] = [];
+  /** The number of their keys and spans. */
+  #bufferedCount = 0;
   #keyListBytes = 0;
   /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
   #mergeAbove = SPANS_MAX;
@@ -108,6 +116,13 @@ export class ReadSet {
   #hasRepeats = false;
   /** False if `predicateReadsAt` cannot find any. */
   hasPredicateReads = false;
+
+  readonly #isQuery: boolean;
+
+  /** See `BeginOptions.isQuery`. */
+  constructor(isQuery = false) {
+    this.#isQuery = isQuery;
+  }
 
   /** Attributes further reads to this statement. */
   beginStatement(statement: object): void {
@@ -145,6 +160,7 @@ export class ReadSet {
 
   /** Adds a point read. A key that is read with several filters has a read for each. */
   addPoint(key: Key, filter?: ReadFilter, by?: 'lock' | 'check'): void {
+    this.#addBuffered();
     if (filter?.candidates !== undefined && this.#addCandidates(pointSpan(key), filter)) return;
     const known = this.#points?.get(key);
     if (known !== undefined) {
@@ -173,14 +189,29 @@ export class ReadSet {
   }
 
   addPoints(keys: readonly Key[], filter?: ReadFilter): void {
-    if (keys.length <= FEW_SPANS || filter?.candidates !== undefined) {
+    if (this.#mayBuffer(keys.length, filter))
+      this.#buffer({ keys: keys.slice(), span: undefined, filter }, keys.length);
+    else {
+      this.#addBuffered();
       this.#addPoints(keys, filter);
-      return;
     }
-    this.#buffered.push({ keys: keys.slice(), filter });
-    if (filter?.predicateRead !== undefined) this.hasPredicateReads = true;
-    this.#bufferedKeys += keys.length;
-    if (this.#bufferedKeys > SPANS_MAX) this.#addBuffered();
+  }
+
+  #mayBuffer(count: number, filter: ReadFilter | undefined): boolean {
+    return (
+      this.#count + this.#bufferedCount + count > FEW_SPANS &&
+      count > 0 &&
+      filter?.candidates === undefined
+    );
+  }
+
+  #buffer(read: BufferedRead, count: number): void {
+    if (read.filter?.predicateRead !== undefined) this.hasPredicateReads = true;
+    this.#buffered.push(read);
+    this.#bufferedCount += count;
+    if (this.#buffered.length <= SPANS_MAX && this.#bufferedCount <= BUFFERED_KEYS_MAX) return;
+    if (this.#isQuery) this.#buffered = widenedToTables(this.#buffered);
+    this.#addBuffered();
   }
 
   /**
@@ -189,7 +220,7 @@ export class ReadSet {
    */
   tryAddList(keys: readonly Key[]): boolean {
     if (keys.length < LISTED_KEYS_MIN || this.#keyListBytes > KEY_LIST_BYTES_MAX) return false;
-    if (this.#count + this.#bufferedKeys < bulkSizes.unlistedReads) return false;
+    if (this.#count + this.#bufferedCount < bulkSizes.unlistedReads) return false;
     const bytes = encodeKeyList(keys);
     this.#keyListBytes += bytes.length;
     if (this.#keyListBytes > KEY_LIST_BYTES_MAX) return false;
@@ -198,11 +229,14 @@ export class ReadSet {
   }
 
   #addBuffered(): void {
-    if (this.#bufferedKeys === 0) return;
+    if (this.#bufferedCount === 0) return;
     const batches = this.#buffered;
     this.#buffered = [];
-    this.#bufferedKeys = 0;
-    for (const { keys, filter } of batches) this.#addPoints(keys, filter);
+    this.#bufferedCount = 0;
+    for (const { keys, span, filter } of batches) {
+      if (span === undefined) this.#addPoints(keys, filter);
+      else this.#addSpan(span, filter);
+    }
   }
 
   /** If the read set is so large that the points would be merged anyway, adds one covering span per index instead. */
@@ -222,7 +256,7 @@ export class ReadSet {
       } else if (key > cover.high) cover.high = key;
       else if (key < cover.low) cover.low = key;
     }
-    for (const { low, high } of covers) this.addSpan({ start: low, end: keyAfter(high) }, filter);
+    for (const { low, high } of covers) this.#addSpan({ start: low, end: keyAfter(high) }, filter);
   }
 
   /**
@@ -230,6 +264,7 @@ export class ReadSet {
    * unchanged.
    */
   addExistenceChecks<T>(keys: readonly Key[], rows: readonly (T | undefined)[]): typeof rows {
+    this.#addBuffered();
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
       if (rows[i] === undefined) this.addPoint(key, undefined, 'check');
@@ -251,6 +286,14 @@ export class ReadSet {
   }
 
   addSpan(span: Span, filter?: ReadFilter): void {
+    if (this.#mayBuffer(1, filter)) this.#buffer({ keys: undefined, span, filter }, 1);
+    else {
+      this.#addBuffered();
+      this.#addSpan(span, filter);
+    }
+  }
+
+  #addSpan(span: Span, filter: ReadFilter | undefined): void {
     if (span.start >= span.end) return;
     if (filter?.candidates !== undefined && this.#addCandidates(span, filter)) return;
     const last = this.#spans.at(-1);
@@ -457,6 +500,20 @@ export class ReadSet {
     if (!keepsChecks) this.#existenceChecks = undefined;
     this.#mergedAt = this.#count;
   }
+}
+
+/** Replaces the reads within a table by one read of the whole table, which is much faster than a merge. */
+function widenedToTables(reads: readonly BufferedRead[]): BufferedRead[] {
+  const tables: Span[] = [];
+  const others: BufferedRead[] = [];
+  for (const read of reads) {
+    const span = read.span ?? coveringSpan(read.keys);
+    if (tables.some((table) => spanCovers(table, span))) continue;
+    const id = tables.length < FEW_SPANS ? tableIdOf(span.start) : undefined;
+    if (id !== undefined && spanCovers(tableSpan(id), span)) tables.push(tableSpan(id));
+    else others.push(read);
+  }
+  return [...others, ...tables.map((span) => ({ keys: undefined, span, filter: undefined }))];
 }
 
 /** Returns whether a read is a scanned span, and neither a point read nor an existence check. */

@@ -68,7 +68,8 @@ export class TxnCursor implements KvCursor {
   #isPacked = false;
   #firmBatchesLeft: number;
   #decodedOf: DecodedColumns | undefined;
-  readonly #ahead = new ReadAhead();
+  /** Created if the first batch does not end the scan. */
+  #ahead: ReadAhead | undefined;
 
   constructor(
     txn: ScanningTxn,
@@ -108,15 +109,21 @@ export class TxnCursor implements KvCursor {
 
   #next(): MaybePromise<Batch | undefined> {
     if (this.isExhausted || this.#limit <= 0) return undefined;
-    const ready = thenMaybe(
-      this.#txn.footprint.deferred.flush(this.#table),
-      () =>
-        this.#reader &&
-        this.#txn.reservations?.beforeBatch(this.#reader, this.#remaining, () => this.#nextRead()),
-    );
+    const ready =
+      this.#txn.footprint.deferred.flush(this.#table)?.then(() => this.#reserve()) ??
+      this.#reserve();
     if (this.#txn.protection !== undefined) return thenMaybe(ready, () => this.#fetchProtected());
-    const ts = thenMaybe(ready, () => this.#txn.snapshot.read(() => this.#open()));
+    const { snapshot } = this.#txn;
+    if (ready === undefined && snapshot.ts !== undefined) return this.#fetch(snapshot.ts);
+    const ts = thenMaybe(ready, () => snapshot.read(() => this.#open()));
     return thenMaybe(ts, (readTs) => this.#fetch(readTs));
+  }
+
+  #reserve(): Promise<void> | undefined {
+    return (
+      this.#reader &&
+      this.#txn.reservations?.beforeBatch(this.#reader, this.#remaining, () => this.#nextRead())
+    );
   }
 
   /** Reserves the rest of the span in the round trip of the next batch, if that needs one. */
@@ -145,7 +152,7 @@ export class TxnCursor implements KvCursor {
 
   close(): void {
     this.#limit = 0;
-    this.#ahead.clear();
+    this.#ahead?.clear();
   }
 
   #open(): MaybePromise<Timestamp | undefined> {
@@ -159,15 +166,17 @@ export class TxnCursor implements KvCursor {
   }
 
   #fetch(ts: Timestamp): MaybePromise<Batch | undefined> {
-    const span = this.#partOf(this.#remaining);
+    const range = this.#rangeOf(this.#remaining);
+    const span = this.#partOf(this.#remaining, range);
     if (span === undefined)
       throw new KvError('unavailable', 'no known range contains the keys to scan');
-    const reply = this.#ahead.take(span, ts) ?? this.#send(span, ts);
+    const reply = this.#ahead?.take(span, ts) ?? this.#send(span, ts, range);
     // Read ahead only in a long scan, because a short one may never reach the next ranges.
-    if (this.#limit === Number.POSITIVE_INFINITY && this.#batchRows >= BATCH_ROWS) {
+    if (this.#ahead !== undefined && this.#limit === Infinity && this.#batchRows >= BATCH_ROWS) {
       const partAfter = (part: Span): Span | undefined => this.#partOf(this.#remainderAfter(part));
       this.#ahead.prefetch(span, ts, partAfter, (part) => this.#send(part, ts));
     }
+    if (!(reply instanceof Promise) && reply.kind !== 'moved') return this.#take(span, reply, ts);
     return thenMaybe(reply, (answer) =>
       answer.kind === 'moved' ? this.#fetchMoved(ts) : this.#take(span, answer, ts),
     );
@@ -175,7 +184,7 @@ export class TxnCursor implements KvCursor {
 
   /** After a split or merge, the next batch has other bounds. */
   async #fetchMoved(ts: Timestamp): Promise<Batch | undefined> {
-    this.#ahead.clear();
+    this.#ahead?.clear();
     const { span, reply } = await atKey(
       this.#txn.services.router,
       this.#remaining.start,
@@ -192,8 +201,9 @@ export class TxnCursor implements KvCursor {
    * Returns the next piece of `span` to request. It lies in one range, and contains no more of the transaction's own
    * writes than fit in a batch.
    */
-  #partOf(span: Span): Span | undefined {
-    const part = span.start < span.end ? intersectSpans(span, this.#rangeOf(span)) : undefined;
+  #partOf(span: Span, range?: RangeDescriptor): Span | undefined {
+    const part =
+      span.start < span.end ? intersectSpans(span, range ?? this.#rangeOf(span)) : undefined;
     const writes = this.#writes();
     return part !== undefined && writes.isLarge ? writes.firstPartOf(part, this.#isReverse) : part;
   }
@@ -210,8 +220,8 @@ export class TxnCursor implements KvCursor {
       : { start: part.end, end: this.#remaining.end };
   }
 
-  #send(span: Span, ts: Timestamp): MaybePromise<RangeReply> {
-    return this.#txn.followerReads.send(this.#rangeOf(span), this.#request(span, ts));
+  #send(span: Span, ts: Timestamp, range = this.#rangeOf(span)): MaybePromise<RangeReply> {
+    return this.#txn.followerReads.send(range, this.#request(span, ts));
   }
 
   #request(span: Span, ts: Timestamp): Unrouted<ScanRequest> {
@@ -267,7 +277,7 @@ export class TxnCursor implements KvCursor {
     const mayGrow = isLong && this.#txn.followerReads.isRemote(this.#rangeOf(span));
     const rowsMax = mayGrow ? bulkSizes.remoteBatchRows : BATCH_ROWS;
     this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH);
-    this.#ahead.note(reply.resume === undefined);
+    if (!this.isExhausted) (this.#ahead ??= new ReadAhead()).note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;
     if (!isEmpty) return batch;
     // A large transaction may have deleted many whole batches. Continue asynchronously then, to avoid a stack overflow.

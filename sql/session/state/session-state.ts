@@ -390,6 +390,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       kv.begin({
         txnMaxBytes,
         signal,
+        isQuery,
         hasRecentConflict,
         group,
         asOf,

@@ -40,6 +40,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     sortedRows: around(10),
     filteredVersions: 4 << (seed % 7),
     unlistedReads: seed % 3 === 0 ? bulkSizes.unlistedReads : 0,
+    routedReads: seed % 3,
     rowLocks: fewRowLocks(seed),
     denseRowLocks: 4,
     valuelessLocks: 1 + (seed % 4),

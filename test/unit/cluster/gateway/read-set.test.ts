@@ -115,6 +115,42 @@ describe('the read set', () => {
     });
   });
 
+  it('has the same reads whether or not it buffers them', () => {
+    const filter: ReadFilter = { encode: () => undefined, forReservation: () => undefined };
+    const kinds = fc.constantFrom('points', 'points', 'span', 'span', 'lock', 'check', 'statement');
+    const steps = fc.array(fc.tuple(kinds, fc.nat(40), fc.constantFrom(filter, undefined)), {
+      minLength: 40,
+    });
+    fc.assert(
+      fc.property(steps, (all) => {
+        const [buffered, eager] = [new ReadSet(), new ReadSet()];
+        for (const [kind, n, used] of all) {
+          for (const reads of [buffered, eager]) {
+            if (kind === 'points') reads.addPoints([keyOf(n), keyOf(2 * n)], used);
+            else if (kind === 'span') reads.addSpan({ start: keyOf(n), end: keyOf(n + 2) }, used);
+            else if (kind === 'lock') reads.addPoint(keyOf(n), used, 'lock');
+            else if (kind === 'check') reads.addExistenceChecks([keyOf(n)], [used]);
+            else reads.beginStatement({ n });
+          }
+          eager.spans();
+        }
+        expect(buffered.spans()).toEqual(eager.spans());
+      }),
+      { numRuns: 30 },
+    );
+  });
+
+  it('covers the tables of a large query, and its other reads', () => {
+    const reads = new ReadSet(true);
+    const catalogKey = `${CATALOG_SPAN.start}q` as Key;
+    for (let n = 0; n < 5100; n++) {
+      reads.addPoints(n === 100 ? [catalogKey] : [keyOf(n)]);
+      if (n === 200) reads.addPoints([keyOf(0, 3), keyOf(0, 5)]);
+    }
+    const probes = [catalogKey, keyOf(9999), keyOf(0, 3), keyOf(0, 5), keyOf(0, 4)];
+    expect(probes.map((key) => covers(reads, key))).toEqual([true, true, true, true, false]);
+  });
+
   it('deduplicates points at any size, and rolls back to a mark', () => {
     const numbers = fc.array(fc.integer({ min: 0, max: 60 }), { maxLength: 120 });
     fc.assert(
