@@ -28,6 +28,7 @@ export const REWRITES = [
   'or as spans',
   'bitmap scan',
   'skip scan',
+  'decode late',
   'interval search',
   'impossible null tests',
   'predicate covers conditions',

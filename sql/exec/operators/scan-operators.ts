@@ -5,7 +5,7 @@
 import type { DecodedColumns, PackedPart } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type { KvCursor, KvRow, KvTxn, ScanOptions } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
@@ -18,7 +18,6 @@ import type { RowReader, TableCodec } from '../tables/table-codec.ts';
 import type { ScanColumns } from '../vectors/scan-columns.ts';
 import type { Narrow } from '../vectors/selection.ts';
 import { SELECTION_ROWS, Selection } from '../vectors/selection.ts';
-import { must } from '../../../base/assert.ts';
 import { BatchMeter } from '../batch-meter.ts';
 import { keysPerRequest, noteFetchedRows } from './key-chunks.ts';
 import type { ScanSite, ScanTally } from '../scan-tally.ts';
@@ -61,6 +60,8 @@ export interface ScanSpec {
   readonly columns?: ScanColumns;
   /** Whether the row's key is appended after the columns. */
   readonly withKey: boolean;
+  /** Returns a reader like `read` that decodes only the columns of the predicate. Absent if there are no others. */
+  readonly readTested?: (() => RowReader) | undefined;
 }
 
 export interface ScanInput {
@@ -132,6 +133,8 @@ export class ScanOperator implements Operator {
   readonly #tally: ScanTally | undefined;
   /** Rows that have passed the predicate since the last `#count`. */
   #passed = 0;
+  /** The unpacked rows that have failed the predicate, minus those that have passed it. */
+  #excessFailures = 0;
   #isCounted = false;
   /** The entries that `skip` has still to leave out. A scan with a limit and no predicate reads none in packed form. */
   #unskipped = 0;
@@ -154,9 +157,17 @@ export class ScanOperator implements Operator {
     this.#ports = ports;
   }
 
-  *next(): Steps<Batch | undefined> {
+  next(): Steps<Batch | undefined> {
+    this.#meter.reset();
+    return this.#isAtEnd ? NO_STEPS : this.#nextBatch();
+  }
+
+  get #isAtEnd(): boolean {
+    return this.#isDone && this.#unfetched === undefined && !this.#mayHavePacked;
+  }
+
+  *#nextBatch(): Steps<Batch | undefined> {
     const meter = this.#meter;
-    meter.reset();
     for (;;) {
       const batch: Batch = [];
       const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
@@ -174,7 +185,7 @@ export class ScanOperator implements Operator {
   }
 
   *visit(visit: Visit, first?: Narrow): Steps<void> {
-    for (;;) {
+    while (!this.#isAtEnd) {
       const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
       if (part === undefined) {
         const rows = yield* this.#nextRows();
@@ -310,6 +321,7 @@ export class ScanOperator implements Operator {
     const count = Math.min(this.#unskipped, entries?.length ?? 0);
     this.#unskipped -= count;
     if (this.#spec.isPrimary) this.#count(count);
+    else if (this.#tally !== undefined) this.#tally.rows += count;
     yield* this.#yielder.after(count);
     return entries?.slice(count);
   }
@@ -417,8 +429,8 @@ export class ScanOperator implements Operator {
   *#rowsOf(keys: readonly Key[]): Steps<readonly KvRow[]> {
     const { codec } = this.#spec;
     if (keys.length === 0) return [];
-    const values = yield* wait(this.#input.source.getMany(keys, codec.fence, this.#input.filter));
-    const rows = presentRows(keys, values);
+    const values = this.#input.source.getMany(keys, codec.fence, this.#input.filter);
+    const rows = presentRows(keys, values instanceof Promise ? yield* wait(values) : values);
     // A queue claim advances the snapshot without validating its scan, so a candidate may be gone by now.
     const isSameSnapshot = this.#entriesTs === this.#input.txn?.snapshotTs;
     if (rows.length < keys.length && isSameSnapshot)
@@ -432,12 +444,17 @@ export class ScanOperator implements Operator {
     if (predicate === undefined) {
       return this.#yielder.each(rows, (kvRow) => visit(decodeRow(this.#spec, kvRow)));
     }
+    const readTested = rows.length > 1 ? this.#spec.readTested?.() : undefined;
     const show = (at: number): void => {
-      const row = decodeRow(this.#spec, must(rows[at]));
+      const kvRow = rows[at] as KvRow;
+      // A row that passes is decoded twice, which pays only while most rows fail.
+      const isPartial = readTested !== undefined && this.#excessFailures > 0;
+      const row = isPartial ? readTested(kvRow) : decodeRow(this.#spec, kvRow);
       if (predicate(row)) {
         this.#passed++;
-        visit(row);
-      }
+        this.#excessFailures--;
+        visit(isPartial ? decodeRow(this.#spec, kvRow) : row);
+      } else this.#excessFailures++;
       this.#nextToVisit = at + 1;
     };
     this.#nextToVisit = 0;

@@ -13,6 +13,8 @@ import type { RowReader } from '../../exec/tables/table-codec.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { fractionOf, isLarge } from '../../optimize/estimate.ts';
+import { withColumnsOf } from '../../optimize/cost.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { split } from '../../optimize/push-filters.ts';
 import type { AccessPath, RequestedOrder } from '../../optimize/access-path.ts';
 import { isBounded, unserved } from '../../optimize/access-path.ts';
@@ -188,7 +190,7 @@ export function compileScan(
         isCorrelated: conditions.some(hasCorrelatedSubquery),
       };
     }),
-    spec: specOf(scan, path, ordinals, withKey),
+    spec: specOf(scan, path, ordinals, withKey, [...guard.no, ...early]),
     conditions: rest.some(isVolatile) ? undefined : scanConditions([...guard.no, ...early], env),
     length: { rows: isLong ? path.rows : 0 },
     time: { asOf: scan.asOf, isInPolicy: scan.isInPolicy },
@@ -225,14 +227,20 @@ function specOf(
   path: AccessPath,
   ordinals: readonly number[],
   withKey: boolean,
+  tested: readonly Scalar[],
 ): ScanSpec {
   const { table } = scan;
   const codec = codecOf(table);
   const readerOf = (some: readonly number[]): RowReader =>
     path.isIndexOnly ? entryReaderOf(table, path.index, some) : codec.narrowReaderOf(some);
   const isAll = !path.isIndexOnly && ordinals.length === scan.columns.length;
+  const ids = withColumnsOf([], tested);
+  const some = ordinals.map((ordinal) => (ids.has(must(scan.columns[ordinal]).id) ? ordinal : -1));
+  const decodesLate =
+    some.includes(-1) && !ids.has(scan.keyColumn.id) && isRewriteOn('decode late');
   return {
     codec,
+    readTested: decodesLate ? lazy(() => readerOf(some)) : undefined,
     withKey,
     isPrimary: path.isPrimary || path.isIndexOnly,
     isReverse: path.isReverse,

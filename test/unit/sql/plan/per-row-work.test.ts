@@ -94,7 +94,6 @@ it.each<[Rewrite, string, string]>([
     'SELECT sum(n) FROM t a, LATERAL (SELECT count(v) n FROM t WHERE id BETWEEN a.k AND a.k + 19) s WHERE id BETWEEN 290 AND 309',
     '400',
   ],
-  ['offset in scan', 'SELECT * FROM wide ORDER BY n DESC LIMIT 1 OFFSET 1100', '1101,-1101,x'],
   ['reuse policy calls', `${READER} SELECT count(*) FROM t WHERE id BETWEEN 285 AND 320`, '15'],
 ])('%s: %s', async (rewrite, query, answer) => {
   const rowsRead = async (): Promise<number> => {
@@ -103,6 +102,16 @@ it.each<[Rewrite, string, string]>([
     return Number(await ask('SELECT max(rows_read) FROM pg_stat_queries'));
   };
   expect(await rowsRead()).toBeLessThan((await withoutRewrites([rewrite], rowsRead)) / 4);
+});
+
+it('counts the index entries that OFFSET skips, and does not fetch their rows', async () => {
+  const fetched = async (): Promise<number> =>
+    Number(await ask("SELECT idx_tup_fetch FROM pg_stat_user_tables WHERE relname = 'wide'"));
+  const before = await fetched();
+  await ask('SELECT pg_stat_reset_queries()');
+  expect(await ask('SELECT * FROM wide ORDER BY n DESC LIMIT 1 OFFSET 1100')).toBe('1101,-1101,x');
+  expect(await ask('SELECT max(rows_read) FROM pg_stat_queries')).toBe('1101');
+  expect(await fetched()).toBe(before + 1);
 });
 
 it.each([
