@@ -2,8 +2,9 @@
  * Makes Node.js 20 compile warm functions sooner. A short statement calls hundreds of functions once or twice each. By
  * default they stay unoptimized for thousands of statements, because this V8 has no mid-tier optimizing compiler.
  *
- * The price is more CPU time in the compiler's threads while a node warms up. V8 reads these flags whenever it resets a
- * function's budget, so they can be set at run time. Later versions have other flags, and keep their defaults.
+ * That alone would double the CPU time of the compiler's threads, which compete with the node on a small machine. So
+ * the compiler also inlines less. V8 reads these flags whenever it resets a function's budget or compiles it, so they
+ * can be set at run time. Later versions have other flags, and keep their defaults.
  */
 import process from 'node:process';
 import v8 from 'node:v8';
@@ -13,6 +14,9 @@ const FLAGS = [
   '--no-baseline-batch-compilation',
   // About a quarter of the default.
   '--interrupt-budget=16000',
+  // The default is 920.
+  '--max-inlined-bytecode-size-cumulative=150',
+  '--no-turbo-loop-peeling',
 ];
 
 /** Call this after startup, whose code runs only once. A budget on the command line takes precedence. */
