@@ -1,5 +1,5 @@
 /**
- * Executes a large UPDATE or DELETE in batches, where change-rows.ts would take several generator calls for each row.
+ * Executes a large UPDATE or DELETE in batches, which saves several generator calls for each row.
  *
  * - A change is *batched* if nothing can observe when each row is written: no trigger, foreign key, policy check,
  *   routine or subquery. Errors are still reported for the first row that fails.
@@ -30,16 +30,12 @@ import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import { TableWriter } from '../../exec/tables/table-writer.ts';
 import type { Frame } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
-import type { Changed, DeleteWork, TargetSlots, UpdateWork } from './change-rows.ts';
-import {
-  Returned,
-  assigned,
-  columnsOf,
-  deleteRows,
-  replaced,
-  targetRows,
-  updateRows,
-} from './change-rows.ts';
+import type { Changed, TargetSlots } from './change-rows.ts';
+import type { DeleteWork } from './delete-rows.ts';
+import type { UpdateWork } from './update-rows.ts';
+import { Returned, assigned, columnsOf, replaced, targetRows } from './change-rows.ts';
+import { deleteRows } from './delete-rows.ts';
+import { updateRows } from './update-rows.ts';
 import { withOutcome } from './row-outcome.ts';
 
 /** A `dense` change is streamed, and changes every row of one span. */

@@ -1,6 +1,6 @@
 /**
  * Builds the plans for INSERT, UPDATE and DELETE. Sources, values and constraints are compiled once here and executed
- * by change-rows.ts and change-batches.ts.
+ * by insert-rows.ts, update-rows.ts, delete-rows.ts and change-batches.ts.
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -26,8 +26,11 @@ import {
 } from '../../exec/constraints/referential-work.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
-import type { Changed, ConflictWork, DeleteWork, InsertWork, UpdateWork } from './change-rows.ts';
-import { insertRows } from './change-rows.ts';
+import type { Changed } from './change-rows.ts';
+import type { ConflictWork, InsertWork } from './insert-rows.ts';
+import type { DeleteWork } from './delete-rows.ts';
+import type { UpdateWork } from './update-rows.ts';
+import { insertRows } from './insert-rows.ts';
 import { batchingOf, runDelete, runUpdate } from './change-batches.ts';
 import type { Frame } from '../frame.ts';
 import type { WriterIn } from './change-writing.ts';

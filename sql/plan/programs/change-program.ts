@@ -28,7 +28,7 @@ import {
 } from '../../programs/row-change.ts';
 import { BY_SLOT, SlotExpressions } from '../../programs/slot-expressions.ts';
 import type { Row } from '../../types/datum.ts';
-import { rowOfValues } from '../changes/change-rows.ts';
+import { rowOfValues } from '../changes/insert-rows.ts';
 import { referentialWork, writerFor } from '../changes/change-writing.ts';
 import { txnOf, type Frame } from '../frame.ts';
 import { RowLookup, bySlot } from './row-lookup.ts';

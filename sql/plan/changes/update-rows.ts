@@ -1,0 +1,155 @@
+/** Executes UPDATE row by row. change-batches.ts has a faster way for large changes. */
+import type { Key } from '../../../base/span.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { evaluating } from '../../exec/evaluation-wait.ts';
+import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
+import type { RowWriter } from '../../exec/tables/table-writer.ts';
+import type { Row } from '../../types/datum.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import type { Frame } from '../frame.ts';
+import type { CompiledPolicy } from './policy-checks.ts';
+import { enforcePolicies } from './policy-checks.ts';
+import { RowStore } from '../../exec/spill/row-store.ts';
+import { withOutcome, type OldSlots } from './row-outcome.ts';
+import { claimOfUpdate } from '../../exec/tables/upcoming-keys.ts';
+import type { NewKeys, RowRunahead, SetWork } from './later-rows.ts';
+import {
+  NO_RUNAHEAD,
+  guessAssigned,
+  newKeysOf,
+  passesPolicies,
+  subqueriesAhead,
+} from './later-rows.ts';
+import type { Changed, TargetSlots } from './change-rows.ts';
+import {
+  Returned,
+  assigned,
+  changerOf,
+  columnsOf,
+  createRowBuffer,
+  readsPreStatementState,
+  replaced,
+} from './change-rows.ts';
+
+export interface UpdateWork {
+  readonly target: TargetSlots;
+  readonly policies: readonly CompiledPolicy[];
+  /** True if the expressions have subqueries, which must see the tables as they were before the statement. */
+  readonly isReading: boolean;
+  readonly set: readonly SetWork[];
+  /** RETURNING expressions. They see the source row with the new values in place of the old ones. */
+  readonly returning: readonly Compiled[] | undefined;
+  readonly oldSlots: OldSlots;
+  /** True if RETURNING uses `ctid`. It then also sees the new key. */
+  readonly returnsCtid: boolean;
+}
+
+export function* updateRows(
+  rows: RowStore,
+  work: UpdateWork,
+  writer: RowWriter,
+  frame: Frame,
+): Steps<Changed> {
+  const { target } = work;
+  const changer = changerOf(writer, frame);
+  const returned = new Returned(work.returning, frame);
+  const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
+  /** Postponed writes. Each entry holds the old row, the new row and the key. */
+  const held =
+    work.isReading && !readsPreStatementState(frame) ? createRowBuffer('UPDATE', frame) : undefined;
+  const { together } = frame.execution;
+  const newKeys =
+    rows.count > 1 && held === undefined
+      ? yield* assignedKeys(rows, work, writer, frame)
+      : undefined;
+  const ahead = work.isReading ? updatesAhead(rows, work, returned, frame) : NO_RUNAHEAD;
+  let count = 0;
+  for (let i = 0; i < rows.count; i++) {
+    const row = rows.peek(i) ?? (yield* rows.get(i));
+    const before = columnsOf(row, target);
+    if (newKeys !== undefined) yield* newKeys.before(i);
+    const assigning = evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
+    const given = yield* ahead.during(assigning, i);
+    // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
+    const key = row[target.key] as Key;
+    if (together?.written.has(key) === true) continue;
+    const read = { key, row: before };
+    const after = yield* changer.updated(read, given);
+    if (after === undefined) continue;
+    count++;
+    if (work.policies.length > 0) {
+      yield* ahead.during(enforcePolicies(work.policies, after, frame), i);
+      yield* changer.confirm(read, 'updated');
+    }
+    if (held !== undefined) held.add([...before, ...after, key]);
+    else yield* writer.update(key, before, after, newKeys?.locks);
+    if (work.returning !== undefined) {
+      const seen = replaced(row, target, after);
+      if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);
+      yield* ahead.during(returned.add(withOutcome(work.oldSlots, 'UPDATE', row, seen)), i);
+    }
+    if (returned.suspendsPerRow) yield* returned.suspendForReader();
+    yield* yielder.after(1);
+  }
+  ahead.close();
+  if (held !== undefined) yield* writeHeld(held, target.columns.length, writer, frame);
+  // Release the buffers now, because cascades and triggers run next and need the memory.
+  rows.close();
+  held?.close();
+  return { count, rows: returned.rows };
+}
+
+function assignedKeys(
+  rows: RowStore,
+  { set, target, policies }: UpdateWork,
+  writer: RowWriter,
+  frame: Frame,
+): Steps<NewKeys | undefined> {
+  return newKeysOf(writer, frame, {
+    rowCount: rows.count,
+    hasPolicies: policies.length > 0,
+    claimAt: (at, copy) => {
+      const row = rows.peek(at);
+      if (row === undefined) return undefined;
+      const before = columnsOf(row, target);
+      const after = writer.completed(guessAssigned(before, set, row, copy));
+      return claimOfUpdate(writer, row[target.key] as Key, before, after);
+    },
+  });
+}
+
+function updatesAhead(
+  rows: RowStore,
+  { set, target, policies, oldSlots }: UpdateWork,
+  returned: Returned,
+  frame: Frame,
+): RowRunahead {
+  return subqueriesAhead(frame, rows, (row, copy) => {
+    const after = guessAssigned(columnsOf(row, target), set, row, copy);
+    if (passesPolicies(policies, after, copy))
+      returned.guess(withOutcome(oldSlots, 'UPDATE', row, replaced(row, target, after)), copy);
+  });
+}
+
+function* writeHeld(held: RowStore, width: number, writer: RowWriter, frame: Frame): Steps<void> {
+  const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
+  const partsOf = (row: Row): [Key, Row, Row] => [
+    row.at(-1) as Key,
+    row.slice(0, width),
+    row.slice(width, -1),
+  ];
+  const newKeys = yield* newKeysOf(writer, frame, {
+    rowCount: held.count,
+    hasPolicies: false,
+    claimAt: (at) => {
+      const row = held.peek(at);
+      return row && claimOfUpdate(writer, ...partsOf(row));
+    },
+  });
+  for (let i = 0; i < held.count; i++) {
+    const row = yield* held.get(i);
+    if (newKeys !== undefined) yield* newKeys.before(i);
+    yield* writer.update(...partsOf(row), newKeys?.locks);
+    yield* yielder.after(1);
+  }
+}
