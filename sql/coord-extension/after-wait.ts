@@ -17,7 +17,7 @@ export function* roleAfterWait(
   { routine }: CallSite,
   before: RolePrivileges,
 ): Steps<RolePrivileges> {
-  const newest = yield* ctx.ensureBlock().catalog.newestById(routine.id);
+  const newest = yield* ctx.ensureBlock().catalog.newest.byId(routine.id);
   if (newest?.kind !== 'routine') {
     const message = `function ${COORD}.${routine.name} was dropped during the call`;
     throw new SqlError(SQLSTATE.UNDEFINED_FUNCTION, message);

@@ -133,7 +133,7 @@ function* unlockInBlock(
   const { readCount, snapshotTs } = txn;
   if (yield* unlock(txn, tables, request)) return true;
   // A snapshot that this call has taken is recent enough, and no other transaction sees a new installation.
-  if (snapshotTs === undefined || (yield* catalog.newestById(tables.locks.table.id)) === undefined)
+  if (snapshotTs === undefined || (yield* catalog.newest.byId(tables.locks.table.id)) === undefined)
     return false;
   const database = ctx.shared.coord.database(catalog.database);
   const claimNow = inOwnTransaction(database, ctx.signal, (own, newest) =>

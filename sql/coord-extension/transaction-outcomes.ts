@@ -71,7 +71,7 @@ export const TRANSACTION_OUTCOME_FUNCTION: CoordFunction = {
     const { txn, catalog } = writableBlock(ctx, 'transaction_outcome');
     const own = yield* coordTable(catalog, 'outcomes');
     const { id, version } = own.table;
-    const committed = catalog.hasChanged ? yield* catalog.newestById(id) : own.table;
+    const committed = catalog.hasChanged ? yield* catalog.newest.byId(id) : own.table;
     // No other transaction can see an extension that this one has created.
     if (committed === undefined) return yield* decide(ctx, txn, own, question);
     if (committed.version < version) {

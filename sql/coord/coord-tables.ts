@@ -36,7 +36,7 @@ export function* newestCoordTable(
   const txn = kv.begin({ txnMaxBytes: 0, signal });
   try {
     const catalog = new TxnCatalog(txn, kv, catalogCache, { signal });
-    return required(yield* catalog.newestInPath(PATH, name));
+    return required(yield* catalog.newest.inPath(PATH, name));
   } finally {
     txn.rollback();
   }

@@ -19,7 +19,9 @@ const CHECK_BYTES = 4096;
 
 /** Returns a sentence for each problem. Temporary objects are skipped, because other sessions may drop what they use. */
 export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps<string[]> {
-  const stored = (yield* catalog.all({ withHidden: true })).filter((each) => !isTemporary(each));
+  const stored = (yield* catalog.scans.all({ withHidden: true })).filter(
+    (each) => !isTemporary(each),
+  );
   const checked = indexed(stored);
   const source = { catalog, descriptor: (id: number) => wait(checked.byId(id)) };
   // The edges of an older database are missing or wrong until the next DDL statement migrates it.
@@ -27,7 +29,7 @@ export function* catalogProblems(kinds: ObjectKinds, catalog: TxnCatalog): Steps
   const { keys } = catalog;
   const edges = hasGraph ? yield* storedGraphRows(catalog) : new Map<Key, string>();
   const names = new Map(
-    (yield* catalog.rowsOfPart('names')).map(({ key, value }) => [key, decodeName(value)]),
+    (yield* catalog.scans.rowsOfPart('names')).map(({ key, value }) => [key, decodeName(value)]),
   );
   const schemas = new Set<string>([NO_SCHEMA]);
   const problems: string[] = [];

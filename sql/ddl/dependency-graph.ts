@@ -70,7 +70,7 @@ function unchangedEnds(kinds: ObjectKinds, before: Descriptor, after: Descriptor
 }
 
 export function* storedGraphRows(catalog: TxnCatalog): Steps<Map<Key, string>> {
-  const rows = yield* catalog.rowsOfPart('dependencies');
+  const rows = yield* catalog.scans.rowsOfPart('dependencies');
   return new Map(rows.map(({ key, value }) => [key, textOf(value)]));
 }
 

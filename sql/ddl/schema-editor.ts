@@ -16,7 +16,7 @@ import { BOOTSTRAP, ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import type { TableBuilder } from '../catalog/tables/table-builder.ts';
 import { TEMPORARY_SCHEMA, isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import type { TxnCatalog } from '../catalog/store/txn-catalog.ts';
-import { ROLES_KEY } from '../catalog/store/txn-catalog.ts';
+import { ROLES_KEY } from '../catalog/store/catalog-scans.ts';
 import type { ObjectAddress } from '../functions/catalog-lookups.ts';
 import { updateGraph } from './dependency-graph.ts';
 import {
@@ -105,7 +105,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *lockedRoles(): Steps<RolesDescriptor> {
     yield* wait(this.ports.txn.lockTable(ROLES_ID, this.ports.lock));
     const roles = yield* this.rolesInTxn();
-    if (!this.catalog.roleDependencies.isLocked) this.catalog.noteCommittedRoles(roles);
+    if (!this.catalog.roleDependencies.isLocked) this.catalog.newest.noteRoles(roles);
     return roles;
   }
 
@@ -140,7 +140,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     yield* wait(txn.lockTable(ROLES_ID, lock));
     // A read would return the transaction's own write. A lock adds the key to the read set nevertheless.
     yield* wait(txn.lock([ROLES_KEY], undefined, lock));
-    yield* this.#writeLocked(catalog.roleDependencies.replayOn(yield* catalog.committedRoles()));
+    yield* this.#writeLocked(catalog.roleDependencies.replayOn(yield* catalog.newest.readRoles()));
   }
 
   *#writeLocked(roles: RolesDescriptor): Steps<void> {

@@ -38,7 +38,7 @@ export class SchemaPrivileges {
   /** Like `roles`, but refreshes the cache first. Use it to resolve names, whose absence COMMIT cannot check. */
   *newestRoles(): Steps<RolesDescriptor> {
     const { catalog } = this.ports;
-    if (!catalog.roleDependencies.isLocked) yield* catalog.committedRoles();
+    if (!catalog.roleDependencies.isLocked) yield* catalog.newest.readRoles();
     return yield* this.roles();
   }
 

@@ -25,7 +25,9 @@ import { resolveStoredNames } from './routine-names.ts';
 export function* migrateCatalog(editor: SchemaEditor): Steps<void> {
   const { kinds, catalog, txn } = editor.ports;
   if (yield* catalog.withoutReadSet(catalog.hasGraph())) return;
-  const objects = (yield* catalog.all()).filter(isOwnable).filter((each) => !isTemporary(each));
+  const objects = (yield* catalog.scans.all())
+    .filter(isOwnable)
+    .filter((each) => !isTemporary(each));
   const rows = new Map<Key, string>();
   for (const stored of objects) {
     yield* editor.ports.yieldIfDue();

@@ -69,7 +69,7 @@ export async function scanRows(ctx: UsageContext): Promise<Iterable<SystemRow>> 
   for (const node of missing) {
     ctx.warn(SQLSTATE.WARNING, `scan counts are incomplete: node ${node} did not report its scans`);
   }
-  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
+  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.scans.all())));
   const counted_since = microsOf(Math.max(...since.map(({ ms }) => ms)));
   const rowOf = (relid = 0) => {
     const { scans = 0, lastMs } = counts.get(relid) ?? {};
@@ -112,7 +112,7 @@ async function sumsOf<Name extends string>(
 /** Returns the rows of `pg_stat_get_table_counts`: one for each used table of the database. */
 export async function tableCountRows(ctx: UsageContext): Promise<Iterable<SystemRow>> {
   const sums = await sumsOf(ctx, 'tables', ROW_COUNTS);
-  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
+  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.scans.all())));
   return all.flatMap(({ id }) => {
     const sum = sums.get(id);
     if (sum === undefined) return [];

@@ -44,6 +44,8 @@ function* sizes(
 }
 
 function* spansOf(catalog: TxnCatalog): Steps<readonly Span[]> {
-  const tables = (yield* catalog.all({ withHidden: true })).filter((each) => each.kind === 'table');
+  const tables = (yield* catalog.scans.all({ withHidden: true })).filter(
+    (each) => each.kind === 'table',
+  );
   return [catalog.keys.span('descriptors'), ...tables.flatMap(indexSpansOf)];
 }

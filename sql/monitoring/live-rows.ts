@@ -162,7 +162,7 @@ async function maintenanceRows(
 ): Promise<Iterable<SystemRow>> {
   const { kv, catalogCache, changes } = ctx.shared;
   const stored = await readAllMaintenance(kv, ctx.signal);
-  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
+  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.scans.all())));
   const tables = all.filter((each) => each.kind === 'table');
   const spans = tables.map((table) =>
     prefixSpan(indexPrefix(storageIdOf(table), table.primary.id)),
@@ -186,7 +186,7 @@ async function maintenanceRows(
 /** Returns the rows of `quorate_table_modes`, as this node sees them. */
 async function modeRows(ctx: CatalogContext): Promise<Iterable<SystemRow>> {
   const { contention } = ctx.shared.kv;
-  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.all())));
+  const all = await run(withCatalog(ctx, (catalog) => catalog.withoutReadSet(catalog.scans.all())));
   return all
     .filter((each) => each.kind === 'table')
     .filter((table) => !isTemporary(table) && !isLargeObjectTable(table))

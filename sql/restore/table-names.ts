@@ -145,7 +145,7 @@ class FreeNames {
   *chooseForStatistics(schema: string, wanted: readonly string[]): Steps<string> {
     let taken = this.#statistics.get(schema);
     if (taken === undefined) {
-      const tables = yield* this.#editor.catalog.descriptorsIn(schema, 'table');
+      const tables = yield* this.#editor.catalog.scans.descriptorsIn(schema, 'table');
       taken = new Set(
         tables.flatMap(({ traits }) => traits?.columnGroups ?? []).map(({ name }) => name),
       );

@@ -12,10 +12,9 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
-import type { KvRow, SessionTxn } from '../../../base/kv/kv-txn.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { keyAfter } from '../../../base/span.ts';
 import { wait } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -37,24 +36,15 @@ import { requireSameLayout, sharedTypeIds, withCurrentTypes } from '../temporary
 import { CatalogCache, seenFrom } from './catalog-cache.ts';
 import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
 import { changedIds } from './catalog-changes.ts';
-import type { CatalogPart, DatabaseKeys } from './catalog-keys.ts';
+import type { DatabaseKeys } from './catalog-keys.ts';
 import { FIRST_KEYS, FIRST_OBJECT_ID, databaseKey, owningDatabaseKey } from './catalog-keys.ts';
 import type { NameEntry } from './descriptor-codec.ts';
 import { decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import { encodeSchemaVersion, hasGraphStamp } from './schema-version.ts';
-import {
-  READ_BYTES,
-  newestIn,
-  writeOwningDatabase,
-  rowsIn,
-  visitRowsIn,
-  readDescriptor,
-} from './catalog-reads.ts';
+import { writeOwningDatabase, rowsIn, readDescriptor } from './catalog-reads.ts';
+import { CatalogScans } from './catalog-scans.ts';
+import { type NamedDescriptor, NewestCatalog } from './newest-catalog.ts';
 import { TxnEntries } from './txn-entries.ts';
-import { isLargeObjectTable } from '../tables/large-object-tables.ts';
-import { BulkDecoder } from './bulk-decoder.ts';
-
-export const ROLES_KEY: Key = FIRST_KEYS.descriptor(ROLES_ID);
 
 export interface CatalogMark {
   readonly changes: readonly Descriptor[];
@@ -62,12 +52,6 @@ export interface CatalogMark {
   readonly writes: CatalogWrite | undefined;
   readonly hasChanged: boolean;
   readonly roles: RoleMark | undefined;
-}
-
-export interface NamedDescriptor {
-  readonly kind: NameEntry['kind'];
-  /** The named object or, if the name is that of an index, its table. */
-  readonly descriptor: Descriptor;
 }
 
 interface Caller {
@@ -97,6 +81,7 @@ export class TxnCatalog {
   #writes: CatalogWrite | undefined;
   #hasChanged = false;
   #isAtSnapshot = false;
+  #newest: NewestCatalog | undefined;
   /** Created on first use, because most transactions change no schema. */
   #roleDependencies: RoleDependencies | undefined;
   /** True if the transaction reads AS OF SYSTEM TIME. */
@@ -201,7 +186,7 @@ export class TxnCatalog {
       return (
         (yield* this.inPath(schemas.slice(0, at), name)) ?? (yield* this.#withCurrentTypes(own))
       );
-    if (!this.isPrivate) return yield* this.newestInPath(schemas, name);
+    if (!this.isPrivate) return yield* this.newest.inPath(schemas, name);
     const found = yield* this.#readAtSnapshot(this.#firstNamed(schemas, name));
     return found && (yield* this.#withCurrentPrivileges(found.id, found, 'by name'));
   }
@@ -218,7 +203,7 @@ export class TxnCatalog {
     const privileges = this.#isAtSnapshot ? this.#caller.clientPrivileges : undefined;
     if (privileges === undefined) return then;
     if (this.#dropped.includes(id) || this.#changes.some((each) => each.id === id)) return then;
-    const now = yield* this.newestById(id);
+    const now = yield* this.newest.byId(id);
     if (then !== undefined && how === 'by name') requireCurrentSchemaUsage(then, now, privileges);
     return withCurrentPrivileges(then, now, { privileges, isPast: this.isHistorical });
   }
@@ -252,34 +237,8 @@ export class TxnCatalog {
     if (own !== undefined && this.#changes.some(({ id }) => id === own.id)) {
       return { descriptor: own, isOwn: true };
     }
-    const descriptor = yield* this.newestInPath(own === undefined ? schemas : [own.schema], name);
+    const descriptor = yield* this.newest.inPath(own === undefined ? schemas : [own.schema], name);
     return descriptor === undefined ? undefined : { descriptor, isOwn: false };
-  }
-
-  /**
-   * Resolves a name to the newest descriptor in the first of `schemas` that has it. Uses the node's cache if possible.
-   */
-  *newestInPath(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
-    const cache = this.#cache;
-    const known = cache.inPath(schemas, name);
-    if (known !== undefined) return known;
-    const { epoch } = cache;
-    for (const schema of schemas) {
-      if (schema === TEMPORARY_SCHEMA) continue;
-      const found = cache.byName(schema, name) ?? (yield* this.#lookUp(schema, name));
-      if (found === undefined) continue;
-      cache.putInPath(schemas, found, epoch);
-      return found;
-    }
-    return undefined;
-  }
-
-  /** Reads and caches the newest descriptor with this name. Returns undefined for the name of an index. */
-  *#lookUp(schema: string, name: string): Steps<Descriptor | undefined> {
-    const found = yield* this.newestByName(schema, name);
-    if (found === undefined || found.kind === 'index') return undefined;
-    this.#cache.put(found.descriptor);
-    return found.descriptor;
   }
 
   *#firstNamed(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
@@ -290,26 +249,12 @@ export class TxnCatalog {
     return undefined;
   }
 
-  /** Reads the newest descriptor with this name in a separate transaction, bypassing the cache. */
-  *newestByName(schema: string, name: string): Steps<NamedDescriptor | undefined> {
-    const reader = this.#kv.begin({ txnMaxBytes: READ_BYTES, signal: this.#caller.signal });
-    try {
-      const bytes = yield* wait(reader.get(this.keys.name(schema, name), undefined));
-      if (bytes === undefined) return undefined;
-      const entry = decodeName(bytes);
-      const descriptor = yield* readDescriptor(reader, this.#cache, entry.id);
-      return descriptor === undefined ? undefined : { kind: entry.kind, descriptor };
-    } finally {
-      reader.rollback();
-    }
-  }
-
   /** Updates the types embedded in a temporary table to their current definitions (see type-refresh.ts). */
   *#withCurrentTypes(own: Descriptor | undefined): Steps<Descriptor | undefined> {
     if (own?.kind !== 'table') return own;
     const types: (Descriptor | undefined)[] = [];
     for (const id of sharedTypeIds(own)) {
-      types.push(yield* this.#hasChanged ? this.byId(id) : this.newestById(id));
+      types.push(yield* this.#hasChanged ? this.byId(id) : this.newest.byId(id));
     }
     const now = withCurrentTypes(own, types);
     if (now === own) return own;
@@ -320,7 +265,7 @@ export class TxnCatalog {
 
   *byId(id: number): Steps<Descriptor | undefined> {
     if (isTemporaryId(id)) return yield* this.#withCurrentTypes(this.temporary?.byId(id));
-    if (!this.isPrivate) return yield* this.newestById(id);
+    if (!this.isPrivate) return yield* this.newest.byId(id);
     return yield* this.#withCurrentPrivileges(
       id,
       yield* this.#readAtSnapshot(this.#describe(id)),
@@ -331,19 +276,6 @@ export class TxnCatalog {
   /** While this is the same object, `byId` repeats its results for permanent objects. Undefined if it may not. */
   get stamp(): object | undefined {
     return this.isPrivate ? undefined : this.#cache.stamp;
-  }
-
-  /** Returns the newest descriptor with this id. Uses the node's cache if possible. */
-  *newestById(id: number): Steps<Descriptor | undefined> {
-    if (isTemporaryId(id)) return this.temporary?.byId(id);
-    return this.#cache.byId(id) ?? (yield* this.committedById(id));
-  }
-
-  /** Reads and caches the newest committed descriptor with this id, in a separate transaction. */
-  *committedById(id: number): Steps<Descriptor | undefined> {
-    const descriptor = yield* newestIn(this.#kv, this.#cache, id, this.#caller.signal);
-    if (descriptor !== undefined) this.#cache.put(descriptor);
-    return descriptor;
   }
 
   get roleDependencies(): RoleDependencies {
@@ -365,19 +297,7 @@ export class TxnCatalog {
   /** Returns the newest roles descriptor regardless of the snapshot, including this transaction's own changes. */
   *roles(): Steps<RolesDescriptor> {
     const known = this.uncommittedRoles ?? this.#cache.byId(ROLES_ID);
-    return known?.kind === 'roles' ? known : yield* this.committedRoles();
-  }
-
-  /** Reads and caches the newest committed roles descriptor, in a separate transaction. */
-  *committedRoles(): Steps<RolesDescriptor> {
-    const found = yield* newestIn(this.#kv, this.#cache, ROLES_ID, this.#caller.signal);
-    const roles = found?.kind === 'roles' ? found : rolesIn(INITIAL_ROLES, this.database);
-    this.noteCommittedRoles(roles);
-    return roles;
-  }
-
-  noteCommittedRoles(roles: RolesDescriptor): void {
-    this.#cache.put(roles);
+    return known?.kind === 'roles' ? known : yield* this.newest.readRoles();
   }
 
   /** Reads the roles descriptor within the transaction. */
@@ -422,6 +342,15 @@ export class TxnCatalog {
     return new TxnEntries(this.#txn, this.#cache, (keys) => this.#change(keys));
   }
 
+  /** Do not keep the result, because `switchTxn` replaces its transaction. */
+  get scans(): CatalogScans {
+    return new CatalogScans(this.#txn, this.#cache, this);
+  }
+
+  get newest(): NewestCatalog {
+    return (this.#newest ??= new NewestCatalog(this.#kv, this.#cache, this.#caller));
+  }
+
   /**
    * Returns an opaque schema version that changes with every schema change, including this transaction's own. It is
    * blank before the first change.
@@ -445,40 +374,6 @@ export class TxnCatalog {
     const found = yield* read;
     this.#txn.forgetReads({ readCount });
     return found;
-  }
-
-  /**
-   * Returns the database's descriptors at the transaction's snapshot, plus the session's temporary objects. The roles
-   * descriptor is left out, so that a change to a role is no conflict. `withHidden` adds the tables of large objects.
-   */
-  *all({ withHidden = false } = {}): Steps<Descriptor[]> {
-    const { start, end } = this.keys.span('descriptors');
-    const gap = this.keys.descriptor(ROLES_ID);
-    const stored: Descriptor[] = [];
-    const bulk = new BulkDecoder();
-    const add = (row: KvRow): Steps<void> => {
-      const descriptor = this.#cache.decoded.of(row, bulk);
-      if (withHidden || !isLargeObjectTable(descriptor)) stored.push(descriptor);
-      return wait(this.#caller.pauseIfDue?.());
-    };
-    yield* visitRowsIn(this.#txn, { start, end: gap }, add);
-    yield* visitRowsIn(this.#txn, { start: keyAfter(gap), end }, add);
-    return [...stored, ...(this.temporary?.all() ?? [])];
-  }
-
-  /** Visits the encoded descriptors of this database, including the roles descriptor if it is stored. */
-  *visitRows(visit: (row: KvRow) => Steps<void>): Steps<void> {
-    yield* visitRowsIn(this.#txn, this.keys.span('descriptors'), visit);
-    if (this.database === FIRST_DATABASE) return;
-    const value = yield* wait(this.#txn.get(ROLES_KEY, undefined));
-    if (value !== undefined) yield* visit({ key: ROLES_KEY, value });
-  }
-
-  /** Returns the encoded descriptors with these ids. The row of a missing descriptor is undefined. */
-  *rowsOf(ids: readonly number[]): Steps<(KvRow | undefined)[]> {
-    const keys = ids.map((id) => (id === ROLES_ID ? FIRST_KEYS : this.keys).descriptor(id));
-    const values = yield* wait(this.#txn.getMany(keys, undefined));
-    return keys.map((key, i) => values[i] && { key, value: values[i] });
   }
 
   get view(): CatalogView {
@@ -527,10 +422,6 @@ export class TxnCatalog {
     return isTemporaryId(id) ? this.temporary?.byId(id) === undefined : this.#dropped.includes(id);
   }
 
-  rowsOfPart(part: CatalogPart): Steps<KvRow[]> {
-    return rowsIn(this.#txn, this.keys.span(part));
-  }
-
   /** Returns the name entries of a schema. The scan conflicts with a concurrent creation of an object in it. */
   *namesIn(schema: string): Steps<readonly NameEntry[]> {
     if (schema === NO_SCHEMA && this.#namesWithoutSchema !== undefined)
@@ -551,26 +442,6 @@ export class TxnCatalog {
     const isCurrent = !this.isPrivate && this.#firstEpoch === this.#cache.epoch;
     if (isCurrent || found.length > 0) this.#cache.lacksEventTriggers = found.length === 0;
     return found;
-  }
-
-  /** Returns the descriptors of one kind in a schema, oldest first. They are found through its name entries. */
-  *descriptorsIn<K extends 'table' | 'overloads' | 'publication'>(
-    schema: string,
-    kind: K,
-  ): Steps<Extract<Descriptor, { kind: K }>[]> {
-    const isOfKind = (each: Descriptor): each is Extract<Descriptor, { kind: K }> =>
-      each.kind === kind;
-    if (schema === TEMPORARY_SCHEMA) return (this.temporary?.all() ?? []).filter(isOfKind);
-    const ids = (yield* this.namesIn(schema))
-      .filter((each) => each.kind === kind)
-      .map(({ id }) => id);
-    const found: Descriptor[] = [];
-    const bulk = new BulkDecoder();
-    for (const row of yield* this.rowsOf(ids.sort((a, b) => a - b))) {
-      yield* wait(this.#caller.pauseIfDue?.());
-      if (row !== undefined) found.push(this.#cache.decoded.of(row, bulk));
-    }
-    return found.filter(isOfKind).filter((each) => !isLargeObjectTable(each));
   }
 
   // -- changes ------------------------------------------------------------------------------------------------

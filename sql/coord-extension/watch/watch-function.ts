@@ -117,7 +117,7 @@ function* takeRows(
   const { format } = ctx.settings.config;
   const outputs = new Map<number, TableOutput>();
   for (const { table, shownName } of tables) {
-    const newest = yield* catalog.newestById(table.id);
+    const newest = yield* catalog.newest.byId(table.id);
     if (newest?.kind !== 'table') throw tableDropped(table.name);
     const readable = readableColumns(role, requireWatchable(role, newest));
     outputs.set(table.id, { shownName, readable, format });

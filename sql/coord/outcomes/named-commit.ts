@@ -61,7 +61,7 @@ export function* requireUndecided(
 ): Steps<void> {
   const { kv, catalogCache } = ctx.shared;
   for (;;) {
-    const table = yield* catalog.newestById(name.tableId);
+    const table = yield* catalog.newest.byId(name.tableId);
     // The block itself has created the extension, or another one has dropped it.
     if (table?.kind !== 'table') return;
     const outcomes = codecOf(table);

@@ -26,7 +26,7 @@ export function* memberOfBuiltIn(
   oid: number,
 ): Steps<RoutineDescriptor | undefined> {
   if (!isExtensionFunction(name)) return undefined;
-  return (yield* editor.catalog.all())
+  return (yield* editor.catalog.scans.all())
     .filter((each) => each.kind === 'routine')
     .find((each) => each.name === name && builtInOid(each) === oid);
 }

@@ -114,7 +114,7 @@ function* invalidateOverloads(editor: SchemaEditor, extension: string): Steps<vo
   const { catalog } = editor.ports;
   for (const { name: schema } of yield* catalog.withoutReadSet(schemasIn(catalog))) {
     for (const { id, name } of yield* catalog.withoutReadSet(
-      catalog.descriptorsIn(schema, 'overloads'),
+      catalog.scans.descriptorsIn(schema, 'overloads'),
     )) {
       if (extensionOfFunction(name) !== extension) continue;
       const overloads = yield* catalog.descriptorInTxn(id);

@@ -152,7 +152,7 @@ export function* renamePublishedSchema(
   name: string,
   to: Omit<PublishedSchema, 'oid'>,
 ): Steps<void> {
-  for (const each of yield* editor.catalog.descriptorsIn(NO_SCHEMA, 'publication')) {
+  for (const each of yield* editor.catalog.scans.descriptorsIn(NO_SCHEMA, 'publication')) {
     if (!coversSchema(each, name)) continue;
     const schemas = each.schemas.map((entry) =>
       entry.name === name ? { ...entry, ...to } : entry,

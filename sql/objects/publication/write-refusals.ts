@@ -30,7 +30,7 @@ export function noteRepublished(
 export function* updateWriteRefusals(editor: SchemaEditor): Steps<void> {
   const { catalog, republished } = editor.ports;
   if (republished.size === 0) return;
-  const publications = yield* catalog.descriptorsIn(NO_SCHEMA, 'publication');
+  const publications = yield* catalog.scans.descriptorsIn(NO_SCHEMA, 'publication');
   const tables = new Map<number, TableDescriptor>();
   for (const [id, before] of republished) {
     const now = yield* catalog.descriptorInTxn(id);
@@ -74,7 +74,8 @@ function* tablesAffected(
   );
   const [one, other] = versions.map((each) => [refusable(each), each.isViaRoot].join());
   const hasSameOptions = one === other;
-  if (!hasSameOptions && versions.some((each) => each.isForAllTables)) return yield* catalog.all();
+  if (!hasSameOptions && versions.some((each) => each.isForAllTables))
+    return yield* catalog.scans.all();
   // An entry is never changed. It is replaced by one with another OID.
   const changed = <T extends { readonly oid: number }>(lists: readonly (readonly T[])[]): T[] => {
     const entries = new Map<number, T>();
@@ -86,6 +87,6 @@ function* tablesAffected(
   for (const { tableId } of changed(versions.map(({ tables }) => tables)))
     found.push(yield* catalog.descriptorInTxn(tableId));
   for (const { name } of changed(versions.map(({ schemas }) => schemas)))
-    for (const table of yield* catalog.descriptorsIn(name, 'table')) found.push(table);
+    for (const table of yield* catalog.scans.descriptorsIn(name, 'table')) found.push(table);
   return found;
 }

@@ -200,7 +200,7 @@ function* relationsOf(
   if (target.isInSchema) {
     const schemas: string[] = [];
     for (const { name } of target.names) schemas.push(yield* editor.requireSchema(name));
-    const all = (yield* catalog.all()).map(asRelation).filter((each) => each !== undefined);
+    const all = (yield* catalog.scans.all()).map(asRelation).filter((each) => each !== undefined);
     return all.filter(
       ({ schema, kind }) => schemas.includes(schema) && (kind === 'sequence') === isSequence,
     );

@@ -46,7 +46,7 @@ export function* changeOwned(editor: SchemaEditor, statement: OwnedObjects): Ste
 }
 
 function* descriptorsOf(editor: SchemaEditor): Steps<readonly Ownable[]> {
-  return (yield* editor.ports.catalog.all()).filter(isOwnable);
+  return (yield* editor.ports.catalog.scans.all()).filter(isOwnable);
 }
 
 /** Transfers everything that `from` owns to `to`. */

@@ -47,7 +47,7 @@ export function* usesOfRole(
   role: number,
   catalog = editor.ports.catalog,
 ): Steps<readonly RoleUse[]> {
-  const descriptors = yield* catalog.all();
+  const descriptors = yield* catalog.scans.all();
   const schemas = yield* catalog.entries.schemas();
   const extensions = yield* catalog.entries.extensions();
   const all = [...roleUses({ kinds: editor.ports.kinds, roles, descriptors, schemas, extensions })];

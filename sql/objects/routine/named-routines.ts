@@ -71,7 +71,7 @@ export function* routinesIn(
   schemas: readonly string[],
   word: RoutineWord,
 ): Steps<RoutineDescriptor[]> {
-  const all = schemas.length === 0 ? [] : yield* ports.catalog.all();
+  const all = schemas.length === 0 ? [] : yield* ports.catalog.scans.all();
   return all
     .filter((each) => each.kind === 'routine')
     .filter((routine) => schemas.includes(routine.schema) && matchesWord(word, routine));

@@ -156,7 +156,7 @@ export function* copyStatistics(
 
 /** Statistics objects have no name entries, so they are found through the tables of their schema. */
 function* groupsIn({ catalog }: SchemaEditor, schema: string): Steps<readonly TableColumnGroup[]> {
-  return (yield* catalog.descriptorsIn(schema, 'table')).flatMap((table) =>
+  return (yield* catalog.scans.descriptorsIn(schema, 'table')).flatMap((table) =>
     (table.traits?.columnGroups ?? []).map((group) => ({ table, group })),
   );
 }

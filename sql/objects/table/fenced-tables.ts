@@ -86,7 +86,7 @@ export function* requireTokenUnlessEmpty(
 
 /** Without the extension, a fenced table could never be written. CASCADE must not remove the protection either. */
 export function* requireNoFencedTables(editor: SchemaEditor): Steps<void> {
-  for (const table of yield* editor.catalog.all()) {
+  for (const table of yield* editor.catalog.scans.all()) {
     if (table.kind !== 'table' || fencedBy(table) === undefined) continue;
     throw new SqlError(
       SQLSTATE.DEPENDENT_OBJECTS_STILL_EXIST,

@@ -34,7 +34,7 @@ export function* refreshSequences(ctx: SessionContext, publisher: PublisherComma
     ),
   );
   const remote = new Set(names.map((row) => fullName(relationNameOf(row))));
-  const sequences = (yield* withNewestCatalog(ctx, (catalog) => catalog.all()))
+  const sequences = (yield* withNewestCatalog(ctx, (catalog) => catalog.scans.all()))
     .filter((each) => each.kind === 'sequence')
     .filter((each) => !isTemporary(each) && remote.has(fullName(each)));
   const batches: NewValue[][] = [];

@@ -145,12 +145,12 @@ function* readChanges(
   };
   const ids = from && (yield* catalog.idsChangedSince(from.view));
   if (from !== undefined && ids !== undefined) {
-    const found = yield* catalog.rowsOf(ids);
+    const found = yield* catalog.scans.rowsOf(ids);
     for (const [i, id] of ids.entries()) yield* compare(id, found[i]?.value);
     return { decoded, lists: from.lists };
   }
   const missing = new Set([ROLES_ID, ...(from?.stored.keys() ?? [])]);
-  yield* catalog.visitRows(({ key, value }) => {
+  yield* catalog.scans.visitRows(({ key, value }) => {
     const id = idOfDescriptorKey(key);
     missing.delete(id);
     return compare(id, value);

@@ -318,7 +318,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
       if (known.kind === 'routine') continue;
       const { schema } = known;
       const name = keyNameOf(known);
-      const now = yield* this.#with((catalog) => catalog.newestByName(schema, name));
+      const now = yield* this.#with((catalog) => catalog.newest.readByName(schema, name));
       if (now?.descriptor.id === known.id && now.descriptor.version === known.version) continue;
       isOld = true;
       for (const [key, each] of this.#found) if (each === known) this.#found.delete(key);

@@ -50,7 +50,7 @@ function neededOwnerId(
 function* ownerWithId(ctx: CatalogContext, id: number): Steps<KnownSequence['owner']> {
   return (
     ctx.shared.catalogCache.byId(id) ??
-    (yield* withCatalog(ctx, (catalog) => catalog.newestById(id)))
+    (yield* withCatalog(ctx, (catalog) => catalog.newest.byId(id)))
   );
 }
 
@@ -120,7 +120,7 @@ function newSequenceNames(ctx: CatalogContext): SequenceNames {
       catalog.refresh();
       if (then?.kind !== 'sequence') return undefined;
       // `sequence` may be from a stale cache.
-      const newest = yield* catalog.committedById(then.id);
+      const newest = yield* catalog.newest.readById(then.id);
       const now = newest?.kind === 'sequence' ? newest : undefined;
       if (then.stateId === sequence.stateId && then.stateId === now?.stateId) return undefined;
       if (then.id !== sequence.id) this.requirePrivilege(now ?? then, 'r');

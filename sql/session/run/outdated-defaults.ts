@@ -25,7 +25,7 @@ export function* checkOutdatedDefaults(
     const { id, version, columns } = table;
     if (isTemporary(table) || uncommitted.has(id)) continue;
     if (columns.every((column) => defaultSqlOf(column) === undefined)) continue;
-    const newest = yield* withCatalog(ctx, (catalog) => catalog.committedById(id));
+    const newest = yield* withCatalog(ctx, (catalog) => catalog.newest.readById(id));
     if (newest?.version !== version) throw new SchemaMismatch(id, newest?.version ?? 0);
   }
 }

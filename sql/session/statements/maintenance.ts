@@ -52,7 +52,7 @@ export function* maintain(
   });
   const { isSuperuser } = ctx.settings.config.user;
   if (tables.length === 0 && (isAnalyzing || !isSuperuser)) {
-    const all = yield* withCatalog(ctx, (catalog) => catalog.all());
+    const all = yield* withCatalog(ctx, (catalog) => catalog.scans.all());
     const mayMaintainAll = ownsDatabase(ctx);
     for (const each of all) {
       if (each.kind === 'table' && (mayMaintainAll || owns(ctx, each))) relations.push(each);

@@ -8,7 +8,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
-import { ROLES_KEY } from '../../catalog/store/txn-catalog.ts';
+import { ROLES_KEY } from '../../catalog/store/catalog-scans.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { makeEditor } from './session-editor.ts';
@@ -38,7 +38,7 @@ export function* commitIfRolesAllow({ txn, catalog }: TransactionBlock): Steps<T
       roles = yield* catalog.storedRoles();
     }
     // The conditions may have come from an outdated cache, which would make every retry fail too.
-    catalog.noteCommittedRoles(roles);
+    catalog.newest.noteRoles(roles);
     catalog.roleDependencies.replayOn(roles);
     try {
       return yield* wait(txn.commit(true));

@@ -100,7 +100,7 @@ function* lockOne(
   // RANGE-8: if some writers of the parent may have been missed, only the locks of the partitions block them.
   if (isOnly && (yield* wait(isConfirmed()))) return [];
   // The node's cache may lack a new partition.
-  const table = catalog.hasChanged ? known : yield* catalog.committedById(tableId);
+  const table = catalog.hasChanged ? known : yield* catalog.newest.readById(tableId);
   if (table?.kind !== 'table' || (isOnly && !hasParentLock(table))) return [];
   return childIdsOf(table);
 }
@@ -123,7 +123,8 @@ function* lockStorage<T>(
       return result;
     } catch (error) {
       if (!(error instanceof SchemaMismatch)) throw error;
-      const newest = error.foundVersion === 0 ? yield* catalog.committedById(table.id) : undefined;
+      const newest =
+        error.foundVersion === 0 ? yield* catalog.newest.readById(table.id) : undefined;
       if (newest === undefined || storageIdOf(newest) === tableId) return result;
       table = newest;
     }

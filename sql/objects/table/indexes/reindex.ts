@@ -82,8 +82,10 @@ function* tablesIn(
   ) {
     throw notOwner('database', name);
   }
-  if (target === 'schema') return yield* catalog.descriptorsIn(name, 'table');
-  return target === 'system' ? [] : (yield* catalog.all()).filter((each) => each.kind === 'table');
+  if (target === 'schema') return yield* catalog.scans.descriptorsIn(name, 'table');
+  return target === 'system'
+    ? []
+    : (yield* catalog.scans.all()).filter((each) => each.kind === 'table');
 }
 
 export function* rebuildIndexes(
