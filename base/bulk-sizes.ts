@@ -16,6 +16,8 @@ export interface BulkSizes {
    */
   readonly runBytes: number;
   readonly writePageBytes: number;
+  /** A write buffer sorts this many writes one by one, and later ones in bulk when their index is read. */
+  readonly sortedWrites: number;
   /**
    * Number of writes applied in one event-loop iteration when a staged part of a large transaction has to be applied
    * row by row.
@@ -86,6 +88,7 @@ export const bulkSizes: BulkSizes = {
   windowBytes: 4 << 20,
   runBytes: 2 << 20,
   writePageBytes: 32 << 10,
+  sortedWrites: 128,
   turnWrites: 500,
   partLevels: 4,
   extentBytesMin: 64 << 10,

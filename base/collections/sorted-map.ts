@@ -3,6 +3,8 @@
  * change after it copies the list of leaves, and each leaf is copied before it is first modified.
  */
 const LEAF_MAX = 128;
+/** Inserting fewer entries than this into a leaf is cheaper than rebuilding it. */
+const MERGED_MIN = 12;
 
 interface Leaf<V> {
   readonly keys: string[];
@@ -83,6 +85,53 @@ export class SortedMap<V> {
     return undefined;
   }
 
+  /** Like `set` for each of the values, which must be in key order. */
+  setSorted(
+    sorted: readonly (V & { readonly key: string })[],
+    onReplace: (value: V, replaced: V) => void,
+  ): void {
+    type Keyed = (typeof sorted)[number];
+    for (let from = 0; from < sorted.length;) {
+      const leaves = this.#own();
+      const isFew = sorted.length - from < MERGED_MIN;
+      const at = isFew ? leaves.length : leafFor(leaves, (sorted[from] as Keyed).key);
+      const limit = leaves[at + 1]?.keys[0];
+      let to = from + 1;
+      while (to < sorted.length && (limit === undefined || (sorted[to] as Keyed).key < limit)) to++;
+      if (to - from >= MERGED_MIN) {
+        this.#replaceLeaf(at, mergedLeaf(leaves[at], sorted.slice(from, to), onReplace));
+        from = to;
+      }
+      for (; from < to; from++) {
+        const value = sorted[from] as Keyed;
+        const replaced = this.set(value.key, value);
+        if (replaced !== undefined) onReplace(value, replaced);
+      }
+    }
+  }
+
+  /** Replaces a leaf by as many as the entries need. */
+  #replaceLeaf(at: number, { keys, values }: Entries<V>): void {
+    const size = Math.ceil(keys.length / Math.ceil(keys.length / LEAF_MAX));
+    const parts: Leaf<V>[] = [];
+    for (let i = 0; i < keys.length; i += size)
+      parts.push({
+        keys: keys.slice(i, i + size),
+        values: values.slice(i, i + size),
+        era: this.#era,
+      });
+    this.#own().splice(at, 1, ...parts);
+  }
+
+  /** Returns the greatest key below `end`. */
+  keyBefore(end: string): string | undefined {
+    const at = leafFor(this.#leaves, end);
+    const keys = this.#leaves[at]?.keys ?? [];
+    const index = lowerBound(keys, end);
+    if (index > 0) return keys[index - 1];
+    return at > 0 ? this.#leaves[at - 1]?.keys.at(-1) : undefined;
+  }
+
   delete(key: string): void {
     const leaves = this.#own();
     const at = leafFor(leaves, key);
@@ -111,6 +160,32 @@ export class SortedMap<V> {
     }
     return this.#leaves;
   }
+}
+
+type Entries<V> = SortedMapState<V>[number];
+
+function mergedLeaf<V>(
+  leaf: Entries<V> | undefined,
+  sorted: readonly (V & { readonly key: string })[],
+  onReplace: (value: V, replaced: V) => void,
+): Entries<V> {
+  const old = leaf ?? { keys: [], values: [] };
+  const keys: string[] = [];
+  const values: V[] = [];
+  let next = 0;
+  for (const value of sorted) {
+    const { key } = value;
+    for (; next < old.keys.length && (old.keys[next] as string) <= key; next++) {
+      keys.push(old.keys[next] as string);
+      values.push(old.values[next] as V);
+    }
+    if (keys.at(-1) === key) onReplace(value, values.pop() as V);
+    else keys.push(key);
+    values.push(value);
+  }
+  keys.push(...old.keys.slice(next));
+  values.push(...old.values.slice(next));
+  return { keys, values };
 }
 
 export function getIn<V>(leaves: SortedMapState<V>, key: string): V | undefined {

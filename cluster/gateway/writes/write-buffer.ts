@@ -2,7 +2,7 @@
  * Buffers a transaction's writes until it commits. Each write has a sequence number, so that ROLLBACK TO and statement
  * restarts can drop the later ones. The structure resembles a small LSM tree:
  *
- * - Recent writes are in a sorted map.
+ * - Recent writes are in a sorted map (recent-writes.ts).
  * - A full map is frozen into a sorted *run* of packed pages, which live outside the JavaScript heap or in a scratch
  *   file (write-run.ts). So a million small rows cost little more than their bytes.
  * - Once the buffer is large, a write in ascending key order goes directly to an open run for its index, called a
@@ -18,20 +18,18 @@ import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
 import { unpacked } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { hasPrefix, keyAfter, prefixSpan } from '../../../base/span.ts';
+import { hasPrefix, keyAfter } from '../../../base/span.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
-import { SortedMap, entryAt, moveNext, positionOf } from '../../../base/collections/sorted-map.ts';
 import { appended } from '../../../base/short-list.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { KeyFilter, hashOf } from './key-filter.ts';
 import type { SpillOptions } from './page-store.ts';
 import { PageStore } from './page-store.ts';
+import { RecentWrites, type Version } from './recent-writes.ts';
 import type { WriteSource } from './write-merge.ts';
 import { mergedChunks, mergedWrites } from './write-merge.ts';
 import { RunSource, WriteRun } from './write-run.ts';
 
-/** The estimated memory overhead of an entry in the sorted map, in addition to its key and value. */
-const ENTRY_OVERHEAD_BYTES = 120;
 /** The maximum number of indexes that have a tail (an open run for writes in key order). */
 const TAILS_MAX = 8;
 /**
@@ -42,25 +40,17 @@ const UNFILTERED_RUNS = 1 + TAILS_MAX;
 /** The initial capacity of the buffer's Bloom filter, in keys. */
 const FILTER_KEYS = 1 << 20;
 
-interface Version {
-  readonly seq: number;
-  readonly value: Uint8Array | null;
-}
-
 interface Tail {
   readonly prefix: Key;
   readonly run: WriteRun;
-  /** False if the sorted map has no key of the index above the run's last. It gets no such key while the tail is open. */
-  readonly mayBeShadowed: boolean;
+  /** The recent writes have no key of the index above both this one and the run's last. */
+  readonly floor: Key;
 }
 
 export class WriteBuffer {
   readonly #spill: SpillOptions;
   #store: PageStore | undefined;
-  /** The recent writes. The versions of each key are ordered oldest first. */
-  #active = new SortedMap<readonly Version[]>();
-  #activeBytes = 0;
-  #activeCount = 0;
+  #recent = new RecentWrites();
   #tails: Tail[] = [];
   /** The closed runs, oldest first. They are immutable. */
   #runs: WriteRun[] = [];
@@ -95,11 +85,11 @@ export class WriteBuffer {
   }
 
   get isEmpty(): boolean {
-    return this.#activeCount === 0 && this.#runs.length === 0 && this.#tails.length === 0;
+    return this.#recent.count === 0 && this.#runs.length === 0 && this.#tails.length === 0;
   }
 
   get sizeBytes(): number {
-    let bytes = this.#activeBytes + this.#runBytes;
+    let bytes = this.#recent.sizeBytes + this.#runBytes;
     for (const { run } of this.#tails) bytes += run.sizeBytes;
     return bytes;
   }
@@ -107,22 +97,17 @@ export class WriteBuffer {
   /** True if the writes are too large for one prepare request, and must be staged in parts. */
   get isLarge(): boolean {
     return (
-      this.#runs.length > 0 || this.#tails.length > 0 || this.#activeBytes > bulkSizes.partBytes
+      this.#runs.length > 0 ||
+      this.#tails.length > 0 ||
+      this.#recent.sizeBytes > bulkSizes.partBytes
     );
   }
 
   set(key: Key, value: Uint8Array | null): void {
     const seq = ++this.#seq;
-    if (this.isLarge) {
-      if (this.#store === undefined) this.#freeze();
-      if (this.#tryAppend(key, value, seq)) return;
-    }
-    const version: Version = { seq, value };
-    const known = this.#active.set(key, [version]);
-    if (known !== undefined) this.#active.set(key, [...known, version]);
-    this.#activeBytes += key.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
-    this.#activeCount++;
-    if (this.#activeBytes > bulkSizes.runBytes) this.#freeze();
+    if (this.isLarge && this.#tryAppend(key, value, seq)) return;
+    this.#recent.add(key, value, seq);
+    if (this.#recent.sizeBytes > bulkSizes.runBytes) this.#freeze();
   }
 
   /**
@@ -136,9 +121,8 @@ export class WriteBuffer {
 
   /** Returns the newest buffered value of the key: null if it was deleted, and undefined if it was not written. */
   get(key: Key): Uint8Array | null | undefined {
-    const newest = this.#active.get(key)?.at(-1);
-    if (newest !== undefined) return newest.value;
-    if (!this.isLarge) return undefined;
+    const newest = this.#recent.get(key);
+    if (newest !== undefined || !this.isLarge) return newest;
     for (const { run } of this.#tails) {
       const found = run.get(key);
       if (found !== undefined) return found;
@@ -177,7 +161,7 @@ export class WriteBuffer {
 
   /** Returns whether the buffer has a write in the span. */
   touches(span: Span): boolean {
-    if (activeSource(this.#active, span).key !== undefined) return true;
+    if (this.#recent.touches(span)) return true;
     return this.#runsIn(span).some((run) => new RunSource(run, span).key !== undefined);
   }
 
@@ -198,25 +182,19 @@ export class WriteBuffer {
 
   /** Drops every write with a sequence number above `seq`. */
   rollbackTo(seq: number): void {
-    if (seq === this.#seq) return;
-    const kept = new SortedMap<readonly Version[]>();
-    let bytes = 0;
-    let count = 0;
-    for (const [key, versions] of entriesOf(this.#active)) {
-      const rest = versions.filter((version) => version.seq <= seq);
-      if (rest.length === 0) continue;
-      kept.set(key, rest);
-      count += rest.length;
-      for (const { value } of rest)
-        bytes += key.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
-    }
-    this.#active = kept;
-    this.#activeBytes = bytes;
-    this.#activeCount = count;
+    if (seq !== this.#seq) this.#keepUpTo(seq);
+  }
+
+  #keepUpTo(seq: number): void {
+    this.#recent = this.#recent.upTo(seq);
     this.#runs = this.#runs.map((run) => run.upTo(seq)).filter((run) => !run.isEmpty);
     this.#runBytes = this.#runs.reduce((sum, run) => sum + run.sizeBytes, 0);
     this.#tails = this.#tails
-      .map(({ prefix, run }) => ({ prefix, run: run.upTo(seq), mayBeShadowed: true }))
+      .map(({ prefix, run }) => ({
+        prefix,
+        run: run.upTo(seq),
+        floor: this.#recent.upperBound(prefix),
+      }))
       .filter(({ run }) => !run.isEmpty);
   }
 
@@ -224,11 +202,10 @@ export class WriteBuffer {
   upTo(seq: number): WriteBuffer {
     this.#closeTails();
     const copy = new WriteBuffer(this.#spill);
-    copy.#active = this.#active;
+    copy.#recent = this.#recent;
     copy.#runs = [...this.#runs];
     copy.#packedKeys = this.#packedKeys;
-    copy.#seq = this.#seq;
-    copy.rollbackTo(seq);
+    copy.#keepUpTo(seq);
     copy.#seq = seq;
     return copy;
   }
@@ -237,11 +214,8 @@ export class WriteBuffer {
   list(): Write[] {
     assert(!this.isLarge, 'cannot list the writes of a large transaction');
     let writes: Write[] = [];
-    for (const { keys, values } of this.#active.state()) {
-      for (let i = 0; i < keys.length; i++) {
-        writes = appended(writes, { key: keys[i] as Key, value: must(values[i]?.at(-1)).value });
-      }
-    }
+    for (const { values } of this.#recent.all())
+      for (const { key, value } of values) writes = appended(writes, { key, value });
     return writes;
   }
 
@@ -250,7 +224,8 @@ export class WriteBuffer {
    * iteration.
    */
   iterate(span: Span): Iterable<Write> {
-    return mergedWrites(this.#sources(span));
+    const sources = this.#sources(span);
+    return sources.length === 0 ? [] : mergedWrites(sources);
   }
 
   /** Returns the newest write of each key in the span, encoded in chunks of about `bytesMax` bytes. */
@@ -260,10 +235,9 @@ export class WriteBuffer {
 
   /** Returns the merge inputs for the span, ordered from oldest to newest. */
   #sources(span: Span): WriteSource[] {
-    return [
-      ...this.#runsIn(span).map((run) => new RunSource(run, span)),
-      activeSource(this.#active, span),
-    ];
+    const runs = this.isLarge ? this.#runsIn(span).map((run) => new RunSource(run, span)) : [];
+    const recent = this.#recent.sourceIn(span);
+    return recent === undefined ? runs : [...runs, recent];
   }
 
   #runsIn(span: Span): WriteRun[] {
@@ -274,12 +248,11 @@ export class WriteBuffer {
 
   /**
    * Appends the write to the tail of its index. Returns false if no tail is available, if the key is out of order, or
-   * if the sorted map has the key and would shadow this write.
+   * if a recent write could have the key and shadow this one.
    */
   #tryAppend(key: Key, value: Uint8Array | null, seq: number): boolean {
     const tail = this.#tailOf(key);
-    if (tail === undefined || !tail.run.endsBefore(key)) return false;
-    if (tail.mayBeShadowed && this.#active.get(key) !== undefined) return false;
+    if (tail === undefined || key <= tail.floor || !tail.run.endsBefore(key)) return false;
     tail.run.append(key, value, seq);
     if (this.#areTailsFiltered()) this.#notePacked(hashOf(key));
     return true;
@@ -289,7 +262,7 @@ export class WriteBuffer {
     const { rows, from, to } = part;
     if (from === to) return true;
     const span = { start: rows.key(from), end: keyAfter(rows.key(to - 1)) };
-    if (activeSource(this.#active, span).key !== undefined) return false;
+    if (this.#recent.touches(span)) return false;
     const tail = this.#tailOf(span.start);
     if (tail === undefined || !tail.run.endsBefore(span.start)) return false;
     tail.run.appendAll(part, this.#seq + 1);
@@ -310,10 +283,9 @@ export class WriteBuffer {
   #tailOf(key: Key): Tail | undefined {
     for (const tail of this.#tails) if (hasPrefix(key, tail.prefix)) return tail;
     const prefix = this.#tails.length < TAILS_MAX ? indexPrefixOf(key) : undefined;
-    if (prefix === undefined) return undefined;
+    if (!prefix) return undefined;
     this.#store ??= new PageStore(this.#spill);
-    const mayBeShadowed = activeSource(this.#active, prefixSpan(prefix)).key !== undefined;
-    const tail = { prefix, run: new WriteRun(this.#store), mayBeShadowed };
+    const tail = { prefix, run: new WriteRun(this.#store), floor: this.#recent.upperBound(prefix) };
     this.#tails.push(tail);
     return tail;
   }
@@ -321,27 +293,19 @@ export class WriteBuffer {
   #freeze(): void {
     this.#closeTails();
     this.#store ??= new PageStore(this.#spill);
-    const filter = new KeyFilter(this.#activeCount);
+    const filter = new KeyFilter(this.#recent.count);
     const run = new WriteRun(this.#store, filter);
-    for (const { keys, values } of this.#active.state()) {
-      for (let at = 0; at < keys.length; at++) {
-        const key = keys[at] as Key;
-        const versions = must(values[at]);
-        const hash = hashOf(key);
+    for (const { values } of this.#recent.all()) {
+      for (const newest of values) {
+        const hash = hashOf(newest.key);
         if (this.#runs.length >= UNFILTERED_RUNS) this.#notePacked(hash);
         filter.add(hash);
-        // Keep every version, oldest first, so that a rollback can restore the previous one.
-        for (let i = 0; i < versions.length; i++) {
-          const { seq, value } = must(versions[i]);
-          if (i === 0) run.append(key, value, seq);
-          else run.appendVersion(value, seq);
-        }
+        if (newest.older === undefined) run.append(newest.key, newest.value, newest.seq);
+        else appendVersions(run, newest);
       }
     }
     this.#addRun(run);
-    this.#active = new SortedMap();
-    this.#activeBytes = 0;
-    this.#activeCount = 0;
+    this.#recent = new RecentWrites();
   }
 
   #notePacked(hash: number): void {
@@ -361,33 +325,11 @@ export class WriteBuffer {
   }
 }
 
-function* entriesOf(
-  map: SortedMap<readonly Version[]>,
-): Generator<[Key, readonly Version[]], void> {
-  const state = map.state();
-  const position = { leaf: 0, index: 0 };
-  for (;;) {
-    const entry = entryAt(state, position);
-    if (entry === undefined) return;
-    yield [entry[0] as Key, entry[1]];
-    moveNext(state, position);
-  }
-}
-
-function activeSource(map: SortedMap<readonly Version[]>, span: Span): WriteSource {
-  const state = map.state();
-  const position = positionOf(state, span.start);
-  const at = (): Key | undefined => {
-    const key = entryAt(state, position)?.[0] as Key | undefined;
-    return key !== undefined && key < span.end ? key : undefined;
-  };
-  const source = {
-    key: at(),
-    value: () => entryAt(state, position)?.[1].at(-1)?.value ?? null,
-    advance: () => {
-      moveNext(state, position);
-      source.key = at();
-    },
-  };
-  return source;
+/** Keeps every version, oldest first, so that a rollback can restore the previous one. */
+function appendVersions(run: WriteRun, newest: Version): void {
+  const newer: Version[] = [];
+  let oldest = newest;
+  for (; oldest.older !== undefined; oldest = oldest.older) newer.push(oldest);
+  run.append(oldest.key, oldest.value, oldest.seq);
+  for (const { value, seq } of newer.reverse()) run.appendVersion(value, seq);
 }

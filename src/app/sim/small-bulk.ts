@@ -43,6 +43,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     routedReads: seed % 3,
     rowLocks: fewRowLocks(seed),
     denseRowLocks: 4,
+    sortedWrites: seed % 5,
     valuelessLocks: 1 + (seed % 4),
     batchedRows: 1 + (seed % 3),
     batchedInserts: 1 + (seed % 2),

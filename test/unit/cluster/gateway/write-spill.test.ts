@@ -102,8 +102,11 @@ it('reads, lists and stages the newest write of each key, even after rollbacks',
 it('lists a few pages at a time', () => {
   const buffer = new WriteBuffer({ memoryBytes: 0, scratch: undefined });
   for (let i = 0; i < KEYS; i++) buffer.set(keyOf(1, i), valueOf(i));
-  for (const part of [...inParts(buffer, false), ...inParts(buffer, true)])
+  // The first part also has the writes from before the buffer became large, which are on the heap.
+  for (const part of [...inParts(buffer, false).slice(1), ...inParts(buffer, true).slice(1)])
     expect(part.length).toBeLessThan(40);
+  for (const isReverse of [false, true])
+    expect(inParts(buffer, isReverse)[0]?.length).toBeLessThan(300);
 });
 
 it('never stages writes that were rolled back while the spill file was unreadable', () => {
@@ -116,7 +119,7 @@ it('never stages writes that were rolled back while the spill file was unreadabl
   const scratch = { open: () => ({ ...file, readSync }), whenWritten: () => undefined };
   const buffer = new WriteBuffer({ memoryBytes: 0, scratch });
   for (let i = 0; i < KEYS; i++) buffer.set(keyOf(1, i), valueOf(i));
-  buffer.rollbackTo(3);
+  buffer.rollbackTo(302);
   isBroken = false;
   expect(() => [...buffer.chunks(ALL, 1 << 20)]).toThrow('broken');
 });

@@ -1,0 +1,176 @@
+/**
+ * The part of a write buffer that is on the JavaScript heap: a sorted map from each key to its versions.
+ *
+ * A statement that writes many rows seldom reads the indexes that it maintains. So the writes of each index collect in
+ * a *backlog*, which is sorted and merged into the map when a read could find one of them. A write in a backlog is newer
+ * than every version of its key in the map.
+ */
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { SortedMapState } from '../../../base/collections/sorted-map.ts';
+import { SortedMap, moveNext, positionOf } from '../../../base/collections/sorted-map.ts';
+import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MIN, prefixSpan } from '../../../base/span.ts';
+import type { WriteSource } from './write-merge.ts';
+
+/** The estimated memory overhead of a write, in addition to its key and value. */
+const WRITE_OVERHEAD_BYTES = 120;
+/** Every scan looks at all backlogs. The writes of further indexes go directly to the map. */
+const BACKLOGS_MAX = 64;
+
+export class Version {
+  readonly key: Key;
+  readonly value: Uint8Array | null;
+  readonly seq: number;
+  /** The previous write of the key. It is set when this version enters the map. */
+  older: Version | undefined;
+
+  constructor(key: Key, value: Uint8Array | null, seq: number) {
+    this.key = key;
+    this.value = value;
+    this.seq = seq;
+  }
+}
+
+interface Backlog {
+  readonly prefix: Key;
+  /** In the order of writing. */
+  writes: Version[];
+  isSorted: boolean;
+  /** No key of the index is greater, either here or in the map. */
+  last: Key;
+}
+
+export class RecentWrites {
+  count = 0;
+  sizeBytes = 0;
+  #seqMax = 0;
+  #sorted = new SortedMap<Version>();
+  #backlogs: Map<Key | undefined, Backlog> | undefined;
+
+  add(key: Key, value: Uint8Array | null, seq: number): void {
+    const version = new Version(key, value, seq);
+    this.#charge(version);
+    const mayWait = this.#backlogs !== undefined || this.count > bulkSizes.sortedWrites;
+    const backlog = mayWait ? this.#backlogFor(key) : undefined;
+    if (backlog === undefined) {
+      version.older = this.#sorted.set(key, version);
+      return;
+    }
+    backlog.writes.push(version);
+    if (key > backlog.last) backlog.last = key;
+    else backlog.isSorted = backlog.writes.length === 1;
+  }
+
+  /** Returns the newest value of the key: null if it was deleted, and undefined if it was not written. */
+  get(key: Key): Uint8Array | null | undefined {
+    const backlog = this.#backlogs?.get(indexPrefixOf(key));
+    if (backlog !== undefined) {
+      if (key > backlog.last) return undefined;
+      this.#merge(backlog);
+    }
+    return this.#sorted.get(key)?.value;
+  }
+
+  touches({ start, end }: Span): boolean {
+    if (this.#backlogs !== undefined) {
+      for (const backlog of this.#backlogs.values())
+        if (backlog.prefix < end && start <= backlog.last) this.#merge(backlog);
+    }
+    const last = this.#sorted.keyBefore(end);
+    return last !== undefined && last >= start;
+  }
+
+  /** Returns a key that no written key of the index exceeds. */
+  upperBound(prefix: Key): Key {
+    const last =
+      this.#backlogs?.get(prefix)?.last ?? this.#sorted.keyBefore(prefixSpan(prefix).end);
+    return (last ?? KEY_MIN) as Key;
+  }
+
+  /** Returns a cursor over the newest writes in the span, or undefined if there are none. */
+  sourceIn(span: Span): WriteSource | undefined {
+    if (!this.touches(span)) return undefined;
+    const leaves = this.#sorted.state();
+    const position = positionOf(leaves, span.start);
+    const current = (): Version | undefined => leaves[position.leaf]?.values[position.index];
+    const source = {
+      key: current()?.key,
+      value: () => current()?.value ?? null,
+      advance: () => {
+        moveNext(leaves, position);
+        const key = current()?.key;
+        source.key = key !== undefined && key < span.end ? key : undefined;
+      },
+    };
+    return source;
+  }
+
+  /** Returns the newest version of every key. */
+  all(): SortedMapState<Version> {
+    if (this.#backlogs !== undefined)
+      for (const backlog of this.#backlogs.values()) this.#merge(backlog);
+    return this.#sorted.state();
+  }
+
+  /** Returns a copy without the writes above sequence number `seq`. */
+  upTo(seq: number): RecentWrites {
+    // The other backlogs have nothing to copy.
+    for (const backlog of this.#backlogs?.values() ?? [])
+      if ((backlog.writes[0]?.seq ?? Infinity) <= seq) this.#merge(backlog);
+    const copy = new RecentWrites();
+    if (this.#seqMax <= seq) {
+      copy.#sorted = SortedMap.from(this.#sorted.state());
+      copy.#seqMax = this.#seqMax;
+      copy.count = this.count;
+      copy.sizeBytes = this.sizeBytes;
+      return copy;
+    }
+    const kept: Version[] = [];
+    for (const { values } of this.#sorted.state()) {
+      for (const newest of values) {
+        let version: Version | undefined = newest;
+        while (version !== undefined && version.seq > seq) version = version.older;
+        if (version !== undefined) kept.push(version);
+        for (; version !== undefined; version = version.older) copy.#charge(version);
+      }
+    }
+    copy.#sorted.setSorted(kept, link);
+    return copy;
+  }
+
+  #charge({ key, value, seq }: Version): void {
+    if (seq > this.#seqMax) this.#seqMax = seq;
+    this.count++;
+    this.sizeBytes += key.length + (value?.length ?? 0) + WRITE_OVERHEAD_BYTES;
+  }
+
+  #backlogFor(key: Key): Backlog | undefined {
+    const prefix = indexPrefixOf(key);
+    if (!prefix) return undefined;
+    const backlogs = (this.#backlogs ??= new Map<Key | undefined, Backlog>());
+    let backlog = backlogs.get(prefix);
+    if (backlog === undefined && backlogs.size < BACKLOGS_MAX) {
+      backlog = { prefix, writes: [], isSorted: true, last: this.upperBound(prefix) };
+      backlogs.set(prefix, backlog);
+    }
+    return backlog;
+  }
+
+  #merge(backlog: Backlog): void {
+    const { writes, isSorted } = backlog;
+    if (writes.length === 0) return;
+    this.#sorted.setSorted(isSorted ? writes : writes.sort(byKeyAndAge), link);
+    backlog.writes = [];
+    backlog.isSorted = true;
+  }
+}
+
+function link(version: Version, older: Version): void {
+  version.older = older;
+}
+
+/** Needs only one string comparison. */
+function byKeyAndAge(a: Version, b: Version): number {
+  return (a.seq < b.seq ? a.key <= b.key : a.key < b.key) ? -1 : 1;
+}
