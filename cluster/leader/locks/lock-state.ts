@@ -7,8 +7,7 @@ import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { EpochName } from '../../replica/transferred-locks.ts';
 import { newName } from './epoch-names.ts';
-import type { Lock } from './row-lock.ts';
-import { compatible, isPlaceOf } from './row-lock.ts';
+import { Lock, compatible, isPlaceOf } from './row-lock.ts';
 import { SpanLocks } from './span-locks.ts';
 
 /**
@@ -53,7 +52,7 @@ export class LockState {
   }
 
   lockOf(key: Key): Lock {
-    if (!this.locks.has(key)) this.locks.set(key, { holders: new Map(), queue: [] });
+    if (!this.locks.has(key)) this.locks.set(key, new Lock());
     return must(this.locks.get(key));
   }
 

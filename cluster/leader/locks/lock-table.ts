@@ -34,7 +34,7 @@ import { excludes, includes } from '../../../base/kv/lock-strength.ts';
 import type { EpochName } from '../../replica/transferred-locks.ts';
 import { areSharedBySplit, isSameName } from './epoch-names.ts';
 import type { Waiting } from './row-lock.ts';
-import { compatible, isPlaceOf } from './row-lock.ts';
+import { Lock, compatible, isPlaceOf } from './row-lock.ts';
 import type { SpanLocks } from './span-locks.ts';
 import type { LockEpoch } from './lock-state.ts';
 import { LockState } from './lock-state.ts';
@@ -229,10 +229,9 @@ export class LockTable {
     const lock = this.state.locks.get(key);
     if (lock === undefined) {
       if (this.#isInOthersSpan(key, txnId, strength)) return false;
-      this.state.locks.set(key, {
-        holders: new Map<TxnId, LockStrength>().set(txnId, strength),
-        queue: [],
-      });
+      const created = new Lock();
+      created.holders.set(txnId, strength);
+      this.state.locks.set(key, created);
       this.state.noteHeld(key, txnId);
       return true;
     }

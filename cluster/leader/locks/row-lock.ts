@@ -3,9 +3,55 @@ import type { TxnId } from '../../../base/ids.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 
-export interface Lock {
-  readonly holders: Map<TxnId, LockStrength>;
-  queue: Waiting[];
+export class Lock {
+  readonly holders = new Holders();
+  queue: Waiting[] = [];
+}
+
+/** A map from holders to strengths, in the order of their grants. Most locks have one holder, and need no hash table. */
+class Holders {
+  #only: TxnId | undefined;
+  #strength: LockStrength = 'update';
+  /** Replaces the other fields once the lock is shared or contended. */
+  #several: Map<TxnId, LockStrength> | undefined;
+
+  get size(): number {
+    return this.#several?.size ?? (this.#only === undefined ? 0 : 1);
+  }
+
+  get(txnId: TxnId): LockStrength | undefined {
+    return txnId === this.#only ? this.#strength : this.#several?.get(txnId);
+  }
+
+  has(txnId: TxnId): boolean {
+    return this.get(txnId) !== undefined;
+  }
+
+  set(txnId: TxnId, strength: LockStrength): void {
+    if (this.#several === undefined && (this.#only ?? txnId) === txnId) {
+      this.#only = txnId;
+      this.#strength = strength;
+    } else this.#asMap().set(txnId, strength);
+  }
+
+  delete(txnId: TxnId): void {
+    this.#asMap().delete(txnId);
+  }
+
+  keys(): Iterable<TxnId> {
+    return this.#only === undefined ? this.#asMap().keys() : [this.#only];
+  }
+
+  [Symbol.iterator](): Iterator<[TxnId, LockStrength]> {
+    return this.#asMap().entries();
+  }
+
+  #asMap(): Map<TxnId, LockStrength> {
+    this.#several ??= new Map();
+    if (this.#only !== undefined) this.#several.set(this.#only, this.#strength);
+    this.#only = undefined;
+    return this.#several;
+  }
 }
 
 export interface Waiting {
