@@ -673,6 +673,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.footprint.parents?.end();
     this.#createdLocks?.noteEnd(this.#outcome);
     this.footprint.writes.close();
+    this.footprint.rows.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.snapshot.close();
     this.footprint.grants.release(isAwaited);

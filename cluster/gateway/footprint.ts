@@ -57,7 +57,7 @@ export class Footprint {
   fences = new TxnFences();
   deferred: DeferredPrograms;
   readonly grants: Grants;
-  readonly rows = new KnownRows();
+  readonly rows: KnownRows;
   readonly presumed: PresumedChecks | undefined;
   /** The deferred programs come first. Locks add no participant, so they must come last. */
   readonly assumptions: Assumptions[];
@@ -75,6 +75,7 @@ export class Footprint {
     this.reads = new ReadSet(options.isQuery);
     this.writes = new WriteBuffer(services.writeRoom);
     this.deferred = new DeferredPrograms(txn);
+    this.rows = new KnownRows(services.writeRoom.shared);
     this.grants = new Grants(services, txn.txnId, options.group);
     const mayPresume = options.mayPresume === true && services.shortcuts['presumed-checks'];
     this.presumed = mayPresume ? new PresumedChecks(txn) : undefined;

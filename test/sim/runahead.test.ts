@@ -1,6 +1,8 @@
 /** Counts the round trips of loops on a gateway without replicas, and compares their results without prefetching. */
 import { afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
+import { ClusterTxn } from '../../cluster/gateway/cluster-txn.ts';
+import { ForeignKeyLink } from '../../sql/exec/constraints/foreign-key-link.ts';
 import { ReadSet } from '../../cluster/gateway/reads/read-set.ts';
 import { withoutRewrites } from '../../sql/optimize/rewrites.ts';
 import type { Client } from './setting.ts';
@@ -167,6 +169,41 @@ it.each(Object.entries({ ...LOOPS, ...WRITES }))('batches the reads of: %s', asy
   expect(result).not.toMatch(/^\w{5}$/);
   expect(plain.trips).toBeGreaterThan(14);
   expect(trips).toBeLessThanOrEqual(12);
+});
+
+it('predicts the keys of a cascade without running the checks of their domain', async () => {
+  await run(`CREATE DOMAIN noisy AS int CHECK (counted(VALUE) > 0);
+    CREATE TABLE shelf (id bigint PRIMARY KEY);
+    CREATE TABLE book (shelf noisy REFERENCES shelf ON UPDATE CASCADE, n int, PRIMARY KEY (shelf, n));
+    INSERT INTO shelf VALUES (1);
+    INSERT INTO book SELECT 1, generate_series(1, 20)`);
+  const drawn = async (): Promise<number> => Number((await run("SELECT currval('s')")).slice(9));
+  const before = await drawn();
+  const predicted = vi.spyOn(ForeignKeyLink.prototype, 'redirected');
+  expect((await traced('UPDATE shelf SET id = 2')).result).toBe('UPDATE 1');
+  expect(predicted.mock.calls.length).toBeGreaterThan(30);
+  expect((await drawn()) - before).toBe(20);
+  expect(await at.all(client, ['UPDATE shelf SET id = -1', 'UPDATE shelf SET id = 1e10'])).toEqual([
+    '23514',
+    '22003',
+  ]);
+});
+
+it('charges the rows that it locks ahead, and locks one by one without memory', async () => {
+  const lock = vi.spyOn(ClusterTxn.prototype, 'lock');
+  const text = `SET LOCAL lock_timeout = '9s'; ${UPSERT}`;
+  const { result } = await traced(text);
+  const room = must((lock.mock.contexts[0] as ClusterTxn).services.writeRoom.shared);
+  const { freeBytes } = room;
+  await run('BEGIN', text);
+  expect(room.freeBytes).toBeLessThan(freeBytes - 4000);
+  await run('ROLLBACK');
+  expect(room.freeBytes).toBe(freeBytes);
+  room.freeBytes = 0;
+  const starved = await traced(text);
+  room.freeBytes = freeBytes;
+  expect(starved.result).toBe(result);
+  expect(starved.trips).toBeGreaterThan(30);
 });
 
 it('upserts hundreds of rows in a few round trips', async () => {

@@ -367,7 +367,12 @@ export class TxnLocks implements LockRequests {
     const { router, self } = this.#services;
     const { deferred, grants, rows } = this.#txn.footprint;
     const isRemote = keys.some((key) => router.leaderOf(router.find(key).rangeId) !== self);
-    if (!isRemote || !deferred.isEmpty || keys.some((key) => grants.locks.has(key)))
+    if (
+      !isRemote ||
+      !rows.mayEnlarge ||
+      !deferred.isEmpty ||
+      keys.some((key) => grants.locks.has(key))
+    )
       return undefined;
     const anywhere = { start: KEY_MIN, end: KEY_MAX };
     const tables = keysWithUpcoming(

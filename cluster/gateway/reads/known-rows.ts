@@ -12,6 +12,7 @@ import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import { appended } from '../../../base/short-list.ts';
+import type { SpillOptions } from '../writes/page-store.ts';
 import type { Validity } from '../access/validity.ts';
 import { isValidAt } from '../access/validity.ts';
 
@@ -26,6 +27,9 @@ const AHEAD_ROWS_MAX = 4096;
 const AHEAD_BYTES_MAX = 1 << 20;
 /** The rows of a larger request are not kept, because they would displace the others. */
 export const KEPT_KEYS_MAX = 64;
+const ROW_OVERHEAD_BYTES = 200;
+
+type Room = SpillOptions['shared'];
 
 interface KnownRow extends Validity {
   /** The committed value, without the transaction's own writes. */
@@ -39,6 +43,18 @@ export class KnownRows {
   #rows: Map<Key, KnownRow> | undefined;
   #bytes = 0;
   #isEnlarged = false;
+  /** The node's memory for transactions. It pays for the rows once the limits are enlarged. */
+  #room: Room;
+  #chargedBytes = 0;
+
+  constructor(room: Room) {
+    this.#room = room;
+  }
+
+  /** Whether rows that are fetched or locked ahead of their use can be kept. */
+  get mayEnlarge(): boolean {
+    return this.#room === undefined || this.#room.freeBytes >= AHEAD_BYTES_MAX;
+  }
 
   get isEmpty(): boolean {
     return this.#rows === undefined;
@@ -57,7 +73,8 @@ export class KnownRows {
     strength?: LockStrength,
   ): void {
     if (keys.length > KEPT_KEYS_MAX) return;
-    const bytesMax = this.#isEnlarged ? AHEAD_BYTES_MAX : BYTES_MAX;
+    const isEnlarged = this.#isEnlarged && (this.#room === undefined || this.#room.freeBytes > 0);
+    const bytesMax = isEnlarged ? AHEAD_BYTES_MAX : BYTES_MAX;
     const rows = (this.#rows ??= new Map<Key, KnownRow>());
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
@@ -73,8 +90,17 @@ export class KnownRows {
       rows.set(key, { value, table, since, until, strength });
       this.#bytes += bytes;
     }
-    const rowsMax = this.#isEnlarged ? AHEAD_ROWS_MAX : ROWS_MAX;
-    if (rows.size <= rowsMax && this.#bytes <= bytesMax) return;
+    const rowsMax = isEnlarged ? AHEAD_ROWS_MAX : ROWS_MAX;
+    if (rows.size > rowsMax || this.#bytes > bytesMax) this.#evict(rows, rowsMax, bytesMax);
+    if (this.#isEnlarged) this.#charge(this.#bytes + rows.size * ROW_OVERHEAD_BYTES);
+  }
+
+  #charge(bytes: number): void {
+    if (this.#room !== undefined) this.#room.freeBytes -= bytes - this.#chargedBytes;
+    this.#chargedBytes = bytes;
+  }
+
+  #evict(rows: ReadonlyMap<Key, KnownRow>, rowsMax: number, bytesMax: number): void {
     // An iterator steps over all deleted entries, so many rows are dropped at a time.
     const share = 7 / 8;
     for (const key of rows.keys()) {
@@ -111,6 +137,13 @@ export class KnownRows {
   clear(): void {
     this.#rows = undefined;
     this.#bytes = 0;
+    this.#charge(0);
+  }
+
+  /** Returns the memory. A reply that arrives after the transaction has ended charges nothing. */
+  close(): void {
+    if (this.#isEnlarged) this.clear();
+    this.#room = undefined;
   }
 
   #delete(key: Key): void {

@@ -97,6 +97,7 @@ export async function lookAhead(
 ): Promise<Values | undefined> {
   const ts = await txn.snapshot.read();
   const { rows, writes, fences } = txn.footprint;
+  if (!rows.mayEnlarge) return undefined;
   const found = new Map<Key, Uint8Array | undefined>();
   const fetch = async (keys: readonly Key[], table: TableFence): Promise<void> => {
     const gets = { ts, fences: fences.fencesToCheck(table), isVersioned: false };

@@ -84,7 +84,10 @@ const SHARES: Readonly<Record<keyof MemoryShares, readonly [use: string, atLimit
     'Frames queued for slow peers',
     'Further frames are dropped, and their senders retry.',
   ],
-  txnBytes: ['Uncommitted writes of transactions', 'Large transactions spill to scratch files.'],
+  txnBytes: [
+    'Uncommitted writes of transactions, and rows that they lock ahead',
+    'Large transactions spill to scratch files, and upserts lock row by row.',
+  ],
 };
 
 function sharesTable(): string {
