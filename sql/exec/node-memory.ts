@@ -19,8 +19,10 @@ import { CacheMemory } from '../../base/cache/cache-memory.ts';
 
 /**
  * `onMany(true)` is called when statements hold this much memory, and `onMany(false)` when they drop below half of it.
+ * Each operator reserves whole mebibytes, so a lower value would make a statement with a few thousand rows pay for early
+ * garbage collections (nursery.ts).
  */
-const HIGH_USAGE_BYTES = 2 << 20;
+const HIGH_USAGE_BYTES = 6 << 20;
 /** Operators spill when the budget is this full. */
 const SPILL_FRACTION = 7 / 8;
 /** The fraction of the budget that all sessions together may use. */
