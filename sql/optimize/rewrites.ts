@@ -76,6 +76,10 @@ export const REWRITES = [
   'batched upserts',
   'batched key checks',
 
+  // Writes
+  'direct cascades',
+  'distinct target rows',
+
   // Derived join conditions
   'join through semi joins',
 ] as const;

@@ -1,4 +1,4 @@
-/** Counts the reads of cascades on one node, and compares their results without gathered row fetches. */
+/** Counts the reads of cascades on one node, and compares their results without shortcuts. */
 import { beforeAll, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { withoutRewrites } from '../../sql/optimize/rewrites.ts';
@@ -40,5 +40,40 @@ it('deletes the same rows when it fetches those of several keys together', async
     const plain = await withoutRewrites(['gathered row fetches'], () => rolledBack(text));
     expect(await rolledBack(text)).toBe(plain);
     expect(plain).toMatch(/^DELETE 41/);
+  }
+});
+
+it('leaves the same rows, index entries and trigger calls with direct cascades', async () => {
+  await at.all(client, [
+    `CREATE TABLE node (id int PRIMARY KEY, up int REFERENCES node ON DELETE CASCADE,
+       side int REFERENCES node ON DELETE SET NULL, tag int REFERENCES node ON DELETE CASCADE);
+     CREATE INDEX ON node (up);
+     CREATE INDEX ON node (side, id);
+     CREATE TABLE leaf (node int REFERENCES node ON DELETE CASCADE);
+     CREATE TABLE calls (n int, node int);
+     CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN
+       INSERT INTO calls SELECT count(*), OLD.node FROM calls;
+       IF OLD.node % 9 = 0 THEN UPDATE node SET up = 1 WHERE id = OLD.node + 20; END IF;
+       RETURN OLD; END';
+     CREATE TRIGGER note BEFORE DELETE ON leaf FOR EACH ROW EXECUTE FUNCTION note();
+     CREATE TRIGGER unrelated AFTER TRUNCATE ON node EXECUTE FUNCTION note()`,
+  ]);
+  const pick = (count: number): number => 1 + Math.floor(at.world.random.next() * count);
+  for (let i = 0; i < 8; i++) {
+    const rows = Array.from(
+      { length: 50 },
+      (_, n) => `(${n + 1}, ${pick(n)}, ${pick(20)}, ${pick(n / 4)})`,
+    );
+    await at.all(client, [
+      `TRUNCATE node, leaf; TRUNCATE calls; INSERT INTO node VALUES ${rows.join()};
+      INSERT INTO leaf SELECT generate_series(3, 50, 3)`,
+    ]);
+    const text = `DELETE FROM node WHERE id BETWEEN ${4 + pick(4)} AND 14 OR up = 15 OR side = 16;
+      TABLE node; TABLE calls; SELECT id FROM node WHERE side IS NULL ORDER BY side, id`;
+    const plain = await withoutRewrites(['direct cascades', 'distinct target rows'], () =>
+      rolledBack(text),
+    );
+    expect(await rolledBack(text)).toBe(plain);
+    expect(plain).toContain('DELETE');
   }
 });

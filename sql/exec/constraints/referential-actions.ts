@@ -11,7 +11,7 @@
 import { must } from '../../../base/assert.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type { ReferentialAction, TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
@@ -23,14 +23,15 @@ import { InheritanceWriter } from '../tables/inheritance-writer.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { EventContext } from './referential-work.ts';
-import { Referrers } from './referrers.ts';
+import { type Referrer, Referrers } from './referrers.ts';
 import { RowStore } from '../spill/row-store.ts';
 import type { RowWriter, WriterPorts } from '../tables/table-writer.ts';
 import { TableWriter, emptyRow } from '../tables/table-writer.ts';
 import type { EventHandler } from '../triggers/event-queue.ts';
 import { RowChanger } from '../triggers/row-changer.ts';
 import type { ChangeScope } from '../triggers/statement-triggers.ts';
-import { rowOfRoot } from '../triggers/statement-triggers.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { hasDeleteTriggers, rowOfRoot } from '../triggers/statement-triggers.ts';
 import { checkNotRefused } from '../tables/refused-writes.ts';
 import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
 import { UpcomingKeys, claimOfUpdate } from '../tables/upcoming-keys.ts';
@@ -43,6 +44,8 @@ interface Target {
   readonly link: ForeignKeyLink;
   readonly tree: Member | undefined;
   readonly referrers: Referrers;
+  /** Whether the action could fire a trigger of the table itself, as opposed to one of a partition. */
+  readonly hasTriggers: boolean;
   scope?: ChangeScope;
   writer?: RowWriter;
 }
@@ -101,7 +104,9 @@ export class ReferentialActionHandler implements EventHandler {
   }
 
   *fire(event: Row): Steps<void> {
-    const target = yield* this.#currentTarget();
+    const isCurrent = this.#context.ports.tables.triggers.schemaEpoch === this.#schemaEpoch;
+    const target =
+      isCurrent && this.#target !== undefined ? this.#target : yield* this.#newTarget(isCurrent);
     if (target === null) return;
     const before = referencedRow(target.link, event, 0);
     const key = target.link.keyOf(before);
@@ -127,13 +132,10 @@ export class ReferentialActionHandler implements EventHandler {
     this.#locked = isLocked ? keys : undefined;
   }
 
-  *#currentTarget(): Steps<Target | null> {
+  *#newTarget(isCurrent: boolean): Steps<Target | null> {
     const { ports, links, queue } = this.#context;
-    const { schemaEpoch } = ports.tables.triggers;
-    const isCurrent = schemaEpoch === this.#schemaEpoch;
-    if (isCurrent && this.#target !== undefined) return this.#target;
     this.close();
-    this.#schemaEpoch = schemaEpoch;
+    this.#schemaEpoch = ports.tables.triggers.schemaEpoch;
     const { from, key } = this.link;
     const link = isCurrent ? this.link : yield* links.current(from.id, key.oid);
     if (link === undefined) return (this.#target = null);
@@ -141,7 +143,10 @@ export class ReferentialActionHandler implements EventHandler {
     const referrers = new Referrers(this.#context, link.withoutPeriod, tree, (visit) =>
       queue.readAhead(this, (event) => visit(referencedRow(link.withoutPeriod, event, 0))),
     );
-    return (this.#target = { link, tree, referrers });
+    const hasTriggers = this.#deletes
+      ? hasDeleteTriggers(link.from)
+      : link.from.triggers !== undefined;
+    return (this.#target = { link, tree, referrers, hasTriggers });
   }
 
   /**
@@ -179,15 +184,33 @@ export class ReferentialActionHandler implements EventHandler {
   }
 
   /**
-   * Runs CASCADE, SET NULL or SET DEFAULT. All referencing rows are found before any trigger fires or any row is
-   * written.
+   * Runs CASCADE, SET NULL or SET DEFAULT. Once an earlier event has taken the table's locks and made its checks, only
+   * a trigger could tell whether a deletion or an empty update has a statement of its own.
    */
-  *#act(target: Target, key: Key, event: Row): Steps<void> {
+  #act(target: Target, key: Key, event: Row): Steps<void> {
+    const { scope, writer, tree, hasTriggers, referrers } = target;
+    const isDirect = scope !== undefined && !hasTriggers && isRewriteOn('direct cascades');
+    const rows = isDirect ? referrers.cached(key) : undefined;
+    if (rows?.length === 0) return NO_STEPS;
+    return rows !== undefined && writer !== undefined && tree === undefined && this.#deletes
+      ? this.#removeAll(rows, writer)
+      : this.#runStatement(target, key, event);
+  }
+
+  *#removeAll(rows: readonly Referrer[], writer: RowWriter): Steps<void> {
+    const { yielder } = this.#context.queue;
+    this.#context.countChanges(writer.table.id, 'delete', rows.length);
+    for (const { key, row } of rows) {
+      const removing = writer.remove(key, row);
+      if (removing !== undefined) yield* wait(removing);
+      if (yielder.isDue()) yield* yielder.yieldNow();
+    }
+  }
+
+  /** All referencing rows are found before any trigger fires or any row is written. */
+  *#runStatement(target: Target, key: Key, event: Row): Steps<void> {
     const { link, tree, referrers } = target;
     const { ports } = this.#context;
-    // An earlier event has taken the locks and made the checks, so only a statement trigger could tell.
-    if (target.scope !== undefined && link.from.triggers === undefined && referrers.hasNone(key))
-      return;
     if (hasParentLock(link.from))
       yield* wait(ports.txn.shareParents([storageIdOf(link.from)], ports.lock));
     yield* checkNotRefused(ports.txn, link.from, this.#deletes ? 'delete' : 'update');
@@ -255,7 +278,10 @@ export class ReferentialActionHandler implements EventHandler {
     }
   }
 
-  /** Announces the unique keys that ON UPDATE CASCADE gives the rows. */
+  /**
+   * Announces the unique keys that ON UPDATE CASCADE gives the rows. The prediction has no side effect: `redirected`
+   * uses only built-in casts, and the constraints of domains are left to the writer.
+   */
   #newKeysOf({ link, writer }: Target, found: RowStore, event: Row): UpcomingKeys {
     const { txn, lock, ctx } = this.#context.ports;
     const referenced = referencedRow(link, event, link.toOrdinals.length);
@@ -327,6 +353,7 @@ export class ReferentialActionHandler implements EventHandler {
  */
 function referencedRow({ to, toOrdinals }: ForeignKeyLink, event: Row, offset: number): Row {
   const row = emptyRow(to);
-  for (const [i, ordinal] of toOrdinals.entries()) row[ordinal] = event[offset + i] ?? null;
+  for (let i = 0; i < toOrdinals.length; i++)
+    row[toOrdinals[i] as number] = event[offset + i] ?? null;
   return row;
 }

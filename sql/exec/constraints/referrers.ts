@@ -8,6 +8,7 @@
  * - Rows that referential actions write are added to the cache (`noteWritten`).
  * - The cache is dropped when a routine writes to the table.
  */
+import { isPromise } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -70,6 +71,8 @@ export type UpcomingRows = (visit: (row: Row) => boolean) => Steps<void>;
 const SEARCHES_MAX = 1000;
 /** The rows of several spans are fetched together, once there are this many. */
 const GATHERED_ROWS = 128;
+/** The most cached rows that are checked without yielding. */
+const UNYIELDING_ROWS_MAX = 200;
 /** The number of scanned rows that cost as much as one lookup. */
 const ROWS_PER_LOOKUP = 10;
 
@@ -89,6 +92,7 @@ export class Referrers {
   /** How many referenced rows the next search covers. It shrinks when a cache was useless or too large. */
   #window = Infinity;
   #windowMax = Infinity;
+  readonly #isWritten = ({ key }: Referrer): boolean => this.#context.ports.txn.wrote(key);
 
   /** `tree` is the partition tree of the referencing table, if that is partitioned. */
   constructor(
@@ -114,23 +118,25 @@ export class Referrers {
       yield* this.#search([referenced], (each) => each === key, visit, limit);
       return;
     }
-    const { ports, queue } = this.#context;
+    const { queue } = this.#context;
     let previous: Key | undefined;
     if (this.#unordered.delete(key)) cached.sort(byKey);
     for (const listed of cached) {
       if (listed.key === previous) continue;
       previous = listed.key;
-      const isWritten = ports.txn.wrote(listed.key);
-      const referrer = isWritten ? yield* this.#readAgain(listed, key) : listed;
+      const referrer = this.#isWritten(listed) ? yield* this.#readAgain(listed, key) : listed;
       if (referrer !== undefined && !visit(referrer, key)) return;
       if (queue.yielder.isDue()) yield* queue.yielder.yieldNow();
     }
   }
 
-  /** Returns true if the cache shows that no row references `key`. */
-  hasNone(key: Key): boolean {
+  /** Returns the rows that `each` would visit, if they are few and the cache has their current versions. */
+  cached(key: Key): readonly Referrer[] | undefined {
     if (this.#isOutdated()) this.#dropCache(1);
-    return this.#cache.get(key)?.length === 0;
+    const cached = this.#cache.get(key);
+    if (cached === undefined || cached.length > UNYIELDING_ROWS_MAX) return undefined;
+    // This also excludes a list that `noteWritten` has appended to.
+    return cached.some(this.#isWritten) ? undefined : cached;
   }
 
   /** Adds a row that a referential action has written to the cache, if it references a cached key. */
@@ -309,7 +315,10 @@ export class Referrers {
     ports.tally?.add(this.#link, holder === wanted.first ? 1 : 0, 0, 0);
     const cursor = ports.txn.scan(span, codec.fence, options);
     try {
-      for (let batch = yield* wait(cursor.next()); batch; batch = yield* wait(cursor.next())) {
+      while (cursor.isExhausted !== true) {
+        const next = cursor.next();
+        const batch = isPromise(next) ? yield* wait(next) : next;
+        if (batch === undefined) break;
         for (const entry of batch) entries.push(entry);
         if (gathers && entries.length < GATHERED_ROWS) continue;
         if (!(yield* this.#visitEntries(search, wanted))) return false;
@@ -400,9 +409,9 @@ function byKey(a: Referrer, b: Referrer): number {
 
 /** Removes duplicate spans. Referenced rows can share a span if the index has only some columns of the foreign key. */
 function distinct(spans: readonly (Span | undefined)[]): Iterable<Span> {
-  return new Map(
-    spans.flatMap((span) => (span === undefined ? [] : [[span.start, span]])),
-  ).values();
+  const byStart = new Map<Key, Span>();
+  for (const span of spans) if (span !== undefined) byStart.set(span.start, span);
+  return byStart.values();
 }
 
 const referencingPartitions = new WeakMap<

@@ -2,7 +2,6 @@
  * What it takes to store one row: the constraints that it must meet, the keys that must be unused, and the writes of
  * the row and its index entries. These functions access no data. `TableWriter` and row programs both use them.
  */
-import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import type { Key } from '../../../base/span.ts';
 import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
@@ -184,8 +183,13 @@ export function deleteWrites(codec: TableCodec, key: Key, row: Row): KeyWrite[] 
   let writes: KeyWrite[] = [{ key, value: null }];
   const pieces = codec.piecesOfKey(key);
   for (const index of codec.indexes) {
-    for (const suffix of index.keySuffixes(row, pieces))
-      writes = appended(writes, { key: (index.prefix + suffix) as Key, value: null });
+    if (index.hasManyEntries) {
+      for (const suffix of index.keySuffixes(row, pieces))
+        writes.push({ key: (index.prefix + suffix) as Key, value: null });
+      continue;
+    }
+    const entryKey = index.entryKey(row, pieces);
+    if (entryKey !== undefined) writes = appended(writes, { key: entryKey, value: null });
   }
   return writes;
 }
@@ -236,16 +240,18 @@ export function addIndexWrites(
     for (const each of gone) writes.push({ key: each, value: null });
     return;
   }
-  const old = index.entry(before, oldPieces);
+  const oldKey = index.entryKey(before, oldPieces);
   const next = index.entry(after, newPieces);
-  if (old?.key === next?.key) {
-    if (old === undefined) return;
-    const hasOtherColumns = index.holdsColumns && Buffer.compare(old.value, must(next).value) !== 0;
-    if (isMoved || hasOtherColumns) writes.push(must(next));
+  if (oldKey === next?.key) {
+    if (next === undefined) return;
+    const hasOtherColumns =
+      index.holdsColumns &&
+      index.entryValue(before, oldPieces) !== index.entryValue(after, newPieces);
+    if (isMoved || hasOtherColumns) writes.push(next);
     return;
   }
   if (next !== undefined && index.isExclusive(after)) unused.push(next.key);
-  if (old !== undefined) writes.push({ key: old.key, value: null });
+  if (oldKey !== undefined) writes.push({ key: oldKey, value: null });
   if (next !== undefined) writes.push(next);
 }
 

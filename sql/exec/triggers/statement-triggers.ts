@@ -240,6 +240,10 @@ class AfterStatement implements EventHandler {
   }
 }
 
+export function hasDeleteTriggers({ triggers }: TableDescriptor): boolean {
+  return triggers?.some(({ events }) => events.includes('delete')) === true;
+}
+
 /** Whether the trigger listens to this event of the change. It may still be disabled. */
 export function isCausedBy(
   { events, columns }: TriggerDescriptor,

@@ -58,7 +58,7 @@ import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { usesCtid } from '../../binder/ctid-column.ts';
 import { type Member, membersOf, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../errors/sql-error.ts';
-import type { TableChange } from '../../exec/triggers/statement-triggers.ts';
+import { type TableChange, hasDeleteTriggers } from '../../exec/triggers/statement-triggers.ts';
 import { withRefusals } from './refused-changes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { revisionFormatOf } from '../../exec/operators/revision-operator.ts';
@@ -311,7 +311,7 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange): ChangeParts {
 /** A deletion reads the indexed columns, and the primary key if other rows may reference it. Triggers need all. */
 function ordinalsToDelete(scan: ScanRel): readonly number[] {
   const { table, tree, columns } = scan;
-  if (tablesOf(scan).some(({ triggers }) => triggers !== undefined)) return [...columns.keys()];
+  if (tablesOf(scan).some(hasDeleteTriggers)) return [...columns.keys()];
   const ordinalsOf = (each: TableDescriptor): number[] => {
     const { indexes, primaryOrdinals } = codecOf(each);
     return [...(isReferredTo(each) ? primaryOrdinals : []), ...indexes.flatMap((i) => i.ordinals)];

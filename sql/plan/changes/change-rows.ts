@@ -86,6 +86,8 @@ export function assigned(before: Row, set: readonly SetWork[], seen: Row, frame:
 export interface TargetSlots {
   readonly columns: readonly number[];
   readonly key: number;
+  /** False if the source returns each target row at most once. */
+  readonly mayRepeat: boolean;
 }
 
 /** Returns a source row with the new values of the target table's columns. */
@@ -110,14 +112,14 @@ export function* targetRows(
   const { execution } = frame;
   const yielder = new Yielder(execution);
   const rows = createRowBuffer('UPDATE or DELETE', frame);
-  const keys = new RowKeySet(transactionOf(frame));
+  const keys = target.mayRepeat ? new RowKeySet(transactionOf(frame)) : undefined;
   let isLeftOpen = false;
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       for (const row of batch) {
         const key = must(row[target.key], 'the row has no key') as Key;
-        if (keys.has(key)) continue;
-        keys.add(key);
+        if (keys?.has(key) === true) continue;
+        keys?.add(key);
         rows.add(row);
       }
       yield* yielder.after(batch.length);
@@ -126,7 +128,7 @@ export function* targetRows(
     }
   } finally {
     if (!isLeftOpen) source.close();
-    keys.close();
+    keys?.close();
   }
   return rows;
 }

@@ -7,10 +7,11 @@ import type { Steps } from '../../../base/steps.ts';
 import type { Assignment, Change } from '../../algebra/change.ts';
 import { stepsOfChange } from '../../algebra/change-parts.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
-import type { ScanRel } from '../../algebra/rel.ts';
+import type { Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { columnsIn, hasSubquery } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import type { Frame } from '../frame.ts';
 import { txnOf } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
@@ -138,13 +139,18 @@ export function locatedSource(
   const wanted = new Set([...needed].filter((id) => given.has(id)));
   const source = builder.build(change.source, wanted);
   const env = builder.env(source.columns);
-  return { source, env, target: targetSlots(change.scan, env) };
+  return { source, env, target: targetSlots(change.scan, change.source, env) };
 }
 
-function targetSlots(scan: ScanRel, env: RowEnv): TargetSlots {
+function isOneScan(rel: Rel): boolean {
+  return rel.kind === 'filter' || rel.kind === 'lock' ? isOneScan(rel.input) : rel.kind === 'scan';
+}
+
+function targetSlots(scan: ScanRel, source: Rel, env: RowEnv): TargetSlots {
   return {
     columns: scan.columns.map((column) => env.slotOf(column.id) ?? -1),
     key: must(env.slotOf(scan.keyColumn.id)),
+    mayRepeat: !isOneScan(source) || !isRewriteOn('distinct target rows'),
   };
 }
 
