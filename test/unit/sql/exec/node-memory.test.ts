@@ -83,9 +83,11 @@ it('reports when statements start and stop holding many rows in memory', async (
   const session = await nodeWith(
     new NodeMemory(Infinity, (holdsMany) => reported.push(holdsMany)),
   )();
-  await execute(session, 'SELECT i FROM generate_series(1, 100) AS i ORDER BY -i');
+  const sorted = (count: number): string =>
+    `SELECT i FROM generate_series(1, ${count}) AS i ORDER BY -i`;
+  await execute(session, sorted(10_000));
   expect(reported).toEqual([]);
-  await execute(session, `BEGIN; DECLARE c CURSOR FOR ${SORTED}; FETCH 1 FROM c`);
+  await execute(session, `BEGIN; DECLARE c CURSOR FOR ${sorted(50_000)}; FETCH 1 FROM c`);
   expect(reported).toEqual([true]);
   await execute(session, 'COMMIT');
   expect(reported).toEqual([true, false]);
