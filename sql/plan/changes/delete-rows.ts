@@ -6,7 +6,7 @@ import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
-import { RowStore } from '../../exec/spill/row-store.ts';
+import type { RowStore } from '../../exec/spill/row-store.ts';
 import { NO_RUNAHEAD, subqueriesAhead } from './later-rows.ts';
 import type { Changed, TargetSlots } from './change-rows.ts';
 import { Returned, changerOf, columnsOf, readsPreStatementState } from './change-rows.ts';

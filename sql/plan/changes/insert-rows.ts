@@ -18,7 +18,7 @@ import type { Frame } from '../frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { enforcePolicies } from './policy-checks.ts';
 import { readRevision } from '../row-revision.ts';
-import { RowStore } from '../../exec/spill/row-store.ts';
+import type { RowStore } from '../../exec/spill/row-store.ts';
 import { RowKeySet } from '../../exec/spill/row-key-set.ts';
 import { RowChanger } from '../../exec/triggers/row-changer.ts';
 import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';

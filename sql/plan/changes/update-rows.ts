@@ -9,7 +9,7 @@ import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { enforcePolicies } from './policy-checks.ts';
-import { RowStore } from '../../exec/spill/row-store.ts';
+import type { RowStore } from '../../exec/spill/row-store.ts';
 import { withOutcome, type OldSlots } from './row-outcome.ts';
 import { claimOfUpdate } from '../../exec/tables/upcoming-keys.ts';
 import type { NewKeys, RowRunahead, SetWork } from './later-rows.ts';
