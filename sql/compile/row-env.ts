@@ -6,6 +6,7 @@ import type { CompileEnv } from './compile-scalar.ts';
 import { compileScalar } from './compile-scalar.ts';
 import type { Compiled, ScalarFrame } from './frame.ts';
 import { mayOffload, sessionOffloader } from './costly-calls.ts';
+import { must } from '../../base/assert.ts';
 
 /** The correlated columns that a subplan takes from outer queries, in the order of `ScalarFrame.outer`. */
 export class OuterColumns {
@@ -25,8 +26,8 @@ export class RowEnv implements CompileEnv {
   readonly #slots = new Map<ColumnId, number>();
   readonly #outer: OuterColumns | undefined;
   readonly #compileSubquery: (scalar: SubqueryScalar, env: CompileEnv) => Compiled;
-  /** The compiled shared subqueries, by their `sharedAs` number. */
-  readonly #subqueries = new Map<number, Compiled>();
+  /** The compiled subqueries. The key of a shared one is its `sharedAs` number. */
+  readonly #subqueries = new Map<number | SubqueryScalar, Compiled>();
 
   constructor(
     columns: readonly ColumnId[],
@@ -52,8 +53,22 @@ export class RowEnv implements CompileEnv {
     const known = sharedAs === undefined ? undefined : this.#subqueries.get(sharedAs);
     if (known !== undefined) return known;
     const compiled = this.#compileSubquery(scalar, this);
-    if (sharedAs !== undefined) this.#subqueries.set(sharedAs, compiled);
+    this.#subqueries.set(sharedAs ?? scalar, compiled);
     return compiled;
+  }
+
+  compiledSubquery(scalar: SubqueryScalar): Compiled | undefined {
+    return this.#subqueries.get(scalar.sharedAs ?? scalar);
+  }
+
+  /** Like `compileOffloading`, for a part of a compiled expression. Both share their subqueries. */
+  compileAgain(scalar: Scalar): Compiled {
+    const env: CompileEnv = {
+      slotOf: (id) => this.slotOf(id),
+      outerSlotOf: (column) => this.outerSlotOf(column),
+      subquery: (each) => must(this.compiledSubquery(each)),
+    };
+    return compileScalar(scalar, env, sessionOffloader);
   }
 
   compile(scalar: Scalar): Compiled {

@@ -15,7 +15,7 @@ export interface SortKey {
 }
 
 export function compareKeys(
-  keys: readonly SortKey[],
+  keys: readonly Omit<SortKey, 'evaluate'>[],
   a: readonly Datum[],
   b: readonly Datum[],
 ): number {

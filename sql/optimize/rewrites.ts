@@ -72,6 +72,7 @@ export const REWRITES = [
 
   // Batched reads
   'runahead',
+  'batched subplans',
   'gathered row fetches',
   'batched upserts',
   'batched key checks',

@@ -108,6 +108,9 @@ import { buildSort, exactLimitOf } from './build/build-sort.ts';
 import { buildDistinct, buildSetOperation } from './build/build-set-operation.ts';
 import { cannotFail } from './build/outer-keys.ts';
 import { hasCorrelatedSubquery, subqueryRunahead } from './speculative-frames.ts';
+import { canBatch } from './lookups/batch.ts';
+import { filterLookUps, lookUpPage, projectLookUps } from './lookups/row-look-ups.ts';
+import { preparing, subqueriesOf } from './lookups/subquery-look-ups.ts';
 
 /** The columns, order and row count that a parent node requires of a relation. */
 export interface Needs {
@@ -261,7 +264,10 @@ export class PlanBuilder {
     this.found.subplans++;
     const outer = new OuterColumns();
     const builder = new PlanBuilder(this.#parts, outer, this.found);
-    const node = build(builder);
+    const built = build(builder);
+    const isOn = built.isPointRead === true || isRewriteOn('batched subplans');
+    const node =
+      built.lookUps && !(isOn && canBatch(rel)) ? { ...built, lookUps: undefined } : built;
     const env = builder.env(node.columns);
     return { node, outer, env, isVolatile: isVolatileRel(rel) };
   }
@@ -387,8 +393,9 @@ export class PlanBuilder {
       const site = isCovered ? advisor : new IndexAdvisor(scan, conditions);
       site.tables++;
       const isMeasured = this.#parts.instruments !== undefined;
+      const isInSubplan = this.#outer !== undefined;
       const build = (each: ScanRel, its: ScanNeeds): ScanNode =>
-        buildScan(each, conditions, its, { makeEnv, watched, site, isMeasured });
+        buildScan(each, conditions, its, { makeEnv, watched, site, isMeasured, isInSubplan });
       const node =
         buildPartialIndexScans(scan, conditions, wanted, { build, makeEnv, watched }) ??
         build(scan, wanted);
@@ -449,7 +456,9 @@ export class PlanBuilder {
       cutoff: undefined,
       goal: goalBelow(needs.goal, fraction),
     });
-    const compiled = this.env(input.columns).compileOffloading(rel.condition);
+    const env = this.env(input.columns);
+    const compiled = env.compileOffloading(rel.condition);
+    const subqueries = subqueriesOf([rel.condition], env);
     const how = { mayWait: mayWait(rel.condition), withSideEffects: hasSideEffects(rel.condition) };
     const correlated = hasCorrelatedSubquery(rel.condition) ? [compiled] : [];
     return {
@@ -459,10 +468,12 @@ export class PlanBuilder {
       rows: rowsOf(rel),
       title: 'Filter',
       details: [`Filter: ${formatScalar(rel.condition)}`],
+      lookUps: filterLookUps(input.lookUps, compiled, subqueries),
       open: (frame) => {
         const predicate = predicateIn(compiled, frame);
         const ahead = subqueryRunahead(correlated, frame);
-        return new FilterOperator(input.open(frame), predicate, frame.execution, how, ahead);
+        const rows = preparing(input.open(frame), subqueries, frame);
+        return new FilterOperator(rows, predicate, frame.execution, how, ahead);
       },
     };
   }
@@ -495,12 +506,14 @@ export class PlanBuilder {
       items.length === input.columns.length &&
       items.every(({ expr }, i) => expr.kind === 'column' && env.slotOf(expr.id) === i);
     if (isSame) return { ...input, ...facts };
-    const offloads = mayOffload(items.map((item) => item.expr));
+    const exprs = items.map((item) => item.expr);
+    const offloads = mayOffload(exprs);
     const compiled = items.map((item) => env.compileOffloading(item.expr, offloads));
     const waits = items.some((item) => mayWait(item.expr));
     const correlated = compiled.filter(
       (_, i) => waits && hasCorrelatedSubquery(must(items[i]).expr),
     );
+    const subqueries = subqueriesOf(exprs, env);
     const when = waits ? 'often' : offloads ? 'for offloaded calls' : 'never';
     const picked = items.map(({ expr }) =>
       expr.kind === 'column' ? env.slotOf(expr.id) : undefined,
@@ -514,6 +527,7 @@ export class PlanBuilder {
         ? [`Output: ${items.map((item) => formatScalar(item.expr)).join(', ')}`]
         : [],
       children: [input],
+      lookUps: projectLookUps(input.lookUps, compiled, subqueries),
       open: (frame, sieve) => {
         const expressions = compiled.map((c) => evaluateIn(c, frame));
         const rows = input.open(
@@ -522,7 +536,9 @@ export class PlanBuilder {
         );
         const gradual =
           waits && goal !== undefined ? new SlowStartOperator(rows, goal.at(frame)) : rows;
-        const paced = isOneByOne ? new OneByOneOperator(rows) : gradual;
+        const paced = isOneByOne
+          ? new OneByOneOperator(rows)
+          : preparing(gradual, subqueries, frame);
         const ahead = subqueryRunahead(correlated, frame);
         return new ProjectOperator(paced, expressions, when, frame.execution, ahead);
       },
@@ -609,6 +625,9 @@ export class PlanBuilder {
       goal,
     });
     const ties = rel.ties && compileSortKeys(rel.ties, this.env(input.columns));
+    const lookUps = ties === undefined && !scalarsOf(rel).some(mayWait) ? input.lookUps : undefined;
+    const countsOf = (frame: Frame): ReturnType<typeof rowCounts> =>
+      rowCounts(counts, frame, undefined);
     const maySkip = goal?.skipped !== undefined;
     const shown = [
       ...(rel.limit === undefined ? [] : [formatScalar(rel.limit)]),
@@ -623,6 +642,7 @@ export class PlanBuilder {
       rows: Math.min(input.rows, limit ?? goal?.rows ?? Infinity),
       title: 'Limit',
       cost: limitCost(offset),
+      lookUps: lookUps && ((frames, batch) => lookUpPage(countsOf, lookUps, frames, batch)),
       open: (frame) => {
         const order = ties?.map((key) => key(frame));
         return new LateLimitOperator(

@@ -2,16 +2,15 @@
  * The nodes of a physical plan. A node is immutable and shared by all executions, and `open` creates the operators for
  * one execution. A row has one slot for each entry of `columns`. Unused slots may contain NULL.
  */
-import type { Steps } from '../../base/steps.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
 import type { Operator } from '../exec/operator.ts';
 import type { RuntimeFilter } from '../exec/vectors/row-tests.ts';
 import type { PlanRequest } from '../optimize/cost.ts';
 import type { Needs } from './plan-builder.ts';
-import type { Row } from '../types/datum.ts';
 import type { Frame } from './frame.ts';
 import type { Explained } from './explain/explained.ts';
 import type { OpenDistributedScan } from './fragments/distribute-scan.ts';
+import type { LookUps } from './lookups/batch.ts';
 
 export interface PlanNode extends Explained {
   readonly columns: readonly ColumnId[];
@@ -29,15 +28,11 @@ export interface PlanNode extends Explained {
    * rows of one span.
    */
   readonly primaryScan?: 'filtered' | 'unfiltered' | undefined;
-  /** Batched alternative to `open`, for a node that finds its rows by key. It serves several frames at once. */
+  /** Batched alternative to `open`. A node that copies another one and changes its rows must replace this too. */
   readonly lookUps?: LookUps | undefined;
+  /** True if the node only reads rows by their unique keys, so that an unneeded lookup costs little. */
+  readonly isPointRead?: boolean | undefined;
 }
-
-/**
- * Looks up the rows that `open` would return for each frame, in the order of `frames`. The result covers at least the
- * first frame, but may cover only a prefix of them. Each entry builds its rows when it is called.
- */
-export type LookUps = (frames: readonly Frame[]) => Steps<readonly (() => readonly Row[])[]>;
 
 /** Returns the question for the plan search that corresponds to a parent node's needs. */
 export function requestOf({ columns, order, goal, limit }: Needs): PlanRequest {

@@ -46,7 +46,7 @@ const NARROWED = [
 const WIDE = [
   'SELECT b.lang FROM page p JOIN barrier b ON b.page + 0 = p.id WHERE p.id = 1',
   "SELECT lang FROM body WHERE slug = 'p200' AND lang || '' = 'de' AND page = (SELECT id FROM page)",
-  'SELECT (SELECT count(*) FROM body WHERE page = p.id) FROM page p WHERE id < 190',
+  'SELECT (SELECT count(*) FROM body WHERE page = p.id) FROM page p WHERE id <> 200',
   'SELECT count(*) FROM page p JOIN body b ON b.page = p.id WHERE p.id < 190',
   'SELECT b.lang FROM page p JOIN (SELECT * FROM body ORDER BY lang LIMIT 999) b ON b.page = p.id WHERE p.id = 1',
 ];
@@ -135,6 +135,10 @@ describe('join values', () => {
         expect.soft(ends, query).toEqual(['COMMIT', '40001']);
       }
       for (const query of WIDE) expect.soft(await endAfter(query, 200), query).toBe('40001');
+      // The first outer rows run in a batch, and the hashed plan answers the others.
+      const mixed =
+        'SELECT (SELECT count(*) FROM body WHERE page = p.id) FROM page p WHERE id < 190';
+      for (const page of [128, 129, 189]) expect(await endAfter(mixed, page)).toBe('40001');
     }),
   );
 

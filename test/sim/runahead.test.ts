@@ -302,7 +302,7 @@ it('keeps the results and the read set, with random writes, limits and memory', 
     return [
       result,
       spans.mock.calls.map(([span]) => span),
-      points.mock.calls.map(([keys]) => keys),
+      points.mock.calls.flatMap(([keys]) => keys),
     ];
   };
   for (let i = 0; i < 16; i++) {

@@ -73,6 +73,8 @@ export abstract class JoinBase implements Operator {
   protected readonly shape: JoinShape;
   protected readonly left: Operator;
   protected readonly yielder: Yielder;
+  /** The rows that the current output batch still lacks. */
+  protected missingRows = Infinity;
   readonly #meter: BatchMeter;
   /** The joined row. The array is reused for every pair. */
   readonly #pair: Datum[];
@@ -135,7 +137,7 @@ export abstract class JoinBase implements Operator {
     meter.reset();
     yield* this.#join(
       (row) => out.push(meter.add(row.slice())),
-      () => out.length < limit && !meter.isFull,
+      () => (this.missingRows = limit - out.length) > 0 && !meter.isFull,
     );
     return out.length === 0 ? undefined : out;
   }
@@ -177,6 +179,10 @@ export abstract class JoinBase implements Operator {
   /** Whether the join cannot produce any more rows, because it needs right rows and there are none. */
   get #isResultEmpty(): boolean {
     return this.#needsRight && this.hasNoRight();
+  }
+
+  protected get upcomingCount(): number {
+    return this.#pending.length - this.#at + 1;
   }
 
   /** Returns up to `count` left rows of the current batch, starting with the one being joined. */

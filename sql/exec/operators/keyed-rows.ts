@@ -121,7 +121,16 @@ export class KeyedRows {
   }
 
   *#cacheNextBatch(running: Operator): Steps<void> {
-    const batch = yield* running.next();
+    try {
+      yield* this.#cacheBatch(yield* running.next(), running);
+    } catch (error) {
+      // The statement may continue, and the cache now lacks rows.
+      this.close();
+      throw error;
+    }
+  }
+
+  *#cacheBatch(batch: Batch | undefined, running: Operator): Steps<void> {
     if (batch === undefined) {
       running.close();
       this.#running = undefined;

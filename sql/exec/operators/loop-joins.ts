@@ -2,11 +2,11 @@
  * Nested loop joins. For each left row they iterate over a list of right rows, which is either materialized once or
  * looked up for that left row.
  */
-import { assert, must } from '../../../base/assert.ts';
+import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
-import { BATCH_ROWS, visitBatches } from '../operator.ts';
+import { visitBatches } from '../operator.ts';
 import type { JoinShape, RightRow } from './join-operators.ts';
 import { JoinBase } from './join-operators.ts';
 import type { RowIndex } from './materialized-side.ts';
@@ -80,25 +80,34 @@ export interface Matches {
   readonly rest: Operator | undefined;
 }
 
-/**
- * How a lookup join finds right rows: for one left row at a time, or for a batch. A batch lookup may answer only a
- * prefix of the left rows, but at least the first.
- */
-export type LookUp =
-  | {
-      readonly kind: 'each';
-      readonly find: (left: Row) => Steps<Matches>;
-      readonly runahead?: (expected: number | undefined) => Runahead<Row>;
-    }
-  | {
-      readonly kind: 'batch';
-      /** True if a lookup may cost a round trip, which makes larger batches worth their memory. */
-      readonly mayBeRemote?: boolean;
-      readonly find: (lefts: readonly Row[]) => Steps<readonly (() => readonly Row[])[]>;
-    };
+/** How a lookup join finds right rows. */
+export interface LookUp {
+  readonly find: (left: Row) => Steps<Matches>;
+  readonly runahead?: (expected: number | undefined) => Runahead<Row>;
+  readonly batches?: LookUpBatches | undefined;
+}
 
-/** The most left rows in one batched lookup. Remote lookups start with this many if the join may stop early. */
-const LOOKUPS_MAX = 128;
+export interface LookUpBatches {
+  /** Returns how many left rows to look up together, or 0 if the next one should use `LookUp.find`. */
+  sizeFor(progress: JoinProgress): number;
+  /** Returns the matches of each left row. A row without an entry uses `LookUp.find`. */
+  find(
+    lefts: readonly Row[],
+    progress: JoinProgress,
+  ): Steps<readonly (readonly Row[] | undefined)[]>;
+  close(): void;
+}
+
+export interface JoinProgress {
+  /** The left rows that are in memory and not yet joined. */
+  readonly available: number;
+  /** The left rows that are joined. */
+  readonly done: number;
+  /** A low estimate of the left rows that the consumer's current request still needs. */
+  readonly needed: number;
+  /** See `JoinShape.limit`. */
+  readonly goal: number | undefined;
+}
 
 /**
  * Nested loop join that evaluates the right side for each left row, for index lookups and LATERAL. It does not support
@@ -106,9 +115,9 @@ const LOOKUPS_MAX = 128;
  */
 export class LookupJoinOperator extends JoinBase {
   readonly #lookUp: LookUp;
-  readonly #runahead: Runahead<Row> | undefined;
+  #runahead: Runahead<Row> | undefined;
   /** Prefetched results. Those from `#nextReady` on belong to the upcoming left rows. */
-  #ready: readonly (() => readonly Row[])[] = [];
+  #ready: readonly (readonly Row[] | undefined)[] = [];
   #nextReady = 0;
   /** The right rows found for the current left row. */
   #candidates: readonly Row[] = [];
@@ -116,17 +125,18 @@ export class LookupJoinOperator extends JoinBase {
   #isFetched = false;
   #rest: Operator | undefined;
   #lookedUp = 0;
+  #matches = 0;
 
   constructor(left: Operator, lookUp: LookUp, shape: JoinShape, ports: ExecPorts) {
     super(left, shape, ports);
     this.#lookUp = lookUp;
-    this.#runahead = lookUp.kind === 'each' ? lookUp.runahead?.(shape.limit) : undefined;
   }
 
   override close(): void {
     super.close();
     this.left.close();
     this.#ready = [];
+    this.#lookUp.batches?.close();
     this.#closeRest();
     this.#runahead?.close();
   }
@@ -139,9 +149,12 @@ export class LookupJoinOperator extends JoinBase {
     if (!this.#isFetched) {
       const ready = this.#ready[this.#nextReady];
       if (ready === undefined) return undefined;
-      this.#nextReady++;
-      this.#candidates = ready();
+      this.#closeRest();
+      this.#candidates = ready;
     }
+    this.#nextReady++;
+    this.#lookedUp++;
+    this.#matches += this.#candidates.length;
     this.#isFetched = false;
     this.#at = 0;
     return this.#rest === undefined ? this.#candidates.length : Infinity;
@@ -161,20 +174,26 @@ export class LookupJoinOperator extends JoinBase {
   }
 
   protected override *fetch(left: Row): Steps<void> {
-    if (this.#lookUp.kind === 'each') {
-      this.#closeRest();
-      const { rows, rest } = yield* this.ahead(this.#lookUp.find(left), this.#runahead);
-      this.#candidates = rows;
-      this.#rest = rest;
-      this.#isFetched = true;
-      return;
+    const { batches } = this.#lookUp;
+    this.#closeRest();
+    if (batches !== undefined && this.#nextReady >= this.#ready.length) {
+      const progress = this.#progress();
+      const count = batches.sizeFor(progress);
+      this.#ready = count === 0 ? [] : yield* batches.find(this.upcoming(count), progress);
+      this.#nextReady = 0;
+      if (this.#ready[0] !== undefined) return;
     }
-    const expected = (this.shape.limit ?? BATCH_ROWS) + 3 * this.#lookedUp;
-    const count = Math.max(LOOKUPS_MAX, this.#lookUp.mayBeRemote === true ? expected : 0);
-    this.#ready = yield* this.#lookUp.find(this.upcoming(Math.min(count, BATCH_ROWS)));
-    this.#lookedUp += this.#ready.length;
-    this.#nextReady = 0;
-    assert(this.#ready.length > 0, 'a batched lookup answered no row');
+    this.#runahead ??= this.#lookUp.runahead?.(this.shape.limit);
+    const { rows, rest } = yield* this.ahead(this.#lookUp.find(left), this.#runahead);
+    this.#candidates = rows;
+    this.#rest = rest;
+    this.#isFetched = true;
+  }
+
+  #progress(): JoinProgress {
+    const done = this.#lookedUp;
+    const needed = done === 0 ? 1 : this.missingRows / Math.max(1, this.#matches / done);
+    return { available: this.upcomingCount, done, needed, goal: this.shape.limit };
   }
 
   protected nextCandidate(): Row | undefined {

@@ -1,7 +1,6 @@
 /**
  * Batched point lookups. One request fetches the index entries for many lookups, and for a secondary index a second
- * request fetches the rows. Each lookup finds the same rows, in the same order, as `ScanOperator` would. Rows are
- * decoded on demand, so only the fetched bytes are held until then.
+ * request fetches the rows. Each lookup finds the same rows, in the same order, as `ScanOperator` would.
  */
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -9,10 +8,7 @@ import { wait } from '../../../base/steps.ts';
 import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
-import type { Datum } from '../../types/datum.ts';
-import type { Predicate } from '../../compile/row-env.ts';
 import type { RowSource, ScanSpec } from './scan-operators.ts';
-import { decodeRow } from './scan-operators.ts';
 import { noteFetchedRows } from './key-chunks.ts';
 import { appended } from '../../../base/short-list.ts';
 
@@ -75,18 +71,4 @@ function* fetchDistinct(
     if (value !== undefined) found.set(key, { key, value });
   });
   return found;
-}
-
-/** Decodes the rows that one lookup has fetched, and returns those that satisfy `predicate`. */
-export function decodePoints(
-  spec: ScanSpec,
-  fetched: readonly KvRow[],
-  predicate: Predicate | undefined,
-): Datum[][] {
-  let rows: Datum[][] = [];
-  for (const kvRow of fetched) {
-    const row = decodeRow(spec, kvRow);
-    if (predicate === undefined || predicate(row)) rows = appended(rows, row);
-  }
-  return rows;
 }

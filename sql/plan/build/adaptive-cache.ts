@@ -21,8 +21,9 @@ import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { CONFLICT_COST } from '../../optimize/scan-cost.ts';
 import type { Frame } from '../frame.ts';
 import type { Datum, Row } from '../../types/datum.ts';
-import type { CachedInput, Needs } from './build-keyed.ts';
+import type { BudgetOf, CachedInput, Needs } from './build-keyed.ts';
 import {
+  cachedLookUps,
   canCache,
   isNarrowed,
   usesOuterValues,
@@ -30,10 +31,11 @@ import {
   buildCachedInput,
 } from './build-keyed.ts';
 import { statementMemo } from './build-recursion.ts';
-import { RUN_COST, breakEvenRuns } from './hashed-subquery.ts';
+import { RUN_COST, batchedRuns, breakEvenRuns, hashCost } from './hashed-subquery.ts';
 import { cannotFail, outerKeysIn } from './outer-keys.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
-import type { LookUps, PlanNode } from '../plan-node.ts';
+import type { PlanNode } from '../plan-node.ts';
+import type { Answer, LookUpBatch, LookUps } from '../lookups/batch.ts';
 
 /** Cost of caching one row, in units of one row read. */
 const KEEP_COST = 2;
@@ -77,10 +79,12 @@ export function withAdaptiveCache(
   const columns = new Set(indexed.columns);
   const kept = builder.fallback(() => buildCachedInput(builder, scan, sought, { columns }));
   if (kept === undefined) return indexed;
+  const cost = tableRows(scan) + kept.input.rows * (KEEP_COST + hashCost(keys.ways.flat()));
   const least = isPoint && scan.isOfChange === true ? CONFLICT_COST : 0;
   return adaptive(indexed, kept, {
-    afterRuns: breakEvenRuns(Math.max(least, tableRows(scan) * KEEP_COST), 0),
+    afterRuns: breakEvenRuns(Math.max(least, cost), 0),
     runsOfOpen: isPoint ? POINT_RUNS : 1,
+    runsOfLookUp: SEEK_COST / RUN_COST,
     runsOfAll: covered.size === 0 ? 0 : (path.rows * path.rowCost) / RUN_COST,
     // If many rows share one key, the index range finds the first match sooner than the cache does.
     perKeyMax: isLoose ? Math.sqrt(tableRows(scan)) : Infinity,
@@ -107,12 +111,20 @@ export function withAdaptiveLookUps(
   if (kept === undefined) return indexed;
   const { total, rows } = builder.search.best(rel, { columns, goal: Infinity });
   const afterRuns = breakEvenRuns(total + rows * BUILD_COST, each);
-  return adaptive(indexed, kept, { afterRuns, runsOfOpen: 1, runsOfAll: 0, perKeyMax: Infinity });
+  return adaptive(indexed, kept, {
+    afterRuns,
+    runsOfOpen: 1,
+    runsOfLookUp: batchedRuns(each),
+    runsOfAll: 0,
+    perKeyMax: Infinity,
+  });
 }
 
 interface Limits {
   readonly afterRuns: number;
   readonly runsOfOpen: number;
+  /** The cost of one frame in a batch. */
+  readonly runsOfLookUp: number;
   /** The additional cost, in runs, of reading an index scan to its end. */
   readonly runsOfAll: number;
   /** The cache is not used if its keys have more rows on average. */
@@ -126,9 +138,11 @@ function adaptive(indexed: PlanNode, kept: CachedInput, limits: Limits): PlanNod
     ...indexed,
     details: [...indexed.details, 'When Read Often: Keyed Rows'],
     open: (frame, sieve) => cache.open(frame, () => indexed.open(frame, sieve)),
-    lookUps: lookUps && ((frames) => cache.lookUp(frames, lookUps)),
+    lookUps: lookUps && ((frames, batch, most) => cache.lookUp(lookUps, frames, batch, most)),
   };
 }
+
+const withinWorkMem: BudgetOf = (name, ports) => new MemoryBudget(name, ports);
 
 /** Shared by all executions. The state of one execution is in its memo. */
 class AdaptiveCache {
@@ -164,29 +178,37 @@ class AdaptiveCache {
       : open();
   }
 
-  *lookUp(frames: readonly Frame[], byIndex: LookUps): ReturnType<LookUps> {
-    const [first] = frames;
+  *lookUp(
+    byIndex: LookUps,
+    frames: readonly Frame[],
+    batch: LookUpBatch,
+    most: number,
+  ): Steps<Answer[]> {
+    const first = frames[0];
     if (first === undefined || first.execution.speculation !== undefined)
-      return yield* byIndex(frames);
+      return yield* byIndex(frames, batch, most);
+    const { afterRuns, runsOfAll, runsOfLookUp } = this.#limits;
     const spent = this.#spentIn(first);
-    if (spent.runs >= this.#limits.afterRuns && this.#kept.keys.ways.length > 0) {
-      yield* this.#rowsIn(first).fill();
-      const cached = this.#cachedAnswers(frames);
-      if (cached.length > 0) return cached;
+    // The lookups that are certain to follow count in advance, which saves them if the cache is due anyway.
+    const coming = frames.length * batch.scale * (runsOfLookUp + (most < Infinity ? 0 : runsOfAll));
+    if (spent.runs > 0 && spent.runs + coming >= afterRuns) {
+      spent.runs = Infinity;
+      const rows = this.#rowsIn(first);
+      yield* rows.fill();
+      if (this.#isUsable(rows)) {
+        const found = yield* cachedLookUps(this.#kept, withinWorkMem)(frames, batch, most);
+        return yield* batch.map(
+          frames,
+          found,
+          (row) => batch.keep(this.#picks.map((pick) => pick(row))),
+          most,
+        );
+      }
     }
-    const answers = yield* byIndex(frames);
-    spent.runs += (answers.length * SEEK_COST) / RUN_COST;
-    return answers;
-  }
-
-  /** Answers a prefix of the frames. A frame's values may replace the cache by one that is not yet filled. */
-  #cachedAnswers(frames: readonly Frame[]): (() => readonly Row[])[] {
-    const answers: (() => readonly Row[])[] = [];
-    for (const frame of frames) {
-      const rows = this.#rowsIn(frame);
-      const found = this.#isUsable(rows) ? this.#kept.find(rows, frame) : undefined;
-      if (found === undefined) break;
-      answers.push(() => found().map((row) => this.#picks.map((pick) => pick(row))));
+    const answers = yield* byIndex(frames, batch, most);
+    for (const rows of answers) {
+      if (rows === undefined) continue;
+      spent.runs += runsOfLookUp + rows.length / RUN_COST + (rows.length < most ? runsOfAll : 0);
     }
     return answers;
   }
@@ -199,7 +221,7 @@ class AdaptiveCache {
   }
 
   #rowsIn(frame: Frame): KeyedRows {
-    return this.#kept.rowsIn(frame, (name, ports) => new MemoryBudget(name, ports));
+    return this.#kept.rowsIn(frame, withinWorkMem);
   }
 
   #isUsable(rows: KeyedRows): boolean {

@@ -38,6 +38,9 @@ import { requestOf } from '../plan-node.ts';
 import { noteExtremes } from './note-scan-uses.ts';
 import { buildGroupedInput, formatKeys, hashedInSegments } from './presorted-input.ts';
 import { compileSortKeys } from './sort-keys.ts';
+import type { Frame } from '../frame.ts';
+import { aggregateLookUps } from '../lookups/aggregate-look-ups.ts';
+import { operatorLookUps } from '../lookups/row-look-ups.ts';
 
 const TITLES = {
   adjacent: 'Group Aggregate',
@@ -107,6 +110,26 @@ function buildGroups(
   };
   const isWhole = groupBy.length === 0 && sets === undefined;
   const keysOfSets = sets?.members ?? [items.map((item) => !beside.has(item))];
+  const openAbove = (below: Operator, frame: Frame): Operator => {
+    const { execution } = frame;
+    const source = extend(below, frame);
+    const opened = calls.map((call) => call(frame));
+    const by = {
+      values: groupBy.map((c) => evaluateIn(c, frame)),
+      keyOf,
+      columns: keyColumns(frame),
+    };
+    if (segmentKeys) {
+      const hash = (segment: Operator): Operator =>
+        new AggregateOperator(segment, by, opened, execution);
+      return hashedInSegments(source, segmentKeys, hash, frame);
+    }
+    if (isSorted) return new GroupAggregateOperator(source, by, opened, execution);
+    if (sets === undefined) return new AggregateOperator(source, by, opened, execution);
+    const repeated = new GroupingSetsOperator(source, sets.members.length, execution);
+    const bySet = groupedBySet(by, sets, inputColumns.length);
+    return new AggregateOperator(repeated, bySet, opened, execution);
+  };
   return {
     columns: outputColumns(rel).map((column) => column.id),
     rows,
@@ -118,6 +141,7 @@ function buildGroups(
       ...(isWhole ? [] : keysOfSets.map((members) => formatGroupKey(items, members))),
       ...formatKeys('Presorted Key', segmentKeys ? presorted : []),
     ],
+    lookUps: aggregateLookUps(input.lookUps, rel, env) ?? operatorLookUps(input.lookUps, openAbove),
     open: (frame) => {
       const { execution } = frame;
       const parts = isParted ? input.spread?.(frame, pushed) : undefined;
@@ -130,23 +154,7 @@ function buildGroups(
         const merging = rel.calls.map((call, i) => mergingCall(call, items.length + i, frame));
         return new AggregateOperator(parts, { values, keyOf }, merging, execution);
       }
-      const source = extend(input.open(frame), frame);
-      const opened = calls.map((call) => call(frame));
-      const by = {
-        values: groupBy.map((c) => evaluateIn(c, frame)),
-        keyOf,
-        columns: keyColumns(frame),
-      };
-      if (segmentKeys) {
-        const hash = (segment: Operator): Operator =>
-          new AggregateOperator(segment, by, opened, execution);
-        return hashedInSegments(source, segmentKeys, hash, frame);
-      }
-      if (isSorted) return new GroupAggregateOperator(source, by, opened, execution);
-      if (sets === undefined) return new AggregateOperator(source, by, opened, execution);
-      const repeated = new GroupingSetsOperator(source, sets.members.length, execution);
-      const bySet = groupedBySet(by, sets, inputColumns.length);
-      return new AggregateOperator(repeated, bySet, opened, execution);
+      return openAbove(input.open(frame), frame);
     },
   };
 }

@@ -237,6 +237,7 @@ function appended(
   return watched({
     columns,
     lookUps: isOnePartition === true ? children[0]?.lookUps : undefined,
+    isPointRead: isOnePartition === true && children[0]?.isPointRead,
     isOrdered,
     rows: Math.max(1, choose === undefined ? rows : rows / Math.max(1, children.length)),
     title: merged.length === 0 ? 'Append' : 'Merge Append',

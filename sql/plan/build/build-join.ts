@@ -58,6 +58,7 @@ import { planSides } from '../filters/narrowed-join.ts';
 import { noteHashJoin } from './note-scan-uses.ts';
 import { hasCorrelatedSubquery } from '../speculative-frames.ts';
 import { type Pairs, pairRunahead } from './pair-runahead.ts';
+import { joinLookUps } from '../lookups/match-look-ups.ts';
 
 export function buildJoin(builder: PlanBuilder, rel: JoinRel, needs: Needs): PlanNode {
   const { search } = builder;
@@ -195,6 +196,7 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
     isCorrelated: outside.some(hasCorrelatedSubquery),
   };
   const isCached = isLateral(join) && canReuseRows(lookUp.rel);
+  const side = { node: subplan.node, frames, isAsked, isFirstOnly, cost: lookUp.each, isCached };
   const name = isLateral(join) ? 'Lateral' : 'Lookup';
   return {
     columns: isKept ? left.columns : slots.columns,
@@ -204,16 +206,11 @@ function lookupJoin(builder: PlanBuilder, choice: LookupChoice, facts: Wanted): 
     cost: lookupJoinCost,
     details: ofLeft.length === 0 ? [] : [`Join Filter: ${formatScalar(and(ofLeft))}`],
     children: [left, subplan.node],
+    lookUps: shape.isCorrelated ? undefined : joinLookUps(left, side, shape),
     open: (frame) =>
       new LookupJoinOperator(
         left.open(frame),
-        lookUpIn(subplan.node, frame, {
-          frames,
-          isAsked: isAsked && ((row, of) => isAsked(row, of) === true),
-          isFirstOnly,
-          cost: lookUp.each,
-          isCached,
-        }),
+        lookUpIn(side, frame),
         shapeIn(shape, frame, (row, copy) => subplan.node.open(frames(row, copy))),
         frame.execution,
       ),
@@ -243,6 +240,11 @@ function singleRowJoin(
     cost: lookupJoinCost,
     details: [],
     children: [left, right],
+    lookUps: joinLookUps(
+      left,
+      { node: right, frames, isAsked: undefined, isFirstOnly: false, cost: 0, isCached: false },
+      { kind: 'inner', slots, condition: undefined },
+    ),
     open: (frame) => {
       const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
       const joined = (row: Row): Operator => {

@@ -13,7 +13,6 @@ import { NO_ROW } from '../../compile/frame.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { Operator } from '../../exec/operator.ts';
-import { BATCH_ROWS } from '../../exec/operator.ts';
 import type { Probe } from '../../exec/operators/keyed-rows.ts';
 import { KeyedRows } from '../../exec/operators/keyed-rows.ts';
 import { FilterOperator } from '../../exec/operators/row-operators.ts';
@@ -39,6 +38,12 @@ import { planNarrowing } from '../filters/narrowing.ts';
 import type { CountJoined } from './note-scan-uses.ts';
 import { noteKeyedScan } from './note-scan-uses.ts';
 import { abandonTask } from '../../exec/speculation.ts';
+import type { Answer, LookUpBatch, LookUps } from '../lookups/batch.ts';
+import type { Compiled } from '../../compile/frame.ts';
+import { FRAME_ROWS_MAX } from '../lookups/batch.ts';
+import { passing, staged } from '../lookups/row-look-ups.ts';
+import { tableRows } from '../../optimize/estimate.ts';
+import { SCAN_ROWS_MIN } from '../../exec/scan-tally.ts';
 
 export interface Needs {
   readonly columns: ReadonlySet<ColumnId>;
@@ -74,6 +79,7 @@ export function buildKeyed(
   return nodeOf(
     cached,
     rel.kind === 'scan' ? noteKeyedScan(builder.found.advisors, rel, ties) : undefined,
+    rel.kind === 'scan' && tableRows(rel) < SCAN_ROWS_MIN,
   );
 }
 
@@ -95,19 +101,20 @@ export function buildInput(
   return nodeOf(buildCachedInput(builder, input, { conjuncts: [], keys }, { columns }));
 }
 
+export type BudgetOf = typeof MemoryBudget.forUnspillable;
+
 export interface CachedInput {
   readonly input: PlanNode;
   readonly keys: OuterKeys;
   /** Conditions that are evaluated on the rows found in the cache. */
   readonly rest: readonly Scalar[];
   /** Returns the statement's row cache for the outer values of `frame`, and creates it on first use. */
-  rowsIn(frame: Frame, budgetOf: typeof MemoryBudget.forUnspillable): KeyedRows;
+  rowsIn(frame: Frame, budgetOf: BudgetOf): KeyedRows;
   read(rows: KeyedRows, frame: Frame): Operator;
-  /**
-   * Like `read`, for a whole cache with keys and for conditions that never wait. The result evaluates them when it is
-   * called. Returns undefined if the rows exceed a batch.
-   */
-  find(rows: KeyedRows, frame: Frame): (() => readonly Row[]) | undefined;
+  /** Returns the rows with the keys of `frame` from a whole cache, or undefined if there are more than `most`. */
+  find(rows: KeyedRows, frame: Frame, most: number): Answer;
+  /** The compiled form of `rest`, which the rows of `find` still have to pass. */
+  readonly condition: Compiled | undefined;
 }
 
 interface Cache {
@@ -181,13 +188,8 @@ export function buildCachedInput(
       memo.set(ways, { rows, values } satisfies Cache).set(rows, rows);
       return rows;
     },
-    find(rows, frame) {
-      const found = rows.find(probesOf(frame), BATCH_ROWS);
-      return (
-        found &&
-        (() => (condition === undefined ? found : found.filter(predicateIn(condition, frame))))
-      );
-    },
+    condition,
+    find: (rows, frame, most) => (ways.length === 0 ? undefined : rows.find(probesOf(frame), most)),
     read(rows, frame) {
       const found = rows.reader(ways.length === 0 ? undefined : probesOf(frame));
       if (condition === undefined) return found;
@@ -196,10 +198,43 @@ export function buildCachedInput(
   };
 }
 
-function nodeOf(kept: CachedInput, counted: CountJoined = (rows) => rows): PlanNode {
+/** Returns batched lookups that fill the cache. Its conditions must have no subqueries. */
+export function cachedLookUps(kept: CachedInput, budgetOf: BudgetOf): LookUps {
+  const { condition } = kept;
+  const find: LookUps = (frames, batch) => findEach(kept, budgetOf, frames, batch);
+  if (condition === undefined) return find;
+  return staged(find, (frames, found, batch, most) =>
+    batch.map(frames, found, passing(condition), most),
+  );
+}
+
+function* findEach(
+  kept: CachedInput,
+  budgetOf: BudgetOf,
+  frames: readonly Frame[],
+  batch: LookUpBatch,
+): ReturnType<LookUps> {
+  const answers: Answer[] = [];
+  for (const frame of frames) {
+    // A frame's values may replace the cache by one that is not yet filled.
+    const rows = kept.rowsIn(frame, budgetOf);
+    if (rows.isWhole === undefined) yield* rows.fill();
+    const found = rows.isWhole === true ? kept.find(rows, frame, FRAME_ROWS_MAX) : undefined;
+    batch.charge(0, found?.length ?? 0);
+    answers.push(found);
+    if (batch.yielder.isDue()) yield* batch.yielder.yieldNow();
+  }
+  return answers;
+}
+
+function nodeOf(
+  kept: CachedInput,
+  counted: CountJoined = (rows) => rows,
+  isSmall = false,
+): PlanNode {
   const { input, keys, rest } = kept;
   const isKeyed = keys.ways.length > 0;
-  const budgetOf: typeof MemoryBudget.forUnspillable = (name, ports) =>
+  const budgetOf: BudgetOf = (name, ports) =>
     isKeyed ? MemoryBudget.forUnspillable(name, ports) : new MemoryBudget(name, ports);
   return {
     columns: input.columns,
@@ -211,6 +246,8 @@ function nodeOf(kept: CachedInput, counted: CountJoined = (rows) => rows): PlanN
       ...(isKeyed ? [`Key: ${keys.ways.map(formatLookupKey).join(' OR ')}`] : []),
       ...(rest.length === 0 ? [] : [`Filter: ${rest.map(formatScalar).join(' AND ')}`]),
     ],
+    // A large cache is filled only as far as its readers need, and the index advisor counts its searches.
+    lookUps: isSmall && isKeyed && !rest.some(mayWait) ? cachedLookUps(kept, budgetOf) : undefined,
     open: (frame) => counted(kept.read(kept.rowsIn(frame, budgetOf), frame), frame),
   };
 }

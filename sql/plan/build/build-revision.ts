@@ -3,7 +3,6 @@
  * are then looked up, and the conditions on them are applied last.
  */
 import { must } from '../../../base/assert.ts';
-import type { Steps } from '../../../base/steps.ts';
 import type { ScanRel } from '../../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, hasSideEffects, mayWait } from '../../algebra/walk.ts';
@@ -24,10 +23,12 @@ import { split } from '../../optimize/push-filters.ts';
 import type { Row } from '../../types/datum.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { candidatesOf, txnOf, type Frame } from '../frame.ts';
-import type { LookUps, PlanNode } from '../plan-node.ts';
+import type { PlanNode } from '../plan-node.ts';
 import { goalBelow } from '../row-goal.ts';
 import type { ScanNeeds } from '../scans/compile-scan.ts';
 import { sourceAt } from '../scans/open-scan.ts';
+import type { Stage } from '../lookups/row-look-ups.ts';
+import { staged } from '../lookups/row-look-ups.ts';
 
 type Needs = Pick<ScanNeeds, 'columns' | 'limit'> & Partial<Pick<ScanNeeds, 'order' | 'goal'>>;
 
@@ -89,7 +90,8 @@ export function buildRevisionScan(
     title: 'Row Revisions',
     details: late.length === 0 ? [] : [`Filter: ${late.map(formatScalar).join(' AND ')}`],
     children: [input],
-    lookUps: lookUps && ((frames) => lookUpWithRevisions(lookUps, frames, sourceIn, passes)),
+    lookUps: lookUps && staged(lookUps, (...args) => addRevisions(sourceIn, passes, ...args)),
+    isPointRead: input.isPointRead,
     open: (frame) => {
       const source = sourceIn(frame);
       const rows = new RevisionOperator(input.open(frame), source);
@@ -99,18 +101,17 @@ export function buildRevisionScan(
   };
 }
 
-function* lookUpWithRevisions(
-  lookUps: LookUps,
-  frames: readonly Frame[],
+function* addRevisions(
   sourceIn: (frame: Frame) => RevisionSource,
   passes: (row: Row, frame: Frame) => boolean,
-): Steps<readonly (() => readonly Row[])[]> {
-  const groups = (yield* lookUps(frames)).map((rows) => rows());
-  if (groups.length === 0) return [];
-  const all = yield* withRevisions(groups.flat(), sourceIn(must(frames[0])));
+  ...[frames, answers, batch]: Parameters<Stage>
+): ReturnType<Stage> {
+  if (frames[0] === undefined) return [];
+  const all = yield* withRevisions(
+    answers.flatMap((rows) => rows ?? []),
+    sourceIn(frames[0]),
+  );
   let at = 0;
-  return groups.map(({ length }, i) => {
-    const rows = all.slice(at, (at += length));
-    return () => rows.filter((row) => passes(row, must(frames[i])));
-  });
+  const lists = answers.map((rows) => rows && all.slice(at, (at += rows.length)));
+  return yield* batch.map(frames, lists, (row, frame) => (passes(row, frame) ? row : undefined));
 }

@@ -30,8 +30,10 @@ import { EXACT_ROWS_MAX } from '../../exec/nearest/nearest-scan.ts';
 import { chooseNearest } from '../../optimize/nearest-path.ts';
 import type { ScanNeeds, ScanBuilder, CompiledScan } from '../scans/compile-scan.ts';
 import { compileScan, wantedOrdinals } from '../scans/compile-scan.ts';
-import { openRows, openScan, sourceOf, lookUpPoints } from '../scans/open-scan.ts';
+import { openRows, openScan, sourceOf } from '../scans/open-scan.ts';
 import { nameWithAlias, titleOf, detailsOf } from '../explain/explain-scan.ts';
+import { FRAME_ROWS_MAX } from '../lookups/batch.ts';
+import { scanLookUps } from '../lookups/scan-look-ups.ts';
 
 /** A scan node, with the properties that the rest of the planner needs. */
 export interface ScanNode extends PlanNode {
@@ -110,7 +112,7 @@ function buildExactScan(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
   needsAbove: ScanNeeds,
-  { makeEnv, watched, site, isMeasured }: ScanBuilder,
+  { makeEnv, watched, site, isMeasured, isInSubplan }: ScanBuilder,
 ): ScanNode {
   const all = [...conjunctsOf(scan.guard), ...conjuncts];
   const needs = withKeyIfTested(scan, all, needsAbove);
@@ -149,7 +151,9 @@ function buildExactScan(
   const isNow = scan.asOf === undefined && scan.isInPolicy !== true;
   const isByKey = path.isPoint && path.isPrimary && isOne && !isSystem && isNow;
   const isWaiting = [...path.covered].some(mayWait);
-  const isBatched = path.isPoint && waiting.length === 0 && !isRowWise && !isWaiting;
+  const isShort = !isAnalyzed(scan) || Math.min(path.rows, goal?.rows ?? limit) < FRAME_ROWS_MAX;
+  const isShortSpan = isShort && !mayCoverNone && !isSystem && isOneSpan(path);
+  const isBatched = isInSubplan && (path.isPoint || isShortSpan) && !isRowWise && !isWaiting;
   const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS;
   const passing = fractionOf(scan, unserved(path, rest));
   const stopsEarly = goal !== undefined && goal.rows / passing <= MANY_ROWS;
@@ -189,9 +193,8 @@ function buildExactScan(
     isOrdered: path.isOrdered,
     children: [],
     byKey: isByKey ? compiled : undefined,
-    lookUps: isBatched
-      ? (frames) => lookUpPoints({ ...compiled, predicate: compiled.inlinePredicate }, frames)
-      : undefined,
+    lookUps: isBatched ? scanLookUps(compiled, path.isPoint) : undefined,
+    isPointRead: path.isPoint && waiting.length === 0,
     rows,
     spread,
     primaryScan: isPlainScan ? filtering : undefined,
@@ -247,6 +250,11 @@ function buildExactScan(
       return reportingClose(operator, filter);
     },
   };
+}
+
+function isOneSpan(path: AccessPath): boolean {
+  const { equal, branches, skip, interval } = path;
+  return isBounded(path) && equal.every(isSingle) && (branches ?? skip ?? interval) === undefined;
 }
 
 /** A condition on `tableoid` or `ctid` reads the row's key, which a scan returns only on request. */

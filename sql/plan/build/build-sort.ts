@@ -32,6 +32,7 @@ import { chooseAccess } from '../../optimize/access-path.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { scanOf } from '../../optimize/join-look-ups.ts';
 import { essentialKeys } from '../../optimize/order/sort-orders.ts';
+import { sortLookUps } from '../lookups/row-look-ups.ts';
 
 /** A vector search is planned for this many rows whatever its limit, so that all of its pages have the same plan. */
 const NEAREST_PLANNED_ROWS = 10;
@@ -122,6 +123,7 @@ function sorted(
       ...(limit === undefined ? [] : [`First: ${markedConstant(String(limit))}`]),
     ],
     children: [all],
+    lookUps: made.length === 0 ? sortLookUps(all.lookUps, rel.keys, env) : undefined,
     open: (frame) => {
       const sortKeys = keys.map((key) => key(frame));
       const most = goal?.isExact === true ? goal.at(frame) : needs.limit;
@@ -196,6 +198,7 @@ function nearestRows(
     ...input,
     rows: Math.min(input.rows, goal.rows),
     spread: undefined,
+    lookUps: undefined,
     open: (frame) =>
       new LateLimitOperator(
         input.open(frame),

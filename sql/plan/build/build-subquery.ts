@@ -6,14 +6,19 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { resumed } from '../../../base/steps.ts';
+import { resumed, wait } from '../../../base/steps.ts';
 import type { ColumnId, Scalar, SubqueryScalar } from '../../algebra/scalar.ts';
 import type { EvaluationRecord } from '../../exec/evaluation-wait.ts';
 import { emptyWait, evaluationRecord, keepResult, suspend } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { Operator } from '../../exec/operator.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';
-import { onlyRow, tooManyRows } from '../../exec/operators/row-operators.ts';
+import {
+  AppendOperator,
+  RowsOperator,
+  onlyRow,
+  tooManyRows,
+} from '../../exec/operators/row-operators.ts';
 import type { BinaryOperator } from '../../functions/function-types.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
@@ -37,8 +42,14 @@ import {
 import { rowsOf } from '../../optimize/cardinality.ts';
 import { decorrelate } from '../../optimize/decorrelate.ts';
 import type { ScanNode } from './build-scan.ts';
-import type { Gather, HashedPlan, ResultOf } from './hashed-subquery.ts';
-import { hashedResults, breakEvenRuns } from './hashed-subquery.ts';
+import type { BeforeRun, Gather, HashedPlan, ResultOf } from './hashed-subquery.ts';
+import {
+  batchedRuns,
+  breakEvenRuns,
+  hashCost,
+  hashedResults,
+  isHashed,
+} from './hashed-subquery.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import { equalityOf, planNarrowing } from '../filters/narrowing.ts';
 import { BOOL } from '../../types/sql-type.ts';
@@ -48,6 +59,9 @@ import { FIRST_ROW } from '../row-goal.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import { identityKey } from '../../types/identity.ts';
 import { abandonTask } from '../../exec/speculation.ts';
+import type { BatchedSubquery, CompiledSubquery } from '../lookups/subquery-look-ups.ts';
+import { preparedRows } from '../lookups/subquery-look-ups.ts';
+import { DeferredOperator } from '../../exec/operators/deferred-operator.ts';
 
 /** A separately planned query, with the outer columns that it references. */
 export interface Subplan {
@@ -58,6 +72,8 @@ export interface Subplan {
   readonly isVolatile: boolean;
 }
 
+/** Cost of storing one hashed result. It is below that of caching a row, so that a table is not read for both. */
+const RESULT_COST = 1.5;
 const RESULTS_MAX = 1000;
 const ANY_FIRST_ROWS = 8;
 
@@ -117,11 +133,14 @@ export function planSubquery(
   for (const { right } of keys) columnsIn(right, wanted);
   const { node, env, outer } = builder.subplan(whole.rel, wanted);
   // The hashed plan may never run, so its scans are removed from the statement's list of scans.
-  const cost = costOf(found.scans.splice(first + own.length));
+  const scans = found.scans.splice(first + own.length);
+  const hashedRows = scans.reduce((sum, { rows }) => sum + rows, 0);
+  const cost = costOf(scans) + hashedRows * hashCost(keys) + node.rows * RESULT_COST;
   // The decorrelated plan can still be correlated through a WITH query that references outer columns.
   if (outer.columns.length > 0) return { subplan, hashed: undefined };
   found.keyed++;
-  const afterRuns = breakEvenRuns(cost, costOf(own.filter(({ readsMany }) => readsMany)));
+  const costOfOne = costOf(own.filter(({ readsMany }) => readsMany));
+  const afterRuns = breakEvenRuns(cost, costOfOne);
   const ties = keys.flatMap(({ left: right, right: left }): Scalar[] => {
     const operator = equalityOf(left, right);
     return operator === undefined ? [] : [{ kind: 'binary', type: BOOL, operator, left, right }];
@@ -134,6 +153,7 @@ export function planSubquery(
       env,
       keys,
       afterRuns,
+      runsOfLookUp: batchedRuns(costOfOne, costOf(own.filter(({ stopsEarly }) => !stopsEarly))),
       isFirstOnly: whole.isFirstOnly === true || scalar.mode === 'exists',
     },
   };
@@ -173,7 +193,9 @@ function subqueryColumns(scalar: SubqueryScalar): ReadonlySet<ColumnId> {
   return columns;
 }
 
-type CompiledSubquery = (row: Row, frame: Frame) => Datum;
+interface BatchedPlans extends SubqueryPlans {
+  readonly batched: BatchedSubquery | undefined;
+}
 
 /** Marks a key for which a scalar subquery has more than one row. */
 const SEVERAL = Symbol('several rows');
@@ -181,6 +203,31 @@ const SEVERAL = Symbol('several rows');
 export function compileSubquery(
   scalar: SubqueryScalar,
   plans: SubqueryPlans,
+  env: CompileEnv,
+): CompiledSubquery {
+  const { subplan, hashed } = plans;
+  const { lookUps } = subplan.node;
+  const batched: BatchedSubquery | undefined = lookUps && {
+    lookUps,
+    frameFor: subplanFrames(subplan, env),
+    most: decidingRows(scalar),
+    mayNeedMore: scalar.mode === 'any' && decidingRows(scalar) < Infinity,
+    hasResult: (key, frame) =>
+      (hashed !== undefined && isHashed(hashed, frame)) ||
+      (frame.memo.get(subplan) as Results<unknown> | undefined)?.has(key) === true,
+  };
+  return Object.assign(compileMode(scalar, { subplan, hashed, batched }, env), { batched });
+}
+
+/** Returns how many rows usually determine the result. It is finite only if duplicates do not affect the result. */
+function decidingRows(scalar: SubqueryScalar): number {
+  if (scalar.mode === 'exists') return 1;
+  return orderIn(scalar.comparisons) && stopsAtMatch(scalar) ? ANY_FIRST_ROWS : Infinity;
+}
+
+function compileMode(
+  scalar: SubqueryScalar,
+  plans: BatchedPlans,
   env: CompileEnv,
 ): CompiledSubquery {
   switch (scalar.mode) {
@@ -226,27 +273,28 @@ type Decides<T> = (result: T, row: Row, frame: Frame) => boolean;
  * builds the function that accumulates the rows of the hashed plan.
  */
 function resultsOf<T>(
-  { subplan, hashed }: SubqueryPlans,
+  plans: BatchedPlans,
   env: CompileEnv,
   run: Run<T>,
   gatherIn: (env: CompileEnv) => Gather<T>,
   decides?: Decides<T>,
 ): ResultOf<T> {
-  if (hashed === undefined) return memoized(subplan, env, run, decides);
+  const { hashed } = plans;
+  if (hashed === undefined) return memoized(plans, env, run, decides);
   return hashedResults(
     hashed,
     env,
-    (beforeRun) => memoized(subplan, env, run, decides, beforeRun),
+    (beforeRun) => memoized(plans, env, run, decides, beforeRun),
     gatherIn(hashed.env),
   );
 }
 
 function memoized<T>(
-  subplan: Subplan,
+  { subplan, batched }: BatchedPlans,
   env: CompileEnv,
   run: Run<T>,
   decides: Decides<T> | undefined,
-  beforeRun?: (frame: Frame) => void,
+  beforeRun?: BeforeRun,
 ): ResultOf<T> {
   const frameFor = subplanFrames(subplan, env);
   if (subplan.isVolatile && subplan.outer.columns.length > 0) {
@@ -260,7 +308,8 @@ function memoized<T>(
     const known = results.get(key);
     if (known !== undefined && decides?.(known, row, frame) !== false) return known;
     const { realMemo } = frame.execution;
-    if (realMemo === undefined) beforeRun?.(frame);
+    const rows = batched && preparedRows(batched, key, frame);
+    if (realMemo === undefined) beforeRun?.(frame, rows !== undefined);
     else {
       const real = (realMemo.get(subplan) as Results<T> | undefined)?.get(key);
       if (real !== undefined && decides?.(real, row, frame) !== false) return real;
@@ -275,13 +324,30 @@ function memoized<T>(
       decides === undefined || known !== undefined
         ? undefined
         : (partial: T): boolean => decides(partial, row, frame);
-    const steps = run(subplan.node.open(inner), inner, isEnough);
+    const steps = run(
+      rows ? openAfter(rows, batched, subplan.node, inner) : subplan.node.open(inner),
+      inner,
+      isEnough,
+    );
     const first = steps.next();
     if (first.done !== true) return suspend(() => keepResult(resumed(steps, first.value), keep));
     keep(first.value);
     if (hasDrawn) throw emptyWait();
     return first.value;
   };
+}
+
+/** Returns the rows that a batch has found. If they may be incomplete, all rows follow on demand. */
+function openAfter(
+  rows: readonly Row[],
+  { most, mayNeedMore }: BatchedSubquery,
+  node: PlanNode,
+  frame: Frame,
+): Operator {
+  const found = new RowsOperator(rows);
+  if (!mayNeedMore || rows.length < most) return found;
+  const all = new DeferredOperator(() => wait(node.open(frame)), frame.execution);
+  return new AppendOperator([found, all]);
 }
 
 interface Result<T> {
@@ -353,7 +419,7 @@ function keepExtreme(rows: Row[], next: Row, holds: (a: Datum, b: Datum) => bool
 
 function compileAny(
   scalar: SubqueryScalar,
-  plans: SubqueryPlans,
+  plans: BatchedPlans,
   env: CompileEnv,
 ): CompiledSubquery {
   const { subplan } = plans;

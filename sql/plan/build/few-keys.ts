@@ -111,12 +111,19 @@ function planDriven(
   const frames = subplanFrames(subplan, builder.env(driver.columns));
   const rightSlots = sides[side].columns.map((id) => node.columns.indexOf(id));
   const shape: JoinShape = { kind: 'inner', leftSlots: [], rightSlots, condition: undefined };
-  const options = { frames, isAsked: undefined, isFirstOnly: false, cost: lookUp.each };
+  const options = {
+    node,
+    frames,
+    isAsked: undefined,
+    isFirstOnly: false,
+    cost: lookUp.each,
+    isCached: false,
+  };
   return {
     node,
     keysMax: Math.min(worth, READ_AHEAD_ROWS_MAX),
     matchesOf: (rows, frame) => {
-      const find = lookUpIn(node, frame, options);
+      const find = lookUpIn(options, frame);
       return new LookupJoinOperator(new RowsOperator(rows), find, shape, frame.execution);
     },
   };

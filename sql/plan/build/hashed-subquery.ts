@@ -23,6 +23,9 @@ import type { JoinValues } from '../filters/join-values.ts';
 import { cacheFrame, joinValuesIn } from '../filters/join-values.ts';
 import type { Narrowing } from '../filters/narrowing.ts';
 import type { PlanNode } from '../plan-node.ts';
+import { SEEK_COST } from '../../optimize/cost.ts';
+import type { SqlType } from '../../types/sql-type.ts';
+import { isIntegerType } from '../../types/sql-type.ts';
 
 export interface HashedPlan {
   readonly node: PlanNode;
@@ -34,6 +37,8 @@ export interface HashedPlan {
   readonly narrowing: Narrowing | undefined;
   /** Number of per-row runs that cost as much as one run of this plan. */
   readonly afterRuns: number;
+  /** The cost of a run within a batch, as a fraction of a per-row run. */
+  readonly runsOfLookUp: number;
 }
 
 /** Returns a subquery's result for an outer row. May throw `EvaluationWait`. */
@@ -66,11 +71,32 @@ export const RUN_COST = 100;
  * the table is.
  */
 const ALL_COST_MIN = 5000;
+/** Any key but a single integer is hashed as a string. */
+const STRING_KEY_COST = 3;
 
 /** Returns how many per-row runs cost as much as one run for all rows. Both costs are in units of one row read. */
 export function breakEvenRuns(costOfAll: number, costOfOne: number): number {
   return Math.max(costOfAll, ALL_COST_MIN) / (RUN_COST + costOfOne);
 }
+
+/** Returns the cost of a run within a batch, as a fraction of a per-row run. */
+export function batchedRuns(costOfOne: number, costOfRows = costOfOne): number {
+  return Math.min(1, (SEEK_COST + costOfRows) / (RUN_COST + costOfOne));
+}
+
+/** Returns the extra cost of one row's key over an integer key, in units of one row read. */
+export function hashCost(key: readonly { readonly type: SqlType }[]): number {
+  return key.length <= 1 && key.every(({ type }) => isIntegerType(type)) ? 0 : STRING_KEY_COST;
+}
+
+/** Returns true if the hashed plan has the results, or will compute them for the next outer row. */
+export function isHashed(plan: HashedPlan, { memo }: Frame): boolean {
+  const state = memo.get(plan) as State<unknown> | undefined;
+  if (state === undefined) return false;
+  return state.isTried ? state.results !== undefined : state.runs >= plan.afterRuns;
+}
+
+export type BeforeRun = (frame: Frame, isBatched: boolean) => void;
 
 /**
  * Returns a subquery evaluator that switches to the hashed plan after enough runs. `forOne` builds the per-row
@@ -79,19 +105,21 @@ export function breakEvenRuns(costOfAll: number, costOfOne: number): number {
 export function hashedResults<T>(
   plan: HashedPlan,
   env: CompileEnv,
-  forOne: (beforeRun: (frame: Frame) => void) => ResultOf<T>,
+  forOne: (beforeRun: BeforeRun) => ResultOf<T>,
   gather: Gather<T>,
 ): ResultOf<T> {
   const types = plan.keys.map(({ type }) => type);
   const outer = plan.keys.map(({ left }) => compileScalar(left, env));
   const inner = plan.keys.map(({ right }) => compileScalar(right, plan.env));
   const [outerKeyIn, innerKeyIn] = [compileKey(outer, types), compileKey(inner, types)];
-  const resultOf = forOne((frame) => {
+  const resultOf = forOne((frame, isBatched) => {
     let known = frame.memo.get(plan) as State<T> | undefined;
     if (known === undefined)
       frame.memo.set(plan, (known = { runs: 0, isTried: false, results: undefined }));
     const state = known;
-    if (state.isTried || state.runs++ < plan.afterRuns) return;
+    const { runs } = state;
+    state.runs += isBatched ? plan.runsOfLookUp : 1;
+    if (isBatched || state.isTried || runs < plan.afterRuns) return;
     state.isTried = true;
     throw new EvaluationWait(() =>
       runOnce(plan, { state, gather, keyOf: innerKeyIn(frame) }, frame),

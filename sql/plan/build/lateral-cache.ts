@@ -3,12 +3,13 @@
  * has already added its reads to the transaction. The cache takes no further rows once it has filled `work_mem`.
  */
 import type { Rel } from '../../algebra/rel.ts';
-import { canRepeat, mayBeObservedRel, relsIn } from '../../algebra/walk.ts';
+import { relsIn } from '../../algebra/walk.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../../exec/memory-budget.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import type { Row } from '../../types/datum.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import type { Frame } from '../frame.ts';
+import { canBatch } from '../lookups/batch.ts';
 
 /** The cache is dropped when it has more misses than this, plus `MISSES_PER_HIT` for each hit. */
 const FREE_MISSES = 1000;
@@ -16,9 +17,8 @@ const MISSES_PER_HIT = 20;
 
 /** Returns true if the subquery reads a table, and its outer values alone determine its rows. */
 export function canReuseRows(rel: Rel): boolean {
-  const kinds = new Set(relsIn(rel).map(({ kind }) => kind));
-  if (!kinds.has('scan') || kinds.has('shared') || kinds.has('working')) return false;
-  return canRepeat(rel) && !mayBeObservedRel(rel) && isRewriteOn('reuse lateral rows');
+  const readsTable = relsIn(rel).some(({ kind }) => kind === 'scan');
+  return readsTable && canBatch(rel) && isRewriteOn('reuse lateral rows');
 }
 
 export class LateralCache {
@@ -43,6 +43,7 @@ export class LateralCache {
   }
 
   get(key: IdentityKey): readonly Row[] | undefined {
+    if (this.#missesLeft === 0) return undefined;
     const rows = this.#rows.get(key);
     this.#missesLeft += rows === undefined ? -1 : MISSES_PER_HIT;
     if (this.#missesLeft === 0) {

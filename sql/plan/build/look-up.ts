@@ -1,105 +1,99 @@
 /**
- * Fetches the right-side matches for a lookup join. Point reads for several left rows are batched, and any other plan
- * is opened once per left row, with runahead. No lookup is made for a left row whose own columns rule out a match.
+ * Fetches the right-side matches for a lookup join. Several left rows share a batch if possible (lookups/batch.ts).
+ * Otherwise the plan is opened once per left row, with runahead. No lookup is made for a left row whose own columns rule
+ * out a match.
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { Frame } from '../frame.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import type { Operator } from '../../exec/operator.ts';
-import type { LookUp, Matches } from '../../exec/operators/loop-joins.ts';
+import type {
+  JoinProgress,
+  LookUp,
+  LookUpBatches,
+  Matches,
+} from '../../exec/operators/loop-joins.ts';
 import type { Row } from '../../types/datum.ts';
-import type { LookUps, PlanNode } from '../plan-node.ts';
 import { must } from '../../../base/assert.ts';
 import { NO_STEPS } from '../../../base/steps.ts';
 import { BATCH_ROWS } from '../../exec/operator.ts';
 import { mayReadRemotely, runaheadIn, skipRows } from '../speculative-frames.ts';
 import { identityKey } from '../../types/identity.ts';
 import { LateralCache } from './lateral-cache.ts';
+import type { Answer } from '../lookups/batch.ts';
+import { LookUpBatch, NO_ROWS } from '../lookups/batch.ts';
+import { BatchPace, FRAMES_MIN } from '../lookups/batch-pace.ts';
+import type { RightSide } from '../lookups/match-look-ups.ts';
+import { matchesOf } from '../lookups/match-look-ups.ts';
 
-type Answer = () => readonly Row[];
+/** Point reads are batched for this many left rows even if the join may stop earlier. */
+const POINT_READS_MIN = 128;
+/** Under a row goal, other plans may run for this fraction of needless left rows. */
+const SPARE_FRACTION = 1 / 8;
 
-interface LookUpOptions {
-  /** Builds the right side's frame for a left row. */
-  readonly frames: (row: Row, frame: Frame) => Frame;
-  /** Selects the left rows that need a lookup. If undefined, all rows do. */
-  readonly isAsked: ((row: Row, frame: Frame) => boolean) | undefined;
-  /** True if one match is enough, as in a semi-join. */
-  readonly isFirstOnly: boolean;
-  /** The estimated cost of one lookup. */
-  readonly cost: number;
-  /** True if the matches are kept for left rows with the same outer values. */
-  readonly isCached?: boolean;
-}
-
-export function lookUpIn(node: PlanNode, frame: Frame, asking: LookUpOptions): LookUp {
-  const { execution } = frame;
-  const { lookUps } = node;
-  if (lookUps === undefined || (execution.txn ?? execution.speculation) === undefined) {
-    const task = (row: Row, copy: Frame): Steps<void> =>
-      asking.isAsked?.(row, copy) === false
-        ? NO_STEPS
-        : skipRows(node.open(asking.frames(row, copy)), asking.isFirstOnly ? 1 : BATCH_ROWS);
-    return {
-      kind: 'each',
-      find: (row) => lookUp(node, row, asking, frame),
-      runahead: (expected) => runaheadIn(frame, task, expected),
-    };
-  }
+export function lookUpIn(right: RightSide, frame: Frame): LookUp {
+  const { txn, speculation } = frame.execution;
+  const { node, isAsked } = right;
+  const task = (row: Row, copy: Frame): Steps<void> =>
+    isAsked !== undefined && isAsked(row, copy) !== true
+      ? NO_STEPS
+      : skipRows(node.open(right.frames(row, copy)), right.isFirstOnly ? 1 : BATCH_ROWS);
   return {
-    kind: 'batch',
-    mayBeRemote: mayReadRemotely(frame),
-    find: (rows) => lookUpSome(lookUps, rows, asking, frame),
+    find: (row) => lookUp(row, right, frame),
+    runahead: (expected) => runaheadIn(frame, task, expected),
+    batches: node.lookUps && (txn ?? speculation) && new MatchBatches(right, frame),
   };
 }
 
-const NONE: readonly Row[] = [];
-const noMatch: Answer = () => NONE;
+class MatchBatches implements LookUpBatches {
+  readonly #right: RightSide;
+  readonly #frame: Frame;
+  readonly #pace: BatchPace;
+  #batch: LookUpBatch | undefined;
 
-/**
- * Returns one answer per left row. The batch may be incomplete, so the list ends before the first row that was
- * requested but not fetched.
- */
-function* lookUpSome(
-  lookUps: LookUps,
-  rows: readonly Row[],
-  { frames, isAsked, cost }: LookUpOptions,
-  frame: Frame,
-): Steps<readonly Answer[]> {
-  const asked = isAsked && rows.map((row) => isAsked(row, frame));
-  const inner: Frame[] = [];
-  for (let i = 0; i < rows.length; i++) {
-    if (asked?.[i] !== false) inner.push(frames(must(rows[i]), frame));
+  constructor(right: RightSide, frame: Frame) {
+    this.#right = right;
+    this.#frame = frame;
+    this.#pace = BatchPace.of(right, frame);
   }
-  const found = yield* lookUps(inner);
-  frame.costBudget?.spend(found.length * cost);
-  const budget = MemoryBudget.forUnspillable('lookup join', frame.execution);
-  const answers: Answer[] = [];
-  for (let i = 0, at = 0; i < rows.length; i++) {
-    const make = asked?.[i] === false ? noMatch : found[at++];
-    if (make === undefined) break;
-    answers.push(() => budgeted(make(), budget));
-  }
-  return answers;
-}
 
-function budgeted(rows: readonly Row[], budget: MemoryBudget): readonly Row[] {
-  for (const row of rows) budget.addRow(row);
-  budget.reset();
-  return rows;
+  sizeFor({ available, done, needed, goal }: JoinProgress): number {
+    if (this.#pace.skips(1)) return 0;
+    const size = Math.min(available, this.#pace.sizeIn(this.#frame));
+    if (this.#right.node.isPointRead === true)
+      return Math.min(size, Math.max(POINT_READS_MIN, (goal ?? BATCH_ROWS) + 3 * done));
+    if (goal === undefined) return size < FRAMES_MIN ? 0 : size;
+    // Runahead can look further ahead, because it adds nothing to the read set.
+    if (mayReadRemotely(this.#frame)) return 0;
+    const count = Math.floor(Math.min(size, Math.max(needed, done * SPARE_FRACTION)));
+    return count < FRAMES_MIN ? 0 : count;
+  }
+
+  find(lefts: readonly Row[], { available, goal }: JoinProgress): Steps<readonly Answer[]> {
+    const batch = (this.#batch ??= new LookUpBatch(this.#frame));
+    batch.reset();
+    batch.scale = goal === undefined ? available / lefts.length : 0;
+    const steps = matchesOf(this.#right, [this.#frame], [lefts], batch);
+    return this.#pace.attempt(steps, lefts.length, batch);
+  }
+
+  close(): void {
+    this.#batch?.reset();
+  }
 }
 
 /** The matches of a left row are streamed once this many have been collected. */
 const COLLECTED_ROWS = 100;
 
 function* lookUp(
-  node: PlanNode,
   left: Row,
-  { frames, isAsked, isFirstOnly, cost, isCached }: LookUpOptions,
+  { node, frames, isAsked, isFirstOnly, cost, isCached }: RightSide,
   outer: Frame,
 ): Steps<Matches> {
-  if (isAsked?.(left, outer) === false) return { rows: NONE, rest: undefined };
+  if (isAsked !== undefined && isAsked(left, outer) !== true)
+    return { rows: NO_ROWS, rest: undefined };
   const frame = frames(left, outer);
-  const cache = isCached === true ? LateralCache.of(node, frame) : undefined;
+  const cache = isCached ? LateralCache.of(node, frame) : undefined;
   const key = cache === undefined ? null : identityKey(frame.outer);
   const known = cache?.get(key);
   if (known !== undefined) return { rows: known, rest: undefined };

@@ -8,10 +8,13 @@ import { NO_ROW } from '../../compile/frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
+import { lookUpIf } from '../lookups/row-look-ups.ts';
+import { hasCorrelatedSubquery } from '../speculative-frames.ts';
 
 export function oneTimeFilter(input: PlanNode, condition: Scalar, env: RowEnv): PlanNode {
   const compiled = env.compileOffloading(condition);
   const isNever = condition.kind === 'constant' && condition.value !== true;
+  const lookUps = hasCorrelatedSubquery(condition) ? undefined : input.lookUps;
   return {
     columns: input.columns,
     rows: input.rows,
@@ -19,6 +22,7 @@ export function oneTimeFilter(input: PlanNode, condition: Scalar, env: RowEnv): 
     title: 'Result',
     details: [`One-Time Filter: ${formatScalar(condition)}`],
     children: isNever ? [] : [input],
+    lookUps: lookUps && ((...args) => lookUpIf(compiled, lookUps, ...args)),
     open: (frame) =>
       new OneTimeFilterOperator(
         () => compiled(NO_ROW, frame) === true,

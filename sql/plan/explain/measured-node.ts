@@ -6,13 +6,13 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
-import type { Frame } from '../frame.ts';
 import type { Batch, Operator, Visit } from '../../exec/operator.ts';
 import type { Narrow } from '../../exec/vectors/selection.ts';
 import type { Row } from '../../types/datum.ts';
-import type { LookUps, PlanNode } from '../plan-node.ts';
+import type { PlanNode } from '../plan-node.ts';
 import type { Meter } from '../../../base/meter.ts';
 import { Usage } from '../../../base/meter.ts';
+import type { LookUps } from '../lookups/batch.ts';
 
 export interface Instruments {
   readonly clock: { monotonicMs(): number };
@@ -146,24 +146,25 @@ function* charging<T>(meter: Meter, { usage }: Measured, work: () => Steps<T>): 
   }
 }
 
-/** Instruments batched lookups. Each frame counts as one loop. */
+/** Instruments batched lookups. Each answered frame counts as one loop. */
 function measuredLookUps(
   lookUps: LookUps,
   found: Measured,
   { clock, meter }: Instruments,
 ): LookUps {
-  return function* (frames: readonly Frame[]): Steps<readonly (() => readonly Row[])[]> {
-    if (frames[0]?.execution.speculation !== undefined) return yield* lookUps(frames);
+  return function* (frames, batch, most): ReturnType<LookUps> {
+    const steps = lookUps(frames, batch, most);
+    if (frames[0]?.execution.speculation !== undefined) return yield* steps;
     const begin = clock.monotonicMs();
-    const answers = yield* charging(meter, found, () => lookUps(frames));
+    const answers = yield* charging(meter, found, () => steps);
     const tookMs = clock.monotonicMs() - begin;
-    found.loops += answers.length;
     found.firstMs += tookMs;
     found.totalMs += tookMs;
-    return answers.map((answer) => () => {
-      const rows = answer();
-      found.rows += rows.length;
-      return rows;
-    });
+    for (const rows of answers) {
+      if (rows === undefined) continue;
+      found.loops++;
+      found.rows += Math.min(rows.length, most);
+    }
+    return answers;
   };
 }

@@ -37,6 +37,8 @@ import type { RowGoal } from '../row-goal.ts';
 import { goalOfFiltered } from '../row-goal.ts';
 import type { ScanSite } from '../../exec/scan-tally.ts';
 import { hasCorrelatedSubquery } from '../speculative-frames.ts';
+import type { Subqueries } from '../lookups/subquery-look-ups.ts';
+import { subqueriesOf } from '../lookups/subquery-look-ups.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -56,6 +58,7 @@ export interface ScanBuilder {
   readonly site: ScanSite;
   /** True for EXPLAIN ANALYZE. Its row counts depend on every row that is read, so the scan has no read filter. */
   readonly isMeasured: boolean;
+  readonly isInSubplan: boolean;
 }
 
 export interface CompiledScan {
@@ -65,7 +68,6 @@ export interface CompiledScan {
   readonly access: CompiledAccess<Frame>;
   /** May throw `OffloadWait`. */
   readonly predicate: Compiled | undefined;
-  readonly inlinePredicate: Compiled | undefined;
   /** Filters that are applied in order to the output of the scan. */
   readonly behind: readonly PostFilter[];
   readonly spec: ScanSpec;
@@ -96,6 +98,7 @@ interface PostFilter {
   /** True if the condition has side effects, so it must not run for more rows than are requested. */
   readonly withSideEffects: boolean;
   readonly isCorrelated: boolean;
+  readonly subqueries: Subqueries;
 }
 
 /**
@@ -114,7 +117,7 @@ export function compileScan(
     site,
     isMeasured,
     makeEnv,
-  }: { env: RowEnv; ordinals: readonly number[] } & Omit<ScanBuilder, 'watched'>,
+  }: { env: RowEnv; ordinals: readonly number[] } & Omit<ScanBuilder, 'watched' | 'isInSubplan'>,
 ): CompiledScan {
   const isLeft = (conjunct: Scalar): boolean => !path.covered.has(conjunct);
   const guard = split(conjunctsOf(scan.guard).filter(isLeft), mayWait);
@@ -182,12 +185,12 @@ export function compileScan(
     access: compileCountedAccess(scan.table, path, env, isForOrder),
     countReads: readCounter(scan.table, path, isForOrder),
     predicate,
-    inlinePredicate: offloads ? guardedPredicate(guard.no, early, env, false) : predicate,
     behind: behind.map((conditions) => {
       return {
         condition: env.compileOffloading(and(conditions)),
         withSideEffects: conditions.some(hasSideEffects),
         isCorrelated: conditions.some(hasCorrelatedSubquery),
+        subqueries: subqueriesOf([and(conditions)], env),
       };
     }),
     spec: specOf(scan, path, ordinals, withKey, [...guard.no, ...early]),

@@ -2,12 +2,8 @@
 import { must } from '../../../base/assert.ts';
 import type { Execution, HistoricalSource } from '../execution.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
-import type { Key } from '../../../base/span.ts';
-import type { Steps } from '../../../base/steps.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
-import { internalError } from '../../errors/sql-error.ts';
 import type { Operator } from '../../exec/operator.ts';
-import { decodePoints, fetchPoints } from '../../exec/operators/point-lookups.ts';
 import { FilterOperator } from '../../exec/operators/row-operators.ts';
 import { LatestSource, NeedsSnapshot } from '../../exec/operators/latest-source.ts';
 import { LockedPointsOperator } from '../../exec/operators/lock-operators.ts';
@@ -15,12 +11,10 @@ import { ScanOperator } from '../../exec/operators/scan-operators.ts';
 import type { PendingAccess, RowSource } from '../../exec/operators/scan-operators.ts';
 import type { RuntimeFilter } from '../../exec/vectors/row-tests.ts';
 import { TentativeScan } from '../../exec/operators/tentative-scan.ts';
-import type { Row } from '../../types/datum.ts';
 import type { Access } from './compile-access.ts';
 import type { Frame } from '../frame.ts';
 import { candidatesOf, lockOptionsOf, txnOf } from '../frame.ts';
 import { predicateIn } from '../../compile/row-env.ts';
-import { keysPerRequest } from '../../exec/operators/key-chunks.ts';
 import type { IndexScanFilter } from '../filters/predicate-reads.ts';
 import { reportingClose } from '../filters/predicate-reads.ts';
 import type { ScanFilters } from '../filters/scan-filter.ts';
@@ -32,6 +26,7 @@ import { mayReadRemotely, subqueryRunahead } from '../speculative-frames.ts';
 import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { abandonTask } from '../../exec/speculation.ts';
 import type { CompiledScan, ScanTime } from './compile-scan.ts';
+import { preparing } from '../lookups/subquery-look-ups.ts';
 
 /** Maximum expected number of rows for which a latest read is attempted. */
 const LATEST_ROWS_MAX = 5000;
@@ -45,7 +40,7 @@ export function openRows(whole: CompiledScan, pieces: readonly string[], frame: 
 }
 
 /** Only a scan that rejects some rows of its index entries can gain from a predicate read. */
-function indexFilterOf(
+export function indexFilterOf(
   { isSecondary, predicateRead }: CompiledScan,
   own: ReadFilter | undefined,
   frame: Frame,
@@ -138,10 +133,11 @@ function withPostFilters(rows: Operator, { behind, site }: CompiledScan, frame: 
   const counted = (input: Operator, sign: number): Operator =>
     new CountedOperator(input, (count) => execution.tally?.add(site, 0, 0, sign * count));
   let operator = counted(rows, -1);
-  for (const { condition, withSideEffects: acts, isCorrelated } of behind) {
+  for (const { condition, withSideEffects: acts, isCorrelated, subqueries } of behind) {
     const how = { mayWait: true, withSideEffects: acts };
     const ahead = isCorrelated ? subqueryRunahead([condition], frame) : undefined;
-    operator = new FilterOperator(operator, predicateIn(condition, frame), execution, how, ahead);
+    const input = preparing(operator, subqueries, frame);
+    operator = new FilterOperator(input, predicateIn(condition, frame), execution, how, ahead);
   }
   return counted(operator, 1);
 }
@@ -176,38 +172,4 @@ export function sourceOf(
   let rows = memo.get(openSystemRows) as RowSource | undefined;
   if (rows === undefined) memo.set(openSystemRows, (rows = openSystemRows(reads)));
   return rows;
-}
-
-export function* lookUpPoints(
-  scan: CompiledScan,
-  frames: readonly Frame[],
-): Steps<readonly (() => readonly Row[])[]> {
-  const { access, spec, time, keyColumn, predicate, filters } = scan;
-  const keys: (readonly Key[])[] = [];
-  // The keys of one frame are never split, so a batch can have more.
-  const most = keysPerRequest(spec.codec, frames.length);
-  let count = 0;
-  for (const frame of frames) {
-    if (count >= most) break;
-    const found = access(frame);
-    if (found.kind !== 'points')
-      throw internalError('a point lookup has an access path that is not a list of keys');
-    keys.push(found.keys);
-    count += found.keys.length;
-  }
-  const [first] = frames;
-  if (first === undefined) return [];
-  const source = sourceOf({ spec, time, keyColumn }, first);
-  const own = filters.ofLookups(first);
-  const indexFilter = indexFilterOf(scan, own, first, 'ofLookups');
-  const fetched = yield* fetchPoints(spec, source, keys, indexFilter ?? own);
-  if (indexFilter !== undefined) indexFilter.predicateRead.isScanOpen = false;
-  const { tally } = first.execution;
-  const read = fetched.reduce((sum, rows) => sum + rows.length, 0);
-  if (tally !== undefined) tally.rows += read;
-  scan.countReads(first, read);
-  return fetched.map((rows, i) => {
-    const frame = frames[i] ?? first;
-    return () => decodePoints(spec, rows, predicate && predicateIn(predicate, frame));
-  });
 }

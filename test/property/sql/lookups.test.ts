@@ -126,7 +126,7 @@ describe('a lookup join', () => {
     const get = vi.spyOn(LocalTxn.prototype, 'get');
     expect(await ask(session, sql)).toEqual(ids.map((i) => `${i}|${(i * 7) % 500}`));
     // The first request is small, because the width of the rows is not known yet.
-    expect(getMany.mock.calls.map(([keys]) => keys.length)).toEqual([32, 128, 128, 128, 84]);
+    expect(getMany.mock.calls.map(([keys]) => keys.length)).toEqual([32, 96, 128, 128, 116]);
     expect(get).not.toHaveBeenCalled();
     getMany.mockClear();
     const few = `SELECT l.id, R.v FROM l LEFT JOIN r R ON R.a = l.a AND l.id % 10 = 0 WHERE ${FEW}`;

@@ -283,32 +283,19 @@ describe('joins', () => {
       return { rows: rows.slice(0, 1), rest: new RowsOperator(rows.slice(1)) };
     };
     const whole = { ...shape, kind, condition: undefined };
-    const join = new LookupJoinOperator(left(), { kind: 'each', find: lookUp }, whole, PORTS);
-    expect(await all(join)).toEqual(expected[kind]);
-  });
-
-  it.each(lookedUp)('batched lookup %s, however many lookups each batch answers', async (kind) => {
-    const table = await all(right());
-    for (const answered of [1, 2, 100]) {
-      const lookUp = function* (some: readonly Row[]): Steps<readonly (() => readonly Row[])[]> {
-        return some.slice(0, answered).map((row) => () => matches(table, row));
+    // A batch declines one of its rows.
+    for (const [size, declined] of [
+      [0, 0],
+      [2, 0],
+      [2, 1],
+      [100, 100],
+    ] as const) {
+      const find = function* (some: readonly Row[]): Steps<(readonly Row[] | undefined)[]> {
+        return some.map((row, i) => (i === declined ? undefined : matches(table, row)));
       };
-      const whole = { ...shape, kind, condition: undefined };
-      const join = new LookupJoinOperator(left(), { kind: 'batch', find: lookUp }, whole, PORTS);
+      const batches = { sizeFor: () => size, find, close: () => undefined };
+      const join = new LookupJoinOperator(left(), { find: lookUp, batches }, whole, PORTS);
       expect(await all(join)).toEqual(expected[kind]);
     }
-  });
-
-  it('lookups are requested in batches of bounded size', async () => {
-    const asked: number[] = [];
-    const lookUp = function* (some: readonly Row[]): Steps<readonly (() => readonly Row[])[]> {
-      asked.push(some.length);
-      return some.map((row) => () => [row]);
-    };
-    const many = rows(...Array.from({ length: 1000 }, (_, i): Datum[] => [i]));
-    const whole = { kind: 'inner', leftSlots: [0], rightSlots: [0], condition: undefined } as const;
-    const join = new LookupJoinOperator(many, { kind: 'batch', find: lookUp }, whole, PORTS);
-    expect(await all(join)).toEqual(Array.from({ length: 1000 }, (_, i) => [i, i]));
-    expect(asked).toEqual([128, 128, 128, 128, 128, 128, 128, 104]);
   });
 });

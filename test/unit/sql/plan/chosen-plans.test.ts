@@ -89,26 +89,26 @@ describe('without trusted statistics', () => {
 });
 
 describe('a hashed subquery', () => {
-  const sum = (subquery: string): string => `SELECT sum((${subquery})) FROM t a WHERE id < 200`;
+  const sum = (subquery: string): string => `SELECT sum((${subquery})) FROM t a WHERE id < 900`;
   const next = sum('SELECT b.id FROM t b WHERE b.id = a.id + 1');
 
   it('replaces per-row execution after the subquery has run for many rows', async () => {
     expect(await ask(`EXPLAIN ANALYZE ${next}`)).toMatch(
-      /loops=50\)[^]*\(hashed\)\n.*rows=2000 loops=1/,
+      /loops=256\)[^]*\(hashed\)\n.*rows=2000 loops=1/,
     );
-    expect(await ask(next)).toBe('20100');
+    expect(await ask(next)).toBe('405450');
   });
 
   it('falls back to per-row execution when memory is short', async () => {
-    expect(await ask(`SET LOCAL work_mem = '64kB'; ${next}`)).toBe('20100');
+    expect(await ask(`SET LOCAL work_mem = '64kB'; ${next}`)).toBe('405450');
   });
 
   it('raises errors only for rows that the outer query uses', async () => {
     expect(await ask(sum('SELECT 1 / (1000 - b.id) FROM t b WHERE b.id = a.id'))).toBe('0');
     const upTo = (last: number): string =>
       sum(`SELECT 1 FROM t b WHERE least(b.id, ${last}) = a.id`);
-    expect(await ask(upTo(200))).toBe('200');
-    await expect(ask(upTo(199))).rejects.toMatchObject({ sqlState: '21000' });
+    expect(await ask(upTo(900))).toBe('900');
+    await expect(ask(upTo(899))).rejects.toMatchObject({ sqlState: '21000' });
   });
 });
 
