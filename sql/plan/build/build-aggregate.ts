@@ -141,7 +141,9 @@ function buildGroups(
       ...(isWhole ? [] : keysOfSets.map((members) => formatGroupKey(items, members))),
       ...formatKeys('Presorted Key', segmentKeys ? presorted : []),
     ],
-    lookUps: aggregateLookUps(input.lookUps, rel, env) ?? operatorLookUps(input.lookUps, openAbove),
+    lookUps:
+      aggregateLookUps(segmentKeys ? undefined : input.lookUps, rel, env, keyOf) ??
+      operatorLookUps(input.lookUps, openAbove),
     open: (frame) => {
       const { execution } = frame;
       const parts = isParted ? input.spread?.(frame, pushed) : undefined;

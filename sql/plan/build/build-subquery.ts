@@ -62,6 +62,7 @@ import { abandonTask } from '../../exec/speculation.ts';
 import type { BatchedSubquery, CompiledSubquery } from '../lookups/subquery-look-ups.ts';
 import { preparedRows } from '../lookups/subquery-look-ups.ts';
 import { DeferredOperator } from '../../exec/operators/deferred-operator.ts';
+import { PAIR_COST } from '../../optimize/cost.ts';
 
 /** A separately planned query, with the outer columns that it references. */
 export interface Subplan {
@@ -135,7 +136,9 @@ export function planSubquery(
   // The hashed plan may never run, so its scans are removed from the statement's list of scans.
   const scans = found.scans.splice(first + own.length);
   const hashedRows = scans.reduce((sum, { rows }) => sum + rows, 0);
-  const cost = costOf(scans) + hashedRows * hashCost(keys) + node.rows * RESULT_COST;
+  const sorts = relsIn(whole.rel).some(({ kind }) => kind === 'sort');
+  const rowCost = hashCost(keys) + (sorts ? Math.log2(1 + hashedRows) * PAIR_COST : 0);
+  const cost = costOf(scans) + hashedRows * rowCost + node.rows * RESULT_COST;
   // The decorrelated plan can still be correlated through a WITH query that references outer columns.
   if (outer.columns.length > 0) return { subplan, hashed: undefined };
   found.keyed++;

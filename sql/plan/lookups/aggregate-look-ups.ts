@@ -1,4 +1,4 @@
-/** The batched lookups (batch.ts) of an aggregation without GROUP BY, which returns one row for each frame. */
+/** The batched lookups (batch.ts) of an aggregation. The groups of a frame come in the order of their first rows. */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { AggregateCallRel, AggregateRel } from '../../algebra/rel.ts';
@@ -10,6 +10,7 @@ import type { Frame } from '../frame.ts';
 import type { Answer, LookUpBatch, LookUps } from './batch.ts';
 import type { Stage } from './row-look-ups.ts';
 import { evaluateAll, passing, sortStage, staged } from './row-look-ups.ts';
+import type { RowKey, RowKeyOf } from '../../exec/row-keys.ts';
 
 interface Call extends Pick<AggregateCallRel, 'aggregate'> {
   readonly args: readonly Compiled[];
@@ -22,8 +23,9 @@ export function aggregateLookUps(
   input: LookUps | undefined,
   rel: AggregateRel,
   env: RowEnv,
+  keyOf: RowKeyOf,
 ): LookUps | undefined {
-  if (input === undefined || rel.groupBy.length > 0 || rel.sets !== undefined) return undefined;
+  if (input === undefined || rel.sets !== undefined) return undefined;
   if (rel.calls.some((call) => call.isDistinct || call.aggregate.ofSorted !== undefined))
     return undefined;
   const calls = rel.calls.map(({ aggregate, args, filter, orderBy }) => ({
@@ -32,7 +34,56 @@ export function aggregateLookUps(
     filter: filter && env.compileOffloading(filter),
     sort: orderBy.length === 0 ? undefined : sortStage(orderBy, env),
   }));
-  return staged(input, (frames, answers, batch) => aggregateEach(calls, frames, answers, batch));
+  const grouping = {
+    calls,
+    keyOf,
+    values: rel.groupBy.map(({ expr }) => env.compileOffloading(expr)),
+  };
+  return staged(input, (frames, answers, batch) =>
+    rel.groupBy.length === 0
+      ? aggregateEach(calls, frames, answers, batch)
+      : aggregateGroups(grouping, frames, answers, batch),
+  );
+}
+
+interface Grouping {
+  readonly calls: readonly Call[];
+  readonly values: readonly Compiled[];
+  readonly keyOf: RowKeyOf;
+}
+
+function* aggregateGroups(
+  { calls, values, keyOf }: Grouping,
+  frames: readonly Frame[],
+  answers: Answer[],
+  batch: LookUpBatch,
+): Steps<Answer[]> {
+  const keyed = yield* batch.map(frames, answers, (row, frame) => ({
+    row,
+    keys: batch.keep(evaluateAll(values, row, frame)),
+  }));
+  const groups: { at: number; keys: Row; rows: Row[] }[] = [];
+  for (let at = 0; at < keyed.length; at++) {
+    const known = new Map<RowKey, Row[]>();
+    for (const { row, keys } of keyed[at] ?? []) {
+      const key = keyOf(keys);
+      let rows = known.get(key);
+      if (rows === undefined) {
+        known.set(key, (rows = []));
+        groups.push({ at, keys, rows });
+      }
+      rows.push(row);
+      if (batch.yielder.isDue()) yield* batch.yielder.yieldNow();
+    }
+  }
+  const groupFrames = groups.map(({ at }) => must(frames[at]));
+  const inputs = groups.map(({ rows }) => rows);
+  const results = yield* aggregateEach(calls, groupFrames, inputs, batch);
+  const output = answers.map((rows): Row[] | undefined => rows && []);
+  yield* batch.yielder.each(groups, ({ at, keys }, i) =>
+    must(output[at]).push([...keys, ...must(results[i]?.[0])]),
+  );
+  return output;
 }
 
 function* aggregateEach(

@@ -88,7 +88,8 @@ function randomQuery(random: Iterator<number, number>): string {
       `SELECT ${x} AS x ${from} ${order} ${pick('LIMIT 1', 'LIMIT 2 OFFSET 1', `LIMIT ${o}.v % 3`)}`,
       `SELECT (count(${pick('', 'DISTINCT')} ${x}) + count(*) FILTER (WHERE ${t}.v > 9))::int AS x ${from}`,
       `SELECT hashtext(json_agg(${x} ${order})::text) % 99 AS x ${from}`,
-      `SELECT max(${x}) AS x ${from} ${pick(`GROUP BY ${t}.s`, 'HAVING count(*) > 1')}`,
+      `SELECT max(${x}) AS x ${from} HAVING count(*) > 1`,
+      `SELECT max(${x}) + ascii(${t}.s) AS x ${from} GROUP BY ${t}.s ${pick('', `, ${t}.id`)}`,
     );
   };
   const { join, where, x } = source(0);
