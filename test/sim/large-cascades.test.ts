@@ -46,7 +46,9 @@ it('deletes the same rows when it fetches those of several keys together', async
 it('leaves the same rows, index entries and trigger calls with direct cascades', async () => {
   await at.all(client, [
     `CREATE TABLE node (id int PRIMARY KEY, up int REFERENCES node ON DELETE CASCADE,
-       side int REFERENCES node ON DELETE SET NULL, tag int REFERENCES node ON DELETE CASCADE);
+       side int REFERENCES node ON DELETE SET NULL, tag int REFERENCES node ON DELETE CASCADE,
+       twin int UNIQUE GENERATED ALWAYS AS (id - 1 + id % 2 * 2) STORED,
+       FOREIGN KEY (side) REFERENCES node (twin) ON DELETE CASCADE);
      CREATE INDEX ON node (up);
      CREATE INDEX ON node (side, id);
      CREATE TABLE leaf (node int REFERENCES node ON DELETE CASCADE);
@@ -62,7 +64,7 @@ it('leaves the same rows, index entries and trigger calls with direct cascades',
   for (let i = 0; i < 8; i++) {
     const rows = Array.from(
       { length: 50 },
-      (_, n) => `(${n + 1}, ${pick(n)}, ${pick(20)}, ${pick(n / 4)})`,
+      (_, n) => `(${n + 1}, ${pick(n)}, ${n < 16 ? 1 : pick(20)}, ${pick(n / 4)})`,
     );
     await at.all(client, [
       `TRUNCATE node, leaf; TRUNCATE calls; INSERT INTO node VALUES ${rows.join()};
