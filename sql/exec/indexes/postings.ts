@@ -52,6 +52,8 @@ export interface PostingPorts {
 export const PROBE_ROWS = 32;
 /** Fetching one row costs about as much as reading this many index entries. */
 const ENTRIES_PER_ROW = 8;
+/** An intersection stops reading a list that contains this many of its first rows. */
+const SAMPLE_ROWS = 16;
 /** The most lists that are intersected. Further conditions are checked only on the fetched rows. */
 const INTERSECTED_MAX = 24;
 const ENTRIES_AT_ONCE = 10_000;
@@ -299,8 +301,8 @@ export class AllPostings implements Postings {
 }
 
 /**
- * Removes the rows that are not in `list`. If `list` is too dense to be worth reading, the remaining rows are kept
- * unchecked.
+ * Removes the rows that are not in `list`. If `list` is too dense to be worth reading, or has removed none of a
+ * sample, the remaining rows are kept unchecked. The latter is common among the trigrams of one word.
  */
 function* narrowed(rows: readonly string[], list: Postings): Steps<readonly string[]> {
   const kept: string[] = [];
@@ -313,8 +315,10 @@ function* narrowed(rows: readonly string[], list: Postings): Steps<readonly stri
     for (const row of covered) if (there.has(row)) kept.push(row);
     at += covered.length;
     const density = seen.rows.length / covered.length;
-    if (density > ENTRIES_PER_ROW) break;
-    count = Math.min(PROBE_ROWS + Math.ceil((rows.length - at) * density), ENTRIES_AT_ONCE);
+    const keepsAll = kept.length === at;
+    if (density > ENTRIES_PER_ROW || (keepsAll && at >= SAMPLE_ROWS)) break;
+    const wanted = keepsAll ? Math.min(SAMPLE_ROWS, rows.length) : rows.length;
+    count = Math.min(PROBE_ROWS + Math.ceil((wanted - at) * density), ENTRIES_AT_ONCE);
   }
   return kept.concat(rows.slice(at));
 }

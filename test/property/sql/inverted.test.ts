@@ -108,3 +108,15 @@ it('reads few index entries for a common key that is combined with a rare one', 
   expect(Math.max(...asked)).toBeLessThan(ROWS / 20);
   session.close();
 });
+
+it('stops reading the entries of a key that removes no rows', async () => {
+  const session = await filled(false);
+  const scan = vi.spyOn(LocalTxn.prototype, 'scan');
+  expect(await ask(session, `select id from indexed where v @@ 'all & m3'`)).toHaveLength(ROWS / 3);
+  const asked = scan.mock.calls.reduce(
+    (sum, [, , options]) => sum + (options?.limit ?? Infinity),
+    0,
+  );
+  expect(asked).toBeLessThan(ROWS);
+  session.close();
+});
