@@ -4,6 +4,7 @@
  */
 import { ByteDecodeError, utf8Text } from '../../base/bytes.ts';
 import { int64Of } from '../../base/int64.ts';
+import { appended } from '../../base/short-list.ts';
 import { blanks, padCharacters } from '../types/text/characters.ts';
 import { formatUuid } from '../types/text/uuid.ts';
 import type { ArrayValue, Datum, Interval } from '../types/datum.ts';
@@ -157,7 +158,9 @@ function readDecimal(bytes: Buffer, start: number, kind: number, end: number): D
 
 function unsignedAt(bytes: Buffer, start: number, end: number): bigint {
   if (end - start > SAFE_BYTES) return BigInt(`0x${bytes.toString('hex', start, end)}`);
-  return BigInt(bytes.readUIntBE(start, end - start));
+  let value = 0;
+  for (let at = start; at < end; at++) value = value * 256 + (bytes[at] ?? 0);
+  return int64Of(Math.floor(value / 2 ** 32), value | 0);
 }
 
 function readInterval(bytes: Buffer, start: number, kind: number, end: number): Interval {
@@ -172,20 +175,26 @@ function readInterval(bytes: Buffer, start: number, kind: number, end: number): 
 
 function arrayReader(read: PayloadReader): PayloadReader {
   return (bytes, start, kind, end): ArrayValue => {
-    let at = contentStart(start, kind);
-    const next = (readEntry: PayloadReader): Datum => {
+    let dimensions: number | undefined;
+    let lengths: number[] = [];
+    let lowerBounds: number[] = [];
+    let elements: Datum[] = [];
+    for (let at = contentStart(start, kind); at < end;) {
       const entry = bytes[at] ?? 0;
       const payload = at + 1;
       at = payloadEnd(bytes, payload, entry);
       if (at > end) throw new ByteDecodeError('array in row is truncated');
-      return entry === 0 ? null : readEntry(bytes, payload, entry, at);
-    };
-    const dimensions = next(readInteger) as number;
-    const shape: number[] = [];
-    while (shape.length < dimensions * 2) shape.push(next(readInteger) as number);
-    const elements: Datum[] = [];
-    while (at < end) elements.push(next(read));
-    return { lengths: shape.slice(0, dimensions), lowerBounds: shape.slice(dimensions), elements };
+      if (lowerBounds.length === dimensions) {
+        elements = appended(elements, entry === 0 ? null : read(bytes, payload, entry, at));
+        continue;
+      }
+      const number = readInteger(bytes, payload, entry);
+      if (dimensions === undefined) dimensions = number;
+      else if (lengths.length < dimensions) lengths = appended(lengths, number);
+      else lowerBounds = appended(lowerBounds, number);
+    }
+    if (lowerBounds.length !== dimensions) throw new ByteDecodeError('array in row is truncated');
+    return { lengths, lowerBounds, elements };
   };
 }
 

@@ -22,7 +22,7 @@ export function isVariableSize(type: SqlType): boolean {
 
 export function rowBytes(row: Row): number {
   let size = ROW_BYTES;
-  for (const datum of row) size += datumBytes(datum);
+  for (let i = 0; i < row.length; i++) size += datumBytes(row[i] ?? null);
   return size;
 }
 

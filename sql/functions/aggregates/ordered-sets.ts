@@ -97,11 +97,13 @@ function picking<T>(
   fractions: readonly (number | null)[],
 ): Pick<SortedSteps<T>, 'visit'> & { readonly valueAt: (fraction: number | null) => T | null } {
   fractions.forEach(checkFraction);
-  const wanted = new Set(fractions.flatMap((each) => (each === null ? [] : places(each, count))));
   const found = new Map<number, T | undefined>();
+  for (const each of fractions) {
+    if (each !== null) for (const place of places(each, count)) found.set(place, undefined);
+  }
   return {
     visit: ({ args }, index) => {
-      if (wanted.has(index)) found.set(index, args[0]);
+      if (found.has(index)) found.set(index, args[0]);
     },
     valueAt: (fraction) => {
       if (fraction === null || count === 0) return null;

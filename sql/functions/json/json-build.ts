@@ -12,7 +12,7 @@ import { entry, typedEntry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import type { DeclaredType } from '../polymorphic-types.ts';
 import { TEXT_ARRAY } from '../text/text-lists.ts';
-import { toJsonFor, toJsonbFor, toKeyFor } from './json-encode.ts';
+import { jsonString, toJsonFor, toJsonbFor, toKeyFor } from './json-encode.ts';
 import { optional, variadic } from '../signature.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 
@@ -89,7 +89,7 @@ const buildObject = lazily((types) => {
           hint: 'Object keys should be text.',
         });
       }
-      return `${JSON.stringify(key(name, ctx))} : ${value(args[i * 2 + 1] ?? null, ctx)}`;
+      return `${jsonString(key(name, ctx))} : ${value(args[i * 2 + 1] ?? null, ctx)}`;
     });
     return `{${members.join(', ')}}`;
   };

@@ -12,7 +12,7 @@ import type { JsonbEntry, JsonbWriter, WriteJsonb } from '../../types/json/jsonb
 import { writeJson } from '../../types/json/jsonb-writer.ts';
 import { JSON_TYPE, elementOf, fieldsOf, isArrayType } from '../../types/sql-type.ts';
 import type { SqlType } from '../../types/sql-type.ts';
-import { encodeText } from '../../types/text-format.ts';
+import { textEncoderFor } from '../../types/text-format.ts';
 import { moduleCast } from '../../types/modules/all-modules.ts';
 import { byVariant } from '../../types/records/mixed-records.ts';
 
@@ -49,24 +49,36 @@ function categoryOf(type: SqlType): Category {
 }
 
 const JSON_NUMBER = /^-?\d/;
+const ESCAPED = /["\\\x00-\x1f\ud800-\udfff]/;
+
+/** Equals `JSON.stringify`, which takes longer to start than to quote a short text. */
+export function jsonString(text: string): string {
+  return ESCAPED.test(text) ? JSON.stringify(text) : `"${text}"`;
+}
 
 /** Returns a function that formats a scalar as text, without JSON quoting. */
 function scalarTextOf(type: SqlType, category: Category): ToJson {
   if (category === 'boolean') return (datum) => (datum === true ? 'true' : 'false');
-  if (category !== 'time') return (datum, ctx) => encodeText(type, datum, ctx);
-  return (datum, ctx) => isoText(encodeText(type, datum, { ...ctx, dateStyle: 'ISO' }));
+  const encode = textEncoderFor(type);
+  if (category !== 'time') return encode;
+  return (datum, ctx) =>
+    isoText(encode(datum, ctx.dateStyle === 'ISO' ? ctx : { ...ctx, dateStyle: 'ISO' }));
 }
 
 /** Returns a function that gives the JSON text of a value whose type is json or jsonb, or has a cast to json. */
 function jsonTextOf(type: SqlType): ToJson {
   const convert = moduleCast(type, JSON_TYPE)?.convert;
-  if (convert === undefined) return (datum, ctx) => encodeText(type, datum, ctx);
+  if (convert === undefined) return textEncoderFor(type);
   return (datum) => convert(datum, -1) as string;
 }
 
 /** Converts ISO-style timestamp output to ISO 8601: a `T` precedes the time, and the zone offset includes minutes. */
 export function isoText(text: string): string {
-  return text.replace(/^(\S+) (?=\d)/, '$1T').replace(/([+-]\d\d)(?=$| BC)(?<=:.*)/, '$1:00');
+  if (!text.includes(':')) return text;
+  if (text.endsWith(' BC')) return `${isoText(text.slice(0, -' BC'.length))} BC`;
+  const sign = text.charAt(text.length - '+00'.length);
+  const whole = text.replace(' ', 'T');
+  return sign === '+' || sign === '-' ? `${whole}:00` : whole;
 }
 
 /**
@@ -117,7 +129,7 @@ export function toJsonFor(type: SqlType, between = ','): ToJson {
       if (category === 'boolean') return orNull(words);
       return orNull((datum, ctx) => {
         const text = words(datum, ctx);
-        return category === 'number' && JSON_NUMBER.test(text) ? text : JSON.stringify(text);
+        return category === 'number' && JSON_NUMBER.test(text) ? text : jsonString(text);
       });
     }
   }
@@ -200,6 +212,7 @@ function nested<T>(
   element: (datum: Datum) => T,
   join: (members: readonly T[], depth: number) => T,
 ): T | undefined {
+  if (lengths.length === 1) return join(elements.map(element), 0);
   let at = 0;
   const level = (depth: number): T => {
     if (depth === lengths.length) return element(elements[at++] ?? null);

@@ -89,7 +89,7 @@ export class PathEvaluator {
   readonly #path: JsonPath;
   readonly #isLax: boolean;
   /** Numbers each jsonb document seen so far, for the ids that `.keyvalue()` reports. The root document is 0. */
-  readonly #documents = new WeakMap<Buffer, number>();
+  #documents: WeakMap<Buffer, number> | undefined;
   #documentCount = 1;
   readonly #steps = new StepCounter('the path');
 
@@ -97,7 +97,6 @@ export class PathEvaluator {
     this.#path = path;
     this.#isLax = !isStrict;
     this.#input = input;
-    this.#documents.set(input.root.document, 0);
   }
 
   /**
@@ -408,6 +407,7 @@ export class PathEvaluator {
 
   /** Returns the object id that `.keyvalue()` reports. Ids are unique per object, and the root's is 0. */
   #idOf(node: JsonbNode): string {
+    this.#documents ??= new WeakMap([[this.#input.root.document, 0]]);
     let document = this.#documents.get(node.document);
     if (document === undefined)
       this.#documents.set(node.document, (document = this.#documentCount++));
@@ -418,8 +418,10 @@ export class PathEvaluator {
 
   /** Evaluates an operand. In lax mode, arrays in the result are unwrapped unless `takesApart` is false. */
   #operand(path: JsonPath, place: PathContext, value: PathValue, takesApart = true): PathValue[] {
-    const found = [...this.#run(path, place, value)];
+    const found: PathValue[] = [];
+    for (const each of this.#run(path, place, value)) found.push(each);
     if (!takesApart || !this.#isLax) return found;
+    if (!found.some((each) => each instanceof JsonbNode && each.isContainer)) return found;
     return found.flatMap((each) => {
       if (!(each instanceof JsonbNode) || each.kind !== 'array') return [each];
       countNodes(each.count);

@@ -109,12 +109,17 @@ export function rankByFrequency(ranked: Ranked): number {
  */
 function rankOfEach(found: Occurrences, weights: Weights): number {
   let rank = 0;
-  for (const places of found.flat()) {
-    const values = places.map((place) => must(weights[weightOf(place)]));
-    const shares = values.map((value, i) => real(value / (i + 1) ** 2));
-    const most = Math.max(...values);
-    const sum = shares.reduce((all, share) => real(all + share), 0);
-    rank = real(rank + real(real(most + sum) - must(shares[values.indexOf(most)])) / SQUARES);
+  for (const ofWord of found) {
+    for (const places of ofWord) {
+      let [sum, most, shareOfMost] = [0, -Infinity, 0];
+      for (let i = 0; i < places.length; i++) {
+        const value = must(weights[weightOf(must(places[i]))]);
+        const share = real(value / (i + 1) ** 2);
+        sum = real(sum + share);
+        if (value > most) [most, shareOfMost] = [value, share];
+      }
+      rank = real(rank + real(real(most + sum) - shareOfMost) / SQUARES);
+    }
   }
   return real(rank / found.length);
 }

@@ -13,6 +13,7 @@ import { SearchSteps } from './search-steps.ts';
 import type { SettingsContext } from '../eval-context.ts';
 
 const WORDS = /[\p{Alphabetic}\p{Nd}]+/gu;
+const NEXT_WORD = new RegExp(WORDS);
 
 /**
  * Maximum length of an input that is split into trigrams all at once: a word, a pattern, or the text that
@@ -31,25 +32,37 @@ function checkLength(text: string): void {
 
 function trigramsOfPadded(word: string): number[] {
   checkLength(word);
-  const points = Array.from(lowerCase(word), (char) => char.codePointAt(0) ?? 0);
-  return points.slice(2).map((third, i) => {
-    const [first = 0, second = 0] = [points[i], points[i + 1]];
-    if ((first | second | third) < 0x80) return (first << 16) | (second << 8) | third;
-    const sum = wordChecksum(Buffer.from(String.fromCodePoint(first, second, third)));
-    return ((sum & 0xff) << 16) | (sum & 0xff00) | ((sum >> 16) & 0xff);
-  });
+  const lower = lowerCase(word);
+  const trigrams: number[] = [];
+  for (let at = 0, first = -1, second = -1; at < lower.length;) {
+    const third = lower.codePointAt(at) ?? 0;
+    if (first >= 0) trigrams.push(trigramOf(first, second, third));
+    first = second;
+    second = third;
+    at += third > 0xffff ? 2 : 1;
+  }
+  return trigrams;
 }
 
-function trigramsByWord(text: string): number[][] {
-  checkLength(text);
-  return Array.from(text.matchAll(WORDS), ([word]) => trigramsOfPadded(`  ${word} `));
+function trigramOf(first: number, second: number, third: number): number {
+  if ((first | second | third) < 0x80) return (first << 16) | (second << 8) | third;
+  const sum = wordChecksum(Buffer.from(String.fromCodePoint(first, second, third)));
+  return ((sum & 0xff) << 16) | (sum & 0xff00) | ((sum >> 16) & 0xff);
+}
+
+/** Passes the trigrams of each word to `visit`. `matchAll` would copy the expression for each text. */
+function visitWords(text: string, visit: (trigrams: readonly number[]) => void): void {
+  NEXT_WORD.lastIndex = 0;
+  for (let found = NEXT_WORD.exec(text); found !== null; found = NEXT_WORD.exec(text)) {
+    visit(trigramsOfPadded(`  ${found[0]} `));
+  }
 }
 
 export function trigramsOf(text: string): Set<number> {
   const all = new Set<number>();
-  for (const [word] of text.matchAll(WORDS)) {
-    for (const trigram of trigramsOfPadded(`  ${word} `)) all.add(trigram);
-  }
+  visitWords(text, (word) => {
+    for (const trigram of word) all.add(trigram);
+  });
   return all;
 }
 
@@ -77,7 +90,7 @@ function shareOf(common: number, one: number, other: number): number {
   return common === 0 ? 0 : Math.fround(common / (one + other - common));
 }
 
-const recentTrigramsOf = withRecentResults<string, ReadonlySet<number>>(trigramsOf);
+const recentTrigramsOf = withRecentResults<string, ReadonlySet<number>>(trigramsOf, 0);
 
 function similarity(a: string, b: string): number {
   const [first, second] = [recentTrigramsOf(a), recentTrigramsOf(b)];
@@ -95,11 +108,13 @@ function similarity(a: string, b: string): number {
 function wordSimilarity(sought: string, text: string, isStrict: boolean): number {
   const wanted = recentTrigramsOf(sought);
   const steps = new SearchSteps('word_similarity');
-  const all = trigramsByWord(text).flatMap((word) =>
-    word.map((trigram, i) => {
+  checkLength(text);
+  const all: { trigram: number; isWanted: boolean; mayStart: boolean; mayEnd: boolean }[] = [];
+  visitWords(text, (word) =>
+    word.forEach((trigram, i) => {
       const isWanted = wanted.has(trigram);
       const mayEnd = isStrict ? i === word.length - 1 : isWanted;
-      return { trigram, isWanted, mayStart: !isStrict || i === 0, mayEnd };
+      all.push({ trigram, isWanted, mayStart: !isStrict || i === 0, mayEnd });
     }),
   );
   let start = isStrict ? 0 : all.findIndex(({ isWanted }) => isWanted);

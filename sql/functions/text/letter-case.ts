@@ -3,6 +3,7 @@ import { spend } from '../../../base/work-budget.ts';
 import { characterCount, lowerCase, upperCase } from '../../types/text/characters.ts';
 
 const CHEROKEE = /\p{Script=Cherokee}/u;
+const ASCII_CASE_BIT = 0x20;
 const SEGMENTING_STEPS = 20;
 
 function foldedCharacter(char: string): string {
@@ -26,6 +27,10 @@ export function simplyFolded(text: string): string {
 
 /** Implements `initcap` with one character for each character. A word is a run of letters and digits. */
 export function simplyCapitalized(text: string): string {
+  if (/^[\0-\x7f]*$/.test(text))
+    return lowerCase(text).replace(/(?<![a-z\d])[a-z]/g, (first) =>
+      String.fromCharCode(first.charCodeAt(0) ^ ASCII_CASE_BIT),
+    );
   return text.replace(
     /([\p{L}\p{N}])([\p{L}\p{N}]*)/gu,
     (_, first: string, rest: string) => upperCase(first) + lowerCase(rest),

@@ -31,7 +31,9 @@ export function encodeArray(array: ArrayValue, write: WriteElement, delimiter = 
   let at = 0;
   const level = (depth: number): string => {
     if (depth === lengths.length) return quoted(elements[at++] ?? null, write, delimiter);
-    return `{${Array.from({ length: lengths[depth] ?? 0 }, () => level(depth + 1)).join(delimiter)}}`;
+    const members = new Array<string>(lengths[depth] ?? 0);
+    for (let i = 0; i < members.length; i++) members[i] = level(depth + 1);
+    return `{${members.join(delimiter)}}`;
   };
   const content = level(0);
   if (lowerBounds.every((lower) => lower === 1)) return content;

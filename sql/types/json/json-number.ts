@@ -65,6 +65,7 @@ function formatParts({ sign, digits, zeros, scale }: Parts): string {
 
 /** Returns a hash key that is equal exactly for equal numbers. */
 export function numberKey(compact: string): string {
+  if (/^[1-9]\d{0,15}(?<!0)$/.test(compact)) return `${compact}e0`;
   const { sign, digits, zeros, scale } = partsOf(compact);
   const short = digits.replace(/(?<!0)0+$/, '');
   if (short === '') return '0';

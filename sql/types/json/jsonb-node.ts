@@ -19,13 +19,7 @@
  *
  * Each value has exactly one encoding, except for trailing zeros after a decimal point (1.50).
  */
-import {
-  ByteDecodeError,
-  utf8Text,
-  asBuffer,
-  copyBytes,
-  type ByteWriter,
-} from '../../../base/bytes.ts';
+import { ByteDecodeError, utf8Text, asBuffer, copyBytes, ByteWriter } from '../../../base/bytes.ts';
 import type { Datum } from '../datum.ts';
 import type { Decimal } from '../numeric/decimal.ts';
 import { compareDecimals, parseDecimal } from '../numeric/decimal.ts';
@@ -48,6 +42,9 @@ export const EXTENDED_DEPTH = 7;
 /** A value extracted from a document of up to this many bytes shares the document's buffer and is never copied. */
 const SHARED_BYTES = 1024;
 const EXACT_LENGTH = 15;
+/** Up to this length, a key is encoded without allocating, and a text is compared faster by a loop than natively. */
+const SHORT_LENGTH = 64;
+const shortKey = new ByteWriter();
 
 /** Floats distinguish all numbers of up to 15 digits. A number with an exponent may overflow or underflow, however. */
 function isOrderedAsFloat(number: string): boolean {
@@ -179,6 +176,11 @@ export class JsonbNode implements JsonValue {
   /** Returns the index of a key in an object, or -1 if the key is missing. */
   indexOfKey(key: string): number {
     if (this.kind !== 'object') return -1;
+    if (key.length <= SHORT_LENGTH) {
+      shortKey.length = 0;
+      shortKey.utf8(key);
+      return this.#searchKey(shortKey.buffer, 0, shortKey.length);
+    }
     const wanted = Buffer.from(key, 'utf8');
     return this.#searchKey(wanted, 0, wanted.length);
   }
@@ -250,7 +252,13 @@ export class JsonbNode implements JsonValue {
   }
 
   #compare(from: number, to: number, other: JsonbNode, start: number, end: number): number {
-    return this.#bytes.compare(other.#bytes, start, end, from, to);
+    const length = Math.min(to - from, end - start);
+    if (length > SHORT_LENGTH) return this.#bytes.compare(other.#bytes, start, end, from, to);
+    let order = 0;
+    for (let i = 0; order === 0 && i < length; i++) {
+      order = (this.#bytes[from + i] ?? 0) - (other.#bytes[start + i] ?? 0);
+    }
+    return Math.sign(order || to - from - (end - start));
   }
 
   #member(i: number): JsonbNode {

@@ -271,6 +271,9 @@ export function compareDecimals(a: Decimal, b: Decimal): number {
   return x < y ? -1 : x > y ? 1 : 0;
 }
 
+/** The largest power of ten that is exact as a float. */
+const EXACT_FLOAT_POWER_MAX = 22;
+
 /** Returns a hash key that is equal exactly for equal values. For example, 1.0 and 1.00 have the same key. */
 export function decimalKey(value: Decimal): string {
   if (value.kind !== 'finite') return value.kind;
@@ -374,8 +377,13 @@ export function decimalToNumber(value: Decimal): number {
       return Infinity;
     case '-infinity':
       return -Infinity;
-    case 'finite':
-      return value.scale === 0 ? Number(value.unscaled) : Number(formatDecimal(value));
+    case 'finite': {
+      const unscaled = Number(value.unscaled);
+      if (value.scale === 0) return unscaled;
+      // The quotient of two exact floats is rounded correctly, like the parsed text.
+      const isExact = Number.isSafeInteger(unscaled) && value.scale <= EXACT_FLOAT_POWER_MAX;
+      return isExact ? unscaled / Number(pow10(value.scale)) : Number(formatDecimal(value));
+    }
   }
 }
 
