@@ -11,8 +11,8 @@ const STEP_ITEMS = 256;
 type Compare<T> = (a: T, b: T) => number;
 
 /** Sorts the array in place. */
-export function mergeSort<T>(items: T[], compare: Compare<T>): Work {
-  return sortPart(items, 0, items.length, { compare, runItems: STEP_ITEMS });
+export function mergeSort<T>(items: T[], compare: Compare<T>, from = 0, to = items.length): Work {
+  return sortPart(items, from, to, { compare, runItems: STEP_ITEMS });
 }
 
 const INSERTION_SORT_MAX = 16;
@@ -35,12 +35,27 @@ interface Sort<T> {
   runItems: number;
 }
 
-/** Returns false, and leaves the items unchanged, if the comparisons are too expensive. */
-function trySortRun<T>(items: T[], from: number, to: number, compare: Compare<T>): boolean {
+/** Sorts without yielding. Returns false if the comparisons are too expensive. Equal items always keep their order. */
+export function trySortRun<T>(items: T[], from: number, to: number, compare: Compare<T>): boolean {
   const endSteps = stepsDone() + BULK_STEPS;
+  if (to - from <= INSERTION_SORT_MAX) return tryInsertionSort(items, from, to, compare);
   const run = items.slice(from, to).sort((a, b) => (stepsDone() < endSteps ? compare(a, b) : 0));
   if (stepsDone() >= endSteps) return false;
   for (let i = 0; i < run.length; i++) items[from + i] = run[i] as T;
+  return true;
+}
+
+function tryInsertionSort<T>(items: T[], from: number, to: number, compare: Compare<T>): boolean {
+  const endSteps = stepsDone() + BULK_STEPS;
+  for (let next = from + 1; next < to; next++) {
+    const item = items[next] as T;
+    for (let at = next; at > from; at--) {
+      if (stepsDone() >= endSteps) return false;
+      if (compare(item, items[at - 1] as T) >= 0) break;
+      items[at] = items[at - 1] as T;
+      items[at - 1] = item;
+    }
+  }
   return true;
 }
 

@@ -9,7 +9,7 @@
 import type { Predicate } from '../compile/row-env.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
-import type { Row } from '../types/datum.ts';
+import type { Datum, Row } from '../types/datum.ts';
 import type { Steps } from '../../base/steps.ts';
 import { NO_STEPS, wait } from '../../base/steps.ts';
 import type { Work } from '../../base/work.ts';
@@ -222,4 +222,11 @@ export function* drain(operator: Operator): Steps<Row[]> {
     operator.close();
   }
   return rows;
+}
+
+/** Copies a row, with room for `count` further columns that the caller must set. Spreading would allocate far more. */
+export function widened(row: Row, count: number): Datum[] {
+  const copy = new Array<Datum>(row.length + count);
+  for (let i = 0; i < row.length; i++) copy[i] = row[i] ?? null;
+  return copy;
 }

@@ -46,6 +46,8 @@ export const REWRITES = [
 
   // Order and row goals
   'drop redundant sort keys',
+  'drop dependent keys',
+  'abbreviated keys',
   'incremental sort',
   'group ordered input',
   'merge union branches',

@@ -7,12 +7,12 @@
  * - Intervals compare by length, with 30 days to a month.
  * - Arrays compare element by element, with NULLs equal and last, then by length, then by dimensions.
  */
-import { compareDecimals, decimalKey } from './numeric/decimal.ts';
+import { compareDecimals, decimalKey, decimalToNumber } from './numeric/decimal.ts';
 import type { ArrayValue, Datum, Value } from './datum.ts';
 import type { SqlType } from './sql-type.ts';
 import { asBuffer } from '../../base/bytes.ts';
 import { must } from '../../base/assert.ts';
-import { compareText, lowerCase } from './text/characters.ts';
+import { abbreviateText, compareText, lowerCase } from './text/characters.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { JsonbNode } from './json/jsonb-node.ts';
@@ -44,12 +44,22 @@ type GroupKey = string | number | bigint;
 interface Order<T = Datum> {
   compare(this: void, a: T, b: T): number;
   groupKey(this: void, datum: T): GroupKey;
+  abbreviate?(this: void, datum: T, depth: number): number;
   /** For a string that is compared in another form: that form. Applying it twice changes nothing. */
   comparedText?(this: void, datum: T): string;
 }
 
-const PRIMITIVE: Order<GroupKey> = { compare: comparePrimitive, groupKey: (datum) => datum };
-const FLOAT: Order<number> = { compare: compareFloats, groupKey: (value) => value + 0 };
+const PRIMITIVE: Order<GroupKey> = {
+  compare: comparePrimitive,
+  groupKey: (datum) => datum,
+  abbreviate: Number,
+};
+const ASCII: Order<string> = { ...PRIMITIVE, abbreviate: abbreviateText };
+const FLOAT: Order<number> = {
+  compare: compareFloats,
+  groupKey: (value) => value + 0,
+  abbreviate: abbreviateFloat,
+};
 
 /** The cost of decoding a value, for `noteBytes`. */
 const DECODING_PASSES = 16;
@@ -61,15 +71,19 @@ function counted(key: string): string {
 }
 
 const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } = {
-  bool: { compare: comparePrimitive, groupKey: (value) => (value ? 1 : 0) },
+  bool: { compare: comparePrimitive, groupKey: (value) => (value ? 1 : 0), abbreviate: Number },
   int4: PRIMITIVE,
   reg: { compare: comparePrimitive, groupKey: Number },
   date: PRIMITIVE,
   int8: PRIMITIVE,
   float4: FLOAT,
   float8: FLOAT,
-  numeric: { compare: compareDecimals, groupKey: decimalKey },
-  text: { compare: compareText, groupKey: counted },
+  numeric: {
+    compare: compareDecimals,
+    groupKey: decimalKey,
+    abbreviate: (value) => abbreviateFloat(decimalToNumber(value)),
+  },
+  text: { compare: compareText, groupKey: counted, abbreviate: abbreviateText },
   bpchar: {
     compare: (a, b) => compareText(trimBlanks(a), trimBlanks(b)),
     groupKey: trimBlanks,
@@ -80,9 +94,9 @@ const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } 
     groupKey: lowerCase,
     comparedText: lowerCase,
   },
-  enum: PRIMITIVE,
-  uuid: PRIMITIVE,
-  void: PRIMITIVE,
+  enum: ASCII,
+  uuid: ASCII,
+  void: ASCII,
   bytea: { compare: compareBytes, groupKey: (bytes) => counted(asBuffer(bytes).latin1Slice()) },
   jsonb: {
     compare: (a, b) => {
@@ -94,6 +108,7 @@ const ORDERS: { readonly [Name in Representation]: Order<RepresentedAs[Name]> } 
   interval: {
     compare: (a, b) => comparePrimitive(intervalSpan(a), intervalSpan(b)),
     groupKey: intervalSpan,
+    abbreviate: (interval) => Number(intervalSpan(interval)),
   },
 };
 
@@ -136,18 +151,25 @@ export function comparatorFor(type: SqlType): Comparator {
   return (a, b) => compareRecords(a as ArrayValue, b as ArrayValue, orders);
 }
 
-/**
- * Returns a sort order for many datums. `keyOf` runs once per datum, and `compare` compares the resulting keys. The
- * order equals that of `comparatorFor`.
- */
-export function sortOrderFor(type: SqlType): {
+export interface SortOrder {
+  /** Runs once per datum. The other functions take its results. */
   readonly keyOf: (datum: Datum) => Datum;
   readonly compare: Comparator;
-} {
-  const comparedText = isScalarType(type) ? scalarOrder(type).comparedText : undefined;
-  if (comparedText === undefined) return { keyOf: (datum) => datum, compare: comparatorFor(type) };
-  const { compare }: Order = ORDERS.text;
-  return { keyOf: (datum) => (datum === null ? null : comparedText(datum)), compare };
+  /**
+   * Returns an abbreviated key, which is never NaN. A smaller abbreviation means a smaller key, and equal abbreviations
+   * prove nothing. Strings whose abbreviations are equal up to one `depth` are ordered by those of the next.
+   */
+  readonly abbreviate: ((key: Datum, depth: number) => number) | undefined;
+}
+
+/** Returns a sort order for many datums. It equals the order of `comparatorFor`. */
+export function sortOrderFor(type: SqlType): SortOrder {
+  const order = isScalarType(type) ? scalarOrder(type) : undefined;
+  const comparedText = order?.comparedText;
+  if (comparedText === undefined)
+    return { keyOf: (datum) => datum, compare: comparatorFor(type), abbreviate: order?.abbreviate };
+  const { compare, abbreviate }: Order = ORDERS.text;
+  return { keyOf: (datum) => (datum === null ? null : comparedText(datum)), compare, abbreviate };
 }
 
 /**
@@ -201,6 +223,10 @@ export function compareFloats(a: number, b: number): number {
   if (a > b) return 1;
   if (a === b) return 0;
   return (Number.isNaN(a) ? 1 : 0) - (Number.isNaN(b) ? 1 : 0);
+}
+
+function abbreviateFloat(value: number): number {
+  return Number.isNaN(value) ? Infinity : value;
 }
 
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {

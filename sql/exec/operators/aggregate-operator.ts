@@ -19,14 +19,15 @@ import { evaluating } from '../evaluation-wait.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import type { Evaluate, Predicate } from '../../compile/row-env.ts';
-import { Yielder, visitRows } from '../operator.ts';
-import type { RowKeyOf } from '../row-keys.ts';
+import { Yielder, visitRows, widened } from '../operator.ts';
+import type { RowKey, RowKeyOf } from '../row-keys.ts';
 import { OrderedAggregateSpill } from '../spill/ordered-aggregate-spill.ts';
 import { DistinctAggregateSpill } from '../spill/distinct-aggregate-spill.ts';
 import { PartitionedRows } from '../spill/partitioned-rows.ts';
 import type { SortKey } from '../key-order.ts';
-import { compareKeys } from '../key-order.ts';
-import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import { evaluateKeys } from '../key-order.ts';
+import { appended } from '../../../base/short-list.ts';
+import { AbbreviatedSort } from '../abbreviated-sort.ts';
 import { KeyMap, KeySet } from '../key-map.ts';
 import type { GroupColumns } from '../vectors/selected-groups.ts';
 import { SelectedGroups } from '../vectors/selected-groups.ts';
@@ -70,7 +71,7 @@ interface CallState {
   /** Arguments buffered for sorting, if the call has an ORDER BY. */
   held: SortedRow[] | undefined;
   /** Receives the arguments in sorted order, and then provides the result. */
-  sorted?: SortedSteps;
+  sorted: SortedSteps | undefined;
 }
 
 interface Group {
@@ -105,7 +106,6 @@ export class AggregateOperator implements Operator {
   readonly #adders: readonly AddRow[];
   readonly #budget: MemoryBudget;
   readonly #lists: MemoryBudget;
-  readonly #hasFinish: boolean;
   readonly #yielder: Yielder;
   readonly #meter: BatchMeter;
   readonly #spilled: PartitionedRows;
@@ -115,6 +115,7 @@ export class AggregateOperator implements Operator {
    * possible.
    */
   readonly #orders: readonly (OrderedAggregateSpill<CallState> | undefined)[];
+  readonly #sorters: AbbreviatedSort[] = [];
   readonly #ports: ExecPorts;
   /** Reusable arrays, by call index: the call's state for each row of a selection. */
   readonly #states: unknown[][] = [];
@@ -138,7 +139,6 @@ export class AggregateOperator implements Operator {
     this.#hasOrder = calls.some((call) => call.orderBy.length > 0);
     this.#budget = new MemoryBudget('aggregate', ports);
     this.#lists = MemoryBudget.forUnspillable('aggregate', ports);
-    this.#hasFinish = calls.some((call) => call.finish !== undefined);
     const { scratch } = ports;
     if (scratch !== undefined && calls.some((call) => call.distinct !== undefined))
       this.#spilledDistinct = new DistinctAggregateSpill(scratch, this.#budget);
@@ -167,8 +167,16 @@ export class AggregateOperator implements Operator {
       const group = this.#result.next();
       if (group.done === true) break;
       if (this.#hasOrder) yield* this.#sortBuffered(group.value);
-      const made = this.#hasFinish ? yield* this.#finishLong(group.value) : undefined;
-      batch.push(this.#meter.add(this.#finish(group.value, made)));
+      const { values, calls } = group.value;
+      const row = widened(values, calls.length);
+      for (let i = 0; i < calls.length; i++) {
+        const call = must(calls[i]);
+        const work = this.#calls[i]?.finish?.(call.state);
+        row[values.length + i] = work ? yield* this.#yielder.through(work) : resultOf(call);
+        // The group stays reachable, so the garbage collector would have to copy its lists.
+        call.state = call.sorted = undefined;
+      }
+      batch.push(this.#meter.add(row));
       if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
     }
     if (batch.length > 0) return batch;
@@ -210,16 +218,22 @@ export class AggregateOperator implements Operator {
     const callBytes = this.#calls.reduce((sum, call) => sum + bytesOfCall(call), 0);
     const groupBytes = (row: Row): number => rowBytes(row) + callBytes;
     const values = new Array<Datum>(groupBy.length).fill(null);
-    const ofRow = (row: Row): Group | undefined => {
+    let key: RowKey = null;
+    const byValues = (row: Row): Group | undefined => {
       for (let i = 0; i < groupBy.length; i++) values[i] = must(groupBy[i])(row);
-      const key = this.#groupBy.keyOf(values);
+      key = this.#groupBy.keyOf(values);
       let group = groups.get(key);
       if (group === undefined) {
         if (this.#lists.bytes > this.#ports.workMemBytes) this.#spilled.noteFull();
-        if (this.#spilled.spillIfFull(key, row, this.#budget, groupBytes(values))) return undefined;
+        if (!this.#spilled.tryKeep(this.#budget, groupBytes(values))) return undefined;
         group = this.#newGroup(values.slice());
         groups.set(key, group);
       }
+      return group;
+    };
+    const ofRow = (row: Row): Group | undefined => {
+      const group = byValues(row);
+      if (group === undefined) this.#spilled.spill(key, row);
       return group;
     };
     const take = (row: Row): void => {
@@ -228,11 +242,8 @@ export class AggregateOperator implements Operator {
     };
     const selected = new SelectedGroups(this.#groupBy.columns, {
       ofRow,
-      byKey: (key) => groups.get(key),
-      byValues: (row) => {
-        for (let i = 0; i < groupBy.length; i++) values[i] = must(groupBy[i])(row);
-        return groups.get(this.#groupBy.keyOf(values));
-      },
+      byKey: (number) => groups.get(number),
+      byValues,
     });
     const takeAll: Narrow = (selection) => {
       const count = selected.find(selection);
@@ -289,9 +300,11 @@ export class AggregateOperator implements Operator {
   #newGroup(values: readonly Datum[]): Group {
     const calls = this.#calls.map((call) => ({
       aggregate: call.aggregate,
-      state: call.aggregate.init(),
+      // A call with ORDER BY needs no state until its rows are sorted (`stepsOf`).
+      state: call.orderBy.length === 0 ? call.aggregate.init() : undefined,
       seen: call.distinct === undefined ? undefined : new KeySet(),
       held: call.orderBy.length === 0 ? undefined : [],
+      sorted: undefined,
     }));
     return { values, calls };
   }
@@ -360,37 +373,23 @@ export class AggregateOperator implements Operator {
   }
 
   *#sortBuffered(group: Group): Steps<void> {
-    for (const [i, call] of this.#calls.entries()) {
+    for (let i = 0; i < this.#calls.length; i++) {
+      const call = must(this.#calls[i]);
       const state = must(group.calls[i]);
       const { held } = state;
       if (held === undefined) continue;
-      const direct = yield* evaluating(() => directOf(call, group.values));
-      yield* this.#yielder.through(
-        mergeSort(held, (a, b) => compareKeys(call.orderBy, a.keys, b.keys)),
-      );
+      const direct = call.ofSorted ? yield* evaluating(() => directOf(call, group.values)) : [];
+      const sorter = (this.#sorters[i] ??= new AbbreviatedSort(call.orderBy));
+      if (!sorter.trySort(held)) yield* this.#yielder.through(sorter.sort(held));
       state.sorted = stepsOf(call, state, held.length, direct);
       state.held = undefined;
       yield* this.#yielder.each(held, state.sorted.visit);
     }
   }
+}
 
-  /** Computes the results of the calls that have a yielding `finish`. The entries of other calls are undefined. */
-  *#finishLong({ calls }: Group): Steps<readonly (Datum | undefined)[]> {
-    const made: (Datum | undefined)[] = [];
-    for (const [i, { finish }] of this.#calls.entries()) {
-      made.push(finish && (yield* this.#yielder.through(finish(must(calls[i]).state))));
-    }
-    return made;
-  }
-
-  #finish(group: Group, made: readonly (Datum | undefined)[] | undefined): Row {
-    const results = group.calls.map(({ aggregate, state, sorted }, i): Datum => {
-      const known = made?.[i];
-      if (known !== undefined) return known;
-      return sorted === undefined ? aggregate.final(state) : sorted.result();
-    });
-    return [...group.values, ...results];
-  }
+function resultOf({ aggregate, state, sorted }: CallState): Datum {
+  return sorted === undefined ? aggregate.final(state) : sorted.result();
 }
 
 function isVectorized({ numbers, decimalSlot }: AggregateCall): boolean {
@@ -409,6 +408,7 @@ function stepsOf(
   direct: readonly Datum[],
 ): SortedSteps {
   if (ofSorted !== undefined) return ofSorted.start(count, direct);
+  state.state = aggregate.init();
   return {
     visit: ({ args }) => {
       state.state = aggregate.step(state.state, args);
@@ -458,9 +458,10 @@ function plainAdder({ aggregate, args }: AggregateCall, lists: MemoryBudget): Ad
 /** Returns the per-row function of a call with DISTINCT or ORDER BY, which has to keep argument values. */
 function bufferingAdder(call: AggregateCall, budget: MemoryBudget, later: SpillTargets): AddRow {
   const { aggregate, distinct, orderBy } = call;
+  const only = call.args.length === 1 ? call.args[0] : undefined;
   const canWait = orderBy.length === 0 && !aggregate.keepsRows;
   return (state, row) => {
-    const args = call.args.map((evaluate) => evaluate(row));
+    const args = only === undefined ? call.args.map((evaluate) => evaluate(row)) : [only(row)];
     if (aggregate.isStrict && args.includes(null)) return;
     if (state.seen !== undefined && distinct !== undefined) {
       const key = distinct(args);
@@ -478,14 +479,14 @@ function bufferingAdder(call: AggregateCall, budget: MemoryBudget, later: SpillT
       state.state = aggregate.step(state.state, args);
       if (aggregate.keepsRows) addListed(later.lists, args);
     } else {
-      const next = { keys: orderBy.map((key) => key.evaluate(row)), args };
+      const next = { keys: evaluateKeys(orderBy, row), args };
       const { order } = later;
       if (order === undefined) budget.addRow(args);
-      else if (order.isUsed || !budget.tryAddRows([args])) {
+      else if (order.isUsed || !budget.tryAdd(rowBytes(args))) {
         order.add(state, next);
         return;
       }
-      state.held.push(next);
+      state.held = appended(state.held, next);
     }
   };
 }

@@ -1,7 +1,7 @@
 /** Returns each input row once per grouping set, with the number of the set appended as an extra column. */
 import type { Steps } from '../../../base/steps.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
-import { Yielder } from '../operator.ts';
+import { Yielder, widened } from '../operator.ts';
 
 export class GroupingSetsOperator implements Operator {
   readonly #input: Operator;
@@ -26,7 +26,11 @@ export class GroupingSetsOperator implements Operator {
     }
     const set = this.#set++;
     yield* this.#yielder.after(this.#batch.length);
-    return this.#batch.map((row) => [...row, set]);
+    return this.#batch.map((row) => {
+      const copy = widened(row, 1);
+      copy[row.length] = set;
+      return copy;
+    });
   }
 
   close(): void {

@@ -8,7 +8,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import type { Evaluate } from '../../compile/row-env.ts';
-import { Yielder } from '../operator.ts';
+import { Yielder, widened } from '../operator.ts';
 import { BatchMeter } from '../batch-meter.ts';
 
 export interface SetCall {
@@ -59,7 +59,9 @@ export class ProjectSetOperator implements Operator {
       if (this.#hasScalarCalls)
         yield* evaluating(() => this.#computeScalarCalls(row, values ?? []));
       if (values !== undefined) {
-        out.push([...row, ...this.#meter.add(values)]);
+        const joined = widened(row, this.#meter.add(values).length);
+        for (let i = 0; i < values.length; i++) joined[row.length + i] = values[i] ?? null;
+        out.push(joined);
         // Return one row at a time, so that a LIMIT above prevents the side effects of further rows.
         if (this.#hasScalarCalls) break;
         continue;

@@ -9,10 +9,10 @@ import { must } from '../../../base/assert.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { MemoryBudget, datumBytes, rowBytes } from '../memory-budget.ts';
 import type { SortKey } from '../key-order.ts';
-import { compareKeys } from '../key-order.ts';
+import { compareKeys, evaluateKeys } from '../key-order.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';
-import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import { AbbreviatedSort } from '../abbreviated-sort.ts';
 import type { Work } from '../../../base/work.ts';
 import { runToCompletion } from '../../../base/work.ts';
 import { RowFile } from '../spill/row-file.ts';
@@ -27,6 +27,8 @@ import { RowStore } from '../spill/row-store.ts';
 interface Entry {
   readonly row: Row;
   readonly keys: readonly Datum[];
+  /** The estimated size. A sort key that is just a column of the row is not counted twice. */
+  readonly bytes: number;
 }
 
 interface Run {
@@ -53,7 +55,7 @@ export class SortOperator implements Operator {
   readonly #limit: number;
   readonly #budget: MemoryBudget;
   readonly #yielder: Yielder;
-  readonly #compare: EntryComparator;
+  readonly #sorter: AbbreviatedSort;
   readonly #scratch: ScratchFiles | undefined;
   readonly #runs: Run[] = [];
   #entries: Entry[] = [];
@@ -70,7 +72,7 @@ export class SortOperator implements Operator {
     this.#ports = ports;
     this.#keys = keys;
     this.#limit = limit;
-    this.#compare = entryComparator(keys);
+    this.#sorter = new AbbreviatedSort(keys);
     this.#scratch = ports.scratch;
     this.#budget = new MemoryBudget('sort', ports);
     this.#yielder = new Yielder(ports);
@@ -109,10 +111,10 @@ export class SortOperator implements Operator {
    */
   *#takeFew(): Steps<void> {
     const take = (row: Row): void => {
-      const keys = this.#keysOf(row);
+      const keys = evaluateKeys(this.#keys, row);
       const endSteps = stepsDone() + BULK_STEPS;
       if (!this.#isWanted(keys)) return;
-      const entry = { row: row.slice(), keys };
+      const entry = entryOf(row.slice(), keys);
       const place = this.#postponed === undefined ? this.#placeOf(entry, endSteps) : undefined;
       if (place !== undefined) this.#insert(entry, place);
       else
@@ -133,7 +135,7 @@ export class SortOperator implements Operator {
     for (let high = Math.min(entries.length, this.#limit - 1); low < high;) {
       if (stepsDone() >= endSteps) return undefined;
       const middle = (low + high) >>> 1;
-      if (this.#compare(entry, must(entries[middle])) < 0) high = middle;
+      if (this.#sorter.compare(entry, must(entries[middle])) < 0) high = middle;
       else low = middle + 1;
     }
     return low;
@@ -145,16 +147,15 @@ export class SortOperator implements Operator {
     if (entries.length === this.#limit) {
       const dropped = entries.pop();
       if (dropped === undefined) return;
-      this.#budget.giveBack(entryBytes(dropped), 1);
+      this.#budget.giveBack(dropped.bytes, 1);
     }
-    if (!this.#budget.tryAdd(entryBytes(entry))) {
+    if (!this.#budget.tryAdd(entry.bytes)) {
       runToCompletion(this.#spill());
-      this.#budget.add(entryBytes(entry));
+      this.#budget.add(entry.bytes);
     }
     // A spill has emptied the entries.
     const low = Math.min(place, entries.length);
-    for (let at = entries.length; at > low; at--) entries[at] = must(entries[at - 1]);
-    entries[low] = entry;
+    entries.splice(low, 0, entry);
     if (entries.length === this.#limit) this.#last = entries.at(-1);
   }
 
@@ -162,8 +163,9 @@ export class SortOperator implements Operator {
     const yielder = this.#yielder;
     for (let b = yield* input.next(); b !== undefined; b = yield* input.next()) {
       for (const row of b) {
-        const entry = { row, keys: this.#keysOf(row) };
-        if (this.#isWanted(entry.keys) && !this.#tryAdd(entry)) {
+        const keys = evaluateKeys(this.#keys, row);
+        const entry = this.#isWanted(keys) ? entryOf(row, keys) : undefined;
+        if (entry !== undefined && !this.#tryAdd(entry)) {
           yield* yielder.through(this.#spillAndAdd(entry));
           yield* this.#mergeRuns();
         }
@@ -179,7 +181,7 @@ export class SortOperator implements Operator {
 
   #tryAdd(entry: Entry): boolean {
     const isFull = this.#entries.length >= Math.max(this.#limit * 2, TOP_ROWS_MIN);
-    if (isFull || !this.#budget.tryAdd(entryBytes(entry))) return false;
+    if (isFull || !this.#budget.tryAdd(entry.bytes)) return false;
     this.#entries.push(entry);
     return true;
   }
@@ -187,10 +189,10 @@ export class SortOperator implements Operator {
   /** Sorts the buffered entries and drops those beyond the limit. */
   *#sortEntries(): Work {
     const entries = this.#entries;
-    yield* mergeSort(entries, this.#compare);
+    yield* this.#sorter.sort(entries);
     if (entries.length < this.#limit) return;
     while (entries.length > this.#limit) {
-      this.#budget.giveBack(entryBytes(must(entries.pop())), 1);
+      this.#budget.giveBack(must(entries.pop()).bytes, 1);
       yield 1;
     }
     this.#last = entries.at(-1);
@@ -200,7 +202,7 @@ export class SortOperator implements Operator {
     yield* this.#sortEntries();
     if (this.#tryAdd(next)) return;
     yield* this.#spill();
-    this.#budget.add(entryBytes(next));
+    this.#budget.add(next.bytes);
     this.#entries.push(next);
   }
 
@@ -235,23 +237,10 @@ export class SortOperator implements Operator {
     const inputs = [...runs.map(({ file }) => file.reader()), ...later];
     return new LimitOperator(new MergeOperator(inputs, this.#keys, this.#yielder), 0, this.#limit);
   }
-
-  #keysOf(row: Row): readonly Datum[] {
-    const keys = new Array<Datum>(this.#keys.length);
-    for (let i = 0; i < keys.length; i++) keys[i] = must(this.#keys[i]).evaluate(row);
-    return keys;
-  }
 }
 
-/** Estimates the size of an entry. A sort key that is just a column of the row is not counted twice. */
-function entryBytes({ row, keys }: Entry): number {
+function entryOf(row: Row, keys: readonly Datum[]): Entry {
   let bytes = rowBytes(row);
   for (const key of keys) if (!row.includes(key)) bytes += datumBytes(key);
-  return bytes;
-}
-
-type EntryComparator = (a: Entry, b: Entry) => number;
-
-function entryComparator(keys: readonly SortKey[]): EntryComparator {
-  return (a, b) => compareKeys(keys, a.keys, b.keys);
+  return { row, keys, bytes };
 }

@@ -14,13 +14,13 @@ import type { Datum, Row } from '../../types/datum.ts';
 import { EvaluationWait, evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import type { Evaluate } from '../../compile/row-env.ts';
-import { Yielder } from '../operator.ts';
+import { Yielder, widened } from '../operator.ts';
 import { Frame } from '../windows/frame.ts';
 import type { FrameShape } from '../windows/frame.ts';
 import { FrameAggregate } from '../windows/frame-aggregate.ts';
 import { Partition } from '../windows/partition.ts';
 import type { AggregateCall } from './aggregate-operator.ts';
-import { compareKeys } from '../key-order.ts';
+import { compareKeys, evaluateKeys } from '../key-order.ts';
 import type { SortKey } from '../key-order.ts';
 import { BatchMeter } from '../batch-meter.ts';
 
@@ -162,11 +162,12 @@ export class WindowOperator implements Operator {
     const partition = this.#partition;
     if (this.#outputRow === undefined) {
       for (const frame of this.#frames) frame.move();
-      this.#outputRow = [...partition.rowAt(partition.row)];
+      this.#outputRow = widened(partition.rowAt(partition.row), this.#results.length);
     }
     const row = this.#outputRow;
+    const first = row.length - this.#results.length;
     for (; this.#resultCount < this.#results.length; this.#resultCount++) {
-      row.push(must(this.#results[this.#resultCount])());
+      row[first + this.#resultCount] = must(this.#results[this.#resultCount])();
     }
     if (!this.#keepsAll && (partition.row + 1) % RELEASE_ROWS === 0)
       partition.release(this.#oldest());
@@ -194,8 +195,8 @@ export class WindowOperator implements Operator {
       const row = this.#batch[this.#at] ?? [];
       const last = this.#partition.size === 0 ? undefined : this.#keys;
       const keys = {
-        partition: partitionBy.map((key) => key.evaluate(row)),
-        order: orderBy.map((key) => key.evaluate(row)),
+        partition: evaluateKeys(partitionBy, row),
+        order: evaluateKeys(orderBy, row),
       };
       if (last !== undefined && compareKeys(partitionBy, last.partition, keys.partition) !== 0) {
         this.#partition.isComplete = true;

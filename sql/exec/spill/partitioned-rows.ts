@@ -2,6 +2,7 @@
  * Spilling for hash aggregation and DISTINCT. Once memory is full, rows with new keys are spilled to hash partitions
  * (partitions.ts). Each partition is later processed by a new operator of the same kind.
  */
+import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
@@ -29,13 +30,24 @@ export class PartitionedRows {
    * the caller keeps the key in memory.
    */
   spillIfFull(key: RowKey, row: Row, budget: MemoryBudget, bytes: number): boolean {
+    if (this.tryKeep(budget, bytes)) return false;
+    this.spill(key, row);
+    return true;
+  }
+
+  /** Spills a row whose key `tryKeep` has refused. */
+  spill(key: RowKey, row: Row): void {
+    must(this.#parts).add(key, row);
+  }
+
+  /** Charges a new key to `budget`. Returns false if its rows, and those of all further keys, have to be spilled. */
+  tryKeep(budget: MemoryBudget, bytes: number): boolean {
     const { scratch } = this.#ports;
     if (this.#parts === undefined) {
       if (scratch === undefined || this.#level >= LEVELS_MAX) budget.add(bytes);
       else if (!budget.tryAdd(bytes)) this.#parts = new Partitions(scratch, this.#level);
     }
-    this.#parts?.add(key, row);
-    return this.#parts !== undefined;
+    return this.#parts === undefined;
   }
 
   /** Starts spilling new keys, if that is possible, because the state of the existing keys has grown too large. */

@@ -18,7 +18,7 @@ export interface GroupColumns {
 
 interface Groups<G> {
   byKey(key: number): G | undefined;
-  /** Returns the existing group of a row in which only the columns of the keys are valid. */
+  /** Like `ofRow`, for a row in which only the columns of the keys are valid. It does not spill the row. */
   byValues(row: Row): G | undefined;
   /** Returns the group of a row, creating it if necessary. Returns undefined if the row was spilled instead. */
   ofRow(row: Row): G | undefined;

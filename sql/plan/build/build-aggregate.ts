@@ -8,7 +8,7 @@ import type {
   ProjectItem,
 } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
-import { columnsIn, mayWait, relsIn, scalarsOf, isVolatile } from '../../algebra/walk.ts';
+import { columnsIn, mayWait, scalarsOf, isVolatile } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
 import { onlyWhere } from '../../binder/expressions/predicates.ts';
 import { AggregateOperator } from '../../exec/operators/aggregate-operator.ts';
@@ -29,6 +29,7 @@ import { aggregateCost } from '../explain/explain-costs.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import { withCostlyColumns } from './costly-columns.ts';
 import type { Operator } from '../../exec/operator.ts';
+import { dependentKeys } from '../../optimize/dependent-keys.ts';
 import { withColumnsOf } from '../../optimize/cost.ts';
 import type { GroupingChoice } from '../../optimize/order/choose-grouping.ts';
 import { chooseAggregate } from '../../optimize/order/choose-grouping.ts';
@@ -197,32 +198,9 @@ function groupedBySet(
   };
 }
 
-/**
- * Returns the GROUP BY columns that are functionally dependent on a primary key that is also grouped by. They cannot
- * split a group, so the hash key omits them.
- */
 function dependentGroupItems({ groupBy, input, sets }: AggregateRel): ReadonlySet<ProjectItem> {
-  const beside = new Set<ProjectItem>();
-  if (groupBy.length < 2 || sets !== undefined) return beside;
-  const ids = new Set(groupBy.flatMap(({ expr }) => (expr.kind === 'column' ? [expr.id] : [])));
-  const below = relsIn(input);
-  // Grouping sets in the input break the dependency. They keep the column ids, but return one key with different values
-  // in the other columns.
-  if (below.some((rel) => rel.kind === 'aggregate' && rel.sets !== undefined)) return beside;
-  for (const scan of below) {
-    if (scan.kind !== 'scan' || !scan.table.hasPrimaryKey || scan.tree !== undefined) continue;
-    const keys = new Set(scan.table.primary.columns.map((column) => column.columnId));
-    const [isKey, others] = [new Set<ColumnId>(), new Set<ColumnId>()];
-    scan.columns.forEach(({ id }, ordinal) => {
-      const column = scan.table.columns[ordinal];
-      (column !== undefined && keys.has(column.id) ? isKey : others).add(id);
-    });
-    if (![...isKey].every((id) => ids.has(id))) continue;
-    for (const item of groupBy) {
-      if (item.expr.kind === 'column' && others.has(item.expr.id)) beside.add(item);
-    }
-  }
-  return beside;
+  const dependent = dependentKeys(input, sets === undefined ? groupBy.map(({ expr }) => expr) : []);
+  return new Set(groupBy.filter(({ expr }) => dependent.has(expr)));
 }
 
 /** Returns a function that computes the hash key from only the grouping values at the positions `keys`. */

@@ -24,6 +24,7 @@ import { formatScalar } from '../explain/format-scalar.ts';
 import type { Needs, PlanBuilder } from '../plan-builder.ts';
 import type { Operator } from '../../exec/operator.ts';
 import { withoutAdjacentDuplicates } from '../../exec/operators/presorted-operators.ts';
+import { dependentKeys } from '../../optimize/dependent-keys.ts';
 import { withColumnsOf } from '../../optimize/cost.ts';
 import {
   chooseDistinct,
@@ -61,7 +62,12 @@ export function buildDistinct(builder: PlanBuilder, rel: DistinctRel, needs: Nee
     columns,
     goal,
   });
-  const keyOf = compileKey(builder, on, input);
+  const dependent = dependentKeys(rel.input, on);
+  const keyOf = compileKey(
+    builder,
+    on.filter((key) => !dependent.has(key)),
+    input,
+  );
   const env = builder.env(input.columns);
   const segmentKeys = method === 'segmented' && {
     presorted: compileSortKeys(presorted, env),

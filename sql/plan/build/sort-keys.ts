@@ -5,6 +5,7 @@ import type { SortKeyRel } from '../../algebra/rel.ts';
 import { isVolatile, mayWait } from '../../algebra/walk.ts';
 import type { SelectionOrder } from '../../exec/vectors/first-rows.ts';
 import type { SortKey } from '../../exec/key-order.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { sortOrderFor } from '../../types/compare.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { evaluateIn } from '../../compile/row-env.ts';
@@ -14,9 +15,10 @@ export function compileSortKeys(
   keys: readonly SortKeyRel[],
   env: RowEnv,
 ): ((frame: ScalarFrame) => SortKey)[] {
+  const isAbbreviated = isRewriteOn('abbreviated keys');
   return keys.map((key) => {
     const compiled = env.compile(key.expr);
-    const { keyOf, compare } = sortOrderFor(key.expr.type);
+    const { keyOf, compare, abbreviate } = sortOrderFor(key.expr.type);
     const { isDescending, isNullsFirst } = key;
     // Most sorts never see a selection, so this is compiled on first use.
     const ofSelection = lazy(() => compileSelectionOrder(key, env));
@@ -26,6 +28,7 @@ export function compileSortKeys(
       let order: SelectionOrder | undefined;
       const sortKey: SortKey = {
         compare,
+        abbreviate: isAbbreviated ? abbreviate : undefined,
         isDescending,
         isNullsFirst,
         evaluate: (row) => keyOf(evaluate(row)),

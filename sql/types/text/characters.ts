@@ -126,6 +126,19 @@ export function compareText(a: string, b: string): number {
   return a.length - b.length;
 }
 
+/** A float holds three UTF-16 units exactly. */
+const ABBREVIATED_UNITS = 3;
+
+/** Packs the `depth`-th group of units into a number that sorts as in `compareText`. */
+export function abbreviateText(text: string, depth: number): number {
+  let number = 0;
+  for (let at = depth * ABBREVIATED_UNITS, end = at + ABBREVIATED_UNITS; at < end; at++) {
+    const unit = at < text.length ? text.charCodeAt(at) : 0;
+    number = number * 0x20000 + ((unit & 0xf800) === 0xd800 ? unit + 0x10000 : unit);
+  }
+  return number;
+}
+
 export function isSameText(a: string, b: string): boolean {
   if (a.length === b.length) noteBytes(a.length);
   return a === b;
