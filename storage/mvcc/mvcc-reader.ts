@@ -16,7 +16,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import { maxTimestamp, TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
 import type { Scheduler } from '../../base/env/env.ts';
 import { DeadSpans } from './cache/dead-spans.ts';
-import { ExtentEngine } from './extents/extent-engine.ts';
+import type { ExtentEngine } from './extents/extent-engine.ts';
 import { HeadCache } from './cache/head-cache.ts';
 import { BulkVersion } from './memtable/bulk-rows.ts';
 import { scanPage } from './scan/page-scan.ts';
