@@ -79,3 +79,13 @@ it('leaves the same rows, index entries and trigger calls with direct cascades',
     expect(plain).toContain('DELETE');
   }
 });
+
+it('keeps a row that another action has detached since the cascade cached it', async () => {
+  const result = await rolledBack(`CREATE TABLE owner (id int PRIMARY KEY, alias int UNIQUE);
+    CREATE TABLE pet (id int, owner int REFERENCES owner ON DELETE SET NULL REFERENCES owner (alias) ON DELETE CASCADE);
+    INSERT INTO owner VALUES (1, 10), (2, NULL), (3, 2), (10, NULL);
+    INSERT INTO pet VALUES (7, 10), (8, 2);
+    DELETE FROM owner WHERE id <= 3;
+    SELECT id FROM pet`);
+  expect(result).toMatch(/SELECT 1 8$/);
+});
