@@ -25,12 +25,12 @@ async function expectSameAsScan(
 
 beforeAll(async () => {
   session = await makeHarness().open();
-  await ask('CREATE DOMAIN code AS varchar(9)');
+  await ask('CREATE DOMAIN code AS varchar(9); CREATE EXTENSION citext');
 });
 
 const SMALL = '2,-32768,-1,0,3,32767';
 const FLOATS = '2,-Infinity,-0.5,-0,0.1,2.5,32767.5,2147483648,1e19,Infinity,NaN';
-const TEXTS = 'ab,,a,ab ,b';
+const TEXTS = 'ab,,a,ab ,b,AB,B';
 /** In Sao Paulo, midnight was skipped on 2017-10-15, and the hour before 2018-02-18 was repeated. */
 const DATES =
   '2017-10-15,-infinity,2017-10-14,2017-10-16,2018-02-18,2011-12-30,2011-12-31,infinity';
@@ -44,6 +44,9 @@ const VALUES: Readonly<Record<string, string>> = {
   date: DATES,
   timestamp: `${DATES},2017-10-15 00:30,2017-10-15 01:00,2017-10-15 01:15,2017-10-15 01:30,2018-02-17 23:30`,
   timestamptz: `${DATES},2017-10-15 03:15Z,2017-10-15 03:30Z,2018-02-18 01:30Z,2018-02-18 02:30Z`,
+  time: '12:00,00:00,12:00:00.000001,24:00',
+  timetz: '12:00,00:00+14,12:00+00,13:00+01,24:00-12',
+  interval: '12:00,-12:00,0,1 day,1 day -12:00,36:00,1 month',
   oid: '2,0,3,4294967295',
   cidr: '10.0.0.0/8,1.2.3.4/32,::1/128',
   inet: '10.0.0.0/8,10.0.0.1/8,1.2.3.4',
@@ -51,12 +54,18 @@ const VALUES: Readonly<Record<string, string>> = {
 const EXACT = ['int2', 'int4', 'int8', 'numeric'];
 const NUMBERS = [...EXACT, 'float4', 'float8'];
 const TIMES = ['date', 'timestamp', 'timestamptz'];
-const STRINGS = ['text', 'varchar', 'name', 'bpchar', 'code'];
+const STRINGS = ['text', 'varchar', 'name', 'bpchar', 'code', 'citext'];
 const COLUMNS = [NUMBERS, TIMES, STRINGS, ['cidr', 'inet']]
   .flatMap((group) => group.map((type) => ({ type, others: group })))
-  .concat({ type: 'oid', others: ['int2', 'int4', 'oid'] });
+  .concat(
+    { type: 'oid', others: ['int2', 'int4', 'oid'] },
+    { type: 'time', others: ['time', 'timetz', 'interval'] },
+    { type: 'timetz', others: ['time', 'timetz'] },
+    { type: 'interval', others: ['time', 'interval'] },
+  );
 /** These comparisons convert the column in a way that changes its order. PostgreSQL uses no index for them either. */
-const UNINDEXED = /^((int8|numeric) float.|int4 float4|bpchar (text|name)|(varchar|code) bpchar)$/;
+const UNINDEXED =
+  /^((int8|numeric) float.|int4 float4|bpchar (text|name|citext)|citext (?!citext).*|time (timetz|interval)|(varchar|code) bpchar)$/;
 
 describe('a column that is compared with another type', () => {
   const literalsOf = (type: string): string[] =>
@@ -101,22 +110,30 @@ describe('a column that is compared with another type', () => {
     const join = (on: string): string => `SELECT o.id, t.id ${pairs} WHERE ${on} ORDER BY 1, 2`;
     await expectSameAsScan(join, 't.v = o.v');
     await expectSameAsScan(join, `t.v = o.v AND o.v = ${value}`);
-    if (UNINDEXED.test(`${type} ${other}`)) return;
+  }
+
+  /** The first value of each type is the bound between the partitions, so each search needs only one of them. */
+  async function checkPlans(type: string, other: string): Promise<void> {
+    const [value, , dayBefore] = literalsOf(other);
     const scans = [
       `= ${value}`,
-      `> ${value}`,
+      // A skipped midnight widens the search by an hour.
+      `< ${other === 'timestamptz' ? dayBefore : value}`,
+      `>= ${value}`,
       `IN (${value}, ${value})`,
       `= ANY (ARRAY[${value}])`,
-    ].map((test) => `SELECT id FROM of_${type} WHERE v ${test}`);
-    scans.push(`SELECT t.id ${pairs} WHERE t.v = o.v AND o.id = 1`);
-    const plan = await ask(`EXPLAIN ${scans.join(' UNION ALL ')}`);
-    expect(plan.match(/_v_idx.*\n *Index Cond/g), plan).toHaveLength(scans.length);
-    const pruned = await ask(`EXPLAIN SELECT FROM parts_${type} WHERE v >= ${value}`);
-    expect(!pruned.includes('low_') || pruned.includes('chosen when it runs'), pruned).toBe(true);
+    ].map((test) => `SELECT id FROM parts_${type} WHERE v ${test}`);
+    scans.push(`SELECT t.id FROM of_${other} o, parts_${type} t WHERE t.v = o.v AND o.id = 1`);
+    const plan = await ask(`EXPLAIN ANALYZE ${scans.join(' UNION ALL ')}`);
+    expect(plan.match(/ on (low|high)_.*actual/g), plan).toHaveLength(scans.length);
+    expect(plan.match(/_v_idx.*actual.*\n *Index Cond/g), plan).toHaveLength(scans.length);
   }
 
   it.each(COLUMNS)('is searched by its index: $type', async ({ type, others }) => {
-    for (const other of others) await checkPair(type, other);
+    for (const other of others) {
+      await checkPair(type, other);
+      if (!UNINDEXED.test(`${type} ${other}`)) await checkPlans(type, other);
+    }
   });
 
   it('is searched in a time zone that skipped a whole day', async () => {
