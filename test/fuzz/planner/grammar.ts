@@ -33,7 +33,12 @@ const VALUES: Grammar = {
   compare: ['<', '<=', '>', '>=', '='],
   quantifier: ['any', 'all'],
   direction: ['', '', '', ' desc', ' desc', ' desc nulls last', ' nulls first'],
-  limit: [...times(4, 'limit #count'), 'limit #count offset #count', 'limit 150'],
+  limit: [
+    ...times(4, 'limit #count'),
+    'limit #count offset #count',
+    'limit 150',
+    'limit 5 offset 600',
+  ],
   join: ['join', 'join', 'left join', 'left join'],
   anyJoin: [...times(6, '#join'), 'right join', 'full join'],
   setOperator: [
