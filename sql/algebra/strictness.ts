@@ -31,6 +31,13 @@ export function propagatesNull(scalar: Scalar, isNull: IsNull): boolean {
     case 'greatest':
     case 'least':
       return scalar.operands.every(follows);
+    case 'case': {
+      const { branches, otherwise } = scalar;
+      const isFalse = (when: Scalar): boolean =>
+        when.kind === 'is null' && when.negated && follows(when.operand);
+      const endsInNull = otherwise.kind === 'constant' && otherwise.value === null;
+      return endsInNull && branches.every(({ when }) => isFalse(when));
+    }
     default:
       return false;
   }

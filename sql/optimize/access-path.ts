@@ -134,8 +134,9 @@ function cheapestAccess(
     requested !== undefined && requested.keys.length > 0 && requested.limit !== undefined;
   if (isBounded(best) || (best.isOrdered && stopsEarly)) return best;
   if (isLarge(scan) && !best.isPrimary) return best;
-  const isGuessed = ({ index }: AccessPath): boolean =>
+  const isGuessed = ({ index, low, high }: AccessPath): boolean =>
     !isLarge(scan) ||
+    [low, high].some((bound) => bound !== undefined && isComputedLate(bound.expr)) ||
     conjunctsOf(predicateOf(scan, index)).some((each) => !hasEstimate(scan, each));
   const secondary = paths.filter(
     (path) => !path.isPrimary && !path.isPoint && path.skip === undefined && isGuessed(path),
@@ -145,6 +146,11 @@ function cheapestAccess(
   if (open === undefined) return best;
   if (open.isIndexOnly) return open;
   return { ...open, isTentative: true, isOrdered: false, isReverse: false };
+}
+
+/** Recognizes a value that is the same for all rows, but that no estimate can see, such as a subquery's result. */
+function isComputedLate(value: Scalar): boolean {
+  return mayWait(value) && columnsIn(value).size === 0 && isRewriteOn('try subquery bounds');
 }
 
 /** Returns the point reads for an equality on `ctid` (see ctid-comparisons.ts), or undefined if there is none. */

@@ -105,7 +105,7 @@ function isFallible(scalar: Scalar): boolean {
 }
 
 /** The operands of a comparison catch their own errors, so that they can be hash keys and index bounds. */
-function isComparison(condition: Scalar): condition is BinaryScalar {
+export function isComparison(condition: Scalar): condition is BinaryScalar {
   return (
     (condition.kind === 'binary' || condition.kind === 'quantified') &&
     COMPARISONS.has(condition.operator.symbol)
@@ -124,7 +124,7 @@ function orNull(scalar: Scalar): Scalar {
   return { ...call, fn: { ...call.fn, resultOnError: null } };
 }
 
-function fails(scalar: Scalar): Scalar {
+export function fails(scalar: Scalar): Scalar {
   const call = sessionCall('fails', BOOL, scalar, () => false);
   return { ...call, fn: { ...call.fn, isStrict: false, resultOnError: true } };
 }

@@ -12,6 +12,7 @@ import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import { conjunctsOf } from './conditions.ts';
 import { isOneTime } from './push-filters.ts';
+import { isRewriteOn } from './rewrites.ts';
 import { branchItems } from './substitution.ts';
 
 /** A condition or a lateral relation above the current relation, in terms of the current columns. */
@@ -101,7 +102,7 @@ function searchKeyColumns(
 ): ColumnId[] {
   const foreignIn = ({ columns }: Reader): ColumnId[] => [...columns].filter((id) => !own.has(id));
   const { comparison } = reader;
-  if (comparison === undefined) return [];
+  if (comparison === undefined || !isRewriteOn('unguard search keys')) return [];
   const foreign = new Set(foreignIn(reader));
   const [key, second] = [comparison.left, comparison.right].filter((side) =>
     usesAny(side, foreign),

@@ -4,13 +4,27 @@
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { Rel, ScanRel } from '../algebra/rel.ts';
-import { outputIds } from '../algebra/rel.ts';
-import { canRepeat, isVolatile, mayWait, relsIn, usesAny } from '../algebra/walk.ts';
+import { outputColumns, outputIds } from '../algebra/rel.ts';
+import {
+  canRepeat,
+  freeColumns,
+  isVolatile,
+  mapInputs,
+  mayBeObserved,
+  mayWait,
+  operandsOf,
+  relsIn,
+  usesAny,
+} from '../algebra/walk.ts';
 import { mayFailOn } from '../algebra/partial-operations.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import type { PlanRequest, PlanSearch } from './cost.ts';
 import { OUTPUT_COST, costUntil, withColumnsOf } from './cost.ts';
+import { or } from '../binder/expressions/predicates.ts';
+import { BOOL } from '../types/sql-type.ts';
+import { fails, isComparison } from './defer-errors.ts';
+import { passedThrough } from './substitution.ts';
 import { isAnalyzed, isLarge } from './estimate.ts';
 import { filtered, pushFilters, split } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
@@ -98,7 +112,11 @@ export function planLookUp(
   for (const id of outputIds(rel)) outer.delete(id);
   if (outer.size === 0 || !isRewriteOn('lookup joins')) return undefined;
   const found = scanOf(rel);
-  if (found === undefined) return lookUpInside(search, rel, { ties, outer }, request);
+  if (found === undefined)
+    return (
+      lookUpInside(search, rel, { ties, outer }, request) ??
+      lookUpPastGuards(search, rel, { ties, outer }, request)
+    );
   search.spend(1);
   const { scan } = found;
   const conjuncts = [...found.conjuncts, ...ties];
@@ -130,11 +148,17 @@ function isSearchedBy({ bounds }: ScanCost, outer: ReadonlySet<ColumnId>): boole
   return bounds.some((bound) => usesAny(bound, outer));
 }
 
+interface Ties {
+  readonly ties: readonly Scalar[];
+  /** The left columns that the conditions read. */
+  readonly outer: ReadonlySet<ColumnId>;
+}
+
 /** Pushes the conditions through joins, unions, groups and windows, and orders the joins for the few rows that remain. */
 function lookUpInside(
   search: JoinContext,
   rel: Rel,
-  { ties, outer }: { readonly ties: readonly Scalar[]; readonly outer: ReadonlySet<ColumnId> },
+  { ties, outer }: Ties,
   request: PlanRequest,
 ): LookUpPlan | undefined {
   if (search.isExhausted || !isRewriteOn('lookups into subqueries')) return undefined;
@@ -157,7 +181,47 @@ function lookUpInside(
   return { rel: matches, each: costUntil(cost, request.goal), once: 0, isIndexed: true };
 }
 
+/**
+ * Looks up a guarding subquery by a key that could fail, such as `o.ref::int`. Each left row computes its keys first.
+ * If that succeeds, they need no guard. Otherwise the row is compared with the subquery's result, so that the error
+ * arises only if the other conditions accept a pair.
+ */
+function lookUpPastGuards(
+  search: JoinContext,
+  rel: Rel,
+  { ties, outer }: Ties,
+  request: PlanRequest,
+): LookUpPlan | undefined {
+  const { yes: fallible, no: others } = split(ties, (tie) => mayFailOn(tie, outer));
+  if (fallible.length === 0 || !isRewriteOn('lookups by fallible keys')) return undefined;
+  const isGuarding = relsIn(rel).some((part) => part.kind === 'project' && part.guarded);
+  if (!isGuarding || freeColumns(rel).size > 0 || ties.some(mayBeObserved)) return undefined;
+  if (!fallible.every((tie) => isComparison(tie) && !mayWait(tie))) return undefined;
+  const keys = fallible.flatMap(operandsOf).filter((side) => mayFailOn(side, outer));
+  if (keys.some((key) => usesAny(key, outputIds(rel)))) return undefined;
+  const plan = lookUpInside(search, withoutGuards(rel, outer), { ties, outer }, request);
+  if (plan === undefined) return undefined;
+  const hasFailed = or(keys.map(fails));
+  const branch = (input: Rel, condition: Scalar): Rel =>
+    filtered({ kind: 'project', input, items: passedThrough(rel) }, [condition]);
+  const inputs = [
+    branch(plan.rel, { kind: 'not', type: BOOL, operand: hasFailed }),
+    branch(filtered(filtered(rel, others), fallible), hasFailed),
+  ];
+  const columns = outputColumns(rel);
+  return {
+    ...plan,
+    rel: { kind: 'set operation', operator: 'union', isAll: true, inputs, columns },
+  };
+}
+
+function withoutGuards(given: Rel, ids: ReadonlySet<ColumnId>): Rel {
+  const rel = mapInputs(given, (input) => withoutGuards(input, ids));
+  if (rel.kind !== 'project' || rel.guarded === undefined) return rel;
+  return { ...rel, guarded: new Set([...rel.guarded].filter((id) => !ids.has(id))) };
+}
+
 /** A pushed condition also sees rows that the relation discards later, so no such row may make it fail. */
-function canPush(tie: Scalar, own: ReadonlySet<ColumnId>): boolean {
+export function canPush(tie: Scalar, own: ReadonlySet<ColumnId>): boolean {
   return !isVolatile(tie) && !mayWait(tie) && !mayFailOn(tie, own);
 }

@@ -176,7 +176,7 @@ function leftGoalOf({ left, right, joinKind }: JoinRel, { goal, rows }: Question
 /** No statistics describe the results of aggregates, and HAVING usually looks for rare groups. */
 function filtersGroups(rel: Rel): boolean {
   if (rel.kind === 'project') return filtersGroups(rel.input);
-  return rel.kind === 'filter' && rel.input.kind === 'aggregate';
+  return rel.kind === 'filter' && rel.input.kind === 'aggregate' && rel.input.groupBy.length > 0;
 }
 
 /** Costs a join that spends `once` in advance and `each` on every left row, and reaches its goal after `leftGoal`. */
@@ -245,6 +245,7 @@ function withoutLeadingNulls(
   [key]: readonly SortKeyRel[],
 ): Rel {
   if (joinKind !== 'inner' || key?.isNullsFirst !== true || key.expr.kind !== 'column') return left;
+  if (!isRewriteOn('skip leading nulls')) return left;
   const operand = key.expr;
   const isRejected = condition !== undefined && rejectsNull(condition, new Set([operand.id]));
   if (!isRejected || scanOf(left) === undefined || isNeverNull(operand, left)) return left;

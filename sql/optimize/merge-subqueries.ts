@@ -13,6 +13,7 @@ import type {
   FilterRel,
   JoinRel,
   LockRel,
+  ProjectItem,
   ProjectRel,
   Rel,
   SortRel,
@@ -35,8 +36,10 @@ import {
   termCount,
   usesAny,
 } from '../algebra/walk.ts';
-import { and } from '../binder/expressions/predicates.ts';
+import { and, onlyWhere } from '../binder/expressions/predicates.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
+import { BOOL } from '../types/sql-type.ts';
+import { isNeverNull } from './nullability.ts';
 import { pullConditions } from './pull-conditions.ts';
 import { filtered } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
@@ -54,13 +57,26 @@ const NESTED_TERMS_MAX = 100;
 /** Maximum number of stacked projections that move above an operator. Each one is copied at every join that it passes. */
 const STACKED_MAX = 8;
 
-/** `joinedBy` collects the columns that the join conditions at or above a relation read. */
-export function mergeSubqueries(given: Rel, joinedBy = new Set<ColumnId>()): Rel {
+interface Merging {
+  /** The columns that the join conditions at or above a relation read. */
+  readonly joinedBy: Set<ColumnId>;
+  /** An expression gets a NULL test only above a join that stays an outer join, because no index serves the result. */
+  readonly mayAddNullTests: boolean;
+}
+
+export function mergeSubqueries(rel: Rel, outerJoins: 'as written' | 'reduced'): Rel {
+  if (!isRewriteOn('merge subqueries')) return rel;
+  const mayAddNullTests = outerJoins === 'reduced' && isRewriteOn('merge nullable expressions');
+  return merge(rel, { joinedBy: new Set(), mayAddNullTests });
+}
+
+function merge(given: Rel, merging: Merging): Rel {
+  const { joinedBy } = merging;
   if (given.kind === 'project') addSources(given, joinedBy);
   if (given.kind === 'filter' || given.kind === 'join')
     for (const each of conjunctsOf(given.condition))
       if (columnsIn(each).size > 1) columnsIn(each, joinedBy);
-  const rel = mapInputs(given, (input) => mergeSubqueries(input, joinedBy));
+  const rel = mapInputs(given, (input) => merge(input, merging));
   switch (rel.kind) {
     case 'project':
     case 'aggregate':
@@ -71,7 +87,7 @@ export function mergeSubqueries(given: Rel, joinedBy = new Set<ColumnId>()): Rel
     case 'lock':
       return rel.targets.some(({ isImplicit }) => isImplicit === true) ? rel : belowProjection(rel);
     case 'join':
-      return mergeSides(rel, joinedBy);
+      return mergeSides(rel, merging);
     default:
       return rel;
   }
@@ -167,8 +183,8 @@ function belowProjection(rel: FilterRel | SortRel | LockRel): Rel {
   return { ...project, input: belowProjection(moved as typeof rel) };
 }
 
-function mergeSides(join: JoinRel, joinedBy: ReadonlySet<ColumnId>): Rel {
-  const merged = mergeSide(join, 'left', joinedBy) ?? mergeSide(join, 'right', joinedBy);
+function mergeSides(join: JoinRel, merging: Merging): Rel {
+  const merged = mergeSide(join, 'left', merging) ?? mergeSide(join, 'right', merging);
   if (merged !== undefined) return merged;
   const { joinKind, left, right, condition } = join;
   if (joinKind === 'inner' && (isEmptyRow(left) || isEmptyRow(right)))
@@ -176,11 +192,7 @@ function mergeSides(join: JoinRel, joinedBy: ReadonlySet<ColumnId>): Rel {
   return withoutLateral(join);
 }
 
-function mergeSide(
-  join: JoinRel,
-  side: 'left' | 'right',
-  joinedBy: ReadonlySet<ColumnId>,
-): Rel | undefined {
+function mergeSide(join: JoinRel, side: 'left' | 'right', merging: Merging): Rel | undefined {
   const project = movable(join[side]);
   if (project === undefined || !canRecompute(join, project)) return undefined;
   const { joinKind, left, right, condition } = join;
@@ -191,8 +203,8 @@ function mergeSide(
   );
   if (losesReference && !canRepeat(right)) return undefined;
   const isNullable = joinKind === 'full' || joinKind === (side === 'left' ? 'right' : 'left');
-  if ((isNullable && !keepsNullRow(project)) || wouldRunPerPair(project, join, joinedBy))
-    return undefined;
+  const above = isNullable ? nullExtended(project, join, merging) : items;
+  if (above === undefined || wouldRunPerPair(project, join, merging.joinedBy)) return undefined;
   const below = mergeSides(
     {
       ...join,
@@ -200,13 +212,13 @@ function mergeSide(
       right: side === 'left' ? substituteOuter(right, items) : input,
       condition: condition && substitution(items)(condition),
     },
-    joinedBy,
+    merging,
   );
   const isTest = joinKind === 'semi' || joinKind === 'anti';
   // No operator reads the columns of a join by position, so further columns do no harm.
   if (items.every(isPassedThrough) || (isTest && side === 'right')) return below;
   const others = isTest ? [] : passedThrough(side === 'left' ? right : left);
-  return absorbProjection({ kind: 'project', input: below, items: [...items, ...others] });
+  return absorbProjection({ kind: 'project', input: below, items: [...above, ...others] });
 }
 
 /**
@@ -226,15 +238,42 @@ function wouldRunPerPair(
 }
 
 /**
- * Checks that the projection turns a null-extended row into NULLs. That must hold for each operation in it, because
+ * Returns the items of the nullable side in a form that is NULL for a row without a match. For example, `coalesce(x, 0)`
+ * becomes `CASE WHEN id IS NOT NULL THEN coalesce(x, 0) END`, where `id` is never NULL in a match.
+ */
+function nullExtended(
+  { items, input }: ProjectRel,
+  { joinKind, condition }: JoinRel,
+  { mayAddNullTests }: Merging,
+): readonly ProjectItem[] | undefined {
+  const ids = outputIds(input);
+  const tested = items.filter(({ expr }) => !keepsNullRow(expr, ids));
+  if (tested.length === 0) return items;
+  if (!mayAddNullTests || joinKind === 'full') return undefined;
+  const keys = readCounts(conjunctsOf(condition));
+  // A subquery would run for each pair, and a constant would be lost as a hash key.
+  const mustStay = ({ column, expr }: ProjectItem): boolean =>
+    mayWait(expr) || !isSmall(expr) || (keys.has(column.id) && !usesAny(expr, ids));
+  if (tested.some(mustStay)) return undefined;
+  const matched = filtered(input, conjunctsOf(condition).map(substitution(items)));
+  // A column that is read anyway keeps an index-only scan possible.
+  const read = readCounts([...scalarsOf(matched), ...items.map(({ expr }) => expr)]);
+  const present = passedThrough(input).filter(({ expr }) => isNeverNull(expr, matched));
+  const operand = (present.find(({ column }) => read.has(column.id)) ?? present[0])?.expr;
+  if (operand === undefined) return undefined;
+  const hasMatch: Scalar = { kind: 'is null', type: BOOL, operand, negated: true };
+  return items.map((item) =>
+    tested.includes(item) ? { ...item, expr: onlyWhere(hasMatch, item.expr) } : item,
+  );
+}
+
+/**
+ * Checks that an expression is NULL for a null-extended row. That must hold for each operation in it, because
  * `a + 1 / coalesce(b, 0)` could fail on such a row.
  */
-function keepsNullRow({ items, input }: ProjectRel): boolean {
-  const ids = outputIds(input);
+function keepsNullRow(expr: Scalar, ids: ReadonlySet<ColumnId>): boolean {
   const isComputed = (part: Scalar): boolean => !isTrivial(part) && !isStrictIn(part, ids);
-  return items.every(
-    ({ expr }) => isSmall(expr) && isStrictIn(expr, ids) && !someScalar(expr, isComputed),
-  );
+  return isSmall(expr) && isStrictIn(expr, ids) && !someScalar(expr, isComputed);
 }
 
 /** Turns a lateral join into a plain one, if only conditions of its right side refer to the left side. */

@@ -24,11 +24,11 @@ import { reassociateLeftJoins, reduceOuterJoins } from './outer-joins.ts';
 import { splitRowSubqueries } from './row-subqueries.ts';
 import { inlineTablelessSubqueries } from './tableless-subqueries.ts';
 import { prune } from './prune.ts';
-import { isRewriteOn } from './rewrites.ts';
+import { offsetBeforeJoins } from './order/offset-before-joins.ts';
 
 interface Pass {
   readonly name: string;
-  run(rel: Rel, ctx: EvalContext): Rel;
+  run(rel: Rel, ctx: EvalContext, removed: Set<TableDescriptor>): Rel;
 }
 
 /** Passes that descend into subqueries themselves, and therefore run once for the whole statement. */
@@ -41,13 +41,14 @@ const STATEMENT_PASSES: readonly Pass[] = [
 const QUERY_PASSES: readonly Pass[] = [
   { name: 'split row subqueries', run: splitRowSubqueries },
   { name: 'mark guarding subqueries', run: markGuardingSubqueries },
-  { name: 'merge subqueries', run: merged },
+  { name: 'merge subqueries', run: (rel) => mergeSubqueries(rel, 'as written') },
   { name: 'reduce outer joins', run: reduceOuterJoins },
   { name: 'push filters', run: pushFilters },
   { name: 'merge again', run: mergeAgain },
   { name: 'reassociate left joins', run: reassociateLeftJoins },
   { name: 'resolve database alias', run: resolveDatabaseAlias },
   { name: 'place limits', run: placeLimits },
+  { name: 'offset before joins', run: (rel, _, removed) => offsetBeforeJoins(rel, removed) },
   { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },
   { name: 'link CTE sources', run: withCteSources },
@@ -71,36 +72,33 @@ export function* optimize(
   if (statisticsOf !== undefined) result = withStatistics(result, statisticsOf);
   for (const pass of [...STATEMENT_PASSES, ...QUERY_PASSES]) {
     yield STAGE_ROWS;
-    result = pass.run(result, ctx);
+    result = pass.run(result, ctx, removed);
   }
   yield STAGE_ROWS;
-  return checkIndirectCtidComparisons(inSubqueries(result, ctx));
-}
-
-function merged(rel: Rel): Rel {
-  return isRewriteOn('merge subqueries') ? mergeSubqueries(rel) : rel;
+  return checkIndirectCtidComparisons(inSubqueries(result, ctx, removed));
 }
 
 /** Further subqueries can merge once the joins have their conditions, and outer joins are reduced. */
 function mergeAgain(rel: Rel): Rel {
-  const result = merged(rel);
+  const result = mergeSubqueries(rel, 'reduced');
   return result === rel ? rel : pushFilters(reduceOuterJoins(result));
 }
 
-function optimizeQuery(rel: Rel, ctx: EvalContext): Rel {
+function optimizeQuery(rel: Rel, ctx: EvalContext, removed: Set<TableDescriptor>): Rel {
   return inSubqueries(
-    QUERY_PASSES.reduce((result, pass) => pass.run(result, ctx), rel),
+    QUERY_PASSES.reduce((result, pass) => pass.run(result, ctx, removed), rel),
     ctx,
+    removed,
   );
 }
 
-function inSubqueries(rel: Rel, ctx: EvalContext): Rel {
-  const inputs = mapInputs(rel, (input) => inSubqueries(input, ctx));
+function inSubqueries(rel: Rel, ctx: EvalContext, removed: Set<TableDescriptor>): Rel {
+  const inputs = mapInputs(rel, (input) => inSubqueries(input, ctx, removed));
   const optimized = mapScalars(inputs, (scalar) =>
     rewriteScalar(
       scalar,
       () => undefined,
-      (query) => optimizeQuery(query, ctx),
+      (query) => optimizeQuery(query, ctx, removed),
     ),
   );
   return inlineTablelessSubqueries(optimized);

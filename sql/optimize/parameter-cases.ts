@@ -3,6 +3,7 @@
  * one outcome of each. For example, `$1 IS NULL OR owner = $1` becomes `owner = $1`. The expressions are immutable, so
  * the result is equivalent for all values that have the same outcomes.
  */
+import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
 import type { Rel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import {
@@ -61,6 +62,28 @@ export function parameterCasesOf(rel: Rel): ParameterCases {
   };
   for (const scalar of rels.filter(isSearching).flatMap(scalarsOf)) visit(scalar, false);
   return cases;
+}
+
+/** Returns the parameters that are compared with a column. If one is NULL, constant folding removes its comparison. */
+export function comparedParameters(rel: Rel): Scalar[] {
+  const inCondition = (part: Scalar): Scalar[] => {
+    if (part.kind === 'and' || part.kind === 'or') return part.operands.flatMap(inCondition);
+    if (part.kind !== 'binary' || !part.operator.isStrict || columnsIn(part).size === 0) return [];
+    return [part.left, part.right]
+      .map(withoutLosslessCasts)
+      .filter((side) => side.kind === 'parameter' && !isUnknown(side.type));
+  };
+  return relsIn(rel)
+    .filter(isSearching)
+    .flatMap(scalarsOf)
+    .flatMap(inCondition)
+    .slice(0, CASES_MAX);
+}
+
+/** Returns the cases of the compared parameters that are NULL. Other values need no variant. */
+export function nullCasesOf(rel: Rel, valueOf: ValueOf): ParameterCases {
+  const nulls = comparedParameters(rel).filter((each) => valueOf(each) === null);
+  return new Map(nulls.map((each) => [each, anyValue]));
 }
 
 function isSearching({ kind }: Rel): boolean {

@@ -145,8 +145,7 @@ class Pruner {
     const [kept, optional] =
       join.joinKind === 'right' ? [join.right, join.left] : [join.left, join.right];
     if (this.#isRemovable(join, optional, ignoresDuplicates)) {
-      for (const part of relsIn(optional))
-        if (part.kind === 'scan' && !isSystemRelation(part.table)) this.#removed.add(part.table);
+      noteUnread(optional, this.#removed);
       return this.#pruned(kept, ignoresDuplicates);
     }
     const rel = this.#noteReads(join) as JoinRel;
@@ -164,8 +163,14 @@ class Pruner {
   }
 }
 
+/** The fence of a partitioned table suffices, because every partition must have its unique indexes. */
+export function noteUnread(rel: Rel, unread: Set<TableDescriptor>): void {
+  for (const part of relsIn(rel))
+    if (part.kind === 'scan' && !isSystemRelation(part.table)) unread.add(part.table);
+}
+
 /** A CTE may have side effects. A table can go only if one probe at the statement's snapshot checks its schema. */
-function mustBeRead(rel: Rel): boolean {
+export function mustBeRead(rel: Rel): boolean {
   if (rel.kind !== 'scan') return rel.kind === 'shared';
-  return (rel.tree ?? rel.asOf ?? rel.routedFrom) !== undefined || rel.isInPolicy === true;
+  return (rel.asOf ?? rel.routedFrom) !== undefined || rel.isInPolicy === true;
 }

@@ -22,6 +22,7 @@ import {
 import { and } from '../binder/expressions/predicates.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { unreachable } from '../../base/assert.ts';
+import { checksBeforeBarrier } from './barrier-conditions.ts';
 import { conditionsOf, conjunctsOf } from './conditions.ts';
 import { equalitiesWithin, impliedBy } from './implied.ts';
 import { uncollated, mentionsNondeterministic } from '../algebra/collated.ts';
@@ -177,16 +178,19 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
     rel.items.filter(({ expr }) => expr.kind !== 'column').map((item) => item.column.id),
   );
   const substitute = substitution(rel.items);
+  const checksOf = (c: Scalar): readonly Scalar[] | undefined =>
+    rel.isBarrier === true ? checksBeforeBarrier(substitute(c)) : [];
   const { yes, no } = split(conjuncts, (c) => {
-    if (isVolatile(c) || (rel.isBarrier === true && !isLeakproof(substitute(c)))) return false;
+    if (isVolatile(c) || checksOf(c) === undefined) return false;
     if (rel.guarded !== undefined && mayFailOn(substitute(c), rel.guarded)) return false;
     const blocked = hasCorrelatedSubquery(c) ? computed : fixed;
     return !usesAny(c, blocked) && staysSmall(c, substitute(c), rel.items);
   });
   const pushed = push(rel.input, yes.map(substitute));
-  if (rel.guarded !== undefined) return filtered({ ...rel, input: pushed }, no);
+  const above = [...yes.flatMap((c) => checksOf(c) ?? []), ...no];
+  if (rel.guarded !== undefined) return filtered({ ...rel, input: pushed }, above);
   const { input, oneTime } = liftOneTimeFilter(pushed);
-  return filtered({ ...rel, input }, [...oneTime, ...no]);
+  return filtered({ ...rel, input }, [...oneTime, ...above]);
 }
 
 function pushIntoSet(rel: SetRel, conjuncts: readonly Scalar[]): Rel {

@@ -16,7 +16,7 @@ import { rowsOf } from './cardinality.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import type { Costed, PlanRequest } from './cost.ts';
 import { REQUEST_COST, SEEK_COST } from './cost.ts';
-import { FEW_ROWS } from './estimate.ts';
+import { FEW_ROWS, isLarge, tableRows } from './estimate.ts';
 import { chooseInverted } from './inverted-path.ts';
 import type { ScanFound } from './join-look-ups.ts';
 import { keysIn, searchValuesOf } from './key-search.ts';
@@ -84,9 +84,10 @@ function oneIndex(scan: ScanRel, path: AccessPath): Method {
   const isWhole = !isBounded(path) && path.index.where === undefined;
   // A table that was small when it was analyzed may have grown since.
   const least = scan.isOfChange === true ? CONFLICT_COST : FEW_ROWS;
+  const most = path.isTentative && isLarge(scan) ? tableRows(scan) : Infinity;
   return {
     startup: 0,
-    run: Math.max(seeks + path.rows * path.rowCost, isWhole ? least : 0),
+    run: Math.max(seeks + Math.min(most, path.rows * path.rowCost), isWhole ? least : 0),
     bounds: path.isTentative ? [] : searchValuesOf(path),
     isOrdered: path.isOrdered,
   };

@@ -4,14 +4,22 @@
  * which indexes apply (optimize/parameter-cases.ts). The session caches one variant for each class.
  */
 import type { Rel } from '../algebra/rel.ts';
+import type { Scalar } from '../algebra/scalar.ts';
 import { relsIn } from '../algebra/walk.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
+import { isBounded } from '../optimize/access-path.ts';
 import { isAnalyzed, isLarge } from '../optimize/estimate.ts';
 import type { Probe, ValueOf, ValueSample } from '../optimize/expected-values.ts';
 import { classOf, valuesIn } from '../optimize/expected-values.ts';
 import { isSingle } from '../optimize/index-conditions.ts';
 import type { ParameterCases } from '../optimize/parameter-cases.ts';
-import { outcomesOf, parameterCasesOf, withOutcomes } from '../optimize/parameter-cases.ts';
+import {
+  comparedParameters,
+  nullCasesOf,
+  outcomesOf,
+  parameterCasesOf,
+  withOutcomes,
+} from '../optimize/parameter-cases.ts';
 import { isRewriteOn } from '../optimize/rewrites.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
 import type { ScanNode } from './build/build-scan.ts';
@@ -30,10 +38,10 @@ export class ValueUses {
   /** For a variant, returns the statement as simplified for the sample's class. */
   simplified(bound: Rel, sample: ValueSample | undefined): Rel {
     if (sample?.parameters === undefined) return bound;
-    const cases = parameterCasesOf(bound);
+    const evaluate = valuesIn(sample);
+    const cases = new Map([...nullCasesOf(bound, evaluate), ...parameterCasesOf(bound)]);
     if (cases.size === 0) return bound;
     // Each expression is evaluated once, so that the plan and its check agree even if memory runs short in between.
-    const evaluate = valuesIn(sample);
     const values = new Map([...cases.keys()].map((scalar) => [scalar, evaluate(scalar)]));
     const valueOf: ValueOf = (scalar) => values.get(scalar);
     this.admits = outcomeCheck(cases, outcomesOf(cases, valueOf));
@@ -53,7 +61,10 @@ export class ValueUses {
     if (isPoint || !rels.some(mayBeLarge) || !isRewriteOn('plan variants')) return undefined;
     const cases = parameterCasesOf(bound);
     noteBuilt((probes.length + cases.size) * PROBE_BYTES);
-    return probes.length + cases.size === 0 ? undefined : classifierOf(probes, cases);
+    const compared = comparedParameters(bound);
+    const mayAvoidScan = compared.length > 0 && scans.some(({ path }) => !isBounded(path));
+    if (probes.length + cases.size === 0 && !mayAvoidScan) return undefined;
+    return classifierOf(probes, cases, compared);
   }
 }
 
@@ -65,10 +76,17 @@ function outcomeCheck(cases: ParameterCases, outcomes: string): (sample: ValueSa
   return (sample) => outcomesOf(cases, valuesIn(sample)) === outcomes;
 }
 
-function classifierOf(probes: readonly Probe[], cases: ParameterCases): Classifier {
+function classifierOf(
+  probes: readonly Probe[],
+  cases: ParameterCases,
+  compared: readonly Scalar[],
+): Classifier {
   return (sample) => {
     const valueOf = valuesIn(sample);
     let name = cases.size === 0 ? '' : outcomesOf(cases, valueOf);
+    for (let i = 0; i < compared.length; i++) {
+      if (valueOf(compared[i] as Scalar) === null) name += `${i}:null,`;
+    }
     for (let i = 0; i < probes.length; i++) {
       const steps = classOf(probes[i] as Probe, valueOf, sample.classRatio);
       if (steps !== 0) name += `${i}:${steps},`;

@@ -128,19 +128,37 @@ describe('a view', () => {
 });
 
 describe('a removed join', () => {
-  it('returns on a gateway that missed the removal of its unique index', async () => {
-    const count = 'SELECT count(*) FROM kept LEFT JOIN unread USING (a) WHERE a = 1';
-    await at(0, 'CREATE TABLE kept (a int PRIMARY KEY); INSERT INTO kept VALUES (1)');
-    await at(0, 'CREATE TABLE unread (a int); CREATE UNIQUE INDEX one_a ON unread (a)');
-    expect(await around(count, 1)).toBe('1 1 1');
-    const { cluster, world, others } = setting;
-    const [one, two] = others;
-    cluster.net.cut(cluster.at(one).id, cluster.at(two).id);
-    await at((one - 1) as 0 | 1 | 2, 'DROP INDEX one_a; INSERT INTO unread VALUES (1), (1)');
-    expect(await at((two - 1) as 0 | 1 | 2, count)).toBe('SELECT 1 2');
-    cluster.net.heal();
-    await world.run(2000);
-  });
+  const join = 'kept LEFT JOIN unread USING (a)';
+
+  it.each([
+    ['', `SELECT count(*) FROM ${join} WHERE a = 1`],
+    [
+      'PARTITION BY LIST (a); CREATE TABLE part PARTITION OF unread DEFAULT',
+      `SELECT count(*) FROM ${join}`,
+    ],
+    [
+      '',
+      `SELECT 1 + count(a) * 999 FROM (SELECT unread.a FROM ${join} ORDER BY kept.a LIMIT 1 OFFSET 900) s`,
+    ],
+  ])(
+    'returns on a gateway that missed the removal of its unique index: %s %s',
+    async (parts, count) => {
+      await at(0, 'DROP TABLE IF EXISTS kept, unread');
+      await at(0, 'CREATE TABLE kept (a int PRIMARY KEY); INSERT INTO kept VALUES (1)');
+      await at(0, `CREATE TABLE unread (a int) ${parts}; CREATE UNIQUE INDEX one_a ON unread (a)`);
+      expect(await around(count, 1)).toBe('1 1 1');
+      const { cluster, world, others } = setting;
+      const [one, two] = others;
+      cluster.net.cut(cluster.at(one).id, cluster.at(two).id);
+      await at(
+        (one - 1) as 0 | 1 | 2,
+        'DROP INDEX one_a; INSERT INTO unread SELECT 1 FROM generate_series(1, 1000)',
+      );
+      expect(await at((two - 1) as 0 | 1 | 2, count)).toBe('SELECT 1 1000');
+      cluster.net.heal();
+      await world.run(2000);
+    },
+  );
 });
 
 describe('IS NULL on a NOT NULL column', () => {

@@ -11,6 +11,9 @@ export const NESTED_SCHEMA = `
   INSERT INTO p VALUES (1, 2, 'a'), (2, 2, NULL), (3, NULL, NULL), (4, 1, 'b');
   INSERT INTO q VALUES (1, 1, 'a'), (1, NULL, 'a'), (2, NULL, NULL), (5, 2, 'c');
   INSERT INTO r VALUES (1, 2, 'b'), (2, 2, 'a'), (NULL, 3, 'b'), (NULL, 3, 'b'), (2, NULL, NULL);
+  CREATE TABLE parts (LIKE p, PRIMARY KEY (id)) PARTITION BY LIST (id);
+  CREATE TABLE part PARTITION OF parts DEFAULT;
+  INSERT INTO parts TABLE p;
   CREATE VIEW hidden WITH (security_barrier) AS SELECT * FROM p WHERE id <> 4;
   CREATE FUNCTION below(a bigint, b bigint) RETURNS bool STABLE STRICT LANGUAGE sql AS 'SELECT a < b';
   CREATE FUNCTION either(a bigint, b bigint) RETURNS bool STABLE STRICT LANGUAGE sql AS 'SELECT a = 1 OR a = b';
@@ -19,7 +22,7 @@ export const NESTED_SCHEMA = `
     AS 'SELECT n, count(n), max(s) FROM r WHERE x = n';`;
 
 const number = any('1', '2', '3');
-const table = any('p', 'p', 'q', 'r', 'hidden', 'above(1)');
+const table = any('p', 'parts', 'q', 'r', 'hidden', 'above(1)');
 const column = (of: Text | string): Text => sql`${of}.${any('id', 'x')}`;
 
 function value(of: Text | string): Text {

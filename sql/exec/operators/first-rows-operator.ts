@@ -7,7 +7,7 @@ import { isPlanDependent } from '../../errors/plan-dependent.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 
-const EXHAUSTED = new Error('a plan has exceeded its cost budget');
+export const EXHAUSTED = new Error('a plan has exceeded its cost budget');
 
 /** The cost that an attempt may still spend, in the planner's unit. */
 export class CostBudget {
@@ -23,8 +23,8 @@ export class CostBudget {
     if (this.#left < 0) throw EXHAUSTED;
   }
 
-  lift(): void {
-    this.#left = Infinity;
+  reset(cost: number): void {
+    this.#left = cost;
   }
 }
 
@@ -76,7 +76,7 @@ export class FirstRowsOperator implements Operator {
       if (error !== EXHAUSTED) throw error;
       return undefined;
     } finally {
-      this.#cost.lift();
+      this.#cost.reset(Infinity);
     }
   }
 

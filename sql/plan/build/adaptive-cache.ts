@@ -16,7 +16,7 @@ import { ProjectOperator } from '../../exec/operators/row-operators.ts';
 import { chooseAccess } from '../../optimize/access-path.ts';
 import { DeferredOperator } from '../../exec/operators/deferred-operator.ts';
 import { BUILD_COST, SEEK_COST } from '../../optimize/cost.ts';
-import { isAnalyzed, tableRows } from '../../optimize/estimate.ts';
+import { tableRows } from '../../optimize/estimate.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { CONFLICT_COST } from '../../optimize/scan-cost.ts';
 import type { Frame } from '../frame.ts';
@@ -71,8 +71,7 @@ export function withAdaptiveCache(
     usesOuterValues(path, own) && !usesOuterValues({ equal }, own) && (low && high) === undefined;
   const isFound = (c: Scalar): boolean =>
     isWithin(c, own) ? cannotFail(c) : outerKeysIn([c], own).ways.length > 0;
-  // Without statistics, the table is assumed to be large, and only rare statements would reach the switch.
-  const isAsGood = isAnalyzed(scan) && keys.ways.length > 0 && [...covered].every(isFound);
+  const isAsGood = keys.ways.length > 0 && [...covered].every(isFound);
   const isOrderPlain = order.every(({ expr }) => cannotFail(expr) && isWithin(expr, own));
   if (!(isLoose || isAsGood) || !isOrderPlain || !canCache(scan, builder)) return indexed;
 

@@ -3,7 +3,7 @@ import type { Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { JoinRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { mayWait } from '../../algebra/walk.ts';
+import { mayBeObserved, mayWait } from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import { AlternativesIndex } from '../../exec/operators/alternatives-index.ts';
 import type { JoinShape } from '../../exec/operators/join-operators.ts';
@@ -368,14 +368,30 @@ function hashOrLoopJoin(
       },
     };
   }
+  const stored = {
+    rel,
+    kind: joinKind,
+    sides: { left, right },
+    wanted,
+    openSides,
+    mayStopEarly: goal !== undefined,
+  };
   if (keys.length === 0) {
+    const fewRows = rest.some(mayBeObserved)
+      ? undefined
+      : planFewKeys(builder, { ...stored, equalities: [] });
     return {
       ...facts,
+      children: [left, right, ...(fewRows?.nodes ?? [])],
       title: `Nested Loop (${joinKind})`,
       cost: loopJoinCost,
-      details,
-      open: (frame) =>
-        new LoopJoinOperator(openSides(frame), shapeIn(shape, frame), frame.execution),
+      details: [...details, ...(fewRows?.details ?? [])],
+      open: (frame) => {
+        let count = 0;
+        const keyPerRow = { left: () => count++, right: () => count++ };
+        const inputs = fewRows?.open(frame, keyPerRow, undefined) ?? openSides(frame);
+        return new LoopJoinOperator(inputs, shapeIn(shape, frame), frame.execution);
+      },
     };
   }
   const leftEnv = builder.env(left.columns);
@@ -391,14 +407,7 @@ function hashOrLoopJoin(
   const canSift = NEEDS_RIGHT.has(joinKind) && !slots.includes(-1);
   const counted = noteHashJoin(builder.found.advisors, rel, joinKind);
   const equalities = conjunctsOf(rel.condition).filter((each) => !rest.includes(each));
-  const fewKeys = planFewKeys(builder, {
-    rel,
-    kind: joinKind,
-    equalities,
-    sides: { left, right },
-    wanted,
-    openSides,
-  });
+  const fewKeys = planFewKeys(builder, { ...stored, equalities });
   return {
     ...facts,
     children: [left, right, ...(fewKeys?.nodes ?? [])],

@@ -28,6 +28,7 @@ import { chooseAccess } from '../../optimize/access-path.ts';
 import { conjunctsOf } from '../../optimize/conditions.ts';
 import { predicateOf } from '../../optimize/index-terms.ts';
 import { chooseInverted, indexesIn } from '../../optimize/inverted-path.ts';
+import { isColumnKey } from '../../optimize/order/sort-orders.ts';
 import type { Row } from '../../types/datum.ts';
 import { sortCost } from '../explain/explain-costs.ts';
 import { formatSortKey } from '../explain/format-scalar.ts';
@@ -66,15 +67,18 @@ export function buildPartialIndexScans(
   if (choices.length === 0) return undefined;
   const wanted = new Set(needs.columns);
   for (const { expr } of needs.order?.keys ?? []) columnsIn(expr, wanted);
-  const scans = [...choices.map((choice) => choice.scan), scan].map((each) =>
-    builder.build(each, { ...needs, columns: wanted }),
-  );
+  const rels = [...choices.map((choice) => choice.scan), scan];
+  const scans = rels.map((each) => builder.build(each, { ...needs, columns: wanted }));
   const first = must(scans[0]);
-  const { isOrdered } = first;
+  // A scan that can stop early must not lose its order because another one has to sort.
+  const maySort = needs.order?.limit !== undefined && needs.order.keys.every(isColumnKey);
+  const isOrdered = maySort ? scans.some((each) => each.isOrdered) : first.isOrdered;
   const columns = first.columns.filter((id) => wanted.has(id));
-  const children = scans.map((each) => {
-    const node = builder.watched(each);
-    return isOrdered && !node.isOrdered ? builder.watched(sortedScan(node, needs, builder)) : node;
+  const children = scans.map((each, i) => {
+    if (!isOrdered || each.isOrdered) return builder.watched(each);
+    const all = { ...needs, columns: wanted, order: undefined, limit: Infinity, goal: undefined };
+    const node = builder.watched(builder.build(must(rels[i]), all));
+    return builder.watched(sortedScan(node, needs, builder));
   });
   const picks = children.map((child) =>
     columns.map((id) => child.columns.indexOf(id)).map((slot) => (row: Row) => row[slot] ?? null),

@@ -34,8 +34,8 @@ interface OpenedSides extends Sides<Operator> {
   readonly isOrderFixed?: () => boolean;
 }
 
-/** `sieve` is the join's runtime filter for its left side. */
-export type OpenSides = (frame: Frame, sieve?: RuntimeFilter) => OpenedSides;
+/** `sieve` is the join's runtime filter for its left side. `frames` replaces the frame for each side. */
+export type OpenSides = (frame: Frame, sieve?: RuntimeFilter, frames?: Sides<Frame>) => OpenedSides;
 
 /** The join kinds whose result depends only on the right rows that have a match. */
 export const NEEDS_LEFT: ReadonlySet<JoinKind> = new Set([
@@ -67,12 +67,13 @@ export function planSides(
     ofRight === undefined && NEEDS_RIGHT.has(kind)
       ? planNarrowing(rel.left, conjuncts, builder.env(right.columns), builder.found)
       : undefined;
-  return (frame, sieve) => {
+  return (frame, sieve, frames = { left: frame, right: frame }) => {
     const values = joinValuesIn(ofRight ?? ofLeft, frame);
-    if (values === undefined) return { left: left.open(frame, sieve), right: right.open(frame) };
-    const narrowed = narrowedFrame(frame, values);
+    if (values === undefined)
+      return { left: left.open(frames.left, sieve), right: right.open(frames.right) };
+    const narrowed = narrowedFrame(ofRight === undefined ? frames.left : frames.right, values);
     if (ofRight === undefined) {
-      const source = new ValueSource(right.open(frame), values, frame);
+      const source = new ValueSource(right.open(frames.right), values, frame);
       return {
         left: left.open(narrowed, sieve),
         right: source,
@@ -80,11 +81,11 @@ export function planSides(
       };
     }
     // The sieve cannot be used before the right side is read.
-    const source = new ReadAhead(left.open(frame), values, frame);
+    const source = new ReadAhead(left.open(frames.left), values, frame);
     return {
       left: source,
       right: new AfterValues(right.open(narrowed), () => source.collect(), frame.execution),
-      isOrderFixed: () => true,
+      isOrderFixed: () => !source.hasStarted,
     };
   };
 }
@@ -136,6 +137,7 @@ class ReadAhead implements Operator {
   readonly #frame: Frame;
   #rows: Batch = [];
   #hasEnded = false;
+  hasStarted = false;
 
   constructor(input: Operator, values: JoinValues, frame: Frame) {
     this.#input = input;
@@ -144,6 +146,7 @@ class ReadAhead implements Operator {
   }
 
   *collect(): Steps<void> {
+    this.hasStarted = true;
     for (let bytes = 0; this.#values.isNarrow;) {
       const batch = yield* this.#input.next();
       if (batch === undefined) {

@@ -42,6 +42,7 @@ beforeAll(async () => {
     CREATE ROLE reader;
     GRANT SELECT ON ALL TABLES IN SCHEMA public TO reader;
     GRANT ALL ON drawn TO reader;
+    GRANT ALL ON filtered TO reader;
     CREATE TABLE secret (i int);
     CREATE MATERIALIZED VIEW unfilled AS SELECT 1;
     CREATE FUNCTION secrets(int) RETURNS SETOF int STABLE LANGUAGE sql AS 'TABLE secret';
@@ -65,6 +66,20 @@ it.each([
   'm::int >= kind',
 ])('tests only the rows of a view for %s', async (condition) => {
   expect(await count(`few JOIN shown ON id = i AND ${condition}`)).toBe('2');
+});
+
+it('raises the error of a search key only for a row that has a match', async () => {
+  const from = 'few LEFT JOIN shown ON id = m::int AND kind % i WHERE i = 2 HAVING count(n) >= 0';
+  expect(await count(from.replace('%', '='))).toBe('1');
+  await expect(count(from.replace('%', '>'))).rejects.toThrow(/out of range/);
+});
+
+it.each([
+  '(SELECT i FROM few)',
+  '(SELECT 1 / (min(i) - 1) FROM few)',
+  "current_setting('app.id')::int",
+])('does not reveal a hidden row by the error of %s', async (value) => {
+  expect(await count(`barrier WHERE n > 1000 AND n = ${value}`)).toBe('0');
 });
 
 it('looks up the rows of a view that guards a condition', async () => {
@@ -116,6 +131,18 @@ it.each(['barrier', 'filtered', 'secured', 'secured()'])('hides the rows of %s',
       expect(await withoutRewrites(off, () => count(from)), from).toBe('2');
   }
 });
+
+it.each(['UPDATE filtered SET kind = kind FROM', 'DELETE FROM filtered USING'])(
+  'hides rows from the join of %s',
+  async (change) => {
+    const sql = `BEGIN; ${change} few WHERE id = i AND n::int >= i RETURNING id`;
+    const rows = withoutRewrites(['defer errors'], () => ask(sql));
+    expect(await rows.finally(() => ask('ROLLBACK'))).toBe('1\n3');
+    // A condition on the view alone is not otherwise guarded.
+    const alone = withoutRewrites(['defer errors'], () => ask(sql.replace('>= i', '> 0')));
+    expect(await alone.finally(() => ask('ROLLBACK'))).toBe('1\n3');
+  },
+);
 
 it('calls a volatile function once for each row of its subquery', async () => {
   const drawing = "(SELECT id, nextval('drawn') AS d FROM item) s";

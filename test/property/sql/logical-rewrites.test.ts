@@ -38,6 +38,27 @@ it.each<[Rewrite, string, RegExp]>([
   ['remove joins', 'SELECT r.id FROM r LEFT JOIN p ON p.s = r.s', / on p/],
   ['remove joins', 'SELECT count(DISTINCT p.id) FROM p LEFT JOIN r ON r.s = p.s', / on r/],
   ['remove joins', 'SELECT p.s FROM p LEFT JOIN (SELECT x FROM r GROUP BY x) a USING (x)', / on r/],
+  ['remove joins', 'SELECT r.s FROM r LEFT JOIN parts USING (id)', / on part/],
+  [
+    'merge nullable expressions',
+    'SELECT * FROM r LEFT JOIN LATERAL (SELECT json_build_array(s), coalesce(x, 0) FROM q WHERE id = r.id) a ON true',
+    /Lateral/,
+  ],
+  [
+    'push values into barriers',
+    'SELECT * FROM hidden WHERE id = (SELECT max(x) FROM r)',
+    /Scan on p/,
+  ],
+  [
+    'unguard search keys',
+    'SELECT * FROM q JOIN (SELECT p.id FROM p JOIN r USING (s)) a ON a.id = q.id + 1 WHERE q.x = 1',
+    /fails/,
+  ],
+  [
+    'skip leading nulls',
+    'SELECT * FROM q JOIN p ON p.id = q.x + 1 ORDER BY q.x DESC LIMIT 1',
+    /^(?![^]*IS NOT NULL)/,
+  ],
   ['merge subqueries', 'SELECT p.s FROM p, (SELECT 1 AS n) a WHERE id = n', /Join|Loop/],
   ['merge laterals', 'SELECT * FROM r, LATERAL (SELECT s FROM q WHERE q.id = r.id) a', /Lateral/],
   [
@@ -76,6 +97,8 @@ it.each<[Rewrite, string, RegExp]>([
   const plan = async (): Promise<string> => (await ask(`EXPLAIN ${query}`)).join('\n');
   expect(await plan()).not.toMatch(avoided);
   expect(await withoutRewrites([rewrite], plan)).toMatch(avoided);
+  const rows = async (): Promise<string[]> => (await ask(query)).sort();
+  expect(await rows()).toEqual(await withoutRewrites([rewrite], rows));
 });
 
 it('computes a call once per row below a join without an equality', async () => {

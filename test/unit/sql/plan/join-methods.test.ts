@@ -1,8 +1,11 @@
 /** Tests the rows that joins read, also after a wrong estimate. Each answer is compared with that of a plain join. */
+import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { withoutRewrites } from '../../../../sql/optimize/rewrites.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
+import { scaledRuns } from '../../../support/property-runs.ts';
+import { any, sql as randomSql } from '../../../support/sql-arbitraries.ts';
 import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
 const harness = makeHarness();
@@ -19,7 +22,13 @@ async function run(sql: string): Promise<{ plan: string; read: number }> {
   const answer = async (): Promise<string[]> =>
     sql.includes(' LIMIT ') ? ask(sql) : (await ask(sql)).sort();
   const plain = await withoutRewrites(
-    ['lookup joins', 'joins for first rows', 'adaptive cache'],
+    [
+      'lookup joins',
+      'joins for first rows',
+      'adaptive cache',
+      'lookups for few keys',
+      'offset before joins',
+    ],
     answer,
   );
   expect(plain).not.toEqual([]);
@@ -45,6 +54,9 @@ beforeAll(async () => {
   await ask(
     `INSERT INTO grown SELECT g, g % 2100 FROM generate_series(1, 6000) g; DELETE FROM shrunk WHERE id > 6`,
   );
+  await ask(`CREATE TABLE fresh (id int PRIMARY KEY, shop int) WITH (autovacuum_enabled = false);
+    INSERT INTO fresh SELECT g, g FROM generate_series(1, 4000) g;
+    CREATE TABLE tiny AS SELECT nullif(g / 2, 0) AS k FROM generate_series(1, 6) g`);
 });
 
 it.each([
@@ -160,6 +172,79 @@ describe('after an overestimate, a hash join looks its keys up', () => {
   });
 });
 
+describe('without an estimate, a join', () => {
+  it.each([
+    'tiny JOIN fresh ON id = k',
+    'fresh JOIN tiny ON id = k',
+    'tiny LEFT JOIN fresh ON id = k',
+    'tiny WHERE NOT EXISTS (SELECT FROM fresh WHERE id = k)',
+    'tiny JOIN fresh ON id < k',
+    'tiny JOIN sale ON seller < k',
+    'tiny LEFT JOIN sale ON seller < k AND id / 900 > k',
+    'sale WHERE EXISTS (SELECT FROM shrunk k WHERE kind = 1 AND seller < k.shop)',
+    'sale, (SELECT max(k) FROM tiny) m WHERE seller < max',
+  ])('looks up a few rows in %s', async (from) => {
+    const { plan, read } = await run(`SELECT * FROM ${from}`);
+    expect(read, plan).toBeLessThan(2500);
+  });
+
+  it.each(['seller > k', 'k <> id * 0 + 2 AND seller < 9 / (k - 2)'])(
+    'returns to a scan for %s',
+    async (on) => {
+      const { plan, read } = await withoutRewrites(['defer errors'], () =>
+        run(`SELECT count(note) FROM tiny JOIN sale ON ${on}`),
+      );
+      expect(read, plan).toBeLessThan(3 * 6000);
+    },
+  );
+
+  it('switches from lookups to a hash table', async () => {
+    const { plan, read } = await run(
+      'SELECT sum(f.shop) FROM (TABLE grown UNION ALL TABLE grown UNION ALL TABLE grown UNION ALL TABLE grown) g JOIN fresh f ON f.id = g.shop',
+    );
+    expect(read, plan).toBeLessThan(24_000 + 21_000);
+  });
+});
+
+it.each([
+  'LEFT JOIN sale b ON b.seller = a.seller ORDER BY a.id',
+  'JOIN shop b ON b.id = a.id * 2 - 9 ORDER BY a.id',
+  'LEFT JOIN shop b ON b.id = a.seller ORDER BY b.id, a.id',
+])('an offset counts the joined rows of %s', async (join) => {
+  await run(`SELECT a.id, b.id > 0 FROM sale a ${join} LIMIT 3 OFFSET 500`);
+});
+
+it('the rows that an offset skips are not joined', async () => {
+  const { plan, read } = await run(
+    'SELECT * FROM sale a LEFT JOIN shop s ON s.id = buyer ORDER BY seller, a.id LIMIT 3 OFFSET 1000',
+  );
+  expect(read, plan).toBeLessThan(1100);
+});
+
+it('random joins of a few rows give the answer of a plain join', async () => {
+  const key = any('id = k', 'id < k', 'id > 3990 + k', 'id >= k * 1300', 'id <= k AND id <> k');
+  const side = any('fresh', 'shop', '(SELECT id FROM fresh WHERE shop <> 2) f');
+  const join = any('JOIN', 'LEFT JOIN', 'RIGHT JOIN');
+  const query = randomSql`SELECT count(*), sum(id * k) FROM tiny ${join} ${side} ON ${key}`;
+  for (const each of fc.sample(query, { seed: 1, numRuns: scaledRuns(10) })) await run(each);
+});
+
+it('each value of a parameter gets a plan that reads few rows', async () => {
+  await ask(`BEGIN; CREATE INDEX ON shop (code) WHERE size = 9;
+    PREPARE either (int, int) AS SELECT count(*) FROM shop WHERE id = $1 OR size = $2;
+    PREPARE page (int) AS SELECT id FROM shop WHERE size = $1 ORDER BY id LIMIT 2;
+    UPDATE shop SET size = 9 WHERE id IN (9, 10, 100)`);
+  for (const [call, rows] of [
+    ['either (1, NULL)', '1'],
+    ['page (1)', '1,5'],
+    ['page (9)', '9,10'],
+  ]) {
+    expect((await ask(`EXECUTE ${call}`)).join()).toBe(rows);
+    expect((await run(`EXECUTE ${call}`)).read, call).toBeLessThan(300);
+  }
+  expect(await ask('EXECUTE either (1, 9); ROLLBACK')).toEqual(['4']);
+});
+
 describe('a hash join does not build a large table for a probe side that proves', () => {
   const from = `FROM (SELECT id FROM shrunk, generate_series(1, 4) WHERE kind = 1 GROUP BY id, generate_series) k`;
 
@@ -208,6 +293,9 @@ it.each([
   'SELECT * FROM shop s WHERE NOT EXISTS (SELECT FROM sale WHERE seller = s.id AND id % 7 = 0) ORDER BY code LIMIT 2',
   "SELECT * FROM sale WHERE buyer IN (SELECT a.buyer FROM sale a, shop s WHERE s.id = a.seller AND code = 's8')",
   'SELECT * FROM sale a, LATERAL (SELECT code FROM shop WHERE id = a.seller LIMIT 1) s WHERE a.id < 90',
+  'SELECT * FROM sale WHERE seller > (SELECT max(id) - 3 FROM shop)',
+  'SELECT * FROM shop s JOIN (SELECT a.id, size FROM sale a JOIN shop b ON b.id = buyer) v ON v.id = s.id + 1 AND v.size <> s.id WHERE s.id = 7',
+  'SELECT * FROM shop s JOIN LATERAL (SELECT json_agg(id) j FROM sale WHERE seller = s.id) a ON a IS NOT NULL WHERE size = 1 ORDER BY code LIMIT 5',
 ])('no table is scanned for %s', async (sql) => {
   const { plan, read } = await run(sql);
   expect(read, plan).toBeLessThan(300);
