@@ -12,6 +12,7 @@ import type { PlanNode } from '../plan-node.ts';
 import type { Answer, LookUpBatch, LookUps } from './batch.ts';
 import { NO_ROWS } from './batch.ts';
 import { passing, staged } from './row-look-ups.ts';
+import { datumBytes } from '../../exec/memory-budget.ts';
 
 export interface RightSide {
   readonly node: PlanNode;
@@ -46,6 +47,7 @@ export function* matchesOf(
       const key = identityKey(inner.outer);
       const known = places.get(key) ?? cache?.get(key);
       if (known !== undefined) return known;
+      batch.charge(datumBytes(key), 0);
       places.set(key, asked.length);
     }
     return asked.push(inner) - 1;

@@ -22,6 +22,15 @@ import { filterLookUps } from './row-look-ups.ts';
 /** The remaining frames are declined once the long spans outnumber the others by this many. */
 const LONG_SPANS_MAX = 4;
 
+/** If the filter has rejected the first entries of a span, a second round reads this many times as many. */
+const SECOND_ROUND_FACTOR = 8;
+
+interface Round {
+  readonly scan: CompiledScan;
+  readonly isPoint: boolean;
+  readonly factor: number;
+}
+
 interface Reading {
   readonly scan: CompiledScan;
   readonly source: RowSource;
@@ -35,15 +44,14 @@ type Fetched = (readonly KvRow[] | undefined)[];
 
 export function scanLookUps(scan: CompiledScan, isPoint: boolean): LookUps | undefined {
   let lookUps: LookUps | undefined = (frames, batch, most) =>
-    lookUp(scan, isPoint, frames, batch, most);
+    lookUp({ scan, isPoint, factor: 1 }, frames, batch, most);
   for (const { condition, subqueries } of scan.behind)
     lookUps = filterLookUps(lookUps, condition, subqueries);
   return lookUps;
 }
 
 function* lookUp(
-  scan: CompiledScan,
-  isPoint: boolean,
+  { scan, isPoint, factor }: Round,
   frames: readonly Frame[],
   batch: LookUpBatch,
   most: number,
@@ -55,19 +63,27 @@ function* lookUp(
   const indexFilter = indexFilterOf(scan, own, first, 'ofLookups');
   const source = sourceOf(scan, first);
   const reading: Reading = { scan, source, filter: indexFilter ?? own, batch, unfinished: [] };
-  const fetched = yield* isPoint ? readPoints(reading, frames) : readSpans(reading, frames, most);
+  const fetched = yield* isPoint
+    ? readPoints(reading, frames)
+    : readSpans(reading, frames, most, factor);
   if (indexFilter !== undefined) indexFilter.predicateRead.isScanOpen = false;
   const decode = (stored: KvRow, frame: Frame): Row | undefined => {
     const row = decodeRow(spec, stored);
     return predicate === undefined || predicate(row, frame) === true ? batch.keep(row) : undefined;
   };
-  const answers = yield* batch.map(frames, fetched, decode, most);
+  const answers: Answer[] = yield* batch.map(frames, fetched, decode, most);
   const read = countRows(fetched);
   const { tally } = first.execution;
   if (!isPoint) tally?.add(scan.site, frames.length, read, countRows(answers));
   else if (tally !== undefined) tally.rows += read;
   scan.countReads(first, read);
-  for (const at of reading.unfinished) if (must(answers[at]).length < most) answers[at] = undefined;
+  const undecided = reading.unfinished.filter((at) => must(answers[at]).length < most);
+  if (undecided.length === 0) return answers;
+  const second = { scan, isPoint, factor: SECOND_ROUND_FACTOR };
+  const mayGrow = factor === 1 && entriesWanted(scan, first, most) < FRAME_ROWS_MAX;
+  const again = mayGrow ? undecided.map((at) => must(frames[at])) : [];
+  const found = yield* lookUp(second, again, batch, most);
+  undecided.forEach((at, i) => (answers[at] = found[i]));
   return answers;
 }
 
@@ -107,11 +123,16 @@ function* readPoints(
   return fetched;
 }
 
-function* readSpans(reading: Reading, frames: readonly Frame[], most: number): Steps<Fetched> {
+function* readSpans(
+  reading: Reading,
+  frames: readonly Frame[],
+  most: number,
+  factor: number,
+): Steps<Fetched> {
   const { scan, source, filter, batch } = reading;
   const first = must(frames[0]);
   const { spec } = scan;
-  const limit = Math.min(entriesWanted(scan, first, most), FRAME_ROWS_MAX);
+  const limit = Math.min(factor * entriesWanted(scan, first, most), FRAME_ROWS_MAX);
   const options = { reverse: spec.isReverse, limit, filter };
   const spans: (Span | undefined)[] = [];
   yield* batch.yielder.each(frames, (frame) => spans.push(onlySpan(scan, frame)));
@@ -121,11 +142,11 @@ function* readSpans(reading: Reading, frames: readonly Frame[], most: number): S
   const fetched: Fetched = frames.map(() => undefined);
   try {
     for (let at = 0, long = 0; at < spans.length && 2 * long - at < LONG_SPANS_MAX; at++) {
-      const read = entriesOf(scan, source, spans[at], options);
+      const read = entriesOf(scan, source, spans[at], options, batch);
       const entries = yield* runahead.during(read, spans, at);
       if (entries.length === limit && limit < most) long++;
       else {
-        fetched[at] = charged(entries, batch);
+        fetched[at] = entries;
         if (entries.length === limit) reading.unfinished.push(at);
       }
       if (batch.yielder.isDue(1 + entries.length)) yield* batch.yielder.yieldNow();
@@ -157,6 +178,7 @@ function* entriesOf(
   source: RowSource,
   span: Span | undefined,
   options: ScanOptions,
+  batch?: LookUpBatch,
 ): Steps<readonly KvRow[]> {
   let entries: readonly KvRow[] = [];
   if (span === undefined) return entries;
@@ -166,6 +188,7 @@ function* entriesOf(
       const next = cursor.next();
       const more = next instanceof Promise ? yield* wait(next) : next;
       if (more === undefined) break;
+      if (batch !== undefined) charged(more, batch);
       entries = entries.length === 0 ? more : entries.concat(more);
     }
     return entries;

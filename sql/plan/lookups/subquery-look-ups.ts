@@ -19,6 +19,7 @@ import { hasCorrelatedSubquery } from '../speculative-frames.ts';
 import { BatchPace, FRAMES_MIN } from './batch-pace.ts';
 import type { Answer, LookUps } from './batch.ts';
 import { LookUpBatch, canBatch } from './batch.ts';
+import { datumBytes } from '../../exec/memory-budget.ts';
 
 export interface BatchedSubquery {
   readonly lookUps: LookUps;
@@ -149,6 +150,7 @@ function* prepareOne(
     const inner = subquery.frameFor(row, frame);
     const key = identityKey(inner.outer);
     if (subquery.hasResult(key, frame)) return undefined;
+    batch.charge(datumBytes(key), 0);
     if (!prepared.has(key)) asked.set(key, inner);
     return key;
   });

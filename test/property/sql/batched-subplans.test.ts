@@ -101,7 +101,8 @@ function randomQuery(random: Iterator<number, number>): string {
 it('returns the same rows in the same order, and no additional error', async () => {
   const queries = fc.infiniteStream(fc.noBias(fc.nat())).map(randomQuery);
   const compare = async (query: string): Promise<void> => {
-    const outcome = (): Promise<string> => ask(query).catch((error: Error) => error.message);
+    const outcome = (): Promise<string> =>
+      ask(query).catch((error: unknown) => (error as Error).message);
     const [batched, expected] = [await outcome(), await rowByRow(outcome)];
     // An operator may evaluate rows that its consumer never reads.
     if (/^(division by zero|more than one row)/.test(expected)) return;
@@ -135,6 +136,11 @@ it('reads on if the first rows of a span do not decide', async () => {
   const query = `SELECT (SELECT count(v) ${CHILDREN}), 295 > ALL (SELECT id ${CHILDREN}),
     EXISTS (SELECT ${CHILDREN} AND v = 22) FROM generate_series(95, 110) o`;
   expect(await ask(query)).toBe(await rowByRow(() => ask(query)));
+});
+
+it('reads more entries in a second round if the filter rejects the first ones', async () => {
+  const query = `SELECT EXISTS (SELECT ${CHILDREN} AND v = 22) FROM generate_series(101, 110) o`;
+  expect(await callsOf('getMany', query)).toBe(2);
 });
 
 it('raises the error of an outer row only if that row is reached', async () => {
