@@ -119,10 +119,11 @@ it.each([
   `SELECT (SELECT json_agg((SELECT max(s) FROM t c WHERE c.parent = t.v)) ${CHILDREN}) ${OUTER}`,
   `SELECT o ${OUTER} WHERE o = 11 OR o > ALL (SELECT v ${CHILDREN})`,
   `SELECT l.* ${OUTER}, LATERAL (SELECT c.s FROM t, LATERAL (SELECT s FROM t c WHERE c.id = t.v LIMIT 1) c
-    WHERE parent = o ORDER BY v LIMIT 2) l`,
+    WHERE parent = o ORDER BY v LIMIT 2 OFFSET 1) l`,
 ])('fetches the rows of each table in one request: %s', async (query) => {
   expect(await callsOf('getMany', query)).toBeLessThanOrEqual(2);
   expect(await rowByRow(() => callsOf('getMany', query))).toBeGreaterThan(20);
+  expect(await ask(query)).toBe(await rowByRow(() => ask(query)));
 });
 
 it.each([
@@ -178,5 +179,5 @@ it.each([
   ['survives 999 misses', lateral('-(i % 999)', 1010, `v ${CHILDREN}`), 999],
   ['is dropped after 1,000 misses', lateral('-(i % 1000)', 1010, `v ${CHILDREN}`), 1010],
 ])('the cache of a lateral join %s', async (_, query, scans) => {
-  expect(await callsOf('scan', query)).toBe(scans);
+  expect(await withoutRewrites(['adaptive cache'], () => callsOf('scan', query))).toBe(scans);
 });
