@@ -4,6 +4,7 @@
  */
 import type { Change } from '../algebra/change.ts';
 import type { Rel, RelColumn } from '../algebra/rel.ts';
+import type { RoutineCall } from '../algebra/routine-call.ts';
 import type { ColumnScalar, ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { CatalogNames } from '../catalog/catalog-names.ts';
 import type {
@@ -26,7 +27,7 @@ import { SqlError, notSupported, undefinedTable, undefinedFunction } from '../er
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { isNewerFunctionName } from '../functions/newer-functions.ts';
-import type { Volatility } from '../functions/function-types.ts';
+import type { ResolvedFunction, Volatility } from '../functions/function-types.ts';
 import { takesSqlQuery } from '../functions/search/query-functions.ts';
 import { LARGE_OBJECT_NAMES } from '../functions/system/large-object-functions.ts';
 import { runsQueries } from '../functions/tablefunc/table-functions.ts';
@@ -89,7 +90,7 @@ export interface BindOptions {
    * Whether functions may be inlined. Pass false if the caller does not invalidate the result when a function changes.
    */
   readonly isInlining?: boolean;
-  /** Whether set-returning functions may be inlined too. The caller must apply access control to the result. */
+  /** Whether functions with queries may be inlined too. The caller must apply access control to the result. */
   readonly inlinesQueries?: boolean;
   /** False prevents the substitution of arguments into scalar functions. Their bodies may still be embedded. */
   readonly inlinesScalars?: boolean;
@@ -111,6 +112,11 @@ interface Statement {
   readonly inlinesQueries: boolean;
   readonly inlinesScalars: boolean;
   readonly inlined: Set<RoutineDescriptor>;
+  readonly lookups: Map<
+    ResolvedFunction,
+    { readonly ctx: BindContext; readonly call: RoutineCall }
+  >;
+  hasInlinedQuery: boolean;
   inlinedCount: number;
   inlinedRelations: number;
   lastId: number;
@@ -144,7 +150,7 @@ const RELATIONS_MAX = 1000;
 /** Maximum number of inlined function calls in a statement. `INLINED_DEPTH_MAX` limits their nesting. */
 const INLINED_MAX = 1000;
 const INLINED_DEPTH_MAX = 8;
-/** Maximum number of FROM items in inlined bodies, after which set-returning functions are called. */
+/** Maximum number of FROM items in inlined bodies, after which functions with queries are called. */
 const INLINED_RELATIONS_MAX = 100;
 
 const NO_NAMES: CatalogNames = {
@@ -213,6 +219,8 @@ export class BindContext {
       inlinesQueries: options.inlinesQueries === true,
       inlinesScalars: options.inlinesScalars !== false,
       inlined: new Set(),
+      lookups: new Map(),
+      hasInlinedQuery: false,
       inlinedCount: 0,
       inlinedRelations: 0,
       lastId: 0,
@@ -321,6 +329,14 @@ export class BindContext {
     return this.#inOther({ text, catalog }, this.#inlined);
   }
 
+  withoutNames(): BindContext {
+    return this.inText(this.text, NO_NAMES);
+  }
+
+  withVariables(text: string, variables: Variables): BindContext {
+    return this.#inOther({ text, catalog: this.#statement.catalog, variables }, this.#inlined);
+  }
+
   /**
    * Returns a context for stored text, whose names must not depend on the session that reads it. `uses` is undefined if
    * an older version stored the text.
@@ -348,28 +364,29 @@ export class BindContext {
   }
 
   /**
-   * Binds the query of a set-returning function with the current user's privileges. If `bind` throws or returns
-   * undefined, the statement needs no privileges for that query. Its FROM items do not count as the statement's.
+   * Binds the query of a function with the current user's privileges. If `bind` throws or returns undefined, the
+   * statement needs no privileges for that query. Its FROM items do not count as the statement's.
    */
-  inlineQuery(
+  inlineQuery<T>(
     routine: RoutineDescriptor,
     body: Pick<BindOptions, 'text' | 'variables'>,
-    bind: (ctx: BindContext) => Rel | undefined,
-  ): Rel | undefined {
+    bind: (ctx: BindContext) => T | undefined,
+  ): T | undefined {
     const statement = this.#statement;
     const { catalog, relations, accesses, inlinesQueries, asOf } = statement;
     if (!inlinesQueries || asOf !== undefined || this.isInPolicy) return undefined;
     if (++statement.inlinedRelations > INLINED_RELATIONS_MAX || !this.#mayInline(routine))
       return undefined;
     const logged = accesses.length;
-    let rel: Rel | undefined;
+    let bound: T | undefined;
     try {
-      rel = bind(this.#inOther({ ...body, catalog }, [...this.#inlined, routine], true));
-      return rel;
+      bound = bind(this.#inOther({ ...body, catalog }, [...this.#inlined, routine], true));
+      return bound;
     } finally {
       statement.inlinedRelations += statement.relations - relations;
       statement.relations = relations;
-      if (rel === undefined) accesses.length = logged;
+      statement.hasInlinedQuery ||= bound !== undefined;
+      if (bound === undefined) accesses.length = logged;
       else this.noteInlined(routine);
     }
   }
@@ -414,6 +431,15 @@ export class BindContext {
   /** Records that a call of the routine was replaced by its body. */
   noteInlined(routine: RoutineDescriptor): void {
     this.#statement.inlined.add(routine);
+  }
+
+  /** The calls that may become subqueries once the statement is bound (inline-lookups.ts). */
+  get lookups(): Statement['lookups'] {
+    return this.#statement.lookups;
+  }
+
+  get hasInlinedQuery(): boolean {
+    return this.#statement.hasInlinedQuery;
   }
 
   get inlinesScalars(): boolean {

@@ -24,6 +24,7 @@ import type { Expr, Query } from '../../parser/ast/ast.ts';
 import type { ParsedStatement, Statement } from '../../parser/ast/ast-statement.ts';
 import { parseStatements } from '../../parser/parse.ts';
 import { namesInBody } from '../../catalog/stored-names.ts';
+import type { Block } from '../../parser/plpgsql/ast-plpgsql.ts';
 import { parseBody } from '../../parser/plpgsql/parse-body.ts';
 import { asStatements } from '../../parser/standard-body.ts';
 import { resolveUnknownAsText, tryCoerce } from '../expressions/coerce.ts';
@@ -35,7 +36,7 @@ import { signatureOf } from './routine-scalars.ts';
 import { hasQuery } from '../../parser/ast/nodes.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
 
-interface BodyStatement {
+export interface BodyStatement {
   readonly text: string;
   readonly parsed: ParsedStatement;
 }
@@ -190,7 +191,14 @@ export function onlyStatement(routine: RoutineDescriptor): BodyStatement | undef
 }
 
 /** Returns the RETURN expression of a PL/pgSQL body that has no other statement. */
-function onlyReturned({ body, returnsSet }: RoutineDescriptor): BodyStatement | undefined {
+function onlyReturned(routine: RoutineDescriptor): BodyStatement | undefined {
+  const block = plainBlockOf(routine);
+  const [only, other] = block?.declarations.length === 0 ? block.statements : [];
+  return only?.kind === 'return' && other === undefined ? only.value : undefined;
+}
+
+/** Returns the block of a PL/pgSQL body, unless it handles exceptions or assigns to a parameter. */
+export function plainBlockOf({ body, returnsSet }: RoutineDescriptor): Block | undefined {
   try {
     const { block } = parseBody(body, {
       names: undefined,
@@ -198,14 +206,18 @@ function onlyReturned({ body, returnsSet }: RoutineDescriptor): BodyStatement | 
       returns: 'value',
       returnsSet,
     });
-    const [only, other] = block.statements;
-    const isBare = block.declarations.length === 0 && block.exceptions === undefined;
-    return isBare && only?.kind === 'return' && other === undefined ? only.value : undefined;
+    return block.exceptions === undefined ? block : undefined;
   } catch (error) {
-    // The body was parsed without variables. A body that fails to parse that way is more than a single RETURN.
+    // The body was parsed without its parameters.
     if (error instanceof SqlError) return undefined;
     throw error;
   }
+}
+
+/** Returns true if the body runs with another user or other settings than its caller. */
+export function hasOwnContext(routine: RoutineDescriptor): boolean {
+  const hasOwnPath = routine.standardPath !== undefined && resolvedBodyOf(routine) === undefined;
+  return routine.isSecurityDefiner || routine.settings.length > 0 || hasOwnPath;
 }
 
 /** Exposes a call's arguments as the variables of the routine's body. `uses` counts the references to each argument. */

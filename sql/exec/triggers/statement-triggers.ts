@@ -181,21 +181,24 @@ export class ChangeScope {
     );
   }
 
-  /** Returns the row triggers that can fire in the target table or its descendants. */
-  #rowTriggers(timing: TriggerTiming): readonly TriggerDescriptor[] {
+  /** Returns the row triggers that can fire in the target table or in one descendant. */
+  #rowTriggers(table: TableDescriptor, timing: TriggerTiming): readonly TriggerDescriptor[] {
     // A row that moves to another partition is deleted and inserted.
     const events = this.change.tree === undefined ? this.change.events : ROW_WRITES;
-    return tablesOf(this.change).flatMap((table) =>
-      events.flatMap((event) => this.triggersOf(table, timing, event, true)),
-    );
+    return events.flatMap((event) => this.triggersOf(table, timing, event, true));
   }
 
   /** Implements `RowApprover.isPure`. */
-  hasOnlyPureTriggers(): Steps<boolean> {
-    return this.ports.tables.triggers.arePure([
-      ...this.#rowTriggers('before'),
-      ...this.#rowTriggers('instead of'),
-    ]);
+  *hasOnlyPureTriggers(): Steps<boolean> {
+    const { triggers } = this.ports.tables;
+    for (const table of tablesOf(this.change)) {
+      const own = [
+        ...this.#rowTriggers(table, 'before'),
+        ...this.#rowTriggers(table, 'instead of'),
+      ];
+      for (const trigger of own) if (!(yield* triggers.isPure(table, trigger))) return false;
+    }
+    return true;
   }
 
   /** Returns the number of the group whose transition tables receive the rows of `event`, or -1 if there is none. */

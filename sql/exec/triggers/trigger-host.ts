@@ -69,8 +69,8 @@ export interface TriggerHost {
    * `reads`.
    */
   fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined>;
-  /** Whether all the triggers only compute or reject their row (pure-triggers.ts). */
-  arePure(triggers: readonly TriggerDescriptor[]): Steps<boolean>;
+  /** Whether a row trigger only computes or rejects its row (pure-triggers.ts). */
+  isPure(table: TableDescriptor, trigger: TriggerDescriptor): Steps<boolean>;
   /** Flushes the buffered inserts of queued AFTER triggers. */
   settle(): Steps<void>;
   /** Incremented by each statement in a routine that may have changed the schema. */

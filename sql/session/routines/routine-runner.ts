@@ -4,6 +4,7 @@ import { run, wait } from '../../../base/steps.ts';
 import type { KvReads, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { BindContext } from '../../binder/bind-context.ts';
+import { hasOwnContext } from '../../binder/calls/inlining.ts';
 import type { Variables } from '../../binder/variables.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
@@ -77,11 +78,6 @@ interface Running {
 
 function standardPathOf(routine: RoutineDescriptor): RoutineDescriptor['standardPath'] {
   return resolvedBodyOf(routine) === undefined ? routine.standardPath : undefined;
-}
-
-function hasOwnSettings(routine: RoutineDescriptor): boolean {
-  const { settings, isSecurityDefiner } = routine;
-  return settings.length > 0 || isSecurityDefiner || standardPathOf(routine) !== undefined;
 }
 
 export class RoutineRunner implements SessionRoutines {
@@ -338,7 +334,7 @@ export class RoutineRunner implements SessionRoutines {
     if (running.length === 0) this.#evalContext = undefined;
     const isVolatile = routine.volatility === 'volatile';
     const reads = isVolatile ? undefined : (callerReads ?? running.at(-1)?.reads);
-    const leave = hasOwnSettings(routine) ? yield* this.#enter(routine) : undefined;
+    const leave = hasOwnContext(routine) ? yield* this.#enter(routine) : undefined;
     running.push({ activation, isVolatile, reads });
     try {
       if (running.length % CALLS_PER_STACK !== 0) yield* activation.run();
@@ -350,6 +346,15 @@ export class RoutineRunner implements SessionRoutines {
       throw error;
     } finally {
       running.pop();
+      leave?.();
+    }
+  }
+
+  *inContextOf<T>(routine: RoutineDescriptor, steps: Steps<T>): Steps<T> {
+    const leave = hasOwnContext(routine) ? yield* this.#enter(routine) : undefined;
+    try {
+      return yield* steps;
+    } finally {
       leave?.();
     }
   }

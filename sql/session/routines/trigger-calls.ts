@@ -17,6 +17,7 @@ import { Activation } from '../../routines/activation.ts';
 import type { CachedBinding, RoutineHost } from '../../routines/host.ts';
 import { TRIGGER_VARIABLES } from '../../routines/initial-variables.ts';
 import { programToRun } from '../../routines/programs.ts';
+import { isPureExpression } from '../../routines/pure-triggers.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
@@ -38,21 +39,26 @@ const WORDS = {
   truncate: 'TRUNCATE',
 } as const;
 
+interface Condition {
+  readonly evaluate: Compiled;
+  readonly isPure: boolean;
+}
+
 /** A cache of compiled WHEN conditions. */
 export class TriggerConditions {
   /** Keyed by table descriptor first, because a trigger's descriptor stays the same when columns are added or dropped. */
   readonly #byTable = new WeakMap<
     TableDescriptor,
-    Map<TriggerDescriptor, CachedBinding<Compiled>>
+    Map<TriggerDescriptor, CachedBinding<Condition>>
   >();
 
   *bind(
     ctx: SessionContext,
     table: TableDescriptor,
     trigger: TriggerDescriptor,
-  ): Steps<CachedBinding<Compiled>> {
+  ): Steps<CachedBinding<Condition>> {
     const ofTable =
-      this.#byTable.get(table) ?? new Map<TriggerDescriptor, CachedBinding<Compiled>>();
+      this.#byTable.get(table) ?? new Map<TriggerDescriptor, CachedBinding<Condition>>();
     const known = ofTable.get(trigger);
     if (known !== undefined && isBindingValid(ctx, known)) return known;
     const { sql, uses } = must(trigger.when);
@@ -62,7 +68,8 @@ export class TriggerConditions {
       const { scalar, columns } = bindTriggerCondition(inner, table, trigger, parseExpression(sql));
       const ofOld = virtualValues(table, columns);
       const ofNew = virtualValues(table, columns.slice(table.columns.length));
-      return compileIn(withColumnValues(scalar, new Map([...ofOld, ...ofNew])), columns);
+      const whole = withColumnValues(scalar, new Map([...ofOld, ...ofNew]));
+      return { evaluate: compileIn(whole, columns), isPure: isPureExpression(whole) };
     });
     this.#byTable.set(table, ofTable.set(trigger, held));
     return held;
@@ -70,13 +77,13 @@ export class TriggerConditions {
 }
 
 export function evaluateCondition(
-  condition: Compiled,
+  condition: Condition,
   { table, old, new: row }: Firing,
   evalContext: EvalContext,
 ): Steps<boolean> {
   const both = [...(old ?? emptyRow(table)), ...(row ?? [])];
   const frame = frameOf(evalContext);
-  return evaluating(() => condition(both, frame) === true);
+  return evaluating(() => condition.evaluate(both, frame) === true);
 }
 
 export function triggerActivation(

@@ -5,7 +5,7 @@ import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { ownerOf, privilegesOfRole } from '../../catalog/roles/role-privileges.ts';
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
-import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
+import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
@@ -19,9 +19,17 @@ import {
   triggerActivation,
 } from './trigger-calls.ts';
 import type { SessionTriggers } from './session-routines.ts';
-import { isPureTrigger } from '../../routines/pure-triggers.ts';
+import { SqlError } from '../../errors/sql-error.ts';
+import type { Program } from '../../routines/code.ts';
+import type { CachedBinding } from '../../routines/host.ts';
+import { TRIGGER_VARIABLES } from '../../routines/initial-variables.ts';
+import { programToRun } from '../../routines/programs.ts';
+import { isPureFunction } from '../../routines/pure-triggers.ts';
+import { bindCacheable, isBindingValid } from './cached-bindings.ts';
 
 const CONDITIONS = new TriggerConditions();
+/** Whether a trigger function is pure, by its program for one table. */
+const PURITY = new WeakMap<Program, CachedBinding<boolean>>();
 /** Maps the settings of a restricted operation to its table. */
 const TABLES = new WeakMap<object, TableDescriptor>();
 
@@ -124,14 +132,44 @@ export class TriggerRunner implements SessionTriggers {
       this.#ctx.settings.mustBeUnrestricted('fire deferred trigger');
   }
 
-  *arePure(triggers: readonly TriggerDescriptor[]): Steps<boolean> {
-    for (const trigger of triggers) {
-      const { routine: id, routineVersion } = trigger;
-      const routine =
-        typeof id === 'string' ? undefined : yield* this.#ctx.routines.routine(id, routineVersion);
-      if (!isPureTrigger(trigger, routine)) return false;
+  *isPure(table: TableDescriptor, trigger: TriggerDescriptor): Steps<boolean> {
+    const ctx = this.#ctx;
+    const leave = this.firesAsOwner ? yield* this.asOwnerOf(table) : undefined;
+    try {
+      if (trigger.when !== undefined && !(yield* CONDITIONS.bind(ctx, table, trigger)).value.isPure)
+        return false;
+      if (typeof trigger.routine === 'string') return true;
+      const routine = yield* ctx.routines.routine(trigger.routine, trigger.routineVersion);
+      return yield* ctx.routines.inContextOf(
+        routine,
+        this.#isPureFunction(table, trigger, routine),
+      );
+    } catch (error) {
+      // A syntax error, a missing privilege or an invalid setting is raised only if the trigger fires.
+      if (error instanceof SqlError && /^(22|42|0A)/.test(error.sqlState)) return false;
+      throw error;
+    } finally {
+      leave?.();
     }
-    return true;
+  }
+
+  *#isPureFunction(
+    table: TableDescriptor,
+    trigger: TriggerDescriptor,
+    routine: RoutineDescriptor,
+  ): Steps<boolean> {
+    const ctx = this.#ctx;
+    const program = programToRun(routine, table);
+    const known = PURITY.get(program);
+    if (known !== undefined && isBindingValid(ctx, known)) return known.value;
+    const firing = { table, event: 'update', old: undefined, new: undefined } as const;
+    const { types } = triggerActivation(ctx.routines, routine, trigger, firing);
+    const within = { text: '', parameterTypes: [], variables: undefined };
+    const bound = yield* bindCacheable(ctx, within, (names) =>
+      isPureFunction(names, routine, types.slice(0, TRIGGER_VARIABLES.length)),
+    );
+    PURITY.set(program, bound);
+    return bound.value;
   }
 
   settle(): Steps<void> {
