@@ -6,6 +6,7 @@ export const REWRITES = [
   // Logical rewrites
   'inline set functions',
   'inline scalar functions',
+  'inline lookup functions',
   'prune columns',
   'remove joins',
   'merge subqueries',

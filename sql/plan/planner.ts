@@ -99,6 +99,7 @@ import { mentionsVersion } from '../algebra/row-version.ts';
 import { checkXminUses } from '../binder/xmin-uses.ts';
 import { goalOfCaller } from './row-goal.ts';
 import { markExposed } from '../algebra/exposure.ts';
+import { inlineLookups } from './inline-lookups.ts';
 import { drawUsesOf } from './draw-uses.ts';
 
 /** The cost, for each table of a statement, above which planning takes a small part of the time. */
@@ -168,8 +169,7 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
           : bindChange(ctx, statement);
       return yield* planChange(ctx, builder, withNamedReturning(bound), request);
     } catch (error) {
-      const hasInlined = inlinesQueries && ctx.inlinedRoutines.some(({ returnsSet }) => returnsSet);
-      if (!hasInlined || !(error instanceof SqlError)) throw error;
+      if (!ctx.hasInlinedQuery || !(error instanceof SqlError)) throw error;
       // An error in a function's body, such as a missing privilege, is raised only if the function runs.
       return yield* this.#attempt(request, longLists, false);
     }
@@ -197,7 +197,7 @@ function* planQuery(
   },
   { isCursor = false, firstRows, values, statisticsOf, partitions, sample, uses }: Planning,
 ): Work<Plan> {
-  const secured = secure(ctx, query.rel);
+  const secured = inlineLookups(ctx, secure(ctx, query.rel));
   const bound = onPartitions(ctx, secured, partitions);
   const parameterTypes = ctx.parameters.finish();
   const counter = isCursor || query.columns.length !== 1 ? undefined : counterPlanOf(ctx, bound);

@@ -40,6 +40,7 @@ import { withCollationOf } from '../expressions/collations.ts';
 import { definedType, rowType } from '../queries/column-definitions.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
 import { tryEmbedBody, tryInline } from './inlining.ts';
+import { mayBeLookup } from './lookup-functions.ts';
 import { checkArgumentNames } from './named-arguments.ts';
 import { chooseRoutine } from './routine-choice.ts';
 import { Scope } from '../scope.ts';
@@ -215,9 +216,14 @@ export function bindRoutineCall(
   }
   if (routine.returnsSet) return addSetCall(binder, written, setFunctionOf(ctx, call, args), args);
   const expression = tryInline(binder, call, args) ?? tryEmbedBody(binder, call, args);
-  if (expression === undefined) return routineScalar(ctx, call, args);
-  ctx.noteInlined(routine);
-  return expression;
+  if (expression !== undefined) {
+    ctx.noteInlined(routine);
+    return expression;
+  }
+  const scalar = routineScalar(ctx, call, args);
+  if (scalar.kind === 'call' && call.asOf === undefined && mayBeLookup(call))
+    ctx.lookups.set(scalar.fn, { ctx, call });
+  return scalar;
 }
 
 function isUntypedRecord({ oid, fields = [] }: SqlType): boolean {

@@ -7,12 +7,11 @@ import type { ProjectItem, Rel, RelColumn, SetCallRel } from '../../algebra/rel.
 import { mentionsVersion } from '../../algebra/row-version.ts';
 import { canRepeat } from '../../algebra/walk.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
-import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { namesInBody } from '../../catalog/stored-names.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
-import { argumentsOf, canCopyArgument, onlyStatement } from '../calls/inlining.ts';
+import { argumentsOf, canCopyArgument, hasOwnContext, onlyStatement } from '../calls/inlining.ts';
 import { tryCoerce } from '../expressions/coerce.ts';
 import { Scope } from '../scope.ts';
 
@@ -50,11 +49,13 @@ export function tryInlineQuery(
 }
 
 function isPlainSetFunction(routine: RoutineDescriptor): boolean {
-  const { language, returnsSet, volatility, isStrict, isSecurityDefiner, settings } = routine;
-  const hasOwnPath = routine.standardPath !== undefined && resolvedBodyOf(routine) === undefined;
-  const hasOwnContext = isSecurityDefiner || settings.length > 0 || hasOwnPath;
+  const { language, returnsSet, volatility, isStrict } = routine;
   return (
-    language === 'sql' && returnsSet && volatility !== 'volatile' && !isStrict && !hasOwnContext
+    language === 'sql' &&
+    returnsSet &&
+    volatility !== 'volatile' &&
+    !isStrict &&
+    !hasOwnContext(routine)
   );
 }
 
