@@ -71,6 +71,7 @@ export const REWRITES = [
 
   // Plans for parameter values
   'plan variants',
+  'share dynamic plans',
 
   // Subqueries and calls for each row
   'stop at first match',

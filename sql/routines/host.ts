@@ -46,6 +46,8 @@ export interface NestedStatement<Plan = HostPlan> extends StatementText {
   readonly isCached?: boolean;
   /** True if `plan` binds with the session's own role and settings, so that the host may plan again for the values. */
   readonly allowsVariants?: boolean;
+  /** True if a client could have sent the text: its only variables are `$1`, `$2` and so on. */
+  readonly isStandalone?: boolean;
   /** True if other statements may run before this statement's last row is fetched. */
   readonly isInterleaved: boolean;
 }

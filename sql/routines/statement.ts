@@ -1,6 +1,6 @@
 /**
  * Runs the SQL statements of a routine. Static statements are written in the body and cache their plans. Dynamic
- * statements are built as strings and planned on every run.
+ * statements are built as strings, and only the host can cache their plans.
  */
 import type { HostPlan, NestedRows, StatementText } from './host.ts';
 import type { Steps } from '../../base/steps.ts';
@@ -144,7 +144,13 @@ export function dynamicStatement(
     'use_column',
   );
   const parameters = given.map(({ value }) => value);
-  const { text, parsed, open } = plannedOnce(activation, statement, variables, parameters);
+  const { text, parsed, open } = plannedOnce(
+    activation,
+    statement,
+    variables,
+    parameters,
+    tables.size === 0,
+  );
   const named: Runnable['given'] = () => using.map((each, i) => ({ ...each, name: `$${i + 1}` }));
   return { text, parsed, open, given: named };
 }
@@ -154,16 +160,19 @@ function plannedOnce(
   { text, parsed: written }: StatementText,
   variables: Variables,
   parameters: Row,
+  isStandalone = false,
 ): Runnable {
   function open(isInterleaved: boolean, statement = written.statement): Steps<NestedRows> {
     const own = { text, parsed: { ...written, statement } };
     const plan = (): Steps<HostPlan> => planOf(host, own, variables);
     return host.execute({
-      ...own,
+      text,
+      parsed: own.parsed,
       variables: () => variables,
       parameters,
       plan,
       allowsVariants: true,
+      isStandalone: isStandalone && statement === written.statement,
       isInterleaved,
     });
   }

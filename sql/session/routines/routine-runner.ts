@@ -45,6 +45,7 @@ import { applyModes, modesOf } from '../settings/transaction-modes.ts';
 import { commitBlock, rollBackAndWait } from '../statements/transaction-statements.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { bindCacheable, isBindingValid, planCacheable } from './cached-bindings.ts';
+import { withSharedPlan } from './dynamic-plans.ts';
 import { runPlanned, runUtility } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
@@ -84,7 +85,7 @@ export class RoutineRunner implements SessionRoutines {
   readonly inserts = new BufferedInserts();
   event: EventFiring | undefined;
   readonly #ctx: SessionContext;
-  readonly #statements: Pick<Runner, 'run'>;
+  readonly #statements: Runner;
   readonly #yielder: Yielder;
   readonly #queries: NestedQueries;
   /** The call stack, innermost call last. */
@@ -103,7 +104,7 @@ export class RoutineRunner implements SessionRoutines {
   #epoch = 0;
   #subtransactionCount = 0;
 
-  constructor(ctx: SessionContext, statements: Pick<Runner, 'run'>) {
+  constructor(ctx: SessionContext, statements: Runner) {
     this.#ctx = ctx;
     this.#statements = statements;
     this.#yielder = new Yielder(ctx);
@@ -460,8 +461,13 @@ export class RoutineRunner implements SessionRoutines {
       inserts,
       mayBuffer: this.#subtransactionCount === 0,
     };
-    if (plannedOf(statement.parsed.statement) !== undefined) {
-      return yield* runPlanned(this.#ctx, statement, caller);
+    const tree = plannedOf(statement.parsed.statement);
+    if (tree !== undefined) {
+      const ready =
+        statement.isStandalone === true
+          ? yield* withSharedPlan(this.#statements, statement, tree)
+          : statement;
+      return yield* runPlanned(this.#ctx, ready, caller);
     }
     try {
       return yield* runUtility(this.#ctx, this.#statements, statement, caller);
