@@ -1,5 +1,7 @@
 /** An upsert may compute its rows ahead only if no BEFORE trigger can reach a user's routine. */
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, vi } from 'vitest';
+import { must } from '../../../base/assert.ts';
+import { TriggerRunner } from '../../../sql/session/routines/trigger-runner.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
@@ -26,11 +28,32 @@ beforeAll(async () => {
     CREATE FUNCTION number(mood) ${drawing};
     CREATE CAST (mood AS int) WITH FUNCTION number(mood);
     CREATE DOMAIN drawn AS int CHECK (plus(NULL, VALUE) > 0);
-    CREATE TABLE t (id int PRIMARY KEY, position int DEFAULT nextval('s'), n int, u uuid, m mood, v varchar);
+    CREATE TABLE t (id int PRIMARY KEY, n int, u uuid, m mood, v varchar);
     CREATE FUNCTION computed(t) ${drawing}`);
 });
 
-it.each<[string, { body?: string; options?: string; when?: string }]>([
+type Trigger = Partial<Record<'body' | 'options' | 'when', string>>;
+
+/** Returns the verdict that an upsert gets. */
+async function countsAsPure({
+  body = 'NULL',
+  options = '',
+  when = 'true',
+}: Trigger): Promise<boolean> {
+  await ask(`
+    CREATE OR REPLACE FUNCTION fired() RETURNS trigger LANGUAGE plpgsql ${options} AS 'BEGIN ${body}; RETURN NEW; END';
+    CREATE OR REPLACE TRIGGER fired BEFORE INSERT ON t FOR EACH ROW WHEN (${when}) EXECUTE FUNCTION fired()`);
+  let verdict: boolean | undefined;
+  const spy = vi.spyOn(TriggerRunner.prototype, 'isPure');
+  spy.mockImplementation(function* (this: TriggerRunner, table, trigger) {
+    spy.mockRestore();
+    return (verdict = yield* this.isPure(table, trigger));
+  });
+  await ask('INSERT INTO t (id) VALUES (1), (2) ON CONFLICT (id) DO NOTHING');
+  return must(verdict);
+}
+
+it.each<[string, Trigger]>([
   ['an overload', { body: 'NEW.n := abs(NEW.u)' }],
   ['an operator', { body: 'NEW.n := NEW.u + 1' }],
   ['a cast', { body: 'NEW.n := NEW.m::int' }],
@@ -40,16 +63,10 @@ it.each<[string, { body?: string; options?: string; when?: string }]>([
   ['field notation', { body: 'NEW.n := (NEW).computed' }],
   ['its own search path', { body: 'NEW.n := length(NEW.v)', options: 'SET search_path = other' }],
   ['its condition', { when: 'abs(NEW.u) > 0' }],
-])(
-  'alternates with the defaults if a trigger calls a routine through %s',
-  async (_name, trigger) => {
-    const { body = 'NULL', options = '', when = 'true' } = trigger;
-    await ask(`
-    CREATE OR REPLACE FUNCTION fired() RETURNS trigger LANGUAGE plpgsql ${options} AS 'BEGIN ${body}; RETURN NEW; END';
-    CREATE OR REPLACE TRIGGER fired BEFORE INSERT ON t FOR EACH ROW WHEN (${when}) EXECUTE FUNCTION fired()`);
-    await ask("DELETE FROM t; SELECT setval('s', 1, false)");
-    const upsert =
-      'INSERT INTO t (id) SELECT generate_series(1, 4) ON CONFLICT (id) DO NOTHING RETURNING position';
-    expect(await ask(upsert)).toBe('1 3 5 7');
-  },
-);
+])('finds a routine that a trigger calls through %s', async (_name, trigger) => {
+  expect(await countsAsPure(trigger)).toBe(false);
+});
+
+it('accepts a built-in function whose name has other overloads', async () => {
+  expect(await countsAsPure({ body: 'NEW.n := abs(NEW.id) + length(NEW.v)' })).toBe(true);
+});

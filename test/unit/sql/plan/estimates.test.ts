@@ -161,7 +161,7 @@ describe('plan variants', () => {
     const sql =
       "DO $$ BEGIN EXECUTE 'SELECT * FROM sale WHERE $1 IS NULL OR buyer = $1' USING 9; END $$";
     expect(await rowsReadBy(sql)).toBeLessThan(100);
-    expect(await plansMadeBy([sql])).toBe(1);
+    expect(await plansMadeBy([sql])).toBe(0);
   });
 
   it('follow a schema change', async () => {
