@@ -165,7 +165,11 @@ it('reads an AWS profile without the packages of the AWS SDK', () => {
 it('loads every module using only its declared dependencies', () => {
   const programs = /bin\/(?:quorate|call-worker)\.js$|bench\/cost\/measure\.js$|console\/page\//;
   const modules = files.filter((file) => file.endsWith('.js') && !programs.test(file));
-  const script = `for (const file of ${JSON.stringify(modules)}) await import('quorate/' + file);`;
+  // The list is too long for a command line.
+  const list = path.join(dir, 'modules.json');
+  fs.writeFileSync(list, JSON.stringify(modules));
+  const script = `import fs from 'node:fs';
+    for (const file of JSON.parse(fs.readFileSync(${JSON.stringify(list)}))) await import('quorate/' + file);`;
   expect(() => runModule(script)).not.toThrow();
 });
 
