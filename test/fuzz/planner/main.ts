@@ -225,12 +225,7 @@ async function fuzz(seed: number): Promise<void> {
     }
     count('queries');
     for (const off of switches) {
-      let finding = await check(query, expected, off);
-      // A pause of the process can end any query, whereas a slow plan is slow again.
-      if (finding?.kind === 'timeout' && off.length === 0) {
-        finding = await check(query, expected, off);
-        if (finding?.kind !== 'timeout') count(`timed out only once (seed ${seed})`);
-      }
+      const finding = await check(query, expected, off);
       if (finding === undefined || (isSlow && finding.kind === 'cliff')) continue;
       await report({ seed, script, hasParameters, off }, finding);
       if (finding.kind !== 'cliff') return;
