@@ -32,6 +32,7 @@ export const REWRITES = [
   'or as spans',
   'bitmap scan',
   'skip scan',
+  'skip unselective postings',
   'decode late',
   'try subquery bounds',
   'interval search',

@@ -13,6 +13,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type { KvReads, KvRow, TableFence } from '../../../base/kv/kv-txn.ts';
 import { ROW_END } from '../../../base/kv/keyspace.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import type { ExecPorts } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 import { Runahead } from '../runahead.ts';
@@ -315,7 +316,7 @@ function* narrowed(rows: readonly string[], list: Postings): Steps<readonly stri
     for (const row of covered) if (there.has(row)) kept.push(row);
     at += covered.length;
     const density = seen.rows.length / covered.length;
-    const keepsAll = kept.length === at;
+    const keepsAll = kept.length === at && isRewriteOn('skip unselective postings');
     if (density > ENTRIES_PER_ROW || (keepsAll && at >= SAMPLE_ROWS)) break;
     const wanted = keepsAll ? Math.min(SAMPLE_ROWS, rows.length) : rows.length;
     count = Math.min(PROBE_ROWS + Math.ceil((wanted - at) * density), ENTRIES_AT_ONCE);
