@@ -590,6 +590,8 @@ export interface SessionTxn extends KvTxn {
   readonly reruns?: TxnReruns | undefined;
   /** Whether the cluster has several ranges. Requests that only save round trips are then worth their messages. */
   readonly hasSeveralRanges?: boolean | undefined;
+  /** True if the transaction may write, so that a needlessly wide read could abort it. */
+  readonly needsExactReads?: boolean | undefined;
   /** Returns a conflict if a selected read has changed since `ts`, and the snapshot is later than that (TXN-27). */
   findChangedRead(selection: ReadSelection, ts: Timestamp): Promise<ReadConflict | undefined>;
   /** The `lockCount` that a mark taken now would have. */

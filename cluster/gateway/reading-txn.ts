@@ -210,6 +210,10 @@ export abstract class ReadingTxn {
     return this.snapshot.ts === undefined ? undefined : prefetch(this, keys);
   }
 
+  get needsExactReads(): boolean {
+    return this.options.isQuery !== true && this.options.asOf === undefined;
+  }
+
   lookAhead(keys: readonly FencedKey[]): MaybePromise<Values | undefined> {
     return keys.length === 0 ? [] : lookAhead(this, keys);
   }

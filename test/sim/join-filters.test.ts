@@ -142,6 +142,25 @@ describe('join values', () => {
     }),
   );
 
+  it('narrow the index lookups of many outer rows', () =>
+    withClients(async (reader, writer) => {
+      await writer.run(`${PAGES}; CREATE INDEX ON body (page)`);
+      for (const subquery of [
+        'SELECT count(*) FROM body WHERE page = p.id AND slug <= p.slug',
+        'SELECT lang FROM body WHERE page = p.id ORDER BY slug LIMIT 1',
+      ]) {
+        const ends = [];
+        for (const slug of ['z', 'a']) {
+          await reader.run(`BEGIN; INSERT INTO log VALUES (1);
+            SELECT (${subquery}) FROM page p WHERE id <= 20`);
+          await writer.run(`INSERT INTO body (lang, page, slug) VALUES ('de', 15, '${slug}')`);
+          ends.push(await reader.run('COMMIT'));
+          await writer.run("DELETE FROM body WHERE lang = 'de'");
+        }
+        expect.soft(ends, subquery).toEqual(['COMMIT', '40001']);
+      }
+    }));
+
   it('do not answer a new value from rows that were cached before the snapshot moved', () =>
     withClients(async (reader, writer) => {
       await writer.run(`${PAGES}; CREATE TABLE other (id int PRIMARY KEY, n int); INSERT INTO other VALUES (1, 0);

@@ -242,6 +242,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.restart(mark);
   }
 
+  get needsExactReads(): boolean | undefined {
+    return this.#txn.needsExactReads;
+  }
+
   get hasSeveralRanges(): boolean | undefined {
     return this.#txn.hasSeveralRanges;
   }
