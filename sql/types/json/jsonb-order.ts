@@ -55,25 +55,18 @@ function compareMembers(a: JsonbNode, b: JsonbNode): number {
 export function jsonbKey(node: JsonbNode): string {
   switch (node.kind) {
     case 'string':
-      return textKey(node.text);
+      return JSON.stringify(node.text);
     case 'number':
       return numberKey(node.content);
     case 'array':
+      return `[${Array.from(node.elements(), jsonbKey).join()}]`;
     case 'object': {
-      const isArray = node.kind === 'array';
-      const members = new Array<string>(node.count);
-      for (let i = 0; i < node.count; i++) {
-        members[i] = isArray
-          ? jsonbKey(node.elementAt(i))
-          : textKey(node.keyAt(i)) + jsonbKey(node.valueAt(i));
-      }
-      return isArray ? `[${members.join()}]` : `{${members.join()}}`;
+      const pairs = Array.from(node.entries(), ([key, value]) => {
+        return `${JSON.stringify(key)}:${jsonbKey(value)}`;
+      });
+      return `{${pairs.join()}}`;
     }
     default:
       return node.kind;
   }
-}
-
-function textKey(text: string): string {
-  return `"${text.length}:${text}`;
 }
