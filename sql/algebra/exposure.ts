@@ -7,7 +7,15 @@
 import type { Exposure, Rel } from './rel.ts';
 import { outputColumns } from './rel.ts';
 import type { Scalar } from './scalar.ts';
-import { columnsIn, hasSubquery, inputsOf, isVolatile, operandsOf, scalarsOf } from './walk.ts';
+import {
+  columnsIn,
+  hasSubquery,
+  inputsOf,
+  isVolatile,
+  mayWait,
+  operandsOf,
+  scalarsOf,
+} from './walk.ts';
 
 export function markExposed(rel: Rel, by: keyof Exposure): void {
   if (rel.kind === 'scan' && rel.exposure !== undefined) rel.exposure[by] = true;
@@ -50,6 +58,8 @@ function isFilteredScan(rel: Rel): boolean {
   if (rel.kind !== 'filter') return rel.kind === 'scan';
   const { input, condition } = rel;
   if (!isFilteredScan(input) || hasSubquery(condition) || isVolatile(condition)) return false;
+  // A call of a routine may become a semi-join later (inline-lookups.ts).
+  if (mayWait(condition)) return false;
   const outer = columnsIn(condition);
   for (const { id } of outputColumns(input)) outer.delete(id);
   return outer.size === 0;

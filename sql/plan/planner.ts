@@ -195,9 +195,20 @@ function* planQuery(
     readonly columns: readonly RelColumn[];
     readonly sources: readonly (ScopeColumn | undefined)[];
   },
-  { isCursor = false, firstRows, values, statisticsOf, partitions, sample, uses }: Planning,
+  {
+    isCursor = false,
+    variables,
+    firstRows,
+    values,
+    statisticsOf,
+    partitions,
+    sample,
+    uses,
+  }: Planning,
 ): Work<Plan> {
-  const secured = inlineLookups(ctx, secure(ctx, query.rel));
+  const checked = secure(ctx, query.rel);
+  // A cursor's functions run with the role and the settings of each FETCH. A routine may open any query as one.
+  const secured = isCursor || variables !== undefined ? checked : inlineLookups(ctx, checked);
   const bound = onPartitions(ctx, secured, partitions);
   const parameterTypes = ctx.parameters.finish();
   const counter = isCursor || query.columns.length !== 1 ? undefined : counterPlanOf(ctx, bound);

@@ -4,6 +4,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
+import { checkerOf } from '../../compile/row-expressions.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { liftLiterals } from '../../parser/literals.ts';
@@ -24,7 +25,8 @@ export function* withSharedPlan(
 ): Steps<NestedStatement<Plan>> {
   const { text, parsed, isInterleaved } = statement;
   const isPrivate = ctx.block?.catalog.isPrivate === true || parsed.asOf !== undefined;
-  if (isPrivate || !isRewriteOn('share dynamic plans')) return statement;
+  // A client's plan may have inlined functions, which would keep this role's privileges while another role fetches.
+  if (isPrivate || isInterleaved || !isRewriteOn('share dynamic plans')) return statement;
   const shared = yield* sharedPlanOf(planned, statement, tree);
   if (shared === undefined) return statement;
   return {
@@ -60,9 +62,11 @@ function* sharedPlanOf(
   }
 }
 
-/** The key of the plan cache has only the OID and the modifier of a type. */
-function isDeclarable({ oid, collation, element }: SqlType): boolean {
+/** The key of the plan cache has only the OID and the modifier of a type. A client's domains are checked again. */
+function isDeclarable(type: SqlType): boolean {
+  const { oid, collation, element } = type;
   return (
+    checkerOf(type) === undefined &&
     oid !== RECORD.oid &&
     collation === undefined &&
     (element === undefined || isDeclarable(element))

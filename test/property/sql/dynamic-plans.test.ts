@@ -58,6 +58,12 @@ it.each([
   await ask(undo);
 });
 
+it('does not check the domain of a USING value again', async () => {
+  await ask(`CREATE DOMAIN amount AS int; CREATE TABLE old AS SELECT 0::amount AS n;
+    ALTER DOMAIN amount ADD CHECK (VALUE > 0) NOT VALID`);
+  expect(await ask("SELECT run('SELECT $1', n) FROM old")).toBe('0');
+});
+
 it('gives the results and errors of a new plan', async () => {
   const cases = fc.tuple(
     fc.constantFrom(

@@ -104,6 +104,22 @@ it.each([
   expect(await ask(query)).toBe(expected);
 });
 
+const LONG = 'SELECT total(g / 1000) FROM generate_series(1, 2001) g';
+
+it.each([LONG, `EXECUTE '${LONG}'`])(
+  'applies the policies of the role that fetches from a cursor for %s',
+  async (query) => {
+    await ask(`RESET ROLE;
+      CREATE OR REPLACE PROCEDURE open_totals() SECURITY DEFINER LANGUAGE plpgsql AS
+        $$DECLARE r refcursor := 'totals'; BEGIN OPEN r FOR ${query}; END$$;
+      SET ROLE reader`);
+    // OPEN computes the first rows itself.
+    expect(await ask('BEGIN; CALL open_totals(); MOVE 2000 totals; FETCH totals; COMMIT')).toBe(
+      '11',
+    );
+  },
+);
+
 it('returns the same rows as calls', async () => {
   const queries = fc.tuple(
     fc.constantFrom(
