@@ -41,6 +41,11 @@ export interface Execution extends SpeculativePorts {
   readonly spreading?: DistributionMode;
   /** Set in a rerun of an ordinary role. Its filters then say whether they have only exposed rows (exposure.ts). */
   exposedTo?: { readonly role: number; readonly isInDefiner: boolean } | undefined;
+  /**
+   * True if the transaction may write. Only point lookups are then batched, because the frames of a batch share one read
+   * filter and may read too far. Both would add conflicts.
+   */
+  needsExactReads?: boolean | undefined;
   together?: SharedChangeState | undefined;
   /** `TriggerHost.writeCount` before the statement fired its first trigger. */
   firstWriteCount?: number | undefined;

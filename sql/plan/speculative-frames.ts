@@ -40,6 +40,7 @@ function speculativeExecution(
     txn: undefined,
     reads: speculation.prefetch.reads,
     realMemo: memo,
+    needsExactReads: execution.needsExactReads,
     present: execution.present && abandonTask,
     openSystemRows: abandonTask,
     parameters: execution.parameters,

@@ -135,7 +135,7 @@ describe('join values', () => {
         expect.soft(ends, query).toEqual(['COMMIT', '40001']);
       }
       for (const query of WIDE) expect.soft(await endAfter(query, 200), query).toBe('40001');
-      // The first outer rows run in a batch, and the hashed plan answers the others.
+      // The hashed plan answers the later outer rows.
       const mixed =
         'SELECT (SELECT count(*) FROM body WHERE page = p.id) FROM page p WHERE id < 190';
       for (const page of [128, 129, 189]) expect(await endAfter(mixed, page)).toBe('40001');
@@ -148,6 +148,8 @@ describe('join values', () => {
       for (const subquery of [
         'SELECT count(*) FROM body WHERE page = p.id AND slug <= p.slug',
         'SELECT lang FROM body WHERE page = p.id ORDER BY slug LIMIT 1',
+        "SELECT id FROM body WHERE lang = 'de' AND page = p.id AND slug <= p.slug",
+        "SELECT count(*) FROM body WHERE page = p.id AND slug = (SELECT 'a')",
       ]) {
         const ends = [];
         for (const slug of ['z', 'a']) {
@@ -159,6 +161,20 @@ describe('join values', () => {
         }
         expect.soft(ends, subquery).toEqual(['COMMIT', '40001']);
       }
+    }));
+
+  it('narrow the index lookups of a function that a query calls and that writes', () =>
+    withClients(async (reader, writer) => {
+      await writer.run(`${PAGES}; CREATE INDEX ON body (page); CREATE SEQUENCE runs;
+        CREATE FUNCTION tally() RETURNS bigint LANGUAGE sql AS $$
+          SELECT nextval('runs');
+          INSERT INTO log SELECT (SELECT count(*) FROM body WHERE page = p.id AND slug <= p.slug)
+            FROM page p WHERE id <= 20;
+          SELECT currval('runs') FROM pg_sleep(1) $$`);
+      const tally = reader.run('SELECT tally()');
+      await writer.run('SELECT pg_sleep(0.5)');
+      await writer.run("INSERT INTO body (lang, page, slug) VALUES ('de', 15, 'z')");
+      expect(await tally).toBe('SELECT 1 1');
     }));
 
   it('do not answer a new value from rows that were cached before the snapshot moved', () =>

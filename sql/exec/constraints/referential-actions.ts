@@ -3,7 +3,7 @@
  * key changes.
  *
  * Each event is one statement on the referencing table, as in PostgreSQL. It runs as the owner of that table and fires
- * its triggers, even if it finds no row.
+ * its triggers, even if it finds no row. Without triggers, later events skip that setup (`#act`).
  *
  * The search for referencing rows joins the read set. So if one transaction removes a row while another adds a
  * reference to it, only one of them commits. The key's constraint lock makes the later one wait (TXN-18).

@@ -62,6 +62,7 @@ class MatchBatches implements LookUpBatches {
     const size = Math.min(available, this.#pace.sizeIn(this.#frame));
     if (this.#right.node.isPointRead === true)
       return Math.min(size, Math.max(POINT_READS_MIN, (goal ?? BATCH_ROWS) + 3 * done));
+    if (this.#frame.execution.needsExactReads === true) return 0;
     if (goal === undefined) return size < FRAMES_MIN ? 0 : size;
     // Runahead can look further ahead, because it adds nothing to the read set.
     if (mayReadRemotely(this.#frame)) return 0;

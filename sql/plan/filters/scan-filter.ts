@@ -79,8 +79,6 @@ export interface ScanFilters {
   readonly ofRows: (frame: Frame) => ReadFilter | undefined;
   /** Returns a filter that is valid for all frames of an execution. It has no conditions on outer rows. */
   readonly ofLookups: (frame: Frame) => ReadFilter | undefined;
-  /** Returns true if the filter of `ofLookups` lacks a condition or the cutoff of `ofRows`. */
-  readonly areLookupsWider?: () => boolean;
 }
 
 export const NO_FILTERS: ScanFilters = { ofRows: () => undefined, ofLookups: () => undefined };
@@ -119,9 +117,6 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
   return {
     ofRows,
     ofLookups: (frame) => (ofLookups ??= planLookupFilter(scan) ?? withoutConditions)(frame),
-    areLookupsWider: () =>
-      scan.cutoff !== undefined ||
-      scan.conditions.some((each) => !mayWait(each) && !usesOwnColumns(scan, each)),
   };
 }
 
@@ -136,13 +131,10 @@ function withExposure(
   return { ...template, policy: { role, isImpliedByKeys: guard.length + conditions.length === 0 } };
 }
 
-function usesOwnColumns({ env }: FilteredScan, condition: Scalar): boolean {
-  return [...columnsIn(condition)].every((id) => env.slotOf(id) !== undefined);
-}
-
 /** Returns undefined if the scan has no conditions that hold for all its lookups. */
 function planLookupFilter(scan: FilteredScan): ScanFilters['ofLookups'] | undefined {
-  const isUncorrelated = (condition: Scalar): boolean => usesOwnColumns(scan, condition);
+  const isUncorrelated = (condition: Scalar): boolean =>
+    [...columnsIn(condition)].every((id) => scan.env.slotOf(id) !== undefined);
   // TABLESAMPLE adds conditions to the guard, which may use the columns of an outer query.
   if (!scan.guard.every(isUncorrelated)) return undefined;
   const conditions = scan.conditions.some(isVolatile) ? [] : scan.conditions.filter(isUncorrelated);

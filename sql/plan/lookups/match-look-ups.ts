@@ -59,7 +59,7 @@ export function* matchesOf(
     if (batch.yielder.isDue(rows.length)) yield* batch.yielder.yieldNow();
   }
   const found = yield* must(node.lookUps)(asked, batch, right.isFirstOnly ? 1 : Infinity);
-  frames[0]?.costBudget?.spend(asked.length * right.cost);
+  frames[0]?.costBudget?.spend(found.filter((rows) => rows !== undefined).length * right.cost);
   places?.forEach((at, key) => found[at] && cache?.set(key, found[at]));
   return matches.map((each) => (typeof each === 'number' ? found[each] : each));
 }

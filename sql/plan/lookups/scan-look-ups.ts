@@ -58,9 +58,6 @@ function* lookUp(
 ): Steps<Answer[]> {
   const first = frames[0];
   if (first === undefined) return [];
-  // The frames share one read filter, which must not add conflicts with the other rows of their spans.
-  const mustBeExact = !isPoint && first.execution.txn?.needsExactReads === true;
-  if (mustBeExact && scan.filters.areLookupsWider?.() === true) return frames.map(() => undefined);
   const { spec, predicate } = scan;
   const own = scan.filters.ofLookups(first);
   const indexFilter = indexFilterOf(scan, own, first, 'ofLookups');

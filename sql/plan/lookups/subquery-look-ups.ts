@@ -164,7 +164,7 @@ function* prepareOne(
 
 /** Wraps the input of an operator that evaluates these subqueries for all rows of each batch. */
 export function preparing(input: Operator, subqueries: Subqueries, frame: Frame): Operator {
-  if (subqueries.uses.length === 0) return input;
+  if (subqueries.uses.length === 0 || frame.execution.needsExactReads === true) return input;
   const { txn, speculation } = frame.execution;
   return (txn ?? speculation) ? new PreparingOperator(input, subqueries, frame) : input;
 }

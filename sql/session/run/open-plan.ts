@@ -118,6 +118,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   execution.past = evalContext.past = past?.all;
   execution.hold = opening.hold;
   execution.exposedTo = ctx.reruns.exposedTo;
+  execution.needsExactReads = block?.isReadOnly === false && block.txn.needsExactReads;
   const isWrittenBeside =
     plan.hasChangesWithin ||
     plan.calls === 'volatile' ||

@@ -524,7 +524,11 @@ export class PlannedRunner {
       if (route !== 'latest read' && ctx.block === undefined) {
         const { isAlone } = messageContext;
         const mayPresume = isAlone && plan.mayPresume && !ctx.routines.isRunning;
-        ctx.beginBlock(false, { isQuery: isAlone && plan.isReadOnly, mayPresume });
+        ctx.beginBlock(false, {
+          isQuery: isAlone && plan.isReadOnly,
+          callsVolatile: plan.calls === 'volatile',
+          mayPresume,
+        });
         if (!plan.isReadOnly || plan.calls === 'volatile') expectImplicitSequences(ctx);
       }
       checkReadOnly(ctx, plan);

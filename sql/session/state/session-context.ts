@@ -64,6 +64,8 @@ export interface NewBlock {
    * conflict.
    */
   readonly isQuery?: boolean;
+  /** True if the statement calls a volatile routine, which may write even in a query. */
+  readonly callsVolatile?: boolean;
   /** The timestamp of a historical transaction (AS OF SYSTEM TIME). */
   readonly asOf?: Timestamp | undefined;
   /** The transaction block that the new one replaces. The client may have seen no query's result from it. */

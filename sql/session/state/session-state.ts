@@ -369,6 +369,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     isExplicit: boolean,
     {
       isQuery = false,
+      callsVolatile = false,
       asOf,
       insteadOf,
       within,
@@ -390,7 +391,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       kv.begin({
         txnMaxBytes,
         signal,
-        isQuery,
+        isQuery: isQuery && !callsVolatile,
         hasRecentConflict,
         group,
         asOf,

@@ -104,6 +104,7 @@ it('returns the same rows in the same order, and no additional error', async () 
     const outcome = (): Promise<string> =>
       ask(query).catch((error: unknown) => (error as Error).message);
     const [batched, expected] = [await outcome(), await rowByRow(outcome)];
+    expect(batched).toMatch(/^(\d|$|division by zero|more than one row)/);
     // An operator may evaluate rows that its consumer never reads.
     if (/^(division by zero|more than one row)/.test(expected)) return;
     expect(expected).toMatch(/^(\d|$)/);
