@@ -61,14 +61,23 @@ export function pgbenchOutputs(
   });
 }
 
-/** Runs a program for each node that gets any of the clients. The first nodes get the remainder. */
+/**
+ * Runs a program for each node that gets any of the clients. The first nodes get the remainder. `first` is the number
+ * of clients on the earlier nodes.
+ */
 export function onEachNode<Node, Output>(
   nodes: readonly Node[],
   clients: number,
-  run: (node: Node, clients: number) => Promise<Output>,
+  run: (node: Node, clients: number, first: number) => Promise<Output>,
 ): Promise<Output[]> {
-  const used = nodes.slice(0, clients);
-  return Promise.all(used.map((node, i) => run(node, Math.ceil((clients - i) / nodes.length))));
+  let given = 0;
+  return Promise.all(
+    nodes.slice(0, clients).map((node, i) => {
+      const count = Math.ceil((clients - i) / nodes.length);
+      given += count;
+      return run(node, count, given - count);
+    }),
+  );
 }
 
 export function sumOutcomes(outcomes: readonly ToolOutcome[]): ToolOutcome {

@@ -6,12 +6,14 @@
  * retrying. Any other error ends the run.
  */
 import { randomInt } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
 import { endpointOf } from '../driver/queries.ts';
 import type { Endpoint } from '../driver/target.ts';
 import { libpqEnvironment } from '../peers/client-programs.ts';
 import { onEachNode, sumOutcomes, summaryParser } from '../peers/pgbench.ts';
 import { runProgram } from '../peers/programs.ts';
-import type { Data } from '../runner.ts';
+import type { Data, Runner } from '../runner.ts';
 import type { BenchmarkTarget, Group, Limits } from './benchmark-target.ts';
 import { toolSample } from './benchmark-target.ts';
 import { againstPostgres, serverOf } from './postgres-comparison.ts';
@@ -19,16 +21,39 @@ import { againstPostgres, serverOf } from './postgres-comparison.ts';
 const READ_WRITE = 'oltp_read_write';
 const SIZE = ['--tables=4', '--table-size=50000'];
 
+/**
+ * Writes a script for a process whose threads begin at `first` of `threads` in total, and returns its path. The random
+ * reads give each thread a segment of the keys, and the segments match very different numbers of rows. So the segments
+ * must not depend on the number of processes.
+ */
+function scriptOfProcess(runner: Runner, script: string, first: number, threads: number): string {
+  if (script === READ_WRITE) return script;
+  const file = path.join(runner.directory(), 'threads.lua');
+  fs.writeFileSync(
+    file,
+    `require("${script}")
+     local init = thread_init
+     function thread_init()
+       init()
+       rlen = sysbench.opt.table_size / ${threads}
+       thread_id = ${first} + sysbench.tid
+     end`,
+  );
+  return file;
+}
+
 async function runSysbench(
+  runner: Runner,
   script: string,
   nodes: readonly Endpoint[],
   threads: number,
   seconds: number,
 ) {
-  const outputs = await onEachNode(nodes, threads, (node, count) => {
+  const outputs = await onEachNode(nodes, threads, (node, count, first) => {
     // The default seed is the current second, so the processes would all run the same transactions and conflict.
     const seed = `--rand-seed=${randomInt(1, 2 ** 31)}`;
-    return sysbench(script, node, [`--threads=${count}`, `--time=${seconds}`, seed, 'run']);
+    const args = [`--threads=${count}`, `--time=${seconds}`, seed, 'run'];
+    return sysbench(scriptOfProcess(runner, script, first, threads), node, args);
   });
   return sumOutcomes(outputs.map(parseSysbench));
 }
@@ -59,7 +84,7 @@ function targetOf(name: string, script: string, threads: number, limits: Limits)
     { name, title, limits, unit: 'per second', needs: ['sysbench'] },
     async (runner, system, run) => {
       const { endpoints } = await runner.load(await serverOf(runner, system), TABLES);
-      return toolSample(run, (seconds) => runSysbench(script, endpoints, threads, seconds));
+      return toolSample(run, (seconds) => runSysbench(runner, script, endpoints, threads, seconds));
     },
   );
 }

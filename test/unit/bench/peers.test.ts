@@ -47,6 +47,11 @@ describe('clients', () => {
     expect(await shares(64, 1)).toEqual([64]);
     expect(await shares(1, 3)).toEqual([1]);
   });
+
+  it('are numbered across the nodes', async () => {
+    const firsts = onEachNode([1, 2, 3], 16, (_node, _count, first) => Promise.resolve(first));
+    expect(await firsts).toEqual([0, 6, 11]);
+  });
 });
 
 describe('programs', () => {
