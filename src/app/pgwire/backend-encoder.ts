@@ -237,8 +237,7 @@ export class BackendEncoder {
       return;
     }
     const size = this.#buffer.utf8Write(text, this.length + 4);
-    this.#buffer.writeInt32BE(size, this.length);
-    this.length += size + 4;
+    this.length = putUint32(this.#buffer, this.length, size) + size;
   }
 
   /** Writes an integer like `textValue`. The usual ones need no string. */
