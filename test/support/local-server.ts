@@ -15,6 +15,7 @@ import type { Sockets, StreamSocket } from '../../base/env/sockets.ts';
 import type { LoginHost } from '../../src/app/pgwire/login/client-login.ts';
 import { parseHba } from '../../src/app/pgwire/login/hba-file.ts';
 import { SqlServer } from '../../src/app/pgwire/server.ts';
+import { MemoryScratch } from '../../src/app/sim/memory-scratch.ts';
 import { silentLogger } from '../../src/app/sim/world.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import type { ClientRules } from '../../sql/session/session-api.ts';
@@ -67,6 +68,7 @@ export async function startLocalServer(options: LocalServerOptions = {}): Promis
   const sessions = new SqlSessionFactory(kv, env, {
     planner: new Planner(),
     backups,
+    scratch: new MemoryScratch(),
     publishers: new PublisherClient({ dialer: tcpDialer, scheduler: nodeScheduler }),
     ...(clientRules && { clientRules }),
     ...(databases && { databases }),
