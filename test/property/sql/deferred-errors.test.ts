@@ -76,7 +76,7 @@ it.each([
 
 /** `#` is an expression that fails for one row of `a`. */
 const JOINS = [
-  'JOIN k ON k.id = kind AND ok',
+  'JOIN k ON k.id = kind AND k.ok',
   'JOIN k k2 ON k2.id = kind AND # > 1',
   'JOIN o ON o.id = #',
   'LEFT JOIN o o2 ON o2.id = # JOIN k k3 ON k3.id = coalesce(o2.id, -1)',
