@@ -7,9 +7,10 @@ import type { BinaryOperator } from '../functions/function-types.ts';
 import type { Cast } from '../types/casts/casts.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import type { TypeName } from '../types/sql-type.ts';
-import { isLosslessCast, isWiderTime } from './lossless-casts.ts';
+import { isIntegerType } from '../types/sql-type.ts';
+import { isLosslessCast, isWiderTime, withoutLosslessCasts } from './lossless-casts.ts';
 import type { Rel } from './rel.ts';
-import type { CallScalar, ColumnId, Scalar } from './scalar.ts';
+import type { BinaryScalar, CallScalar, ColumnId, Scalar } from './scalar.ts';
 import { columnsIn, freeColumns, inputsOf, operandsOf, scalarsOf } from './walk.ts';
 import { TSVECTOR } from '../types/modules/text-search.ts';
 
@@ -74,6 +75,7 @@ function acceptsAll(scalar: Scalar, position: number): boolean {
     case 'unary':
       return false;
     case 'binary':
+      return isTotalOperator(scalar.operator, position) || isTotalDivision(scalar);
     case 'quantified':
       return isTotalOperator(scalar.operator, position);
     case 'chain':
@@ -84,6 +86,15 @@ function acceptsAll(scalar: Scalar, position: number): boolean {
       // The other kinds only compare their operands, or choose one of them.
       return true;
   }
+}
+
+/** Recognizes `id % 10` and `cents / 100`. A divisor of -1 could overflow. */
+function isTotalDivision({ operator, right }: BinaryScalar): boolean {
+  const { symbol, leftType, rightType, impl, builtInImpl } = operator;
+  if ((symbol !== '%' && symbol !== '/') || impl !== builtInImpl) return false;
+  const divisor = withoutLosslessCasts(right);
+  const areIntegers = isIntegerType(leftType) && isIntegerType(rightType);
+  return areIntegers && divisor.kind === 'constant' && Number(divisor.value) > 0;
 }
 
 function isTotalCall({ fn, body }: CallScalar): boolean {

@@ -1,4 +1,5 @@
 /** Proves that an expression is NULL, or not true, when some of its parts are NULL. The proofs may miss cases. */
+import type { ArrayValue } from '../types/datum.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
 import { operandsOf } from './walk.ts';
 
@@ -51,6 +52,8 @@ export function isStrictIn(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean 
 /** Returns true if the condition cannot be true when all the given columns are NULL. */
 export function rejectsNull(condition: Scalar, ids: ReadonlySet<ColumnId>): boolean {
   switch (condition.kind) {
+    case 'constant':
+      return condition.value !== true;
     case 'and':
       return condition.operands.some((operand) => rejectsNull(operand, ids));
     case 'or':
@@ -67,7 +70,9 @@ export function rejectsNull(condition: Scalar, ids: ReadonlySet<ColumnId>): bool
     case 'quantified': {
       // ALL is true over an empty array, whatever the left operand is.
       const { quantifier, operator, left, right } = condition;
-      const needsLeft = quantifier === 'any' && operator.isStrict;
+      const hasElements =
+        right.kind === 'constant' && (right.value as ArrayValue | null)?.elements.length !== 0;
+      const needsLeft = (quantifier === 'any' || hasElements) && operator.isStrict;
       return isStrictIn(right, ids) || (needsLeft && isStrictIn(left, ids));
     }
     default:

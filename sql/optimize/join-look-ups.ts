@@ -97,6 +97,8 @@ const OPEN_COST = { point: 10, span: 60 };
 const GUESSED_LOOKUP_COST_MAX = 50;
 /** No cache stops a range from being read again for each left row, so a wider one is looked up only for a few. */
 const MATCHES_MAX = 10_000;
+/** A lookup past guards is a union, which cannot run in batches, so it must be this many times cheaper. */
+const PAST_GUARDS_GAIN_MIN = 4;
 
 /**
  * Plans the lookup of the rows of `rel` that satisfy the join conditions `ties`. Returns undefined unless an index is
@@ -112,11 +114,14 @@ export function planLookUp(
   for (const id of outputIds(rel)) outer.delete(id);
   if (outer.size === 0 || !isRewriteOn('lookup joins')) return undefined;
   const found = scanOf(rel);
-  if (found === undefined)
-    return (
-      lookUpInside(search, rel, { ties, outer }, request) ??
-      lookUpPastGuards(search, rel, { ties, outer }, request)
-    );
+  if (found === undefined) {
+    // In `s.at BETWEEN a.at AND a.at + $1`, only the lower bound passes a guard, and it alone finds half the table.
+    const plain = lookUpInside(search, rel, { ties, outer }, request);
+    const past = lookUpPastGuards(search, rel, { ties, outer }, request);
+    return past !== undefined && past.each * PAST_GUARDS_GAIN_MIN < (plain?.each ?? Infinity)
+      ? past
+      : plain;
+  }
   search.spend(1);
   const { scan } = found;
   const conjuncts = [...found.conjuncts, ...ties];

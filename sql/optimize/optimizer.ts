@@ -25,6 +25,7 @@ import { splitRowSubqueries } from './row-subqueries.ts';
 import { inlineTablelessSubqueries } from './tableless-subqueries.ts';
 import { prune } from './prune.ts';
 import { offsetBeforeJoins } from './order/offset-before-joins.ts';
+import { subqueriesBeforeJoins } from './subqueries-before-joins.ts';
 
 interface Pass {
   readonly name: string;
@@ -52,6 +53,7 @@ const QUERY_PASSES: readonly Pass[] = [
   { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },
   { name: 'link CTE sources', run: withCteSources },
+  { name: 'subqueries before joins', run: subqueriesBeforeJoins },
   { name: 'order joins', run: orderJoins },
 ];
 

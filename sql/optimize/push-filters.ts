@@ -196,7 +196,7 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
 function pushIntoSet(rel: SetRel, conjuncts: readonly Scalar[]): Rel {
   // A condition such as `n::text = '1.0'` must not remove the equal row 1.00 from the right side of EXCEPT.
   const isSafe = (c: Scalar): boolean => rel.operator !== 'except' || isLeakproof(c);
-  const { yes, no } = split(conjuncts, (c) => isCheap(c) && !isVolatile(c) && isSafe(c));
+  const { yes, no } = split(conjuncts, (c) => isCheap(c, canCopy) && !isVolatile(c) && isSafe(c));
   const side = (input: Rel): Rel => push(input, yes.map(substitution(branchItems(rel, input))));
   return filtered({ ...rel, inputs: rel.inputs.map(side) }, no);
 }
@@ -344,16 +344,19 @@ function withNew(known: readonly Scalar[], more: readonly Scalar[]): readonly Sc
 
 /**
  * Checks whether a condition may move to a place with more rows. A subquery or routine may do so only as a comparison
- * value that is the same for all rows, as in `id = (SELECT ...)`, because an index can serve that.
+ * value that is the same for all rows, as in `id = (SELECT ...)`, because an index can serve that. `accepts` tests
+ * the subqueries. The branches of an OR are copied to the sides of a join.
  */
-function isCheap(conjunct: Scalar): boolean {
+function isCheap(conjunct: Scalar, accepts: (query: Rel) => boolean = canRepeat): boolean {
   if (!mayWait(conjunct)) return true;
   if (conjunct.kind === 'and' || conjunct.kind === 'or')
-    return conjunct.operands.every(isCheap) && fallibleColumns(conjunct).size === 0;
+    return (
+      conjunct.operands.every((c) => isCheap(c, canCopy)) && fallibleColumns(conjunct).size === 0
+    );
   if (!['binary', 'quantified', 'in'].includes(conjunct.kind)) return false;
   const isFixed = (side: Scalar): boolean =>
     isOneTime(side) &&
-    !someScalar(side, (part) => part.kind === 'subquery' && !canCopy(part.query));
+    !someScalar(side, (part) => part.kind === 'subquery' && !accepts(part.query));
   return (
     isRewriteOn('push subquery values') &&
     fallibleColumns(conjunct).size === 0 &&

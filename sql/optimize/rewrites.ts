@@ -76,6 +76,7 @@ export const REWRITES = [
 
   // Subqueries and calls for each row
   'stop at first match',
+  'subqueries before joins',
   'bound cached scans',
   'reuse policy calls',
   'reuse lateral rows',

@@ -5,14 +5,17 @@
 import { mentionsCtid } from '../../algebra/ctid.ts';
 import type { ProjectItem, Rel, RelColumn, SetCallRel } from '../../algebra/rel.ts';
 import { mentionsVersion } from '../../algebra/row-version.ts';
+import type { Scalar } from '../../algebra/scalar.ts';
 import { canRepeat } from '../../algebra/walk.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { namesInBody } from '../../catalog/stored-names.ts';
 import { SqlError } from '../../errors/sql-error.ts';
+import { BOOL } from '../../types/sql-type.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { argumentsOf, canCopyArgument, hasOwnContext, onlyStatement } from '../calls/inlining.ts';
 import { tryCoerce } from '../expressions/coerce.ts';
+import { and } from '../expressions/predicates.ts';
 import { Scope } from '../scope.ts';
 
 /**
@@ -40,7 +43,8 @@ export function tryInlineQuery(
     return ctx.inlineQuery(routine, { text, variables }, (own) => {
       const query = own.bindQuery(statement, new Scope());
       const rel = asResult(own, query, column);
-      return rel !== undefined && canRepeat(rel) ? rel : undefined;
+      if (rel === undefined || !canRepeat(rel)) return undefined;
+      return routine.isStrict ? unlessNull(rel, args) : rel;
     });
   } catch (error) {
     if (error instanceof SqlError) return undefined;
@@ -49,14 +53,19 @@ export function tryInlineQuery(
 }
 
 function isPlainSetFunction(routine: RoutineDescriptor): boolean {
-  const { language, returnsSet, volatility, isStrict } = routine;
-  return (
-    language === 'sql' &&
-    returnsSet &&
-    volatility !== 'volatile' &&
-    !isStrict &&
-    !hasOwnContext(routine)
-  );
+  const { language, returnsSet, volatility } = routine;
+  return language === 'sql' && returnsSet && volatility !== 'volatile' && !hasOwnContext(routine);
+}
+
+/** A STRICT function returns no rows for a NULL argument. The test reads no column of the body, so it runs first. */
+function unlessNull(input: Rel, args: readonly Scalar[]): Rel {
+  const tests = args.map((operand): Scalar => ({
+    kind: 'is null',
+    type: BOOL,
+    operand,
+    negated: true,
+  }));
+  return tests.length === 0 ? input : { kind: 'filter', input, condition: and(tests) };
 }
 
 /** Converts the columns of the body to the declared result. */

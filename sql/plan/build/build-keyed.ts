@@ -6,7 +6,13 @@
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { canRepeat, columnsIn, hasSideEffects, mayWait } from '../../algebra/walk.ts';
+import {
+  canRepeat,
+  columnsIn,
+  hasSideEffects,
+  mayBeObservedRel,
+  mayWait,
+} from '../../algebra/walk.ts';
 import { and } from '../../binder/expressions/predicates.ts';
 import type { Frame } from '../frame.ts';
 import { NO_ROW } from '../../compile/frame.ts';
@@ -73,7 +79,7 @@ export function buildKeyed(
   if (rel.kind === 'scan') {
     if (!isNarrowed({ conjuncts, keys }, own) || isIndexed(rel, conjuncts, needs)) return undefined;
   }
-  const bounds = rel.kind === 'scan' ? indexBounds(rel, conjuncts) : [];
+  const bounds = rel.kind === 'scan' ? indexBounds(builder, rel, conjuncts) : [];
   const cached = buildCachedInput(builder, rel, { conjuncts, keys, bounds }, needs);
   const ties = conjuncts.filter((c) => !isWithin(c, own));
   return nodeOf(
@@ -262,11 +268,16 @@ export function isWithin(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean {
 }
 
 /** Returns conditions such as `ts > now() - $1`, whose values an uncached scan would also compute before any row. */
-function indexBounds(scan: ScanRel, conjuncts: readonly Scalar[]): Scalar[] {
+function indexBounds(builder: PlanBuilder, scan: ScanRel, conjuncts: readonly Scalar[]): Scalar[] {
   if (conjuncts.every(cannotFail) || !isRewriteOn('bound cached scans')) return [];
   const { served } = chooseAccess(scan, conjuncts);
+  // A subquery that reads the working table of a recursion has another value in each step.
+  const isFixed = (c: Scalar): boolean => {
+    const bounded = filtered(scan, [c]);
+    return !mayWait(c) || (canCache(bounded, builder) && !mayBeObservedRel(bounded));
+  };
   return [...served].filter(
-    (c) => c.kind === 'binary' && !mayWait(c) && fallibleColumns(c).size === 0,
+    (c) => c.kind === 'binary' && isFixed(c) && fallibleColumns(c).size === 0,
   );
 }
 

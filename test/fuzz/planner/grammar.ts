@@ -108,6 +108,8 @@ function sortsOfAlias(x: string, s: string): Grammar {
       `${x}.#key #compare #quantifier (select ${s}.#key ${correlated})`,
       `(${x}.#key, ${x}.t) #compare (select ${s}.#key, ${s}.t from #keyed ${s} where ${s}.id = #id)`,
       `${x}.#key = (select max(${s}.#key) from #rel ${s} where #test_${s})`,
+      `${x}.#key = (with u as materialized (select ${s}.#key as n from #rel ${s} where #narrow_${s})
+        select max(n) from (table u union select #id) u)`.replaceAll(/\s+/g, ' '),
       `${x}.#key = any (array(select ${s}.#key from #rel ${s} where #narrow_${s}))`,
       `(select count(*) ${correlated}) #compare 1`,
     ],
@@ -172,7 +174,7 @@ const RELATIONS: Grammar = {
   table: ['items', 'items', 'items', 'notes', 'notes', 'owners', 'pairs', 'parts', 'kinds'],
   guarded: ['barrier', 'joined_barrier', 'secured'],
   view: ['filtered', 'joined', 'extended', 'counted', '#guarded', '#guarded', '#call'],
-  call: ['all_notes()', 'items_of(#id)', 'optional_items(#id::int)'],
+  call: ['all_notes()', 'items_of(#id)', 'strict_items(#id)', 'optional_items(#id::int)'],
   keyed: [...times(5, '#table'), ...times(2, '#view'), ...times(3, '(#nestedKeyed)')],
   rel: [...times(4, '#keyed'), '(#nestedBag)'],
   nestedKeyed: [

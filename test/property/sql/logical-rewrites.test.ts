@@ -72,6 +72,11 @@ it.each<[Rewrite, string, RegExp]>([
     'SELECT * FROM p LEFT JOIN r USING (x) JOIN q ON q.id = r.id',
     /Left|Right/,
   ],
+  [
+    'reduce outer joins',
+    "SELECT * FROM p LEFT JOIN r USING (x) WHERE r.id <> ALL ('{1,2}')",
+    /Left|Right/,
+  ],
   ['filter full joins', 'SELECT * FROM p a FULL JOIN p b USING (id) WHERE id = 1', /Scan on p/],
   [
     'anti joins from null tests',

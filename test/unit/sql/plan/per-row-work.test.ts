@@ -26,9 +26,16 @@ beforeAll(async () => {
       AS $$ SELECT n + sum(k) < current_setting('app.bound')::int FROM t WHERE id < 10 $$;
     CREATE TABLE wide (id int PRIMARY KEY, n int, s text); CREATE INDEX ON wide (n);
     INSERT INTO wide SELECT i, -i, 'x' FROM generate_series(1, 1200) i;
+    CREATE TABLE parent (id int PRIMARY KEY); INSERT INTO parent SELECT generate_series(0, 19);
+    CREATE TABLE part (id int PRIMARY KEY, parent int); CREATE INDEX ON part (parent);
+    INSERT INTO part SELECT i, i % 19 FROM generate_series(1, 1900) i;
+    CREATE FUNCTION part_of(n int, d int) RETURNS SETOF t LANGUAGE sql STABLE STRICT
+      AS $$ SELECT * FROM t WHERE k = coalesce(n, 0) AND 1 / d > 0 $$;
+    CREATE FUNCTION from_key(n int) RETURNS SETOF t LANGUAGE sql STABLE STRICT
+      AS $$ SELECT * FROM t WHERE k >= coalesce(n, 0) $$;
     CREATE ROLE reader; GRANT SELECT ON t TO reader;
     ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (is_shown(k))`);
-  await ask('ANALYZE t, wide');
+  await ask('ANALYZE t, wide, parent, part');
 });
 
 it.each<[Rewrite, string, string]>([
@@ -83,6 +90,40 @@ it.each<[Rewrite, string, string]>([
     'SELECT (SELECT count(*) FROM t WHERE v = a.id AND id < length(current_date::text)) FROM t a WHERE id = 7',
     '1',
   ],
+  [
+    'bound cached scans',
+    'SELECT (SELECT id FROM t WHERE v = a.id AND id < (SELECT 9) ORDER BY id LIMIT 2) FROM t a WHERE id = 7',
+    '7',
+  ],
+  [
+    'push subquery values',
+    `SELECT b.v FROM t a JOIN t b ON b.id = a.v
+      WHERE a.id = (WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n + 1 FROM r WHERE n < 7) SELECT max(n) FROM r)`,
+    '7',
+  ],
+  [
+    'reduce outer joins',
+    'SELECT a.id FROM t a LEFT JOIN t b ON b.v = a.id WHERE b.id = 7 OR b.copy = NULL',
+    '7',
+  ],
+  [
+    'merge laterals',
+    'SELECT a.id FROM t a, LATERAL (SELECT * FROM t WHERE v = a.id AND id % 2 = 1) b WHERE b.id = 7',
+    '7',
+  ],
+  [
+    'lookups by fallible keys',
+    `SELECT count(*) FROM t a WHERE a.id < 4 AND EXISTS
+      (SELECT FROM part s JOIN t ON t.id = s.parent WHERE s.id BETWEEN a.id AND a.id + 2 AND t.required <> a.required)`,
+    '0',
+  ],
+  ['inline set functions', 'SELECT v FROM from_key(0) WHERE id = 7', '7'],
+  [
+    'subqueries before joins',
+    `SELECT count(*) FROM parent a JOIN part b ON b.parent = a.id
+      WHERE (SELECT max(v) FROM t WHERE id = a.id) = 7`,
+    '100',
+  ],
   ['prune columns', 'SELECT top FROM (SELECT max(id) AS top, count(*) FROM t) s', '599'],
   [
     'lookup joins',
@@ -128,8 +169,31 @@ it.each([
       ON s.id = t.id AND s.v > 1 / (t.v - 7) WHERE t.copy = 7`,
     '0',
   ],
+  ['SELECT count(*) FROM from_key(NULL)', '0'],
+  ['SELECT count(*) FROM t a, from_key(a.v) WHERE a.id = 599', '0'],
+  ['SELECT count(*) FROM t a LEFT JOIN part_of(a.v, a.id - 599) b ON true WHERE a.id = 599', '1'],
+  [
+    'SELECT count(*) FROM part_of(nullif(current_user, current_user)::int, length(left(current_user, 0)))',
+    '0',
+  ],
+  ["SELECT count(*) FROM parent a LEFT JOIN t b ON b.id = -a.id WHERE b.v <> ALL ('{}')", '20'],
+  [
+    `WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n FROM (WITH w AS (TABLE r)
+      SELECT (SELECT id + 1 FROM t WHERE v = w.n AND id <= (SELECT max(n) FROM w) ORDER BY id LIMIT 2) AS n
+      FROM w WHERE n < 4) s) SELECT * FROM r`,
+    '1 2 3 4',
+  ],
 ])('takes no shortcut in %s', async (query, answer) => {
   expect(await ask(query)).toBe(answer);
+});
+
+it.each([
+  '1 / (SELECT max(v) - 19 FROM t WHERE id = a.id) = 1',
+  '(SELECT 1 / (v - 19) FROM t WHERE id = a.id) = 1',
+  '(SELECT v FROM t WHERE id = a.id OR a.id = 19) = -1',
+])('runs a subquery that could fail only for joined rows: %s', async (condition) => {
+  const query = `SELECT count(*) FROM parent a JOIN part b ON b.parent = a.id WHERE ${condition}`;
+  expect(await withoutRewrites(['defer errors'], () => ask(query))).toBe('0');
 });
 
 it('evaluates volatile calls for skipped rows and for repeated lateral keys', async () => {
