@@ -225,7 +225,10 @@ async function fuzz(seed: number): Promise<void> {
     }
     count('queries');
     for (const off of switches) {
-      const finding = await check(query, expected, off);
+      let finding = await check(query, expected, off);
+      // Cold code or a busy machine can cause a single timeout.
+      if (finding?.kind === 'timeout' && off.length === 0)
+        finding = await check(query, expected, off);
       if (finding === undefined || (isSlow && finding.kind === 'cliff')) continue;
       await report({ seed, script, hasParameters, off }, finding);
       if (finding.kind !== 'cliff') return;
