@@ -93,6 +93,7 @@ export const REWRITES = [
   // Writes
   'direct cascades',
   'distinct target rows',
+  'ignore unrelated triggers',
 
   // Derived join conditions
   'join through semi joins',

@@ -80,7 +80,6 @@ import { isTemporary } from '../catalog/temporary/temporary-ids.ts';
 import { materializedOf, requirePopulated } from '../catalog/tables/table-kinds.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { isTableOfView } from '../catalog/tables/triggered-views.ts';
-import { checksNewRows } from '../exec/constraints/referential-work.ts';
 import { runStoredRoutinesIn } from '../compile/stored-context.ts';
 import { checkSchemaOfRejection } from './changes/rejected-rows.ts';
 import { ValueUses } from './plan-variants.ts';
@@ -522,7 +521,7 @@ function* planChange(
     isPlain &&
     change.kind === 'insert' &&
     (change.onConflict ?? change.tree ?? returning) === undefined &&
-    !checksNewRows(table) &&
+    node.queuesNoEvents === true &&
     isAlone &&
     scansIn(rel).length === 0;
   const { program, ineligibility } = programOf(
@@ -552,7 +551,10 @@ function* planChange(
     isBareInsert,
     mayPresume:
       isAlone && ctx.routineCalls === 'nothing' && mayPresumeChecks(rel as ChangeRel, tables),
-    calls: ctx.routineCalls,
+    calls:
+      isAlone && node.queuesNoEvents === true && ctx.isWithoutRoutines
+        ? 'nothing'
+        : ctx.routineCalls,
     inlined: ctx.inlinedRoutines,
     command: change.kind.toUpperCase(),
     isReversible: false,

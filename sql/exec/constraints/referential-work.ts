@@ -36,13 +36,12 @@ import { ROW_WRITES, type RowWrite } from '../scan-tally.ts';
 /** The per-statement state that event handlers use. */
 export type EventContext = Omit<ReferentialWork, 'finish' | 'fireDeferred'>;
 
-/** Whether an insert into the table has to run constraint checks or triggers afterwards. */
+/** Whether an insert into the table has to run constraint checks afterwards. */
 export function checksNewRows(table: TableDescriptor): boolean {
-  if (table.triggers !== undefined) return true;
   return table.foreignKeys.length > 0 || table.indexes.some(isCheckedAfterwards);
 }
 
-/** Whether changing a key of the table has to run constraint checks, referential actions or triggers afterwards. */
+/** Whether changing a key of the table has to run constraint checks or referential actions afterwards. */
 export function checksKeys(table: TableDescriptor): boolean {
   return checksNewRows(table) || table.referencedBy !== undefined || hasReferencedAncestor(table);
 }

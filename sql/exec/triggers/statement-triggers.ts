@@ -14,6 +14,7 @@ import { tablesOf, membersById } from '../../catalog/partitions/inheritance-tree
 import { generatedFrom } from '../../catalog/tables/generated.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { recordOf } from '../../catalog/types/row-types.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import type { TriggerEvent, TriggerTiming } from '../../parser/ast/ast-routine.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { ReferentialPorts } from '../constraints/referential-ports.ts';
@@ -245,6 +246,23 @@ class AfterStatement implements EventHandler {
 
 export function hasDeleteTriggers({ triggers }: TableDescriptor): boolean {
   return triggers?.some(({ events }) => events.includes('delete')) === true;
+}
+
+/**
+ * Whether the change must be reported to the triggers of its target table. The column list of a statement trigger does
+ * not count, because the changes of one statement share that trigger.
+ */
+export function concernsTriggers(change: TableChange): boolean {
+  const { table, events } = change;
+  if (table.triggers === undefined) return false;
+  if (!isRewriteOn('ignore unrelated triggers')) return true;
+  return table.triggers.some((trigger) =>
+    events.some((event) =>
+      trigger.isForEachRow
+        ? isCausedBy(trigger, table, event, change)
+        : trigger.events.includes(event),
+    ),
+  );
 }
 
 /** Whether the trigger listens to this event of the change. It may still be disabled. */

@@ -46,7 +46,7 @@ export function batchingOf(change: UpdateChange | DeleteChange, source: PlanNode
   const returned = (change.returning ?? []).map(({ expr }) => expr);
   const set = change.kind === 'update' ? change.set : [];
   const values = set.map(({ expr }) => expr);
-  if (tree !== undefined || table.triggers !== undefined) return 'none';
+  if (tree !== undefined) return 'none';
   if ([...values, ...returned].some(mayWait) || returned.some(isVolatile)) return 'none';
   if (change.kind === 'update') {
     if (change.policyChecks.length + change.viewChecks.length > 0) return 'none';

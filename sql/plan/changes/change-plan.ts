@@ -58,7 +58,11 @@ import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { usesCtid } from '../../binder/ctid-column.ts';
 import { type Member, membersOf, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import { notSupported } from '../../errors/sql-error.ts';
-import { type TableChange, hasDeleteTriggers } from '../../exec/triggers/statement-triggers.ts';
+import {
+  type TableChange,
+  concernsTriggers,
+  hasDeleteTriggers,
+} from '../../exec/triggers/statement-triggers.ts';
 import { withRefusals } from './refused-changes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { revisionFormatOf } from '../../exec/operators/revision-operator.ts';
@@ -69,11 +73,13 @@ export interface ChangeNode {
   readonly source: PlanNode;
   readonly title: string;
   readonly details: readonly string[];
+  /** True if the change fires no trigger, and has no foreign key or deferrable constraint to check. */
+  readonly queuesNoEvents?: boolean;
   run(frame: Frame): Steps<Changed>;
 }
 
 /** A compiled data-modifying statement whose `RowWriter` has not been chosen yet. */
-export interface ChangeParts extends Omit<ChangeNode, 'run'> {
+export interface ChangeParts extends Omit<ChangeNode, 'run' | 'queuesNoEvents'> {
   /** True if foreign keys must be checked or enforced. Meaningful only when a single table is changed. */
   readonly isLinked: boolean;
   readonly write: (frame: Frame, writer: RowWriter) => Steps<Changed>;
@@ -115,15 +121,22 @@ function buildWrites(builder: PlanBuilder, change: Change, named: TableChange): 
     const run = runWith((...given) => wait(createInheritanceWriter(family, ...given)));
     return { ...node, run };
   }
-  if (!isLinked && table.triggers === undefined) {
-    const run = (frame: Frame): Steps<Changed> =>
-      write(frame, writerFor(table, rules, frame, undefined));
-    return { ...node, run: (frame) => counted(run(frame), change, frame) };
-  }
-  const run = runWith(function* (frame, work, scope): Steps<RowWriter> {
+  const runWatched = runWith(function* (frame, work, scope): Steps<RowWriter> {
     return writerFor(table, rules, frame, yield* work.watcherOf(scope, table));
   });
-  return { ...node, run: (frame) => counted(run(frame), change, frame) };
+  const isWatched = isLinked || concernsTriggers(named);
+  const run: ChangeNode['run'] = (frame) => {
+    // Triggers that do not fire still order the change among the statement's routines and other changes.
+    const { together, reads } = frame.execution;
+    return isWatched || (table.triggers !== undefined && (together ?? reads) !== undefined)
+      ? runWatched(frame)
+      : write(frame, writerFor(table, rules, frame, undefined));
+  };
+  return {
+    ...node,
+    queuesNoEvents: !isWatched,
+    run: (frame) => counted(run(frame), change, frame),
+  };
 }
 
 function* counted(run: Steps<Changed>, change: Change, frame: Frame): Steps<Changed> {

@@ -160,7 +160,7 @@ function* currentTargetTable(
   for (const each of tablesOf({ table, tree })) {
     const codec = codecOf(each);
     yield* wait(block.txn.get(codec.prefix, codec.fence));
-    if (checksNewRows(each)) yield* references.constraintsOf(each);
+    if (checksNewRows(each) || each.triggers !== undefined) yield* references.constraintsOf(each);
   }
   return { table, tree };
 }
