@@ -20,11 +20,12 @@ export class KeyHeap<T extends Keyed> {
   readonly #nodes: HeapNode<T>[];
 
   constructor(sources: readonly T[]) {
-    this.#nodes = sources
-      .flatMap((source, rank) =>
-        source.key === undefined ? [] : [{ source, rank, key: source.key }],
-      )
-      .sort((a, b) => (isBefore(a, b) ? -1 : 1));
+    const nodes: HeapNode<T>[] = [];
+    sources.forEach((source, rank) => {
+      const { key } = source;
+      if (key !== undefined) nodes.push({ source, rank, key });
+    });
+    this.#nodes = nodes.length > 1 ? nodes.sort((a, b) => (isBefore(a, b) ? -1 : 1)) : nodes;
   }
 
   /** The source with the lowest key. After advancing it, the caller must call `settle`. */

@@ -82,6 +82,7 @@ export const REWRITES = [
   'reuse lateral rows',
   'inline tableless subqueries',
   'reuse time bounds',
+  'exists as query',
 
   // Batched reads
   'runahead',

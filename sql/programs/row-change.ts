@@ -17,6 +17,7 @@ import type { Assignment } from '../algebra/change.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../catalog/routines/routines.ts';
+import { isCheckedAfterwards } from '../catalog/tables/exclusion.ts';
 import type { ScalarFrame } from '../compile/frame.ts';
 import { checksOf, type TableCheck } from '../compile/table-checks.ts';
 import type { RowShapes } from '../exec/constraints/constraint-details.ts';
@@ -86,6 +87,8 @@ export interface ChangeArguments {
   readonly countScans: (table: TableDescriptor, indexOid: number, scans: number) => void;
   /** What the change does to its row, for the statistics. Each run of an upsert sets it. */
   write: RowWrite;
+  /** Set if a trigger has skipped the row, or has changed a column that the program cannot maintain. */
+  isRefused?: boolean;
 }
 
 /** A referenced key, with the OID of its index. */
@@ -103,6 +106,8 @@ export interface Decision extends RowEffects {
 
 /** What only a session's transaction can do. Without it, a program that would need to gives up. */
 export interface ChangeSession {
+  /** False for one of many inserts, which only reads its keys, as a bulk insert does. */
+  readonly locksNewKeys: boolean;
   /** Locks the row to update or delete. */
   lockRow(key: Key): MaybePromise<LockedRow | undefined>;
   /** Counts the row that `lockRow` has found. */
@@ -120,6 +125,7 @@ interface FoundRow {
   readonly seen: Row;
   readonly revision: Datum;
   readonly args: ChangeArguments;
+  readonly isInSession: boolean;
 }
 
 const NONE: readonly never[] = [];
@@ -135,13 +141,15 @@ export class CompiledChange {
   readonly assignedLinks: readonly number[];
   readonly conditions: SlotExpressions;
   readonly returning: SlotExpressions;
+  readonly triggers: readonly TriggerDescriptor[];
   readonly #set: SlotExpressions;
   readonly #arbiters: ReadonlySet<number> | undefined;
   readonly #checks: readonly TableCheck[];
   readonly #shapes: RowShapes | undefined;
-  readonly #triggers: readonly TriggerDescriptor[];
-  /** The columns that a trigger must not change, because the program was not planned to maintain their keys. */
+  /** The columns that a trigger must not change, because the program was not planned to check their constraints. */
   readonly #fixed: readonly number[];
+  /** The other unassigned columns of indexes. Only in a session may a trigger change them, and so write further keys. */
+  readonly #indexed: readonly number[];
 
   /** `shapes` determine which values an error shows. */
   constructor(table: TableDescriptor, change: RowChange, shapes?: RowShapes) {
@@ -149,7 +157,9 @@ export class CompiledChange {
     const assigned = change.set.map(({ ordinal }) => ordinal);
     const isAssigned = (ordinal: number): boolean => assigned.includes(ordinal);
     const ofLinks = table.foreignKeys.map((key) => key.columnIds.map((id) => ordinalOf(table, id)));
-    const ofIndexes = codec.indexes.flatMap(({ ordinals }) => ordinals);
+    const ofConstraints = codec.indexes.flatMap(({ index, ordinals }) =>
+      index.isUnique || isCheckedAfterwards(index) ? ordinals : [],
+    );
     this.change = change;
     this.table = table;
     this.codec = codec;
@@ -162,10 +172,13 @@ export class CompiledChange {
     this.#arbiters = change.arbiters && new Set(change.arbiters);
     this.#checks = change.kind === 'delete' ? NONE : checksOf(table);
     this.#shapes = shapes;
-    this.#triggers = change.triggers.map((position) => must(table.triggers?.[position]));
-    this.#fixed = [...codec.primaryOrdinals, ...ofIndexes, ...ofLinks.flat()].filter(
+    this.triggers = change.triggers.map((position) => must(table.triggers?.[position]));
+    this.#fixed = [...codec.primaryOrdinals, ...ofConstraints, ...ofLinks.flat()].filter(
       (ordinal) => !isAssigned(ordinal),
     );
+    this.#indexed = codec.indexes
+      .flatMap(({ ordinals }) => ordinals)
+      .filter((ordinal) => !isAssigned(ordinal) && !this.#fixed.includes(ordinal));
   }
 
   /**
@@ -181,7 +194,8 @@ export class CompiledChange {
       const writing = applyWrites(txn, decision.writes, this.codec.fence);
       if (isPromise(writing)) yield* wait(writing);
     } else {
-      const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, args.lock);
+      const lock = session?.locksNewKeys === false ? undefined : args.lock;
+      const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, lock);
       if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
     }
     const returning = this.returning.valuesOf(row, args.frame);
@@ -276,7 +290,7 @@ export class CompiledChange {
     const revision = change.readsRevision
       ? revisionOf((yield* wait(txn.getVersions([key], codec.fence)))[0])
       : null;
-    const decision = this.changed({ key, value }, revision, args);
+    const decision = this.changed({ key, value }, revision, args, session !== undefined);
     return isPromise(decision) ? yield* wait(decision) : decision;
   }
 
@@ -300,12 +314,13 @@ export class CompiledChange {
     stored: KvRow,
     revision: Datum,
     args: ChangeArguments,
+    isInSession = false,
   ): MaybePromise<Decision | undefined> {
     const { codec, change } = this;
     const before = codec.readRow(stored);
     const seen =
       change.readsRevision || args.row ? [...before, revision, ...(args.row ?? NONE)] : before;
-    const found = { key: stored.key, before, seen, revision, args };
+    const found = { key: stored.key, before, seen, revision, args, isInSession };
     const holds = this.conditions.holdFor(seen, args.frame);
     return holds instanceof Promise
       ? holds.then(this.#tested.bind(this, found))
@@ -329,8 +344,8 @@ export class CompiledChange {
     const given = found.before.slice();
     let at = 0;
     for (const { ordinal } of this.change.set) given[ordinal] = values[at++] ?? null;
-    return this.#triggers.length === 0
-      ? this.#updated(found, given)
+    return this.triggers.length === 0
+      ? this.#updated(found, given, this.assignedIndexes)
       : run(this.#triggered(found, given));
   }
 
@@ -338,16 +353,24 @@ export class CompiledChange {
   *#triggered(found: FoundRow, given: Row): Steps<Decision | undefined> {
     const { before, args } = found;
     const firing = { table: this.table, event: 'update', old: before, new: given } as const;
-    const approved = yield* fireInOrder(must(args.triggers), this.#triggers, firing);
-    if (approved === undefined) return undefined;
-    const after = this.codec.withGenerated(approved);
-    const isKept = (i: number): boolean => isIdentical(before[i] ?? null, after[i] ?? null);
-    return this.#fixed.every(isKept) ? this.#updated(found, after) : undefined;
+    const approved = yield* fireInOrder(must(args.triggers), this.triggers, firing);
+    const after = approved && this.codec.withGenerated(approved);
+    const isKept = (i: number): boolean => isIdentical(before[i] ?? null, after?.[i] ?? null);
+    if (after !== undefined && this.#fixed.every(isKept)) {
+      if (this.#indexed.every(isKept)) return this.#updated(found, after, this.assignedIndexes);
+      if (found.isInSession) return this.#updated(found, after, this.codec.indexes);
+    }
+    args.isRefused = true;
+    return undefined;
   }
 
-  #updated({ key, before, revision, args }: FoundRow, given: Row): Decision {
+  #updated(
+    { key, before, revision, args }: FoundRow,
+    given: Row,
+    indexes: readonly IndexCodec[],
+  ): Decision {
     const after = this.checked(given, 'update', args.frame);
-    const { unused, writes } = updateWrites(this.codec, key, before, after, this.assignedIndexes);
+    const { unused, writes } = updateWrites(this.codec, key, before, after, indexes);
     const present: Reference[] = [];
     const links =
       this.assignedLinks.length === 0

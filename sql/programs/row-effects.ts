@@ -14,7 +14,7 @@ import type { FencedKey, LockOptions, TableFence } from '../../base/kv/kv-txn.ts
 import { PROGRAM_TAG, type RowTxn } from '../../base/kv/row-programs.ts';
 import type { Key } from '../../base/span.ts';
 import { wait, type Steps } from '../../base/steps.ts';
-import { applyWrites, type KeyWrite } from '../exec/tables/row-entries.ts';
+import { firstUsed, applyWrites, type KeyWrite } from '../exec/tables/row-entries.ts';
 import { readList, writeKeys, readKeys, writeFence, readFence } from '../../base/kv/field-codec.ts';
 
 export interface RowEffects {
@@ -37,15 +37,18 @@ export function fitsOneRequest({ writes }: RowEffects): boolean {
 
 /**
  * Makes the writes, unless a key is in use, which is then returned. The unused keys are locked, so that the statement
- * waits for a competing one.
+ * waits for a competing one. Without `lock`, they are only read.
  */
 export function* writeUnlessUsed(
   txn: RowTxn,
   table: TableFence,
   { unused, writes, present }: RowEffects,
-  lock: LockOptions,
+  lock: LockOptions | undefined,
 ): Steps<Key | undefined> {
-  if (unused.length > 0) {
+  if (lock === undefined) {
+    const used = firstUsed(unused, yield* wait(txn.getMany(unused, table)));
+    if (used !== undefined) return used;
+  } else if (unused.length > 0) {
     const claim = {
       strength: lock.strength,
       wait: lock.wait,

@@ -8,6 +8,7 @@ import { bindProcedureCall } from '../binder/calls/routine-calls.ts';
 import { SqlError, notSupported } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Expr, FunctionCall } from '../parser/ast/ast.ts';
+import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 import type { Command, Into, RowSource, Sql, Target } from '../parser/plpgsql/ast-plpgsql.ts';
 import { findVariable } from '../parser/plpgsql/names.ts';
 import type { ArrayValue } from '../types/datum.ts';
@@ -54,15 +55,20 @@ function compileAll(
     const { host } = activation;
     // If parsing yields, the instruction runs again and the expression may produce a different string. So the text is
     // recorded together with its statements.
-    const { text, statements } = host.once(function* () {
-      return { text: given, statements: yield* inStatement(host.parse(given), given) };
-    });
+    const { text, statements } = host.once(() => parseDynamic(host, given));
     try {
       return statements.map((parsed) => dynamicStatement(activation, { text, parsed }, values));
     } catch (error) {
       throw error instanceof SqlError ? withStatement(error, text) : error;
     }
   };
+}
+
+function* parseDynamic(
+  host: Activation['host'],
+  text: string,
+): Steps<{ readonly text: string; readonly statements: readonly ParsedStatement[] }> {
+  return { text, statements: yield* inStatement(host.parse(text), text) };
 }
 
 /**
@@ -101,7 +107,9 @@ export function compileSql(
     const { options } = activation.host;
     const isChecked = isStatic && options.extraChecks.has('too_many_rows');
     const limit = into === undefined || !isStatic ? Infinity : into.isStrict || isChecked ? 2 : 1;
-    const outcome = activation.host.once(() => lastOutcome(statements, limit));
+    const outcome = activation.host.once(() =>
+      isStatic ? runStatement(must(statements[0]), limit) : lastOutcome(statements, limit),
+    );
     const { columns, count } = outcome;
     if (into !== undefined) {
       const mismatch = rowCountError(outcome, into, isChange || isChecked);
@@ -124,11 +132,13 @@ export function compileSql(
   });
 }
 
+function runStatement({ open, text }: Runnable, limit: number): Steps<Outcome> {
+  return inStatement(outcomeOf(open(false), limit), text);
+}
+
 function* lastOutcome(statements: readonly Runnable[], limit: number): Steps<Outcome> {
   let outcome = NOTHING;
-  for (const statement of statements) {
-    outcome = yield* inStatement(outcomeOf(statement.open(false), limit), statement.text);
-  }
+  for (const statement of statements) outcome = yield* runStatement(statement, limit);
   return outcome;
 }
 
@@ -163,7 +173,7 @@ function withParameterDetail(
 export function compilePerform({ code, conflict, found }: Compiler, sql: Sql): void {
   const statement = new StaticStatement(sql, conflict);
   code.emit((activation) => {
-    const { count } = activation.host.once(() => lastOutcome([statement.in(activation)], Infinity));
+    const { count } = activation.host.once(() => runStatement(statement.in(activation), Infinity));
     activation.rowCount = count;
     activation.values[found] = count > 0;
   });

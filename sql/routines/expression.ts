@@ -7,14 +7,14 @@ import { mayWait, someScalar } from '../algebra/walk.ts';
 import type { BindContext } from '../binder/bind-context.ts';
 import { resolveUnknownAsText } from '../binder/expressions/coerce.ts';
 import { ExpressionBinder } from '../binder/expressions/expression-binder.ts';
-import { onlyExpression } from '../binder/calls/inlining.ts';
+import { onlyExpression, onlyItem } from '../binder/calls/inlining.ts';
 import { Scope } from '../binder/scope.ts';
 import { areRepeatable } from '../compile/costly-calls.ts';
 import { NO_ROW, frameOf } from '../compile/frame.ts';
 import { compileOffloading } from '../compile/row-expressions.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
-import type { Expr } from '../parser/ast/ast.ts';
+import type { Expr, SelectItem } from '../parser/ast/ast.ts';
 import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import { SELECT } from '../parser/plpgsql/body-reader.ts';
 import type { Datum } from '../types/datum.ts';
@@ -24,7 +24,7 @@ import type { Activation } from './activation.ts';
 import { convert, textOf } from './conversions.ts';
 import type { Conflict } from './site.ts';
 import { Site } from './site.ts';
-import type { Typed } from './statement.ts';
+import type { Outcome, Typed } from './statement.ts';
 import { StaticStatement, inStatement, outcomeOf } from './statement.ts';
 import { ArrayUses } from './array-uses.ts';
 
@@ -83,13 +83,40 @@ function tryClosure(ctx: BindContext, expr: Expr): Closure | null {
   }
 }
 
+/** The query of an expression that consists only of `[NOT] EXISTS`. */
+interface ExistenceTest {
+  readonly query: StaticStatement;
+  readonly isNegated: boolean;
+}
+
+/**
+ * Returns the test if its query can run as a statement, which needs no subplan and may have a row program. Unlike
+ * EXISTS, a statement evaluates its select list, so that must have only numbers.
+ */
+function existenceTestOf(sql: Sql, conflict: Conflict): ExistenceTest | undefined {
+  const whole = onlyItem(sql.parsed.statement);
+  const test = whole?.kind === 'not' ? whole.operand : whole;
+  if (test?.kind !== 'exists') return undefined;
+  const { query } = test;
+  const { body, orderBy, locking } = query;
+  if (body.kind !== 'select' || (query.with ?? body.into ?? body.asOf) !== undefined)
+    return undefined;
+  const isNumber = (item: SelectItem): boolean =>
+    item.kind === 'select expr' && item.expr.kind === 'number';
+  if (orderBy.length + locking.length > 0 || !body.items.every(isNumber)) return undefined;
+  const own = { ...sql, parsed: { ...sql.parsed, statement: query }, firstRows: 1 };
+  return { query: new StaticStatement(own, conflict), isNegated: test !== whole };
+}
+
 export class Expression {
   readonly #closures: Site<Closure | null> | undefined;
   readonly #query: StaticStatement;
+  readonly #existence: ExistenceTest | undefined;
 
   constructor(sql: Sql, conflict: Conflict) {
     this.#closures = closureSite(sql, conflict);
     this.#query = new StaticStatement(sql, conflict);
+    this.#existence = existenceTestOf(sql, conflict);
   }
 
   typed(activation: Activation): Typed {
@@ -115,10 +142,12 @@ export class Expression {
   }
 
   #queried(activation: Activation): Typed {
-    const { columns, first, count } = activation.host.once(() => {
-      const query = this.#query.in(activation);
-      return inStatement(outcomeOf(query.open(false), 2), query.text, SELECT.length);
-    });
+    const test = this.#existence;
+    if (test !== undefined && activation.host.runsExistsAsQuery === true) {
+      const isFound = fetchRows(activation, test.query, 1).count > 0;
+      return { type: BOOL, value: isFound !== test.isNegated };
+    }
+    const { columns, first, count } = fetchRows(activation, this.#query, 2);
     if (columns !== undefined && columns.length !== 1) {
       throw new SqlError(SQLSTATE.SYNTAX_ERROR, `query returned ${columns.length} columns`);
     }
@@ -127,4 +156,11 @@ export class Expression {
     }
     return { type: columns?.[0]?.type ?? TEXT, value: first?.[0] ?? null };
   }
+}
+
+function fetchRows(activation: Activation, statement: StaticStatement, limit: number): Outcome {
+  return activation.host.once(() => {
+    const query = statement.in(activation);
+    return inStatement(outcomeOf(query.open(false), limit), query.text, SELECT.length);
+  });
 }

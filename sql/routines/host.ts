@@ -80,6 +80,8 @@ export interface RoutineHost {
   readonly options: LanguageOptions;
   /** A number that changes whenever the session changes its settings or the schema. */
   readonly epoch: number;
+  /** Whether an expression that is only `[NOT] EXISTS` may run its subquery as a statement. */
+  readonly runsExistsAsQuery?: boolean;
   /**
    * Calls `step` until it returns false. Waits and calls it again if it throws `EvaluationWait`, and periodically
    * yields to other work.

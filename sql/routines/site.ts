@@ -153,8 +153,8 @@ export class Site<T> {
     (this.#bound ??= new WeakMap()).set(typing, { epoch: host.epoch, value });
   }
 
-  *findOrBind(activation: Activation): Steps<T> {
-    return this.#find(activation)?.held.value ?? (yield* this.rebind(activation));
+  cached(activation: Activation): T | undefined {
+    return this.#find(activation)?.held.value;
   }
 
   *rebind(activation: Activation): Steps<T> {

@@ -84,7 +84,8 @@ export class StaticStatement {
 
   *#plan(activation: Activation, mustRebind: boolean, isInterleaved: boolean): Steps<HostPlan> {
     const plans = this.#plans;
-    const plan = yield* mustRebind ? plans.rebind(activation) : plans.findOrBind(activation);
+    const plan =
+      (mustRebind ? undefined : plans.cached(activation)) ?? (yield* plans.rebind(activation));
     if (activation.ownsArrays) plans.shareArrays(activation, isInterleaved);
     return plan;
   }

@@ -69,6 +69,12 @@ export function dataStatementsOf(routine: RoutineDescriptor): readonly (Query | 
 
 /** Returns the expression of a bare `SELECT expression` without subqueries, or undefined for any other statement. */
 export function onlyExpression(statement: Statement): Expr | undefined {
+  const expr = onlyItem(statement);
+  return expr === undefined || hasQuery(expr) ? undefined : expr;
+}
+
+/** Like `onlyExpression`, but allows subqueries. */
+export function onlyItem(statement: Statement): Expr | undefined {
   if (statement.kind !== 'query' || statement.body.kind !== 'select') return undefined;
   const { body, orderBy, limit, offset, locking } = statement;
   const { items, from, where, groupBy, having, distinct } = body;
@@ -76,7 +82,7 @@ export function onlyExpression(statement: Statement): Expr | undefined {
   const isBare = clauses.every((clause) => clause === undefined);
   const [item, other] = items;
   if (!isBare || from.length + orderBy.length + locking.length > 0) return undefined;
-  if (item?.kind !== 'select expr' || other !== undefined || hasQuery(item.expr)) return undefined;
+  if (item?.kind !== 'select expr' || other !== undefined) return undefined;
   return item.expr.kind === 'field' && item.expr.name === undefined ? undefined : item.expr;
 }
 

@@ -61,7 +61,7 @@ export class ChangeProgram {
   readonly compiled: CompiledChange;
   readonly encoder = lazy(() => new ChangeEncoder(this.compiled));
   readonly usesSequences: boolean;
-  /** A program with triggers runs only at a leader, and may fail there although the operators would succeed. */
+  /** A program with triggers runs only at a leader or in a routine. It may give up, and the operators then run. */
   readonly hasTriggers: boolean;
   readonly isQuery: boolean;
   /** True if the program makes one lock request, before anything else. An upsert may need a second one. */
@@ -119,9 +119,10 @@ export class ChangeProgram {
     links: readonly ForeignKeyLink[],
     triggers?: RowTriggerHost,
   ): Steps<ChangeArguments | undefined> {
-    const { lock, related } = frame.execution;
+    const { lock, related, isOneOfMany } = frame.execution;
     const key = this.#lookup?.keyOf(frame);
-    const given = this.#lookup === undefined ? yield* this.#newRow(frame, 1) : undefined;
+    const rowsAhead = isOneOfMany ? undefined : 1;
+    const given = this.#lookup === undefined ? yield* this.#newRow(frame, rowsAhead) : undefined;
     if (key === undefined && given === undefined) return undefined;
     const row = given && this.compiled.checked(given, 'insert', frame);
     return {
@@ -133,6 +134,7 @@ export class ChangeProgram {
       triggers,
       countScans: related.countScans,
       write: this.compiled.write,
+      isRefused: false,
     };
   }
 
@@ -196,6 +198,17 @@ class FrameSession implements ChangeSession {
         ? undefined
         : (row: KvRow): boolean => conditions.test(codec.readRow(row), this.#frame);
     return must(this.#lookup).lockRow(key, this.#frame, matches);
+  }
+
+  get locksNewKeys(): boolean {
+    const { change, codec } = this.#compiled;
+    return (
+      change.kind !== 'insert' ||
+      !this.#frame.execution.isOneOfMany ||
+      txnOf(this.#frame).mayCatchErrors?.() === true ||
+      // The automatic rebuild of a vector index is a schema change, which must not abort a long load.
+      codec.indexes.some(({ lists }) => lists !== undefined)
+    );
   }
 
   countRow(): void {

@@ -23,9 +23,9 @@ export class ReadProgram {
   readonly kind = 'read';
   /** Undefined for a query without a table. */
   readonly lookup: RowLookup | undefined;
+  readonly readsRevision: boolean;
   readonly #filters: ScanFilters | undefined;
   readonly #read: RowReader | undefined;
-  readonly #readsRevision: boolean;
   readonly #conditions: SlotExpressions;
   readonly #outputs: SlotExpressions;
   readonly #limit: Parameters<typeof rowCounts>[0] | undefined;
@@ -37,7 +37,7 @@ export class ReadProgram {
     const ordinals = columns.flatMap(({ id }, ordinal) => (used.has(id) ? ordinal : []));
     const slots = new Map(ordinals.map((ordinal, slot) => [must(columns[ordinal]).id, slot]));
     const revision = lookup?.scan.revisionColumn?.id;
-    this.#readsRevision = revision !== undefined && used.has(revision);
+    this.readsRevision = revision !== undefined && used.has(revision);
     if (revision !== undefined) slots.set(revision, ordinals.length);
     const compile = (scalars: readonly Scalar[]): SlotExpressions =>
       new SlotExpressions(scalars.map((each) => bySlot(each, slots)));
@@ -63,16 +63,16 @@ export class ReadProgram {
       return this.#isEmpty(frame) ? undefined : this.#result(undefined, NO_ROW, frame);
     const key = this.keyOf(frame);
     if (key === undefined) return undefined;
-    const { txn, kv, signal } = frame.execution;
+    const { txn, reads = txn, kv, signal } = frame.execution;
     if (lookup.lock !== undefined) {
       const locked = lookup.lockRow(key, frame, this.#matcher(frame));
       return thenMaybe(locked, (row) => this.resultOf(key, row?.value, frame));
     }
     const { fence } = lookup.codec;
     const value =
-      txn === undefined
+      reads === undefined
         ? kv.latestGet(key, fence, signal)
-        : txn.get(key, fence, this.#filters?.ofLookups(frame));
+        : reads.get(key, fence, this.#filters?.ofLookups(frame));
     return value instanceof Promise
       ? value.then((found) => this.resultOf(key, found, frame))
       : this.resultOf(key, value, frame);
@@ -90,7 +90,7 @@ export class ReadProgram {
     if (this.lookup !== undefined) related.countReads(this.lookup.codec.table.id, 'fetch', 1);
     if (tally !== undefined) tally.rows++;
     const row = must(this.#read)({ key, value });
-    if (!this.#readsRevision) return this.#result(key, row, frame);
+    if (!this.readsRevision) return this.#result(key, row, frame);
     const revision = readRevision(frame, key, must(this.lookup).codec.fence);
     return thenMaybe(revision, (found) => this.#result(key, [...row, found], frame));
   }
@@ -125,7 +125,7 @@ export class ReadProgram {
   }
 
   #matcher(frame: Frame): ((row: KvRow) => boolean) | undefined {
-    if (this.#conditions.isEmpty || this.#readsRevision) return undefined;
+    if (this.#conditions.isEmpty || this.readsRevision) return undefined;
     return (row) => this.#conditions.test(must(this.#read)(row), frame);
   }
 }

@@ -27,7 +27,6 @@ import type { BufferedInserts } from './buffered-inserts.ts';
 import { nameRemover } from '../../binder/named-oids.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
-import type { ExecutionContext } from '../run/execution.ts';
 import { trackNested } from '../stats/nested-tracking.ts';
 import { tryNewerSnapshot, wantsNewerSnapshot } from '../run/newer-snapshot.ts';
 import { programFrame } from '../../plan/frame.ts';
@@ -36,6 +35,7 @@ import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 import type { ValueSample } from '../../optimize/expected-values.ts';
 import { genericSample, variantOf } from '../run/variant-plans.ts';
 import { planCacheable } from './cached-bindings.ts';
+import type { ChangeProgram } from '../../plan/programs/change-program.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 /** What a statement needs to know about the routine that runs it. */
@@ -162,7 +162,7 @@ function notVolatile(command: string): SqlError {
 
 /** Runs the statement's row program. Returns undefined if the operators must run it instead. */
 function* asProgram(
-  ctx: ExecutionContext,
+  ctx: SessionContext,
   { program, columns, isBareInsert }: Plan,
   { parameters }: NestedStatement<Plan>,
   { evalContext, reads, isOneOfMany, hold }: RunOptions,
@@ -170,23 +170,37 @@ function* asProgram(
   if (program === undefined) return undefined;
   const frame = programFrame(executionOf(ctx, { parameters, evalContext, isOneOfMany }));
   if (program.kind === 'read') {
-    if (reads !== undefined) return undefined;
-    const row = yield* wait(program.run(frame));
+    // Only the transaction has the revisions.
+    if (reads !== undefined && program.readsRevision) return undefined;
+    frame.execution.reads = reads;
+    const reading = program.run(frame);
+    const row = reading instanceof Promise ? yield* wait(reading) : reading;
     return new FewRows(columns, row === undefined ? [] : [row], undefined);
   }
-  if (isOneOfMany) {
-    if (hold === undefined || !isBareInsert) return undefined;
+  if (hold !== undefined && isBareInsert) {
     frame.execution.hold = hold;
     return new FewRows(undefined, [], yield* program.buffer(frame));
   }
-  const links = program.hasTriggers ? undefined : program.linksIn(frame);
+  const links = program.linksIn(frame);
   if (links === undefined) return undefined;
-  const args = yield* program.bind(frame, links);
+  if (program.hasTriggers && !(yield* mayFireTriggers(ctx, program))) return undefined;
+  const args = yield* program.bind(frame, links, ctx.triggers);
   const row = args && (yield* program.runIn(frame, args));
-  if (row === undefined && program.isQuery) return undefined;
+  if (row === undefined && (program.isQuery || args?.isRefused === true)) return undefined;
   const count = row === undefined ? 0 : 1;
   if (args !== undefined) ctx.related.countChanges(program.compiled.table.id, args.write, count);
   return new FewRows(columns, row === undefined || columns === undefined ? [] : [row], count);
+}
+
+/** The triggers must be pure, because the operators fire them again if the program is refused. */
+function* mayFireTriggers(
+  { triggers }: Pick<SessionContext, 'triggers'>,
+  { compiled }: ChangeProgram,
+): Steps<boolean> {
+  if (triggers.isReplica) return false;
+  for (const trigger of compiled.triggers)
+    if (!(yield* triggers.isPure(compiled.table, trigger))) return false;
+  return true;
 }
 
 function* byOperators(

@@ -19,6 +19,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { evaluatingWhile, firstResult, once, waitFor } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget, datumBytes } from '../../exec/memory-budget.ts';
 import { Yielder } from '../../exec/operator.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Activation } from '../../routines/activation.ts';
@@ -389,6 +390,10 @@ export class RoutineRunner implements SessionRoutines {
   get epoch(): number {
     this.#renewed();
     return this.#epoch;
+  }
+
+  get runsExistsAsQuery(): boolean {
+    return isRewriteOn('exists as query');
   }
 
   get options(): LanguageOptions {

@@ -1,8 +1,12 @@
-/** A session without row programs must get the same results and errors, wherever the programs run. */
+/**
+ * A session without row programs must get the same results and errors, wherever the programs run. That session also
+ * lacks the shortcuts for triggers and routines.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
+import { withoutRewrites } from '../../../sql/optimize/rewrites.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { Setting } from '../../sim/setting.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
@@ -33,12 +37,31 @@ const SCHEMA =
        WHEN 4 THEN NEW.i := NEW.a;
        WHEN 5 THEN NEW.c := NEW.a;
        WHEN 6 THEN NEW.a := NEW.a / 0;
+       WHEN 7 THEN RAISE NOTICE 'seven'; RETURN NULL;
        ELSE NEW.b := concat(TG_OP, OLD.g, NEW.g, OLD.b); NEW.a := NEW.a + 1;
      END CASE;
      RETURN NEW;
    END $$;
    CREATE TRIGGER f BEFORE UPDATE ON f FOR EACH ROW WHEN (NEW.a <> OLD.a) EXECUTE FUNCTION f();
-   CREATE TRIGGER g AFTER UPDATE OF b ON f FOR EACH ROW EXECUTE FUNCTION f()`;
+   CREATE TRIGGER g AFTER UPDATE OF b ON f FOR EACH ROW EXECUTE FUNCTION f();` +
+  `CREATE TABLE p (id int PRIMARY KEY, a int CHECK (a < 95), b text, c int REFERENCES t, i int UNIQUE, k int, z int);
+   CREATE INDEX ON p (k); INSERT INTO p (id, a) SELECT g, g FROM generate_series(1, 3) g;
+   CREATE FUNCTION pure() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+     CASE NEW.a % 7
+       WHEN 1 THEN RETURN NULL;
+       WHEN 2 THEN NEW.i := NEW.a / 14;
+       WHEN 3 THEN NEW.c := NEW.a / 20;
+       WHEN 4, 5 THEN NEW.k := NEW.a;
+       ELSE NEW.z := 100 / NEW.a;
+     END CASE;
+     RETURN NEW;
+   END $$;
+   CREATE TRIGGER pure BEFORE UPDATE OF a ON p FOR EACH ROW EXECUTE FUNCTION pure();
+   CREATE FUNCTION a_of(key int) RETURNS int STABLE LANGUAGE plpgsql AS $$ DECLARE v int; BEGIN
+     SELECT a INTO v FROM p WHERE id = key;
+     IF NOT EXISTS (SELECT 1 FROM p WHERE id = key + 1 AND a > 2) THEN RETURN -v; END IF;
+     RETURN v;
+   END $$`;
 
 const value = fc.oneof(
   fc.integer({ min: -3, max: 99 }).map(String),
@@ -148,10 +171,33 @@ const plain = fc.oneof(
 
 const returning = fc.constantFrom('', '', ' RETURNING *', ' RETURNING b, 10 / (a - 3)');
 const limit = fc.constantFrom('', '', ' LIMIT 1', ' LIMIT 0', ' LIMIT -1', ' LIMIT 2 OFFSET 1');
-const statement = fc.tuple(plain, returning, limit).map(([sql, afterChange, afterQuery]) => {
+const direct = fc.tuple(plain, returning, limit).map(([sql, afterChange, afterQuery]) => {
   if (/^(INSERT|UPDATE|DELETE)/.test(sql)) return sql + afterChange;
   return sql.startsWith('SELECT') ? sql + afterQuery : sql;
 });
+
+const inLoop = fc.oneof(
+  { arbitrary: fc.nat(30).map((v) => `UPDATE p SET a = ${v} + n WHERE id = n % 4`), weight: 3 },
+  fc.nat(9).map((v) => `UPDATE f SET a = ${v} + n WHERE id = n`),
+  fc
+    .tuple(fc.constantFrom('p', 'f'), fc.nat(40), fc.constantFrom('n', 'n % 4'), reference)
+    .map(
+      ([t, i, n, r]) =>
+        `INSERT INTO ${t} (id, a, c) VALUES (${i} + ${n}, n, CASE WHEN n > 3 THEN ${r} + 0 END)`,
+    ),
+  fc.constantFrom(
+    'INSERT INTO s (a) VALUES (1)',
+    'INSERT INTO u VALUES (n % 3, n) ON CONFLICT (id) DO UPDATE SET a = u.a + excluded.a',
+    'UPDATE p SET b = n WHERE a > n',
+    'UPDATE p SET z = a_of(id - 1), a = a + 7 WHERE id <= n',
+    'IF EXISTS (SELECT 1 FROM p WHERE k > n) THEN DELETE FROM p WHERE id = n; END IF',
+  ),
+);
+const loop = fc.tuple(inLoop, fc.boolean()).map(([sql, isGuarded]) => {
+  const handler = isGuarded ? `EXCEPTION WHEN OTHERS THEN RAISE NOTICE '%', SQLERRM;` : '';
+  return `DO $$ BEGIN FOR n IN 1..5 LOOP BEGIN ${sql}; RAISE NOTICE '%', FOUND; ${handler} END; END LOOP; END $$`;
+});
+const statement = fc.oneof({ arbitrary: direct, weight: 5 }, loop);
 
 async function answer(session: Session, sql: string): Promise<unknown> {
   const sink = new CollectingSink(() => session.format());
@@ -192,27 +238,38 @@ const script = fc.array(fc.tuple(statement, fc.boolean()), {
   maxLength: 40,
   size: 'max',
 });
-const END = ['ROLLBACK', 'SELECT * FROM m ORDER BY id', 'SELECT * FROM s ORDER BY id'];
+const END = [
+  'ROLLBACK',
+  'SELECT * FROM m ORDER BY id',
+  'SELECT * FROM s ORDER BY id',
+  'DO $$ BEGIN UPDATE f SET a = 7 WHERE id = 2; END $$',
+  'UPDATE p SET b = a_of(id - 1), a = 70',
+  'SELECT *, a_of(id) FROM p ORDER BY id',
+  'SELECT k FROM p WHERE k > 0 ORDER BY k',
+];
+const SHORTCUTS = ['ignore unrelated triggers', 'exists as query'] as const;
 
 async function compare(
   steps: readonly (readonly [string, boolean])[],
   session: Session,
   settle: (work: Promise<unknown>) => Promise<unknown> = (work) => work,
 ): Promise<void> {
-  const plain = await makeHarness().open();
-  await answer(plain, `SET row_programs = off; ${SCHEMA}`);
+  const all = [...steps, ...steps, ...END.map((each) => [each, false] as const)];
+  const expected: unknown[] = [];
+  await withoutRewrites(SHORTCUTS, async () => {
+    const plain = await makeHarness().open();
+    await answer(plain, `SET row_programs = off; ${SCHEMA}`);
+    for (const [sql, isPrepared] of all)
+      expected.push(await (isPrepared ? prepared : answer)(plain, sql));
+    plain.close();
+  });
   expect(await settle(answer(session, `SET row_programs = always; ${SCHEMA}`))).toHaveProperty(
     'results',
   );
-  for (const [sql, isPrepared] of [
-    ...steps,
-    ...steps,
-    ...END.map((each) => [each, false] as const),
-  ]) {
+  for (const [i, [sql, isPrepared]] of all.entries()) {
     const ask = isPrepared ? prepared : answer;
-    expect(await settle(ask(session, sql)), sql).toEqual(await ask(plain, sql));
+    expect(await settle(ask(session, sql)), sql).toEqual(expected[i]);
   }
-  plain.close();
   session.close();
 }
 
