@@ -196,6 +196,7 @@ function* planQuery(
   },
   {
     isCursor = false,
+    isSuspending = isCursor,
     variables,
     firstRows,
     values,
@@ -206,8 +207,8 @@ function* planQuery(
   }: Planning,
 ): Work<Plan> {
   const checked = secure(ctx, query.rel);
-  // A cursor's functions run with the role and the settings of each FETCH. A routine may open any query as one.
-  const secured = isCursor || variables !== undefined ? checked : inlineLookups(ctx, checked);
+  // Functions run with the role and the settings of each fetch. A routine may open any query as a cursor.
+  const secured = isSuspending || variables !== undefined ? checked : inlineLookups(ctx, checked);
   const bound = onPartitions(ctx, secured, partitions);
   const parameterTypes = ctx.parameters.finish();
   const counter = isCursor || query.columns.length !== 1 ? undefined : counterPlanOf(ctx, bound);
@@ -268,6 +269,7 @@ function* planQuery(
     mayPresume: false,
     calls: ctx.routineCalls,
     inlined: ctx.inlinedRoutines,
+    hasInlinedLookups: secured !== checked,
     command: changes ? 'SELECT' : locks ? 'SELECT FOR UPDATE' : 'nextval()',
     isLatestRead:
       isSingle &&

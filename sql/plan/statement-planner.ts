@@ -51,6 +51,8 @@ export interface PlanRequest {
   readonly firstRows?: number | undefined;
   /** True for a cursor's query. Its rows also carry the keys of the underlying table rows, for `WHERE CURRENT OF`. */
   readonly isCursor?: boolean | undefined;
+  /** True if other statements may run before the last row is fetched. */
+  readonly isSuspending?: boolean | undefined;
   /** Parameter values, given for a custom plan that is valid only for these values. */
   readonly values?: readonly Datum[] | undefined;
   /** The values that estimates may see. If it has parameters, it asks for a variant (plan-variants.ts). */
@@ -110,6 +112,8 @@ export interface Plan {
   readonly calls: Calls;
   /** Functions whose bodies were inlined into the plan. */
   readonly inlined: readonly RoutineDescriptor[];
+  /** True if the plan may have inlined lookup functions, and so needs the same role and settings until its last row. */
+  readonly hasInlinedLookups?: boolean;
   /** The statement's name in errors that forbid it, such as `UPDATE` or `SELECT FOR UPDATE`. */
   readonly command: string;
   /** True if the statement reads at most one point or span of one table, so it may run as a latest read (TXN-3). */

@@ -146,15 +146,16 @@ export function planKey(
     readonly start?: number | undefined;
     readonly declaredTypes: readonly (SqlType | undefined)[];
     readonly isCursor?: boolean | undefined;
+    readonly isSuspending?: boolean | undefined;
   },
   searchPath: readonly string[],
   privileges: string,
 ): string {
-  const { text, start = 0, declaredTypes, isCursor = false } = source;
+  const { text, start = 0, declaredTypes, isCursor = false, isSuspending = false } = source;
   const types = declaredTypes.map((t) => (t === undefined ? '0' : `${typeOid(t)}.${t.modifier}`));
   // The key has the whole text and the statement's offset, because error positions refer to the whole of a
   // multi-statement text.
-  const place = isCursor ? `${start} cursor` : start;
+  const place = isCursor ? `${start} cursor` : isSuspending ? `${start} portal` : start;
   // A comma in a schema's name must not look like the separator.
   const path = searchPath.map((name) => name.replaceAll(',', '\0,')).join(',');
   const key = `${path}\0${types.join(',')}\0${place}`;

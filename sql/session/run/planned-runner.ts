@@ -56,6 +56,8 @@ export interface Source {
   readonly variables?: Variables | undefined;
   /** True for the query of DECLARE CURSOR. */
   readonly isCursor?: boolean | undefined;
+  /** True to get a plan that stays valid if the role or the settings change between its rows. */
+  readonly isSuspending?: boolean | undefined;
   /** Set to get a partition plan. `key` must then be that plan's key. */
   readonly partitions?: PlanRequest['partitions'];
   /** The plan cache key. It is computed on first lookup, and reused while the search path is unchanged. */
@@ -166,8 +168,24 @@ export class PlannedRunner {
     const { prepared, parameters } = portal;
     const { text, parsed } = prepared;
     const past = parsed && this.historicalReadsOf({ text, parsed, parameters });
-    const plan = (): Steps<Executable> => this.#planPrepared(portal, statement, past);
+    const plan = (): Steps<Executable> =>
+      mode.maxRows > 0
+        ? this.#planSuspending(portal, statement, past)
+        : this.#planPrepared(portal, statement, past);
     return this.start({ plan, past }, mode, instead);
+  }
+
+  /** The client may run SET ROLE while the portal is suspended, so lookup functions must remain calls. */
+  *#planSuspending(
+    portal: Portal,
+    statement: PlannedStatement,
+    past: HistoricalReads | undefined,
+  ): Steps<Executable> {
+    const usual = yield* this.#planPrepared(portal, statement, past);
+    if (usual.plan.hasInlinedLookups !== true) return usual;
+    const { text, declaredTypes } = portal.prepared;
+    const source = { text, declaredTypes, isSuspending: true };
+    return yield* this.#planCursor(source, statement, portal.parameters, past);
   }
 
   *openCursor(job: Job, query: Query, mode: RunMode): Steps<Opened> {
@@ -179,7 +197,7 @@ export class PlannedRunner {
 
   *#planCursor(
     source: Source,
-    query: Query,
+    query: PlannedStatement,
     bound: BoundParameters,
     past: HistoricalReads | undefined,
   ): Steps<Executable> {
@@ -328,7 +346,7 @@ export class PlannedRunner {
     const known = isPrivate(true) ? undefined : this.#ctx.kept.plans.get(key);
     if (known !== undefined && !isPrivate(BUILT_IN_PLANS.has(known.plan))) return known.plan;
     const ctx = this.#ctx;
-    const { text, isCursor, variables, partitions } = source;
+    const { text, isCursor, isSuspending, variables, partitions } = source;
     const evalContext = new SessionEvalContext(ctx);
     const { statisticsOf } = shared.catalogCache;
     const request = {
@@ -336,6 +354,7 @@ export class PlannedRunner {
       statement,
       evalContext,
       isCursor,
+      isSuspending,
       variables,
       statisticsOf,
       partitions,

@@ -120,6 +120,15 @@ it.each([LONG, `EXECUTE '${LONG}'`])(
   },
 );
 
+it('applies the policies of the role that continues a suspended portal', async () => {
+  await ask('BEGIN; RESET ROLE');
+  await session.parse('', LONG, []);
+  session.bind('totals', '', []);
+  const sink = new CollectingSink(() => session.format());
+  await session.execute('totals', 1, false, sink);
+  expect(await ask('SET ROLE reader; MOVE 1999 totals; FETCH totals; ROLLBACK')).toBe('11');
+});
+
 it('returns the same rows as calls', async () => {
   const queries = fc.tuple(
     fc.constantFrom(
