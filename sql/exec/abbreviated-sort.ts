@@ -10,6 +10,8 @@ import type { Row } from '../types/datum.ts';
 import type { SortKey } from './key-order.ts';
 import { compareKeys } from './key-order.ts';
 import { LENGTH_BYTES, sortKeys } from './key-sort.ts';
+import type { MemoryPorts } from './memory-budget.ts';
+import { MemoryBudget } from './memory-budget.ts';
 
 interface Keyed {
   /** The evaluated sort keys. */
@@ -30,15 +32,20 @@ const RADIX_ITEMS_MIN = 32;
 const DEPTH_MAX = 16;
 const FLOAT_BYTES = 8;
 const PACKED_BYTES = LENGTH_BYTES + FLOAT_BYTES;
+/** A radix sort needs for each item a reference, a packed key, an offset, and the three words of `sortKeys`. */
+const RADIX_ITEM_BYTES = 8 + PACKED_BYTES + 4 + 12;
 /** A pass handles this many items between two chances to yield, which count as the work of `STEP_ROWS` rows. */
 const STEP_ITEMS = 256;
 const STEP_ROWS = 64;
 
 export class AbbreviatedSort {
   readonly #keys: readonly SortKey[];
+  /** Pays for the buffers of a radix sort. If the node is short of memory, the items are compared instead. */
+  readonly #buffers: MemoryBudget;
   readonly compare: (a: Keyed, b: Keyed) => number;
 
-  constructor(keys: readonly SortKey[]) {
+  constructor(keys: readonly SortKey[], ports: MemoryPorts) {
+    this.#buffers = MemoryBudget.forUnspillable('sort', ports);
     this.#keys = keys;
     this.compare = (a, b) => compareKeys(keys, a.keys, b.keys);
   }
@@ -57,8 +64,16 @@ export class AbbreviatedSort {
       const isLong = to - from >= RADIX_ITEMS_MIN;
       if (isLong && depth > 0 && (yield* areEqual(items, run, key))) {
         left.push({ from, to, column: column + 1, depth: 0 });
-      } else if (isLong && canAbbreviate(key, must(items[from]), run)) {
-        yield* this.#radixSort(items, run, left);
+      } else if (
+        isLong &&
+        canAbbreviate(key, must(items[from]), run) &&
+        this.#buffers.tryAdd((to - from) * RADIX_ITEM_BYTES, 0)
+      ) {
+        try {
+          yield* this.#radixSort(items, run, left);
+        } finally {
+          this.#buffers.reset();
+        }
       } else yield* mergeSort(items, this.compare, from, to);
     }
   }

@@ -379,7 +379,7 @@ export class AggregateOperator implements Operator {
       const { held } = state;
       if (held === undefined) continue;
       const direct = call.ofSorted ? yield* evaluating(() => directOf(call, group.values)) : [];
-      const sorter = (this.#sorters[i] ??= new AbbreviatedSort(call.orderBy));
+      const sorter = (this.#sorters[i] ??= new AbbreviatedSort(call.orderBy, this.#ports));
       if (!sorter.trySort(held)) yield* this.#yielder.through(sorter.sort(held));
       state.sorted = stepsOf(call, state, held.length, direct);
       state.held = undefined;

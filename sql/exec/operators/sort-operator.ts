@@ -72,7 +72,7 @@ export class SortOperator implements Operator {
     this.#ports = ports;
     this.#keys = keys;
     this.#limit = limit;
-    this.#sorter = new AbbreviatedSort(keys);
+    this.#sorter = new AbbreviatedSort(keys, ports);
     this.#scratch = ports.scratch;
     this.#budget = new MemoryBudget('sort', ports);
     this.#yielder = new Yielder(ports);

@@ -4,6 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { runToCompletion } from '../../../base/work.ts';
 import { AbbreviatedSort } from '../../../sql/exec/abbreviated-sort.ts';
 import type { SortKey } from '../../../sql/exec/key-order.ts';
+import { NodeMemory, StatementMemory } from '../../../sql/exec/node-memory.ts';
 import { sortOrderFor } from '../../../sql/types/compare.ts';
 import type { Datum } from '../../../sql/types/datum.ts';
 import {
@@ -44,6 +45,7 @@ const SAMPLES: readonly (readonly [SqlType, readonly Datum[]])[] = [
   [BYTEA, [Buffer.of(), Buffer.of(0), Buffer.of(1)]],
 ];
 const ROWS = 300;
+const PORTS = { workMemBytes: 1 << 20 };
 
 const column = fc.constantFrom(...SAMPLES).chain(([type, samples]) =>
   fc.record({
@@ -63,6 +65,7 @@ it('gives the order of a stable sort', () => {
     fc.property(fc.array(column, { minLength: 1, maxLength: 3 }), (columns) => {
       const sorter = new AbbreviatedSort(
         columns.map((each) => ({ ...each, ...each.order, evaluate: () => null })),
+        PORTS,
       );
       const items = Array.from({ length: ROWS }, (_, id) => ({
         id,
@@ -87,9 +90,29 @@ it('needs at most one comparison for each row', () => {
     isNullsFirst: true,
   };
   const items = Array.from({ length: ROWS }, (_, i) => ({ keys: [i % 3, Math.sin(i)] }));
-  runToCompletion(new AbbreviatedSort([key, key]).sort(items));
+  runToCompletion(new AbbreviatedSort([key, key], PORTS).sort(items));
   expect(counted.mock.calls.length).toBeLessThanOrEqual(ROWS);
 });
+
+it.each([
+  [64 << 20, 1 << 20],
+  [1 << 19, 0],
+])(
+  'reserves its buffers from a node with %i bytes, or sorts without them',
+  (bytesMax, heldBytes) => {
+    const node = new NodeMemory(bytesMax);
+    const order = sortOrderFor(FLOAT8);
+    const key = { ...order, evaluate: () => null, isDescending: false, isNullsFirst: false };
+    const sorter = new AbbreviatedSort([key], {
+      ...PORTS,
+      memory: new StatementMemory(node, () => 'superusers'),
+    });
+    const items = Array.from({ length: 3000 }, (_, i) => ({ keys: [(i * 7) % 3000] }));
+    const held = Array.from(sorter.sort(items), () => node.heldBytes);
+    expect([Math.max(...held), node.heldBytes]).toEqual([heldBytes, 0]);
+    expect(items.every(({ keys }, i) => keys[0] === i)).toBe(true);
+  },
+);
 
 it('abbreviates a decimal to the nearest float, whatever its scale', () => {
   fc.assert(
