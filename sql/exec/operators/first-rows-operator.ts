@@ -11,15 +11,22 @@ export const EXHAUSTED = new Error('a plan has exceeded its cost budget');
 
 /** The cost that an attempt may still spend, in the planner's unit. */
 export class CostBudget {
+  readonly #outer: CostBudget | undefined;
   #left: number;
 
-  constructor(cost: number) {
+  /**
+   * `outer` is the budget of an enclosing attempt, which pays too. If it is used up, the replacement of the inner
+   * attempt also throws, and so ends the enclosing one.
+   */
+  constructor(cost: number, outer?: CostBudget) {
     this.#left = cost;
+    this.#outer = outer;
   }
 
   /** Throws to end the attempt if the budget is used up. */
   spend(cost: number): void {
     this.#left -= cost;
+    this.#outer?.spend(cost);
     if (this.#left < 0) throw EXHAUSTED;
   }
 

@@ -97,7 +97,10 @@ export function planFewKeys(builder: PlanBuilder, join: StoredJoin): FewKeys | u
       // The scans of a lookup would not record their rows as candidates of SKIP LOCKED.
       if (frame.skipping !== undefined) return openSides(frame, sieve);
       if (byRight || indexed === undefined || mayScan) {
-        const budgets = { left: budgetIf(isGuessed.left), right: budgetIf(isGuessed.right) };
+        const budgets = {
+          left: budgetIf(isGuessed.left, frame),
+          right: budgetIf(isGuessed.right, frame),
+        };
         const frames = { left: under(budgets.left, frame), right: under(budgets.right, frame) };
         const inputs = openSides(frame, sieve, frames);
         const open = byRight || !mayScan || inputs.isOrderFixed ? rightFirst : leftFirst;
@@ -158,8 +161,8 @@ function planDriven(
 }
 
 /** The budget is unlimited until the driver's keys are counted. */
-function budgetIf(isGuessed: boolean): CostBudget | undefined {
-  return isGuessed ? new CostBudget(Infinity) : undefined;
+function budgetIf(isGuessed: boolean, frame: Frame): CostBudget | undefined {
+  return isGuessed ? new CostBudget(Infinity, frame.costBudget) : undefined;
 }
 
 function under(costBudget: CostBudget | undefined, frame: Frame): Frame {

@@ -81,7 +81,8 @@ export function planRangeMatches(
     keysMax: Math.min(Math.floor(costMax / RUN_COST), READ_AHEAD_ROWS_MAX),
     matchesOf: (rows, frame) => {
       const { execution } = frame;
-      const find = lookUpIn(options, { ...frame, costBudget: new CostBudget(costMax) });
+      const costBudget = new CostBudget(costMax, frame.costBudget);
+      const find = lookUpIn(options, { ...frame, costBudget });
       const matches = new LookupJoinOperator(new RowsOperator(rows), find, shape, execution);
       const distinct = new DistinctOperator(matches, (row) => row.at(-1) as string, execution);
       const input = new ProjectOperator(distinct, picks, 'never');

@@ -1,6 +1,7 @@
 /** Tests the rows that joins read, also after a wrong estimate. Each answer is compared with that of a plain join. */
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
+import { CostBudget, EXHAUSTED } from '../../../../sql/exec/operators/first-rows-operator.ts';
 import { withoutRewrites } from '../../../../sql/optimize/rewrites.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
@@ -323,4 +324,13 @@ it('lookups into deeply nested subqueries are planned within the budget', async 
   expect(
     await ask(`SELECT x.id FROM shop s JOIN (${query}) x USING (id) WHERE s.code = 's7'`),
   ).toEqual(['7']);
+});
+
+it('an attempt within another one spends both budgets', () => {
+  const outer = new CostBudget(10);
+  const inner = new CostBudget(Infinity, outer);
+  inner.spend(6);
+  expect(() => inner.spend(6)).toThrow(EXHAUSTED);
+  // The replacement of the inner attempt runs under the outer budget alone.
+  expect(() => outer.spend(0)).toThrow(EXHAUSTED);
 });
