@@ -361,6 +361,13 @@ export class Store {
     }
   }
 
+  noteDirectRead(range: RangeId, from: NodeId, request: SnapshotRead): void {
+    const replica = this.#groups.get(range)?.replica;
+    if (replica === undefined) return;
+    const { generation } = replica.state.descriptor;
+    replica.leaderState?.watch.note(from, { ...request, rangeId: range, generation });
+  }
+
   /** Notifies the local replica that a leader has reported the entry at `position` as committed. */
   learnCommitted(range: RangeId, position: LogPosition): void {
     this.#groups.get(range)?.learnCommitted(position);

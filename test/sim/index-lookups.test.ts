@@ -1,5 +1,6 @@
 /** The shortcuts of reads through an index keep their isolation. */
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { LeaderStats } from '../../cluster/placement/leader-stats.ts';
 import { Replica } from '../../cluster/replica/replica.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { Client } from './setting.ts';
@@ -35,9 +36,12 @@ it('validates skipped index entries, and lookups that bypass the admission of th
   expect(await commitAfter(lookups, 'INSERT INTO t VALUES (-2, 200, 1)')).toBe('40001');
 
   const handle = vi.spyOn(Replica.prototype, 'handle');
-  onTestFinished(() => handle.mockRestore());
+  const counted = vi.spyOn(LeaderStats.prototype, 'note');
+  onTestFinished(() => void vi.restoreAllMocks());
   const answer = await withBulkSizes({ routedReads: 0 }, () => ask(lookups));
   expect(handle.mock.calls.length).toBeLessThan(10);
+  // Placement still sees their load.
+  expect(counted.mock.calls.length).toBeGreaterThan(60);
   expect(await withBulkSizes({ routedReads: Infinity }, () => ask(lookups))).toBe(answer);
   expect(handle.mock.calls.length).toBeGreaterThan(60);
 });

@@ -255,7 +255,9 @@ export class FollowerReads {
     const reply =
       mark?.ts === request.ts ? this.#readLocally(descriptor, request, mark) : undefined;
     if (reply === undefined) return this.#askOwnLeader(descriptor, request);
-    this.#services.env.counters.rangeReadsLocal++;
+    const { env, replicas, self } = this.#services;
+    env.counters.rangeReadsLocal++;
+    replicas.noteDirectRead(descriptor.rangeId, self, request);
     if (!(reply instanceof Promise) && isRead(reply)) return reply;
     return thenMaybe(reply, (answer) =>
       isRead(answer) ? answer : this.#request(descriptor, request),

@@ -1,5 +1,5 @@
 /** Access to this node's replicas, both leaders and followers. */
-import type { RangeId } from '../../../base/ids.ts';
+import type { NodeId, RangeId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Key } from '../../../base/span.ts';
@@ -15,6 +15,8 @@ export interface LocalReplicas {
     request: SnapshotRead,
     closedAt: ClosedAt,
   ): MaybePromise<RangeReply> | undefined;
+  /** Counts a read that has bypassed this node's leader as load of the range. */
+  noteDirectRead(range: RangeId, from: NodeId, request: SnapshotRead): void;
   learnCommitted(range: RangeId, position: LogPosition): void;
   /**
    * Returns the newest value of the key that the local replica has applied, which may be stale. Returns undefined if
