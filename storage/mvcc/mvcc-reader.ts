@@ -46,6 +46,8 @@ import { readChanges } from './scan/changes.ts';
 const SHORT_SCAN_ROWS = 1000;
 /** A read of fewer keys loads no pages for single heads. Short transactions would soon outdate those pages. */
 const BATCH_KEYS_MIN = 32;
+/** The most old versions that one batch looks up concurrently. */
+const HISTORY_READS_MAX = 8;
 const NO_HEAD_CACHE = new HeadCache(0);
 
 export interface StartState {
@@ -134,7 +136,22 @@ export abstract class MvccReader {
     next: Promise<Uint8Array | undefined>,
   ): Promise<(Uint8Array | undefined)[]> {
     values.push(await next);
-    for (const key of keys.slice(values.length)) values.push(await this.get(key, ts));
+    // Each reader takes the next key, so that the engine looks up several old versions at a time.
+    let at = values.length;
+    const read = async (): Promise<void> => {
+      try {
+        for (let i = at++; i < keys.length; i = at++) {
+          const value = this.get(keys[i] as Key, ts);
+          values[i] = isPromise(value) ? await value : value;
+        }
+      } finally {
+        at = keys.length;
+      }
+    };
+    const readers = Array.from({ length: Math.min(HISTORY_READS_MAX, keys.length - at) }, read);
+    // No cursor may stay open after a failure.
+    await Promise.allSettled(readers);
+    await Promise.all(readers);
     return values;
   }
 

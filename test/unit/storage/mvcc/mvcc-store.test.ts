@@ -2,7 +2,7 @@
  * Tests the cases of `MvccStore` that the randomized test rarely reaches: synchronous results, limits, snapshots and
  * staged parts.
  */
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { makeAttemptId, nodeId, rangeId } from '../../../../base/ids.ts';
 import type { Key, Span } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, pointSpan, prefixSpan } from '../../../../base/span.ts';
@@ -102,6 +102,26 @@ describe('reads', () => {
     expect(await get('a', 29)).toBe('1');
     expect(await get('a', 9)).toBeUndefined();
     expect(store.newest('a' as Key)).toMatchObject({ ts: 30, attemptId: txn(30) });
+  });
+
+  it('look up a bounded number of old versions at a time', async () => {
+    const keys = Array.from({ length: 30 }, (_, i) => `k${i}` as Key);
+    for (const key of keys) put(key, key, 10);
+    await checkpoint();
+    for (const key of keys.slice(0, 25)) put(key, 'new', 20);
+    await checkpoint();
+    await checkpoint();
+    const iterate = engine.iterate.bind(engine);
+    let [open, most] = [0, 0];
+    vi.spyOn(engine, 'iterate').mockImplementation((...args) => {
+      const cursor = iterate(...args);
+      const close = cursor.close.bind(cursor);
+      most = Math.max(most, ++open);
+      return Object.assign(cursor, { close: () => (open--, close()) });
+    });
+    const values = await store.getMany(keys, 15 as Timestamp);
+    expect(values.map((value) => Buffer.from(value ?? []).toString())).toEqual(keys);
+    expect([most, open]).toEqual([8, 0]);
   });
 
   it('scan synchronously while the engine holds no versions', async () => {
