@@ -674,6 +674,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.#createdLocks?.noteEnd(this.#outcome);
     this.footprint.writes.close();
     this.footprint.rows.close();
+    this.footprint.reads.close();
     if (this.#keySets !== undefined) for (const keys of this.#keySets) keys.close();
     this.snapshot.close();
     this.footprint.grants.release(isAwaited);

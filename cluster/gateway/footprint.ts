@@ -72,7 +72,7 @@ export class Footprint {
   constructor(txn: Txn) {
     const { services, options } = txn;
     this.#txn = txn;
-    this.reads = new ReadSet(options.isQuery);
+    this.reads = new ReadSet(options.isQuery, services.writeRoom.shared);
     this.writes = new WriteBuffer(services.writeRoom);
     this.deferred = new DeferredPrograms(txn);
     this.rows = new KnownRows(services.writeRoom.shared);
@@ -128,7 +128,7 @@ export class Footprint {
     const { services, snapshot } = this.#txn;
     const { reads, writes, fences, deferred, firstPut, lastMark } = this;
     const { ts, isHeld, guards } = snapshot;
-    this.reads = new ReadSet();
+    this.reads = new ReadSet(false, services.writeRoom.shared);
     this.writes = new WriteBuffer(services.writeRoom);
     this.fences = new TxnFences();
     this.assumptions[0] = this.deferred = new DeferredPrograms(this.#txn);
@@ -136,8 +136,12 @@ export class Footprint {
     this.lastMark = { ...START, lockCount: lastMark.lockCount };
     snapshot.replace(to, false, undefined);
     return {
-      keep: () => writes.close(),
+      keep: () => {
+        reads.close();
+        writes.close();
+      },
       undo: () => {
+        this.reads.close();
         this.writes.close();
         Object.assign(this, { reads, writes, fences, deferred, firstPut });
         this.assumptions[0] = deferred;

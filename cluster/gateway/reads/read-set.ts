@@ -36,6 +36,7 @@ import type { FilteredRead, PredicateRead, ReadFilter } from '../../../base/kv/r
 import { filteredWithin } from '../../../base/kv/read-filter.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { appended } from '../../../base/short-list.ts';
+import type { SpillOptions } from '../writes/page-store.ts';
 
 /**
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not
@@ -49,6 +50,7 @@ export const SPANS_MAX = 5000;
 const EXISTENCE_CHECKS_MAX = 50_000;
 /** A buffered key takes a fraction of the memory of a span. */
 const BUFFERED_KEYS_MAX = 5 * SPANS_MAX;
+const KEY_OVERHEAD_BYTES = 32;
 /** A merge keeps this many reads with filters. */
 const MERGED_FILTERS_MAX = 1000;
 /** The size of all key lists of a transaction. Further keys are point reads, and are merged. */
@@ -90,6 +92,9 @@ export class ReadSet {
   #buffered: BufferedRead[] = [];
   /** The number of their keys and spans. */
   #bufferedCount = 0;
+  /** The node's memory for transactions. It pays for the buffered keys beyond the first `SPANS_MAX`. */
+  #room: SpillOptions['shared'];
+  #chargedBytes = 0;
   #keyListBytes = 0;
   /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
   #mergeAbove = SPANS_MAX;
@@ -120,8 +125,15 @@ export class ReadSet {
   readonly #isQuery: boolean;
 
   /** See `BeginOptions.isQuery`. */
-  constructor(isQuery = false) {
+  constructor(isQuery = false, room?: SpillOptions['shared']) {
     this.#isQuery = isQuery;
+    this.#room = room;
+  }
+
+  /** Returns the memory. A reply that arrives after the transaction has ended charges nothing. */
+  close(): void {
+    this.#refund();
+    this.#room = undefined;
   }
 
   /** Attributes further reads to this statement. */
@@ -209,9 +221,26 @@ export class ReadSet {
     if (read.filter?.predicateRead !== undefined) this.hasPredicateReads = true;
     this.#buffered.push(read);
     this.#bufferedCount += count;
-    if (this.#buffered.length <= SPANS_MAX && this.#bufferedCount <= BUFFERED_KEYS_MAX) return;
+    if (this.#bufferedCount <= SPANS_MAX) return;
+    const isFew = this.#buffered.length <= SPANS_MAX && this.#bufferedCount <= BUFFERED_KEYS_MAX;
+    if (isFew && this.#tryCharge(read)) return;
     if (this.#isQuery) this.#buffered = widenedToTables(this.#buffered);
     this.#addBuffered();
+  }
+
+  #tryCharge({ keys, span }: BufferedRead): boolean {
+    if (this.#room === undefined) return true;
+    let bytes = 0;
+    for (const key of keys ?? [span.start, span.end]) bytes += key.length + KEY_OVERHEAD_BYTES;
+    if (bytes > this.#room.freeBytes) return false;
+    this.#room.freeBytes -= bytes;
+    this.#chargedBytes += bytes;
+    return true;
+  }
+
+  #refund(): void {
+    if (this.#room !== undefined) this.#room.freeBytes += this.#chargedBytes;
+    this.#chargedBytes = 0;
   }
 
   /**
@@ -233,6 +262,7 @@ export class ReadSet {
     const batches = this.#buffered;
     this.#buffered = [];
     this.#bufferedCount = 0;
+    this.#refund();
     for (const { keys, span, filter } of batches) {
       if (span === undefined) this.#addPoints(keys, filter);
       else this.#addSpan(span, filter);

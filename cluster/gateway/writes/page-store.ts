@@ -12,6 +12,8 @@ export interface SpillOptions {
   readonly memoryBytes: number;
   /** The bytes of pages that all transactions of the node may still keep in memory. If undefined, there is no limit. */
   readonly shared?: { freeBytes: number } | undefined;
+  /** The part of `shared` that pages leave free for other uses, such as rows that are fetched or locked ahead. */
+  readonly reservedBytes?: number;
   /** Where pages spill to. If undefined, all pages stay in memory. */
   readonly scratch: ScratchFiles | undefined;
 }
@@ -36,9 +38,9 @@ export class PageStore {
    * fails.
    */
   keep(page: WritePage): () => WritePage {
-    const { memoryBytes, shared, scratch } = this.#spill;
+    const { memoryBytes, shared, reservedBytes = 0, scratch } = this.#spill;
     const bytes = page.encode();
-    const fits = this.#keptBytes < memoryBytes && (shared === undefined || shared.freeBytes > 0);
+    const fits = this.#keptBytes < memoryBytes && (shared?.freeBytes ?? Infinity) > reservedBytes;
     if (scratch === undefined || fits) {
       this.#keptBytes += bytes.length;
       if (shared !== undefined && !this.#isClosed) shared.freeBytes -= bytes.length;

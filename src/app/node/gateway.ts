@@ -37,7 +37,7 @@ import type { MajorityMonitor } from '../../../cluster/transport/majority-monito
 import type { Transport } from '../../../cluster/transport/transport.ts';
 import type { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import type { NodeSettings } from './config.ts';
-import { txnMemoryOf } from './memory-shares.ts';
+import { txnMemoryOf, txnReserveOf } from './memory-shares.ts';
 import type { NodePorts } from './node-ports.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
@@ -143,6 +143,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     writeRoom: {
       memoryBytes: txnMemoryOf(settings),
       shared: parts.txnRoom,
+      reservedBytes: txnReserveOf(settings),
       scratch: parts.scratch,
     },
     disks: parts.disks,

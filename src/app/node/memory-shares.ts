@@ -149,6 +149,11 @@ export function txnMemoryOf({ txnBytes }: MemoryShares): number {
   return txnBytes / 4;
 }
 
+/** Returns the memory that buffered writes leave free, so that bulk writers do not disable the lookahead of others. */
+export function txnReserveOf({ txnBytes }: MemoryShares): number {
+  return txnBytes / 8;
+}
+
 /**
  * Returns the default of `txn_max_bytes`. It is chosen so that the in-memory index over that many spilled writes fits
  * in `txnBytes`.

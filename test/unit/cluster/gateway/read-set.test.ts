@@ -140,6 +140,20 @@ describe('the read set', () => {
     );
   });
 
+  it('charges many buffered keys to the node, and stops buffering if it has no memory', () => {
+    const room = { freeBytes: 100_000 };
+    const keys = Array.from({ length: 9000 }, (_, n) => keyOf(n));
+    const [first, second] = [new ReadSet(true, room), new ReadSet(true, room)];
+    for (let n = 0; n < 6000; n += 1000) first.addPoints(keys.slice(n, n + 1000));
+    const { freeBytes } = room;
+    expect(freeBytes).toBeLessThan(70_000);
+    for (let n = 0; n < 9000; n += 1000) second.addPoints(keys.slice(n, n + 1000));
+    expect(room.freeBytes).toBe(freeBytes);
+    expect(covers(second, keyOf(9999))).toBe(true);
+    first.close();
+    expect(room.freeBytes).toBe(100_000);
+  });
+
   it('covers the tables of a large query, and its other reads', () => {
     const reads = new ReadSet(true);
     const catalogKey = `${CATALOG_SPAN.start}q` as Key;

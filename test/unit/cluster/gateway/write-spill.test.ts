@@ -1,6 +1,7 @@
 /** Tests transactions whose write buffer exceeds its memory limit and spills to disk. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { KnownRows } from '../../../../cluster/gateway/reads/known-rows.ts';
 import { WriteBuffer } from '../../../../cluster/gateway/writes/write-buffer.ts';
 import { allOf, packRows } from '../../../../base/packed-rows.ts';
 import { ScratchError } from '../../../../base/scratch.ts';
@@ -160,4 +161,12 @@ it('spills early while other transactions use the memory that all share', () => 
   for (const buffer of others) expect(buffer.get(keyOf(1, 7))).toEqual(Buffer.alloc(1000, 7));
   for (const buffer of [first, first, ...others]) buffer.close();
   expect(shared.freeBytes).toBe(4 << 20);
+});
+
+it('leaves memory for the lookahead of other transactions', () => {
+  const shared = { freeBytes: 3 << 20 };
+  const scratch = new MemoryScratch();
+  const buffer = new WriteBuffer({ memoryBytes: 1 << 30, shared, reservedBytes: 2 << 20, scratch });
+  for (let i = 0; i < 4000; i++) buffer.set(keyOf(1, i), Buffer.alloc(1000, i));
+  expect(new KnownRows(shared).mayEnlarge).toBe(true);
 });
