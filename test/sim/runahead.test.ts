@@ -23,6 +23,11 @@ const sequentially = <T>(work: () => Promise<T>): Promise<T> =>
     work,
   );
 
+const spoke = (i: number): string => `
+  CREATE TABLE spoke${i} (id int PRIMARY KEY, hub int REFERENCES hub ${i > 2 ? 'ON DELETE CASCADE' : ''}, v int);
+  CREATE INDEX ON spoke${i} (hub);
+  INSERT INTO spoke${i} VALUES (1, ${i > 2 ? 1 : 2}), (2, 2)`;
+
 beforeAll(async () => {
   at = await Setting.start(1, {}, 6);
   client = other = await at.world.settle(at.connect(1));
@@ -53,6 +58,9 @@ beforeAll(async () => {
     CREATE TABLE slot (item int REFERENCES item ON UPDATE CASCADE, id int, place int UNIQUE DEFERRABLE,
       during int4range, PRIMARY KEY (item, id), EXCLUDE USING gist (during WITH &&));
     INSERT INTO slot SELECT 1, i, i, int4range(9 * i, 9 * i + 2) FROM generate_series(1, 30) i;
+    CREATE TABLE hub (id int PRIMARY KEY);
+    INSERT INTO hub VALUES (1), (2);
+    ${listOf(6, spoke, ';')};
     INSERT INTO e SELECT i, i FROM generate_series(1, 64) i`);
   expect(created).toMatch(/64$/);
   await run('ANALYZE', 'ALTER TABLE c SPLIT AT VALUES (30)');
@@ -121,6 +129,15 @@ const LOOPS = {
   'upsert with a serial key': `INSERT INTO tag (name, n) SELECT i % 30, i FROM generate_series(1, 40) i
     ON CONFLICT (name) DO NOTHING RETURNING name, n`,
 };
+
+it('searches all foreign keys of a deleted row together', async () => {
+  const text = 'DELETE FROM hub WHERE id = 1; TABLE spoke6';
+  await traced(text);
+  const [together, plain] = [await traced(text), await sequentially(() => traced(text))];
+  expect(together.result).toBe(plain.result);
+  expect(together.trips).toBeLessThanOrEqual(plain.trips - 6);
+  expect((await traced('DELETE FROM hub WHERE id = 2')).result).toBe('23503');
+});
 
 const sumAt = (value: string): string => `(SELECT sum(v) FROM c d WHERE d.p = ${value})`;
 const upsertItems = (

@@ -103,6 +103,19 @@ export class ReferentialActionHandler implements EventHandler {
     this.#target?.referrers.close();
   }
 
+  get isRestricting(): boolean {
+    return this.#action === 'no action' || this.#action === 'restrict';
+  }
+
+  *upcomingRows(count: number): Steps<readonly Row[]> {
+    const rows: Row[] = [];
+    yield* this.#context.queue.readAhead(
+      this,
+      (event) => rows.push(referencedRow(this.link, event, 0)) < count,
+    );
+    return rows;
+  }
+
   *fire(event: Row): Steps<void> {
     const isCurrent = this.#context.ports.tables.triggers.schemaEpoch === this.#schemaEpoch;
     const target =
@@ -113,8 +126,10 @@ export class ReferentialActionHandler implements EventHandler {
     if (key === undefined) return;
     if (target.link.key.hasPeriod) return yield* this.#restrictPeriod(target, key, event);
     if (this.#locked?.has(key) === false) yield* this.#lockUpcoming(target.link);
+    const prefetching = this.#context.prefetch.start(this.#context.queue.round);
+    if (prefetching !== undefined) yield* prefetching;
     const action = this.#action;
-    if (action !== 'no action' && action !== 'restrict') yield* this.#act(target, key, event);
+    if (!this.isRestricting) yield* this.#act(target, key, event);
     // SET DEFAULT needs this check too, because the default may be the very key that was removed.
     if (action !== 'cascade' && action !== 'set null') yield* this.#restrict(target, key, before);
   }

@@ -14,6 +14,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isCheckedAfterwards } from '../../catalog/tables/exclusion.ts';
 import { isPartitioned, ordinalsIn, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import type { Datum, Row } from '../../types/datum.ts';
+import { ActionPrefetch } from './action-prefetch.ts';
 import type { Deferral, DeferredConstraints, DueEvents } from './deferred-constraints.ts';
 import { hasReferencedAncestor, referencedAncestors } from './partition-references.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
@@ -73,6 +74,7 @@ export class ReferentialWork {
   readonly queue: EventQueue;
   readonly links: ReferentialLinks;
   readonly groups: ChangeGroups;
+  readonly prefetch: ActionPrefetch;
   readonly #constraints = new Map<TableDescriptor, TableConstraints>();
   readonly #actions: ReferentialActionHandler[] = [];
   /** The number of rows that referential actions have written, by table id. */
@@ -85,6 +87,7 @@ export class ReferentialWork {
     this.queue = new EventQueue(ports);
     this.links = new ReferentialLinks(ports);
     this.groups = new ChangeGroups(ports);
+    this.prefetch = new ActionPrefetch(ports, this.#actions);
     this.#mayRemoveRows = ports.hasSeveralChanges === true;
   }
 
@@ -214,6 +217,7 @@ export class ReferentialWork {
       throw error;
     } finally {
       for (const action of this.#actions) action.close();
+      this.prefetch.close();
       this.groups.close();
     }
     if (this.queue.isRunning) yield* tables.triggers.settle();

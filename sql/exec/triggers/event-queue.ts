@@ -60,6 +60,8 @@ export class EventQueue {
   #store: RowStore | undefined;
   /** Position of the event that is being handled. Negative before the queue runs. */
   #position = -1;
+  /** The number of rounds that have started. */
+  round = 0;
 
   constructor(ports: ExecPorts) {
     this.#ports = ports;
@@ -127,6 +129,7 @@ export class EventQueue {
   *readAhead(handler: EventHandler, visit: (event: Row) => boolean): Steps<void> {
     const store = must(this.#store);
     const number = this.#numbers.get(handler);
+    if (number === undefined) return;
     for (let at = this.#position; at < store.count; at++) {
       const event = store.peek(at) ?? (yield* store.get(at));
       if (event.at(-1) === number && !visit(event)) return;
@@ -142,6 +145,7 @@ export class EventQueue {
     try {
       for (let start = 0; start < store.count;) {
         const end = store.count;
+        this.round++;
         const done = yield* this.#startRound(start, end, deferred);
         for (let at = start; at < end; at++) {
           const event = store.peek(at) ?? (yield* store.get(at));
