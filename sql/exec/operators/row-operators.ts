@@ -96,10 +96,21 @@ export class FilterOperator implements Operator {
   /** Filters a batch with one evaluation per row, so that a wait does not repeat the work for earlier rows. */
   *#filterEach(batch: Batch): Steps<Batch> {
     const kept: Batch = [];
+    const runahead = this.#runahead;
+    if (runahead === undefined) {
+      let at = 0;
+      const step = (): boolean => {
+        const row = batch[at];
+        if (row !== undefined && this.#predicate(row)) kept.push(row);
+        return ++at < batch.length;
+      };
+      yield* evaluatingWhile(step, this.#yielder);
+      return kept;
+    }
     for (let i = 0; i < batch.length; i++) {
       const row = must(batch[i]);
       const test = evaluating(() => this.#predicate(row));
-      if (yield* this.#runahead?.during(test, batch, i) ?? test) kept.push(row);
+      if (yield* runahead.during(test, batch, i)) kept.push(row);
       if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
     }
     return kept;
