@@ -175,6 +175,7 @@ function derivedColumn(rel: Rel, id: ColumnId, type: SqlType): Distribution | un
   const place = (): number => outputColumns(rel).findIndex((column) => column.id === id);
   switch (rel.kind) {
     case 'scan':
+      if (isFixedIn(rel, id)) return evenDistribution(type, 1);
       return (
         analyzedColumn(rel, id) ??
         evenDistribution(type, type.name === 'bool' ? 2 : assumed(rel, id), DEFAULT_NULLS)
@@ -235,15 +236,18 @@ function joinedColumn(join: JoinRel, id: ColumnId): Distribution | undefined {
   return evenDistribution(found.type, distinct, Math.max(nullFraction, unmatched));
 }
 
-/** Returns true if a filter at the top of the relation allows only one value in the column. */
+/** Returns true if a filter at the top of the relation, or a scan's policy, allows only one value in the column. */
 function isFixedIn(rel: Rel, id: ColumnId): boolean {
-  if (rel.kind !== 'filter') return rel.kind === 'project' && isFixedIn(rel.input, id);
+  if (rel.kind !== 'filter' && rel.kind !== 'scan')
+    return rel.kind === 'project' && isFixedIn(rel.input, id);
   const scan = scanIn(rel);
   // Without statistics, the estimate for the filter is too high to stand for a single value.
   if (scan !== undefined && !isAnalyzed(scan)) return false;
   const fixes = (side: Scalar, other: Scalar): boolean =>
     columnUnder(side)?.id === id && !usesAny(other, outputIds(rel));
-  const equalities = conjunctsOf(rel.condition).filter(isEquality);
+  const equalities = conjunctsOf(rel.kind === 'scan' ? rel.guard : rel.condition).filter(
+    isEquality,
+  );
   return equalities.some(({ left, right }) => fixes(left, right) || fixes(right, left));
 }
 

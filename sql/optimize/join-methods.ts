@@ -307,14 +307,19 @@ function singleRowJoin(
   { search, keys, columns, goal, rows }: Question,
 ): SingleRowJoin | undefined {
   const { joinKind, left, right } = join;
-  if (joinKind !== 'inner' || goal === Infinity || rowsOf(left) > 1 || rows <= 1) return undefined;
+  if (joinKind !== 'inner' || goal === Infinity || rowsOf(left) > 1) return undefined;
+  if (rows <= 1 && keys.length === 0) return undefined;
   if (keys.some(({ expr, isApproximate }) => isApproximate ?? usesAny(expr, outputIds(left))))
     return undefined;
   const { inside, after } = lookUpConditions(join);
   if (after.length > 0 || !isRewriteOn('single row joins') || !matchesAtMostOne(left, []))
     return undefined;
+  // The right side runs only once, so its order is of use even if no index serves the join's conditions.
+  const ordered = keys.length > 0 && scanOf(right) ? withConditions(right, inside) : undefined;
   const matches =
-    inside.length === 0 ? right : planLookUp(search, right, inside, { columns, goal })?.rel;
+    inside.length === 0
+      ? right
+      : (planLookUp(search, right, inside, { columns, goal })?.rel ?? ordered);
   const cost = matches && search.ordered(matches, keys, { columns, goal });
   if (matches === undefined || cost === undefined) return undefined;
   const { total } = search.best(left, { columns, goal: Infinity });

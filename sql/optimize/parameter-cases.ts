@@ -3,8 +3,8 @@
  * one outcome of each. For example, `$1 IS NULL OR owner = $1` becomes `owner = $1`. The expressions are immutable, so
  * the result is equivalent for all values that have the same outcomes.
  */
-import { withoutLosslessCasts } from '../algebra/lossless-casts.ts';
-import type { Rel } from '../algebra/rel.ts';
+import { columnUnder, withoutLosslessCasts } from '../algebra/lossless-casts.ts';
+import type { Rel, ScanRel } from '../algebra/rel.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import {
   columnsIn,
@@ -20,10 +20,12 @@ import {
 import { constant } from '../binder/expressions/coerce.ts';
 import { tablesOf } from '../catalog/partitions/inheritance-tree.ts';
 import type { Datum } from '../types/datum.ts';
+import { isIdentical } from '../types/identity.ts';
 import { isUnknown } from '../types/sql-type.ts';
 import { activeCollation } from '../types/text/collation.ts';
 import type { ValueOf } from './expected-values.ts';
 import { hasParameter, isKnownAhead } from './expected-values.ts';
+import { predicateOf } from './index-terms.ts';
 
 /** Maps a value that is not NULL to its outcome. Any outcome but `ANY_VALUE` must identify the value. */
 type OutcomeOf = (value: Datum) => string;
@@ -33,6 +35,8 @@ export type ParameterCases = ReadonlyMap<Scalar, OutcomeOf>;
 const ANY_VALUE = '*';
 /** Further expressions of a statement stay as they are. */
 const CASES_MAX = 32;
+/** The combinations of a longer list's values would need too many variants. */
+const LISTED_MAX = 4;
 
 const truthOf: OutcomeOf = (value) => (value === true ? 't' : 'f');
 const anyValue: OutcomeOf = () => ANY_VALUE;
@@ -44,6 +48,7 @@ export function parameterCasesOf(rel: Rel): ParameterCases {
     const at = literals.indexOf(`${value as string | number}`);
     return at < 0 ? ANY_VALUE : `${at}`;
   };
+  const inPredicates = predicateValues(rels);
   const cases = new Map<Scalar, OutcomeOf>();
   const add = (part: Scalar | undefined, outcomeOf: OutcomeOf): void => {
     if (part && cases.size < CASES_MAX && isFixed(part)) cases.set(part, outcomeOf);
@@ -58,6 +63,11 @@ export function parameterCasesOf(rel: Rel): ParameterCases {
     // As in `data ->> $1`, which matches an index on `data ->> 'kind'` for one value.
     if (literals.length > 0 && part.type.name !== 'bool' && columnsIn(part).size > 0)
       for (const each of operands) if (mayBeLiteral(each)) add(each, ofLiteral);
+    // As in `state = $1`, which matches an index with `WHERE state = 'open'` for one value.
+    for (const [name, value] of inPredicates.size === 0 ? [] : equalitiesIn(part)) {
+      const values = inPredicates.get(name);
+      if (values !== undefined) add(value, positionIn(values));
+    }
     for (const each of operands) visit(each, isBranching);
   };
   for (const scalar of rels.filter(isSearching).flatMap(scalarsOf)) visit(scalar, false);
@@ -112,6 +122,53 @@ function indexedLiterals(rels: readonly Rel[]): string[] {
     .flatMap(({ expression }) => [...(expression?.sql.matchAll(/'([^']*)'|\b\d+\b/g) ?? [])])
     .map(([whole, quoted]) => quoted ?? whole);
   return [...new Set(literals)];
+}
+
+/** Returns the name of the column and each value that a condition such as `a = 1` or `a IN (1, 2)` compares. */
+function equalitiesIn(part: Scalar): [string, Scalar][] {
+  const pairs = (tested: Scalar, values: readonly Scalar[]): [string, Scalar][] => {
+    const name = columnUnder(tested)?.name;
+    return name === undefined ? [] : values.map((value) => [name, value]);
+  };
+  if (part.kind === 'in')
+    return part.items.length > LISTED_MAX ? [] : pairs(part.operand, part.items);
+  if (part.kind !== 'binary' || !['=', '<>'].includes(part.operator.symbol)) return [];
+  return [...pairs(part.left, [part.right]), ...pairs(part.right, [part.left])];
+}
+
+/**
+ * Returns the constants that the predicates of partial indexes compare with each column. Columns are matched by name,
+ * which also works through most views. A wrong match only costs a plan variant.
+ */
+function predicateValues(rels: readonly Rel[]): Map<string, Datum[]> {
+  const found = new Map<string, Datum[]>();
+  const note = (name: string, value: Datum): void => {
+    const values = found.get(name) ?? [];
+    if (values.length < CASES_MAX && !values.includes(value)) found.set(name, [...values, value]);
+  };
+  const visit = (part: Scalar): void => {
+    if (part.kind === 'column' && part.type.name === 'bool')
+      for (const value of [true, false]) note(part.name, value);
+    for (const [name, value] of equalitiesIn(part))
+      if (value.kind === 'constant') note(name, value.value);
+    operandsOf(part).forEach(visit);
+  };
+  for (const scan of rels.filter((rel): rel is ScanRel => rel.kind === 'scan'))
+    scan.table.indexes.flatMap((index) => predicateOf(scan, index) ?? []).forEach(visit);
+  return found;
+}
+
+/** An integer also matches a constant of another width. */
+function positionIn(values: readonly Datum[]): OutcomeOf {
+  const widened = (value: Datum): Datum =>
+    typeof value === 'number' && Number.isInteger(value) && !Object.is(value, -0)
+      ? BigInt(value)
+      : value;
+  const known = values.filter((value) => typeof value !== 'object').map(widened);
+  return (value) => {
+    const at = known.findIndex((each) => isIdentical(each, widened(value)));
+    return at < 0 ? ANY_VALUE : `${at}`;
+  };
 }
 
 function mayBeLiteral({ type }: Scalar): boolean {

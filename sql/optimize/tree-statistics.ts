@@ -5,6 +5,7 @@ import type {
   CommonValue,
   TableStatistics,
 } from '../catalog/tables/statistics.ts';
+import { NEARLY_EMPTY } from '../catalog/tables/statistics.ts';
 import { partBelow } from './column-selectivity.ts';
 
 /** The columns of a larger tree are described from a sample of its tables. */
@@ -31,7 +32,7 @@ export function treeStatistics(
 ): TableStatistics | undefined {
   const analyzed = tables.flatMap((table): Analyzed[] => {
     const statistics = statisticsOf(table);
-    return statistics === undefined ? [] : [{ table, statistics }];
+    return statistics === undefined || statistics === NEARLY_EMPTY ? [] : [{ table, statistics }];
   });
   if (analyzed.length === 0) return undefined;
   const rows = sum(analyzed, ({ statistics }) => statistics.rows);

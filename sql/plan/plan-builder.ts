@@ -164,6 +164,8 @@ interface PlanParts {
 
 export class PlanBuilder {
   readonly #outer: OuterColumns | undefined;
+  /** True for a subplan that has outer values but runs at most once, so that no cache of rows would pay. */
+  #runsOnce = false;
   readonly #parts: PlanParts;
   /** Information collected about the whole plan so far, including its subplans. */
   readonly found: PlanSummary;
@@ -260,10 +262,11 @@ export class PlanBuilder {
   }
 
   /** `build` receives the builder of the new query level, and returns the node for `rel`. */
-  subplanWith(rel: Rel, build: (builder: PlanBuilder) => PlanNode): Subplan {
+  subplanWith(rel: Rel, build: (builder: PlanBuilder) => PlanNode, runsOnce = false): Subplan {
     this.found.subplans++;
     const outer = new OuterColumns();
     const builder = new PlanBuilder(this.#parts, outer, this.found);
+    builder.#runsOnce = runsOnce;
     const built = build(builder);
     const isOn = built.isPointRead === true || isRewriteOn('batched subplans');
     const node =
@@ -435,7 +438,8 @@ export class PlanBuilder {
     }
     const { input: scan } = rel;
     // An approximate order may depend on the outer row, so its rows cannot be cached.
-    const mayCache = this.mayRepeat && needs.order?.keys[0]?.isApproximate !== true;
+    const mayCache =
+      this.mayRepeat && !this.#runsOnce && needs.order?.keys[0]?.isApproximate !== true;
     const keyed = mayCache ? buildKeyed(this, scan, others, needs) : undefined;
     if (keyed !== undefined) return keyed;
     if (scan.kind === 'scan') {

@@ -5,6 +5,8 @@
 import { type CachePool, Charge } from '../../../base/cache/cache-pool.ts';
 import type { TableDescriptor } from '../descriptors.ts';
 import type { AutoStatistics, TableStatistics } from '../tables/statistics.ts';
+import { NEARLY_EMPTY } from '../tables/statistics.ts';
+import { isTemporary } from '../temporary/temporary-ids.ts';
 import { dataBytes } from './descriptor-size.ts';
 
 const TABLES_MAX = 20_000;
@@ -31,11 +33,13 @@ export class StatisticsCache {
     return isNewer ? found.statistics : table.statistics;
   }
 
-  /** Like `of`, but counts as a use. */
+  /** Like `of`, but counts as a use, and tells a table that was empty from one that was never analyzed. */
   readonly forPlanning = (table: TableDescriptor): TableStatistics | undefined => {
     const entry = this.#byTable.get(table.id);
     if (entry !== undefined) entry.charge.isUsed = true;
-    return this.of(table);
+    // No automatic analysis would notice that a temporary table has been filled.
+    const isAnalyzed = (entry ?? table.analyses) !== undefined && !isTemporary(table);
+    return this.of(table) ?? (isAnalyzed ? NEARLY_EMPTY : undefined);
   };
 
   needsReload(tableId: number): boolean {

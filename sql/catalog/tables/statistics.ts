@@ -22,6 +22,12 @@ export interface TableStatistics {
   readonly expressions?: Readonly<Record<string, ColumnStatistics>> | undefined;
 }
 
+/**
+ * What the planner assumes for a table that was empty when it was analyzed. It is never stored. Like any small table,
+ * such a table is still searched through its indexes, because it may have been filled since.
+ */
+export const NEARLY_EMPTY: TableStatistics = { rows: 10, columns: {} };
+
 export interface KeyStatistics {
   readonly columnIds: readonly number[];
   /** The number of distinct combinations of the columns' values. */

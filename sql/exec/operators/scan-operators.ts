@@ -72,6 +72,8 @@ export interface ScanInput {
   readonly source: RowSource;
   /** The residual filter on the rows. It may wait only for offloaded calls. */
   readonly predicate: Predicate | undefined;
+  /** Returns false for an entry of a secondary index whose row cannot pass `predicate`. */
+  readonly entryFilter?: ((entry: KvRow) => boolean) | undefined;
   /** Vectorized form of `predicate` for packed rows: filters that are applied to a selection in order. */
   readonly conditions?: (() => readonly Narrow[]) | undefined;
   readonly length?: ScanLength;
@@ -308,8 +310,17 @@ export class ScanOperator implements Operator {
     }
     this.#hasManyEntries = false;
     const entries = yield* this.#entries();
-    if (entries !== undefined) this.#input.source.noteEntries?.(entries);
-    return entries?.map((entry) => codec.keyOfEntry(entry));
+    if (entries === undefined) return undefined;
+    const { source, entryFilter, site } = this.#input;
+    source.noteEntries?.(entries);
+    if (entryFilter === undefined || source.noteEntries !== undefined)
+      return entries.map((entry) => codec.keyOfEntry(entry));
+    const keys: Key[] = [];
+    yield* this.#yielder.each(entries, (entry) => {
+      if (entryFilter(entry)) keys.push(codec.keyOfEntry(entry));
+    });
+    if (site !== undefined) this.#tally?.add(site, 0, entries.length - keys.length, 0);
+    return keys;
   }
 
   #entries(): Steps<readonly KvRow[] | undefined> {
@@ -367,12 +378,15 @@ export class ScanOperator implements Operator {
 
   *#nextOfSpans(spans: readonly Span[]): Steps<readonly KvRow[] | undefined> {
     const { isReverse, codec } = this.#spec;
-    const { source, limit, predicate, length, filter, expectedRows } = this.#input;
+    const { source, limit, predicate, length, filter, expectedRows, entryFilter } = this.#input;
     const isBounded = predicate === undefined && limit < Infinity;
     const mayPack = this.#spec.isPrimary && !isReverse && !isBounded;
     const readsAll = limit === Infinity && expectedRows === undefined;
     const mayPackEntries =
-      !this.#spec.isPrimary && !isReverse && readsAll && source.noteEntries === undefined;
+      !this.#spec.isPrimary &&
+      !isReverse &&
+      readsAll &&
+      (source.noteEntries ?? entryFilter) === undefined;
     const isShort = expectedRows !== undefined && expectedRows < PACKED_ROWS_MIN;
     for (;;) {
       if (this.#cursor === undefined) {

@@ -17,6 +17,8 @@ import { projectsSideEffects } from './side-effects.ts';
 
 /** Materializing a row for an operator that would otherwise process the vectors of a scan. */
 export const ROW_WISE_COST = 1;
+/** Costs up to this ratio are within the error of the model. */
+const SIMILAR_COST = 1.1;
 
 /** The order and the row goal with which an operator reads its input. */
 export interface InputRequest {
@@ -66,6 +68,9 @@ export function chooseOrder(
   if (unsorted !== undefined && isSettled) return unsorted;
   const all = search.best(rel, { columns, goal: Infinity });
   const full = choice(sorting(all, goal), 'full', [], Infinity);
+  // An ordered plan cannot lose much then, and gains a lot if there are more rows than expected.
+  if (unsorted !== undefined && goal < Infinity && unsorted.total <= full.total * SIMILAR_COST)
+    return unsorted;
   const alternatives = [unsorted, full];
   if (goal < all.rows && isRewriteOn('incremental sort') && !projectsSideEffects(rel)) {
     for (let n = Math.min(keys.length - 1, LEADING_KEYS_MAX); n > 0 && !search.isExhausted; n--)

@@ -16,6 +16,7 @@ import { isIntegerType } from '../../types/sql-type.ts';
 import { conjunctsOf } from '../conditions.ts';
 import { isRewriteOn } from '../rewrites.ts';
 import { exprsOf } from './choose-sort.ts';
+import { filterAfterSort } from './filter-after-sort.ts';
 import { isConstantIn, isRepeatable } from './sort-orders.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
@@ -24,7 +25,8 @@ import { expectedRows } from '../expected-values.ts';
 import { isPassedThrough, passedThrough } from '../substitution.ts';
 
 export function placeLimits(given: Rel): Rel {
-  const rel = mapInputs(given, placeLimits);
+  const placed = mapInputs(given, placeLimits);
+  const rel = placed.kind === 'limit' ? filterAfterSort(placed) : placed;
   if (rel.kind === 'limit' && isRewriteOn('project late'))
     return projectedLast({ ...rel, input: sortedFirst(rel.input) });
   if (rel.kind !== 'filter' || rel.input.kind === 'scan' || !isRewriteOn('limit ranked rows'))

@@ -225,8 +225,10 @@ function singleRowJoin(
   const left = buildInput(builder, { whole: join, input: join.left }, wanted);
   // The parent's goal may read outer columns, which the subplan's frame does not have.
   const below = goal && { rows: goal.rows, at: () => Math.ceil(goal.rows), isExact: false };
-  const subplan = builder.subplanWith(matches, (inner) =>
-    inner.build(matches, wanted, order, Infinity, below),
+  const subplan = builder.subplanWith(
+    matches,
+    (inner) => inner.build(matches, wanted, order, Infinity, below),
+    !builder.mayRepeat,
   );
   const { node: right } = subplan;
   const frames = subplanFrames(subplan, builder.env(left.columns));

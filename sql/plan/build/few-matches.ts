@@ -4,11 +4,14 @@
  * snapshot and have no side effects, and the reads of both are validated.
  */
 import type { Rel, SortRel } from '../../algebra/rel.ts';
-import { canRepeat, inputsOf, mayBeObservedRel, relsIn } from '../../algebra/walk.ts';
+import { outputColumns } from '../../algebra/rel.ts';
+import type { ColumnId } from '../../algebra/scalar.ts';
+import { canRepeat, inputsOf, mayBeObservedRel, relsIn, scalarsOf } from '../../algebra/walk.ts';
 import { FirstRowsOperator } from '../../exec/operators/first-rows-operator.ts';
 import { ProjectOperator } from '../../exec/operators/row-operators.ts';
 import type { Costed, PlanRequest } from '../../optimize/cost.ts';
-import { sorting } from '../../optimize/cost.ts';
+import { rowsOf } from '../../optimize/cardinality.ts';
+import { sorting, withColumnsOf } from '../../optimize/cost.ts';
 import { isAnalyzed, isLarge } from '../../optimize/estimate.ts';
 import { scanOf } from '../../optimize/join-look-ups.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
@@ -17,11 +20,15 @@ import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { MANY_ROWS } from '../row-goal.ts';
+import { hashCost } from './hashed-subquery.ts';
 
 /** A switch pays for both plans, so it gains only if the ordered one can cost more than this many times the other. */
 const RISK_MIN = 2;
 /** Below this cost, a switch would save little, and would widen the reads that can conflict. */
 const BUDGET_MIN = 5000;
+/** Decoding one value and passing it through a join. */
+const VALUE_COST = 0.3;
+const VALUES_RATIO_MAX = 1.5;
 
 interface OrderedPlan {
   readonly rel: SortRel;
@@ -41,9 +48,12 @@ export function withSortForFewMatches(
   if (builder.mayRepeat || !isRewriteOn('sort for few matches')) return ordered;
   if (!mayDiscard(rel.input) || !canRestart(rel)) return ordered;
   const all = builder.search.best(rel.input, { columns: request.columns, goal: Infinity });
-  const costMax = Math.max(BUDGET_MIN, sorting(all, request.goal).startup);
-  const sorted = cost.total > RISK_MIN * costMax ? builder.fallback(buildSorted) : undefined;
+  const planned = Math.max(BUDGET_MIN, sorting(all, request.goal).startup);
+  const sorted = cost.total > RISK_MIN * planned ? builder.fallback(buildSorted) : undefined;
   if (sorted === undefined) return ordered;
+  // The replacing plan may look up a large table instead of reading it, so the addition is limited.
+  const values = joinedValuesCost(rel.input, request.columns);
+  const costMax = planned + Math.min(values, planned * VALUES_RATIO_MAX);
   const picks = ordered.columns.map((id) => {
     const slot = sorted.columns.indexOf(id);
     return (row: Row) => row[slot] ?? null;
@@ -67,6 +77,24 @@ export function withSortForFewMatches(
       );
     },
   };
+}
+
+/**
+ * Estimates the work that the joins of the replacing plan spend on values, which the cost model leaves out. They decode
+ * every column of their tables' rows and hash the keys, whereas a top-k sort of one table decodes few of its rows.
+ */
+function joinedValuesCost(rel: Rel, wanted: ReadonlySet<ColumnId>): number {
+  const columns = withColumnsOf(wanted, scalarsOf(rel));
+  let cost = 0;
+  for (const input of inputsOf(rel)) {
+    cost += joinedValuesCost(input, columns);
+    if (rel.kind !== 'join' || scanOf(input) === undefined) continue;
+    const decoded = outputColumns(input).filter(({ id }) => columns.has(id));
+    const compared = withColumnsOf([], scalarsOf(rel));
+    const keyCost = hashCost(decoded.filter(({ id }) => compared.has(id)));
+    cost += rowsOf(input) * (decoded.length * VALUE_COST + keyCost);
+  }
+  return cost;
 }
 
 /** Returns false if each row that is read in order gives a result row, so that the limit is always reached early. */

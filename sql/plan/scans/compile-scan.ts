@@ -21,6 +21,8 @@ import { isBounded, unserved } from '../../optimize/access-path.ts';
 import { isSingle } from '../../optimize/index-conditions.ts';
 import type { CompiledAccess } from './compile-access.ts';
 import { compileCountedAccess, readCounter } from './counted-access.ts';
+import type { EntryFilter } from './entry-filter.ts';
+import { planEntryFilter } from './entry-filter.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
@@ -68,6 +70,7 @@ export interface CompiledScan {
   readonly access: CompiledAccess<Frame>;
   /** May throw `OffloadWait`. */
   readonly predicate: Compiled | undefined;
+  readonly entryFilter: EntryFilter | undefined;
   /** Filters that are applied in order to the output of the scan. */
   readonly behind: readonly PostFilter[];
   readonly spec: ScanSpec;
@@ -185,6 +188,7 @@ export function compileScan(
     access: compileCountedAccess(scan.table, path, env, isForOrder),
     countReads: readCounter(scan.table, path, isForOrder),
     predicate,
+    entryFilter: planEntryFilter(scan, path, [...guard.no, ...early], { env, ordinals }),
     behind: behind.map((conditions) => {
       return {
         condition: env.compileOffloading(and(conditions)),

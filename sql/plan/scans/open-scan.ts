@@ -1,6 +1,7 @@
 /** Opens the operators of a compiled table scan for one execution. */
 import { must } from '../../../base/assert.ts';
 import type { Execution, HistoricalSource } from '../execution.ts';
+import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import type { Operator } from '../../exec/operator.ts';
@@ -57,7 +58,7 @@ export function openScan(
   sieve?: RuntimeFilter,
 ): Operator {
   const { execution } = frame;
-  const { spec, goal, lock, length, conditions, site } = scan;
+  const { spec, goal, lock, length, conditions, site, entryFilter } = scan;
   const { tally } = execution;
   if (sieve !== undefined && tally !== undefined) tally.of(site).sieved++;
   const expectedRows = goal?.at(frame);
@@ -79,6 +80,7 @@ export function openScan(
     const input = {
       access: scan.skips ? skippingAccess(scan, frame, source, indexFilter ?? own) : access,
       predicate,
+      entryFilter: entryFilter && ((entry: KvRow): boolean => entryFilter(entry, frame)),
       source,
       limit,
       expectedRows,

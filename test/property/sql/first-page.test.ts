@@ -70,6 +70,8 @@ describe('the first page', () => {
     'SELECT max(upper(name)) FROM u',
     `SELECT id, (SELECT sum(v) FROM p WHERE owner = u.id) FROM u WHERE id < 150
       ORDER BY (SELECT max(x) FROM unnest(ARRAY[name]) x), id LIMIT 3`,
+    `SELECT id FROM (SELECT 2 who LIMIT 1) a JOIN p ON at % 2 + 1 = who AND id % 1 + 2 = who
+      WHERE kind = 3 ORDER BY at LIMIT 3`,
     'SELECT last_owner()',
     'SELECT first_owner()',
     'SELECT first_value_of()',
@@ -84,7 +86,15 @@ describe('the first page', () => {
 
   it('is the same without the rewrites', async () => {
     const way = any('', 'DESC', 'NULLS FIRST', 'DESC NULLS LAST');
-    const where = any('true', 'kind = 2', 'kind IN (4, 1)', 'v = 1', 'owner > 1090', 'id < 0');
+    const where = any(
+      'true',
+      'kind = 2',
+      'kind IN (4, 1)',
+      'v = 1',
+      'owner > 1090',
+      'id < 0',
+      "(SELECT name FROM u WHERE u.id = p.v) > 'n2'",
+    );
     const column = any('id', 'owner', 'owner', 'at', 'v', 'kind');
     const rows = sql`(SELECT ${column} a, ${column} b, id c FROM p WHERE ${where})`;
     const source = fc.oneof(
@@ -103,6 +113,24 @@ describe('the first page', () => {
     await fc.assert(fc.asyncProperty(query, expectSameWithoutRewrites), {
       numRuns: scaledRuns(30),
     });
+  });
+
+  it('tests a correlated subquery only for the first rows of a sort', async () => {
+    const page = (least: number): string => `SELECT id, v + 1 FROM p a
+      WHERE (SELECT count(*) FROM p WHERE owner = a.id) > ${least} ORDER BY v DESC, id LIMIT 5 OFFSET 2`;
+    await ask('SELECT pg_stat_reset_queries()');
+    await ask(page(2));
+    const [read] = await ask('SELECT max(rows_read) FROM pg_stat_queries');
+    expect(Number(read)).toBeLessThan(ROWS * 1.2);
+    for (const least of [2, 99]) await expectSameWithoutRewrites(page(least));
+  });
+
+  it('is read in order for as long as a join of all rows and their columns would take', async () => {
+    const plan = (skipped: number): Promise<string> =>
+      ask(`EXPLAIN ANALYZE SELECT * FROM p LEFT JOIN u ON u.id = owner
+        WHERE p.id + length(name) > ${skipped} ORDER BY p.id LIMIT 5`).then(String);
+    expect(await plan(300)).not.toContain('Replaced By');
+    expect(await plan(900)).toContain('Replaced By');
   });
 
   it('does not let an outer order choose the rows of a LIMIT', async () => {

@@ -204,3 +204,41 @@ it('a costly join of small scans is not planned for each value', async () => {
     SELECT count(*) FROM sale a JOIN sale b ON a.tags < b.tags WHERE a.id + b.id > $1`);
   expect(await ask('EXPLAIN EXECUTE costly(7)')).toContain('$1');
 });
+
+it('a value that proves a partial index gets a cached plan, also beside a subquery', async () => {
+  await ask(`CREATE TABLE bill AS SELECT g AS id, g % 100 AS kind, g % 100 = 0 AS is_due
+      FROM generate_series(1, 1000) g;
+    CREATE INDEX ON bill (id) WHERE kind = 7; CREATE INDEX ON bill (id) WHERE is_due`);
+  await ask('ANALYZE bill');
+  for (const [column, indexed, other, count] of [
+    ['kind', '7', '8', '10'],
+    ['is_due', 'true', 'false', '990'],
+  ]) {
+    await ask(
+      `DEALLOCATE ALL; PREPARE q AS SELECT count(*) FROM bill WHERE ${column} = $1 AND id + 0 > (SELECT 0)`,
+    );
+    const runs = [`EXECUTE q(${indexed})`, `EXECUTE q(${other})`] as const;
+    expect(await rowsReadBy(runs[0])).toBe(10);
+    expect(await ask(runs[1])).toBe(count);
+    expect(await plansMadeBy(runs)).toBe(0);
+  }
+});
+
+it("a policy's equality is not counted again in a join", async () => {
+  await ask(`CREATE ROLE tenant; GRANT SELECT ON bill TO tenant;
+    ALTER TABLE bill ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON bill USING (kind = (SELECT 3))`);
+  await ask('SET ROLE tenant');
+  const rows = await estimateOf('SELECT * FROM bill JOIN (SELECT 3 AS k LIMIT 1) a ON kind = k');
+  await ask('RESET ROLE');
+  expect(rows).toBe(10);
+});
+
+it('a table that was analyzed while empty counts as small, and still uses its indexes', async () => {
+  await ask('CREATE TABLE fresh (id int PRIMARY KEY, k int); CREATE INDEX ON fresh (k)');
+  expect(await estimateOf('SELECT * FROM fresh')).toBe(100_000);
+  await ask('ANALYZE fresh');
+  expect(await estimateOf('SELECT * FROM fresh')).toBe(10);
+  await ask('INSERT INTO fresh SELECT g, g FROM generate_series(1, 500) g');
+  const join = 'SELECT * FROM fresh a JOIN fresh b ON b.k = a.id WHERE a.k = 7';
+  expect(await rowsReadBy(join)).toBeLessThan(10);
+});

@@ -196,6 +196,30 @@ it.each([
   expect(await withoutRewrites(['defer errors'], () => ask(query))).toBe('0');
 });
 
+it('fetches no row for an index entry that fails a condition on a later column', async () => {
+  await ask(`CREATE TABLE place (id int PRIMARY KEY, lat int, lon float8, tag text, note text);
+    CREATE INDEX ON place (lat, lon DESC, tag);
+    INSERT INTO place SELECT i, i / 9, CASE WHEN i % 9 = 0 THEN '-0'::float8 ELSE nullif(i % 9, 8) END, i % 4, 'x'
+      FROM generate_series(1, 200) i`);
+  const fetched = async (): Promise<number> =>
+    Number(await ask("SELECT idx_tup_fetch FROM pg_stat_user_tables WHERE relname = 'place'"));
+  const query = (condition: string): string =>
+    `SELECT id, lon, note FROM place WHERE lat BETWEEN 3 AND 12 AND ${condition} ORDER BY id`;
+  const before = await fetched();
+  await ask(query('lon BETWEEN 1 - 1 AND 0'));
+  expect(await fetched()).toBe(before + 10);
+  for (const condition of [
+    'lon <= 0',
+    "lon::text = '-0'",
+    "lon IS NULL AND tag > '1'",
+    "(lon > 6 OR tag IN ('2', NULL))",
+    "note = 'y' AND lon > current_user::text::int",
+  ]) {
+    const answer = (): Promise<string> => ask(query(condition)).catch(String);
+    expect(await answer()).toBe(await withoutRewrites(['filter index entries'], answer));
+  }
+});
+
 it('evaluates volatile calls for skipped rows and for repeated lateral keys', async () => {
   await ask(`CREATE SEQUENCE s`);
   expect(await ask(`SELECT nextval('s') FROM wide ORDER BY n LIMIT 1 OFFSET 4`)).toBe('5');
