@@ -33,6 +33,8 @@ export interface BulkSizes {
   readonly blockBytes: number;
   /** A staged part that changes at least this many rows of existing extents replaces them block by block. */
   readonly replacedRowsMin: number;
+  /** A larger row stores its largest values outside itself. The leader writes this size into the log entry. */
+  readonly rowBytesMax: number;
   /** Number of rows in a row page, the unit that large scans read. */
   readonly pageRows: number;
   /** A long scan of a range without a local replica grows to this batch size, because each batch takes a round trip. */
@@ -94,6 +96,8 @@ export const bulkSizes: BulkSizes = {
   extentBytesMin: 64 << 10,
   blockBytes: 4 << 10,
   replacedRowsMin: 500,
+  // A page of a large object just fits.
+  rowBytesMax: 2100,
   pageRows: 1000,
   remoteBatchRows: 4000,
   deadRunKeys: 16,

@@ -81,6 +81,7 @@ export const COUNTER_DESCRIPTIONS = {
     scanSteps: 'Steps of plan fragments that this node ran as leader, for any gateway.',
   },
   Transactions: {
+    largeValuesRead: 'Values that this node has read from outside their rows for statements.',
     latestReads: 'Reads that this gateway ran without a transaction.',
     txnsBegun: 'Transactions that this gateway began. Each retry counts.',
     txnsEnded: 'Transactions that ended, with any outcome.',

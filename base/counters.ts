@@ -46,6 +46,7 @@ export class Counters implements AllDescribed<Counters> {
   txnsTwoPhase = 0;
   txnsReadOnly = 0;
   latestReads = 0;
+  largeValuesRead = 0;
   txnRetries = 0;
   txnsBackdated = 0;
   readLeaseCommits = 0;

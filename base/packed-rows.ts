@@ -6,6 +6,7 @@ import { ABBREVIATION_BYTES, AbbreviatedKeys, isWorthAbbreviating } from './abbr
 import { must } from './assert.ts';
 import { BufferView } from './bytes.ts';
 import type { Key, Span } from './span.ts';
+import { WITH_REFERENCES } from './kv/value-references.ts';
 
 interface PackedRow {
   readonly key: Key;
@@ -33,10 +34,9 @@ export class PackedRows {
   #memory: ArrayBufferLike | undefined;
   #searches = 0;
   #abbreviated: AbbreviatedKeys | undefined;
+  #hasReferences: boolean | undefined;
 
-  constructor(
-    parts: Omit<PackedRows, 'key' | 'value' | 'find' | 'firstFrom' | 'bytes' | 'sizeOf'>,
-  ) {
+  constructor(parts: Pick<PackedRows, 'count' | 'keys' | 'values' | 'keyStarts' | 'valueStarts'>) {
     this.count = parts.count;
     this.keys = parts.keys;
     this.values = parts.values;
@@ -54,6 +54,15 @@ export class PackedRows {
     const { keyStarts, valueStarts } = this;
     const keyBytes = (keyStarts[to] ?? 0) - (keyStarts[from] ?? 0);
     return keyBytes + (valueStarts[to] ?? 0) - (valueStarts[from] ?? 0);
+  }
+
+  /** Whether a row may reference large values. */
+  get hasReferences(): boolean {
+    if (this.#hasReferences !== undefined) return this.#hasReferences;
+    const { values, valueStarts, count } = this;
+    let row = 0;
+    while (row < count && values[valueStarts[row] ?? 0] !== WITH_REFERENCES) row++;
+    return (this.#hasReferences = row < count);
   }
 
   key(row: number): Key {

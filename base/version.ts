@@ -38,4 +38,6 @@ export const SINCE = {
   trialReservations: 7,
   /** Indexes with `hasIntervalKeys`. */
   intervalKeys: 7,
+  /** Log entries with `rowBytesMax`, rows with references, and the range request `largeValues`. */
+  largeValues: 7,
 } as const;

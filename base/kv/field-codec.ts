@@ -5,6 +5,8 @@
 import { ByteDecodeError, type ByteReader, type ByteWriter } from '../bytes.ts';
 import type { Key, Span } from '../span.ts';
 import type { TableFence } from './kv-txn.ts';
+import { LargeValue } from './value-references.ts';
+import type { Timestamp } from '../timestamp.ts';
 
 /**
  * Reads a counted list. Every item takes at least one byte, so a count above the remaining bytes is rejected before
@@ -70,6 +72,19 @@ export const readFences = (reader: ByteReader): TableFence[] => readList(reader,
 export function readFence(reader: ByteReader): TableFence {
   const tableId = reader.varint();
   return { tableId, version: reader.varint() };
+}
+
+export function writeLargeValue(out: ByteWriter, value: LargeValue): void {
+  out.key(value.key);
+  out.varint(value.columnId);
+  out.u8(value.kind);
+  out.varint(value.size);
+  out.f64(value.ts);
+}
+
+export function readLargeValue(reader: ByteReader): LargeValue {
+  const [key, columnId, kind, size] = [reader.key(), reader.varint(), reader.u8(), reader.varint()];
+  return new LargeValue(key, columnId, kind, size, reader.f64() as Timestamp);
 }
 
 /** Writes the length plus one, followed by the bytes. A single 0 encodes an undefined value. */

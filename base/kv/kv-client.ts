@@ -38,6 +38,7 @@ import type { Protections } from './protections.ts';
 import type { BoundProgram, ProgramCommit, ProgramRunner } from './row-programs.ts';
 import type { ClockHistory } from './clock-history.ts';
 import type { RequestWait } from '../waits.ts';
+import type { LargeValue } from './value-references.ts';
 
 export type SchemaListener = (table: TableFence | 'in doubt' | undefined) => Promise<void>;
 
@@ -134,6 +135,12 @@ export interface KvClient {
     options: LatestScanOptions,
     signal: AbortSignal,
   ): MaybePromise<LatestScan>;
+
+  /** Like `KvTxn.largeValues`, for the rows of any read. */
+  largeValues(
+    references: readonly LargeValue[],
+    signal: AbortSignal,
+  ): MaybePromise<readonly Uint8Array[]>;
 
   /**
    * Runs the program and commits it, in one request to one leader. Returns undefined if it had no effect, and the

@@ -20,6 +20,7 @@ import type { ReadConflict } from './kv-errors.ts';
 import type { DeferrableProgram } from './row-programs.ts';
 import type { ReadSelection } from './selected-reads.ts';
 import type { TxnReruns } from './reruns.ts';
+import type { LargeValueReader } from './whole-rows.ts';
 
 export interface KvRow {
   readonly key: Key;
@@ -47,6 +48,11 @@ export interface KvVersion {
 export interface TableFence {
   readonly tableId: number;
   readonly version: number;
+  /**
+   * The ids of the columns whose large values a read needs. The rows keep their references to the others
+   * (value-references.ts). Undefined means all columns.
+   */
+  readonly largeColumns?: readonly number[] | undefined;
 }
 
 /** A new version of a table's schema. Version 0 means that the table is dropped. */
@@ -83,6 +89,8 @@ export interface ScanOptions {
   readonly expectedRows?: number | undefined;
   /** The rows and columns that the caller depends on (TXN-20). The scan still returns every row. */
   readonly filter?: ReadFilter | undefined;
+  /** For a scan without a fence that needs no large value. */
+  readonly keepsReferences?: boolean;
 }
 
 /**
@@ -405,6 +413,8 @@ export interface KvTxn {
   lookAhead?(
     keys: readonly FencedKey[],
   ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined>;
+  /** Fetches the values that the rows of a read with `largeColumns` reference. Absent if rows are always whole. */
+  largeValues?: LargeValueReader['largeValues'];
   /** Returns undefined while this node has had a replica of every range that it has read. */
   prefetcher?(): KvPrefetcher | undefined;
   /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */

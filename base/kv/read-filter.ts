@@ -9,6 +9,7 @@ import { reached } from '../sim-hooks/probe.ts';
 import type { Key, Span } from '../span.ts';
 import { readOutside, readWithin } from '../span.ts';
 import type { CandidateReads } from './candidate-reads.ts';
+import type { LargeValue } from './value-references.ts';
 
 export interface ReadFilter {
   /**
@@ -74,7 +75,14 @@ export interface RowMatcher {
 }
 
 /** Decodes a filter, which may come from another release. Throws or returns undefined if that is not possible. */
-export type FilterDecoder = (bytes: Uint8Array, budget: FilterBudget) => RowMatcher | undefined;
+export type FilterDecoder = (
+  bytes: Uint8Array,
+  budget: FilterBudget,
+  read?: ValueReader,
+) => RowMatcher | undefined;
+
+/** Returns the content of a large value, or undefined if reading it would have to wait. */
+export type ValueReader = (reference: LargeValue) => Uint8Array | undefined;
 
 /**
  * Returns the value of a key at the snapshot, followed by all its newer values, with undefined for "no row". Returns

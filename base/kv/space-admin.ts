@@ -1,6 +1,6 @@
 /** The interface through which the SQL layer reclaims disk space on all nodes. */
-import type { NodeId } from '../ids.ts';
-import type { Span } from '../span.ts';
+import type { NodeId, RangeId } from '../ids.ts';
+import type { Key, Span } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
 import type { KeptHistory } from './feed-status.ts';
 
@@ -16,6 +16,19 @@ export interface PurgeProgress {
   readonly silent: readonly NodeId[];
 }
 
+/** A row of one replica that lacks a large value, or has one that it does not reference. */
+export interface LargeValueFault {
+  readonly rangeId: RangeId;
+  readonly key: Key;
+  readonly fault: 'missing' | 'orphaned';
+}
+
+export interface CheckedNode {
+  readonly nodeId: NodeId;
+  /** At most 100. Undefined if the node did not answer. */
+  readonly faults: readonly LargeValueFault[] | undefined;
+}
+
 export interface SpaceAdmin {
   /**
    * Asks every node to remove the spans as soon as no snapshot below their timestamps is allowed. Does not wait for that.
@@ -27,6 +40,8 @@ export interface SpaceAdmin {
    * `spans`, or everywhere if `spans` is undefined. Elsewhere it runs only if it is worth the cost. Throws `cancelled`.
    */
   vacuum(spans: readonly Span[] | undefined, signal: AbortSignal): Promise<void>;
+  /** Makes every node read all its rows and large values. Throws `cancelled`. */
+  checkLargeValues(signal: AbortSignal): Promise<readonly CheckedNode[]>;
   /** Returns the protections of all keys as this node knows them, about a second behind. */
   keptHistory(): readonly KeptHistory[];
 }

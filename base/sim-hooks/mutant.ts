@@ -53,6 +53,7 @@ export const RULES = [
   'RANGE-7',
   'RANGE-8',
   'RANGE-8 move',
+  'RANGE-9',
   'SCHEMA-1',
   'SUB-1',
   'TXN-1',

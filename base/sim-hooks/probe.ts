@@ -76,6 +76,7 @@ export const PROBES = [
   'online: the copy was published',
   'online: the copy was resumed',
   'online: the statement fell back to one transaction',
+  'large values: a value was moved out of its row',
   'latest reads: a write needed no gather, although the range had some',
   'latest reads: blocked while a write gathered the clock',
   'leader: deposed while a request waited for its log',

@@ -26,11 +26,13 @@ import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import type { Transport } from '../transport/transport.ts';
 import { resolvedAt } from './resolved-timestamp.ts';
+import { run } from '../../base/steps.ts';
+import { wholeChanges } from '../../storage/mvcc/large/read-values.ts';
 
 export interface FeedServerPorts {
-  readonly env: Pick<Env, 'clock' | 'scheduler'>;
+  readonly env: Pick<Env, 'clock' | 'log' | 'scheduler'>;
   readonly store: Pick<Store, 'groupsIn' | 'onProgress' | 'quiet'>;
-  readonly mvcc: Pick<Mvcc, 'changes' | 'hasChangesInMemory'>;
+  readonly mvcc: Pick<Mvcc, 'changes' | 'getMany' | 'hasChangesInMemory'>;
   readonly closedTs: (range: RangeId) => Timestamp;
   readonly isUp: (node: NodeId) => boolean;
 }
@@ -242,11 +244,20 @@ export class FeedServer {
     const { state } = part.group;
     if (!isIntact(part)) return undefined;
     const query = { span: { start, end }, after, upTo, wantsOld, limitBytes };
-    const page = await this.#ports.mvcc.changes(query);
+    const { mvcc } = this.#ports;
+    const page = await mvcc.changes(query);
+    const changes = await run(wholeChanges(mvcc, page.changes));
     if (!isIntact(part)) return undefined;
     if (isTooOld(part)) return tooOld(part);
+    if (changes === undefined) {
+      this.#ports.env.log.error(
+        { range: state.rangeId },
+        'feed: a large value of a row is missing',
+      );
+      return undefined;
+    }
     const out = new ByteWriter();
-    for (const change of page.changes) {
+    for (const change of changes) {
       const { key } = change;
       const isFence = spanContains(TABLES_SPAN, key) && isFenceKey(key, state.descriptor.start);
       if (!isFence || (wantsFences && isTablePrefix(key))) writeChange(out, change);

@@ -65,6 +65,19 @@ import type { SendResult } from './routing/range-sender.ts';
 import type { RequestWait } from '../../base/waits.ts';
 import { waiterIdOf } from '../protocol/request-traits.ts';
 import type { RangeRequest } from '../protocol/requests.ts';
+import {
+  type LargeValue,
+  WITH_REFERENCES,
+  beginsWithReferences,
+} from '../../base/kv/value-references.ts';
+import {
+  type LargeValueReader,
+  UnfetchedRows,
+  wantedOf,
+  wholeValues,
+} from '../../base/kv/whole-rows.ts';
+import { fetchLargeValues } from './reads/large-value-reads.ts';
+import type { ValueReader } from '../../base/kv/read-filter.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
 const LATEST_ROWS = 1000;
@@ -203,8 +216,8 @@ export class ClusterKvClient implements KvClient {
     this.#filterDecoder = decoder;
   }
 
-  decodeFilter(bytes: Uint8Array, budget: FilterBudget): RowMatcher | undefined {
-    return decodeKeyList(bytes, budget) ?? this.#filterDecoder?.(bytes, budget);
+  decodeFilter(bytes: Uint8Array, budget: FilterBudget, read: ValueReader): RowMatcher | undefined {
+    return decodeKeyList(bytes, budget) ?? this.#filterDecoder?.(bytes, budget, read);
   }
 
   /** Runs a row program that another gateway has sent to this node as the leader of its row. */
@@ -217,9 +230,27 @@ export class ClusterKvClient implements KvClient {
   latestGet(k: Key, table: TableFence, signal: AbortSignal): MaybePromise<Uint8Array | undefined> {
     const request = { kind: 'get', keys: [k], ts: TS_ZERO, fences: [table] } as const;
     return thenMaybe(this.#latest(k, request, signal), (reply) => {
-      if (reply?.kind === 'values') return reply.values[0];
-      return this.#snapshotGet(k, table, signal);
+      if (reply?.kind !== 'values') return this.#snapshotGet(k, table, signal);
+      const [value] = reply.values;
+      return value?.[0] === WITH_REFERENCES ? this.#wholeRow(k, value, table, signal) : value;
     });
+  }
+
+  largeValues(
+    references: readonly LargeValue[],
+    signal: AbortSignal,
+  ): MaybePromise<readonly Uint8Array[]> {
+    return fetchLargeValues(this.#services, references, cancellationOf(signal));
+  }
+
+  #wholeRow(
+    key: Key,
+    value: Uint8Array | undefined,
+    table: TableFence | undefined,
+    signal: AbortSignal,
+  ): MaybePromise<Uint8Array | undefined> {
+    const reader: LargeValueReader = { largeValues: (all) => this.largeValues(all, signal) };
+    return thenMaybe(wholeValues(reader, [key], [value], table), ([whole]) => whole);
   }
 
   latestGets(
@@ -233,9 +264,15 @@ export class ClusterKvClient implements KvClient {
     if (!keys.every((key) => spanContains(descriptor, key))) return undefined;
     const fences = distinctFences(gets);
     const request = { kind: 'get', keys, ts: TS_ZERO, fences, isNonTransactional } as const;
-    return thenMaybe(this.#latest(at, request, signal), (reply) =>
-      reply?.kind === 'values' ? reply.values : undefined,
-    );
+    return thenMaybe(this.#latest(at, request, signal), (reply) => {
+      if (reply?.kind !== 'values') return undefined;
+      // Large values could fill the memory, so their rows are read one by one.
+      const needsValues = ({ key, table }: LatestGet, i: number): boolean =>
+        wantedOf(key, reply.values[i], table).length > 0;
+      return reply.values.some(beginsWithReferences) && gets.some(needsValues)
+        ? undefined
+        : reply.values;
+    });
   }
 
   latestScan(
@@ -257,14 +294,26 @@ export class ClusterKvClient implements KvClient {
       fences: [table],
       isPacked: options.isPacked,
     };
-    return thenMaybe(this.#latest(span.start, request, signal), (reply): LatestScan => {
-      if (reply?.kind === 'packed') {
-        return { rows: [], parts: reply.parts, isComplete: reply.resume === undefined };
-      }
-      if (reply?.kind !== 'rows') return { rows: [], isComplete: false };
-      const isComplete = reply.resume === undefined || reply.rows.length >= limit;
-      return { rows: isComplete ? reply.rows : [], isComplete };
-    });
+    return thenMaybe(
+      this.#latest(span.start, request, signal),
+      (reply): MaybePromise<LatestScan> => {
+        if (reply?.kind === 'packed') {
+          if (UnfetchedRows.of(reply, table) !== undefined) return { rows: [], isComplete: false };
+          return { rows: [], parts: reply.parts, isComplete: reply.resume === undefined };
+        }
+        const isComplete =
+          reply?.kind === 'rows' && (reply.resume === undefined || reply.rows.length >= limit);
+        if (!isComplete) return { rows: [], isComplete };
+        const unfetched = UnfetchedRows.of(reply.rows, table);
+        if (unfetched === undefined) return { rows: reply.rows, isComplete };
+        const fetching = unfetched.next({ largeValues: (all) => this.largeValues(all, signal) });
+        return thenMaybe(fetching, (rows) =>
+          unfetched.isDone && !('parts' in rows)
+            ? { rows, isComplete }
+            : { rows: [], isComplete: false },
+        );
+      },
+    );
   }
 
   /** Sends a latest read to the range's presumed leader, without retrying. Returns undefined if no reply arrives. */

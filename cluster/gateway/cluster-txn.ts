@@ -59,6 +59,7 @@ import type { ReadSelection } from '../../base/kv/selected-reads.ts';
 import { Protection } from './reservations/protection.ts';
 import { InvariantViolation, assert } from '../../base/assert.ts';
 import type { TxnState } from './txn-lifecycle.ts';
+import { wholeRows } from '../../base/kv/whole-rows.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
 const BACKDATED_READS_MAX = 2000;
@@ -114,6 +115,17 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.reservations?.tracker.noteLock(this.advisor, table, keys, options);
     const reserving = this.protection?.beforeLock(keys, options.alsoRead);
     if (isPromise(reserving)) return reserving.then(() => this.lock(keys, table, options));
+    const rows = this.#lockRows(keys, table, options);
+    if (table?.largeColumns?.length === 0) return rows;
+    if (rows instanceof Promise) return rows.then((locked) => wholeRows(this, locked, table));
+    return wholeRows(this, rows, table);
+  }
+
+  #lockRows(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): MaybePromise<LockedRow[]> {
     if (options.isTentative === true) return this.#lockTentatively(keys, table, options);
     this.#spareLocks?.keep(keys);
     if (options.prefetch === undefined) return this.#locks.lock(keys, table, options);

@@ -50,6 +50,9 @@ import { AccessExecutor } from './access/access-executor.ts';
 import type { Protection } from './reservations/protection.ts';
 import { TxnLifecycle } from './txn-lifecycle.ts';
 import { Prefetcher } from './reads/speculative-reads.ts';
+import { type LargeValue, WITH_REFERENCES } from '../../base/kv/value-references.ts';
+import { wholeValues } from '../../base/kv/whole-rows.ts';
+import { fetchLargeValues } from './reads/large-value-reads.ts';
 
 export abstract class ReadingTxn {
   readonly txnId: TxnId;
@@ -123,8 +126,32 @@ export abstract class ReadingTxn {
     if (this.footprint.deferred.needsFlush(table))
       return thenMaybe(this.flush(table), () => this.get(k, table, filter));
     const own = this.footprint.writes.isEmpty ? undefined : this.footprint.writes.get(k);
-    if (own !== undefined) return own ?? undefined;
-    return thenMaybe(this.#fetch([k], table, filter), firstOf);
+    const values = own === undefined ? this.#fetch([k], table, filter) : [own ?? undefined];
+    if (values instanceof Promise) return values.then(([value]) => this.#whole(k, value, table));
+    return this.#whole(k, values[0], table);
+  }
+
+  #whole(
+    key: Key,
+    value: Uint8Array | undefined,
+    table: TableFence | undefined,
+  ): MaybePromise<Uint8Array | undefined> {
+    if (value?.[0] !== WITH_REFERENCES) return value;
+    return thenMaybe(wholeValues(this, [key], [value], table), firstOf);
+  }
+
+  #allWhole(
+    keys: readonly Key[],
+    values: MaybePromise<Values>,
+    table: TableFence | undefined,
+  ): MaybePromise<Values> {
+    if (table?.largeColumns?.length === 0) return values;
+    if (values instanceof Promise) return values.then((all) => wholeValues(this, keys, all, table));
+    return wholeValues(this, keys, values, table);
+  }
+
+  largeValues(references: readonly LargeValue[]): MaybePromise<readonly Uint8Array[]> {
+    return fetchLargeValues(this.services, references, this.cancellation);
   }
 
   getMany(
@@ -135,8 +162,10 @@ export abstract class ReadingTxn {
     if (this.footprint.deferred.needsFlush(table))
       return thenMaybe(this.flush(table), () => this.getMany(keys, table, filter));
     const { writes } = this.footprint;
-    if (writes.isEmpty) return this.#fetch(keys, table, filter);
-    return writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
+    const values = writes.isEmpty
+      ? this.#fetch(keys, table, filter)
+      : writes.overlay(keys, (missing) => this.#fetch(missing, table, filter));
+    return this.#allWhole(keys, values, table);
   }
 
   /** Reads keys like `getMany`, but ignores the transaction's own writes. */
@@ -166,13 +195,19 @@ export abstract class ReadingTxn {
         return this.#readKeys(missing, table, true);
       });
     });
-    return thenMaybe(values, (found) =>
-      keys.map((key, i) => {
+    return thenMaybe(values, (found) => {
+      const versions = keys.map((key, i): KvVersion | undefined => {
         const value = found[i];
         const isOwn = writes.get(key) !== undefined;
         return value && (isOwn ? { value, ts: undefined } : decodeVersioned(value));
-      }),
-    );
+      });
+      const stored = versions.map((version) => version?.value);
+      return thenMaybe(this.#allWhole(keys, stored, table), (whole) =>
+        whole === stored
+          ? versions
+          : whole.map((value, i) => value && { value, ts: versions[i]?.ts }),
+      );
+    });
   }
 
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]> {
@@ -192,12 +227,12 @@ export abstract class ReadingTxn {
     if (this.footprint.deferred.needsFlush(table))
       return thenMaybe(this.flush(table), () => this.requireRow(key, table));
     const own = this.footprint.writes.get(key);
-    if (own !== undefined) return own ?? undefined;
+    if (own !== undefined) return this.#whole(key, own ?? undefined, table);
     this.footprint.reads.addTable(table.tableId);
     return thenMaybe(this.#valuesOf([key], table), ([value]) => {
       this.footprint.reads.addExistenceChecks([key], [value]);
       if (value !== undefined) this.footprint.reads.keepExistenceCheck(key);
-      return value;
+      return this.#whole(key, value, table);
     });
   }
 
@@ -255,8 +290,12 @@ export abstract class ReadingTxn {
       // The write buffer is copied only once there are later writes.
       const frozen = (): WriteBuffer => (writes.seq > seq ? (writes = writes.upTo(seq)) : writes);
       const getMany: KvReads['getMany'] = (keys, table, filter) =>
-        frozen().overlay(keys, (missing) =>
-          thenMaybe(this.flush(table), () => this.#fetch(missing, table, filter)),
+        this.#allWhole(
+          keys,
+          frozen().overlay(keys, (missing) =>
+            thenMaybe(this.flush(table), () => this.#fetch(missing, table, filter)),
+          ),
+          table,
         );
       return {
         getMany,

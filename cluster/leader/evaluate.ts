@@ -42,6 +42,7 @@ import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import { readFirst } from './reads/first-read.ts';
 import { reserveFirmly } from './reservations/eval-reserve.ts';
 import { leaderWait } from './leader-waits.ts';
+import { largeValuesAt } from '../replica/large-value-replies.ts';
 
 export function evaluate(
   replica: Replica,
@@ -84,6 +85,8 @@ function dispatch(
       if (request.openedBy !== undefined || request.isEarly === true)
         return readFirst(replica, request, cancellation);
       return readRows(replica, leader, request, cancellation);
+    case 'largeValues':
+      return largeValuesAt(replica, request);
     case 'revalidate':
       return revalidate(replica, leader, request, cancellation);
     case 'lock':

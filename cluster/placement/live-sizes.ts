@@ -21,6 +21,7 @@ import type { MeasuredPart, MeasureRequest } from '../protocol/bodies/placement.
 import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
+import { wholeSize } from '../../base/kv/value-references.ts';
 
 /** The cache is cleared when it has this many measurements. */
 const CACHED_MAX = 200_000;
@@ -301,7 +302,7 @@ function sizeIn(rows: readonly ScanRow[], { start, end }: Span): LiveSize {
     if (key < start) continue;
     if (key >= end) break;
     count++;
-    bytes += key.length + value.length;
+    bytes += key.length + wholeSize(key, value);
   }
   return { rows: count, bytes, isExact: true };
 }

@@ -22,6 +22,7 @@ import type { Contents, Cut } from './split-choice.ts';
 import { cutBefore } from './split-choice.ts';
 import { must } from '../../base/assert.ts';
 import { decodeFence } from '../leader/fence-cache.ts';
+import { referencesOf, totalSize } from '../../base/kv/value-references.ts';
 
 export interface ContentPorts {
   readonly mvcc: Pick<Mvcc, 'scan' | 'readPages'>;
@@ -171,7 +172,8 @@ export async function contentsOf(
         const key = rows.key(row);
         if (isTablePrefix(key) && isGroupMember(key, rows.value(row)))
           collector.addGroupMember(key);
-        collector.add(key, rows.sizeOf(row, row + 1));
+        const outside = rows.hasReferences ? totalSize(referencesOf(key, rows.value(row))) : 0;
+        collector.add(key, rows.sizeOf(row, row + 1) + outside);
       }
     }
     start = batch.until;

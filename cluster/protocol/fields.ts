@@ -18,7 +18,7 @@ import {
 import { lazy } from '../../base/lazy.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { msgpack, writeSized } from '../transport/body-codec.ts';
+import { type BodyCodec, msgpack, writeSized } from '../transport/body-codec.ts';
 import { readNodeId, readTs } from './codec-parts.ts';
 
 export interface Field<T> {
@@ -94,7 +94,11 @@ export function choice<const T>(...all: readonly T[]): Field<T> {
 
 /** Plain data that is seldom sent, as MessagePack. Its field names are part of the format. */
 export function plain<T>(): Field<T> {
-  const codec = msgpack<T>();
+  return sized(msgpack<T>());
+}
+
+/** A body, preceded by its length. */
+export function sized<T>(codec: BodyCodec<T>): Field<T> {
   return {
     write: (out, value) => writeSized(out, codec, value),
     read: (reader) => codec.read(reader.sized()),

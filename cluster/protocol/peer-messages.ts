@@ -7,7 +7,7 @@
  */
 import type { NodeId, RangeId, TxnId } from '../../base/ids.ts';
 import type { TableFence } from '../../base/kv/kv-txn.ts';
-import type { DroppedSpan } from '../../base/kv/space-admin.ts';
+import type { DroppedSpan, LargeValueFault } from '../../base/kv/space-admin.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
 import type { SurveyRequest, SurveyResponse } from '../placement/survey.ts';
@@ -57,7 +57,7 @@ import type {
   SnapshotRequest,
   SnapshotStaged,
 } from './bodies/snapshots.ts';
-import { REPLY, REQUEST, TRACED_REPLY } from './range-codec.ts';
+import { REPLY, REQUEST_BODY, TRACED_REPLY } from './range-codec.ts';
 import type { RangeDescriptor } from './range-descriptor.ts';
 import type { RangeRequest } from './requests.ts';
 import type { RangeReply, TracedReply } from './replies.ts';
@@ -71,7 +71,7 @@ export const MESSAGES = {
   range: call<RangeRequest, RangeReply>({
     name: 'range',
     timeoutMs: 8000,
-    request: REQUEST,
+    request: REQUEST_BODY,
     reply: REPLY,
     route: 'gateway to leader',
     purpose: 'Read, lock or commit in a range. The timeout depends on the request.',
@@ -79,7 +79,7 @@ export const MESSAGES = {
   tracedRange: call<RangeRequest, TracedReply>({
     name: 'range.traced',
     timeoutMs: 8000,
-    request: REQUEST,
+    request: REQUEST_BODY,
     reply: TRACED_REPLY,
     route: 'gateway to leader',
     purpose: "Like `range`, and report the leader's waits and syncs for a trace.",
@@ -429,5 +429,12 @@ export const MESSAGES = {
     timeoutMs: 600_000,
     route: 'node to all',
     purpose: 'Run `VACUUM`. After the timeout, the node continues in the background.',
+  }),
+  spaceCheck: call<null, readonly LargeValueFault[]>({
+    name: 'space.check',
+    since: 7,
+    timeoutMs: 3_600_000,
+    route: 'node to all',
+    purpose: 'Look for missing and orphaned large values.',
   }),
 };

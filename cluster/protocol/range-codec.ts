@@ -4,9 +4,11 @@
  */
 import {
   readFences,
+  readLargeValue,
   readNumbers,
   readSpans,
   writeFences,
+  writeLargeValue,
   writeNumbers,
   writeSpans,
 } from '../../base/kv/field-codec.ts';
@@ -62,6 +64,8 @@ import type {
 import type { EarlyReply, LockedValue, LogPosition, RangeReply, TracedReply } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
 import { CLAIM_RANK, FIRM_CLAIM, RESERVED_FILTER } from './reservations.ts';
+import type { LargeValue } from '../../base/kv/value-references.ts';
+import type { BodyCodec } from '../transport/body-codec.ts';
 
 /** A node of version 6 sends lower tags until it learns that the cluster version is above 5. They do not decode. */
 const FIRST_TAG = 64;
@@ -112,6 +116,8 @@ const RESERVATION = record<Reservation>({
   hasSnapshot: BOOL,
   filter: RESERVED_FILTER,
 });
+
+const LARGE_VALUE: Field<LargeValue> = { write: writeLargeValue, read: readLargeValue };
 
 const ROUTE = { rangeId: UINT, generation: UINT };
 const OF_TXN = { ...ROUTE, txnId: TXN_ID };
@@ -213,7 +219,28 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     readTs: TS,
   },
   awaitCommit: { ...OF_TXN, blockedBy: ATTEMPT_ID },
+  largeValues: { ...ROUTE, references: list(LARGE_VALUE) },
 });
+
+/** A request as a whole message. The `largeColumns` of a read's fence follow it, where version 6 ignores them. */
+export const REQUEST_BODY: BodyCodec<RangeRequest> = {
+  write(out, request) {
+    REQUEST.write(out, request);
+    const ids = fenceOfRead(request)?.largeColumns;
+    if (ids !== undefined) writeNumbers(out, ids);
+  },
+  read(reader) {
+    const request = REQUEST.read(reader);
+    const fence = reader.remaining > 0 ? fenceOfRead(request) : undefined;
+    if (fence !== undefined) Object.assign(fence, { largeColumns: readNumbers(reader) });
+    return request;
+  },
+};
+
+function fenceOfRead(request: RangeRequest): TableFence | undefined {
+  const isRead = request.kind === 'get' || request.kind === 'scan' || request.kind === 'lock';
+  return isRead ? request.fences[0] : undefined;
+}
 
 /** Adds a range's id and generation to a request. It is several times faster than an object spread. */
 export const routed: (request: Unrouted, route: Routed) => RangeRequest = REQUEST.copy;

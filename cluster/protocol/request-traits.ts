@@ -23,6 +23,7 @@ interface RequestTraits {
 export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits>> = {
   get: { generation: 'current', wakes: false, queues: false, role: 'read' },
   scan: { generation: 'current', wakes: false, queues: false, role: 'read' },
+  largeValues: { generation: 'current', wakes: false, queues: false, role: 'read' },
   lock: { generation: 'current', wakes: true, queues: true, role: 'lock' },
   reserve: { generation: 'current', wakes: true, queues: true, role: 'lock' },
   tryLock: { generation: 'current', wakes: true, queues: false, role: 'lock' },

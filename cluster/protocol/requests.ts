@@ -17,6 +17,7 @@ import type { AdvisedMode } from '../../base/kv/read-advisor.ts';
 import type { BoundProgram } from '../../base/kv/row-programs.ts';
 import type { RequestObserver } from './bodies/traces.ts';
 import type { ClaimRank, FirmClaim } from './reservations.ts';
+import type { LargeValue } from '../../base/kv/value-references.ts';
 
 export interface Routed {
   readonly rangeId: number;
@@ -469,6 +470,12 @@ export interface DescribeRequest extends Routed {
   readonly kind: 'describe';
 }
 
+/** Asks for the large values of rows that the gateway has read. The reply is `values`. */
+export interface LargeValuesRequest extends Routed {
+  readonly kind: 'largeValues';
+  readonly references: readonly LargeValue[];
+}
+
 export type RangeRequest =
   | GetRequest
   | ScanRequest
@@ -493,6 +500,7 @@ export type RangeRequest =
   | SplitRequest
   | TransferRequest
   | ReadLeaseRequest
+  | LargeValuesRequest
   | DescribeRequest;
 
 /** A request without its range id and generation, which the router adds. */

@@ -137,7 +137,7 @@ function applyCommit(state: RangeState, mvcc: Mvcc, command: CommitCommand): May
   // TXN-12: other participants learn the outcome from here, so it is kept until all have confirmed it.
   const isFree = participants === undefined || isBroken('TXN-12 last vote');
   const outcome = { commitTs: ts, isFree, participants };
-  mvcc.apply(command.writes, ts, attemptId);
+  mvcc.apply(command.writes, ts, attemptId, command);
   if (command.stagedParts === 0) {
     state.decide(attemptId, outcome);
     return NOTHING;
@@ -164,7 +164,7 @@ function applyResolve(
     return NOTHING;
   }
   // After a split both halves have the prepare record, so each applies only the writes in its own span.
-  mvcc.apply(writesWithin(record.writes, state.descriptor), commitTs, attemptId);
+  mvcc.apply(writesWithin(record.writes, state.descriptor), commitTs, attemptId, record);
   // Change the range state only in the last step, because a checkpoint or snapshot can be taken while staged parts are
   // being applied.
   const finish = (): Applied => {
@@ -185,13 +185,13 @@ function writesWithin(writes: readonly Write[], span: Span): readonly Write[] {
 function applyStaged(
   state: RangeState,
   mvcc: Mvcc,
-  { attemptId, stagedParts }: CommitCommand | PrepareCommand,
+  { attemptId, stagedParts, rowBytesMax }: CommitCommand | PrepareCommand,
   ts: Timestamp,
 ): Promise<void> {
   const names = Array.from({ length: stagedParts }, (_, part) => {
     return stagedKey(state.rangeId, attemptId, part);
   });
-  return mvcc.applyStaged(names, ts, attemptId);
+  return mvcc.applyStaged(names, ts, attemptId, rowBytesMax);
 }
 
 /**

@@ -38,6 +38,8 @@ export interface CommitCommand {
   readonly stagedParts: number;
   /** The spans of all participants, if the others have prepared and this entry decides for them (TXN-12). */
   readonly participants?: readonly Span[] | undefined;
+  /** Set if the writes may have large rows. Every replica must move the same values out of them. */
+  readonly rowBytesMax?: number | undefined;
 }
 /**
  * TXN-7: the prepare record, which is a participant's "yes" vote in two-phase commit. It holds the writes and the read
@@ -57,6 +59,8 @@ export interface PrepareCommand {
   readonly span: Span;
   /** The spans of all participants. Set only in the anchor range. */
   readonly participants: readonly Span[] | undefined;
+  /** See `CommitCommand`. */
+  readonly rowBytesMax?: number | undefined;
 }
 /**
  * The decision of a two-phase commit. A `commitTs` of 0 means abort. If the range has no prepare record, the abort is
@@ -171,6 +175,9 @@ const SPLIT = KINDS.indexOf('split');
 const REPLICAS = KINDS.indexOf('replicas');
 const MERGE = KINDS.indexOf('merge');
 const MERGE_STEPS = ['begin', 'freeze', 'thaw', 'end'] as const;
+/** The flags of a prepare record's optional fields. */
+const HAS_PARTICIPANTS = 1;
+const HAS_ROW_BYTES = 2;
 
 const writer = new ByteWriter(4096);
 
@@ -248,7 +255,9 @@ function encodeFields(out: ByteWriter, command: Command): void {
       out.key(command.attemptId);
       writeWrites(out, command.writes);
       out.varint(command.stagedParts);
-      if (command.participants !== undefined) writeSpans(out, command.participants);
+      if ((command.participants ?? command.rowBytesMax) !== undefined)
+        writeSpans(out, command.participants ?? []);
+      if (command.rowBytesMax !== undefined) out.varint(command.rowBytesMax);
       return;
     case 'prepare':
       encodePrepare(out, command);
@@ -296,8 +305,10 @@ function decodeFields(reader: ByteReader, kind: Command['kind'], ts: Timestamp):
       const attemptId = reader.key() as string as AttemptId;
       const writes = readWrites(reader);
       const stagedParts = reader.varint();
-      const participants = reader.remaining > 0 ? readSpans(reader) : undefined;
-      return { kind, ts, attemptId, writes, stagedParts, participants };
+      const spans = reader.remaining > 0 ? readSpans(reader) : undefined;
+      const participants = spans?.length === 0 ? undefined : spans;
+      const rowBytesMax = reader.remaining > 0 ? reader.varint() : undefined;
+      return { kind, ts, attemptId, writes, stagedParts, participants, rowBytesMax };
     }
     case 'prepare':
       return decodePrepare(reader, ts);
@@ -343,8 +354,10 @@ export function encodePrepare(out: ByteWriter, command: Omit<PrepareCommand, 'ki
   writeKeys(out, command.lockedKeys);
   out.key(command.anchor);
   writeSpans(out, [command.span]);
-  out.u8(command.participants === undefined ? 0 : 1);
-  if (command.participants !== undefined) writeSpans(out, command.participants);
+  const { participants, rowBytesMax } = command;
+  out.u8((participants ? HAS_PARTICIPANTS : 0) | (rowBytesMax === undefined ? 0 : HAS_ROW_BYTES));
+  if (participants !== undefined) writeSpans(out, participants);
+  if (rowBytesMax !== undefined) out.varint(rowBytesMax);
 }
 
 export function decodePrepare(reader: ByteReader, ts: Timestamp): PrepareCommand {
@@ -357,7 +370,9 @@ export function decodePrepare(reader: ByteReader, ts: Timestamp): PrepareCommand
   const anchor = reader.key();
   const span = readSpans(reader)[0];
   assert(span !== undefined, 'prepare record has no span');
-  const participants = reader.u8() === 1 ? readSpans(reader) : undefined;
+  const flags = reader.u8();
+  const participants = flags & HAS_PARTICIPANTS ? readSpans(reader) : undefined;
+  const rowBytesMax = flags & HAS_ROW_BYTES ? reader.varint() : undefined;
   return {
     kind: 'prepare',
     ts,
@@ -370,5 +385,6 @@ export function decodePrepare(reader: ByteReader, ts: Timestamp): PrepareCommand
     anchor,
     span,
     participants,
+    rowBytesMax,
   };
 }

@@ -6,7 +6,13 @@ import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { Span } from '../../base/span.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { PROTECTIONS_SPAN } from '../../base/kv/protection-rows.ts';
-import type { DroppedSpan, PurgeProgress, SpaceAdmin } from '../../base/kv/space-admin.ts';
+import type {
+  CheckedNode,
+  DroppedSpan,
+  LargeValueFault,
+  PurgeProgress,
+  SpaceAdmin,
+} from '../../base/kv/space-admin.ts';
 import { DroppedSpans } from './dropped-spans.ts';
 import type { ReclaimerPorts } from './space-reclaimer.ts';
 import { SpaceReclaimer } from './space-reclaimer.ts';
@@ -15,6 +21,8 @@ import type { Transport } from '../transport/transport.ts';
 import { ProtectionFollower, type FollowerPorts } from './protections/protection-follower.ts';
 import { ProtectionMonitor } from './protections/protection-monitor.ts';
 import type { KeptHistory } from '../../base/kv/feed-status.ts';
+import { largeValueFaults } from './large-value-check.ts';
+import { run } from '../../base/steps.ts';
 
 export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
   readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'clockHistory' | 'now'>;
@@ -35,6 +43,8 @@ export class ClusterSpace implements SpaceAdmin {
   readonly follower: ProtectionFollower;
   readonly monitor: ProtectionMonitor;
   readonly #ports: SpacePorts;
+  /** Concurrent requests share one check. */
+  #checking: Promise<LargeValueFault[]> | undefined;
 
   constructor(ports: SpacePorts) {
     const { store, mvcc, transport } = ports;
@@ -56,6 +66,7 @@ export class ClusterSpace implements SpaceAdmin {
     });
     transport.register(MESSAGES.spacePurge, (spans) => dropped.request(spans));
     transport.register(MESSAGES.spaceRaise, () => this.#raiseThresholds());
+    transport.register(MESSAGES.spaceCheck, () => (this.#checking ??= this.#check()));
     transport.register(MESSAGES.spaceVacuum, (spans) =>
       this.reclaimer.vacuum(spans ?? undefined).then(() => true as const),
     );
@@ -73,17 +84,20 @@ export class ClusterSpace implements SpaceAdmin {
   }
 
   vacuum(spans: readonly Span[] | undefined, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const cancel = (): void => reject(new KvError('cancelled', 'cancelled'));
-      if (signal.aborted) {
-        cancel();
-        return;
-      }
-      signal.addEventListener('abort', cancel, { once: true });
-      this.#vacuumAll(spans)
-        .finally(() => signal.removeEventListener('abort', cancel))
-        .then(resolve, reject);
+    return unlessCanceled(signal, () => this.#vacuumAll(spans));
+  }
+
+  checkLargeValues(signal: AbortSignal): Promise<readonly CheckedNode[]> {
+    return unlessCanceled(signal, async () => {
+      const nodes = this.#nodes();
+      const answers = await this.#ports.transport.askAll(nodes, MESSAGES.spaceCheck, null);
+      return nodes.map((nodeId, i) => ({ nodeId, faults: answers[i] }));
     });
+  }
+
+  #check(): Promise<LargeValueFault[]> {
+    const check = async (): Promise<LargeValueFault[]> => run(largeValueFaults(this.#ports));
+    return check().finally(() => (this.#checking = undefined));
   }
 
   keptHistory(): readonly KeptHistory[] {
@@ -107,4 +121,18 @@ export class ClusterSpace implements SpaceAdmin {
   #nodes(): NodeId[] {
     return [this.#ports.self, ...this.#ports.peers()];
   }
+}
+
+function unlessCanceled<T>(signal: AbortSignal, start: () => Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const cancel = (): void => reject(new KvError('cancelled', 'cancelled'));
+    if (signal.aborted) {
+      cancel();
+      return;
+    }
+    signal.addEventListener('abort', cancel, { once: true });
+    start()
+      .finally(() => signal.removeEventListener('abort', cancel))
+      .then(resolve, reject);
+  });
 }

@@ -13,7 +13,7 @@ import type { Store } from './store.ts';
 const READS_PER_TURN = 64;
 
 export function* answerReadBatch(
-  store: Pick<Store, 'handle'>,
+  store: Pick<Store, 'answer'>,
   { scheduler }: Pick<Env, 'scheduler'>,
   { reads, bytesMax }: ReadBatch,
   context: CallContext,
@@ -24,7 +24,7 @@ export function* answerReadBatch(
   for (const read of reads) {
     const isRead = read.kind === 'get' || (read.kind === 'scan' && read.isPacked !== true);
     assert(isRead && read.reservation === undefined, 'a batch may contain only plain reads');
-    const reply = yield* wait(store.handle(read, undefined, context.from));
+    const reply = yield* wait(store.answer(read, undefined, context.from));
     bytes += replyBytes(reply);
     if (bytes > bytesMax || cancellation.isCancelled) break;
     if (replies.push(reply) % READS_PER_TURN === 0)

@@ -49,6 +49,9 @@ import { TICK_MS } from '../../base/responsive-clock.ts';
 import type { RequestWait } from '../../base/waits.ts';
 import { reportWaits } from '../leader/leader-waits.ts';
 import { lockQueues } from '../leader/locks/lock-reports.ts';
+import type { LargeValue } from '../../base/kv/value-references.ts';
+import { run } from '../../base/steps.ts';
+import { localLargeValues, withLargeValues } from '../replica/large-value-replies.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -308,6 +311,19 @@ export class Store {
     return this.#flow.run(group, request, bytes, () => this.#evaluate(request, cancellation, from));
   }
 
+  /** Like `handle`, for another node. The reply to a read includes the large values that it needs. */
+  answer(
+    request: RangeRequest,
+    cancellation: Cancellation | undefined,
+    from = this.#host.self,
+  ): MaybePromise<RangeReply> {
+    const reply = this.handle(request, cancellation, from);
+    const { role } = REQUEST_TRAITS[request.kind];
+    if (role !== 'read' && role !== 'lock') return reply;
+    if (!(reply instanceof Promise)) return withLargeValues(this.#host, request, reply);
+    return reply.then((answer) => withLargeValues(this.#host, request, answer));
+  }
+
   #evaluate(
     request: RangeRequest,
     cancellation: Cancellation | undefined,
@@ -384,6 +400,12 @@ export class Store {
   newestAt(key: Key): Uint8Array | undefined {
     const group = this.groupAt(key);
     return group === undefined ? undefined : this.newestLocal(group.rangeId, key);
+  }
+
+  largeValues(
+    references: readonly LargeValue[],
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    return run(localLargeValues(this.#host.mvcc, references));
   }
 
   /** Returns whether the local replica of `range` has recently applied a version of the key above `ts`. */

@@ -37,7 +37,7 @@ export function handleTraced(
 ): MaybePromise<TracedReply> {
   const observer = new Observer(clock, transport, store.group(rangeId(request.rangeId)));
   const observed = Object.assign({}, request, { observer });
-  return thenMaybe(store.handle(observed, cancellation, from), (reply) => ({
+  return thenMaybe(store.answer(observed, cancellation, from), (reply) => ({
     reply,
     report: observer.report(),
   }));

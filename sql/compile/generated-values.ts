@@ -10,7 +10,8 @@ import { parseExpression } from '../parser/parse.ts';
 import type { Row, Datum } from '../types/datum.ts';
 import { displayName } from '../types/type-registry.ts';
 import type { BoundOverRow, SqlSource } from './row-expressions.ts';
-import { bindOverRow, storedValue } from './row-expressions.ts';
+import { bindOverRow, ordinalsUsedBy, storedValue } from './row-expressions.ts';
+import { LargeValue } from '../../base/kv/value-references.ts';
 
 /** Binds a generation expression and coerces it to the column's type. */
 export function bindGenerated(
@@ -39,11 +40,20 @@ export function bindGenerated(
 /**
  * Returns a function that copies a row, computes its stored generated columns, and clears the virtual ones, which a
  * trigger may have set. Returns undefined if the table has no generated columns.
+ *
+ * A column keeps its value if it or one of its inputs is an unfetched large value. None of them has changed then.
  */
 export function generatorOf(table: TableDescriptor): ((row: Row) => Row) | undefined {
   const generated = table.columns.flatMap((column, ordinal) => {
     if (column.generatedSql === undefined) return [];
-    return { ordinal, value: column.isVirtual ? () => null : generatedValue(table, column) };
+    if (column.isVirtual) return { ordinal, value: () => null };
+    const [compute, group] = [
+      generatedValue(table, column),
+      [ordinal, ...inputsOfGenerated(table, column)],
+    ];
+    const value = (row: Row): Datum =>
+      group.some((i) => row[i] instanceof LargeValue) ? (row[ordinal] ?? null) : compute(row);
+    return { ordinal, value };
   });
   if (generated.length === 0) return undefined;
   return (row) => {
@@ -60,4 +70,9 @@ export function generatedValue(
 ): (row: Row) => Datum {
   const sql = must(column.generatedSql);
   return storedValue(table, bindGenerated(table, column, parseExpression(sql), sql));
+}
+
+export function inputsOfGenerated(table: TableDescriptor, column: ColumnDescriptor): number[] {
+  const sql = must(column.generatedSql);
+  return ordinalsUsedBy(bindGenerated(table, column, parseExpression(sql), sql));
 }

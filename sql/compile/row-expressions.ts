@@ -4,6 +4,7 @@
  */
 import { must } from '../../base/assert.ts';
 import {
+  columnsIn,
   looksUpObjectNames,
   routinesCalledBy,
   hasSubquery,
@@ -107,6 +108,12 @@ export interface BoundOverRow {
   readonly ctx: BindContext;
   readonly scalar: Scalar;
   readonly target: Target;
+}
+
+/** Returns the positions of the table's columns that an expression uses. */
+export function ordinalsUsedBy({ scalar, target }: BoundOverRow): number[] {
+  const used = columnsIn(scalar);
+  return target.scan.columns.flatMap(({ id }, ordinal) => (used.has(id) ? ordinal : []));
 }
 
 /** Binds a boolean expression over a table's row. */

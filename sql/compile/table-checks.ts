@@ -1,15 +1,25 @@
 /** Compiles the CHECK constraints of a table, once for each version of its descriptor. */
-import { isSettingChange, looksUpObjectNames, mayWait, someScalar } from '../algebra/walk.ts';
+import {
+  isImmutable,
+  isSettingChange,
+  looksUpObjectNames,
+  mayWait,
+  someScalar,
+} from '../algebra/walk.ts';
 import type { CheckDescriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { parseExpression } from '../parser/parse.ts';
 import type { Compiled } from './frame.ts';
-import { bindRow, compileRow } from './row-expressions.ts';
+import { bindRow, compileRow, ordinalsUsedBy } from './row-expressions.ts';
 
 export interface TableCheck {
   readonly name: string;
   readonly condition: Compiled;
   /** True if the condition may wait, look up object names or change a setting. A row program cannot run it. */
   readonly needsSession?: boolean | undefined;
+  /** The columns that a CHECK constraint uses. */
+  readonly ordinals?: readonly number[] | undefined;
+  /** True if every stored row meets the condition, so that it still holds after an update of other columns. */
+  readonly isSettled?: boolean | undefined;
   /** True for the WITH CHECK OPTION condition of a view. `name` is then the view's name. */
   readonly isOfView?: boolean | undefined;
 }
@@ -24,7 +34,8 @@ export function checksOf(table: TableDescriptor): readonly TableCheck[] {
   return checks.map((check) => checkOf(table, check));
 }
 
-export function checkOf(table: TableDescriptor, { name, sql }: CheckDescriptor): TableCheck {
+export function checkOf(table: TableDescriptor, check: CheckDescriptor): TableCheck {
+  const { name, sql } = check;
   let byName = compiled.get(table);
   if (byName === undefined) compiled.set(table, (byName = new Map<string, TableCheck>()));
   let known = byName.get(name);
@@ -33,7 +44,10 @@ export function checkOf(table: TableDescriptor, { name, sql }: CheckDescriptor):
     const { scalar } = bound;
     const needsSession =
       mayWait(scalar) || looksUpObjectNames(scalar) || someScalar(scalar, isSettingChange);
-    byName.set(name, (known = { name, condition: compileRow(bound), needsSession }));
+    const isSettled = check.isNotValidated !== true && !needsSession && isImmutable(scalar);
+    const ordinals = ordinalsUsedBy(bound);
+    known = { name, condition: compileRow(bound), needsSession, ordinals, isSettled };
+    byName.set(name, known);
   }
   return known;
 }

@@ -19,6 +19,9 @@ import { SLICE_MS } from '../../base/run-queue.ts';
 import type { Narrow } from './vectors/selection.ts';
 import type { ScanTally } from './scan-tally.ts';
 import { NOTABLE_STEPS, stepsDone } from '../../base/work-budget.ts';
+import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { LargeValueReader } from '../../base/kv/whole-rows.ts';
+import { must } from '../../base/assert.ts';
 
 export type Batch = Row[];
 
@@ -71,6 +74,12 @@ export interface ExecPorts extends MemoryPorts {
   readonly slice?: Pick<TimeSlice, 'spentMs'> | undefined;
   /** Counts the table rows that the statement reads. Undefined if no statistics are collected for it. */
   readonly tally?: ScanTally | undefined;
+  /** Absent where no table is read. */
+  readonly kv?: Pick<KvClient, 'largeValues'> | undefined;
+}
+
+export function largeValuesOf({ kv, signal }: ExecPorts): LargeValueReader {
+  return { largeValues: (references) => must(kv).largeValues(references, signal) };
 }
 
 const PAUSE_ROWS = 5000;

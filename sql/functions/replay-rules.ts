@@ -122,7 +122,7 @@ const DECLARATIONS: readonly (readonly [ReplayRule, names: string])[] = [
      pg_stat_get_replication_slots pg_stat_get_scans pg_stat_get_subscriptions pg_stat_get_table_upkeep
      pg_stat_get_wal_senders pg_stat_statements pg_stat_statements_info quorate_check_catalog pg_blocking_pids
      pg_stat_get_database_counts pg_stat_get_table_counts pg_ls_waldir pg_last_xact_replay_timestamp mxid_age
-     quorate_get_table_modes quorate_get_trace quorate_leader
+     quorate_check_large_values quorate_get_table_modes quorate_get_trace quorate_leader
      pg_sequence_last_value pg_notification_queue_usage pg_xact_status txid_status pg_last_wal_receive_lsn
      pg_last_wal_replay_lsn pg_get_sequence_data`,
   ],

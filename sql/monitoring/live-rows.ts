@@ -58,6 +58,7 @@ import { explainMode, modeSetting } from '../catalog/tables/concurrency-mode.ts'
 import { isLargeObjectTable } from '../catalog/tables/large-object-tables.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';
 import { traceRows } from './trace-rows.ts';
+import { largeValueFaultRows } from './large-value-faults.ts';
 
 const INTERVAL_ZERO = { months: 0, days: 0 };
 const MICROS_PER_SECOND = 1_000_000n;
@@ -363,5 +364,9 @@ export const LIVE_ROWS: Readonly<Record<string, ServerRows>> = {
   quorate_check_catalog: (ctx) => {
     requireExecutePrivilege(ctx, 'quorate_check_catalog', []);
     return catalogProblemRows(ctx);
+  },
+  quorate_check_large_values: (ctx) => {
+    requireExecutePrivilege(ctx, 'quorate_check_large_values', []);
+    return largeValueFaultRows(ctx.shared.kv, ctx.signal);
   },
 };

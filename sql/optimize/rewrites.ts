@@ -34,6 +34,7 @@ export const REWRITES = [
   'skip scan',
   'skip unselective postings',
   'decode late',
+  'unfetched large values',
   'filter index entries',
   'try subquery bounds',
   'interval search',

@@ -32,7 +32,7 @@ export type DistributionMode = 'never' | 'where it pays' | 'always';
 export interface Execution extends SpeculativePorts {
   /** Set in a runahead task, which may use the finished results in the memo of the real execution. */
   readonly realMemo?: ReadonlyMap<object, unknown>;
-  readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'uniqueInt'>;
+  readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'largeValues' | 'uniqueInt'>;
   /** Undefined if the statement is to be answered by a single latest read (`Plan.isLatestRead`), and in a runahead task. */
   readonly txn: KvTxn | undefined;
   /** The source of the statement's table reads. If absent, reads see the transaction's current state. */

@@ -111,6 +111,7 @@ import { hasCorrelatedSubquery, subqueryRunahead } from './speculative-frames.ts
 import { canBatch } from './lookups/batch.ts';
 import { filterLookUps, lookUpPage, projectLookUps } from './lookups/row-look-ups.ts';
 import { preparing, subqueriesOf } from './lookups/subquery-look-ups.ts';
+import { type IsUnread, READS_ALL } from './unread-columns.ts';
 
 /** The columns, order and row count that a parent node requires of a relation. */
 export interface Needs {
@@ -152,6 +153,7 @@ interface PlanSummary {
   readsRevisions: boolean;
   /** True if a locking read may have to skip rows, because another part of the statement has written them. */
   hasChangesWithin: boolean;
+  isUnread: IsUnread;
   /** False below a relation that has an error fallback or needs none, and in such a fallback. */
   needsErrorFallback: boolean;
 }
@@ -191,6 +193,7 @@ export class PlanBuilder {
       narrowings: 0,
       readsRevisions: false,
       hasChangesWithin: false,
+      isUnread: READS_ALL,
       needsErrorFallback: isRewriteOn('defer errors'),
     },
   ) {
@@ -291,6 +294,7 @@ export class PlanBuilder {
     const builder = new PlanBuilder(this.#parts);
     builder.found.needsErrorFallback = false;
     builder.found.made = this.found.made;
+    builder.found.isUnread = this.found.isUnread;
     return builder;
   }
 
@@ -396,9 +400,17 @@ export class PlanBuilder {
       const site = isCovered ? advisor : new IndexAdvisor(scan, conditions);
       site.tables++;
       const isMeasured = this.#parts.instruments !== undefined;
+      const { isUnread } = this.found;
       const isInSubplan = this.#outer !== undefined;
       const build = (each: ScanRel, its: ScanNeeds): ScanNode =>
-        buildScan(each, conditions, its, { makeEnv, watched, site, isMeasured, isInSubplan });
+        buildScan(each, conditions, its, {
+          makeEnv,
+          watched,
+          site,
+          isMeasured,
+          isInSubplan,
+          isUnread,
+        });
       const node =
         buildPartialIndexScans(scan, conditions, wanted, { build, makeEnv, watched }) ??
         build(scan, wanted);
@@ -681,7 +693,11 @@ export class PlanBuilder {
     const { limitOf = () => needs.limit } = needs;
     const env = this.env(input.columns);
     const hasCutoff = lockCutoff?.sort.isUsed === true;
-    const node = buildLock(rel, input, env, limitOf, { contention, hasCutoff });
+    const node = buildLock(rel, input, env, limitOf, {
+      contention,
+      hasCutoff,
+      isUnread: this.found.isUnread,
+    });
     return hasCutoff ? withCutoff(node, lockCutoff, env, must(most)) : node;
   }
 

@@ -100,6 +100,11 @@ import { goalOfCaller } from './row-goal.ts';
 import { markExposed } from '../algebra/exposure.ts';
 import { inlineLookups } from './inline-lookups.ts';
 import { drawUsesOf } from './draw-uses.ts';
+import { largeValuesOf } from '../exec/operator.ts';
+import { FetchOperator } from '../exec/operators/fetch-operator.ts';
+import { type LargeSlot, slotsOf } from '../exec/tables/unfetched-values.ts';
+import { mayBeLarge } from '../rowcodec/row-value-read.ts';
+import { unreadColumns } from './unread-columns.ts';
 
 /** The cost, for each table of a statement, above which planning takes a small part of the time. */
 const CUSTOM_PLAN_COST = 20_000;
@@ -228,6 +233,8 @@ function* planQuery(
   }
   const ids = [...query.columns, ...behind.flatMap(({ columns }) => columns)].map(({ id }) => id);
   builder.found.hasChangesWithin = changes;
+  const late = isCursor || changes ? [] : lateResults(rel, query.columns);
+  builder.found.isUnread = unreadColumns(rel, late.length === 0 ? ids : []);
   const goal = goalOfCaller(rel, isCursor ? 'cursor' : firstRows);
   const node = builder.build(rel, new Set(ids), undefined, Infinity, goal);
   yield STAGE_ROWS;
@@ -299,7 +306,7 @@ function* planQuery(
       checkingViews({ views, viewsOfPolicies, unreadTables }, execution, () =>
         changes
           ? openWithChanges(node, project, shared.values(), execution)
-          : openQuery(opened, project, execution),
+          : openQuery(opened, project, late, execution),
       ),
     explain: (how) => {
       // Most queries read many rows, and need no reason for that.
@@ -425,15 +432,25 @@ function projection(
   return ids.map((id) => must(env.slotOf(id), 'the plan does not produce a result column'));
 }
 
+/** Returns the result columns whose large values are best fetched last, because many scanned rows may not get there. */
+function lateResults(rel: Rel, columns: readonly RelColumn[]): readonly LargeSlot[] {
+  const mayDrop = relsIn(rel).some(({ kind }) =>
+    ['join', 'sort', 'window', 'limit'].includes(kind),
+  );
+  return mayDrop ? slotsOf(columns).filter(({ type }) => mayBeLarge(type)) : [];
+}
+
 function* openQuery(
   node: PlanNode,
   project: readonly number[] | undefined,
+  late: readonly LargeSlot[],
   execution: Execution,
 ): Steps<Running | undefined> {
   const tag = selectTag;
   let rows: Operator | undefined;
   try {
     rows = openRows(node, project, rootFrame(execution));
+    if (late.length > 0) rows = new FetchOperator(rows, late, largeValuesOf(execution));
     if (execution.txn !== undefined) return { rows, tag };
     const first = yield* rows.next();
     return { rows: new ResumedOperator(first, rows), tag };
@@ -505,6 +522,7 @@ function* planChange(
   const isAlone = relsIn(rel).filter((part) => part.kind === 'change').length === 1;
   const changes = !isAlone || change.kind === 'merge';
   builder.found.hasChangesWithin = changes;
+  builder.found.isUnread = unreadColumns(rel, []);
   const node = buildChange(builder, change);
   yield STAGE_ROWS;
   const needsNames = someInRel(rel, looksUpObjectNames);

@@ -20,6 +20,7 @@ import { rootFrame } from './frame.ts';
 const NO_KV: Execution['kv'] = {
   latestGet: abandonTask,
   latestScan: abandonTask,
+  largeValues: abandonTask,
   uniqueInt: abandonTask,
 };
 

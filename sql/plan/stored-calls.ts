@@ -194,7 +194,7 @@ export class StoredCalls implements RoutineHost {
       slice: this.#pace,
       parameters,
       evalContext: this.evalContext,
-      kv: { latestGet: refuse, latestScan: refuse, uniqueInt: refuse },
+      kv: { latestGet: refuse, latestScan: refuse, largeValues: refuse, uniqueInt: refuse },
       txn: undefined,
       openSystemRows: refuse,
       lock: { strength: 'update', wait: 'nowait', timeoutMs: 0 },

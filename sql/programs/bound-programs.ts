@@ -27,6 +27,8 @@ import type { ChangeArguments, CompiledChange, Decision } from './row-change.ts'
 import { applyInsert, encodeInsert, fitsOneRequest } from './row-effects.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';
 import type { RowWrite } from '../exec/scan-tally.ts';
+import { type LargeValueReader, wantedOf, wholeValues } from '../../base/kv/whole-rows.ts';
+import { NeedsLargeValues } from '../exec/tables/unfetched-values.ts';
 
 export interface LeaderWrite extends BoundProgram {
   /** Returns the RETURNING row of the run that has committed. */
@@ -36,7 +38,7 @@ export interface LeaderWrite extends BoundProgram {
 }
 
 export interface Sender {
-  readonly kv: Pick<KvClient, 'begin'>;
+  readonly kv: Pick<KvClient, 'begin' | 'largeValues'>;
   readonly encoder: () => ChangeEncoder;
   /** Resolves the names in the change's triggers. */
   readonly searchPath: readonly string[];
@@ -56,7 +58,7 @@ export function leaderWriteOf(
     const decision = compiled.inserted(row, uniqueKeysOf(compiled.codec, row), args);
     if (!decision.mayBeValid || !fitsOneRequest(decision)) return undefined;
     const result = compiled.returning.evaluate(row, args.frame);
-    return new BoundInsert(compiled.codec.fence, decision, args, result);
+    return new BoundInsert(compiled.codec.keyFence, decision, args, result);
   } catch (error) {
     if (error instanceof SqlError || error instanceof EvaluationWait) return undefined;
     throw error;
@@ -149,13 +151,15 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
   }
 
   wouldChange(value: Uint8Array): boolean {
+    const key = must(this.keys[0]);
+    if (wantedOf(key, value, this.#compiled.fence).length > 0) return false;
     try {
-      const decision = this.#compiled.changed({ key: must(this.keys[0]), value }, null, this.#args);
+      const decision = this.#compiled.changed({ key, value }, null, this.#args);
       if (!isPromise(decision)) return decision !== undefined && fitsOneRequest(decision);
       abandon(decision);
       return false;
     } catch (error) {
-      return failed(error);
+      return !(error instanceof NeedsLargeValues) && failed(error);
     }
   }
 
@@ -200,16 +204,17 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
     const [before, after] = [at(ts - 1), at(ts)];
     let cause: unknown;
     try {
-      const { row, writes } = (yield* this.#compiled.decide(before, this.#args)) ?? {};
-      const stored =
-        writes &&
-        (yield* wait(
-          after.getMany(
-            writes.map(({ key }) => key),
-            undefined,
-          ),
-        ));
-      if (row && writes?.every(({ value }, i) => isSame(value ?? undefined, stored?.[i])) === true)
+      const { row, writes = [] } = (yield* this.#compiled.decide(before, this.#args)) ?? {};
+      const [keys, values] = [
+        writes.map(({ key }) => key),
+        writes.map(({ value }) => value ?? undefined),
+      ];
+      const reader: LargeValueReader = {
+        largeValues: (all) => this.#sender.kv.largeValues(all, signal),
+      };
+      const written = yield* wait(wholeValues(reader, keys, values, undefined));
+      const stored = yield* wait(after.getMany(keys, undefined));
+      if (row && written.every((value, i) => isSame(value, stored[i])))
         return yield* wait(this.#compiled.returning.valuesOf(row, this.#args.frame));
     } catch (error) {
       if (!(error instanceof SqlError || error instanceof KvError)) throw error;

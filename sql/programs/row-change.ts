@@ -7,10 +7,10 @@
  * calls the first two.
  */
 import { must } from '../../base/assert.ts';
-import type { FencedKey, KvRow, LockedRow, LockOptions } from '../../base/kv/kv-txn.ts';
+import type { FencedKey, KvRow, LockedRow, LockOptions, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
-import { eachMaybe, isPromise, type MaybePromise } from '../../base/maybe-promise.ts';
+import { eachMaybe, isPromise, thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key } from '../../base/span.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import type { Assignment } from '../algebra/change.ts';
@@ -50,6 +50,16 @@ import { arePresent, fitsOneRequest, writeUnlessUsed, type RowEffects } from './
 import { SlotExpressions } from './slot-expressions.ts';
 import { referencedRow, unusedKey } from '../exec/constraints/presumed-constraints.ts';
 import type { RowWrite } from '../exec/scan-tally.ts';
+import { contentUsesOf } from '../algebra/content-uses.ts';
+import { isRewriteOn } from '../optimize/rewrites.ts';
+import {
+  changedOrdinals,
+  mayRepeatLargeValue,
+  neededByDelete,
+  neededByUpdate,
+  writeKeepingValues,
+} from '../exec/tables/needed-values.ts';
+import { NeedsLargeValues, hasUnfetched, isUnfetchedAt } from '../exec/tables/unfetched-values.ts';
 
 /**
  * A change of at most one row of a table, as data. The column ids in its expressions are slots: the table's columns,
@@ -134,6 +144,9 @@ export class CompiledChange {
   readonly change: RowChange;
   readonly table: TableDescriptor;
   readonly codec: TableCodec;
+  /** The columns of the stored row whose large values every run needs, and the fence that fetches them. */
+  readonly needed: readonly number[];
+  readonly fence: TableFence;
   /** The initial value of `ChangeArguments.write`. */
   readonly write: RowWrite;
   /** The indexes and the foreign keys, by position, that have an assigned column. */
@@ -163,6 +176,8 @@ export class CompiledChange {
     this.change = change;
     this.table = table;
     this.codec = codec;
+    this.needed = neededBy(table, change);
+    this.fence = codec.fenceFor(this.needed);
     this.write = change.kind === 'upsert' ? 'insert' : change.kind;
     this.assignedIndexes = codec.indexes.filter(({ ordinals }) => ordinals.some(isAssigned));
     this.assignedLinks = ofLinks.flatMap((ordinals, i) => (ordinals.some(isAssigned) ? i : []));
@@ -195,7 +210,7 @@ export class CompiledChange {
       if (isPromise(writing)) yield* wait(writing);
     } else {
       const lock = session?.locksNewKeys === false ? undefined : args.lock;
-      const used = yield* writeUnlessUsed(txn, this.codec.fence, decision, lock);
+      const used = yield* writeUnlessUsed(txn, this.codec.keyFence, decision, lock);
       if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
     }
     const returning = this.returning.valuesOf(row, args.frame);
@@ -253,7 +268,7 @@ export class CompiledChange {
       isImplicit: lock.isImplicit,
       prefetch: args.links.length === 0 || txn.presumptions !== undefined ? undefined : prefetch,
     };
-    const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, codec.fence, options));
+    const locked = keys.length === 0 ? NONE : yield* wait(txn.lock(keys, this.fence, options));
     const values = locked.map((each) => each.value);
     const conflict = conflictAmong(codec, keys, values, this.#arbiters);
     args.write = conflict === undefined ? 'insert' : 'update';
@@ -283,15 +298,44 @@ export class CompiledChange {
     } else if (value === undefined) {
       const { timeoutMs, isImplicit } = args.lock;
       const options = { strength: change.strength, wait: args.lock.wait, timeoutMs, isImplicit };
-      const locking = txn.lock([key], codec.fence, options);
+      const locking = txn.lock([key], this.fence, options);
       value = (locking instanceof Promise ? yield* wait(locking) : locking)[0]?.value;
     }
     if (value === undefined) return undefined;
     const revision = change.readsRevision
-      ? revisionOf((yield* wait(txn.getVersions([key], codec.fence)))[0])
+      ? revisionOf((yield* wait(txn.getVersions([key], codec.keyFence)))[0])
       : null;
-    const decision = this.changed({ key, value }, revision, args, session !== undefined);
-    return isPromise(decision) ? yield* wait(decision) : decision;
+    for (let { needed } = this; ;) {
+      try {
+        const deciding = this.changed({ key, value }, revision, args, session !== undefined);
+        const decision = isPromise(deciding) ? yield* wait(deciding) : deciding;
+        if (decision === undefined || !mayRepeatLargeValue(decision.writes[0]?.value))
+          return decision;
+        const update = { key, before: must(decision.before), after: decision.row };
+        const kept = yield* writeKeepingValues(this.#rereading(txn, args), codec, update);
+        return { ...decision, writes: decision.writes.with(0, kept) };
+      } catch (error) {
+        if (!(error instanceof NeedsLargeValues)) throw error;
+        needed = [...needed, ...error.ordinals];
+        value = must(
+          (yield* wait(this.#rereading(txn, args).getMany([key], codec.fenceFor(needed))))[0],
+        );
+      }
+    }
+  }
+
+  /** Reads the locked row again. At a leader, a plain read would also wait for locks that the change can pass. */
+  #rereading(txn: RowTxn, { lock }: ChangeArguments): Pick<RowTxn, 'getMany'> {
+    const options = {
+      strength: this.change.strength,
+      wait: lock.wait,
+      timeoutMs: lock.timeoutMs,
+      isImplicit: lock.isImplicit,
+    };
+    return {
+      getMany: (keys, table) =>
+        thenMaybe(txn.lock(keys, table, options), (rows) => rows.map(({ value }) => value)),
+    };
   }
 
   /** Completes a row with its generated columns, and checks its constraints. */
@@ -309,7 +353,8 @@ export class CompiledChange {
     return { row, before: undefined, unused, writes, present, mayBeValid };
   }
 
-  /** Computes what the change does to a stored row. Only offloaded calls and triggers can make it wait. */
+  /** Computes what the change does to a stored row. Only offloaded calls and triggers can make it wait. Throws
+   * `NeedsLargeValues` if a trigger or an error message needs a value that `fence` does not fetch. */
   changed(
     stored: KvRow,
     revision: Datum,
@@ -354,7 +399,7 @@ export class CompiledChange {
     const { before, args } = found;
     const firing = { table: this.table, event: 'update', old: before, new: given } as const;
     const approved = yield* fireInOrder(must(args.triggers), this.triggers, firing);
-    const after = approved && this.codec.withGenerated(approved);
+    const after = approved && this.#completed(before, approved);
     const isKept = (i: number): boolean => isIdentical(before[i] ?? null, after?.[i] ?? null);
     if (after !== undefined && this.#fixed.every(isKept)) {
       if (this.#indexed.every(isKept)) return this.#updated(found, after, this.assignedIndexes);
@@ -362,6 +407,16 @@ export class CompiledChange {
     }
     args.isRefused = true;
     return undefined;
+  }
+
+  /** A trigger may have changed a column whose constraints or indexes need further large values. */
+  #completed(before: Row, approved: Row): Row {
+    if (!hasUnfetched(before) && !hasUnfetched(approved)) return this.codec.withGenerated(approved);
+    const after = approved.slice();
+    const needed = neededByUpdate(this.table, changedOrdinals(this.table, before, after));
+    if (isUnfetchedAt(needed, before) || isUnfetchedAt(needed, after))
+      throw new NeedsLargeValues(needed);
+    return this.codec.withGenerated(after);
   }
 
   #updated(
@@ -380,6 +435,21 @@ export class CompiledChange {
     const row = this.change.readsRevision ? [...after, revision] : after;
     return { row, before, unused, writes, present, mayBeValid };
   }
+}
+
+function neededBy(
+  table: TableDescriptor,
+  { kind, conditions, set, returning }: RowChange,
+): number[] {
+  const ordinals = [...table.columns.keys()];
+  if (!isRewriteOn('unfetched large values')) return ordinals;
+  const assigned = set.map(({ ordinal }) => ordinal);
+  const ofRules = kind === 'delete' ? neededByDelete(table) : neededByUpdate(table, assigned);
+  const read = contentUsesOf([...conditions, ...set.map(({ expr }) => expr)]);
+  const returned = contentUsesOf(returning);
+  // A trigger may put the old value back into an assigned column.
+  const isOld = (i: number): boolean => !assigned.includes(i) || table.triggers !== undefined;
+  return ordinals.filter((i) => ofRules.has(i) || read.has(i) || (returned.has(i) && isOld(i)));
 }
 
 function lockReferenced(
@@ -430,7 +500,7 @@ function addReferences(
     }
     const old = before && link.referenceOf(before, frame.ctx);
     if (typeof old === 'object' && old.key === reference.key) continue;
-    const table = codecOf(link.to).fence;
+    const table = codecOf(link.to).keyFence;
     present.push({ key: reference.key, table, indexOid: link.referencedOid, link });
   }
   return mayBeValid;

@@ -16,7 +16,7 @@ import {
   makeDecimal,
 } from '../types/numeric/decimal.ts';
 import type { Decimal } from '../types/numeric/decimal.ts';
-import { characterLimit, elementOf, fieldsOf } from '../types/sql-type.ts';
+import { characterLimit, elementOf, fieldsOf, isScalarType } from '../types/sql-type.ts';
 import { rangeLayoutOf } from '../types/type-registry.ts';
 import { moduleOf } from '../types/modules/all-modules.ts';
 import type { SqlType } from '../types/sql-type.ts';
@@ -96,6 +96,21 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
     case 'interval':
       return readInterval;
   }
+}
+
+const FIXED_SIZE: ReadonlySet<string> = new Set(
+  'int4 reg date int8 bool float4 float8 uuid'.split(' '),
+);
+
+/** Returns false if the type's values are never stored with a length, and so never outside their row. */
+export function mayBeLarge(type: SqlType): boolean {
+  return !isScalarType(type) || !FIXED_SIZE.has(moduleOf(type).representation);
+}
+
+/** Returns a decoder for the content of a large value, which is stored without the length before it. */
+export function contentReaderFor(type: SqlType): (content: Buffer, kind: number) => Datum {
+  const read = payloadReaderFor(type);
+  return (content, kind) => read(content, -contentStart(0, kind), kind, content.length);
 }
 
 function readInteger(bytes: Buffer, start: number, kind: number): number {

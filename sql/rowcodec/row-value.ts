@@ -18,17 +18,29 @@
  * - An array has kind 6. It contains entries with id 0 for the number of dimensions, their lengths, their lower bounds
  *   and each element.
  *
+ * A row whose large values are stored outside it has a header before it (base/kv/value-references.ts). Their columns decode
+ * to `LargeValue`s.
+ *
  * A malformed row throws `ByteDecodeError`. Unknown column ids are skipped. All encoders share one scratch buffer, so
  * they are synchronous and return copies.
  */
 import { ByteDecodeError, asBuffer } from '../../base/bytes.ts';
 import type { PackedValues } from '../../base/packed-rows.ts';
-import { assert } from '../../base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { payloadEnd, payloadReaderFor } from './row-value-read.ts';
 import type { PayloadReader } from './row-value-read.ts';
 import { RowScratch, payloadWriterFor } from './row-value-write.ts';
+import {
+  LargeValue,
+  WITH_REFERENCES,
+  hasReferenceFor,
+  innerRowAt,
+  referencesAt,
+} from '../../base/kv/value-references.ts';
+import { type Key, KEY_MIN } from '../../base/span.ts';
+import { asDatum } from '../types/datum.ts';
 
 export interface ValueColumn {
   /** Column id, starting at 1. Ids are never reused within a table. */
@@ -45,9 +57,15 @@ export interface RowEncoder {
 }
 /**
  * Decodes a row value into `out[slots[i]]` for each column with a non-negative slot. Other columns are skipped without
- * decoding. The row occupies `bytes[start, end)`, by default all of `bytes`.
+ * decoding. The row occupies `bytes[start, end)`, by default all of `bytes`. Its `LargeValue`s get `key`.
  */
-export type RowDecoder = (bytes: Uint8Array, out: Datum[], start?: number, end?: number) => void;
+export type RowDecoder = (
+  bytes: Uint8Array,
+  out: Datum[],
+  start?: number,
+  end?: number,
+  key?: Key,
+) => void;
 
 const FORMAT = 1;
 const scratch = new RowScratch();
@@ -110,13 +128,30 @@ export function compileRowDecoder(
     .filter(({ slot }) => slot >= 0)
     .sort((a, b) => a.id - b.id);
   assertAscendingIds(steps);
-  return (value, out, start = 0, end = value.length) => {
+  return (value, out, start = 0, end = value.length, key = KEY_MIN) => {
     const bytes = asBuffer(value);
-    if (start >= end || bytes[start] !== FORMAT) {
-      throw new ByteDecodeError('unknown row format');
-    }
-    decodeEntries(bytes, { start: start + 1, end }, steps, out);
+    if (start < end && bytes[start] === FORMAT)
+      decodeEntries(bytes, { start: start + 1, end }, steps, out);
+    else decodeWithReferences(bytes, { start, end, key }, steps, out);
   };
+}
+
+function decodeWithReferences(
+  bytes: Buffer,
+  { start, end, key }: { readonly start: number; readonly end: number; readonly key: Key },
+  steps: readonly DecodeStep[],
+  out: Datum[],
+): void {
+  const inner = innerRowAt(bytes, start);
+  if (bytes[start] !== WITH_REFERENCES || inner >= end || bytes[inner] !== FORMAT)
+    throw new ByteDecodeError('unknown row format');
+  decodeEntries(bytes, { start: inner + 1, end }, steps, out);
+  let references: readonly LargeValue[] | undefined;
+  for (const { id, slot } of steps) {
+    if (!hasReferenceFor(bytes, start, id)) continue;
+    references ??= referencesAt(key, bytes, start);
+    out[slot] = asDatum(must(references.find(({ columnId }) => columnId === id)));
+  }
 }
 
 /**
@@ -131,10 +166,14 @@ export function compileRawDecoder(ids: readonly number[]): (value: Uint8Array) =
   assertAscendingIds(steps);
   return (value) => {
     const bytes = asBuffer(value);
-    if (bytes[0] !== FORMAT) throw new ByteDecodeError('unknown row format');
     const out: Datum[] = [];
-    decodeEntries(bytes, { start: 1, end: bytes.length }, steps, out);
-    return out;
+    if (bytes[0] === FORMAT) {
+      decodeEntries(bytes, { start: 1, end: bytes.length }, steps, out);
+      return out;
+    }
+    decodeWithReferences(bytes, { start: 0, end: bytes.length, key: KEY_MIN }, steps, out);
+    // Within one row and column, the timestamp identifies a large value.
+    return out.map((datum) => (datum instanceof LargeValue ? datum.ts : datum));
   };
 }
 
@@ -155,11 +194,15 @@ export class ColumnFinder {
     this.#absentKind = (missing ?? null) === null ? 0 : -1;
   }
 
-  /** Returns the kind of the row's entry, 0 for NULL, or -1 if the row is malformed or has the `missing` value. */
+  /** Returns the kind of the row's entry, 0 for NULL, or -1 for a malformed row, a large or the `missing` value. */
   find(row: number): number {
     const bytes = this.#bytes;
     const end = this.#starts[row + 1] ?? 0;
     let offset = this.#starts[row] ?? 0;
+    if (bytes[offset] === WITH_REFERENCES) {
+      if (hasReferenceFor(bytes, offset, this.#id)) return -1;
+      offset = innerRowAt(bytes, offset);
+    }
     if (offset >= end || bytes[offset++] !== FORMAT) return -1;
     for (let left = this.#id; offset < end;) {
       let tag = bytes[offset] ?? 0;
@@ -186,7 +229,7 @@ export function entriesBelow(
   bytes: Buffer,
   id: number,
 ): { readonly end: number; readonly lastId: number } {
-  let [end, lastId] = [1, 0];
+  let [end, lastId] = [(bytes[0] === WITH_REFERENCES ? innerRowAt(bytes, 0) : 0) + 1, 0];
   while (end < bytes.length) {
     const tag = longTag(bytes, end);
     if (lastId + (tag >>> 3) >= id) break;

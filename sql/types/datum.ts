@@ -28,6 +28,7 @@
  * | any                         | null is SQL NULL                                               |
  */
 import type { Decimal } from './numeric/decimal.ts';
+import type { LargeValue } from '../../base/kv/value-references.ts';
 
 export interface Interval {
   readonly months: number;
@@ -76,6 +77,11 @@ export type Value =
   | NamedOid;
 export type Datum = Value | null;
 export type Row = readonly Datum[];
+
+/** A `LargeValue` is a datum only where unread-columns.ts allows it, so the types of functions leave it out. */
+export function asDatum(value: LargeValue): Datum {
+  return value as unknown as Datum;
+}
 
 /** The extreme int64 values represent `infinity` and `-infinity`, as in PostgreSQL's binary format. */
 export const TIMESTAMP_INFINITY = 9223372036854775807n;

@@ -8,6 +8,7 @@
  */
 import { asBuffer } from '../../base/bytes.ts';
 import type { Datum, Row } from './datum.ts';
+import { LargeValue } from '../../base/kv/value-references.ts';
 
 /** Returns whether no expression can distinguish two datums. Both must have the same type. */
 export function isIdentical(a: Datum, b: Datum): boolean {
@@ -15,6 +16,7 @@ export function isIdentical(a: Datum, b: Datum): boolean {
     return Object.is(a, b);
   }
   if (a === b) return true;
+  if (a instanceof LargeValue) return b instanceof LargeValue && a.isSame(b);
   if (a instanceof Uint8Array) return b instanceof Uint8Array && Buffer.compare(a, b) === 0;
   if ('elements' in a) {
     return (
@@ -62,6 +64,7 @@ function listKey(values: Row): string {
 
 function valueKey(value: NonNullable<Datum>): string {
   if (typeof value !== 'object') return Object.is(value, -0) ? '-0' : String(value);
+  if (value instanceof LargeValue) return `\0${value.columnId} ${value.ts} ${value.key}`;
   if (value instanceof Uint8Array) {
     return asBuffer(value).toString('latin1');
   }

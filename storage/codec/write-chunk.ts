@@ -18,6 +18,7 @@ import type { Key, Span } from '../../base/span.ts';
 import { keyAfter } from '../../base/span.ts';
 import { copyWords, viewOf } from '../../base/words.ts';
 import type { MvccWrite } from '../mvcc/mvcc-types.ts';
+import { isLargeRow } from '../../base/kv/value-references.ts';
 
 const INITIAL_BYTES = 4 << 10;
 /** Encoded writes of at least this size are copied only once, when their chunk is finished. */
@@ -219,6 +220,19 @@ export function chunkSpan(chunk: Uint8Array): Span {
   reader.varint();
   const last = reader.key();
   return { start: reader.key(), end: keyAfter(last) };
+}
+
+export function hasLargeRow(chunk: Buffer, rowBytesMax: number): boolean {
+  const reader = new ByteReader(chunk);
+  const count = reader.varint();
+  reader.skip(reader.varint());
+  for (let i = 0; i < count; i++) {
+    reader.skip(reader.varint());
+    const size = Math.max(0, reader.varint() - 1);
+    if (isLargeRow(chunk[reader.offset], size, rowBytesMax)) return true;
+    reader.skip(size);
+  }
+  return false;
 }
 
 /** Gives random access to the writes of a chunk, by index or by key. */

@@ -40,13 +40,15 @@ const STAGED = '\x03';
 const LIST = '\x05';
 const EXTENT = '\x06';
 const BLOCK = '\x07';
-const TERMINATOR = '\x00\x01';
+export const TERMINATOR = '\x00\x01';
 const TS_BYTES = 7;
 const HEAD_PREFIX_BYTES = 1 + TS_BYTES + ATTEMPT_ID_LENGTH;
 const VERSION_SUFFIX_BYTES = TS_BYTES + ATTEMPT_ID_LENGTH;
 /** List numbers use the same seven-byte encoding as timestamps. */
 const LIST_KEY_BYTES = 1 + TS_BYTES;
 
+/** Sorts after every user key, including the pieces of large values (piece-keys.ts). */
+export const STORED_END = '\xff\xff' as Key;
 export const LOCAL_SPAN: Span = { start: '\x00' as Key, end: '\x01' as Key };
 export const STAGED_SPAN: Span = prefixSpan(STAGED as Key);
 export const HIGHEST_TS_KEY = '\x04';
@@ -161,9 +163,9 @@ export function historyPrefix(key: Key): string {
 
 /**
  * Returns the user key at a bound of a span in the history. The versions of all lower keys sort before the bound, and
- * those of all higher keys after it.
+ * those of all higher keys after it. The keys of large values begin in the same way.
  */
-export function keyOfHistoryBound(bound: string): Key {
+export function keyOfEscaped(bound: string): Key {
   let end = bound.indexOf('\0');
   while (end >= 0 && bound[end + 1] === '\xff') end = bound.indexOf('\0', end + 2);
   return bound.slice(1, end < 0 ? undefined : end).replaceAll('\0\xff', '\0') as Key;
@@ -280,7 +282,7 @@ export function isNewer(aTs: Timestamp, aId: AttemptId, bTs: Timestamp, bId: Att
   return aTs > bTs || (aTs === bTs && aId < bId);
 }
 
-function escape(key: string): string {
+export function escape(key: string): string {
   return key.includes('\0') ? key.replaceAll('\0', '\0\xff') : key;
 }
 

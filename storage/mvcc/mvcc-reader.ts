@@ -41,6 +41,7 @@ import { PageLoader } from './cache/page-loader.ts';
 import { RowPages } from './cache/row-pages.ts';
 import type { MemVersion } from './memtable/version-rows.ts';
 import { readChanges } from './scan/changes.ts';
+import { isPieceKey, pieceSpanOf, rowKeyOf } from './large/piece-keys.ts';
 
 /** A scan with a larger limit is background work, such as measuring a range, and does not load pages. */
 const SHORT_SCAN_ROWS = 1000;
@@ -100,7 +101,10 @@ export abstract class MvccReader {
       scheduler,
       pageRows: start.options.pageRows,
       pageBytes: start.options.pageBytes,
-      boundsOf: (key) => this.#pageBoundsOf?.(key),
+      boundsOf: (key) => {
+        const bounds = this.#pageBoundsOf?.(rowKeyOf(key));
+        return bounds && isPieceKey(key) ? pieceSpanOf(bounds) : bounds;
+      },
       highestTs: () => this.latestTs,
       sources: () => this.#pageSources(),
     });

@@ -55,6 +55,7 @@ import {
   localFromEngine,
   stagedPrefix,
   stagedSpan,
+  STORED_END,
 } from './mvcc-key.ts';
 import { purgeStep } from './maintenance/mvcc-purge.ts';
 import { readStaged, stagedDeletions } from './staged-parts.ts';
@@ -75,11 +76,13 @@ import type { StartState } from './mvcc-reader.ts';
 import { MvccReader } from './mvcc-reader.ts';
 import type { Mvcc } from './mvcc.ts';
 import type { VersionId } from './memtable/version-rows.ts';
-import { MergedVersionStream } from './scan/version-stream.ts';
+import { ChainedVersionStream, MergedVersionStream } from './scan/version-stream.ts';
 import { WriterLock } from './maintenance/writer-lock.ts';
 import { applyStagedParts } from './memtable/staged-commit.ts';
 import type { CommitTarget } from './memtable/staged-commit.ts';
 import { engineBytesIn } from './maintenance/engine-size.ts';
+import { LargeWrites } from './large/large-writes.ts';
+import { rowKeyOf, rowSpanOf, withPieces } from './large/piece-keys.ts';
 
 /** Writers wait while the active memtable is this many times its nominal size. */
 const FULL_FACTOR = 1.25;
@@ -106,6 +109,7 @@ const RELIED_ON = { sync: true, isReliedOn: true };
 export class MvccStore extends MvccReader implements Mvcc {
   readonly #lock = new WriterLock();
   readonly #lists: GarbageLists;
+  readonly #largeWrites: LargeWrites;
   /** True once the frozen memtable and its range-local state are completely in the engine. */
   #isFrozenFlushed = true;
   /** True if the engine's write buffer may hold heads, which its size estimates miss. */
@@ -132,7 +136,7 @@ export class MvccStore extends MvccReader implements Mvcc {
     const engine = new ExtentEngine(below, options);
     await engine.open();
     const highest = engine.getSync(HIGHEST_TS_KEY);
-    const { start, end } = headSpan({ start: KEY_MIN, end: KEY_MAX });
+    const { start, end } = headSpan({ start: KEY_MIN, end: STORED_END });
     const cursor = engine.iterate(start, end, { limit: 1 });
     const first = await cursor.nextBatch(1).catch(ignoreDamagedEntry);
     await cursor.close();
@@ -141,16 +145,18 @@ export class MvccStore extends MvccReader implements Mvcc {
       highestTs: highest === undefined ? TS_ZERO : decodeTimestamp(highest),
       isEngineEmpty: first?.length === 0,
       lists: await GarbageLists.open(engine),
+      largeWrites: await LargeWrites.open(engine),
     });
   }
 
   private constructor(
     scheduler: Scheduler,
     engine: ExtentEngine,
-    start: StartState & { readonly lists: GarbageLists },
+    start: StartState & { readonly lists: GarbageLists; readonly largeWrites: LargeWrites },
   ) {
     super(scheduler, engine, start);
     this.#lists = start.lists;
+    this.#largeWrites = start.largeWrites;
     this.#targetBytes = this.options.tableBytesMax * this.options.nextFill();
   }
 
@@ -159,13 +165,18 @@ export class MvccStore extends MvccReader implements Mvcc {
   }
 
   apply(
-    writes: readonly MvccWrite[],
+    given: readonly MvccWrite[],
     ts: Timestamp,
     attemptId: AttemptId,
     options?: ApplyOptions,
   ): void {
     const id = { ts, attemptId };
     const isHistorical = options?.isHistorical === true;
+    let writes = given;
+    if (options?.rowBytesMax !== undefined || this.#largeWrites.mayExist) {
+      const { pieces, rows } = this.#largeWrites.split(given, ts, options?.rowBytesMax, this);
+      if (pieces.length > 0) writes = [...rows, ...pieces];
+    }
     for (const { key, value } of writes) this.active.put(key, value, id, isHistorical);
     // Out-of-order writes are schema fences that a split copies to the start of the new range. A fence is not a row, so
     // drop the page that covers it instead of patching the fence in.
@@ -177,9 +188,17 @@ export class MvccStore extends MvccReader implements Mvcc {
     this.#maybeRequestCheckpoint();
   }
 
-  applyStaged(names: readonly Key[], ts: Timestamp, attemptId: AttemptId): Promise<void> {
+  applyStaged(
+    names: readonly Key[],
+    ts: Timestamp,
+    attemptId: AttemptId,
+    rowBytesMax?: number,
+  ): Promise<void> {
     const target: CommitTarget = {
       store: this,
+      largeWrites: this.#largeWrites,
+      rowBytesMax,
+      apply: (writes) => this.apply(writes, ts, attemptId, { rowBytesMax }),
       scheduler: this.scheduler,
       active: () => this.active,
       whenNoBacklog: () => this.#whenSpaceIsFreed(),
@@ -268,7 +287,7 @@ export class MvccStore extends MvccReader implements Mvcc {
         const options = {
           isEngineEmpty: this.isEngineEmpty,
           pace: this.#paceOf(table, isUrgent),
-          thresholdOf,
+          thresholdOf: (key: Key) => thresholdOf(rowKeyOf(key)),
         };
         await flushMemtable(this.engine, table, out, options);
         if (table.size > 0) this.isEngineEmpty = false;
@@ -297,7 +316,12 @@ export class MvccStore extends MvccReader implements Mvcc {
   }
 
   versions(span: Span, afterTs?: Timestamp): VersionStream {
-    return new MergedVersionStream(this.tables(), this.engine, span, afterTs ?? -1);
+    // RANGE-9: the pieces are read last, so they are at least as new as their rows.
+    return new ChainedVersionStream(
+      withPieces(span).map(
+        (each) => new MergedVersionStream(this.tables(), this.engine, each, afterTs ?? -1),
+      ),
+    );
   }
 
   async install(range: RangeId, span: Span, mark: readonly LocalWrite[]): Promise<Installation> {
@@ -312,7 +336,8 @@ export class MvccStore extends MvccReader implements Mvcc {
           this.installedTs = maxTimestamp(this.installedTs, ts);
           this.latestTs = maxTimestamp(this.latestTs, ts);
         },
-        dropCaches: () => this.#dropCaches(span),
+        noteKey: (key) => this.#largeWrites.note(key),
+        dropCaches: () => withPieces(span).forEach((each) => this.#dropCaches(each)),
         localBatch: (local) => this.#localBatch(local, this.latestTs),
       },
       span,
@@ -322,17 +347,25 @@ export class MvccStore extends MvccReader implements Mvcc {
   clear(span: Span, before: readonly LocalWrite[], after: readonly LocalWrite[]): Promise<void> {
     return this.#exclusive(async () => {
       if (before.length > 0) await this.engine.batch(localWrites(before), { sync: true });
-      this.active.removeSpan(span);
-      this.frozen?.removeSpan(span);
-      this.#dropCaches(span);
-      await clearEngineSpan(this.engine, () => this.#newWriter(), span);
-      this.#dropCaches(span);
+      for (const each of withPieces(span)) {
+        this.active.removeSpan(each);
+        this.frozen?.removeSpan(each);
+        this.#dropCaches(each);
+        await clearEngineSpan(this.engine, () => this.#newWriter(), each);
+        this.#dropCaches(each);
+      }
       if (after.length > 0) await this.engine.batch(localWrites(after), RELIED_ON);
       this.#wakeWaiters();
     });
   }
 
-  collect(thresholds: Thresholds, from?: CollectCursor): Promise<CollectStep> {
+  collect(ofRows: Thresholds, from?: CollectCursor): Promise<CollectStep> {
+    const thresholds: Thresholds = {
+      get highest() {
+        return ofRows.highest;
+      },
+      of: (key) => ofRows.of(rowKeyOf(key)),
+    };
     const isInMemory = (key: Key): boolean => {
       if (this.active.newest(key) !== undefined) return true;
       // A tombstone in the frozen memtable already hides that memtable's older versions, and is dropped together with
@@ -358,7 +391,12 @@ export class MvccStore extends MvccReader implements Mvcc {
     return { hasVersions: size > 0, bytes: storedBytes + frozenBytes, deletions };
   }
 
-  async purge({ start, end }: Span, isAllowed: () => boolean): Promise<boolean> {
+  async purge(span: Span, isAllowed: () => boolean): Promise<boolean> {
+    for (const each of withPieces(span)) if (!(await this.#purge(each, isAllowed))) return false;
+    return true;
+  }
+
+  async #purge({ start, end }: Span, isAllowed: () => boolean): Promise<boolean> {
     const step = async (span: Span): Promise<Key | undefined | false> => {
       if (!isAllowed()) return false;
       this.pages.removeSpan(span);
@@ -392,7 +430,7 @@ export class MvccStore extends MvccReader implements Mvcc {
       if (isStopped()) return;
       await this.#exclusive(() => this.engine.dropHiddenRows(number).catch(ignoreDamagedEntry));
     }
-    await this.engine.debt.pay(effort, isStopped, thoroughIn);
+    await this.engine.debt.pay(effort, isStopped, thoroughIn.flatMap(withPieces));
   }
 
   clearStaged(range: RangeId): Promise<void> {
@@ -413,18 +451,30 @@ export class MvccStore extends MvccReader implements Mvcc {
    */
   canRepair(engineKey: string): boolean {
     const span = this.engine.spanOf(engineKey);
-    return span !== undefined && this.#damageHandler?.(span) === true;
+    return span !== undefined && this.#damageHandler?.(rowSpanOf(span)) === true;
   }
 
   async sizeOf(span: Span): Promise<number> {
-    const inMemory = this.#unflushedBytesIn(span);
-    return this.isEngineEmpty ? inMemory : inMemory + (await engineBytesIn(this.engine, span));
+    let bytes = 0;
+    for (const each of this.#storedSpansOf(span)) {
+      bytes += this.#unflushedBytesIn(each);
+      if (!this.isEngineEmpty) bytes += await engineBytesIn(this.engine, each);
+    }
+    return bytes;
   }
 
   async headBytes(span: Span, precision: 'rough' | 'precise'): Promise<number> {
     if (precision === 'precise' && this.#hasBufferedHeads) await this.flushEngine();
-    const { start, end } = headSpan(span);
-    return this.#unflushedBytesIn(span) + (await this.engine.approximateSize(start, end));
+    let bytes = 0;
+    for (const each of this.#storedSpansOf(span)) {
+      const { start, end } = headSpan(each);
+      bytes += this.#unflushedBytesIn(each) + (await this.engine.approximateSize(start, end));
+    }
+    return bytes;
+  }
+
+  #storedSpansOf(span: Span): readonly Span[] {
+    return this.#largeWrites.mayExist ? withPieces(span) : [span];
   }
 
   #unflushedBytesIn(span: Span): number {

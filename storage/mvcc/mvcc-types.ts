@@ -63,6 +63,8 @@ export interface ApplyOptions {
    * Without this flag, each key's versions must be applied in timestamp order.
    */
   readonly isHistorical?: boolean;
+  /** Rows above this size store their largest values outside themselves (large-writes.ts). */
+  readonly rowBytesMax?: number | undefined;
 }
 
 export interface MvccOptions {

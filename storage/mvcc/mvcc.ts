@@ -102,7 +102,10 @@ export interface Mvcc {
    */
   hasChangesInMemory(span: Span, afterTs: Timestamp): boolean | undefined;
 
-  /** Returns the first page of a query's changes. Its values may be views into the memtables. */
+  /**
+   * Returns the first page of a query's changes. Its values may be views into the memtables. Large values count toward
+   * its size, although the rows only reference them.
+   */
   changes(query: ChangeQuery): Promise<ChangePage>;
 
   // Writes.
@@ -122,7 +125,12 @@ export interface Mvcc {
    * A checkpoint may occur between two parts. The parts stay staged, and the caller's range-local state in that
    * checkpoint must cause the whole commit to be applied again after a restart.
    */
-  applyStaged(names: readonly Key[], ts: Timestamp, attemptId: AttemptId): Promise<void>;
+  applyStaged(
+    names: readonly Key[],
+    ts: Timestamp,
+    attemptId: AttemptId,
+    rowBytesMax?: number,
+  ): Promise<void>;
   /**
    * Returns whether the active memtable has exceeded its hard limit. Writers that are able to wait should await
    * `whenNotFull` (backpressure).
@@ -173,7 +181,8 @@ export interface Mvcc {
   /** Writes range-local state in one synced batch, outside a checkpoint. This is used for bootstrap and for markers. */
   writeLocal(writes: readonly LocalWrite[]): Promise<void>;
 
-  // Operations on whole spans.
+  // Operations on whole spans. They include the large values of the span's rows (piece-keys.ts).
+
   /**
    * Streams the versions of the span that have been applied, including tombstones. With `afterTs`, only versions above
    * it are returned. Versions that are applied later may also appear. The stream pins the memtables and an engine

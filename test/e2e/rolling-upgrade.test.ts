@@ -140,6 +140,21 @@ async function alternatesSchemaChanges(cluster: ProcessCluster, database: string
   }
 }
 
+const bodyOf = (edition: string): string =>
+  `(SELECT string_agg(md5(${edition} || ' ' || k), '') FROM generate_series(1, 100 * id * id) k)`;
+
+/** Replaces one large value and keeps the others. Every node must then return all of them. */
+async function editsDocuments(cluster: ProcessCluster, at: number): Promise<void> {
+  await queryAt(
+    cluster,
+    at,
+    `UPDATE document SET edition = edition + 1, body = ${bodyOf('edition + 1')} WHERE id = ${2 * at};
+     UPDATE document SET views = views + 1`,
+  );
+  const intact = `SELECT count(*) FROM document WHERE body = ${bodyOf('edition')}`;
+  for (const id of NODES) expect(await queryAt(cluster, id, intact)).toEqual([['6']]);
+}
+
 async function expectIntact(bank: BankWorkload): Promise<void> {
   expect(bank.violations).toEqual([]);
   const nothing = { lost: [], doubled: [], uncommitted: [], wrongAccounts: [] };
@@ -198,10 +213,17 @@ it(
       await bank.progress(2, ...NODES.filter((other) => other !== id));
       running.startNode(id, program, flags);
       await bank.progress(5, ...NODES);
+      await editsDocuments(running, id);
     };
     const finalizeAt = (id: number): Promise<Printed> =>
       commandAt(running, id, 'upgrade', 'finalize');
     await bank.setUp();
+    await queryAt(
+      running,
+      1,
+      `CREATE TABLE document (id int PRIMARY KEY, edition int, views int, body text);
+       INSERT INTO document SELECT id, 0, 0, ${bodyOf('0')} FROM generate_series(1, 6) id`,
+    );
     bank.start();
     await bank.progress(10, ...NODES);
 
@@ -238,8 +260,17 @@ it(
     for (const id of [2, 3]) expect(await finalizeAt(id)).toMatchObject({ code: 0, stderr: '' });
     await untilClusterVersion(running, RELEASE_VERSION);
     await bank.progress(10, ...NODES);
+    const valuesRead = async (): Promise<unknown> =>
+      (await running.status(1))?.counters['largeValuesRead'];
+    expect(await valuesRead()).toBe(0);
+    await editsDocuments(running, 1);
+    expect(await valuesRead()).toBeGreaterThan(0);
     await bank.stop();
     await refusesOldProgram(running, previous);
+    await editsDocuments(running, 3);
+    const checked = await commandAt(running, 1, 'doctor', '--large-values', '--json');
+    expect(checked.stdout).toContain('"verdict"');
+    expect(checked.stdout).not.toContain('large-values');
     await expectIntact(bank);
   },
 );

@@ -9,6 +9,7 @@
  * - `privileges`: roles, ownership, privileges and citext.
  * - `applications`: a second database with routines, triggers, partitions, user-defined types of all kinds and GIN
  *   indexes.
+ * - `large-values`: values outside their rows, of which some are checkpointed and others only logged.
  * - `members`: three nodes whose replicas moved to a fourth node, and back when that node was decommissioned.
  *
  * The preallocated log files are mostly zeros. Archive them with `fallocate --dig-holes` and `tar --sparse`.
@@ -126,6 +127,15 @@ it('every kind of catalog object', async () => {
   await client.query("DELETE FROM shop.customer WHERE name = 'new'");
   client.close();
   await expect(await answers(OBJECT_QUERIES)).toMatchFileSnapshot(wanted);
+});
+
+it('large values', async () => {
+  cluster = await open('large-values');
+  const queries = [
+    'SELECT id, views, md5(body), md5(file), md5(data::text) FROM doc ORDER BY id',
+    'SELECT * FROM quorate_check_large_values()',
+  ];
+  await expect(await answers(queries)).toMatchFileSnapshot(path.join(FIXTURES, 'large-values.txt'));
 });
 
 it('roles and their privileges', async () => {

@@ -38,6 +38,7 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   'RANGE-7': 'partition-groups.test.ts',
   'RANGE-8 move': 'parent-locks.test.ts',
   'RANGE-8': 'parent-locks.test.ts',
+  'RANGE-9': 'large-value-crashes.test.ts',
   'TXN-49': 'split-table-locks.test.ts',
   'TXN-8 last vote': 'last-vote.test.ts',
   'TXN-12 last vote': 'last-vote.test.ts',

@@ -296,11 +296,14 @@ describe('a role without a privilege on the table', () => {
     'CREATE VIEW odd AS SELECT * FROM t WHERE id % 2 = 1',
     'CREATE VIEW joined AS SELECT n FROM whole w JOIN member m ON w.id * m.id = 1',
     `CREATE VIEW costly AS SELECT * FROM t WHERE reverse(id::text) = '1'`,
+    'CREATE FUNCTION is_member(a int) RETURNS bool STABLE LANGUAGE sql AS $$ SELECT EXISTS (SELECT FROM member WHERE id = a) $$',
+    'CREATE VIEW of_members AS SELECT * FROM t WHERE is_member(id)',
     'CREATE VIEW top AS SELECT * FROM t ORDER BY abs(id - 1) LIMIT 1',
     definer('odd_sum', 'SELECT sum(n) FROM t WHERE id % 2 = 1'),
     definer('first_row', 'SELECT n FROM t WHERE id = 1'),
     definer('joined_sum', 'SELECT sum(n) FROM whole w JOIN member m ON w.id * m.id = 1'),
     'CREATE ROLE tenant; GRANT ALL ON odd, joined, costly, top, totals, totals_id_seq TO tenant',
+    'GRANT SELECT ON member, of_members TO tenant',
   ];
 
   it('finishes through a view or a SECURITY DEFINER function', async () => {
@@ -332,6 +335,7 @@ describe('a role without a privilege on the table', () => {
       'odd WHERE id = 2',
       'joined',
       'costly',
+      'of_members',
       'top',
       'odd_sum()',
       'joined_sum()',

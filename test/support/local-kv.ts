@@ -113,6 +113,7 @@ export class LocalKv implements KvClient, LocalStore {
       return Promise.resolve({ isRemoved: spans.map(() => true), silent: [] });
     },
     vacuum: () => Promise.resolve(),
+    checkLargeValues: () => Promise.resolve([]),
   };
   /** Feeds that are waiting. Virtual time may stand still, so a commit has to wake them. */
   readonly commitWaiters = new Set<() => void>();
@@ -177,6 +178,10 @@ export class LocalKv implements KvClient, LocalStore {
       const isEnough = isAll || rows.length === options.limit;
       return { rows, isComplete: isEnough && isOneRange === 1 };
     });
+  }
+
+  largeValues(): never {
+    throw new Error('this store keeps its rows whole');
   }
 
   advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock {

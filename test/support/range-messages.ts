@@ -7,6 +7,7 @@ import { ByteWriter } from '../../base/bytes.ts';
 import { allOf, packRows } from '../../base/packed-rows.ts';
 import type { Key } from '../../base/span.ts';
 import type { BodyCodec } from '../../cluster/transport/body-codec.ts';
+import { LargeValue } from '../../base/kv/value-references.ts';
 
 const latin1 = (max = 12): fc.Arbitrary<string> =>
   fc.uint8Array({ maxLength: max }).map((bytes) => Buffer.from(bytes).toString('latin1'));
@@ -157,6 +158,15 @@ const plainRequests = fc.oneof(
   fc.record({ kind: fc.constant('forget'), ...route, attemptId: key, others: list(key), span }),
   fc.record({ kind: fc.constant('blockers'), ...route, txnId: key, all: list(key) }),
   fc.record({ kind: fc.constant('describe'), ...route }),
+  fc.record({
+    kind: fc.constant('largeValues'),
+    ...route,
+    references: list(
+      fc
+        .tuple(key, number, fc.nat(7), number, number)
+        .map(([k, id, kind, size, ts]) => new LargeValue(k as Key, id, kind, size, ts as never)),
+    ),
+  }),
   fc.record({ kind: fc.constant('vote'), ...route, attemptId: latin1(13), anchor: key, span }),
   fc.record({ kind: fc.constant('checkGrant'), ...route, txnId: latin1(13), grant }),
 ) as fc.Arbitrary<unknown> as fc.Arbitrary<RangeRequest>;

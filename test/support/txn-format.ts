@@ -174,6 +174,7 @@ export function requestWords(
     case 'forget':
     case 'blockers':
     case 'readLease':
+    case 'largeValues':
     case 'describe':
       return undefined;
   }

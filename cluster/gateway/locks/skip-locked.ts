@@ -18,10 +18,13 @@ import type { LockedReply } from '../../protocol/replies.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { LockRequests } from './lock-client.ts';
+import { type LargeValueReader, wholeValues } from '../../../base/kv/whole-rows.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
 
-type Txn = TxnContext<'router'> & {
-  readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants'>;
-};
+type Txn = TxnContext<'router'> &
+  LargeValueReader & {
+    readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants'>;
+  };
 
 export async function lockFreeRows(
   txn: Txn,
@@ -49,7 +52,13 @@ export async function lockFreeRows(
         return reply && { range, here, reply };
       },
     );
-    const chosen = choose(txn, here, reply, (i, value) => accepts?.(from + i, value) ?? true);
+    const stored = reply.rows.map(({ value, isGranted }, i) => {
+      const own = isGranted ? footprint.writes.get(must(here[i])) : undefined;
+      return own === undefined ? value : (own ?? undefined);
+    });
+    const fetching = accepts === undefined ? stored : wholeValues(txn, here, stored, table);
+    const newest = isPromise(fetching) ? await fetching : fetching;
+    const chosen = choose(here, reply, newest, (i, value) => accepts?.(from + i, value) ?? true);
     footprint.grants.giveBack(chosen.unwanted);
     tried += chosen.tried;
     if (chosen.isStale) reached('lock: a row chosen by SKIP LOCKED had changed');
@@ -94,9 +103,9 @@ interface Chosen {
 }
 
 function choose(
-  { footprint }: Txn,
   keys: readonly Key[],
   { rows }: LockedReply,
+  values: readonly (Uint8Array | undefined)[],
   accepts: (index: number, value: Uint8Array) => boolean,
 ): Chosen {
   const taken: number[] = [];
@@ -109,8 +118,7 @@ function choose(
     const { value, isGranted, isChanged } = must(rows[i]);
     hasChanged ||= isChanged === true;
     const key = keys[i] as Key;
-    const own = isGranted ? footprint.writes.get(key) : undefined;
-    const newest = own === undefined ? value : (own ?? undefined);
+    const newest = values[i];
     const isWanted = !isStale && newest !== undefined && accepts(i, newest);
     if (isWanted && !isGranted) isStale = true;
     if (!isStale) tried++;

@@ -57,10 +57,12 @@ import type { AccessExecutor } from '../access/access-executor.ts';
 import type { AccessPlan, WriteAccess } from '../access/access-plan.ts';
 import type { FirstReply } from '../access/validity.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
+import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
 
 type Txn = TxnContext<'clock' | 'openingRounds'> &
   LockOwner &
   OptimisticTxn &
+  LargeValueReader &
   Pick<KvTxn, 'getMany'> & {
     readonly snapshot: Pick<TxnSnapshot, 'read' | 'advance' | 'requireMovable'>;
     readonly footprint: Pick<Footprint, 'writes' | 'rows' | 'deferred'>;

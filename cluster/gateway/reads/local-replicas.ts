@@ -8,6 +8,7 @@ import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { RangeReply, LogPosition } from '../../protocol/replies.ts';
 import type { SnapshotRead, ClosedAt } from '../../replica/closed-read.ts';
 import type { RequestWait } from '../../../base/waits.ts';
+import type { LargeValue } from '../../../base/kv/value-references.ts';
 
 export interface LocalReplicas {
   readClosed(
@@ -23,6 +24,8 @@ export interface LocalReplicas {
    * there is no such row or no local replica.
    */
   newestLocal(range: RangeId, key: Key): Uint8Array | undefined;
+  /** Reads large values from the local replicas. A value is undefined if none of them can supply it. */
+  largeValues(references: readonly LargeValue[]): MaybePromise<readonly (Uint8Array | undefined)[]>;
   hasNewerLocal(range: RangeId, key: Key, ts: Timestamp): boolean;
   leads(range: RangeId): boolean;
   leaseKeys(range: RangeId, keys: readonly Key[], onWanted: () => void): KeyLease | undefined;

@@ -31,8 +31,10 @@ import type { ScanningTxn } from './txn-cursor.ts';
 import { TxnCursor } from './txn-cursor.ts';
 import { replyBytes } from '../../protocol/bodies/read-batches.ts';
 import { must } from '../../../base/assert.ts';
+import { type LargeValue, totalSize } from '../../../base/kv/value-references.ts';
+import { wholeValues } from '../../../base/kv/whole-rows.ts';
 
-type Txn = TxnContext<'env' | 'router' | 'readLeases'> & {
+type Txn = TxnContext<'env' | 'router' | 'readLeases' | 'replicas'> & {
   readonly snapshot: SnapshotView;
   readonly footprint: Pick<Footprint, 'fences' | 'writes'>;
   readonly followerReads: Pick<FollowerReads, 'route' | 'isRemote' | 'buffers' | 'remoteReads'>;
@@ -107,6 +109,7 @@ class SpeculativeReads implements KvPrefetch {
       checkActive: () => txn.checkActive(),
       check: (reply) => txn.check(reply),
       sendOptions: () => txn.sendOptions(),
+      largeValues: (references) => this.#largeValues(references),
       snapshot: { ts, read: () => ts },
       protection: undefined,
       reservations: undefined,
@@ -138,7 +141,18 @@ class SpeculativeReads implements KvPrefetch {
     this.#spend(keys.length);
     const fences = this.#txn.footprint.fences.fencesToCheck(table);
     const gets = { ts: this.#buffer.ts, fences, isVersioned: false };
-    return this.#writes().overlay(keys, (missing) => getKeys(this.#detached, missing, gets));
+    const values = this.#writes().overlay(keys, (missing) =>
+      getKeys(this.#detached, missing, gets),
+    );
+    return thenMaybe(values, (found) => wholeValues(this.#detached, keys, found, table));
+  }
+
+  /** A reply from another node has most of its large values. The others are not worth a request. */
+  #largeValues(references: readonly LargeValue[]): MaybePromise<readonly Uint8Array[]> {
+    if (!this.#ports.tryCharge(totalSize(references))) giveUp();
+    return thenMaybe(this.#txn.services.replicas.largeValues(references), (contents) =>
+      contents.map((content) => content ?? giveUp()),
+    );
   }
 
   #scan(span: Span, table: TableFence | undefined, options: ScanOptions): KvCursor {

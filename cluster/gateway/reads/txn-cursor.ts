@@ -30,17 +30,20 @@ import type { TxnSnapshot } from './txn-snapshot.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import type { Protection } from '../reservations/protection.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { LargeValueReader, RowBatch } from '../../../base/kv/whole-rows.ts';
+import { UnfetchedRows } from '../../../base/kv/whole-rows.ts';
 
-export type ScanningTxn = TxnContext<'router'> & {
-  readonly snapshot: Pick<TxnSnapshot, 'read' | 'ts'>;
-  readonly protection: Pick<Protection, 'beforeScan'> | undefined;
-  readonly footprint: Pick<Footprint, 'fences'> & {
-    readonly reads: Pick<Footprint['reads'], 'addSpan'>;
-    readonly deferred: Pick<Footprint['deferred'], 'flush'>;
+export type ScanningTxn = TxnContext<'router'> &
+  LargeValueReader & {
+    readonly snapshot: Pick<TxnSnapshot, 'read' | 'ts'>;
+    readonly protection: Pick<Protection, 'beforeScan'> | undefined;
+    readonly footprint: Pick<Footprint, 'fences'> & {
+      readonly reads: Pick<Footprint['reads'], 'addSpan'>;
+      readonly deferred: Pick<Footprint['deferred'], 'flush'>;
+    };
+    readonly followerReads: Pick<FollowerReads, 'open' | 'send' | 'isLocal' | 'isRemote'>;
+    readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
   };
-  readonly followerReads: Pick<FollowerReads, 'open' | 'send' | 'isLocal' | 'isRemote'>;
-  readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
-};
 
 const BATCH_ROWS = 1000;
 const BATCH_BYTES = 512 * 1024;
@@ -48,8 +51,6 @@ const BATCH_BYTES = 512 * 1024;
 const BATCH_GROWTH = 4;
 /** Under a LIMIT, a rerun reserves this many batches one by one (TXN-43). Any other scan reserves its whole span. */
 const FIRM_BATCHES_MAX = 100;
-
-type Batch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
 export class TxnCursor implements KvCursor {
   isExhausted: boolean;
@@ -60,6 +61,7 @@ export class TxnCursor implements KvCursor {
   /** Returns the writes to overlay. Those of a view end at the view's creation. */
   readonly #writes: () => WriteBuffer;
   readonly #isReverse: boolean;
+  readonly #keepsReferences: boolean;
   /** The span that remains to be read. */
   #remaining: Span;
   #limit: number;
@@ -70,6 +72,8 @@ export class TxnCursor implements KvCursor {
   #decodedOf: DecodedColumns | undefined;
   /** Created if the first batch does not end the scan. */
   #ahead: ReadAhead | undefined;
+  /** The rest of a batch whose rows need large values. */
+  #unfetched: UnfetchedRows | undefined;
 
   constructor(
     txn: ScanningTxn,
@@ -87,6 +91,7 @@ export class TxnCursor implements KvCursor {
     this.#remaining = span;
     this.isExhausted = span.start >= span.end;
     this.#isReverse = options.reverse ?? false;
+    this.#keepsReferences = options.keepsReferences ?? false;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
     const isLimited = (options.expectedRows ?? this.#limit) < Infinity;
     this.#firmBatchesLeft = isLimited ? FIRM_BATCHES_MAX : 0;
@@ -107,7 +112,8 @@ export class TxnCursor implements KvCursor {
     });
   }
 
-  #next(): MaybePromise<Batch | undefined> {
+  #next(): MaybePromise<RowBatch | undefined> {
+    if (this.#unfetched !== undefined) return this.#nextWhole(this.#unfetched);
     if (this.isExhausted || this.#limit <= 0) return undefined;
     const ready =
       this.#txn.footprint.deferred.flush(this.#table)?.then(() => this.#reserve()) ??
@@ -119,6 +125,15 @@ export class TxnCursor implements KvCursor {
     return thenMaybe(ts, (readTs) => this.#fetch(readTs));
   }
 
+  #nextWhole(rows: UnfetchedRows): MaybePromise<RowBatch> {
+    return thenMaybe(rows.next(this.#txn), (batch) => {
+      if (!rows.isDone) return batch;
+      this.#unfetched = undefined;
+      this.isExhausted = this.#remaining.start >= this.#remaining.end;
+      return batch;
+    });
+  }
+
   #reserve(): Promise<void> | undefined {
     return (
       this.#reader &&
@@ -127,7 +142,7 @@ export class TxnCursor implements KvCursor {
   }
 
   /** Reserves the rest of the span in the round trip of the next batch, if that needs one. */
-  #fetchProtected(): MaybePromise<Batch | undefined> {
+  #fetchProtected(): MaybePromise<RowBatch | undefined> {
     const { snapshot, followerReads, protection } = this.#txn;
     const open = (): MaybePromise<Timestamp> => snapshot.read(() => this.#open());
     let early: { span: Span; ts: Timestamp; reply: RangeReply } | undefined;
@@ -152,6 +167,7 @@ export class TxnCursor implements KvCursor {
 
   close(): void {
     this.#limit = 0;
+    this.#unfetched = undefined;
     this.#ahead?.clear();
   }
 
@@ -165,7 +181,7 @@ export class TxnCursor implements KvCursor {
     return span && { range: this.#rangeOf(span), request: this.#request(span, TS_ZERO) };
   }
 
-  #fetch(ts: Timestamp): MaybePromise<Batch | undefined> {
+  #fetch(ts: Timestamp): MaybePromise<RowBatch | undefined> {
     const range = this.#rangeOf(this.#remaining);
     const span = this.#partOf(this.#remaining, range);
     if (span === undefined)
@@ -183,7 +199,7 @@ export class TxnCursor implements KvCursor {
   }
 
   /** After a split or merge, the next batch has other bounds. */
-  async #fetchMoved(ts: Timestamp): Promise<Batch | undefined> {
+  async #fetchMoved(ts: Timestamp): Promise<RowBatch | undefined> {
     this.#ahead?.clear();
     const { span, reply } = await atKey(
       this.#txn.services.router,
@@ -242,7 +258,7 @@ export class TxnCursor implements KvCursor {
     };
   }
 
-  #take(span: Span, reply: RangeReply, ts: Timestamp): MaybePromise<Batch | undefined> {
+  #take(span: Span, reply: RangeReply, ts: Timestamp): MaybePromise<RowBatch | undefined> {
     this.#txn.check(reply);
     if (reply.kind !== 'rows' && reply.kind !== 'packed') {
       throw new KvError('unavailable', 'unexpected reply to a scan request');
@@ -279,6 +295,11 @@ export class TxnCursor implements KvCursor {
     this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH);
     if (!this.isExhausted) (this.#ahead ??= new ReadAhead()).note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;
+    this.#unfetched = this.#keepsReferences ? undefined : UnfetchedRows.of(batch, this.#table);
+    if (this.#unfetched !== undefined) {
+      this.isExhausted = false;
+      return this.#nextWhole(this.#unfetched);
+    }
     if (!isEmpty) return batch;
     // A large transaction may have deleted many whole batches. Continue asynchronously then, to avoid a stack overflow.
     return writes.isLarge ? Promise.resolve().then(() => this.#next()) : this.#next();
@@ -299,7 +320,7 @@ export class TxnCursor implements KvCursor {
   }
 }
 
-function rowsOf(batch: Batch | undefined): readonly KvRow[] | undefined {
+function rowsOf(batch: RowBatch | undefined): readonly KvRow[] | undefined {
   return batch !== undefined && 'parts' in batch ? batch.parts.flatMap(unpacked) : batch;
 }
 

@@ -73,7 +73,7 @@ async function changedKeys(own: LocalVersions, span: Span, ts: Timestamp): Promi
   const stream = own.versions(span, ts);
   try {
     for (let versions = await stream.next(); versions; versions = await stream.next()) {
-      for (const { key } of versions) if (key !== keys.at(-1)) keys.push(key);
+      for (const { key } of versions) if (key !== keys.at(-1) && key < span.end) keys.push(key);
       if (keys.length > CHANGED_MAX)
         throw new KvError('conflict', 'too many rows changed during the index build');
     }

@@ -20,6 +20,9 @@ import { deletesOf, holderKeys } from './pending-writes.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import { refused } from '../replies.ts';
 import { assert } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { isLargeRow } from '../../../base/kv/value-references.ts';
+import { SINCE } from '../../../base/version.ts';
 
 /**
  * Assigns the timestamp and proposes the entry. `writes` are all unstaged writes in ascending key order, including
@@ -66,8 +69,9 @@ export function proposeCommit(
     recentReads.noteKeys(job.programReads ?? [], ts);
   }
   const { anchor, span, participants } = commit;
+  const rowBytesMax = rowBytesMaxFor(replica, writes, stagedParts);
   const command: Command = onePhase
-    ? { kind: 'commit', ts, attemptId, writes, stagedParts, participants }
+    ? { kind: 'commit', ts, attemptId, writes, stagedParts, participants, rowBytesMax }
     : {
         kind: 'prepare',
         ts,
@@ -80,6 +84,7 @@ export function proposeCommit(
         anchor,
         span,
         participants,
+        rowBytesMax,
       };
   // CLOCK-6: publish while the entry is replicated. The gateway does that once for all prepare records of an attempt.
   if (!isPublishedByAppends(replica) && replica.host.settings.shortcuts['early-publish']) {
@@ -109,6 +114,18 @@ export function proposeCommit(
       resolve({ kind: 'unavailable', reason: 'its Raft log is not accepting entries' });
     } else if (job.asked.acceptsEarlyReply === true) planEarlyReply(job, holder, resolve);
   });
+}
+
+function rowBytesMaxFor(
+  { host }: Replica,
+  writes: readonly Write[],
+  stagedParts: number,
+): number | undefined {
+  const { rowBytesMax } = bulkSizes;
+  if (host.version.current < SINCE.largeValues) return undefined;
+  for (const { value } of writes)
+    if (value !== null && isLargeRow(value[0], value.length, rowBytesMax)) return rowBytesMax;
+  return stagedParts > 0 ? rowBytesMax : undefined;
 }
 
 /** These come before the proposal. A violation then fails one attempt, and leaves the log and the leader intact. */

@@ -27,6 +27,9 @@ import type { Write } from '../../protocol/requests.ts';
 import type { LeaderState } from '../leader-state.ts';
 import type { PendingCommit } from './pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
+import { WITH_REFERENCES, totalSize, withContents } from '../../../base/kv/value-references.ts';
+import { FETCHED_BYTES, wantedOf } from '../../../base/kv/whole-rows.ts';
+import { readLiveValues } from '../../../storage/mvcc/large/read-values.ts';
 
 /** What blocks a row program: the pending commit `holder`, or the row lock on `key` if `holder` is undefined. */
 interface Obstacle {
@@ -81,7 +84,7 @@ export class LeaderTxn implements RowTxn {
     return keys.map((key) => {
       this.#requireFree(key, table, ANY.strength);
       const { value, ts } = this.#newest(key) ?? {};
-      return value ? { value, ts } : undefined;
+      return value ? { value: this.#whole(key, value, table), ts } : undefined;
     });
   }
 
@@ -92,7 +95,11 @@ export class LeaderTxn implements RowTxn {
   ): LockedRow[] {
     return keys.map((key) => {
       this.#requireFree(key, table, strength);
-      return { key, value: this.#read(key) };
+      const value = this.#read(key);
+      return {
+        key,
+        value: value?.[0] === WITH_REFERENCES ? this.#whole(key, value, table) : value,
+      };
     });
   }
 
@@ -151,6 +158,18 @@ export class LeaderTxn implements RowTxn {
       return false;
     reached('row program: ran while another queued program held the row lock');
     return true;
+  }
+
+  /** A row with many bytes of large values is left to an ordinary transaction, so that the step stays short. */
+  #whole(key: Key, value: Uint8Array, table: TableFence | undefined): Uint8Array {
+    const wanted = wantedOf(key, value, table);
+    const contents =
+      totalSize(wanted) > FETCHED_BYTES
+        ? undefined
+        : readLiveValues(this.#replica.host.mvcc, wanted);
+    if (contents === undefined) throw STOPPED;
+    this.#replica.host.env.counters.largeValuesRead += wanted.length;
+    return withContents(value, wanted, contents);
   }
 
   #read(key: Key): Uint8Array | undefined {

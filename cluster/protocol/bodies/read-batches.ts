@@ -1,6 +1,6 @@
 /** Many snapshot reads for one node, in one message. They may be for any of the ranges that it leads. */
-import { UINT, list, record } from '../fields.ts';
-import { REPLY, REQUEST } from '../range-codec.ts';
+import { UINT, list, record, sized } from '../fields.ts';
+import { REPLY, REQUEST_BODY } from '../range-codec.ts';
 import type { RangeReply } from '../replies.ts';
 import type { RangeRequest } from '../requests.ts';
 
@@ -10,7 +10,7 @@ export interface ReadBatch {
   readonly bytesMax: number;
 }
 
-export const READ_BATCH = record<ReadBatch>({ reads: list(REQUEST), bytesMax: UINT });
+export const READ_BATCH = record<ReadBatch>({ reads: list(sized(REQUEST_BODY)), bytesMax: UINT });
 export const BATCH_REPLIES = list(REPLY);
 
 /** The memory that a decoded row takes in addition to its key and value. */

@@ -227,6 +227,7 @@ export const LIMITED_FUNCTIONS: readonly OwnedObject[] = [
   forSuperusers('pg_stat_reset_conflicts()'),
   forSuperusers('pg_stat_reset_queries()'),
   forMonitors('quorate_check_catalog()'),
+  forSuperusers('quorate_check_large_values()'),
   ...['', '26', '26,26', '26,26,20'].map((types) =>
     forSuperusers(`pg_stat_statements_reset(${types})`),
   ),

@@ -13,6 +13,7 @@ import { Speculation } from '../speculation.ts';
 import { codecOf } from '../tables/table-codec.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import type { ReferentialPorts } from './referential-ports.ts';
+import { constraintFence } from '../tables/needed-values.ts';
 
 /** A foreign key with more events is left to the runahead of its own search. */
 const EVENTS_MAX = 256;
@@ -64,7 +65,12 @@ export class ActionPrefetch {
       // The requests must be those of referrers.ts.
       const options = isRestricting && link.isCovered && rows.length === 1 ? { limit: 1 } : {};
       const fetchesRows = link.secondaryIndex !== undefined;
-      const read = { codec: codecOf(link.from), options, fetchesRows };
+      const read = {
+        codec: codecOf(link.from),
+        fence: constraintFence(link.from),
+        options,
+        fetchesRows,
+      };
       return rows.map((row) =>
         speculation.run(() => {
           const span = link.spanFor(row, this.#ports.ctx);

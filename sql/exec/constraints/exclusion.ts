@@ -35,6 +35,7 @@ import { endOfOrderedEntries, isIntervalKey } from '../indexes/interval-keys.ts'
 import { extentOf, limitsOf } from '../../types/ranges/extents.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { Runahead } from '../runahead.ts';
+import { constraintFence } from '../tables/needed-values.ts';
 
 /**
  * The keys of two rows that together violate the constraint. The newer row comes first, if it is known which that is.
@@ -347,7 +348,7 @@ class Exclusion {
     isWanted: (entry: Entry) => boolean,
   ): Steps<Entry | undefined> {
     if (span.start >= span.end) return undefined;
-    const cursor = txn.scan(span, codecOf(this.#index.table).fence, options);
+    const cursor = txn.scan(span, constraintFence(this.#index.table), options);
     try {
       for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
         const found = this.#entriesOf(rows).find(isWanted);

@@ -158,7 +158,7 @@ export class ForeignKeyLink implements ScanSite {
   /** Adds the schema version of the referenced table, or of its partition, to a referenced key. */
   fenced(key: Key): FencedKey {
     const table = this.tree === undefined ? this.to : memberAt(this.tree, key).table;
-    return { key, table: codecOf(table).fence };
+    return { key, table: codecOf(table).keyFence };
   }
 
   /** Returns, for each key, whether the referenced table has a row with it, or rows that cover its period. */
@@ -169,7 +169,7 @@ export class ForeignKeyLink implements ScanSite {
   ): Steps<readonly boolean[]> {
     if (this.key.hasPeriod) return this.#areCovered(txn, keys, yielder);
     if (this.tree !== undefined) return this.#haveRowsInPartitions(txn, keys, this.tree);
-    return wait(txn.haveRows(keys, codecOf(this.to).fence));
+    return wait(txn.haveRows(keys, codecOf(this.to).keyFence));
   }
 
   *#areCovered(
@@ -194,7 +194,7 @@ export class ForeignKeyLink implements ScanSite {
     const there = new Set<Key>();
     for (const codec of new Set(keys.map(codecAt))) {
       const own = keys.filter((key) => codecAt(key) === codec);
-      const found = yield* wait(txn.haveRows(own, codec.fence));
+      const found = yield* wait(txn.haveRows(own, codec.keyFence));
       for (const [i, key] of own.entries()) if (found[i] === true) there.add(key);
     }
     return keys.map((key) => there.has(key));
@@ -212,7 +212,7 @@ export class ForeignKeyLink implements ScanSite {
     if (txn.lockConstraintKeys === undefined || this.key.hasPeriod || isLeaseTable(this.to))
       return false;
     if (this.tree === undefined)
-      return txn.lockConstraintKeys(keys, codecOf(this.to).fence, options);
+      return txn.lockConstraintKeys(keys, codecOf(this.to).keyFence, options);
     const byPartition = new Map<TableFence, Key[]>();
     for (const key of keys) {
       const { table } = this.fenced(key);

@@ -17,7 +17,7 @@ export function unusedKey(
   { format, lock }: { readonly format: DetailContext; readonly lock: LockOptions },
 ): Presumption {
   const failure = (): Error => duplicateKey(codec, key, row, format);
-  return { key, table: codec.fence, expects: 'unused', lock, failure };
+  return { key, table: codec.keyFence, expects: 'unused', lock, failure };
 }
 
 export function referencedRow(

@@ -22,6 +22,7 @@ import type { UpdatedKeys } from '../tables/table-writer.ts';
 import type { EventHandler } from '../triggers/event-queue.ts';
 import { isLeaseTable } from '../../catalog/tables/lease-table.ts';
 import { referencedRow } from './presumed-constraints.ts';
+import { constraintFence } from '../tables/needed-values.ts';
 
 /**
  * A queued foreign key check: the key of the written row, the key that it references (null if no row can match), and a
@@ -251,7 +252,7 @@ export class ReferenceCheck implements EventHandler {
 
   *#rowAt({ from }: ForeignKeyLink, key: Key): Steps<Row | undefined> {
     const codec = codecOf(from);
-    const value = yield* wait(this.#context.ports.txn.get(key, codec.fence));
+    const value = yield* wait(this.#context.ports.txn.get(key, constraintFence(from)));
     return value === undefined ? undefined : codec.readRow({ key, value });
   }
 }

@@ -27,6 +27,7 @@ import type { SpanRead } from '../operators/prefetch-span.ts';
 import { prefetchSpan } from '../operators/prefetch-span.ts';
 import { Runahead, prefetcherOf } from '../runahead.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { constraintFence } from '../tables/needed-values.ts';
 
 /** A table that holds referencing rows: the table of the foreign key, or one of its partitions. */
 interface ReferencingTable {
@@ -228,7 +229,7 @@ export class Referrers {
   /** Reads a cached row again. Returns undefined if it has been deleted or now references another key. */
   *#readAgain({ holder, key }: Referrer, referenced: Key): Steps<Referrer | undefined> {
     const codec = codecOf(holder.link.from);
-    const value = yield* wait(this.#context.ports.txn.get(key, codec.fence));
+    const value = yield* wait(this.#context.ports.txn.get(key, constraintFence(codec.table)));
     if (value === undefined) return undefined;
     const row = codec.readRow({ key, value });
     return this.#referenceOf(holder, row) === referenced ? { holder, key, row } : undefined;
@@ -300,6 +301,7 @@ export class Referrers {
       span,
       oid,
       codec,
+      fence: constraintFence(link.from),
       options,
       fetchesRows,
     }));
@@ -313,7 +315,7 @@ export class Referrers {
     ports.tables.countScans(holder.link.from, oid, 1);
     // All partitions count as one scan of the foreign key's table.
     ports.tally?.add(this.#link, holder === wanted.first ? 1 : 0, 0, 0);
-    const cursor = ports.txn.scan(span, codec.fence, options);
+    const cursor = ports.txn.scan(span, constraintFence(codec.table), options);
     try {
       while (cursor.isExhausted !== true) {
         const next = cursor.next();
@@ -396,7 +398,9 @@ export class Referrers {
   ): Steps<KvRow[]> {
     const codec = codecOf(from);
     const keys = entries.map((entry) => codec.keyOfEntry(entry));
-    const values = yield* wait(this.#context.ports.txn.getMany(keys, codec.fence, filter));
+    const values = yield* wait(
+      this.#context.ports.txn.getMany(keys, constraintFence(from), filter),
+    );
     return keys
       .map((key, i) => ({ key, value: values[i] }))
       .filter((row): row is KvRow => row.value !== undefined);

@@ -40,7 +40,8 @@ export function* eachSortedEntries(
   ports: EntryPorts,
   visit: (entries: PackedRows) => Steps<void>,
 ): Steps<void> {
-  const { span, fence } = codecOf(index.table);
+  const codec = codecOf(index.table);
+  const [span, fence] = [codec.span, codec.fenceFor(index.ordinals)];
   const sorter = new EntrySorter(index.prefix, ports);
   const yielder = new Yielder(ports);
   const check = storableKeyCheck(index, ports.kv.clusterVersion());

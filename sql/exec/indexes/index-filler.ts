@@ -64,12 +64,13 @@ export function* fillIndex(ports: EntryPorts, build: IndexBuild): Steps<boolean>
 function* hasAllRows(ports: EntryPorts, build: IndexBuild): Steps<boolean> {
   const known = yield* findIndex(ports, build);
   if (known === undefined) return false;
-  const { span, fence } = codecOf(known.table);
+  const codec = codecOf(known.table);
+  const fence = codec.fenceFor(known.index.ordinals);
   const txn = ports.kv.begin({ txnMaxBytes: 0, signal: ports.signal });
   const yielder = new Yielder(ports);
   let missing = 0;
   try {
-    yield* eachPart(txn.scan(span, fence), (part) =>
+    yield* eachPart(txn.scan(codec.span, fence), (part) =>
       yielder.inParts(part.from, part.to, (from, to) =>
         visitEntries(known.index, { rows: part.rows, from, to }, () => missing++),
       ),
@@ -152,8 +153,8 @@ interface Filled {
 function* fillBatch(ports: EntryPorts, batch: FillBatch): Steps<Filled> {
   const txn = ports.kv.begin({ txnMaxBytes: TXN_BYTES, signal: ports.signal });
   try {
-    const { table, span } = batch;
-    const cursor = txn.scan(span, codecOf(table).fence, { limit: batch.rows });
+    const { table, index, span } = batch;
+    const cursor = txn.scan(span, codecOf(table).fenceFor(index.ordinals), { limit: batch.rows });
     let last: Key | undefined;
     let count = 0;
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {

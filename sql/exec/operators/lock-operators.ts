@@ -78,21 +78,22 @@ export class LockedPointsOperator implements Operator {
 
   *#lockAndRead(keys: readonly Key[], batch: Batch): Steps<void> {
     const { predicate } = this.#input;
-    const { codec } = this.#spec;
+    const { fence } = this.#spec;
+    const target = { table: this.#spec.codec.table, fence };
     let locked: readonly LockedRow[];
     try {
-      locked = yield* lockRows(this.#txn, keys, codec, this.#lock);
+      locked = yield* lockRows(this.#txn, keys, target, this.#lock);
     } catch (error) {
       const matches = predicate && ((row: KvRow): boolean => predicate(decodeRow(this.#spec, row)));
-      const lookup = { txn: this.#txn, fence: codec.fence, keys, matches };
+      const lookup = { txn: this.#txn, fence, keys, matches };
       const fewer = yield* keysToLockAfter(error, lookup);
-      locked = fewer.length === 0 ? [] : yield* lockRows(this.#txn, fewer, codec, this.#lock);
+      locked = fewer.length === 0 ? [] : yield* lockRows(this.#txn, fewer, target, this.#lock);
     }
     const reads = this.#reads;
     for (const { key, value: latest } of locked) {
       // The statement must not see what its own triggers and functions have written.
       const isOwn = reads !== undefined && this.#txn.wrote(key);
-      const value = isOwn ? yield* wait(reads.get(key, this.#spec.codec.fence)) : latest;
+      const value = isOwn ? yield* wait(reads.get(key, fence)) : latest;
       if (value === undefined || this.#written?.has(key) === true) continue;
       if (this.#tally !== undefined) this.#tally.rows++;
       this.#input.countReads?.(1);
@@ -283,7 +284,7 @@ function sortedKeys(keys: Key[]): Key[] {
 export function* lockRows(
   txn: KvTxn,
   keys: readonly Key[],
-  { fence, table }: TableCodec,
+  { fence, table }: Pick<TableCodec, 'fence' | 'table'>,
   lock: LockOptions,
 ): Steps<LockedRow[]> {
   try {
@@ -324,7 +325,8 @@ export function* lockRowsAt(
       ? { ...lock, upcoming: () => locksOf(keys.slice(to), codecAt, lock) }
       : lock;
     try {
-      yield* lockRows(txn, keys.slice(from, to), codecAt(must(keys[from])), options);
+      const { table, keyFence } = codecAt(must(keys[from]));
+      yield* lockRows(txn, keys.slice(from, to), { table, fence: keyFence }, options);
     } catch (error) {
       if (!isSnapshotMoved(error)) throw error;
       moved ??= error;
@@ -339,7 +341,7 @@ function locksOf(
   codecAt: CodecAt,
   { strength }: LockOptions,
 ): UpcomingLock[] {
-  return keys.map((key) => ({ keys: [key], table: codecAt(key).fence, strength }));
+  return keys.map((key) => ({ keys: [key], table: codecAt(key).keyFence, strength }));
 }
 
 /** Converts a `lock_not_available` error to an SQL error that names the table. Other errors are returned unchanged. */

@@ -51,7 +51,7 @@ export function* fetchPoints(
 function* fetchDistinct(
   lists: readonly (readonly Key[])[],
   source: RowSource,
-  { codec }: ScanSpec,
+  { fence }: ScanSpec,
   filter: ReadFilter | undefined,
 ): Steps<ReadonlyMap<Key, KvRow>> {
   const found = new Map<Key, KvRow>();
@@ -61,11 +61,11 @@ function* fetchDistinct(
   const only = distinct[0];
   if (only === undefined) return found;
   if (distinct.length === 1) {
-    const value = yield* wait(source.get(only, codec.fence, filter));
+    const value = yield* wait(source.get(only, fence, filter));
     if (value !== undefined) found.set(only, { key: only, value });
     return found;
   }
-  const values = yield* wait(source.getMany(distinct, codec.fence, filter));
+  const values = yield* wait(source.getMany(distinct, fence, filter));
   distinct.forEach((key, i) => {
     const value = values[i];
     if (value !== undefined) found.set(key, { key, value });

@@ -1,5 +1,5 @@
 /** The runahead task of a loop over index spans. */
-import type { KvCursor, KvReads, KvRow, ScanOptions } from '../../../base/kv/kv-txn.ts';
+import type { KvCursor, KvReads, KvRow, ScanOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -8,6 +8,7 @@ import { keysPerRequest } from './key-chunks.ts';
 
 export interface SpanRead {
   readonly codec: TableCodec;
+  readonly fence: TableFence;
   readonly options: ScanOptions;
   /** Whether the span has entries of a secondary index, whose rows are needed too. */
   readonly fetchesRows: boolean;
@@ -22,9 +23,9 @@ export function* batchOf(cursor: KvCursor): Steps<readonly KvRow[] | undefined> 
 export function* prefetchSpan(
   reads: KvReads,
   span: Span,
-  { codec, options, fetchesRows }: SpanRead,
+  { codec, fence, options, fetchesRows }: SpanRead,
 ): Steps<void> {
-  const cursor = reads.scan(span, codec.fence, options);
+  const cursor = reads.scan(span, fence, options);
   try {
     for (let left = options.expectedRows ?? Infinity; left > 0;) {
       const entries = yield* wait(cursor.next());
@@ -32,7 +33,7 @@ export function* prefetchSpan(
       left -= entries.length;
       const keys = fetchesRows ? entries.map((entry) => codec.keyOfEntry(entry)) : [];
       while (keys.length > 0)
-        yield* wait(reads.getMany(keys.splice(0, keysPerRequest(codec, keys.length)), codec.fence));
+        yield* wait(reads.getMany(keys.splice(0, keysPerRequest(codec, keys.length)), fence));
     }
   } finally {
     cursor.close();

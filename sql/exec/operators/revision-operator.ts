@@ -54,7 +54,7 @@ export function* withRevisions(
     const count = keysPerRequest(codec, keys.length - from);
     const some = keys.slice(from, from + count);
     some.length = endOfTable(some, codecAt, 0);
-    const versions = yield* wait(reads.getVersions(some, codec.fence));
+    const versions = yield* wait(reads.getVersions(some, codec.keyFence));
     some.forEach((key, i) => revisions.set(key, datumOf(versions[i])));
     noteFetchedRows(
       codec,

@@ -6,14 +6,14 @@ import type { DecodedColumns, PackedPart } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { NO_STEPS, wait } from '../../../base/steps.ts';
-import type { KvCursor, KvRow, KvTxn, ScanOptions } from '../../../base/kv/kv-txn.ts';
+import type { KvCursor, KvRow, KvTxn, ScanOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
 import { evaluating, OffloadWait, evaluatingWhile } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import type { Predicate } from '../../compile/row-env.ts';
-import { Yielder } from '../operator.ts';
+import { Yielder, largeValuesOf } from '../operator.ts';
 import type { RowReader, TableCodec } from '../tables/table-codec.ts';
 import type { ScanColumns } from '../vectors/scan-columns.ts';
 import type { Narrow } from '../vectors/selection.ts';
@@ -27,6 +27,9 @@ import type { Task } from '../runahead.ts';
 import { Runahead } from '../runahead.ts';
 import { batchOf, prefetchSpan } from './prefetch-span.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { PackedRows } from '../../../base/packed-rows.ts';
+import { mayHaveReferences } from '../../../base/kv/whole-rows.ts';
+import { type LargeSlot, LateRows } from '../tables/unfetched-values.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
 export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan' | 'prefetcher'> {
@@ -52,6 +55,10 @@ export interface PendingAccess {
 
 export interface ScanSpec {
   readonly codec: TableCodec;
+  /** Names the columns whose large values the rows must have. */
+  readonly fence: TableFence;
+  /** Set if a `ScanOperator` should read with this fence, and fetch the values of `slots` only for rows that pass. */
+  readonly late?: { readonly fence: TableFence; readonly slots: readonly LargeSlot[] } | undefined;
   /** Whether the scan reads the primary index. If not, it reads secondary index entries and then fetches their rows. */
   readonly isPrimary: boolean;
   readonly isReverse: boolean;
@@ -141,6 +148,9 @@ export class ScanOperator implements Operator {
   /** The entries that `skip` has still to leave out. A scan with a limit and no predicate reads none in packed form. */
   #unskipped = 0;
   readonly #ports: ExecPorts;
+  readonly #fence: TableFence;
+  /** The rows that have passed the predicate, and wait for their large values. */
+  #late: LateRows | undefined;
   /** Set if there are several spans. They are in the order of the scan. */
   #ahead:
     | {
@@ -157,6 +167,7 @@ export class ScanOperator implements Operator {
     this.#meter = new BatchMeter(ports);
     this.#tally = ports.tally;
     this.#ports = ports;
+    this.#fence = (spec.late ?? spec).fence;
   }
 
   next(): Steps<Batch | undefined> {
@@ -165,21 +176,25 @@ export class ScanOperator implements Operator {
   }
 
   get #isAtEnd(): boolean {
-    return this.#isDone && this.#unfetched === undefined && !this.#mayHavePacked;
+    const hasRows = this.#unfetched !== undefined || this.#late?.isEmpty === false;
+    return this.#isDone && !hasRows && !this.#mayHavePacked;
   }
 
   *#nextBatch(): Steps<Batch | undefined> {
     const meter = this.#meter;
     for (;;) {
+      if (this.#late?.isEmpty === false)
+        return (yield* this.#late.take()).map((row) => meter.add(row));
       const batch: Batch = [];
       const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return undefined;
-        yield* this.#visitRows(rows, (row) => batch.push(meter.add(row)));
+        yield* this.#visitRows(rows, this.#holding(rows) ?? ((row) => batch.push(meter.add(row))));
         this.#count(rows.length);
       } else {
-        yield* this.#visitInParts(part, (row) => batch.push(meter.add(row.slice())));
+        const hold = this.#holding(part.rows);
+        yield* this.#visitInParts(part, hold ?? ((row) => batch.push(meter.add(row.slice()))));
         this.#count(part.to - part.from);
       }
       if (batch.length > 0) return batch;
@@ -188,17 +203,32 @@ export class ScanOperator implements Operator {
 
   *visit(visit: Visit, first?: Narrow): Steps<void> {
     while (!this.#isAtEnd) {
+      if (this.#late?.isEmpty === false) {
+        yield* this.#yielder.each(yield* this.#late.take(), (row) => visit(row));
+        continue;
+      }
       const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return;
-        yield* this.#visitRows(rows, visit);
+        yield* this.#visitRows(rows, this.#holding(rows) ?? visit);
         this.#count(rows.length);
       } else {
-        yield* this.#visitInParts(part, visit, first);
+        const hold = this.#holding(part.rows);
+        yield* this.#visitInParts(part, hold ?? visit, hold ? undefined : first);
         this.#count(part.to - part.from);
       }
     }
+  }
+
+  /** Returns where the rows that pass go instead of the consumer, if they may need large values. */
+  #holding(rows: readonly KvRow[] | PackedRows): Visit | undefined {
+    const { late } = this.#spec;
+    if (late === undefined) return undefined;
+    if (!(rows instanceof PackedRows ? rows.hasReferences : mayHaveReferences(rows)))
+      return undefined;
+    const held = (this.#late ??= new LateRows(largeValuesOf(this.#ports), late.slots));
+    return (row) => held.add(row.slice());
   }
 
   /** The skipped index entries are read and validated like any others. Their rows cannot affect the result. */
@@ -214,6 +244,7 @@ export class ScanOperator implements Operator {
     this.#isDone = true;
     this.#parts = [];
     this.#unfetched = undefined;
+    this.#late = undefined;
     this.#ahead?.runahead.close();
     this.#cursor?.close();
     this.#cursor = undefined;
@@ -364,7 +395,7 @@ export class ScanOperator implements Operator {
       ? all.slice(all.length - to, all.length - from).reverse()
       : all.slice(from, to);
     const { source, filter } = this.#input;
-    const { fence } = this.#spec.codec;
+    const fence = this.#fence;
     const [only] = keys;
     if (only !== undefined && keys.length === 1) {
       const value = yield* wait(source.get(only, fence, filter));
@@ -377,7 +408,7 @@ export class ScanOperator implements Operator {
   }
 
   *#nextOfSpans(spans: readonly Span[]): Steps<readonly KvRow[] | undefined> {
-    const { isReverse, codec } = this.#spec;
+    const { isReverse } = this.#spec;
     const { source, limit, predicate, length, filter, expectedRows, entryFilter } = this.#input;
     const isBounded = predicate === undefined && limit < Infinity;
     const mayPack = this.#spec.isPrimary && !isReverse && !isBounded;
@@ -401,7 +432,7 @@ export class ScanOperator implements Operator {
           ? { reverse: isReverse, limit, filter }
           : { reverse: isReverse, expectedRows, filter };
         if (spans.length > 1 && this.#ahead === undefined) this.#planRunahead(spans, options);
-        this.#cursor = source.scan(span, codec.fence, options);
+        this.#cursor = source.scan(span, this.#fence, options);
         this.#spanRows = 0;
         this.#isLong = mayPack && !isShort && (length?.rows ?? 0) >= PACKED_ROWS_MIN;
         this.#hasManyEntries = mayPackEntries && (length?.rows ?? 0) >= PACKED_ENTRIES_MIN;
@@ -425,7 +456,7 @@ export class ScanOperator implements Operator {
     const { source, limit, expectedRows = limit } = this.#input;
     const readsAll = expectedRows === Infinity && source.noteEntries === undefined;
     const gathersKeys = readsAll && isRewriteOn('gathered row fetches');
-    const read = { codec, options, fetchesRows: !isPrimary && !gathersKeys };
+    const read = { codec, fence: this.#fence, options, fetchesRows: !isPrimary && !gathersKeys };
     const task: Task<Span> = (span, { prefetch }) => prefetchSpan(prefetch.reads, span, read);
     this.#ahead = {
       runahead: new Runahead(source, this.#ports, task, expectedRows),
@@ -443,7 +474,7 @@ export class ScanOperator implements Operator {
   *#rowsOf(keys: readonly Key[]): Steps<readonly KvRow[]> {
     const { codec } = this.#spec;
     if (keys.length === 0) return [];
-    const values = this.#input.source.getMany(keys, codec.fence, this.#input.filter);
+    const values = this.#input.source.getMany(keys, this.#fence, this.#input.filter);
     const rows = presentRows(keys, values instanceof Promise ? yield* wait(values) : values);
     // A queue claim advances the snapshot without validating its scan, so a candidate may be gone by now.
     const isSameSnapshot = this.#entriesTs === this.#input.txn?.snapshotTs;
@@ -573,7 +604,7 @@ export function decodeRow({ read, withKey }: ScanSpec, kvRow: KvRow): Datum[] {
   return read.readWithKey?.(kvRow) ?? appended(read(kvRow), kvRow.key);
 }
 
-function presentRows(
+export function presentRows(
   keys: readonly Key[],
   values: readonly (Uint8Array | undefined)[],
 ): readonly KvRow[] {

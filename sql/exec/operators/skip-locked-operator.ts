@@ -24,12 +24,16 @@ import { RowKeySet } from '../spill/row-key-set.ts';
 import type { CodecAt, LockPorts } from './lock-operators.ts';
 import { endOfTable, lockRowsAt, unwrittenRows } from './lock-operators.ts';
 import { must } from '../../../base/assert.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
+import type { TableCodec } from '../tables/table-codec.ts';
 
 /** A table whose rows are locked. */
 export interface SkipLockedTarget {
   /** Position of this table's row key in the input rows. */
   readonly slot: number;
   readonly codecAt: CodecAt;
+  /** Returns the fence that fetches the large values which the input rows have. */
+  readonly fenceOf: (codec: TableCodec) => TableFence;
   /**
    * Set if this table is locked without SKIP LOCKED, so that its rows are never skipped. Undefined if locked rows are
    * skipped.
@@ -179,7 +183,7 @@ export class SkipLockedOperator implements Operator {
 
   *#lock(
     rows: readonly Row[],
-    { slot, codecAt, lock, strength, refresh }: SkipLockedTarget,
+    { slot, codecAt, fenceOf, lock, strength, refresh }: SkipLockedTarget,
     limit: number,
   ): Steps<{ readonly rows: Batch; readonly tried: number }> {
     const { txn, reads } = this.#options;
@@ -213,7 +217,7 @@ export class SkipLockedOperator implements Operator {
       let free: SkipLockedResult;
       try {
         if (refresh !== undefined) reads.asked = asked;
-        free = yield* wait(txn.lockSkipLocked(asked, codecAt(must(asked[0])).fence, options));
+        free = yield* wait(txn.lockSkipLocked(asked, fenceOf(codecAt(must(asked[0]))), options));
       } finally {
         reads.asked = [];
       }

@@ -71,7 +71,7 @@ export class TentativeScan implements Operator {
       const limit = Math.min(wanted, ENTRIES_MAX + 1) - entries.length;
       if (limit <= 0) break;
       if (yielder.isDue()) yield* yielder.yieldNow();
-      const cursor = this.#input.source.scan(span, this.#spec.codec.fence, { limit, filter });
+      const cursor = this.#input.source.scan(span, this.#spec.codec.keyFence, { limit, filter });
       try {
         for (let rows = yield* wait(cursor.next()); rows !== undefined;) {
           entries.push(...rows);

@@ -13,6 +13,12 @@ import type { RowWrites } from './lock-guard.ts';
 import type { UpdateWrites } from './row-entries.ts';
 import { addIndexWrites, applyWrites, updateWrites } from './row-entries.ts';
 import type { TableCodec } from './table-codec.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import type { KvTxn } from '../../../base/kv/kv-txn.ts';
+import { isLargeRow } from '../../../base/kv/value-references.ts';
+import { type PackedPart, type PackedValues, packRows } from '../../../base/packed-rows.ts';
+import { keepingLargeValues, mayRepeatLargeValue, writeKeepingValues } from './needed-values.ts';
+import { hasUnfetched } from './unfetched-values.ts';
 
 export interface RowUpdate {
   /** The primary key before the update. */
@@ -23,6 +29,7 @@ export interface RowUpdate {
 
 export interface BatchUpdatePorts {
   readonly codec: TableCodec;
+  readonly txn: Pick<KvTxn, 'getMany'>;
   readonly readNewKeys: (keys: readonly Key[]) => Steps<readonly (Uint8Array | undefined)[]>;
   readonly writes: RowWrites;
   readonly yielder: Yielder;
@@ -42,6 +49,9 @@ export function* updateBatch(ports: BatchUpdatePorts, updates: readonly RowUpdat
       ? changedEntries(codec, update)
       : updateWrites(codec, update.key, update.before, update.after);
     if (writes === undefined) continue;
+    const [first] = writes.writes;
+    if (first?.key === update.key && mayRepeatLargeValue(first.value))
+      writes.writes[0] = yield* writeKeepingValues(ports.txn, codec, update);
     pending.push({ row: update.after, unused: writes.unused, writes: writes.writes });
     count += writes.writes.length;
     const isDue = yielder.isDue();
@@ -58,18 +68,42 @@ interface Pending extends UpdateWrites {
 }
 
 /** Writes the rows without their index entries. Returns false, having written nothing, if they cannot be packed. */
-function* tryPutRows(
-  { codec, writes }: BatchUpdatePorts,
-  updates: readonly RowUpdate[],
-): Steps<boolean> {
+function* tryPutRows(ports: BatchUpdatePorts, updates: readonly RowUpdate[]): Steps<boolean> {
+  const { codec, writes } = ports;
   if (updates.length === 0 || writes.putPacked === undefined) return false;
   if (updates.some((update) => mayDiffer(update, codec.primaryOrdinals))) return false;
-  const part = codec.tryPack(
-    updates.map(({ after }) => after),
-    updates.map(({ key }) => codec.piecesOfKey(key)),
+  const rows = updates.map(({ after }) => after);
+  const pieces = updates.map(({ key }) => codec.piecesOfKey(key));
+  let part = codec.tryPack(
+    rows,
+    pieces,
+    rows.some(hasUnfetched) ? encoded(codec, updates, rows) : undefined,
   );
+  if (part !== undefined && hasLargeRow(part)) {
+    const kept = yield* keepingLargeValues(ports.txn, codec, updates);
+    part = codec.packed(pieces, encoded(codec, updates, kept));
+  }
   if (part !== undefined) yield* wait(writes.putPacked(part, codec.fence));
   return part !== undefined;
+}
+
+function encoded(
+  codec: TableCodec,
+  updates: readonly RowUpdate[],
+  rows: readonly Row[],
+): PackedValues {
+  return packRows(
+    updates.map(({ key }, i) => ({ key, value: codec.encodeUpdated(key, must(rows[i])) })),
+  );
+}
+
+function hasLargeRow({ rows: { values, valueStarts }, from, to }: PackedPart): boolean {
+  for (let row = from; row < to; row++) {
+    const start = valueStarts[row] ?? 0;
+    if (isLargeRow(values[start], (valueStarts[row + 1] ?? 0) - start, bulkSizes.rowBytesMax))
+      return true;
+  }
+  return false;
 }
 
 /** Compares by identity, which finds the columns that the update has not assigned. */

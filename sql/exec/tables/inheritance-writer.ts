@@ -492,7 +492,7 @@ export class InheritanceWriter implements RowWriter {
     if (this.#fenced.has(member)) return;
     const { txn, lock, isInBlock } = this.#ports;
     const key = noRowKey(member.table);
-    const { fence } = codecOf(member.table);
+    const { keyFence: fence } = codecOf(member.table);
     if (isInBlock) yield* wait(txn.lock([key], fence, { ...lock, strength: 'key share' }));
     else yield* wait(txn.get(key, fence));
     this.#fenced.add(member);

@@ -27,6 +27,7 @@ import { keyText, rowDetail } from '../constraints/constraint-details.ts';
 import type { TableCodec } from './table-codec.ts';
 import { IndexCodec, codecOf } from './table-codec.ts';
 import { withEmbeddedTypes, typesOfIndex } from '../../catalog/types/embedded-types.ts';
+import { usedOrdinals } from '../../catalog/tables/index-parts.ts';
 
 const keyCodecs = new WeakMap<TableDescriptor, IndexCodec>();
 
@@ -37,6 +38,13 @@ function keyValues(table: TableDescriptor, row: Row): Row {
     keyCodecs.set(table, (codec = new IndexCodec(table, indexOfKey(keyOf(table)))));
   }
   return codec.values(row);
+}
+
+/** Returns the columns that decide which partition a row of this table belongs to. */
+export function partitionKeyOrdinals(table: TableDescriptor): number[] {
+  const { key, places = [] } = table.family ?? {};
+  const keys = [...(key === undefined ? [] : [key]), ...places.map((place) => place.key)];
+  return keys.flatMap((each) => usedOrdinals(table, indexOfKey(each)));
 }
 
 function keyOf({ family }: TableDescriptor): PartitionKey {

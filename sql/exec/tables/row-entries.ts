@@ -28,6 +28,7 @@ import { codecOf } from './table-codec.ts';
 import { storableRowCheck } from './storable-rows.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import { appended } from '../../../base/short-list.ts';
+import { isUnfetchedAt } from './unfetched-values.ts';
 
 export interface CompiledCheck {
   readonly name: string;
@@ -64,10 +65,11 @@ export function compiledChecks(
 ): readonly CompiledCheck[] {
   return checks.length === 0
     ? NO_CHECKS
-    : checks.map(({ name, condition, isOfView = false }): CompiledCheck => {
+    : checks.map(({ name, condition, ordinals = [], isOfView = false }): CompiledCheck => {
+        // A check has unfetched values only if none of its columns has changed (needed-values.ts).
         const holds = isOfView
           ? (row: Row): boolean => condition(row, frame) === true
-          : (row: Row): boolean => condition(row, frame) !== false;
+          : (row: Row): boolean => isUnfetchedAt(ordinals, row) || condition(row, frame) !== false;
         return { name, isOfView, holds };
       });
 }
@@ -212,7 +214,7 @@ export function updateWrites(
   const isMoved = oldPieces !== newPieces;
   const newKey = isMoved ? codec.keyOfPieces(newPieces) : key;
   const unused = isMoved ? [newKey] : [];
-  const writes: KeyWrite[] = [{ key: newKey, value: codec.encodeValue(after) }];
+  const writes: KeyWrite[] = [{ key: newKey, value: codec.encodeUpdated(newKey, after) }];
   if (isMoved) writes.push({ key, value: null });
   const all = { unused, writes };
   for (const index of indexes) addIndexWrites(all, index, before, after, oldPieces, newPieces);

@@ -47,10 +47,13 @@ function* verifyPeriods(ports: CheckPorts, reads: KvReads, index: IndexCodec): S
   const codec = codecOf(index.table);
   const read = codec.readerOf(index.ordinals);
   const yielder = new Yielder(ports);
-  yield* eachPart(reads.scan(codec.span, codec.fence), function* (part): Steps<void> {
-    for (const row of unpacked(part)) requireNonEmptyPeriod(index, read(row));
-    yield* yielder.after(part.to - part.from);
-  });
+  yield* eachPart(
+    reads.scan(codec.span, codec.fenceFor(index.ordinals)),
+    function* (part): Steps<void> {
+      for (const row of unpacked(part)) requireNonEmptyPeriod(index, read(row));
+      yield* yielder.after(part.to - part.from);
+    },
+  );
 }
 
 /** Duplicates are adjacent in key order. */
@@ -90,7 +93,8 @@ export function* verifyForeignKey(
   const link = linkOf(table, key, referenced, tree);
   const read = codec.readerOf(link.fromOrdinals);
   const yielder = new Yielder(ports, ROWS_PER_WRITE);
-  yield* eachPart(reads.scan(codec.span, codec.fence), function* (part): Steps<void> {
+  const cursor = reads.scan(codec.span, codec.fenceFor(link.fromOrdinals));
+  yield* eachPart(cursor, function* (part): Steps<void> {
     const wanted = new Map<Key, Row>();
     for (const kvRow of unpacked(part)) {
       const row = read(kvRow);

@@ -47,6 +47,10 @@ import { VectorLists } from '../nearest/vector-lists.ts';
 import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
 import { intervalSectionsOf } from '../../catalog/tables/interval-sections.ts';
 import { IntervalKeys } from '../indexes/interval-keys.ts';
+import { assert } from '../../../base/assert.ts';
+import { LargeValue, WITH_REFERENCES, withReferences } from '../../../base/kv/value-references.ts';
+import { mayBeLarge } from '../../rowcodec/row-value-read.ts';
+import { hasUnfetched } from './unfetched-values.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -91,7 +95,9 @@ export function codecOf(table: TableDescriptor): TableCodec {
 
 export class TableCodec {
   readonly table: TableDescriptor;
+  /** A read with this fence returns whole rows. One with `keyFence` fetches no large value. */
   readonly fence: TableFence;
+  readonly keyFence: TableFence;
   /** Key prefix of the primary (clustered) index. */
   readonly prefix: Key;
   readonly span: Span;
@@ -109,6 +115,7 @@ export class TableCodec {
   constructor(table: TableDescriptor) {
     this.table = table;
     this.fence = { tableId: storageIdOf(table), version: table.version };
+    this.keyFence = this.fenceFor([]);
     this.prefix = indexPrefix(storageIdOf(table), table.primary.id);
     this.span = prefixSpan(this.prefix);
     this.#primaryColumns = keyColumnsOf(table, table.primary);
@@ -124,6 +131,13 @@ export class TableCodec {
       table.columns.map((_, ordinal) => ordinal),
       table.columns.length,
     );
+  }
+
+  /** Returns the fence for a read that needs the large values of only these columns. */
+  fenceFor(ordinals: Iterable<number>): TableFence {
+    const columns = Array.from(new Set(ordinals), (ordinal) => columnAt(this.table, ordinal));
+    const largeColumns = columns.filter(({ type }) => mayBeLarge(type)).map(({ id }) => id);
+    return { tableId: this.fence.tableId, version: this.fence.version, largeColumns };
   }
 
   /** Returns the row with its generated columns computed, or `row` itself if the table has none. */
@@ -198,6 +212,18 @@ export class TableCodec {
     return value;
   }
 
+  /** Like `encodeValue`, for a row that may have references to the large values that are stored under `key`. */
+  encodeUpdated(key: Key, row: Row): Uint8Array {
+    if (!hasUnfetched(row)) return this.encodeValue(row);
+    const references = (row as readonly unknown[]).filter((datum) => datum instanceof LargeValue);
+    const isOwn = (datum: Datum, i: number): boolean =>
+      !(datum instanceof LargeValue) ||
+      (datum.key === key && datum.columnId === columnAt(this.table, i).id);
+    assert(row.every(isOwn), 'a large value was moved without being fetched');
+    const inner = row.map((datum) => (datum instanceof LargeValue ? null : datum));
+    return withReferences(this.encodeValue(inner), references);
+  }
+
   /**
    * Encodes rows in packed form. Returns undefined unless their primary keys `pieces` are strictly increasing. `stored`
    * may have their values in encoded form.
@@ -266,7 +292,7 @@ export class TableCodec {
     const readInto = (row: KvRow, out: Datum[]): Datum[] => {
       if (isKeyWanted) decodeKey(row.key, start, out);
       // Decode the value after the key, so that its exact copy of a column overwrites a lossy key encoding.
-      if (isValueWanted) decodeValue(row.value, out);
+      if (isValueWanted) decodeValue(row.value, out, 0, row.value.length, row.key);
       return out;
     };
     const read = (row: KvRow): Datum[] => readInto(row, blank.slice());
@@ -279,7 +305,9 @@ export class TableCodec {
       if (isKeyWanted) decodeKey(rows.keys, (rows.keyStarts[row] ?? 0) + start, out);
       if (!isValueWanted) return;
       const { values, valueStarts } = rows;
-      decodeValue(values, out, valueStarts[row], valueStarts[row + 1]);
+      const from = valueStarts[row] ?? 0;
+      const key = values[from] === WITH_REFERENCES ? rows.key(row) : undefined;
+      decodeValue(values, out, from, valueStarts[row + 1], key);
     };
     return Object.assign(read, { readWithKey, readPacked, width });
   }

@@ -31,6 +31,8 @@ import { datumBytes } from '../../types/datum-size.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { describeDetails } from './sample-details.ts';
+import { referencesOf, wholeSize } from '../../../base/kv/value-references.ts';
+import { presentRows } from '../operators/scan-operators.ts';
 
 /** Limits on the size of the sample. */
 const SAMPLE_ROWS_MAX = 16_384;
@@ -66,12 +68,18 @@ export function* statisticsOf(
     start = yield* readPart(
       ports,
       sample,
-      (txn) => own?.scan(span, codec.fence) ?? txn.scan(span, undefined),
+      (txn) => own?.scan(span, codec.fence) ?? txn.scan(span, undefined, { keepsReferences: true }),
     );
   }
   const { count, rows } = sample;
   if (count === 0) return undefined;
   const columns: Record<number, ColumnStatistics> = {};
+  const largeIds = new Set(
+    rows.flatMap(({ key, value }) => referencesOf(key, value).map((each) => each.columnId)),
+  );
+  const whole = largeIds.size === 0 ? rows : yield* wholeSample(ports, rows);
+  const rowsWith = (ids: readonly number[]): readonly KvRow[] =>
+    ids.some((id) => largeIds.has(id)) ? whole : rows;
   // It yields only by time, because `yieldIfDue` counts the rows.
   const yielder = new Yielder(ports, 0);
   let detailChars = 0;
@@ -85,7 +93,7 @@ export function* statisticsOf(
   }
   let expressions: Record<string, ColumnStatistics> | undefined;
   for (const { sql, type } of expressionsOf(table)) {
-    const values = yield* yielder.through(evaluated(table, sql, rows));
+    const values = yield* yielder.through(evaluated(table, sql, whole));
     if (values.length > 0)
       (expressions ??= {})[sql] = yield* yielder.through(describe(type, values));
     yield* yieldIfDue(ports, rows.length);
@@ -94,7 +102,8 @@ export function* statisticsOf(
   for (const [ordinal, column] of table.columns.entries()) {
     if (column.isVirtual) continue;
     const read = codec.narrowReaderOf([ordinal]);
-    const values = rows.map((row) => read(row)[0] ?? null);
+    const values = rowsWith([column.id]).map((row) => read(row)[0] ?? null);
+    if (values.length === 0) continue;
     yield* yieldIfDue(ports, rows.length);
     columns[column.id] = yield* yielder.through(describe(column.type, values));
     // Count the columns as work too, because compiling the reader takes time for each column of the table.
@@ -106,11 +115,31 @@ export function* statisticsOf(
   for (const columnIds of keysOf(table)) {
     const read = codec.narrowReaderOf(columnIds.map((id) => ordinalOf(table, id)));
     const types = columnIds.map((id) => columnById(table, id).type);
-    const distinct = yield* yielder.through(distinctRows(types, rows.map(read), count));
+    const values = rowsWith(columnIds).map(read);
+    if (values.length === 0) continue;
+    const distinct = yield* yielder.through(distinctRows(types, values, count));
     keys.push({ columnIds, distinct });
     yield* yieldIfDue(ports, rows.length);
   }
   return { rows: count, columns, keys, expressions };
+}
+
+/** Reads as many of the sampled rows again, with their large values, as fit in the memory of a sample. */
+function* wholeSample({ kv, signal }: SamplePorts, rows: Sample['rows']): Steps<readonly KvRow[]> {
+  const keys: Key[] = [];
+  let bytes = 0;
+  for (const { key, value } of rows.toSorted((a, b) => a.place - b.place)) {
+    bytes += wholeSize(key, value);
+    if (bytes > SAMPLE_BYTES_MAX && keys.length > 0) break;
+    keys.push(key);
+  }
+  keys.sort();
+  const txn = kv.begin({ txnMaxBytes: 1, signal });
+  try {
+    return presentRows(keys, yield* wait(txn.getMany(keys, undefined)));
+  } finally {
+    txn.rollback();
+  }
 }
 
 /** The expression of a partial or unfinished index can fail for some rows, so it is left out. */

@@ -14,7 +14,7 @@ import { type Key, detachedKey } from '../../../base/span.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { run, wait } from '../../../base/steps.ts';
 import type { FencedKey, KvReads, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -31,7 +31,7 @@ import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
-import { EvaluationWait, evaluating, evaluatingEach } from '../evaluation-wait.ts';
+import { EvaluationWait, evaluating, evaluatingEach, suspend } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
 import type { CompiledCheck, RowConflict, WriteContext } from './row-entries.ts';
 import {
@@ -50,6 +50,8 @@ import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
 import { Yielder } from '../operator.ts';
 import { lowerBound } from '../../../base/collections/sorted-map.ts';
 import { sortStrings } from '../../../base/collections/merge-sort.ts';
+import { mayRepeatLargeValue, neededByDelete, writeKeepingValues } from './needed-values.ts';
+import { NeedsLargeValues, fetchInto, hasUnfetched, slotsOf } from './unfetched-values.ts';
 
 /** The referenced rows of a larger batch are read with one request for each foreign key. */
 const PREFETCHED_ROWS_MAX = 32;
@@ -230,11 +232,23 @@ export class TableWriter {
   }
 
   /**
-   * Checks NOT NULL, CHECK and partition constraints. If a check may call a routine, this must run within `evaluating`.
+   * Checks NOT NULL, CHECK and partition constraints. If a check may call a routine, or the row has unfetched values,
+   * this must run within `evaluating`.
    */
   checkRow(row: Row, command: keyof RowShapes = 'insert'): void {
     const { checks, format, shapes } = this.#ports;
-    checkRow(this.table, row, checks, format, shapes?.[command]);
+    try {
+      checkRow(this.table, row, checks, format, shapes?.[command]);
+    } catch (error) {
+      if (!(error instanceof NeedsLargeValues)) throw error;
+      suspend(() => this.#reportViolation(row, command));
+    }
+  }
+
+  /** The error shows the beginning of every value. */
+  *#reportViolation(row: Row, command: keyof RowShapes): Steps<void> {
+    yield* fetchInto(this.#ports.txn, [row], slotsOf(this.table.columns));
+    yield* evaluating(() => this.checkRow(row, command));
   }
 
   /**
@@ -411,12 +425,14 @@ export class TableWriter {
   /** Updates the row whose current key is `key`. The caller must have locked it. */
   *update(key: Key, before: Row, after: Row, upcoming?: LockOptions['upcoming']): Steps<void> {
     requireNotRefused(this.table, 'update');
-    if (this.#ports.checks.length === 0) this.checkRow(after, 'update');
+    if (this.#ports.checks.length === 0 && !hasUnfetched(after)) this.checkRow(after, 'update');
     else yield* evaluating(() => this.checkRow(after, 'update'));
     const { txn, watcher } = this.#ports;
     const { codec } = this;
     const wasWritten = watcher !== undefined && txn.wrote(key);
     const { unused, writes } = updateWrites(codec, key, before, after);
+    if (writes[0]?.key === key && mayRepeatLargeValue(writes[0].value))
+      writes[0] = yield* writeKeepingValues(txn, codec, { key, before, after });
     if (unused.length > 0) {
       const used = firstUsed(unused, yield* this.#readUpdatedKeys(unused, upcoming));
       if (used !== undefined) throw this.#duplicate(used, after);
@@ -435,7 +451,8 @@ export class TableWriter {
     requireNotRefused(this.table, 'update');
     const readNewKeys = this.#readUpdatedKeys.bind(this);
     const duplicate = (key: Key, row: Row): SqlError => this.#duplicate(key, row);
-    const ports = { codec: this.codec, readNewKeys, writes: this.#writes, yielder, duplicate };
+    const { txn } = this.#ports;
+    const ports = { codec: this.codec, txn, readNewKeys, writes: this.#writes, yielder, duplicate };
     return updateBatch(ports, updates);
   }
 
@@ -453,6 +470,16 @@ export class TableWriter {
 
   /** The part of `remove` that deletes the row and its index entries. */
   erase(key: Key, before: Row): MaybePromise<void> {
+    if (hasUnfetched(before)) {
+      const slots = slotsOf(this.table.columns, neededByDelete(this.table));
+      return thenMaybe(run(fetchInto(this.#ports.txn, [before], slots)), () =>
+        this.#erase(key, before),
+      );
+    }
+    return this.#erase(key, before);
+  }
+
+  #erase(key: Key, before: Row): MaybePromise<void> {
     this.#ports.written?.add(key);
     return applyWrites(
       this.#writes,
@@ -476,8 +503,8 @@ export class TableWriter {
   ): Steps<readonly (Uint8Array | undefined)[]> {
     if (keys.length === 0) return [];
     const { txn, reads = txn } = this.#ports;
-    if (lock === undefined) return yield* wait(reads.getMany(keys, this.codec.fence));
-    const rows = yield* wait(txn.lock(keys, this.codec.fence, lock));
+    if (lock === undefined) return yield* wait(reads.getMany(keys, this.codec.keyFence));
+    const rows = yield* wait(txn.lock(keys, this.codec.keyFence, lock));
     return rows.map((row) => row.value);
   }
 
@@ -532,7 +559,7 @@ export class TableWriter {
     const first = keys.reduce((least, key) => (key < least ? key : least));
     const alsoRead = keys.filter((key) => key !== first);
     const claiming = { ...this.#lockFor(batch, true), alsoRead };
-    const rows = yield* wait(txn.lock([first], this.codec.fence, claiming));
+    const rows = yield* wait(txn.lock([first], this.codec.keyFence, claiming));
     this.#hasLockedRow = true;
     const found = new Map(rows.map(({ key, value }) => [key, value]));
     return keys.map((key) => found.get(key));

@@ -96,7 +96,9 @@ export class UpcomingKeys {
     const { strength } = this.#claims;
     return this.#window
       .slice(this.#current - this.#first)
-      .flatMap((claim) => (claim ? { keys: claim.keys, table: claim.codec.fence, strength } : []));
+      .flatMap((claim) =>
+        claim ? { keys: claim.keys, table: claim.codec.keyFence, strength } : [],
+      );
   };
 
   #dependsOnValues(claim: Claim | undefined): boolean {
@@ -136,7 +138,7 @@ export class UpcomingKeys {
     const claims = this.#predict();
     this.#setWindow(claims);
     const keys = claims.flatMap(
-      (claim) => claim?.keys.map((key) => ({ key, table: claim.codec.fence })) ?? [],
+      (claim) => claim?.keys.map((key) => ({ key, table: claim.codec.keyFence })) ?? [],
     );
     if (keys.length === 0) return;
     const values = yield* wait(this.#txn.lookAhead?.(keys));
@@ -165,7 +167,7 @@ export class UpcomingKeys {
       if (found === undefined) return claim;
       if (this.#claims.onConflict === 'nothing') return undefined;
       if (keys.includes(found.key)) return claim;
-      rows.push({ key: found.key, table: codec.fence });
+      rows.push({ key: found.key, table: codec.keyFence });
       return { codec, keys: [...keys, found.key] };
     });
     return rows;

@@ -15,6 +15,10 @@ import type { Row } from '../../types/datum.ts';
 import { codecOf } from '../tables/table-codec.ts';
 import type { RowWriter } from '../tables/table-writer.ts';
 import type { TriggerHost } from './trigger-host.ts';
+import { ordinalsIn } from '../../catalog/partitions/inheritance-tree.ts';
+import { isIdentical } from '../../types/identity.ts';
+import { changedOrdinals, neededByUpdate } from '../tables/needed-values.ts';
+import { fetchInto, hasUnfetched, slotsOf } from '../tables/unfetched-values.ts';
 
 type Verb = 'updated' | 'deleted';
 
@@ -49,20 +53,39 @@ export class RowChanger {
    * trigger skips the update.
    */
   updated(read: RowAsRead, given: Row): Steps<Row | undefined> {
-    return this.hasHooks ? this.#approved(read, given) : wait(this.#writer.completed(given));
+    return this.hasHooks ? this.#approved(read, given) : this.#completed(read, given);
+  }
+
+  #completed(read: RowAsRead, given: Row): Steps<Row> {
+    return hasUnfetched(read.row) || hasUnfetched(given)
+      ? this.#withNeededValues(read, given)
+      : wait(this.#writer.completed(given));
+  }
+
+  /** Fetches the large values that the table's rules need for this update. A trigger may have changed any column. */
+  *#withNeededValues({ key, row }: RowAsRead, given: Row): Steps<Row> {
+    const { table } = this.#writer;
+    const own = this.#writer.codecAt(key).table;
+    const after = given.slice();
+    const ordinals = ordinalsIn(own, table);
+    const changed = changedOrdinals(table, row, after).map((i) => ordinals[i] ?? -1);
+    const needed = neededByUpdate(own, changed);
+    const slots = slotsOf(table.columns).filter(({ slot }) => needed.has(ordinals[slot] ?? -1));
+    yield* fetchInto(this.#txn, [row, after], slots);
+    return this.#writer.completed(after);
   }
 
   *#approved(read: RowAsRead, given: Row): Steps<Row | undefined> {
     const { approver } = this.#writer;
     if (this.#haveRoutinesWritten) yield* this.#requireUnchanged(read, 'updated');
-    if (approver === undefined) return this.#writer.completed(given);
+    if (approver === undefined) return yield* this.#completed(read, given);
     const count = this.#host.writeCount;
     const approved = yield* approver.update(read.key, read.row, given, () =>
       this.confirm(read, 'deleted'),
     );
     if (approved === undefined) return undefined;
     if (this.#host.writeCount !== count) yield* this.#requireUnchanged(read, 'updated');
-    return this.#writer.completed(approved);
+    return yield* this.#completed(read, approved);
   }
 
   *mayRemove(read: RowAsRead): Steps<boolean> {
@@ -88,16 +111,20 @@ export class RowChanger {
   }
 
   *#requireUnchanged({ key, row, slots }: RowAsRead, verb: Verb): Steps<void> {
-    const { table, fence } = this.#writer.codecAt(key);
+    const { table, keyFence } = this.#writer.codecAt(key);
     if (!this.#host.hasWritten(table.id, this.#since)) return;
     if (this.#writer.approver?.hasErased?.(key) === true) return;
-    const value = yield* wait(this.#txn.get(key, fence));
+    const value = yield* wait(this.#txn.get(key, keyFence));
     if (value !== undefined) {
       const now = this.#writer.rowOf({ key, value });
       const read = now.map((each, i) => ((slots?.[i] ?? 0) < 0 ? null : each));
+      const { columns } = this.#writer.table;
+      const isSameAt = (i: number): boolean => isIdentical(row[i] ?? null, read[i] ?? null);
+      if (columns.every((_, i) => isSameAt(i))) return;
+      const then = row.slice();
+      yield* fetchInto(this.#txn, [then, read], slotsOf(columns));
       const codec = codecOf(this.#writer.table);
-      const then = Buffer.from(codec.encodeValue(row));
-      if (then.equals(codec.encodeValue(read))) return;
+      if (Buffer.compare(codec.encodeValue(then), codec.encodeValue(read)) === 0) return;
     }
     throw new SqlError(
       SQLSTATE.TRIGGERED_DATA_CHANGE_VIOLATION,

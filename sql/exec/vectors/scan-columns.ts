@@ -17,6 +17,7 @@ import { codecOf } from '../tables/table-codec.ts';
 import { formOf } from '../../functions/math/exact-floats.ts';
 import { isPlainText } from './texts.ts';
 import { Vector } from './vector.ts';
+import { hasUnfetched } from '../tables/unfetched-values.ts';
 
 /** A column is decoded once scans need as many of its values as this fraction of the page's rows. */
 const WORTH_DECODING = 1 / 4;
@@ -215,7 +216,7 @@ export class ScanColumns {
       read(rows, at, row);
       datums.push(row[slot] ?? null);
     }
-    return Vector.of(this.#typeOf(slot), datums);
+    return hasUnfetched(datums) ? undefined : Vector.of(this.#typeOf(slot), datums);
   }
 
   #storedColumn(slot: number): ValueColumn | undefined {

@@ -132,6 +132,8 @@ pg_timezone_names
   name:text abbrev:text utc_offset:interval is_dst:bool
 quorate_check_catalog
   datname:name problem:text
+quorate_check_large_values
+  node_id:int4 range_id:int8 storage_id:int8 key:text problem:text
 quorate_get_table_modes
   relid:oid schemaname:name relname:name mode:text reason:text defers_updates:bool
 quorate_get_trace

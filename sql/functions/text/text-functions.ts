@@ -31,6 +31,7 @@ import type { ReadContext } from '../../types/format-context.ts';
 import { must } from '../../../base/assert.ts';
 import { findText, splitText } from '../../types/text/find-text.ts';
 import { simplyCapitalized } from './letter-case.ts';
+import { LargeValue } from '../../../base/kv/value-references.ts';
 
 /**
  * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.
@@ -357,10 +358,10 @@ const LENGTHS: readonly FunctionEntry[] = [
     entry(name, [TEXT], INT4, (text) => characterCount(text)),
     entry(name, [BPCHAR], INT4, (text) => characterCount(trimBlanks(text))),
   ]),
-  entry('length', [BYTEA], INT4, (bytes) => bytes.length),
-  entry('octet_length', [TEXT], INT4, (text) => Buffer.byteLength(text, 'utf8')),
+  entry('length', [BYTEA], INT4, byteLength),
+  entry('octet_length', [TEXT], INT4, byteLength),
   entry('octet_length', [BPCHAR], INT4, (text) => Buffer.byteLength(text, 'utf8')),
-  entry('octet_length', [BYTEA], INT4, (bytes) => bytes.length),
+  entry('octet_length', [BYTEA], INT4, byteLength),
   entry('bit_length', [TEXT], INT4, (text) => Buffer.byteLength(text, 'utf8') * 8),
   entry('bit_length', [BYTEA], INT4, (bytes) => bytes.length * 8),
 ];
@@ -572,3 +573,8 @@ export const TEXT_FUNCTIONS: readonly FunctionEntry[] = [
   ...REGEX_FUNCTIONS,
   ...VARIADIC,
 ];
+
+/** A large value need not have been fetched for this (unread-columns.ts). */
+function byteLength(value: string | Uint8Array | LargeValue): number {
+  return value instanceof LargeValue ? value.size : Buffer.byteLength(value);
+}

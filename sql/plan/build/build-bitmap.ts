@@ -59,7 +59,14 @@ function unionNode(union: BitmapUnion, parts: BitmapParts): PlanNode {
 function indexNode(path: AccessPath, { scan, env, sourceOf }: BitmapParts): PlanNode {
   const codec = codecOf(scan.table);
   const read = piecesReaderOf(codec, path.isPrimary);
-  const spec = { codec, withKey: false, isPrimary: true, isReverse: false, read };
+  const spec = {
+    codec,
+    fence: codec.keyFence,
+    withKey: false,
+    isPrimary: true,
+    isReverse: false,
+    read,
+  };
   const access = compileCountedAccess(scan.table, path, env);
   const shown = [...path.served].map(formatScalar);
   return {

@@ -225,7 +225,7 @@ function* inOrder(
   const codec = codecOf(index.table);
   const read = codec.readerOf(index.ordinals);
   const keys = pieces.map((each) => codec.keyOfPieces(each));
-  const values = yield* wait(source.getMany(keys, codec.fence));
+  const values = yield* wait(source.getMany(keys, codec.fenceFor(index.ordinals)));
   const entries = keys.flatMap((key, i) => {
     const value = values[i];
     return (value && index.entry(read({ key, value }), codec.piecesOfKey(key))) ?? [];

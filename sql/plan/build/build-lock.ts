@@ -32,6 +32,9 @@ import type { RowEnv } from '../../compile/row-env.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import { isIdentical } from '../../types/identity.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
+import type { IsUnread } from '../unread-columns.ts';
+import { ordinalsIn } from '../../catalog/partitions/inheritance-tree.ts';
+import { codecOf } from '../../exec/tables/table-codec.ts';
 
 /** How a statement locks rows without waiting for them. */
 export interface NoWaitLocking {
@@ -112,7 +115,7 @@ export function candidatesGoal(
   return { rows: goal.rows + SPARE_CANDIDATES, at, isExact: false };
 }
 
-type Skipping = Pick<SkipOptions, 'contention' | 'hasCutoff'>;
+type Skipping = Pick<SkipOptions, 'contention' | 'hasCutoff'> & { readonly isUnread: IsUnread };
 
 /** Builds the Lock Rows node. `limitOf` returns how many rows the statement will consume. */
 export function buildLock(
@@ -179,7 +182,7 @@ function openSkipping(
   input: PlanNode,
   env: RowEnv,
   limitOf: (frame: Frame) => number,
-  { contention, hasCutoff }: Skipping,
+  { contention, hasCutoff, isUnread }: Skipping,
 ): PlanNode['open'] {
   // A lock returns no commit timestamp, so a changed row whose revision is used cannot be rechecked.
   const hasRevision = scansOf(rel).some(({ revisionColumn }) => {
@@ -189,15 +192,16 @@ function openSkipping(
   const { again = [], given = [] } = conditions ?? {};
   const condition = again.length === 0 ? undefined : env.compile(and(again));
   const givenSlots = given.flatMap((id) => env.slotOf(id) ?? []);
-  const slots = rel.targets.map((target) => skipSlot(rel, target, env));
+  const slots = rel.targets.map((target) => skipSlot(rel, target, env, isUnread));
   const skipping = rel.targets.filter((target) => target.isSkipping);
   const keyColumns = skipping.map(({ keyColumn }) => keyColumn.id);
   const isExclusive = skipping.every(({ strength }) => excludes(strength, 'share'));
   const keySlots = keyColumnsOf(rel).map((id) => must(env.slotOf(id)));
   return (frame) => {
-    const targets = slots.map(({ target, slot, columns, codecAt }): SkipLockedTarget => ({
+    const targets = slots.map(({ target, slot, columns, codecAt, fenceOf }): SkipLockedTarget => ({
       slot,
       codecAt,
+      fenceOf,
       strength: target.strength,
       lock: target.isSkipping ? undefined : lockOptionsOf(target, frame),
       refresh: conditions && refreshIn({ target, columns, slot }, { condition, givenSlots }, frame),
@@ -219,28 +223,37 @@ function openSkipping(
   };
 }
 
-interface SkipSlot extends Pick<SkipLockedTarget, 'slot' | 'codecAt'> {
+interface SkipSlot extends Pick<SkipLockedTarget, 'slot' | 'codecAt' | 'fenceOf'> {
   readonly target: LockTarget;
   /** The position of each table column in the input rows, as [ordinal, slot]. */
   readonly columns: readonly (readonly [number, number])[];
 }
 
-function skipSlot(rel: LockRel, target: LockTarget, env: RowEnv): SkipSlot {
+function skipSlot(rel: LockRel, target: LockTarget, env: RowEnv, isUnread: IsUnread): SkipSlot {
   const scan = must(scansOf(rel).find((each) => each.keyColumn.id === target.keyColumn.id));
   const columns = scan.columns.flatMap((column, ordinal) => {
     const slot = env.slotOf(column.id);
     return slot === undefined ? [] : [[ordinal, slot] as const];
   });
+  const read = columns.flatMap(([ordinal]) =>
+    isUnread(must(scan.columns[ordinal]).id) ? [] : ordinal,
+  );
+  const fence = codecOf(scan.table).fenceFor(read);
   return {
     target,
     columns,
+    fenceOf: (codec) => {
+      if (codec.table === scan.table) return fence;
+      const ordinals = ordinalsIn(codec.table, scan.table);
+      return codec.fenceFor(read.map((ordinal) => must(ordinals[ordinal])).filter((i) => i >= 0));
+    },
     codecAt: codecsOf(target),
     slot: must(env.slotOf(target.keyColumn.id)),
   };
 }
 
 function refreshIn(
-  { target, columns, slot }: Omit<SkipSlot, 'codecAt'>,
+  { target, columns, slot }: Omit<SkipSlot, 'codecAt' | 'fenceOf'>,
   { condition, givenSlots }: { condition: Compiled | undefined; givenSlots: readonly number[] },
   frame: Frame,
 ): SkipLockedTarget['refresh'] {

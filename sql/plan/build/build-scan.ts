@@ -112,7 +112,7 @@ function buildExactScan(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
   needsAbove: ScanNeeds,
-  { makeEnv, watched, site, isMeasured, isInSubplan }: ScanBuilder,
+  { makeEnv, watched, site, isMeasured, isInSubplan, isUnread }: ScanBuilder,
 ): ScanNode {
   const all = [...conjunctsOf(scan.guard), ...conjuncts];
   const needs = withKeyIfTested(scan, all, needsAbove);
@@ -143,6 +143,8 @@ function buildExactScan(
       site,
       isMeasured,
       makeEnv,
+      isInSubplan,
+      isUnread,
     });
   const compiled = compileWith(path);
   const whole = mayCoverNone ? compileWith(wholeTable(scan)) : undefined;
@@ -171,6 +173,7 @@ function buildExactScan(
     isPlainScan && isOfRowsAlone
       ? planDistributedScan({
           table: scan.table,
+          fence: compiled.spec.fence,
           ordinals,
           env,
           access: compiled.access,

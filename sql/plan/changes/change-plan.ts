@@ -68,6 +68,8 @@ import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { revisionFormatOf } from '../../exec/operators/revision-operator.ts';
 import { isPlainSource, mayBatchUpserts } from './upsert-batches.ts';
 import { scalarsOfChange } from '../../algebra/change-parts.ts';
+import { slotsOf } from '../../exec/tables/unfetched-values.ts';
+import { mayBeLarge } from '../../rowcodec/row-value-read.ts';
 
 export interface ChangeNode {
   readonly source: PlanNode;
@@ -273,6 +275,10 @@ function compileConflict(
     arbiters,
     looksFirst,
     update: {
+      fetched: slotsOf(change.columns).filter(
+        ({ slot, type }) =>
+          mayBeLarge(type) && !builder.found.isUnread(must(change.columns[slot]).id),
+      ),
       readsRevision: update.revision !== undefined,
       revisionFormat: revisionFormatOf(update.revision ?? change.outcome?.old.at(-1)?.of),
       set: compileSet(update.set, env),

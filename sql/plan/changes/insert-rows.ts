@@ -46,6 +46,12 @@ import {
   readsPreStatementState,
   transactionOf,
 } from './change-rows.ts';
+import {
+  type LargeSlot,
+  fetchInto,
+  hasUnfetched,
+  isUnfetchedAt,
+} from '../../exec/tables/unfetched-values.ts';
 
 export interface InsertWork {
   /** The value of each column. Undefined for the hidden row id, which is generated. */
@@ -81,6 +87,8 @@ export interface ConflictWork {
   readonly update:
     | {
         /** True if the expressions also see the revision of the existing row, after both rows. */
+        /** The columns of the stored row whose large values the statement needs. */
+        readonly fetched: readonly LargeSlot[];
         readonly readsRevision: boolean;
         readonly revisionFormat: RevisionFormat;
         readonly set: readonly SetWork[];
@@ -338,11 +346,13 @@ class Inserter {
     const found = conflictAmong(
       codec,
       keys,
-      yield* wait(reads.getMany(keys, codec.fence)),
+      yield* wait(reads.getMany(keys, codec.keyFence)),
       place.arbiters,
     );
-    const value = found && (found.value ?? (yield* wait(reads.get(found.key, codec.fence))));
+    const value = found && (found.value ?? (yield* wait(reads.get(found.key, codec.keyFence))));
     const before = found && value && this.#writer.rowOf({ key: found.key, value });
+    if (before && isUnfetchedAt(update?.fetched.map(({ slot }) => slot) ?? [], before))
+      return undefined;
     return yield* evaluating(() => {
       if (before === undefined || update === undefined) return this.#guessReturned(row, copy);
       const both = [...before, ...row];
@@ -394,13 +404,14 @@ class Inserter {
       );
     }
     const before = this.#writer.rowOf({ key, value });
+    if (hasUnfetched(before)) yield* fetchInto(this.#txn, [before], update.fetched);
     const changer = new RowChanger(this.#writer, this.#txn, frame.execution.related.triggers);
     const both = [...before, ...row];
     const { oldSlots } = this.#work;
     if (update.readsRevision || oldSlots?.includes(before.length + 1) === true)
       both.push(
         yield* wait(
-          readRevision(frame, key, this.#writer.codecAt(key).fence, update.revisionFormat),
+          readRevision(frame, key, this.#writer.codecAt(key).keyFence, update.revisionFormat),
         ),
       );
     const { where } = update;
@@ -428,14 +439,14 @@ class Inserter {
   *#isWrittenByRoutine(key: Key, value: Uint8Array): Steps<boolean> {
     const { reads } = this.#frame.execution;
     if (reads === undefined || !this.#txn.wrote(key)) return false;
-    const seen = yield* wait(reads.get(key, this.#writer.codecAt(key).fence));
+    const seen = yield* wait(reads.get(key, this.#writer.codecAt(key).keyFence));
     return seen === undefined || Buffer.compare(seen, value) !== 0;
   }
 
   *#lockedValue(key: Key, upcoming: LockOptions['upcoming']): Steps<Uint8Array> {
     const { execution } = this.#frame;
     const lock = upcoming === undefined ? execution.lock : { ...execution.lock, upcoming };
-    const [locked] = yield* wait(this.#txn.lock([key], this.#writer.codecAt(key).fence, lock));
+    const [locked] = yield* wait(this.#txn.lock([key], this.#writer.codecAt(key).keyFence, lock));
     if (locked?.value !== undefined) return locked.value;
     throw internalError('the conflicting row does not exist');
   }

@@ -5,7 +5,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import type { PolicyCheck } from '../../algebra/change.ts';
 import type { Compiled } from '../../compile/frame.ts';
-import type { Frame } from '../frame.ts';
+import { type Frame, txnOf } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { SqlError, viewViolation } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -13,6 +13,7 @@ import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowShape } from '../../exec/constraints/constraint-details.ts';
 import { rowDetail } from '../../exec/constraints/constraint-details.ts';
+import { fetchInto, hasUnfetched, slotsOf } from '../../exec/tables/unfetched-values.ts';
 
 export interface CompiledPolicy {
   readonly check: PolicyCheck;
@@ -46,6 +47,7 @@ export function* enforcePolicies(
     if (yield* evaluating(() => condition(row, frame) === true)) continue;
     if (check.isOfView !== true) throw policyViolation(check);
     if (check.subject === 'row in conflict') throw notVisible(check.table);
+    if (hasUnfetched(row)) yield* fetchInto(txnOf(frame), [row], slotsOf(shape.table.columns));
     throw viewViolation(check.table, rowDetail(shape.table, row, frame.ctx, shape));
   }
 }

@@ -6,7 +6,7 @@
  *
  * Expressions are encoded as in plan fragments. Increment `FORMAT` on any change to the layout or to `FilterShape`.
  */
-import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
+import { ByteReader, ByteWriter, asBuffer } from '../../../base/bytes.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Key } from '../../../base/span.ts';
 import { lastSpentSteps, spend, withinBudget } from '../../../base/work-budget.ts';
@@ -34,6 +34,12 @@ import { jsonReplacer } from '../../compile/scalar-codec.ts';
 import { FRAGMENT_FORMAT } from '../fragments/fragment-codec.ts';
 import { compileSortKeys } from '../build/sort-keys.ts';
 import { COPIED_BYTES_PER_STEP, checkedBytes, compared, meteredReviver } from './filter-work.ts';
+import { hasUnfetched } from '../../exec/tables/unfetched-values.ts';
+import type { ValueReader } from '../../../base/kv/read-filter.ts';
+import { LargeValue } from '../../../base/kv/value-references.ts';
+import { lazy } from '../../../base/lazy.ts';
+import { contentUsesOf } from '../../algebra/content-uses.ts';
+import { contentReaderFor } from '../../rowcodec/row-value-read.ts';
 
 const FORMAT = 1;
 const READ_FILTER_BYTES_MAX = 16 << 10;
@@ -90,7 +96,12 @@ export function encodeFilter(shape: string, parameters: Row, cutoff: Row): Buffe
   return out.length > READ_FILTER_BYTES_MAX ? undefined : out.copy();
 }
 
-type Instantiate = (parameters: Row, cutoff: Row, budget: FilterBudget) => RowMatcher;
+type Instantiate = (
+  parameters: Row,
+  cutoff: Row,
+  budget: FilterBudget,
+  read: ValueReader | undefined,
+) => RowMatcher;
 
 /**
  * Returns a decoder with its own cache of compiled shapes. `ctx` must throw on any use of a setting, because the
@@ -98,7 +109,7 @@ type Instantiate = (parameters: Row, cutoff: Row, budget: FilterBudget) => RowMa
  */
 export function filterDecoder(ctx: EvalContext): FilterDecoder {
   const compiled = new Map<string, Instantiate>();
-  return (bytes, budget) => {
+  return (bytes, budget, read) => {
     budget.stepsLeft -= bytes.length / DECODED_BYTES_PER_STEP;
     if (budget.stepsLeft <= 0) return undefined;
     const reader = new ByteReader(bytes);
@@ -110,7 +121,7 @@ export function filterDecoder(ctx: EvalContext): FilterDecoder {
       if (compiled.size >= CACHED_SHAPES_MAX) compiled.clear();
       compiled.set(text, instantiate);
     }
-    return instantiate(readRow(reader), readRow(reader), budget);
+    return instantiate(readRow(reader), readRow(reader), budget, read);
   };
 }
 
@@ -130,6 +141,7 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
   );
   const scalars = [...shape.conditions, ...order.map(({ expr }) => expr)];
   const terms = scalars.reduce((sum, scalar) => sum + termCount(scalar), 0);
+  const compares = lazy(() => contentUsesOf(scalars));
   const decodeKey = compileKeyDecoder(keyColumns, keySlots);
   const usedOf = compileRawDecoder(shape.used);
   const decoderFor = (parameters: Row): RowDecoder => {
@@ -142,7 +154,7 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
   };
   const hasMissing = valueColumns.some(({ missingAt }) => missingAt !== undefined);
   const sharedDecoder = hasMissing ? undefined : decoderFor([]);
-  return (parameters, cutoff, budget) => {
+  return (parameters, cutoff, budget, read) => {
     const frame = frameOf(ctx, parameters);
     const decodeValue = sharedDecoder ?? decoderFor(parameters);
     const keys = cutoff.length === 0 ? [] : sortKeys.map((key) => key(frame));
@@ -154,14 +166,25 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
       return place < 0 || (place === 0 && shape.excludesTies !== true);
     };
     let isChecked = false;
-    const holds = (key: Key, value: Uint8Array): boolean => {
+    const holds = (key: Key, value: Uint8Array): boolean | undefined => {
       if (!isChecked) for (const datum of [...parameters, ...cutoff]) checkedBytes(datum);
       isChecked = true;
       spend(terms + (key.length + value.length) / COPIED_BYTES_PER_STEP);
       const row = blank.slice();
       if (keyColumns.length > 0) decodeKey(key, prefix.length, row);
-      if (valueColumns.length > 0) decodeValue(value, row);
-      for (const datum of row) spend(checkedBytes(datum) / COPIED_BYTES_PER_STEP);
+      if (valueColumns.length > 0) decodeValue(value, row, 0, value.length, key);
+      const isWhole = !hasUnfetched(row);
+      for (const { slot, type } of isWhole ? [] : valueColumns) {
+        const datum: unknown = row[slot];
+        if (!(datum instanceof LargeValue) || !compares().has(slot)) continue;
+        spend(datum.size / COPIED_BYTES_PER_STEP);
+        const content = read?.(datum);
+        if (content === undefined) return undefined;
+        row[slot] = contentReaderFor(type)(asBuffer(content), datum.kind);
+      }
+      for (const datum of row)
+        if (isWhole || !(datum instanceof LargeValue))
+          spend(checkedBytes(datum) / COPIED_BYTES_PER_STEP);
       for (const condition of conditions) if (condition(row, frame) !== true) return false;
       return keys.length === 0 || isWithinCutoff(row);
     };

@@ -21,6 +21,7 @@ import type { Reduction } from './fragment.ts';
 import { FragmentScalars, scalarsOfReduction } from './fragment.ts';
 import { openFragment } from './open-fragment.ts';
 import type { ScanSite } from '../../exec/scan-tally.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 
 /** A smaller scan finishes at the gateway within the time of a few round trips. */
 const READ_ROWS_MIN = 50_000;
@@ -45,6 +46,7 @@ export type OpenDistributedScan = (frame: Frame, pushed: PushedReduction) => Ope
 interface DistributableScan {
   readonly env: RowEnv;
   readonly table: TableDescriptor;
+  readonly fence: TableFence;
   readonly ordinals: readonly number[];
   readonly access: CompiledAccess<Frame>;
   readonly conditions: readonly Scalar[];
@@ -56,8 +58,8 @@ interface DistributableScan {
 }
 
 export function planDistributedScan(scan: DistributableScan): OpenDistributedScan {
-  const { table, readRows, site } = scan;
-  const { span: whole, fence } = codecOf(table);
+  const { table, fence, readRows, site } = scan;
+  const whole = codecOf(table).span;
   return (frame, pushed) => {
     const { execution } = frame;
     const { txn, reads, spreading } = execution;
@@ -81,7 +83,7 @@ export function planDistributedScan(scan: DistributableScan): OpenDistributedSca
         return atLeaders.scan(spans, fence, bytes, scan.filters.ofRows(frame));
       },
       open: (span: Span) =>
-        openFragment(program.fragment, { table, source: txn, span, site, countReads }, own),
+        openFragment(program.fragment, { table, fence, source: txn, span, site, countReads }, own),
     };
     return new GatherOperator(parts, execution);
   };

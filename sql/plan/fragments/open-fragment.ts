@@ -19,10 +19,12 @@ import { scanConditions } from '../scans/scan-conditions.ts';
 import { compileSortKeys } from '../build/sort-keys.ts';
 import type { Fragment, Reduction } from './fragment.ts';
 import type { ScanSite } from '../../exec/scan-tally.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 
 /** The span of a table over which a fragment runs, and the source of its rows. */
 export interface FragmentInput {
   readonly table: TableDescriptor;
+  readonly fence: TableFence;
   readonly source: RowSource;
   readonly span: Span;
   readonly site: ScanSite;
@@ -32,13 +34,14 @@ export interface FragmentInput {
 /** Opens the fragment over one span. `frame` must hold the fragment's parameters. */
 export function openFragment(fragment: Fragment, stretch: FragmentInput, frame: Frame): Operator {
   const { ordinals } = fragment;
-  const { table, source, span, site, countReads } = stretch;
+  const { table, fence, source, span, site, countReads } = stretch;
   const env = new RowEnv([...ordinals.keys()], undefined, () => {
     throw internalError('a plan fragment cannot contain a subquery');
   });
   const codec = codecOf(table);
   const spec = {
     codec,
+    fence,
     withKey: false,
     isPrimary: true,
     isReverse: false,

@@ -182,7 +182,7 @@ function* entriesOf(
 ): Steps<readonly KvRow[]> {
   let entries: readonly KvRow[] = [];
   if (span === undefined) return entries;
-  const cursor = source.scan(span, spec.codec.fence, options);
+  const cursor = source.scan(span, spec.fence, options);
   try {
     while (cursor.isExhausted !== true) {
       const next = cursor.next();
@@ -199,13 +199,13 @@ function* entriesOf(
 
 /** Replaces the entries of a secondary index by their rows. */
 function* rowsOf({ scan, source, filter, batch }: Reading, entries: Fetched): Steps<Fetched> {
-  const { codec } = scan.spec;
+  const { codec, fence } = scan.spec;
   const keys: Key[] = [];
   for (const list of entries) list?.forEach((entry) => keys.push(codec.keyOfEntry(entry)));
   const rows: KvRow[] = [];
   while (rows.length < keys.length) {
     const some = keys.slice(rows.length, rows.length + keysPerRequest(codec, keys.length));
-    const values = yield* wait(source.getMany(some, codec.fence, filter));
+    const values = yield* wait(source.getMany(some, fence, filter));
     const found = some.map((key, i) => {
       const value = values[i];
       if (value === undefined) throw internalError('an index entry has no row');

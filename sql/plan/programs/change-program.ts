@@ -87,7 +87,7 @@ export class ChangeProgram {
     this.hasTriggers = hasTriggers;
     this.isQuery = isQuery;
     this.locksOnce = change.kind !== 'upsert' || !table.indexes.some(({ isUnique }) => isUnique);
-    this.#lookup = source.lookup && new RowLookup(source);
+    this.#lookup = source.lookup && new RowLookup(source, compiled.needed);
     this.#preconditions = new SlotExpressions(source.lookup ? [] : source.preconditions);
     this.#listed = new SlotExpressions(source.outputs);
     this.#values = values?.of.map((v) => v && compileScalar(bySlot(v, slots), BY_SLOT)) ?? [];
@@ -175,7 +175,7 @@ export class ChangeProgram {
     // A hidden row id is in no unique key. Drawing one here would enter it in the replay log of the running statement.
     const row = this.#values.map((value) => (value === undefined ? 0n : value(listed, frame)));
     const keys = uniqueKeysOf(codec, codec.withGenerated(row));
-    return { keys, table: codec.fence, strength: 'update' };
+    return { keys, table: this.compiled.fence, strength: 'update' };
   }
 }
 

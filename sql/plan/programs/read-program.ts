@@ -18,6 +18,8 @@ import type { Frame } from '../frame.ts';
 import { readRevision } from '../row-revision.ts';
 import { RowLookup, bySlot } from './row-lookup.ts';
 import type { RowSource } from './row-source.ts';
+import { contentUsesOf } from '../../algebra/content-uses.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 export class ReadProgram {
   readonly kind = 'read';
@@ -41,7 +43,11 @@ export class ReadProgram {
     if (revision !== undefined) slots.set(revision, ordinals.length);
     const compile = (scalars: readonly Scalar[]): SlotExpressions =>
       new SlotExpressions(scalars.map((each) => bySlot(each, slots)));
-    this.lookup = lookup && new RowLookup(source);
+    const read = isRewriteOn('unfetched large values')
+      ? contentUsesOf([...source.conditions, ...source.outputs])
+      : used;
+    const needed = ordinals.filter((ordinal) => read.has(must(columns[ordinal]).id));
+    this.lookup = lookup && new RowLookup(source, needed);
     this.#filters = lookup?.node.byKey?.filters;
     this.#read = this.lookup?.codec.narrowReaderOf(ordinals);
     this.#conditions = compile(lookup ? source.conditions : source.preconditions);
@@ -68,7 +74,7 @@ export class ReadProgram {
       const locked = lookup.lockRow(key, frame, this.#matcher(frame));
       return thenMaybe(locked, (row) => this.resultOf(key, row?.value, frame));
     }
-    const { fence } = lookup.codec;
+    const { fence } = lookup;
     const value =
       reads === undefined
         ? kv.latestGet(key, fence, signal)
@@ -91,7 +97,7 @@ export class ReadProgram {
     if (tally !== undefined) tally.rows++;
     const row = must(this.#read)({ key, value });
     if (!this.readsRevision) return this.#result(key, row, frame);
-    const revision = readRevision(frame, key, must(this.lookup).codec.fence);
+    const revision = readRevision(frame, key, must(this.lookup).codec.keyFence);
     return thenMaybe(revision, (found) => this.#result(key, [...row, found], frame));
   }
 

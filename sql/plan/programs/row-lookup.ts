@@ -1,6 +1,6 @@
 /** The part of a row program that finds a row by its primary key, and locks it. */
 import { must } from '../../../base/assert.ts';
-import type { KvRow, LockedRow, UpcomingLock } from '../../../base/kv/kv-txn.ts';
+import type { KvRow, LockedRow, TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import { run } from '../../../base/steps.ts';
@@ -25,6 +25,7 @@ export function bySlot(scalar: Scalar, slots: ReadonlyMap<ColumnId, number>): Sc
 
 export class RowLookup {
   readonly codec: TableCodec;
+  readonly fence: TableFence;
   /** Set if the row is locked before it is read. */
   readonly lock: LockTarget | undefined;
   /** True if the row must meet further conditions. Its lock then lasts only if the program writes or keeps it. */
@@ -33,9 +34,11 @@ export class RowLookup {
   readonly #access: CompiledAccess;
   readonly #indexOid: number | undefined;
 
-  constructor({ lookup, preconditions, conditions }: RowSource) {
+  /** `needed` are the columns whose large values the row must have. */
+  constructor({ lookup, preconditions, conditions }: RowSource, needed: readonly number[]) {
     const { scan, node } = must(lookup);
     this.codec = codecOf(scan.table);
+    this.fence = this.codec.fenceFor(needed);
     this.lock = node.byKey?.lock;
     this.isTentative = conditions.length > 0;
     this.#preconditions = new SlotExpressions(preconditions);
@@ -59,7 +62,7 @@ export class RowLookup {
   /** Returns the lock that `lockRow` would request, or undefined if it would not wait for one. */
   upcomingLock(frame: Frame): UpcomingLock | undefined {
     if (this.lock?.wait !== 'block' || !this.#preconditions.test(NO_ROW, frame)) return undefined;
-    return { keys: this.#keysIn(frame), table: this.codec.fence, strength: this.lock.strength };
+    return { keys: this.#keysIn(frame), table: this.fence, strength: this.lock.strength };
   }
 
   /**
@@ -72,7 +75,8 @@ export class RowLookup {
     matches: ((row: KvRow) => boolean) | undefined,
   ): MaybePromise<LockedRow | undefined> {
     const txn = txnOf(frame);
-    const { fence, table } = this.codec;
+    const { fence } = this;
+    const { table } = this.codec;
     const failed = (error: unknown): MaybePromise<undefined> => {
       const lookup = { txn, fence, keys: [key], matches };
       return thenMaybe(run(keysToLockAfter(lockFailure(error, table), lookup)), () => undefined);

@@ -41,6 +41,9 @@ import type { ScanSite } from '../../exec/scan-tally.ts';
 import { hasCorrelatedSubquery } from '../speculative-frames.ts';
 import type { Subqueries } from '../lookups/subquery-look-ups.ts';
 import { subqueriesOf } from '../lookups/subquery-look-ups.ts';
+import type { IsUnread } from '../unread-columns.ts';
+import { contentUsesOf } from '../../algebra/content-uses.ts';
+import { mayBeLarge } from '../../rowcodec/row-value-read.ts';
 
 export interface ScanNeeds {
   readonly columns: ReadonlySet<ColumnId>;
@@ -61,6 +64,7 @@ export interface ScanBuilder {
   /** True for EXPLAIN ANALYZE. Its row counts depend on every row that is read, so the scan has no read filter. */
   readonly isMeasured: boolean;
   readonly isInSubplan: boolean;
+  readonly isUnread: IsUnread;
 }
 
 export interface CompiledScan {
@@ -120,7 +124,9 @@ export function compileScan(
     site,
     isMeasured,
     makeEnv,
-  }: { env: RowEnv; ordinals: readonly number[] } & Omit<ScanBuilder, 'watched' | 'isInSubplan'>,
+    isInSubplan,
+    isUnread,
+  }: { env: RowEnv; ordinals: readonly number[] } & Omit<ScanBuilder, 'watched'>,
 ): CompiledScan {
   const isLeft = (conjunct: Scalar): boolean => !path.covered.has(conjunct);
   const guard = split(conjunctsOf(scan.guard).filter(isLeft), mayWait);
@@ -197,7 +203,16 @@ export function compileScan(
         subqueries: subqueriesOf([and(conditions)], env),
       };
     }),
-    spec: specOf(scan, path, ordinals, withKey, [...guard.no, ...early]),
+    spec: {
+      ...specOf(scan, path, ordinals, withKey, [...guard.no, ...early]),
+      // A later fetch would cost each of many short lookups a round trip.
+      ...fencesOf(
+        scan,
+        ordinals,
+        isUnread,
+        isInSubplan || path.isPoint ? [] : [...guard.no, ...early],
+      ),
+    },
     conditions: rest.some(isVolatile) ? undefined : scanConditions([...guard.no, ...early], env),
     length: { rows: isLong ? path.rows : 0 },
     time: { asOf: scan.asOf, isInPolicy: scan.isInPolicy },
@@ -235,7 +250,7 @@ function specOf(
   ordinals: readonly number[],
   withKey: boolean,
   tested: readonly Scalar[],
-): ScanSpec {
+): Omit<ScanSpec, 'fence'> {
   const { table } = scan;
   const codec = codecOf(table);
   const readerOf = (some: readonly number[]): RowReader =>
@@ -254,6 +269,25 @@ function specOf(
     read: isAll ? codec.readRow : readerOf(ordinals),
     columns: new ScanColumns(table, ordinals, readerOf, path.isIndexOnly),
   };
+}
+
+/** Large values that the conditions `tested` do not need are fetched only for the rows that pass them. */
+function fencesOf(
+  { table, columns }: ScanRel,
+  ordinals: readonly number[],
+  isUnread: IsUnread,
+  tested: readonly Scalar[],
+): Pick<ScanSpec, 'fence' | 'late'> {
+  const codec = codecOf(table);
+  const needed = ordinals.filter((ordinal) => !isUnread(must(columns[ordinal]).id));
+  const used = contentUsesOf(tested);
+  const { yes: early, no: later } = split(needed, (ordinal) => used.has(must(columns[ordinal]).id));
+  const slots = later
+    .map((ordinal) => ({ slot: ordinals.indexOf(ordinal), type: must(columns[ordinal]).type }))
+    .filter(({ type }) => mayBeLarge(type));
+  const isLate = tested.length > 0 && slots.length > 0 && isRewriteOn('unfetched large values');
+  const late = isLate ? { fence: codec.fenceFor(early), slots } : undefined;
+  return { fence: codec.fenceFor(needed), late };
 }
 
 export function wantedOrdinals(

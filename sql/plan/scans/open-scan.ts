@@ -125,7 +125,7 @@ function skippingAccess(
 ): () => Access | PendingAccess {
   return () =>
     must(access.yielding)(frame, (span) =>
-      source.scan(span, spec.codec.fence, { limit: 1, filter }),
+      source.scan(span, spec.codec.keyFence, { limit: 1, filter }),
     );
 }
 

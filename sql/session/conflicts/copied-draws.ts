@@ -14,6 +14,7 @@ import { UNIX_EPOCH_DAYS, daysFromCivil } from '../../types/datetime/calendar.ts
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import { textEncoderFor } from '../../types/text-format.ts';
 import type { SequenceDraws } from './draws.ts';
+import { LargeValue } from '../../../base/kv/value-references.ts';
 
 /** Limit on the rows that are examined for one column. */
 const EXAMINED_BYTES_MAX = 256 << 10;
@@ -47,7 +48,9 @@ export function* writtenTexts(
         bytesLeft -= key.length + (value?.length ?? 0);
         if (bytesLeft <= 0) return undefined;
         const datum = value && (read({ key, value })[ordinal] ?? null);
-        if (datum !== null) texts.push(print(datum, DEFAULT_FORMAT));
+        // An unfetched value was stored by an earlier transaction.
+        if (datum !== null && !(datum instanceof LargeValue))
+          texts.push(print(datum, DEFAULT_FORMAT));
         if (column.type.name === 'bytea' && datum instanceof Uint8Array)
           texts.push(Buffer.from(datum).toString('latin1'));
         start = keyAfter(key);

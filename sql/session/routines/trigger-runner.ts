@@ -26,6 +26,8 @@ import { TRIGGER_VARIABLES } from '../../routines/initial-variables.ts';
 import { programToRun } from '../../routines/programs.ts';
 import { isPureFunction } from '../../routines/pure-triggers.ts';
 import { bindCacheable, isBindingValid } from './cached-bindings.ts';
+import { type LargeSlot, fetchInto } from '../../exec/tables/unfetched-values.ts';
+import { rowsOfFiring, slotsUsedBy } from '../../exec/triggers/trigger-fields.ts';
 
 const CONDITIONS = new TriggerConditions();
 /** Whether a trigger function is pure, by its program for one table. */
@@ -187,19 +189,29 @@ export class TriggerRunner implements SessionTriggers {
     return this.firesAsOwner ? this.#asOwner(firing.table, steps) : steps;
   }
 
+  #fetch(firing: Firing, slots: readonly LargeSlot[]): Steps<void> {
+    return fetchInto(must(this.#ctx.block).txn, rowsOfFiring(firing), slots);
+  }
+
   *#evaluateWhen(trigger: TriggerDescriptor, firing: Firing): Steps<boolean> {
     const condition = yield* CONDITIONS.bind(this.#ctx, firing.table, trigger);
+    const slots = slotsUsedBy(trigger.when, firing);
+    if (slots !== undefined) yield* this.#fetch(firing, slots);
     return yield* evaluateCondition(condition.value, firing, this.#ctx.routines.evalContext);
   }
 
   *#fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined> {
     const { routines } = this.#ctx;
     if (typeof trigger.routine === 'string') {
+      const slots = slotsUsedBy(undefined, firing);
+      if (slots !== undefined) yield* this.#fetch(firing, slots);
       const call = { ...firing, trigger };
       const builtIn = must(TRIGGER_FUNCTIONS.get(trigger.routine));
       return yield* evaluating(() => builtIn.run(call, routines.evalContext));
     }
     const routine = yield* routines.routine(trigger.routine, trigger.routineVersion);
+    const slots = slotsUsedBy(routine, firing);
+    if (slots !== undefined) yield* this.#fetch(firing, slots);
     const activation = triggerActivation(routines, routine, trigger, firing);
     this.depth++;
     try {

@@ -122,7 +122,7 @@ export class Pipeline {
       return wait({ plan: call.plan, program, frame, key: program.keyOf(frame) });
     });
     const gets = reads.flatMap(({ program, key }) =>
-      key === undefined ? [] : { key, table: must(program.lookup).codec.fence },
+      key === undefined ? [] : { key, table: must(program.lookup).fence },
     );
     let values: readonly (Uint8Array | undefined)[] | undefined = [];
     try {

@@ -65,7 +65,7 @@ function* answerOf(
     memory,
     tally,
   };
-  const stretch = { table, source: sourceOf(cursor), span: codecOf(table).span, site };
+  const stretch = { table, fence, source: sourceOf(cursor), span: codecOf(table).span, site };
   const out = new ByteWriter();
   const rows = openFragment(fragment, stretch, rootFrame(execution));
   try {

@@ -31,7 +31,7 @@ export class TableOutput implements Operator {
     this.#read = codec.narrowReaderOf(ordinals);
     ctx.related.countScans(table, table.id, 1);
     this.#countReads = (rows) => ctx.related.countReads(table.id, 'scan', rows);
-    this.#cursor = ctx.block?.txn.scan(codec.span, codec.fence);
+    this.#cursor = ctx.block?.txn.scan(codec.span, codec.fenceFor(ordinals));
     this.#yielder = new Yielder(execPorts(ctx));
   }
 

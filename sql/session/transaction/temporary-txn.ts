@@ -43,6 +43,7 @@ import { queryCanceled } from '../../errors/sql-error.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { DeferrableProgram } from '../../../base/kv/row-programs.ts';
 import type { ReadSelection } from '../../../base/kv/selected-reads.ts';
+import type { LargeValue } from '../../../base/kv/value-references.ts';
 
 type Fence = TableFence | undefined;
 type Value = Uint8Array | undefined;
@@ -133,6 +134,10 @@ export class TemporaryTxn implements SessionTxn {
     return keys.some(({ table }) => isTemporaryTable(table))
       ? undefined
       : this.#txn.lookAhead?.(keys);
+  }
+
+  largeValues(references: readonly LargeValue[]): MaybePromise<readonly Uint8Array[]> {
+    return must(this.#txn.largeValues?.(references));
   }
 
   prefetcher(): KvPrefetcher | undefined {

@@ -45,6 +45,7 @@ export const CONDITIONS = [
   'subscription-behind',
   'node-warning',
   'catalog',
+  'large-values',
 ] as const;
 
 export type Condition = (typeof CONDITIONS)[number];

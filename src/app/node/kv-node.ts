@@ -81,6 +81,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { handleTraced } from '../../../cluster/store/traced-requests.ts';
 import { run } from '../../../base/steps.ts';
 import { answerReadBatch } from '../../../cluster/store/read-batches.ts';
+import { readWithoutWaiting } from '../../../storage/mvcc/large/read-values.ts';
 
 /**
  * How far the boot clock may drift from the monotonic clock during a lease before the machine counts as having been
@@ -516,7 +517,8 @@ export abstract class KvNode {
         isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
         claimMemory: new ClaimMemory(this.#txnRoom),
-        decodeFilter: (bytes, budget) => this.kv.decodeFilter(bytes, budget),
+        decodeFilter: (bytes, budget) =>
+          this.kv.decodeFilter(bytes, budget, (value) => readWithoutWaiting(this.mvcc, value)),
         recover: (attemptId, anchor, span) =>
           void this.#gateway.recovery.recoverAt(attemptId, anchor, span),
       },
@@ -532,7 +534,7 @@ export abstract class KvNode {
     });
     const handle = (request: RangeRequest, context: CallContext): MaybePromise<RangeReply> => {
       const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
-      return store.handle(request, cancellation, context.from);
+      return store.answer(request, cancellation, context.from);
     };
     const mayDelay = shortcutsWithout(settings.shortcutsOff)['batched-decisions']
       ? confirmsCommit

@@ -26,6 +26,9 @@ import type { VersionRecord } from '../../../storage/mvcc/mvcc-types.ts';
 import type { EmbeddedCluster, Machine } from './cluster.ts';
 import { Violation } from './workload.ts';
 import type { SimWorld } from './world.ts';
+import { rowKeyOf } from '../../../storage/mvcc/large/piece-keys.ts';
+import { faultOf, faultyPieces } from '../../../storage/mvcc/large/check-values.ts';
+import { NO_STEPS, run } from '../../../base/steps.ts';
 
 /** Selects the versions of a range that are visible to some read at or above its GC threshold. */
 export class ReadableVersions {
@@ -176,11 +179,34 @@ export class ReplicaChecker {
       for (const stream of gaps.map((gap) => mvcc.versions(gap))) {
         const [version] = (await world.settle(stream.next())) ?? [];
         await world.settle(stream.close());
-        if (version === undefined || machine.node?.store.groupAt(version.key) !== undefined)
+        if (
+          version === undefined ||
+          machine.node?.store.groupAt(rowKeyOf(version.key)) !== undefined
+        )
           continue;
         throw new Violation(
           `node ${machine.id} stores key ${formatKey(version.key)}, but has no replica of a range that contains it`,
         );
+      }
+    }
+  }
+
+  /** Checks that every replica has exactly the large values that its rows reference. */
+  async checkLargeValues(world: SimWorld): Promise<void> {
+    for (const { id, node, isDamaged } of this.#cluster.alive()) {
+      for (const { state, replica, hasData } of isDamaged
+        ? []
+        : [...(node?.store.groups() ?? [])]) {
+        const { mvcc } = replica.host;
+        const search = async (): Promise<Key[]> =>
+          run(faultyPieces(mvcc, state.descriptor, 1, () => NO_STEPS));
+        const [piece] = hasData ? await world.settle(search()) : [];
+        const fault =
+          piece && node?.store.groupAt(rowKeyOf(piece))?.hasData === true && faultOf(mvcc, piece);
+        if (fault)
+          throw new Violation(
+            `a large value of key ${formatKey(rowKeyOf(piece))} is ${fault} on node ${id}`,
+          );
       }
     }
   }

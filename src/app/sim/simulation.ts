@@ -141,6 +141,7 @@ const OPTIONAL_WORKLOADS = new Map([
   ['inserts', 0.15],
   ['rewrites', 0.08],
   ['outbox', 0.05],
+  ['documents', 0.08],
 ]);
 /** Fraction of runs in which single-row changes are deferred to the commit even without contention. */
 const DEFERRING_SHARE = 0.5;
@@ -385,6 +386,7 @@ class Simulation {
     }
     await this.#checker.compareVersions(this.#world);
     await this.#checker.checkNoOrphanedRows(this.#world);
+    await this.#checker.checkLargeValues(this.#world);
     await this.#checker.checkNoOrphanedParts(this.#world);
     await this.#world.settle(this.#writeEverywhere(), DRAIN_MS);
     this.#throwFailure();

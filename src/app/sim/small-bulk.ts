@@ -7,6 +7,7 @@ import type { Random } from '../../../base/env/env.ts';
 import type { NodeSettings } from '../node/config.ts';
 
 const ROW_LOCKS = [0, 1, 2, 10, 30];
+const ROW_BYTES = [4, 40, undefined];
 
 export interface SmallBulk {
   readonly sizes: BulkSizes;
@@ -28,6 +29,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     extentBytesMin: around(50),
     blockBytes: around(60),
     replacedRowsMin: 1 + (seed % 3),
+    rowBytesMax: ROW_BYTES[seed % ROW_BYTES.length] ?? bulkSizes.rowBytesMax,
     pageRows: around(8),
     remoteBatchRows: seed % 2 === 0 ? 1000 : bulkSizes.remoteBatchRows,
     deadRunKeys: 2,

@@ -4,7 +4,7 @@
  * range cannot survive damage to a majority of its replicas.
  */
 import type { Random } from '../../../base/env/env.ts';
-import { KEY_MAX, KEY_MIN, pointSpan } from '../../../base/span.ts';
+import { KEY_MIN, pointSpan } from '../../../base/span.ts';
 import type { Key } from '../../../base/span.ts';
 import { isFenceKey } from '../../../base/kv/keyspace.ts';
 import { MEMBERSHIP_KEY } from '../../../cluster/membership/membership-record.ts';
@@ -13,9 +13,10 @@ import { ignoreDamagedEntry } from '../../../storage/engine/engine.ts';
 import type { EngineEntry } from '../../../storage/engine/engine.ts';
 import { readEntries } from '../../../storage/engine/read-entries.ts';
 import { openValue } from '../../../storage/engine/sealed-value.ts';
-import { headSpan, historySpan, keyOfVersion } from '../../../storage/mvcc/mvcc-key.ts';
+import { headSpan, historySpan, STORED_END, keyOfVersion } from '../../../storage/mvcc/mvcc-key.ts';
 import type { VersionStream } from '../../../storage/mvcc/mvcc-types.ts';
 import type { EmbeddedCluster, Machine } from './cluster.ts';
+import { rowKeyOf } from '../../../storage/mvcc/large/piece-keys.ts';
 
 /** Maximum flips in one run. It is far below the amount of corruption at which a node gives up on its disk. */
 const FLIPS_MAX = 10;
@@ -62,7 +63,7 @@ export class ValueFlips {
   /** Makes each node read its damaged entries, so that it detects the corruption. */
   async readDamaged(): Promise<void> {
     for (const machine of this.#cluster.alive()) {
-      for (const key of await damagedKeys(machine)) {
+      for (const key of (await damagedKeys(machine)).map(rowKeyOf)) {
         const stream = machine.node?.store.groupAt(key)?.replica.host.mvcc.versions(pointSpan(key));
         if (stream === undefined) continue;
         await this.#cluster.settleAt(machine, readToTheEnd(stream).catch(ignoreDamagedEntry));
@@ -76,7 +77,7 @@ export class ValueFlips {
     const hit: RaftGroup[] = [];
     for (const machine of [...alive.slice(first), ...alive].slice(0, this.#atOnce)) {
       const groupOf = ([engineKey]: EngineEntry): RaftGroup | undefined =>
-        machine.node?.store.groupAt(keyOfVersion(engineKey) ?? KEY_MIN);
+        machine.node?.store.groupAt(rowKeyOf(keyOfVersion(engineKey) ?? KEY_MIN));
       const isAimed = random.next() < AIMED_SHARE;
       const entries = (await storedVersions(machine)).filter((entry) => {
         const group = groupOf(entry);
@@ -119,7 +120,7 @@ export async function damagedKeys(machine: Machine): Promise<Key[]> {
 }
 
 function storedVersions({ engine }: Machine): Promise<readonly EngineEntry[]> {
-  const all = { start: KEY_MIN, end: KEY_MAX };
+  const all = { start: KEY_MIN, end: STORED_END };
   return readEntries(engine.iterate(headSpan(all).start, historySpan(all).end));
 }
 

@@ -162,6 +162,12 @@ export const DOCTOR: CommandDefinition = command({
   summary: 'Check a cluster for problems, and say how to fix them',
   details: `${WHICH_NODES} The exit code is 1 if there is a problem.`,
   examples: ['doctor', 'doctor --url postgres://watcher@db1 --ca ca.crt --json'],
-  flags: DOCTOR_FLAGS,
+  flags: {
+    'large-values': {
+      description:
+        'Also read all data on every node, to find missing or orphaned large values. It needs a superuser.',
+    },
+    ...DOCTOR_FLAGS,
+  },
   run: async ({ flags }) => (await import('../commands/status/doctor.ts')).runDoctor(flags),
 });

@@ -27,10 +27,17 @@
  */
 import { assert } from '../../../base/assert.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
+import { KEY_MIN } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { EngineEntry, EngineWrite } from '../../engine/engine.ts';
-import { headKey, headTimestamp, headValue, isHeadKey, keyOfHead } from '../mvcc-key.ts';
+import {
+  STORED_END,
+  headKey,
+  headTimestamp,
+  headValue,
+  isHeadKey,
+  keyOfHead,
+} from '../mvcc-key.ts';
 import { SpanList } from '../span-list.ts';
 
 /** The newest version of a key in the engine. `value` is undefined for a tombstone. */
@@ -163,7 +170,7 @@ export class HeadCache {
       const run = this.#runs.endingAbove(key);
       const isInRun = run !== undefined && run.start <= key;
       if (isInRun) this.#remove(run);
-      gap = { start: engineKey, end: headKey(isInRun ? run.end : (run?.start ?? KEY_MAX)) };
+      gap = { start: engineKey, end: headKey(isInRun ? run.end : (run?.start ?? STORED_END)) };
     }
   }
 

@@ -20,7 +20,7 @@
 import { must } from '../../../base/assert.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, isPoint, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
+import { isPoint, keyAfter, pointSpan, spanCovers } from '../../../base/span.ts';
 import { decodeBlock, encodeBlock, findInBlock } from '../../codec/row-block.ts';
 import { ChunkWrites } from '../../codec/write-chunk.ts';
 import type {
@@ -56,6 +56,7 @@ import {
 } from './extent.ts';
 import { HistoryExtents } from './history-extents.ts';
 import {
+  STORED_END,
   EXTENTS_SPAN,
   blockIndexKey,
   blockKey,
@@ -66,7 +67,7 @@ import {
   isHeadKey,
   isHistoryKey,
   keyOfHead,
-  keyOfHistoryBound,
+  keyOfEscaped,
   keyOfVersion,
 } from '../mvcc-key.ts';
 import type { MvccOptions } from '../mvcc-types.ts';
@@ -172,7 +173,7 @@ export class ExtentEngine implements Engine {
       if (key < near.start || key >= near.end) {
         const next = this.#extents[firstEndingAbove(this.#extents, keyOfHead(key))];
         const extent = next !== undefined && next.start <= keyOfHead(key) ? next : undefined;
-        near = { start: key, end: headKey(extent?.end ?? next?.start ?? KEY_MAX), extent };
+        near = { start: key, end: headKey(extent?.end ?? next?.start ?? STORED_END), extent };
       }
       const { extent } = near;
       if (extent === undefined) continue;
@@ -370,7 +371,7 @@ export class ExtentEngine implements Engine {
     const { layers } = snapshot?.history ?? this.#history;
     const isHistory = layers.length > 0 && isHistoryKey(start);
     const span = isHistory
-      ? { start: keyOfHistoryBound(start), end: keyAfter(keyOfHistoryBound(end)) }
+      ? { start: keyOfEscaped(start), end: keyAfter(keyOfEscaped(end)) }
       : { start: keyOfHead(start), end: keyOfHead(end) };
     const all = isHistory ? layers : isHeadKey(start) ? [snapshot?.extents ?? this.#extents] : [];
     return { span, layers: all.filter((layer) => firstIn(layer, span) !== undefined) };

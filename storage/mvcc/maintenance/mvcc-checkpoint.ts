@@ -35,15 +35,16 @@ import type { CheckpointPacer } from './checkpoint-pace.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
-import { KEY_MIN, keyAfter } from '../../../base/span.ts';
+import { KEY_MAX, KEY_MIN, keyAfter } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { run, wait } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { maxTimestamp } from '../../../base/timestamp.ts';
-import { decodeHead, headKey, headSpan, isNewer, keyOfHead } from '../mvcc-key.ts';
+import { STORED_END, decodeHead, headKey, headSpan, isNewer, keyOfHead } from '../mvcc-key.ts';
 import { stagedWrites } from '../staged-parts.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
 import type { MemVersion, VersionId } from '../memtable/version-rows.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 
 const GROUP_KEYS = 256;
 /** A cursor is used for a group of keys if their span contains at most this many heads per key. */
@@ -90,18 +91,8 @@ export async function flushMemtable(
   }
   // Skip the rows that are in extents now. Any of them that was written again is also an ordinary entry, with all its
   // versions.
-  const cursor = table.cursorWith(KEY_MIN, left);
   const heads = new HeadReader(engine, options.isEngineEmpty);
-  for (;;) {
-    const group: MemEntry[] = [];
-    while (group.length < GROUP_KEYS) {
-      const { key } = cursor;
-      const newest = cursor.newest();
-      if (key === undefined || newest === undefined) break;
-      group.push({ key, newest });
-      cursor.move();
-    }
-    if (group.length === 0) break;
+  for (const group of groupsOf(table, left)) {
     const last = group.map((entry) => oldestNeededVersion(entry, options.thresholdOf(entry.key)));
     const found = await heads.read(group.filter((_, i) => last[i] === undefined));
     for (const [i, entry] of group.entries()) {
@@ -123,6 +114,30 @@ export async function flushMemtable(
     if (out.isFull) await out.flush();
   }
   await out.flush();
+}
+
+/** RANGE-9: the pieces of large values come before their rows. */
+function* groupsOf(table: Memtable, parts: BulkPart[]): Generator<MemEntry[]> {
+  const spans = [
+    { start: KEY_MAX, end: STORED_END },
+    { start: KEY_MIN, end: KEY_MAX },
+  ];
+  if (isBroken('RANGE-9')) spans.reverse();
+  for (const { start, end } of spans) {
+    const cursor = table.cursorWith(start, parts);
+    for (;;) {
+      const group: MemEntry[] = [];
+      while (group.length < GROUP_KEYS) {
+        const { key } = cursor;
+        const newest = cursor.newest();
+        if (key === undefined || key >= end || newest === undefined) break;
+        group.push({ key, newest });
+        cursor.move();
+      }
+      if (group.length === 0) break;
+      yield group;
+    }
+  }
 }
 
 /**

@@ -36,6 +36,7 @@ import type { BatchWriter } from './batch-writer.ts';
 import { headSpan, historySpan, isNewer, localToEngine } from '../mvcc-key.ts';
 import { stagedWrites } from '../staged-parts.ts';
 import type { Installation, LocalWrite, VersionRecord } from '../mvcc-types.ts';
+import { rowKeyOf } from '../large/piece-keys.ts';
 
 const DELETE_ENTRIES = 1_000;
 
@@ -47,6 +48,8 @@ export interface InstallHost {
   newWriter(): BatchWriter;
   /** Records that versions up to `ts` were written to the engine without passing through the memtables. */
   raiseFloor(ts: Timestamp): void;
+  /** Records a key that was written in the same way. */
+  noteKey(key: Key): void;
   /** Drops cached data of the span. A read that was in progress may have cached a half-installed state. */
   dropCaches(): void;
   /** Converts range-local writes to engine writes, and adds the store's own metadata (the highest timestamp). */
@@ -104,7 +107,8 @@ export class SpanInstallation implements Installation {
   #advanceTo(version: VersionRecord): VersionRecord | undefined {
     const { key, ts, attemptId } = version;
     const last = this.#last;
-    assert(spanContains(this.span, key), 'a version lies outside the snapshot');
+    assert(spanContains(this.span, rowKeyOf(key)), 'a version lies outside the snapshot');
+    this.#host.noteKey(key);
     assert(
       last === undefined ||
         last.key < key ||

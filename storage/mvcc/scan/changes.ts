@@ -23,6 +23,7 @@ import type { ChangePage, ChangeQuery, KeyVersion } from '../mvcc-types.ts';
 import { newerMem } from './mvcc-scan.ts';
 import { addOldValues } from './old-values.ts';
 import { MergedVersionStream } from './version-stream.ts';
+import { wholeSize } from '../../../base/kv/value-references.ts';
 
 export interface ChangeSources {
   readonly tables: readonly Memtable[];
@@ -62,7 +63,8 @@ export async function readChanges(sources: ChangeSources, query: ChangeQuery): P
 }
 
 function sizeOf({ key, value, old }: KeyVersion): number {
-  return CHANGE_BYTES + key.length + (value?.length ?? 0) + (old?.length ?? 0);
+  const bytes = (value ? wholeSize(key, value) : 0) + (old ? wholeSize(key, old) : 0);
+  return CHANGE_BYTES + key.length + bytes;
 }
 
 /** Ends a page before the change at `count`, which is at least 1. */

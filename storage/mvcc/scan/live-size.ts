@@ -11,6 +11,7 @@ import type { LiveSize } from '../../../base/span-measure.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { MvccScanOptions, MvccScanResult } from '../mvcc-types.ts';
 import type { Mvcc } from '../mvcc.ts';
+import { wholeSize } from '../../../base/kv/value-references.ts';
 
 export interface LiveSizePorts extends Pick<Mvcc, 'headBytes'> {
   /** Reads one batch of the newest rows. */
@@ -129,7 +130,7 @@ async function sampleOf(ports: LiveSizePorts, span: Span, reverse: boolean): Pro
   const options = { reverse, limitRows: BATCH_ROWS, limitBytes: BATCH_BYTES };
   const { rows, resume } = await ports.scan(span, options);
   let bytes = 0;
-  for (const { key, value } of rows) bytes += key.length + value.length;
+  for (const { key, value } of rows) bytes += key.length + wholeSize(key, value);
   const start = reverse ? (resume ?? span.start) : span.start;
   const end = reverse ? span.end : (resume ?? span.end);
   return { start, end, rows: rows.length, bytes };

@@ -19,7 +19,7 @@
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MAX, keyAfter } from '../../../base/span.ts';
+import { keyAfter } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { minTimestamp } from '../../../base/timestamp.ts';
 import type { Scheduler } from '../../../base/env/env.ts';
@@ -34,6 +34,7 @@ import type { PageLoader } from '../cache/page-loader.ts';
 import { BulkVersion } from '../memtable/bulk-rows.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import {
+  STORED_END,
   decodeHead,
   decodeHistoryKey,
   decodeHistoryValue,
@@ -164,13 +165,13 @@ async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
   }
 }
 
-/** Returns the key of the first head at or above `key`, or `KEY_MAX` if there is none. */
+/** Returns the key of the first head at or above `key`, or `STORED_END` if there is none. */
 async function nextHeadFrom(engine: Engine, key: Key): Promise<Key> {
-  const { start, end } = headSpan({ start: key, end: KEY_MAX });
+  const { start, end } = headSpan({ start: key, end: STORED_END });
   const cursor = engine.iterate(start, end, { limit: 1 });
   try {
     const [entry] = await cursor.nextBatch(1);
-    return entry === undefined ? KEY_MAX : keyOfHead(entry[0]);
+    return entry === undefined ? STORED_END : keyOfHead(entry[0]);
   } finally {
     await cursor.close();
   }

@@ -97,6 +97,28 @@ export class MergedVersionStream implements VersionStream {
   }
 }
 
+/** The versions of several streams, one after another. */
+export class ChainedVersionStream implements VersionStream {
+  readonly #streams: readonly VersionStream[];
+  #current = 0;
+
+  constructor(streams: readonly VersionStream[]) {
+    this.#streams = streams;
+  }
+
+  async next(countMax?: number): Promise<readonly VersionRecord[] | undefined> {
+    for (let stream; (stream = this.#streams[this.#current]) !== undefined; this.#current++) {
+      const batch = await stream.next(countMax);
+      if (batch !== undefined) return batch;
+    }
+    return undefined;
+  }
+
+  async close(): Promise<void> {
+    for (const stream of this.#streams) await stream.close();
+  }
+}
+
 class TableSource implements Source {
   readonly #table: Memtable;
   readonly #end: Key;

@@ -36,6 +36,7 @@ const WITHOUT_RULE: readonly Condition[] = [
   'no-redundancy',
   'shared-host',
   'catalog',
+  'large-values',
 ];
 
 const NODE = '{{ $labels.instance }}';

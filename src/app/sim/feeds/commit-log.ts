@@ -11,6 +11,7 @@ import { reached } from '../../../../base/sim-hooks/probe.ts';
 import { KEY_MIN, spanContains, type Key, type Span } from '../../../../base/span.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import type { QuorateNode } from '../../node/quorate-node.ts';
+import { referencesOf, separated, withContents } from '../../../../base/kv/value-references.ts';
 
 type Version = Omit<FeedChange, 'old'>;
 
@@ -64,9 +65,9 @@ export class CommitLog {
       for (const { key, value } of writes) note(key, value, ts, attemptId, options?.isHistorical);
       apply(writes, ts, attemptId, options);
     };
-    mvcc.applyStaged = async (names, ts, attemptId) => {
+    mvcc.applyStaged = async (names, ts, attemptId, rowBytesMax) => {
       for (const name of names) applying.set(name, { ts, attemptId });
-      await applyStaged(names, ts, attemptId);
+      await applyStaged(names, ts, attemptId, rowBytesMax);
       for (const name of names) applying.delete(name);
     };
     mvcc.staged = (name) => {
@@ -117,10 +118,24 @@ export class CommitLog {
     return countLeading(this.#sortedKeys, (each) => each < key);
   }
 
+  /** Takes the large values that a write keeps from the versions that first had them. */
+  #whole(key: Key, value: Uint8Array): Uint8Array {
+    const references = referencesOf(key, value);
+    const contents = references.map(({ columnId, ts }) => {
+      const { values } = must(separated(key, must(this.valueAt(key, ts)), ts, 0));
+      return must(values.find(({ reference }) => reference.columnId === columnId)).content;
+    });
+    return withContents(value, references, contents);
+  }
+
   #note(key: Key, value: Uint8Array | null, ts: Timestamp, attemptId: string): void {
     const versions = this.#byKey.get(key) ?? [];
     if (versions.findLast((each) => each.ts <= ts)?.ts === ts) return;
-    const version = { key, ts, value: value === null ? undefined : Buffer.from(value) };
+    const version = {
+      key,
+      ts,
+      value: value === null ? undefined : Buffer.from(this.#whole(key, value)),
+    };
     if (versions.length === 0) this.#sortedKeys.splice(this.#placeOf(key), 0, key);
     this.#byKey.set(key, versions);
     insert(versions, version);

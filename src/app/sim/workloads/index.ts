@@ -27,6 +27,7 @@ import { subscription } from './subscription.ts';
 import { tallies } from './tallies.ts';
 import { tableChanges } from './table-changes.ts';
 import { outbox } from './outbox.ts';
+import { documents } from './documents.ts';
 
 /** A seed selects workloads by position, so changing this order changes the run of every seed. */
 export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
@@ -58,4 +59,5 @@ export const WORKLOADS: Readonly<Record<string, () => Workload>> = {
   inserts,
   rewrites,
   outbox,
+  documents,
 };

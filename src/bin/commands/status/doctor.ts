@@ -19,10 +19,13 @@ import { queryWithin } from './sql-source.ts';
 /** Pause between the two status requests. The first request makes the nodes measure their round-trip times. */
 const MEASURE_MS = 1000;
 const ERRORS_MS = 10_000;
+const LARGE_VALUES_MS = 3_700_000;
 /** Scripts written for earlier releases look for this line. On a terminal it would only repeat the verdict. */
 const NO_PROBLEMS = 'nothing to mend';
 
-export function runDoctor(flags: StatusFlags): Promise<number> {
+export function runDoctor(
+  flags: StatusFlags & { readonly 'large-values'?: boolean | undefined },
+): Promise<number> {
   return withStatusSource(flags, async (source) => {
     let survey = await source.survey();
     if (survey.nodes.some(({ status }) => status !== undefined)) {
@@ -30,7 +33,10 @@ export function runDoctor(flags: StatusFlags): Promise<number> {
       survey = await source.survey();
     }
     const isAvailable = ['healthy', 'degraded'].includes(assess(survey).verdict);
-    const assessment = assess(survey, isAvailable ? await catalogFindings(source) : []);
+    const assessment = assess(survey, [
+      ...(isAvailable ? await catalogFindings(source) : []),
+      ...(flags['large-values'] === true ? await largeValueFindings(source) : []),
+    ]);
     const notes = [
       ...backupNotes(survey.nodes.flatMap(({ status }) => status ?? [])),
       ...(isAvailable ? await subscriptionNotes(source, assessment.findings) : []),
@@ -60,6 +66,34 @@ async function catalogFindings(source: StatusSource): Promise<readonly Finding[]
     (error: unknown) => [`the catalogs could not be checked: ${(error as Error).message}`],
   );
   return texts.map((text) => ({ id: 'catalog', severity: 'warning', text }));
+}
+
+async function largeValueFindings(source: StatusSource): Promise<readonly Finding[]> {
+  const finding = (text: string, node?: number): Finding => ({
+    id: 'large-values',
+    severity: 'warning',
+    node,
+    text,
+  });
+  const query = `SELECT node_id, problem, count(*), min(range_id), min(key)
+    FROM pg_catalog.quorate_check_large_values() GROUP BY 1, 2 ORDER BY 1, 2`;
+  try {
+    const client = await source.sql();
+    if (client === undefined)
+      return [finding('the large values were not checked. Connect with --url as a superuser.')];
+    const { rows } = await queryWithin(client, query, LARGE_VALUES_MS);
+    return rows.map(([node, problem, count, range, key]) =>
+      finding(
+        problem === 'unchecked'
+          ? `node ${node} did not check its large values.`
+          : `node ${node} has ${problem} large values in at least ${count} of its rows, such as key ${key} in range ${range}. ` +
+              'Run `quorate rebuild` for that node, and report this as a bug.',
+        Number(node),
+      ),
+    );
+  } catch (error) {
+    return [finding(`the large values could not be checked: ${(error as Error).message}`)];
+  }
 }
 
 /** Returns the errors of subscriptions. They can contain rows, so status reports omit them and SQL checks the role. */

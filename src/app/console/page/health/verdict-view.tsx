@@ -55,6 +55,7 @@ const EVIDENCE: Readonly<Record<Condition, Evidence>> = {
   'subscription-behind': { tab: 'Activity' },
   'node-warning': {},
   catalog: {},
+  'large-values': {},
 };
 
 interface Props {

@@ -1,0 +1,14 @@
+/** Runs the golden SQL scripts on a cluster that stores every text and other value of variable size outside its row. */
+import { afterAll, beforeAll } from 'vitest';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { clusterHost } from '../support/cluster-host.ts';
+import { scaledSample } from '../support/property-runs.ts';
+import { ALL_SCRIPTS, describeSqlScripts } from '../support/script-shards.ts';
+
+const { rowBytesMax } = bulkSizes;
+beforeAll(() => void Object.assign(bulkSizes, { rowBytesMax: 4 }));
+afterAll(() => void Object.assign(bulkSizes, { rowBytesMax }));
+
+describeSqlScripts('sql scripts with large values', scaledSample(ALL_SCRIPTS), () =>
+  clusterHost({ at: 'leader' }),
+);
