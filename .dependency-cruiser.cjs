@@ -133,7 +133,7 @@ module.exports = {
     only(
       'storage',
       '^storage/(?!backup/)',
-      `^(${BASICS}|base/env/|storage/|node_modules/(classic-level|@types)|zlib$)`,
+      `^(${BASICS}|base/env/|base/kv/(keyspace|value-references)\\.ts|storage/|node_modules/(classic-level|@types)|zlib$)`,
     ),
     only(
       'backup-format',

@@ -6,7 +6,9 @@ import { ABBREVIATION_BYTES, AbbreviatedKeys, isWorthAbbreviating } from './abbr
 import { must } from './assert.ts';
 import { BufferView } from './bytes.ts';
 import type { Key, Span } from './span.ts';
-import { WITH_REFERENCES } from './kv/value-references.ts';
+
+/** The first byte of a row that references large values (kv/value-references.ts). */
+export const WITH_REFERENCES = 0xfe;
 
 interface PackedRow {
   readonly key: Key;

@@ -13,12 +13,14 @@
  */
 import { InvariantViolation } from '../assert.ts';
 import { asBuffer } from '../bytes.ts';
+import { WITH_REFERENCES } from '../packed-rows.ts';
 import type { Key } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
 import { TABLES_SPAN } from './keyspace.ts';
 
+export { WITH_REFERENCES };
+
 const PLAIN = 0x01;
-export const WITH_REFERENCES = 0xfe;
 const HEADER_BYTES = 3;
 const REFERENCE_BYTES = 16;
 const TABLES = TABLES_SPAN.start.charCodeAt(0);

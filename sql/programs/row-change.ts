@@ -51,7 +51,6 @@ import { SlotExpressions } from './slot-expressions.ts';
 import { referencedRow, unusedKey } from '../exec/constraints/presumed-constraints.ts';
 import type { RowWrite } from '../exec/scan-tally.ts';
 import { contentUsesOf } from '../algebra/content-uses.ts';
-import { isRewriteOn } from '../optimize/rewrites.ts';
 import {
   changedOrdinals,
   mayRepeatLargeValue,
@@ -442,7 +441,6 @@ function neededBy(
   { kind, conditions, set, returning }: RowChange,
 ): number[] {
   const ordinals = [...table.columns.keys()];
-  if (!isRewriteOn('unfetched large values')) return ordinals;
   const assigned = set.map(({ ordinal }) => ordinal);
   const ofRules = kind === 'delete' ? neededByDelete(table) : neededByUpdate(table, assigned);
   const read = contentUsesOf([...conditions, ...set.map(({ expr }) => expr)]);
