@@ -3,7 +3,7 @@
  * have checked that the payload ends within the row. A kind that is invalid for the type throws `ByteDecodeError`.
  */
 import { ByteDecodeError, utf8Text } from '../../base/bytes.ts';
-import { int64Of } from '../../base/int64.ts';
+import { int64Of, uint64At } from '../../base/int64.ts';
 import { appended } from '../../base/short-list.ts';
 import { blanks, padCharacters } from '../types/text/characters.ts';
 import { formatUuid } from '../types/text/uuid.ts';
@@ -26,9 +26,6 @@ import { listArray } from '../types/arrays/array.ts';
 
 /** Decodes the payload in `bytes[start, end)`, whose entry has the given `kind`. */
 export type PayloadReader = (bytes: Buffer, start: number, kind: number, end: number) => Datum;
-
-/** An unsigned integer of up to this many bytes is always a safe integer. */
-const SAFE_BYTES = 6;
 
 /** Payload size in bytes of each fixed-size kind, indexed by kind. */
 const FIXED_PAYLOAD_BYTES: readonly number[] = [0, 1, 2, 4, 8, 0, 0, 16];
@@ -172,10 +169,11 @@ function readDecimal(bytes: Buffer, start: number, kind: number, end: number): D
 }
 
 function unsignedAt(bytes: Buffer, start: number, end: number): bigint {
-  if (end - start > SAFE_BYTES) return BigInt(`0x${bytes.toString('hex', start, end)}`);
-  let value = 0;
-  for (let at = start; at < end; at++) value = value * 256 + (bytes[at] ?? 0);
-  return int64Of(Math.floor(value / 2 ** 32), value | 0);
+  if (end - start <= 8) return uint64At(bytes, start, end);
+  // Quotients usually have 16 to 20 decimals, and parsing text would take several times as long.
+  if (end - start <= 16)
+    return (uint64At(bytes, start, end - 8) << 64n) | uint64At(bytes, end - 8, end);
+  return BigInt(`0x${bytes.toString('hex', start, end)}`);
 }
 
 function readInterval(bytes: Buffer, start: number, kind: number, end: number): Interval {

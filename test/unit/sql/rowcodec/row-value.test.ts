@@ -9,8 +9,17 @@ import type { ValueColumn } from '../../../../sql/rowcodec/row-value.ts';
 import { compileRowDecoder, compileRowEncoder } from '../../../../sql/rowcodec/row-value.ts';
 import { listArray } from '../../../../sql/types/arrays/array.ts';
 import type { Datum } from '../../../../sql/types/datum.ts';
+import { makeDecimal } from '../../../../sql/types/numeric/decimal.ts';
 import { padCharacters } from '../../../../sql/types/text/characters.ts';
-import { BOOL, FLOAT8, INT4, INT8, TEXT, bpcharOf } from '../../../../sql/types/sql-type.ts';
+import {
+  BOOL,
+  FLOAT8,
+  INT4,
+  INT8,
+  NUMERIC,
+  TEXT,
+  bpcharOf,
+} from '../../../../sql/types/sql-type.ts';
 import { arrayOf } from '../../../../sql/types/type-registry.ts';
 
 function lists(of: fc.Arbitrary<Datum>): fc.Arbitrary<Datum> {
@@ -101,4 +110,16 @@ describe('row values', () => {
       }),
     );
   });
+});
+
+it('decodes numerics of every length, with and without the highest bit', () => {
+  const columns = [{ id: 1, type: NUMERIC }];
+  const [encode, decode] = [compileRowEncoder(columns, [0]), compileRowDecoder(columns, [0])];
+  for (let bits = 0n; bits <= 150n; bits++) {
+    for (const unscaled of [1n << bits, 1n - (1n << bits), 3n ** 100n % (1n << bits)]) {
+      const out: Datum[] = [];
+      decode(encode([makeDecimal(unscaled, 16)]), out);
+      expect(out).toEqual([makeDecimal(unscaled, 16)]);
+    }
+  }
 });
