@@ -73,6 +73,7 @@ export abstract class MvccReader {
       scanLayers(this.#scanLayers(undefined, NO_HEAD_CACHE), span, ts, options),
     newerInMemory: (span, ts) => this.newerInMemory(span, ts),
     windowFloor: () => this.windowFloor(),
+    highestTs: () => this.latestTs,
   };
   protected readonly deadSpans = new DeadSpans({
     tables: () => this.tables(),
@@ -105,7 +106,6 @@ export abstract class MvccReader {
         const bounds = this.#pageBoundsOf?.(rowKeyOf(key));
         return bounds && isPieceKey(key) ? pieceSpanOf(bounds) : bounds;
       },
-      highestTs: () => this.latestTs,
       sources: () => this.#pageSources(),
     });
     this.latestTs = start.highestTs;
@@ -241,7 +241,8 @@ export abstract class MvccReader {
   #pageSources(decodedOf?: DecodedColumns): PageSources {
     const { pageRows } = this.options;
     const layers = { tables: this.tables(), engine: this.engine, pageRows };
-    return { versions: this.#forPages, pages: this.pages, layers, decodedOf };
+    const { pages, deadSpans } = this;
+    return { versions: this.#forPages, pages, deadSpans, layers, decodedOf };
   }
 
   setPageBounds(boundsOf: (key: Key) => Span | undefined): void {

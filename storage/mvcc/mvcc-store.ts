@@ -33,7 +33,7 @@ import { chunkSpan } from '../codec/write-chunk.ts';
 import type { Engine, EngineWrite } from '../engine/engine.ts';
 import { ignoreDamagedEntry } from '../engine/engine.ts';
 import { readEntries } from '../engine/read-entries.ts';
-import { BatchWriter } from './maintenance/batch-writer.ts';
+import { BatchWriter, yieldToEventLoop } from './maintenance/batch-writer.ts';
 import { CheckpointPacer } from './maintenance/checkpoint-pace.ts';
 import { ExtentEngine } from './extents/extent-engine.ts';
 import { GarbageLists } from './maintenance/garbage-list.ts';
@@ -295,6 +295,7 @@ export class MvccStore extends MvccReader implements Mvcc {
         await this.engine.batch([...this.#localBatch(local, highestTs), ...unstaged], RELIED_ON);
         this.#isFrozenFlushed = true;
         this.#hasBufferedHeads ||= table.size > 0;
+        await this.#renewDeadSpans();
       });
     } finally {
       this.#isCheckpointing = false;
@@ -485,6 +486,13 @@ export class MvccStore extends MvccReader implements Mvcc {
   #dropCaches(span: Span): void {
     this.pages.removeSpan(span);
     this.deadSpans.removeSpan(span);
+  }
+
+  /** The next freeze drops the frozen memtable, so the dead spans must stop depending on its versions. */
+  async #renewDeadSpans(): Promise<void> {
+    let from: Key | undefined = KEY_MIN;
+    while ((from = this.deadSpans.renew(from, this.active.floorTs)) !== undefined)
+      await yieldToEventLoop(this.scheduler);
   }
 
   #freeze(): Memtable {

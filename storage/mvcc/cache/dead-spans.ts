@@ -12,13 +12,15 @@
  *
  * A write above `ts` therefore needs no invalidation. A write at or below `ts` lowers the span's timestamp. A span is
  * usable only while the memtables hold all versions above its timestamp. Every scan that crosses it records it again
- * with a newer timestamp.
+ * with a newer timestamp, and every checkpoint renews the others. A node therefore steps over a tombstone once, however
+ * rarely the span is read.
  *
  * The cache is bounded by estimated heap bytes and uses CLOCK (second-chance) eviction. All methods are synchronous.
  */
 import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MIN, keyAfter } from '../../../base/span.ts';
+import { KEY_MIN, keyAfter, pointSpan } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { maxTimestamp, minTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import type { Memtable } from '../memtable/memtable.ts';
@@ -28,11 +30,15 @@ import { SpanList } from '../span-list.ts';
 const BYTES_MAX = 2 << 20;
 /** Estimated heap bytes of a span without its keys. */
 const SPAN_BYTES = 150;
+/** Renewals keep the gaps between at most this many times `deadRunKeys` new rows of a span. */
+const SPLITS_FACTOR = 16;
 
 interface DeadSpan extends Span {
   ts: Timestamp;
   /** Whether the span was used since the eviction hand last passed it. */
   isUsed: boolean;
+  /** Number of rows at which renewals have split the span that a scan recorded. */
+  splits: number;
 }
 
 /** Access to the versions that are currently in the memtables. */
@@ -111,27 +117,64 @@ export class DeadSpans {
     );
   }
 
-  /**
-   * Records a span that currently satisfies the invariant at `ts`. It replaces overlapping older spans, and is ignored
-   * if it overlaps a newer one.
-   */
+  /** Whether `key` is in a span that a reader at `ts` can use, and whose timestamp is at least `since`. */
+  contains(key: Key, ts: Timestamp, since = TS_ZERO): boolean {
+    const dead = this.#spans.endingAbove(key);
+    return dead !== undefined && dead.start <= key && dead.ts >= since && this.#use(dead, ts);
+  }
+
+  /** Like `contains`, for the keys just below `key`. */
+  containsBelow(key: Key, ts: Timestamp): boolean {
+    const dead = this.#spans.endingFrom(key);
+    return dead !== undefined && dead.start < key && this.#use(dead, ts);
+  }
+
+  /** Records a span that currently satisfies the invariant at `ts`, except where a newer span overlaps it. */
   add(span: Span, ts: Timestamp): void {
-    if (span.start >= span.end || ts < this.#recent.floor()) return;
-    const overlapping = this.#overlapping(span);
-    if (overlapping.some((dead) => dead.ts > ts)) return;
-    let { start, end } = span;
-    // Merge with adjacent spans of the same timestamp, because a long scan records its span in pieces.
-    const before = this.#spans.endingFrom(start);
-    if (before?.end === start && before.ts === ts) start = this.#remove(before).start;
-    const after = this.#spans.endingAbove(end);
-    if (after?.start === end && after.ts === ts) end = this.#remove(after).end;
-    for (const dead of overlapping) {
-      this.#remove(dead);
-      if (dead.start < start) this.#insert(dead.start, start, dead.ts);
-      if (dead.end > end) this.#insert(end, dead.end, dead.ts);
+    if (ts < this.#recent.floor()) return;
+    const newer = this.#overlapping(span).filter((dead) => dead.ts > ts);
+    for (const part of partsBetween(span, newer)) {
+      this.#cutOut(part);
+      this.#insertMerged({ start: part.start, end: part.end, ts, isUsed: true, splits: 0 });
     }
-    this.#insert(start, end, ts);
-    this.#highestTs = maxTimestamp(this.#highestTs, ts);
+    this.#evict();
+  }
+
+  /**
+   * Raises the timestamps of spans to `ts`, so that they stay usable when the versions up to `ts` leave the memtables.
+   * One call does a bounded amount of work, and returns the key to continue from, or undefined at the end.
+   */
+  renew(from: Key, ts: Timestamp): Key | undefined {
+    let position = from;
+    for (let work = 0; work < bulkSizes.deadKeysMax; work += bulkSizes.deadRunKeys) {
+      const dead = this.#spans.endingAbove(position);
+      if (dead === undefined) return undefined;
+      const rest = { start: dead.start > position ? dead.start : position, end: dead.end };
+      position = dead.end;
+      if (dead.ts < this.#recent.floor()) this.#remove(dead);
+      else if (dead.ts < ts) {
+        const { rows, end, keyCount } = rowsWritten(this.#recent.tables(), rest, dead.ts, ts);
+        this.#split(dead, { start: rest.start, end }, rows, ts);
+        position = end;
+        work += keyCount;
+      }
+    }
+    return position;
+  }
+
+  /**
+   * Replaces a part of a span by the gaps between its new rows, which satisfy the invariant at `ts`. The gaps between
+   * appended rows have no tombstones and would only fill the cache, so their number is limited.
+   */
+  #split(dead: DeadSpan, part: Span, rows: readonly Key[], ts: Timestamp): void {
+    const splits = (dead.splits += rows.length);
+    const holes =
+      rows.length > 0 && splits > SPLITS_FACTOR * bulkSizes.deadRunKeys
+        ? [{ start: must(rows[0]), end: keyAfter(must(rows.at(-1))) }]
+        : rows.map(pointSpan);
+    this.#cutOut(part);
+    for (const { start, end } of partsBetween(part, holes))
+      this.#insertMerged({ start, end, ts, isUsed: dead.isUsed, splits });
     this.#evict();
   }
 
@@ -176,9 +219,28 @@ export class DeadSpans {
     return found;
   }
 
-  #insert(start: Key, end: Key, ts: Timestamp): void {
-    this.#spans.insert({ start, end, ts, isUsed: true });
-    this.#bytes += SPAN_BYTES + start.length + end.length;
+  /** Removes the keys of `span` from all recorded spans. */
+  #cutOut(span: Span): void {
+    for (const dead of this.#overlapping(span)) {
+      const { start, end, ts, isUsed, splits } = this.#remove(dead);
+      if (start < span.start) this.#insert({ start, end: span.start, ts, isUsed, splits });
+      if (end > span.end) this.#insert({ start: span.end, end, ts, isUsed, splits });
+    }
+  }
+
+  /** Merges with adjacent spans of the same timestamp, because a long scan or renewal records its span in pieces. */
+  #insertMerged({ start, end, ts, isUsed, splits }: DeadSpan): void {
+    const before = this.#spans.endingFrom(start);
+    if (before?.end === start && before.ts === ts) start = this.#remove(before).start;
+    const after = this.#spans.endingAbove(end);
+    if (after?.start === end && after.ts === ts) end = this.#remove(after).end;
+    this.#insert({ start, end, ts, isUsed, splits });
+    this.#highestTs = maxTimestamp(this.#highestTs, ts);
+  }
+
+  #insert(dead: DeadSpan): void {
+    this.#spans.insert(dead);
+    this.#bytes += SPAN_BYTES + dead.start.length + dead.end.length;
   }
 
   #remove(dead: DeadSpan): DeadSpan {
@@ -199,4 +261,47 @@ export class DeadSpans {
 
 function lowerBelow(dead: DeadSpan, ts: Timestamp): void {
   if (dead.ts >= ts) dead.ts = (ts - 1) as Timestamp;
+}
+
+/** Returns the non-empty parts of `span` outside the holes, which are disjoint, in order, and overlap the span. */
+function partsBetween(span: Span, holes: readonly Span[]): Span[] {
+  const parts: Span[] = [];
+  let { start } = span;
+  for (const hole of holes) {
+    if (start < hole.start) parts.push({ start, end: hole.start });
+    start = hole.end;
+  }
+  if (start < span.end) parts.push({ start, end: span.end });
+  return parts;
+}
+
+/**
+ * Returns the sorted keys whose newest version is a row with a timestamp in `(after, upTo]`. It examines a bounded
+ * number of keys, so the result covers the span only up to `end`.
+ */
+function rowsWritten(
+  tables: readonly Memtable[],
+  span: Span,
+  after: Timestamp,
+  upTo: Timestamp,
+): { rows: Key[]; end: Key; keyCount: number } {
+  const rows = new Set<Key>();
+  const { deadKeysMax } = bulkSizes;
+  let { end } = span;
+  let keyCount = 0;
+  for (const table of tables) {
+    if (table.firstNewer(span, after) === undefined) continue;
+    const cursor = table.cursorOverNewer(span, after, deadKeysMax);
+    for (let count = 1; cursor.key !== undefined && cursor.key < end; count++) {
+      const { key } = cursor;
+      const { ts, value } = must(cursor.newest());
+      const isRow = value !== undefined && ts <= upTo;
+      if (isRow && tables.every((other) => other === table || (other.newest(key)?.ts ?? ts) <= ts))
+        rows.add(key);
+      if (count === deadKeysMax) end = keyAfter(key);
+      keyCount++;
+      cursor.move();
+    }
+  }
+  return { rows: [...rows].filter((key) => key < end).sort(), end, keyCount };
 }

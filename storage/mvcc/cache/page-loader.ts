@@ -41,7 +41,6 @@ export interface LoaderPorts {
   readonly pageBytes: number;
   /** Returns the span around the key that pages may cover, or undefined if the key must not be cached. */
   readonly boundsOf: (key: Key) => Span | undefined;
-  readonly highestTs: () => Timestamp;
   readonly sources: () => PageSources;
 }
 
@@ -99,14 +98,14 @@ export class PageLoader {
 
   /** Loads the pages around the key, and returns the cost. */
   async #load(key: Key): Promise<number> {
-    const { boundsOf, highestTs, sources } = this.#ports;
+    const { boundsOf, sources } = this.#ports;
     const { pages, versions, layers } = sources();
     const bounds = boundsOf(key);
     const gap = bounds && pages.beginLoad(key, bounds, versions.windowFloor());
     if (gap === undefined) return 0;
     try {
       // This timestamp covers every write applied so far. The cache records the later ones, whatever their timestamps.
-      const ts = highestTs();
+      const ts = versions.highestTs();
       const bulkStart = bulkStartAt(layers, key);
       const first = bulkStart ?? (await this.#pageStartBefore(key, gap, ts));
       const start = first > gap.start ? first : gap.start;

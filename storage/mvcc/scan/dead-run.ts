@@ -11,9 +11,13 @@ import { keyAfter } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { DeadSpans } from '../cache/dead-spans.ts';
 
+/** A synchronous lookup in the engine takes about as long as stepping over this many keys. */
+const LOOKUP_KEYS = 8;
+
 export class DeadRun {
   /** Number of deleted keys that the whole scan has stepped over. */
   total = 0;
+  #lookups = 0;
   readonly #spans: DeadSpans;
   readonly #generation: number;
   readonly #isReverse: boolean;
@@ -27,6 +31,8 @@ export class DeadRun {
   #isAfterRow = false;
   #steps = 0;
   #hasSkipped = false;
+  /** True if only an await separates this run from a recorded one. It is then recorded however short it is. */
+  #isContinued = false;
   /** True if the last skip advanced. Such a skip often stops at a recent write, after which the dead span continues. */
   #isInDeadSpan = false;
 
@@ -38,9 +44,9 @@ export class DeadRun {
     this.#recordTs = recordTs;
   }
 
-  /** Whether the scan has stepped over as many deleted keys as one batch may. */
+  /** Whether the scan has spent as much time on deleted keys and lookups as one batch may. */
   get isExhausted(): boolean {
-    return this.total >= bulkSizes.deadKeysMax;
+    return this.total + this.#lookups * LOOKUP_KEYS >= bulkSizes.deadKeysMax;
   }
 
   /** Counts a key without a row. Returns true if the scan should try to `skip`, or is exhausted. */
@@ -63,22 +69,38 @@ export class DeadRun {
     return next;
   }
 
+  /** Returns the next key that a scan at `position` can meet, if a dead span follows that key directly. */
+  loneKeyAt(position: Key, ts: Timestamp): Key | undefined {
+    if (this.#spans.count === 0) return undefined;
+    if (!this.#isReverse)
+      return this.#spans.contains(keyAfter(position), ts) ? position : undefined;
+    const key = position.slice(0, -1) as Key;
+    return position.endsWith('\0') && this.#spans.containsBelow(key, ts) ? key : undefined;
+  }
+
+  noteLookup(): void {
+    this.#lookups++;
+  }
+
   /** Ends the current run at a key that has a row, or may have one. */
   endAtRow(key: Key): void {
-    if (this.#steps > 0 || this.#hasSkipped) this.endAt(this.#isReverse ? keyAfter(key) : key);
+    if (this.#steps > 0 || this.#hasSkipped || this.#isContinued)
+      this.endAt(this.#isReverse ? keyAfter(key) : key);
+    this.#isContinued = false;
     this.#origin = key;
     this.#isAfterRow = true;
   }
 
   /** Ends the current run because the scan finishes or awaits at this position. */
   endAt(position: Key): void {
-    const isLong = this.#steps >= bulkSizes.deadRunKeys;
+    const isLong = this.#isContinued || this.#steps >= bulkSizes.deadRunKeys;
     if ((isLong || this.#hasSkipped) && this.#spans.generation === this.#generation) {
       const span = this.#isReverse
         ? { start: position, end: this.#origin }
         : { start: this.#isAfterRow ? keyAfter(this.#origin) : this.#origin, end: position };
       // Short scans inside a long dead span must not cut it into pieces.
-      if (isLong || this.#spans.sharesBoundWith(span)) this.#spans.add(span, this.#recordTs);
+      this.#isContinued = isLong || this.#spans.sharesBoundWith(span);
+      if (this.#isContinued) this.#spans.add(span, this.#recordTs);
     }
     this.#origin = position;
     this.#isAfterRow = false;

@@ -11,8 +11,9 @@
  * they end, it reads the rest from the engine, and caches the result if it is short. A row page (row-pages.ts) can
  * stand in for a run if the captured memtables hold all its changes.
  *
- * Spans that earlier scans found deleted are skipped (dead-spans.ts). One batch steps over a bounded number of deleted
- * keys. It then ends, possibly without any row, and yields to the event loop.
+ * Spans that earlier scans found deleted are skipped (dead-spans.ts). A single key before such a span is looked up,
+ * because a cursor would read the tombstones after it too. One batch steps over a bounded number of deleted keys. It
+ * then ends, possibly without any row, and yields to the event loop.
  *
  * The history is read only for a key whose head is above `ts` and that has no visible version in the memtables.
  * Memtable cursors are never kept across an await, so every merge seeks again.
@@ -58,6 +59,8 @@ const HEADS_MIN = 16;
 const HEADS_MAX = 512;
 /** Maximum number of concurrent history lookups. */
 const LOOKUPS_MAX = 32;
+/** After this many new rows inside dead spans, a scan tries a cursor, which is faster if no tombstones separate them. */
+const LONE_ROWS_MAX = 64;
 
 interface HeadSource {
   readonly engine: Engine;
@@ -106,8 +109,9 @@ function continueScan(batch: ScanBatch, layers: ScanLayers): MaybePromise<MvccSc
       continue;
     }
     const run = batch.isReverse ? disk.heads.below(batch.position) : disk.heads.at(batch.position);
-    if (run === undefined) return scanEngine(batch, disk).then(() => continueScan(batch, layers));
-    batch.mergeRun(run);
+    if (run !== undefined) batch.mergeRun(run);
+    else if (!batch.skipDead() && !batch.takeLoneKey(disk.engine))
+      return scanEngine(batch, disk).then(() => continueScan(batch, layers));
   }
   batch.dead.endAt(batch.position);
   return batch.hasPending || batch.dead.isExhausted ? finishBatch(batch, layers) : batch.result();
@@ -223,6 +227,8 @@ class ScanBatch {
   #isOverPage = false;
   /** The last key had no row, and it is time to look for a dead span. */
   #maySkip = false;
+  /** Number of rows that `takeLoneKey` has found in the memtables since it last left one to a cursor. */
+  #loneRows = 0;
   /** True once a limit was reached or the whole span was read. */
   isEnded = false;
 
@@ -248,10 +254,38 @@ class ScanBatch {
     return this.#pending.length > 0;
   }
 
-  /** Moves the position past the dead span that it lies in, if there is one. */
-  skipDead(): void {
-    this.position = this.dead.skip(this.position, this.bound, this.ts);
+  /** Moves the position past the dead span that it lies in. Returns false if there is none. */
+  skipDead(): boolean {
+    const { position } = this;
+    this.position = this.dead.skip(position, this.bound, this.ts);
     this.isEnded = this.position === this.bound;
+    return this.position !== position;
+  }
+
+  /** Reads the next key by a lookup if a dead span follows it. Returns false if a cursor must read on. */
+  takeLoneKey(engine: Engine): boolean {
+    const key = this.dead.loneKeyAt(this.position, this.ts);
+    if (key === undefined) return false;
+    let best: MemVersion | undefined;
+    for (const table of this.#tables) best = newerMem(best, table.at(key, this.ts));
+    if (best?.value !== undefined && ++this.#loneRows > LONE_ROWS_MAX) {
+      this.#loneRows = 0;
+      return false;
+    }
+    const head = best?.isHistorical === false ? undefined : this.#lookUp(engine, key);
+    if (head === undefined) this.#addVersion(key, best);
+    else this.#addBoth(head, best);
+    this.#maySkip = true;
+    this.#stopsAfter(key);
+    return true;
+  }
+
+  #lookUp(engine: Engine, key: Key): Head | undefined {
+    this.dead.noteLookup();
+    this.loader?.noteRow(key);
+    const engineKey = headKey(key);
+    const stored = engine.getSync(engineKey);
+    return stored && headOf([engineKey, stored]);
   }
 
   /**

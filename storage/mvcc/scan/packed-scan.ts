@@ -6,6 +6,7 @@
  * bulk-loaded data (bulk-scan.ts). They are then packed, and cached as pages if they have not changed since the
  * snapshot. A page without rows serves only a reader that has its columns, and counts as not cached for any other.
  */
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { abandon, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type {
@@ -24,6 +25,8 @@ import {
 } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
+import { minTimestamp } from '../../../base/timestamp.ts';
+import type { DeadSpans } from '../cache/dead-spans.ts';
 import type { BulkLayers, BulkStretch } from './bulk-scan.ts';
 import { firstStretch, readStretch } from './bulk-scan.ts';
 import type { Mvcc } from '../mvcc.ts';
@@ -40,11 +43,12 @@ const PART_BYTES_MIN = 500;
 /** Maximum number of pages without rows that one read of their rows covers. */
 const OUTLINES_AHEAD_MAX = 64;
 
-type Versions = Pick<Mvcc, 'get' | 'scan' | 'newerInMemory' | 'windowFloor'>;
+type Versions = Pick<Mvcc, 'get' | 'scan' | 'newerInMemory' | 'windowFloor' | 'highestTs'>;
 
 export interface PageSources {
   readonly versions: Versions;
   readonly pages: RowPages;
+  readonly deadSpans: DeadSpans;
   /** The memtables and the engine, captured at the time of the call. */
   readonly layers: BulkLayers;
   readonly decodedOf?: DecodedColumns | undefined;
@@ -185,6 +189,10 @@ function readAndCache(
       !versions.newerInMemory({ start: span.start, end: until }, ts);
     const isKept = mayCache && isNewest && pages.generation === generation;
     const read = { start: span.start, end: until };
+    // An extent of tombstones is read without a scan of its keys, which would have recorded the span.
+    const extent = isKept && packed.length === 0 ? sources.layers.engine.firstIn(read) : undefined;
+    if (extent !== undefined && extent.rowCount >= bulkSizes.deadRunKeys)
+      sources.deadSpans.add(read, minTimestamp(ts, versions.highestTs()));
     const annexes = isKept ? pages.addAll(read, packed, ts, decodedOf !== undefined) : [];
     const parts = packed.map((rows, i) => ({ rows, from: 0, to: rows.count, annex: annexes[i] }));
     return resultOf(parts, until, end);
@@ -198,6 +206,9 @@ export function readPages(
   ts: Timestamp,
 ): MaybePromise<PageBatch> {
   const stretch = firstStretch(sources.layers, span);
+  // Only a scan of versions skips dead spans. Reading stretches would visit every extent whose rows are deleted.
+  if (stretch !== undefined && sources.deadSpans.contains(stretch.start, ts, stretch.id.ts))
+    return readVersions(sources, span, ts);
   return stretch?.start === span.start
     ? readBulk(sources, stretch, ts)
     : readVersions(sources, { start: span.start, end: stretch?.start ?? span.end }, ts);

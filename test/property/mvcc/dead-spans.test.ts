@@ -7,6 +7,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { makeAttemptId, nodeId, rangeId } from '../../../base/ids.ts';
+import { unpacked } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, spanContains } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -18,7 +19,7 @@ import { DeadSpans } from '../../../storage/mvcc/cache/dead-spans.ts';
 import { Memtable } from '../../../storage/mvcc/memtable/memtable.ts';
 import { stagedKey } from '../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
-import type { MvccWrite } from '../../../storage/mvcc/mvcc-types.ts';
+import type { MvccWrite, PackedScanResult, ScanRow } from '../../../storage/mvcc/mvcc-types.ts';
 import { SlowEngine } from '../../support/slow-engine.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
 import { MvccModel } from './mvcc-model.ts';
@@ -33,7 +34,7 @@ const place = fc.nat(KEYS);
 const write = fc.record({
   kind: fc.constant('write' as const),
   from: place,
-  count: fc.constantFrom(1, 1, 2, 10, KEYS),
+  count: fc.constantFrom(1, 1, 2, 10, 25, KEYS),
   isDeletion: fc.boolean(),
   isStaged: fc.boolean(),
   lag: fc.constantFrom(0, 0, 15, 45),
@@ -44,6 +45,7 @@ const scan = fc.record({
   to: fc.oneof(fc.constant(KEYS), place),
   age: fc.constantFrom(0, 0, 0, 10, 30, -Infinity),
   reverse: fc.boolean(),
+  isPacked: fc.constantFrom(false, false, true),
   limitRows: fc.constantFrom(1, 3, 100),
 });
 const command = fc.oneof(
@@ -51,9 +53,20 @@ const command = fc.oneof(
   { weight: 8, arbitrary: scan },
   { weight: 6, arbitrary: fc.record({ kind: fc.constant('release' as const), which: fc.nat(3) }) },
   { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom('checkpoint', 'collect', 'drain') }) },
+  { weight: 3, arbitrary: fc.record({ kind: fc.constant('flush' as const) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('install' as const), at: place }) },
 );
 type Of<A> = A extends fc.Arbitrary<infer T> ? T : never;
+
+async function packedRowsOf(store: MvccStore, span: Span, ts: Timestamp): Promise<ScanRow[]> {
+  const rows: ScanRow[] = [];
+  for (let start: Key | undefined = span.start; start !== undefined;) {
+    const batch: PackedScanResult = await store.scanPacked({ ...span, start }, ts, 1 << 20);
+    rows.push(...batch.parts.flatMap(unpacked));
+    start = batch.resume;
+  }
+  return rows;
+}
 
 class Walk {
   readonly #engine: SlowEngine;
@@ -73,7 +86,8 @@ class Walk {
   static async open(headCacheBytes: number): Promise<Walk> {
     const engine = new SlowEngine();
     await engine.open();
-    const options = { headCacheBytes, batchWritesMax: 12, extentBytesMin: 40, blockBytes: 40 };
+    const sizes = { batchWritesMax: 12, extentBytesMin: 40, blockBytes: 40 };
+    const options = { ...sizes, headCacheBytes, pageBytes: 0 };
     const opening = MvccStore.open(new ManualScheduler('automatic'), engine, options);
     let store: MvccStore | undefined;
     void opening.then((opened) => (store = opened));
@@ -88,12 +102,16 @@ class Walk {
 
   async run(step: Of<typeof command>): Promise<void> {
     if (step.kind === 'write') await this.#write(step);
+    else if (step.kind === 'scan' && step.isPacked) await this.#scanPacked(step);
     else if (step.kind === 'scan') this.#start(this.#scan(step));
     else if (step.kind === 'release') await this.#engine.release(step.which);
     else if (step.kind === 'install') await this.#install(step.at);
     else if (step.kind === 'checkpoint') this.#checkpoint();
     else if (step.kind === 'collect') await this.#collect();
-    else await this.drain();
+    else {
+      if (step.kind === 'flush') this.#checkpoint();
+      await this.drain();
+    }
   }
 
   async drain(): Promise<void> {
@@ -146,6 +164,19 @@ class Walk {
     if (resume !== undefined) expect(covered.start < covered.end).toBe(true);
   }
 
+  /** A packed scan relies on RANGE-1, so no write may race with it. */
+  async #scanPacked({ from, to, age }: Of<typeof scan>): Promise<void> {
+    const ts = Math.max(this.#threshold, this.#now - Math.max(0, age)) as Timestamp;
+    const span = { start: keyOf(Math.min(from, to)), end: keyOf(Math.max(from, to)) };
+    const check = async (): Promise<void> => {
+      const rows = await packedRowsOf(this.#store, span, ts);
+      const found = rows.map(({ key, value }) => ({ key, value: Buffer.from(value).toString() }));
+      expect(found).toEqual(this.#model.rows(span, ts));
+    };
+    this.#start(check());
+    await this.drain();
+  }
+
   #checkpoint(): void {
     if (this.#isCheckpointing) return;
     this.#isCheckpointing = true;
@@ -179,7 +210,9 @@ describe('dead spans (runs of deleted keys)', () => {
   it('hide no row from any scan', async () => {
     const commands = fc.array(command, { minLength: 40, maxLength: 90 });
     const sizes = fc.record({
-      deadRunKeys: fc.constantFrom(1, 2, 5),
+      // Infinity turns the cache off.
+      deadRunKeys: fc.constantFrom(1, 1, 2, 2, 5, Infinity),
+      replacedRowsMin: fc.constant(2),
       deadKeysMax: fc.constantFrom(7, 1000),
     });
     await fc.assert(
@@ -219,6 +252,22 @@ describe('dead spans (runs of deleted keys)', () => {
       expect(await stepsOfBatches()).toEqual([0]);
     },
   );
+
+  it('are renewed around the keys whose newest version in either memtable is a row', () => {
+    const [active, frozen] = [new Memtable(30 as Timestamp), new Memtable(TS_ZERO)];
+    const tables = [active, frozen];
+    const spans = new DeadSpans({ tables: () => tables, floor: () => TS_ZERO });
+    const put = (table: Memtable, i: number, value: Buffer | null, ts: number): void =>
+      table.put(keyOf(i), value, { ts: ts as Timestamp, attemptId: idOf(ts) }, false);
+    spans.add(ALL, TS_ZERO);
+    put(frozen, 1, Buffer.from('deleted later'), 10);
+    put(active, 1, null, 20);
+    put(frozen, 2, null, 10);
+    put(active, 2, Buffer.from('applied late'), 20);
+    expect(spans.renew(KEY_MIN, active.floorTs)).toBeUndefined();
+    tables.pop();
+    expect(spans.skipForward(ALL, TS_MAX)).toBe(keyOf(2));
+  });
 
   it('stay within their memory limit', () => {
     const spans = new DeadSpans({ tables: () => [], floor: () => TS_ZERO }, 2000);

@@ -9,6 +9,7 @@ import { bulkSizes } from '../../../../base/bulk-sizes.ts';
 import type { MvccScanResult } from '../../../../storage/mvcc/mvcc-types.ts';
 import type { Mvcc } from '../../../../storage/mvcc/mvcc.ts';
 import { scanPacked } from '../../../../storage/mvcc/scan/packed-scan.ts';
+import { DeadSpans } from '../../../../storage/mvcc/cache/dead-spans.ts';
 import { RowPages } from '../../../../storage/mvcc/cache/row-pages.ts';
 
 const ts = (value: number): Timestamp => value as Timestamp;
@@ -80,7 +81,9 @@ describe('row pages', () => {
       get: () => undefined,
       newerInMemory: () => false,
       windowFloor: () => ts(0),
+      highestTs: () => ts(0),
     } satisfies Partial<Mvcc>;
+    const deadSpans = new DeadSpans({ tables: () => [], floor: versions.windowFloor });
     const layers = {
       tables: [],
       engine: new ExtentEngine(new MemEngine(), bulkSizes),
@@ -88,7 +91,7 @@ describe('row pages', () => {
     };
     const row = { key: key(1), value: Buffer.from('old') };
     const read = async (replace: boolean): Promise<number> => {
-      const scan = scanPacked({ versions, pages, layers }, span(0, 10), ts(5), 1000);
+      const scan = scanPacked({ versions, pages, deadSpans, layers }, span(0, 10), ts(5), 1000);
       if (replace) pages.removeSpan(span(0, 5));
       answer({ rows: [row] });
       const { parts } = await scan;
