@@ -18,7 +18,7 @@ import { EngineError } from '../../engine/engine.ts';
 import { yieldToForeground } from '../../../base/run-queue.ts';
 import type { PageSources } from '../scan/packed-scan.ts';
 import { bulkStartAt } from '../scan/bulk-scan.ts';
-import { readPages } from '../scan/packed-scan.ts';
+import { readPages, rowsOf } from '../scan/packed-scan.ts';
 
 /** Costs, in units of one row that is loaded from an extent. */
 const POINT_READ_COST = 64;
@@ -63,7 +63,7 @@ export class PageLoader {
     this.#earn(key, POINT_READ_COST);
   }
 
-  /** Notes a row that was read from a bulk part of a memtable, or from a single head. */
+  /** Notes a row that was read from a bulk part or a single head, or a tombstone that was merged with a page. */
   noteRow(key: Key): void {
     this.#earn(key, ROW_READ_COST);
   }
@@ -96,16 +96,20 @@ export class PageLoader {
     }
   }
 
-  /** Loads the pages around the key, and returns the cost. */
+  /** Loads the pages around the key, or applies the changes of the page that it has. Returns the cost. */
   async #load(key: Key): Promise<number> {
     const { boundsOf, sources } = this.#ports;
     const { pages, versions, layers } = sources();
+    // This timestamp covers every write applied so far. The cache records the later ones, whatever their timestamps.
+    const ts = versions.highestTs();
     const bounds = boundsOf(key);
     const gap = bounds && pages.beginLoad(key, bounds, versions.windowFloor());
-    if (gap === undefined) return 0;
+    if (gap === undefined) {
+      const page = bounds && pages.pageAt(key, false, ts);
+      if (page === undefined || page.changes.size === 0) return 0;
+      return page.changes.size * LOOSE_ROW_COST + (await rowsOf(versions, pages, page, ts)).count;
+    }
     try {
-      // This timestamp covers every write applied so far. The cache records the later ones, whatever their timestamps.
-      const ts = versions.highestTs();
       const bulkStart = bulkStartAt(layers, key);
       const first = bulkStart ?? (await this.#pageStartBefore(key, gap, ts));
       const start = first > gap.start ? first : gap.start;

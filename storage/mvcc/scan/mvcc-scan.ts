@@ -434,7 +434,8 @@ class ScanBatch {
 
   #addVersion(key: Key, best: MemVersion | undefined): void {
     const value = best?.value;
-    if (best instanceof BulkVersion && !this.#isOverPage) this.loader?.noteRow(key);
+    if (this.#isOverPage ? value === undefined : best instanceof BulkVersion)
+      this.loader?.noteRow(key);
     if (value !== undefined) this.#push({ key, value });
     else this.#maySkip = this.dead.step();
   }

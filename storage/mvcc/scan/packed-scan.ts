@@ -136,7 +136,7 @@ function resultOf(parts: readonly PackedPart[], until: Key, end: Key): PackedSca
 }
 
 /** Returns a page's rows as of `ts` by applying its pending changes. `ts` must be at or above `page.from`. */
-function rowsOf(
+export function rowsOf(
   versions: Versions,
   pages: RowPages,
   page: Page,

@@ -113,6 +113,20 @@ describe.each([true, false])('short reads (rows in an extent: %s)', (isExtent) =
     expect(await scan(50)).toBe('ba from memory');
   });
 
+  it('stop stepping over the deleted rows of a page', async () => {
+    const { store, idle, put, scan } = await open(isExtent);
+    await scan(50);
+    await idle();
+    put(50, 'b', 200);
+    put(51, null, 201);
+    for (let i = 0; i < 100; i++) await scan(50);
+    await idle();
+    const stepped = store.deadKeysScanned;
+    expect(await scan(50)).toBe('ba from memory');
+    expect(store.deadKeysScanned).toBe(stepped);
+    expect(await store.get(keyAt(51), 200 as Timestamp)).toEqual(Buffer.from('a'));
+  });
+
   it('rarely load pages that the cache has no space for', async () => {
     const { engine, idle, scan } = await open(isExtent, 100);
     let loads = 0;
