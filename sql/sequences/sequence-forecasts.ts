@@ -1,7 +1,8 @@
 /**
  * Learns which sequences a transaction block uses, by the fingerprint of its first data statement. A later block that
  * begins in the same way borrows them at once (sequence-borrower.ts), so the request travels beside its first read. A
- * wrong forecast costs four messages, and changes no value.
+ * wrong forecast costs four messages, and changes no value. A block that draws many values one by one borrows without a
+ * forecast, and again whenever its loan is used up.
  */
 import { LruCache } from '../../base/lru-cache.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
@@ -12,6 +13,8 @@ const FORECASTS_MAX = 512;
 const SEQUENCES_MAX = 16;
 /** A sequence leaves a forecast when this many blocks in a row have not used it, or sooner if it was seldom used. */
 const CONFIDENCE_MAX = 3;
+/** A block borrows a sequence each time that it has asked another node for this many single values. */
+const REQUESTS_BEFORE_LOAN = 8;
 
 interface Expected extends WantedSequence {
   readonly confidence: number;
@@ -41,7 +44,13 @@ export class SequenceForecasts {
     return this.#known.size === 0;
   }
 
-  release(borrowed: readonly Expected[]): void {
+  borrow(descriptor: SequenceDescriptor): WantedSequence {
+    const wanted = { key: this.#keys.sequence(descriptor.stateId), descriptor };
+    this.#borrower.borrow([wanted]);
+    return wanted;
+  }
+
+  release(borrowed: readonly WantedSequence[]): void {
     this.#borrower.release(borrowed);
   }
 
@@ -69,11 +78,15 @@ export class BlockSequences {
   readonly #forecasts: SequenceForecasts;
   /** Lazy, because most applications have no forecast. */
   readonly #fingerprint: () => string;
-  #borrowed: readonly Expected[];
+  #borrowed: readonly WantedSequence[];
+  /** For each sequence in `#used`, how many single values have cost a round trip. */
+  readonly #requests: number[] = [];
   readonly #used: SequenceDescriptor[] = [];
   /** The number of allocations that a loan could have saved. One in the first statement would wait for the loan. */
   #savings = 0;
   #isInFirstStatement = true;
+  /** Deferred triggers and replays can still draw values after `beforeCommit`, and nothing would return their loans. */
+  #isEnded = false;
 
   constructor(forecasts: SequenceForecasts, fingerprint: () => string) {
     this.#forecasts = forecasts;
@@ -93,8 +106,20 @@ export class BlockSequences {
     else if (this.#used.length < SEQUENCES_MAX) this.#used.push(sequence);
   }
 
+  /** Call this after `noteAllocation`, if a single value has not come from a loan. */
+  noteRequest(sequence: SequenceDescriptor): void {
+    const at = this.#used.indexOf(sequence);
+    if (at < 0) return;
+    const count = (this.#requests[at] = (this.#requests[at] ?? 0) + 1);
+    if (count % REQUESTS_BEFORE_LOAN !== 0 || this.#isEnded) return;
+    const wanted = this.#forecasts.borrow(sequence);
+    if (this.#borrowed.some(({ key }) => key === wanted.key)) this.#forecasts.release([wanted]);
+    else this.#borrowed = [...this.#borrowed, wanted];
+  }
+
   /** Learns from the block, and returns its loans. `mayBorrow` is asked only if a loan would have paid. */
   beforeCommit(mayBorrow: () => boolean): void {
+    this.#isEnded = true;
     const used = this.#savings > 0 && mayBorrow() ? this.#used : NONE;
     if (used.length + this.#borrowed.length === 0) return;
     this.#forecasts.learn(this.#fingerprint(), used);
@@ -102,6 +127,7 @@ export class BlockSequences {
   }
 
   release(): void {
+    this.#isEnded = true;
     if (this.#borrowed.length > 0) this.#forecasts.release(this.#borrowed);
     this.#borrowed = NONE;
   }

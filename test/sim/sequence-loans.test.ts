@@ -201,3 +201,17 @@ it.each(RIVALS)('keeps the order if %s, unless %s is broken', async (_, rule, ri
   };
   expect([await isInOrder(), await isInOrder(rule)]).toEqual([true, false]);
 });
+
+it('a long block borrows without a forecast, and again when the loan is used up', async () => {
+  const { at, borrower, third, next, asked } = await start();
+  let responses: string[] = [];
+  const questions = await asked(async () => {
+    responses = await at.all(borrower, ['BEGIN', ...Array.from({ length: 400 }, () => NEXT)]);
+    await at.all(borrower, ['ROLLBACK']);
+  });
+  expect(responses.slice(1)).toEqual(Array.from({ length: 400 }, (_, i) => `SELECT 1 ${403 + i}`));
+  expect(questions.length).toBeLessThan(40);
+  expect(questions.at(-1)).toBe('return sequences');
+  await at.world.run(10);
+  expect(await next(third)).toBe('803');
+});

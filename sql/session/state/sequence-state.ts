@@ -359,6 +359,8 @@ export class SequenceState implements SequenceHooks {
     if (isRemote) {
       const isAfterRound = hasSnapshot && block.txn.hasSeveralRanges === true;
       block.sequences?.noteAllocation(pool.sequence.descriptor, isAfterRound);
+      if (count === 1 && pool.taken.askedAt === undefined)
+        block.sequences?.noteRequest(pool.sequence.descriptor);
     }
     pool.snapshotTs = block?.txn.snapshotTs;
     pool.next = 0;
