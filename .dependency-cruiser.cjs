@@ -28,6 +28,7 @@ const SQL_LAYERS = [
   'exec',
   'feed',
   'coord',
+  'notifications',
   'programs',
   'plan',
   'ddl',
@@ -37,7 +38,6 @@ const SQL_LAYERS = [
   'statistics',
   'restore',
   'sequences',
-  'notifications',
   'activity',
   'session',
   'login',
@@ -188,7 +188,7 @@ module.exports = {
     only(
       'pgwire',
       '^src/app/pgwire/',
-      `^(${BASICS}|base/env/|base/kv/peer-question\\.ts|src/app/pgwire/|sql/(session|types|errors|catalog/replication)/|sql/(activity/known-session|exec/session-env|exec/spill/byte-spool|notifications/notification-queue)\\.ts)`,
+      `^(${BASICS}|base/env/|base/kv/peer-question\\.ts|src/app/pgwire/|sql/(session|types|errors|catalog/replication)/|sql/(activity/known-session|exec/session-env|exec/spill/byte-spool|notifications/queue-rows)\\.ts)`,
     ),
     {
       name: 'simulation-is-imported-by-its-commands-only',

@@ -40,6 +40,12 @@ export const SHORTCUTS = [
   'last-vote',
   /** A reservation travels beside a read or a release of locks, is not awaited, or replaces a restart's gather (TXN-43). */
   'overlapped-claims',
+  /** An advisory lock is kept in the memory of a majority instead of in a record (ADVISORY-1, ADVISORY-2). */
+  'announced-locks',
+  /** A notification is not stored while no session listens (NOTIFY-1). */
+  'unheard-notifications',
+  /** The leader appends the notifications of a transaction that has done nothing else (NOTIFY-1). */
+  'notify-at-leader',
 ] as const;
 
 /** Earlier releases had these too. The flag still accepts them. */

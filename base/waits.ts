@@ -39,7 +39,7 @@ export const WAITS = {
   'lock record wait': {
     type: 'Lock',
     event: 'advisory',
-    awaited: 'an advisory lock that was granted by an earlier leader',
+    awaited: 'an advisory lock that was granted by an earlier leader, or whose node does not reply',
   },
   'coord wait': {
     type: 'Extension',

@@ -131,7 +131,7 @@ export interface KvClient {
    */
   latestScan(
     span: Span,
-    table: TableFence,
+    table: TableFence | undefined,
     options: LatestScanOptions,
     signal: AbortSignal,
   ): MaybePromise<LatestScan>;

@@ -620,6 +620,12 @@ export interface SessionTxn extends KvTxn {
   view(): MaybePromise<KvReads>;
   /** With `isBulk`, the rows stay packed and are stored as an extent even if the transaction is still small. */
   putPacked(part: PackedPart, table: TableFence | undefined, isBulk?: boolean): MaybePromise<void>;
+  /**
+   * Returns whether a span outside the tables is empty at the snapshot. If so, the transaction must commit next, and is
+   * not backdated. If the span may have changed by then, the commit calls `otherwise` instead of failing, and tries
+   * again with the writes that it has added. Absent in implementations that have no cluster behind them.
+   */
+  assumeEmpty?(span: Span, otherwise: () => Promise<void>): Promise<boolean>;
   /** Adds a span to the read set without reading it. The transaction must have its snapshot. */
   dependOn(span: Span): void;
   /**

@@ -73,4 +73,4 @@ export type ProgramRunner = (
 ) => boolean | Uint8Array | 'needs body' | Promise<void>;
 
 /** The first byte of an encoded program. */
-export const PROGRAM_TAG = { effects: 0, etcd: 1, change: 2 } as const;
+export const PROGRAM_TAG = { effects: 0, etcd: 1, change: 2, notify: 3 } as const;

@@ -9,6 +9,9 @@
 import { mutantState } from './mutant-state.ts';
 
 export const RULES = [
+  'ADVISORY-1',
+  'ADVISORY-1 early',
+  'ADVISORY-2',
   'BACKUP-1',
   'CLOCK-1',
   'CLOCK-2',
@@ -42,6 +45,8 @@ export const RULES = [
   'NODE-1',
   'NODE-2',
   'NODE-3',
+  'NOTIFY-1',
+  'NOTIFY-1 commit',
   'RAFT-6',
   'RAFT-7',
   'RANGE-1',

@@ -76,6 +76,19 @@ const MIGRATE = block('migration', 'three changes of a table', async (sql, draw)
   await sql(`ALTER TABLE ${table} ALTER ${column} SET NOT NULL`);
 });
 
+const LOCKED_UPDATE = block('advisory', 'an update under an advisory lock', async (sql, draw) => {
+  const id = draw.row();
+  await sql('SELECT pg_advisory_xact_lock($1)', id);
+  await sql('UPDATE products SET price = price + 1 WHERE id = $1', id);
+});
+
+const NOTIFY = autocommit('notify', 'a notification without a listener', (sql) =>
+  sql('NOTIFY news'),
+);
+const HEARD_NOTIFY = autocommit('listen', 'a notification with listeners', (sql) =>
+  sql('LISTEN other; NOTIFY news'),
+);
+
 export const WORKLOADS: readonly Workload[] = [
   ...STANDARD,
   ...STANDARD.filter(({ name }) => name === 'transfer' || name === 'order').map((each) => ({
@@ -85,6 +98,9 @@ export const WORKLOADS: readonly Workload[] = [
   })),
   workloadOf(SHOP, READ_UPDATE),
   workloadOf(SHOP, NEW_READS),
+  workloadOf(SHOP, LOCKED_UPDATE),
+  workloadOf(SHOP, NOTIFY),
+  workloadOf(SHOP, HEARD_NOTIFY),
   workloadOf(NOTES, ADD_NOTE),
   workloadOf(BOOKINGS, BOOK),
   { ...workloadOf(EMPTY_TABLES, MIGRATE), runs: 2 * CLIENTS },
@@ -115,4 +131,7 @@ export const CASES: Readonly<Record<keyof Shortcuts, Cases>> = {
   'reused-table-locks': [['migration'], ALL],
   'last-vote': [['tpcb'], SPLIT],
   'overlapped-claims': [['new-reads'], ['3-split']],
+  'announced-locks': [['advisory'], ['one-range']],
+  'unheard-notifications': [['notify'], ['one-range']],
+  'notify-at-leader': [['listen'], ['one-range']],
 };

@@ -37,6 +37,7 @@ import { atKey, describeAt, unlessMoved } from './routing/by-range.ts';
 import type { ScanRequest, Unrouted } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
+import { AdvisoryLockAnnouncer } from './locks/advisory-lock-announcer.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';
 import type { FeedStatus } from '../../base/kv/feed-status.ts';
@@ -101,6 +102,7 @@ export class ClusterKvClient implements KvClient {
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
   readonly #records = new AdvisoryLockRecords(this);
+  readonly #announcer: AdvisoryLockAnnouncer;
   readonly #whole: () => WholeCluster;
   /** The open feeds that have a purpose. */
   readonly #feeds = new Map<FeedReader, string>();
@@ -116,6 +118,7 @@ export class ClusterKvClient implements KvClient {
     this.shortcuts = services.shortcuts;
     this.peers = services.questions;
     this.#services = services;
+    this.#announcer = new AdvisoryLockAnnouncer(services, this.#records);
     this.#uniqueInts = new UniqueInts(services.self, services.hlc, services.env.scheduler);
     services.transport.register(MESSAGES.wake, () => {
       for (const listener of this.#wakeListeners) listener();
@@ -277,7 +280,7 @@ export class ClusterKvClient implements KvClient {
 
   latestScan(
     span: Span,
-    table: TableFence,
+    table: TableFence | undefined,
     options: LatestScanOptions,
     signal: AbortSignal,
   ): MaybePromise<LatestScan> {
@@ -291,7 +294,7 @@ export class ClusterKvClient implements KvClient {
       reverse: options.reverse ?? false,
       limitRows: Math.min(limit, LATEST_ROWS),
       limitBytes: LATEST_BYTES,
-      fences: [table],
+      fences: table === undefined ? [] : [table],
       isPacked: options.isPacked,
     };
     return thenMaybe(
@@ -358,7 +361,7 @@ export class ClusterKvClient implements KvClient {
   /* ---------- advisory locks ---------- */
 
   advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock {
-    return new ClusterAdvisoryLock(this.#services, this.#records, name, options);
+    return new ClusterAdvisoryLock(this.#services, this.#records, this.#announcer, name, options);
   }
 
   checkAdvisoryLocks(): void {
@@ -366,7 +369,7 @@ export class ClusterKvClient implements KvClient {
   }
 
   listAdvisoryLocks(): Promise<readonly HeldAdvisoryLock[]> {
-    return this.#records.list();
+    return this.#announcer.list();
   }
 
   requestWaits(): readonly RequestWait[] {

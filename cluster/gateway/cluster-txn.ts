@@ -38,6 +38,8 @@ import { TABLES_SPAN, MESSAGES_SPAN } from '../../base/kv/keyspace.ts';
 import type { ReadConflict } from '../../base/kv/kv-errors.ts';
 import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
+import { EmptySpan } from './commit/empty-span.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { forgetSourceReads } from './commit/source-reads.ts';
 import { commitWrites } from './commit/commit.ts';
 import type { TxnEnd } from './txn.ts';
@@ -455,6 +457,17 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.footprint.reads.addSpan(span);
   }
 
+  async assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean> {
+    const { footprint } = this;
+    const { readCount } = this.mark();
+    const cursor = this.scan(span, undefined, { limit: 1 });
+    const isEmpty = (await cursor.next()) === undefined;
+    cursor.close();
+    if (!isEmpty || isBroken('NOTIFY-1 commit')) footprint.reads.dropSince(readCount, span);
+    else footprint.assumptions.push(new EmptySpan(footprint, { span, readCount }, otherwise));
+    return isEmpty;
+  }
+
   forgetSourceReads(targetIds: ReadonlySet<number>): void {
     forgetSourceReads(this.footprint, targetIds);
   }
@@ -635,10 +648,11 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   /** TXN-24: only ordinary writes to tables are backdated. Everything else relies on the order of its commits. */
   mayBackdate(): boolean {
-    const { writes, reads, deferred, fences } = this.footprint;
+    const { writes, reads, deferred, fences, assumptions } = this.footprint;
     if (this.#backdating === undefined || writes.isLarge || !deferred.isEmpty || fences.hasBumps)
       return false;
     if (reads.hasKeptChecks || this.options.mayBackdate?.() !== true) return false;
+    if (assumptions.some((each) => each instanceof EmptySpan)) return false;
     const isOfTables = !writes.touches({ start: KEY_MIN, end: TABLES_SPAN.start });
     return isOfTables && reads.spans().some(isTableScan);
   }

@@ -59,7 +59,7 @@ export class Footprint {
   readonly grants: Grants;
   readonly rows: KnownRows;
   readonly presumed: PresumedChecks | undefined;
-  /** The deferred programs come first. Locks add no participant, so they must come last. */
+  /** The deferred programs come first. Locks add no participant, so they must follow all that add one. */
   readonly assumptions: Assumptions[];
   /** Created by the first write or lock in a table. */
   parents: TxnParentLocks | undefined;

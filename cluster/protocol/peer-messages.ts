@@ -12,6 +12,13 @@ import type { Key, Span } from '../../base/span.ts';
 import type { MembershipRecord } from '../membership/membership-record.ts';
 import type { SurveyRequest, SurveyResponse } from '../placement/survey.ts';
 import { call, cast } from '../transport/peer-message.ts';
+import type {
+  AnnouncedLock,
+  AnnouncementList,
+  LockAnnouncement,
+  LockWithdrawal,
+  WitnessReply,
+} from './bodies/advisory-locks.ts';
 import type { PrepareNotice, Relay, RoundAnswer, RoundRequest } from './bodies/clock-rounds.ts';
 import { NOTICES_CODEC, RELAY_CODEC, ROUND_CODEC } from './bodies/clock-rounds.ts';
 import type { FeedAnswer, FeedPull } from './bodies/feeds.ts';
@@ -254,6 +261,40 @@ export const MESSAGES = {
     timeoutMs: 1000,
     route: 'node to acceptors',
     purpose: 'Ask whether a node with advisory locks has gone silent.',
+  }),
+  holdAnnounce: call<LockAnnouncement, WitnessReply | null>({
+    name: 'hold.announce',
+    since: 7,
+    timeoutMs: 1000,
+    route: 'node to acceptors',
+    purpose: 'Announce an advisory lock, and learn which nodes may have a conflicting one.',
+  }),
+  holdWithdraw: cast<LockWithdrawal>({
+    name: 'hold.withdraw',
+    since: 7,
+    route: 'node to acceptors',
+    purpose: 'Withdraw the announcement of an advisory lock.',
+  }),
+  holdRenew: call<AnnouncementList, string>({
+    name: 'hold.renew',
+    since: 7,
+    timeoutMs: 1000,
+    route: 'node to acceptors',
+    purpose: 'Repeat all announcements of advisory locks.',
+  }),
+  holdRivals: call<LockAnnouncement, readonly TxnId[] | null>({
+    name: 'hold.rivals',
+    since: 7,
+    timeoutMs: 1000,
+    route: 'between gateways',
+    purpose: 'Ask for the advisory locks that conflict with a new one.',
+  }),
+  holdList: call<TxnId, readonly AnnouncedLock[]>({
+    name: 'hold.list',
+    since: 7,
+    timeoutMs: 1000,
+    route: 'between gateways',
+    purpose: 'List the announced advisory locks of a node.',
   }),
 
   /* ---------- sessions ---------- */

@@ -1,46 +1,42 @@
 /**
  * The cluster-wide queue behind LISTEN and NOTIFY. It is stored in the key space, and every node with listening
- * sessions reads it in order.
- *
- *   0x04 s                  start and end of the queue, as byte offsets
- *   0x04 e <offset>         a notification
- *   0x04 p <node>           the offset up to which a node has read
- *
- * A transaction that sends notifications locks `s` and advances the end before it commits. Offsets therefore increase
- * in commit order, regardless of timestamps, and a node that has read to the end has missed no earlier commit. A
- * wake-up message tells the nodes that there is something to read. It may be lost, so they also poll.
+ * sessions reads it in order (queue-rows.ts). A wake-up message tells the nodes that there is something to read. It may
+ * be lost, so they also poll. While no node reads the queue, nothing is stored in it (reader-check.ts).
  *
  * Entries that all nodes have read are removed. Each reading node holds an advisory lock (`KvAdvisoryLock`) to show that it is
  * alive, and the read position of a dead node is removed. A node that finds its own position removed terminates its
  * listening sessions, because they may have missed notifications.
  */
-import type { Key } from '../../base/span.ts';
 import { prefixSpan } from '../../base/span.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
-import type { KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
+import type { KvTxn, SessionTxn } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { KvAdvisoryLock } from '../../base/kv/kv-advisory-lock.ts';
-import { NOTIFICATIONS_SPAN } from '../../base/kv/keyspace.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
+import { type Steps, run, wait } from '../../base/steps.ts';
+import { SINCE } from '../../base/version.ts';
+import type { Notification } from './queue-rows.ts';
+import {
+  LOCK,
+  POSITIONS,
+  QUEUE_BYTES_MAX,
+  STATE,
+  append,
+  appendProgram,
+  decode,
+  encode,
+  entryKey,
+  extentOf,
+  offsetOf,
+  positionKey,
+  textOf,
+} from './queue-rows.ts';
+import { ReaderCheck } from './reader-check.ts';
 
-/** A message sent by NOTIFY. */
-export interface Notification {
-  /** Process id of the sending session. */
-  readonly processId: number;
-  readonly channel: string;
-  readonly payload: string;
-}
-
-const { start: PREFIX } = NOTIFICATIONS_SPAN;
-const STATE = `${PREFIX}s` as Key;
-const ENTRIES = `${PREFIX}e` as Key;
-const POSITIONS = `${PREFIX}p` as Key;
-
-const QUEUE_BYTES_MAX = 64 << 20;
-/** Overhead counted for each entry, in addition to its text. */
-const ENTRY_BYTES = 64;
+/** More notifications are appended by an ordinary transaction, so that the leader's step stays short. */
+const PROGRAM_ENTRIES_MAX = 32;
 /** Polling interval, in case a wake-up message is lost. */
 const POLL_MS = 2000;
 const CLEANUP_MS = 5000;
@@ -48,7 +44,6 @@ const CLEANUP_MS = 5000;
 const REMOVED_MAX = 1000;
 const TXN_BYTES = 1 << 20;
 const TRIES_MAX = 20;
-const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
 
 export interface Listener {
   onNotification(notification: Notification): void;
@@ -56,17 +51,20 @@ export interface Listener {
   onMissed(): void;
 }
 
-/**
- * The queue's bounds: `tail` is the offset of the oldest entry, and `head` is the offset that the next entry will get.
- */
-interface Extent {
-  readonly tail: number;
-  readonly head: number;
+/** The notifications of a transaction that is about to commit. */
+export interface Sending {
+  readonly notifications: readonly Notification[];
+  /** True if the transaction may still write or lock before it commits. */
+  readonly hasMoreWork: boolean;
+  readonly signal: AbortSignal;
+  /** Set once they are in the queue or among the transaction's writes. That can happen as late as during the commit. */
+  isStored: boolean;
 }
 
 export class NotificationQueue {
   readonly #kv: KvClient;
   readonly #env: SessionEnv;
+  readonly #readers: ReaderCheck;
   readonly #listeners = new Set<Listener>();
   /**
    * The offset up to which this node has read, or undefined while no session listens here. `#storedPosition` is the offset
@@ -87,28 +85,48 @@ export class NotificationQueue {
   constructor(kv: KvClient, env: SessionEnv) {
     this.#kv = kv;
     this.#env = env;
+    this.#readers = new ReaderCheck(kv, env);
     kv.onWake(() => this.#wake());
   }
 
   // -- sending ------------------------------------------------------------------------------------------------
 
-  /** Appends notifications within `txn`, just before it commits. Other senders block until it has committed. */
-  async put(txn: KvTxn, notifications: readonly Notification[]): Promise<void> {
-    const [state] = await txn.lock([STATE], undefined, LOCK);
-    const { tail, head } = extentOf(state?.value);
-    let next = head;
-    for (const notification of notifications) {
-      const bytes = encode(notification);
-      await txn.put(entryKey(next), bytes, undefined);
-      next += bytes.length + ENTRY_BYTES;
+  /** Sends notifications with `txn`, which must commit next. */
+  *send(txn: SessionTxn, sending: Sending): Steps<void> {
+    const put = async (): Promise<void> => run(this.#put(txn, sending));
+    if (sending.hasMoreWork) return yield* this.#put(txn, sending);
+    if (this.#position === undefined) {
+      const check = txn.hasWrites
+        ? this.#readers.assumeNone(txn, put)
+        : this.#readers.areNone(sending.signal);
+      if (yield* wait(check)) return;
     }
-    if (next - tail > QUEUE_BYTES_MAX) {
-      throw new SqlError(
-        SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
-        'too many notifications in the NOTIFY queue',
-      );
+    if (this.#mayAppendAtLeader(txn, sending)) {
+      const program = appendProgram(sending.notifications.map(encode));
+      sending.isStored = (yield* wait(this.#kv.runAtLeader(program, sending.signal))) !== undefined;
+      if (sending.isStored) return;
     }
-    await txn.put(STATE, textOf(`${tail} ${next}`), undefined);
+    yield* this.#put(txn, sending);
+  }
+
+  /** The append can stand for a transaction that has nothing else to commit or to validate. */
+  #mayAppendAtLeader(txn: SessionTxn, { notifications }: Sending): boolean {
+    if (txn.hasWrites || txn.snapshotTs !== undefined || txn.lockCount > 0) return false;
+    return (
+      notifications.length <= PROGRAM_ENTRIES_MAX &&
+      this.#kv.shortcuts['notify-at-leader'] &&
+      this.#kv.clusterVersion() >= SINCE.notifyPrograms
+    );
+  }
+
+  /** Other senders block until `txn` has committed. */
+  *#put(txn: KvTxn, sending: Sending): Steps<void> {
+    sending.isStored = true;
+    if (yield* append(txn, sending.notifications.map(encode))) return;
+    throw new SqlError(
+      SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
+      'too many notifications in the NOTIFY queue',
+    );
   }
 
   /** Wakes the readers on all nodes after a transaction with notifications has committed. */
@@ -188,6 +206,7 @@ export class NotificationQueue {
         return head;
       });
       this.#storedPosition = this.#position;
+      await this.#readers.outwaitLeases();
     } catch (error) {
       await this.#releaseLivenessLock();
       throw error;
@@ -364,37 +383,4 @@ export class NotificationQueue {
       }
     }
   }
-}
-
-function extentOf(value: Uint8Array | undefined): Extent {
-  if (value === undefined) return { tail: 0, head: 0 };
-  const [tail = 0, head = 0] = Buffer.from(value).toString().split(' ').map(Number);
-  return { tail, head };
-}
-
-/** Offsets are padded to 16 digits so that the keys sort in numeric order. */
-function entryKey(offset: number): Key {
-  return (ENTRIES + String(offset).padStart(16, '0')) as Key;
-}
-
-function offsetOf(key: Key): number {
-  return Number(key.slice(ENTRIES.length));
-}
-
-function positionKey(node: number): Key {
-  return (POSITIONS + String(node)) as Key;
-}
-
-function textOf(text: string): Uint8Array {
-  return Buffer.from(text);
-}
-
-function encode({ processId, channel, payload }: Notification): Uint8Array {
-  return textOf(JSON.stringify([processId, channel, payload]));
-}
-
-function decode(value: Uint8Array): Notification {
-  const parts = JSON.parse(Buffer.from(value).toString()) as [number, string, string];
-  const [processId, channel, payload] = parts;
-  return { processId, channel, payload };
 }

@@ -18,6 +18,7 @@ import { linkOf } from '../exec/constraints/foreign-key-link.ts';
 import { writeRow } from '../exec/spill/datum-codec.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import type { RowTriggerHost } from '../exec/triggers/trigger-host.ts';
+import { append, readEntries } from '../notifications/queue-rows.ts';
 import { rowBytes } from '../types/datum-size.ts';
 import { decodeBody, decodeChange, type ReceivedChange } from './change-codec.ts';
 import { programContext, type ProgramClock } from './no-session.ts';
@@ -94,6 +95,8 @@ export class ProgramServer {
         return yield* this.#keyPrograms.run(bytes, txn);
       case PROGRAM_TAG.change:
         return yield* this.#change(decodeChange(reader), txn);
+      case PROGRAM_TAG.notify:
+        return yield* append(txn, readEntries(reader));
       default:
         return false;
     }

@@ -16,7 +16,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import type { SubscriptionStatus } from '../../base/subscription-status.ts';
 import type { ReplicationChannel } from './replication-channel.ts';
 import type { ClientWait, SessionEncryption } from '../activity/known-session.ts';
-import type { Notification } from '../notifications/notification-queue.ts';
+import type { Notification } from '../notifications/queue-rows.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 
 /** The status in ReadyForQuery: 'I' outside a transaction block, 'T' inside one, and 'E' inside a failed one. */

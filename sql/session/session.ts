@@ -51,7 +51,7 @@ import { Pipeline, pipelineKindOf } from './run/pipeline.ts';
 import { parametersOf } from './run/extended-protocol.ts';
 import { StatementLifecycle, type ClientJob } from './run/run-statement.ts';
 import { failureOf } from './run/statement-failure.ts';
-import type { Notification } from '../notifications/notification-queue.ts';
+import type { Notification } from '../notifications/queue-rows.ts';
 import { portalOfCall } from './run/function-call.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 

@@ -5,10 +5,15 @@
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import type { KvAdvisoryLock } from '../../base/kv/kv-advisory-lock.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
+import { ADVISORY_LOCKS_SPAN } from '../../base/kv/keyspace.ts';
+import { KvError, ignoreKvError } from '../../base/kv/kv-errors.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
+import { WITNESSED_MAX } from '../../cluster/gateway/locks/announced-locks.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
 import { Setting } from './setting.ts';
 
 const NAME = '\x01advisory';
+const OTHER = '\x01another!';
 const { signal } = new AbortController();
 const NOW = { wait: 'nowait', timeoutMs: 0, signal } as const;
 const WAIT = { wait: 'block', timeoutMs: 0, signal } as const;
@@ -21,11 +26,11 @@ interface Holder {
   lostMs: number | undefined;
 }
 
-function holder(setting: Setting, node: number): Holder {
+function holder(setting: Setting, node: number, name = NAME): Holder {
   const kv = must(setting.cluster.kv(node));
   const options = { group: {}, processId: node };
   const made: Holder = {
-    hold: kv.advisoryLock(NAME, { ...options, onLost: () => (made.lostMs = setting.world.nowMs) }),
+    hold: kv.advisoryLock(name, { ...options, onLost: () => (made.lostMs = setting.world.nowMs) }),
     lostMs: undefined,
   };
   return made;
@@ -181,5 +186,206 @@ describe("a session's advisory lock", () => {
     machine.process?.resume();
     await world.run(1500);
     expect(asleep.lostMs).toBeDefined();
+  });
+});
+
+/** Makes the leader forget its lock table, as a failover does. Only the claims then exclude other sessions. */
+function loseLockTable({ cluster }: Setting): void {
+  for (const { node } of cluster.alive())
+    for (const { replica } of node?.store.groups() ?? [])
+      for (const { id } of cluster.machines) replica.leaderState?.locks.releaseNode(id);
+}
+
+/** Returns whether a new session gets the lock at once. It releases the lock again. */
+async function isFree(setting: Setting, node: number, name = NAME): Promise<boolean> {
+  const { hold } = holder(setting, node, name);
+  const code = await setting.world.settle(
+    hold.acquire('update', NOW).catch((error: unknown) => (error as KvError).code),
+  );
+  expect([undefined, 'lock_not_available']).toContain(code);
+  await setting.world.settle(hold.release());
+  return code === undefined;
+}
+
+describe('an announced lock', () => {
+  it.each([
+    [undefined, false],
+    ['ADVISORY-1', true],
+  ] as const)('outlasts a restart of all other witnesses (broken: %s)', async (rule, isTaken) => {
+    const setting = await Setting.start(7);
+    const { world, cluster, leader, others } = setting;
+    await world.settle(holder(setting, others[0]).hold.acquire('update', NOW));
+    cluster.net.isolate(cluster.at(others[0]).id);
+    for (const node of [leader, others[1]]) cluster.crash(node);
+    for (const node of [leader, others[1]]) await cluster.boot(node);
+    await world.run(3000);
+    expect(await withBroken(rule, () => isFree(setting, leader))).toBe(isTaken);
+    await world.run(8000);
+    expect(await isFree(setting, leader)).toBe(true);
+  });
+
+  it.each([
+    [undefined, false],
+    ['ADVISORY-1 early', true],
+  ] as const)('excludes a waiter that it has overtaken (broken: %s)', async (rule, isTaken) => {
+    const setting = await Setting.start(8);
+    const { world, cluster, leader, others } = setting;
+    for (const node of [leader, others[0]]) await isFree(setting, node);
+    const { transport } = must(cluster.at(others[0]).node);
+    const call = transport.call.bind(transport);
+    let goOn: (() => void) | undefined;
+    vi.spyOn(transport, 'call').mockImplementation(async (to, method, ...rest) => {
+      if (method.name === 'range' && goOn === undefined)
+        await new Promise<void>((resolve) => (goOn = resolve));
+      return call(to, method, ...rest);
+    });
+    await withBroken(rule, async () => {
+      const slow = noted(setting, holder(setting, others[0]).hold.acquire('update', WAIT));
+      await world.run(10);
+      await world.settle(holder(setting, leader).hold.acquire('update', NOW));
+      loseLockTable(setting);
+      must(goOn)();
+      await world.run(500);
+      expect(slow.atMs !== undefined).toBe(isTaken);
+    });
+  });
+
+  it.each([
+    [undefined, false],
+    ['ADVISORY-2', true],
+  ] as const)(
+    'and a record exclude each other in an upgrade (broken: %s)',
+    async (rule, isTaken) => {
+      const setting = await Setting.start(9);
+      const { world, cluster, others } = setting;
+      const [behind, ahead] = others;
+      const { version, transport } = must(cluster.at(behind).node);
+      vi.spyOn(version, 'current', 'get').mockReturnValue(RELEASE_VERSION - 1);
+      const calls = vi.spyOn(transport, 'call');
+      await world.settle(holder(setting, behind).hold.acquire('update', NOW));
+      expect(calls.mock.calls.map(([, { name }]) => name)).not.toContain('hold.announce');
+      await world.settle(holder(setting, ahead, OTHER).hold.acquire('update', NOW));
+      loseLockTable(setting);
+      expect(await withBroken(rule, () => isFree(setting, ahead))).toBe(isTaken);
+      expect(await isFree(setting, behind, OTHER)).toBe(false);
+    },
+  );
+
+  it('outlasts a change of the acceptors', async () => {
+    const setting = await Setting.start(10, {}, 1);
+    const { world, cluster } = setting;
+    const first = holder(setting, 1);
+    await world.settle(first.hold.acquire('update', NOW));
+    for (let count = 0; count < 2; count++) await cluster.join();
+    const haveChanged = (): boolean =>
+      cluster.machines.every(({ node }) => {
+        const acceptors = node?.clock.acceptors;
+        return acceptors?.members.length === 3 && acceptors.outgoing.length === 0;
+      });
+    expect(await world.run(20_000, haveChanged)).toBe(true);
+    loseLockTable(setting);
+    expect([await isFree(setting, 3), await isFree(setting, 3, OTHER)]).toEqual([false, true]);
+    expect(first.lostMs).toBeUndefined();
+  });
+
+  it('is listed while its node is down, and delays no other lock', async () => {
+    const setting = await Setting.start(11);
+    const { world, cluster, leader, others } = setting;
+    await isFree(setting, others[0], OTHER);
+    await world.settle(holder(setting, others[0]).hold.acquire('share', NOW));
+    // As in a rolling restart, a witness has lost its memory shortly before.
+    cluster.crash(others[1]);
+    await cluster.boot(others[1]);
+    await world.run(2500);
+    cluster.crash(others[0]);
+    await world.run(1500);
+    expect([await isFree(setting, leader, OTHER), await isFree(setting, leader)]).toEqual([
+      true,
+      false,
+    ]);
+    expect(await world.settle(must(cluster.kv(leader)).listAdvisoryLocks())).toEqual([
+      { name: NAME, strength: 'share', processId: others[0] },
+    ]);
+  });
+
+  it('excludes others when its node has more locks than a witness keeps', async () => {
+    const setting = await Setting.start(12);
+    const { world, leader, others } = setting;
+    await world.settle(holder(setting, leader).hold.acquire('update', NOW));
+    await world.run(1100);
+    const more = Array.from({ length: WITNESSED_MAX }, (_, i) =>
+      holder(setting, leader, `\x02${String(i).padStart(8)}`).hold.acquire('update', NOW),
+    );
+    await world.settle(Promise.all(more));
+    loseLockTable(setting);
+    expect([await isFree(setting, others[0]), await isFree(setting, others[0], OTHER)]).toEqual([
+      false,
+      true,
+    ]);
+  });
+
+  it('leaves no registration behind', async () => {
+    const setting = await Setting.start(13, {}, 1);
+    const { world, cluster } = setting;
+    await isFree(setting, 1);
+    await world.run(62_000);
+    const txn = must(cluster.kv(1)).begin({ txnMaxBytes: 0, signal });
+    const rows = Promise.resolve(txn.scan(ADVISORY_LOCKS_SPAN, undefined).next());
+    expect(await world.settle(rows)).toBeUndefined();
+  });
+
+  it.each([14, 15])('is exclusive under random faults, seed %i', async (seed) => {
+    const setting = await Setting.start(seed + Number(process.env['SIM_SEED'] ?? 0));
+    const { world, cluster } = setting;
+    const { random } = world;
+    const held = new Map<Holder, { node: number; name: string; strength: string }>();
+    const [violations, state] = [[] as string[], { grants: 0, isOver: false }];
+    const pause = (maxMs: number): Promise<void> =>
+      new Promise((resolve) => void world.after(random.next() * maxMs, resolve));
+    const work = async (node: number): Promise<void> => {
+      const started = cluster.at(node).node;
+      while (!state.isOver && cluster.at(node).node === started) {
+        const name = random.next() < 0.5 ? NAME : OTHER;
+        const own = holder(setting, node, name);
+        for (let steps = random.int(1, 2); steps > 0; steps--) {
+          const strength = random.next() < 0.5 ? 'share' : 'update';
+          const how = random.next() < 0.5 ? NOW : { ...WAIT, timeoutMs: 200 };
+          if (cluster.at(node).node !== started) return;
+          if (held.get(own)?.strength === 'update') {
+            held.set(own, { node, name, strength: 'share' });
+            await own.hold.downgrade().catch(ignoreKvError);
+          } else if (await own.hold.acquire(strength, how).then(() => true, ignoreKvError)) {
+            if (cluster.at(node).node !== started) return;
+            state.grants++;
+            held.set(own, { node, name, strength });
+            for (const [other, lock] of held) {
+              const excludes = lock.name === name && [strength, lock.strength].includes('update');
+              if (other !== own && other.lostMs === undefined && excludes)
+                violations.push(`nodes ${node} and ${lock.node} at ${world.nowMs}`);
+            }
+          }
+          await pause(40);
+        }
+        held.delete(own);
+        await own.hold.release();
+      }
+    };
+    // With an odd seed, one node writes records too.
+    Object.assign(must(cluster.kv(1)).shortcuts, { 'announced-locks': seed % 2 === 0 });
+    cluster.net.faults = { lossRate: 0.003, duplicateRate: 0.02, delayMinMs: 0.1, delayMaxMs: 8 };
+    for (const node of [1, 1, 2, 2, 3, 3]) void work(node);
+    for (let round = 1; round <= 200; round++) {
+      loseLockTable(setting);
+      await world.run(20);
+      if (round % 80 !== 0) continue;
+      const node = random.int(2, 3);
+      cluster.crash(node);
+      for (const [each, lock] of held) if (lock.node === node) held.delete(each);
+      await cluster.boot(node);
+      void work(node);
+    }
+    state.isOver = true;
+    expect([violations, cluster.fatal]).toEqual([[], []]);
+    expect(state.grants).toBeGreaterThan(15);
   });
 });

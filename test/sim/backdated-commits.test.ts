@@ -84,6 +84,8 @@ describe.each(Object.entries(LAYOUTS))('a commit after a locking scan, with %s',
     await reset();
     expect(await race(undefined, 'SELECT pg_advisory_xact_lock(1)')).toBe('40001');
     await reset();
+    expect(await race(undefined, 'NOTIFY unheard')).toBe('40001');
+    await reset();
     expect(await race(undefined, 'CREATE TABLE more (id int)')).toBe('40001');
   });
 

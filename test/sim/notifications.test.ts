@@ -5,6 +5,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
+import { withBroken } from '../../src/app/sim/mutants.ts';
+import { RELEASE_VERSION } from '../../base/version.ts';
 import { Setting } from './setting.ts';
 import type { Client } from './setting.ts';
 
@@ -22,9 +24,12 @@ describe('notifications', () => {
     for (const client of listeners) await world.settle(client.run('LISTEN a; LISTEN b'));
     const senders = [];
     for (const id of [1, 2, 3, 1, 2, 3]) senders.push(await world.settle(setting.connect(id)));
+    await setting.all(must(senders[0]), ['CREATE TABLE t ()']);
     const sending = senders.map(async (client, i) => {
       for (let n = 0; n < 10; n++) {
-        await client.run(`BEGIN; NOTIFY a, '${i} ${n}'; NOTIFY b, '${i} ${n}'; COMMIT`);
+        // A transaction that has a snapshot locks the queue. The others append at the leader.
+        const read = i < 2 ? 'TABLE t;' : '';
+        await client.run(`BEGIN; ${read} NOTIFY a, '${i} ${n}'; NOTIFY b, '${i} ${n}'; COMMIT`);
       }
     });
     await world.settle(Promise.all(sending));
@@ -128,5 +133,87 @@ describe('notifications', () => {
     await world.run(60_000);
     expect(await world.settle(sender.run(usage))).toBe('SELECT 1 f');
     expect(await world.settle(sender.run(STATES))).toBe('SELECT 1 0');
+  });
+});
+
+describe('the first listener', () => {
+  async function start(seed: number, settings = {}) {
+    const setting = await Setting.start(seed, settings);
+    const { world, cluster, leader, others } = setting;
+    cluster.net.faults = { lossRate: 0, duplicateRate: 0, delayMinMs: 0.1, delayMaxMs: 0.1 };
+    const listener = await world.settle(setting.connect(leader));
+    const sender = await world.settle(setting.connect(others[0]));
+    await setting.all(sender, ['CREATE TABLE t (id int PRIMARY KEY)']);
+    return { setting, world, listener, sender };
+  }
+
+  it.each([
+    [undefined, ['a late']],
+    ['NOTIFY-1', []],
+  ] as const)('hears a node that has just found no listener (broken: %s)', async (rule, all) => {
+    const { setting, world, listener, sender } = await start(6);
+    await withBroken(rule, async () => {
+      await setting.all(sender, ["NOTIFY a, 'early'"]);
+      await setting.all(listener, ['LISTEN a']);
+      await setting.all(sender, ["NOTIFY a, 'late'"]);
+    });
+    await world.run(100);
+    expect(heard(listener)).toEqual(all);
+  });
+
+  it.each([
+    [undefined, ['a 1']],
+    ['NOTIFY-1 commit', []],
+  ] as const)('hears a writer whose snapshot is older (broken: %s)', async (rule, all) => {
+    const { setting, world, listener, sender } = await start(7);
+    await setting.all(sender, ['SET transaction_replay = off']);
+    await setting.all(sender, ['BEGIN', 'TABLE t', 'INSERT INTO t VALUES (1)', "NOTIFY a, '1'"]);
+    await setting.all(listener, ['LISTEN a']);
+    expect(await withBroken(rule, () => setting.all(sender, ['COMMIT']))).toEqual(['COMMIT']);
+    await world.run(100);
+    expect(heard(listener)).toEqual(all);
+  });
+
+  it.each([{}, { shortcutsOff: ['unheard-notifications', 'notify-at-leader'] }])(
+    'finds every row or hears of it, whenever it begins: %j',
+    async (settings) => {
+      const { setting, world, listener, sender } = await start(8, settings);
+      await setting.all(sender, ['ALTER TABLE t SPLIT AT VALUES (0)']);
+      setting.cluster.net.faults = { lossRate: 0, duplicateRate: 0, delayMinMs: 0, delayMaxMs: 3 };
+      let id = 0;
+      for (let round = 0; round < 8; round++) {
+        const first = id + 1;
+        const send = async (): Promise<void> => {
+          for (let count = 0; count < 8; count++) {
+            const [insert, notify] = [`INSERT INTO t VALUES (${++id})`, `NOTIFY a, '${id}'`];
+            for (const text of round % 2 === 0 ? [`${insert}; ${notify}`] : [insert, notify])
+              expect(await sender.run(text)).toMatch(/^(INSERT|NOTIFY)/);
+          }
+        };
+        const sending = send();
+        await world.run(world.random.next() * 30);
+        const [, found = ''] = await setting.all(listener, ['LISTEN a', 'SELECT max(id) FROM t']);
+        await world.settle(sending);
+        await world.run(50);
+        const unseen = Math.max(first, Number(found.split(' ')[2]) + 1);
+        const expected = Array.from({ length: id + 1 - unseen }, (_, i) => `a ${unseen + i}`);
+        const all = heard(listener);
+        expect(all.slice(all.length - expected.length)).toEqual(expected);
+        await setting.all(listener, ['UNLISTEN a']);
+        await world.run(1100);
+      }
+    },
+  );
+
+  it('may run the previous release, which neither outwaits a lease nor appends for others', async () => {
+    const { setting, world, listener, sender } = await start(9);
+    const kv = must(setting.cluster.kv(setting.others[0]));
+    vi.spyOn(kv, 'clusterVersion').mockReturnValue(RELEASE_VERSION - 1);
+    const programs = vi.spyOn(kv, 'runAtLeader');
+    await setting.all(sender, ["NOTIFY a, 'early'"]);
+    await withBroken('NOTIFY-1', () => setting.all(listener, ['LISTEN a']));
+    await setting.all(sender, ["NOTIFY a, 'late'"]);
+    await world.run(100);
+    expect([heard(listener), programs.mock.calls.length]).toEqual([['a late'], 0]);
   });
 });

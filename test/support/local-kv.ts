@@ -162,9 +162,13 @@ export class LocalKv implements KvClient, LocalStore {
     });
   }
 
-  latestScan(span: Span, table: TableFence, options: ScanOptions): MaybePromise<LatestScan> {
+  latestScan(
+    span: Span,
+    table: TableFence | undefined,
+    options: ScanOptions,
+  ): MaybePromise<LatestScan> {
     return this.answer(() => {
-      this.checkFence(table, TS_MAX);
+      if (table !== undefined) this.checkFence(table, TS_MAX);
       const isOneRange = this.#ranges.filter((range) =>
         spansOverlap(this.#spanOf(range), span),
       ).length;

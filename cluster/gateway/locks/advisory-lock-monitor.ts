@@ -32,16 +32,18 @@ const SILENT_MS = 9000;
 const ROUND_RETRY_MS = 500;
 /**
  * A new advisory lock requires a heartbeat this recent to be acknowledged, so that the lease lasts until the next one.
- * Heartbeats stop while the node holds no advisory locks.
+ * Heartbeats stop while the node has neither advisory locks nor a registration.
  */
 const FRESH_MS = 2 * HEARTBEAT_MS;
 /** How many heartbeat rounds are tried before a request for an advisory lock fails as `unavailable`. */
 const ROUNDS_MAX = 5;
 
 export interface MonitoredLock {
+  /** Set for the node's registration (advisory-lock-announcer.ts), which belongs to no session. */
+  readonly isRegistration?: true;
   /** Called when this node can no longer guarantee the lock. The session must end. */
   onLost(): void;
-  /** Called when another session has found the lock's record, but no entry for it in the lock table. */
+  /** Called when another session has found the lock, but no entry for it in the lock table. */
   onMissed(): void;
 }
 
@@ -211,17 +213,16 @@ export class AdvisoryLockMonitor {
 
   #endSessions(): void {
     reached('advisory lock: the node of the owner lost the quorum');
-    this.#env.log.warn(
-      { count: this.#locks.size },
-      'txn: lost quorum; closing sessions that hold advisory locks',
-    );
     const lost = [...this.#locks.values()];
+    const count = lost.filter(({ isRegistration }) => isRegistration !== true).length;
+    if (count > 0)
+      this.#env.log.warn({ count }, 'txn: lost quorum; closing sessions that hold advisory locks');
     this.#locks.clear();
     for (const hold of lost) hold.onLost();
   }
 
   /**
-   * Returns whether this node still holds the lock whose record another session has found. If so, prompts the owner to
+   * Returns whether this node still holds the lock that another session has found. If so, prompts the owner to
    * restore its lock table entry.
    */
   #confirmHeld(txnId: TxnId): boolean {

@@ -5,14 +5,15 @@
  *   0x03 <name> x         exclusive
  *   0x03 <name> s <id>    shared
  *
- * Each record is written and removed in a small serializable transaction of its own. These transactions alone guarantee
- * mutual exclusion. The lock table only orders the waiters (advisory-lock.ts).
+ * Each record is written and removed in a small serializable transaction of its own. These transactions guarantee
+ * mutual exclusion among the locks that have records. A node that announces its locks instead has a registration, which
+ * is stored like a shared lock of a reserved name (ADVISORY-2).
  */
 import type { TxnId } from '../../../base/ids.ts';
 import { ATTEMPT_ID_LENGTH } from '../../../base/ids.ts';
 import type { Key } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';
-import type { HeldAdvisoryLock, AdvisoryLockStrength } from '../../../base/kv/kv-advisory-lock.ts';
+import type { AdvisoryLockStrength } from '../../../base/kv/kv-advisory-lock.ts';
 import { advisoryLockNameLength } from '../../../base/kv/kv-advisory-lock.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
@@ -21,6 +22,8 @@ import { runTransaction } from '../../../base/kv/run-transaction.ts';
 
 const TXN_BYTES = 1 << 16;
 const TRIES_MAX = 20;
+const REGISTRY = '\x7fregistry';
+const REGISTRY_SPAN = prefixSpan(advisoryLockKey(REGISTRY));
 
 export interface AdvisoryLockRecord {
   readonly key: Key;
@@ -55,14 +58,35 @@ export class AdvisoryLockRecords {
    * means success.
    */
   claim(claim: Claim): Promise<readonly AdvisoryLockRecord[]> {
-    return this.#inTransaction(async (txn) => {
-      const rivals = await this.#conflictingRecords(txn, claim);
-      if (rivals.length === 0) {
-        const value = Buffer.from(`${claim.txnId}${claim.processId}`, 'latin1');
-        await txn.put(recordKey(claim), value, undefined);
-      }
-      return rivals;
-    });
+    return this.#inTransaction((txn) => this.#claimIn(txn, claim));
+  }
+
+  /** Like `claim`, for a lock that is not announced. Does nothing and returns undefined if any node is registered. */
+  claimUnannounced(claim: Claim): Promise<readonly AdvisoryLockRecord[] | undefined> {
+    return this.#inTransaction(async (txn) =>
+      (await rowsOf(txn, REGISTRY_SPAN)).length > 0 ? undefined : this.#claimIn(txn, claim),
+    );
+  }
+
+  async #claimIn(txn: KvTxn, claim: Claim): Promise<readonly AdvisoryLockRecord[]> {
+    const rivals = await this.#conflictingRecords(txn, claim);
+    if (rivals.length === 0) await putRecord(txn, claim);
+    return rivals;
+  }
+
+  register(txnId: TxnId): Promise<void> {
+    return this.#inTransaction(async (txn) =>
+      putRecord(txn, { name: REGISTRY, txnId, strength: 'share', processId: 0 }),
+    );
+  }
+
+  unregister(txnId: TxnId): Promise<void> {
+    return this.removeOwn({ name: REGISTRY, txnId, strength: 'share' });
+  }
+
+  async registrations(): Promise<readonly TxnId[]> {
+    const rows = await this.#inTransaction((txn) => rowsOf(txn, REGISTRY_SPAN));
+    return rows.map((row) => recordOf(row).txnId);
   }
 
   /**
@@ -83,16 +107,21 @@ export class AdvisoryLockRecords {
     return this.remove([{ key: recordKey(claim), txnId: claim.txnId }]);
   }
 
-  /** Returns all advisory locks that are held in the cluster. */
-  list(): Promise<readonly HeldAdvisoryLock[]> {
-    return this.#inTransaction(async (txn) => {
-      const rows = await rowsOf(txn, ADVISORY_LOCKS_SPAN);
-      return rows.map(({ key, value }) => ({
-        name: key.slice(1, 1 + advisoryLockNameLength(key.charCodeAt(1))),
-        strength: key.length > 2 + advisoryLockNameLength(key.charCodeAt(1)) ? 'share' : 'update',
-        processId: Number(Buffer.from(value).toString('latin1', ATTEMPT_ID_LENGTH)),
-      }));
-    });
+  async list(): Promise<{
+    readonly locks: readonly Claim[];
+    readonly registrations: readonly TxnId[];
+  }> {
+    const rows = await this.#inTransaction((txn) => rowsOf(txn, ADVISORY_LOCKS_SPAN));
+    const all = rows.map(({ key, value }): Claim => ({
+      name: key.slice(1, 1 + advisoryLockNameLength(key.charCodeAt(1))),
+      txnId: recordOf({ key, value }).txnId,
+      strength: key.length > 2 + advisoryLockNameLength(key.charCodeAt(1)) ? 'share' : 'update',
+      processId: Number(Buffer.from(value).toString('latin1', ATTEMPT_ID_LENGTH)),
+    }));
+    return {
+      locks: all.filter(({ name }) => name !== REGISTRY),
+      registrations: all.filter(({ name }) => name === REGISTRY).map(({ txnId }) => txnId),
+    };
   }
 
   /**
@@ -125,6 +154,11 @@ export class AdvisoryLockRecords {
       work,
     );
   }
+}
+
+async function putRecord(txn: KvTxn, claim: Claim): Promise<void> {
+  const value = Buffer.from(`${claim.txnId}${claim.processId}`, 'latin1');
+  await txn.put(recordKey(claim), value, undefined);
 }
 
 function recordOf({ key, value }: KvRow): AdvisoryLockRecord {

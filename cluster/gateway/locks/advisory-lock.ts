@@ -1,12 +1,13 @@
 /**
  * A cluster-wide advisory lock (`KvAdvisoryLock`). A session acquires it in two steps. First it takes the lock in the leader's
- * in-memory lock table, which orders the waiters and detects deadlocks. Then it writes a durable lock record
- * (advisory-lock-records.ts), which is what makes it the owner.
+ * in-memory lock table, which orders the waiters and detects deadlocks. Then it *claims* the lock, which is what makes
+ * it the owner. A claim is an announcement to a majority (advisory-lock-announcer.ts), a durable record
+ * (advisory-lock-records.ts), or both (ADVISORY-2). An announcement is sent beside the first step.
  *
- * If the leader fails, the lock table is lost but the records survive. Suppose that A owns the lock and B wants it:
+ * If the leader fails, the lock table is lost but the claims survive. Suppose that A owns the lock and B wants it:
  *
- * 1. B gets the lock in the lock table, and then finds A's record.
- * 2. B releases its lock table entry and asks A's node about A. If A has ended, B removes the record and proceeds.
+ * 1. B gets the lock in the lock table, and then finds A's claim.
+ * 2. B releases its lock table entry and asks A's node about A. If A has ended, B removes the claim and proceeds.
  * 3. Otherwise A takes the lock in the lock table again, and B waits behind A as before.
  */
 import { cancellationOf } from '../../../base/cancellation.ts';
@@ -23,7 +24,8 @@ import type {
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { atKey } from '../routing/by-range.ts';
 import { Grants } from './grants.ts';
-import type { AdvisoryLockRecords } from './advisory-lock-records.ts';
+import type { AdvisoryLockAnnouncer, Announcement } from './advisory-lock-announcer.ts';
+import type { AdvisoryLockRecord, AdvisoryLockRecords, Claim } from './advisory-lock-records.ts';
 import { advisoryLockKey } from './advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './advisory-lock-monitor.ts';
 import { partitionedError } from './advisory-lock-monitor.ts';
@@ -37,6 +39,9 @@ type Services = Pick<
   'env' | 'ids' | 'router' | 'census' | 'deadlocks' | 'advisoryLocks'
 >;
 
+/** The owner of a conflicting claim. Only a record has a key. */
+type Rival = AdvisoryLockRecord | { readonly txnId: TxnId };
+
 /** The pause before a retry, which gives the lock's owner time to restore its entry in the lock table. */
 const RETRY_MS = 100;
 /** How long the owner waits to restore its lock table entry. After a timeout, the next waiter prompts it again. */
@@ -49,10 +54,12 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   readonly #options: AdvisoryLockOptions;
   readonly #services: Services;
   readonly #records: AdvisoryLockRecords;
+  readonly #announcer: AdvisoryLockAnnouncer;
   readonly #monitor: AdvisoryLockMonitor;
   readonly #grants: Grants;
   /** The strengths for which a lock record exists, or may exist. */
-  readonly #held = new Set<AdvisoryLockStrength>();
+  readonly #recorded = new Set<AdvisoryLockStrength>();
+  readonly #announced = new Set<Announcement>();
   #acquiring: Promise<unknown> | undefined;
   #isReacquiring = false;
   #isReleased = false;
@@ -60,11 +67,13 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   constructor(
     services: Services,
     records: AdvisoryLockRecords,
+    announcer: AdvisoryLockAnnouncer,
     name: string,
     options: AdvisoryLockOptions,
   ) {
     this.#services = services;
     this.#records = records;
+    this.#announcer = announcer;
     this.#monitor = services.advisoryLocks;
     this.#txnId = services.ids.next() as string as TxnId;
     this.#name = name;
@@ -85,14 +94,14 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     await this.#enter();
     for (;;) {
       const leftMs = endMs === Infinity ? 0 : Math.max(1, endMs - clock.monotonicMs());
-      await this.#queue(strength, { ...how, timeoutMs: leftMs });
-      const rivals = await this.#claim(strength);
+      const rivals = await this.#queueAndClaim(strength, { ...how, timeoutMs: leftMs });
       if (rivals.length === 0) return;
       reached('advisory lock: found the record of an owner that had lost its lock table entry');
       await this.#releaseTableEntry();
       const areGone = await Promise.all(rivals.map(({ txnId }) => this.#monitor.isGone(txnId)));
       const gone = rivals.filter((_, i) => areGone[i] === true);
-      if (gone.length > 0) await this.#records.remove(gone);
+      const stale = gone.filter((rival) => 'key' in rival);
+      if (stale.length > 0) await this.#records.remove(stale);
       if (gone.length === rivals.length) continue;
       if (how.wait === 'nowait') throw notAvailable();
       if (clock.monotonicMs() >= endMs) throw timedOut();
@@ -115,17 +124,59 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     });
   }
 
-  async #claim(strength: AdvisoryLockStrength): ReturnType<AdvisoryLockRecords['claim']> {
-    const { processId } = this.#options;
-    const claim = { name: this.#name, txnId: this.#txnId, strength, processId };
-    const isNew = !this.#held.has(strength);
+  /** Returns the owners of conflicting claims, so an empty result means success. */
+  async #queueAndClaim(
+    strength: AdvisoryLockStrength,
+    how: AdvisoryLockWait,
+  ): Promise<readonly Rival[]> {
+    const queued = this.#queue(strength, how);
+    const early = this.#announcer.announceEarly(this.#claimOf(strength));
+    try {
+      await queued;
+      const rivals = await this.#claim(strength, early);
+      if (!this.#monitor.has(this.#txnId)) throw partitionedError();
+      return rivals;
+    } finally {
+      if (early?.state === 'early') this.#announcer.withdraw(early);
+    }
+  }
+
+  async #claim(
+    strength: AdvisoryLockStrength,
+    early: Announcement | undefined,
+  ): Promise<readonly Rival[]> {
+    const announcer = this.#announcer;
+    if (!announcer.isPreferred && !announcer.isRegistered) {
+      const found = await this.#record(strength, (claim) => this.#records.claimUnannounced(claim));
+      if (found !== undefined) return found;
+    }
+    const { announcement, rivals } = await announcer.claim(this.#claimOf(strength), early);
+    if (rivals.length > 0) return rivals.map((txnId) => ({ txnId }));
+    this.#announced.add(announcement);
+    if (!announcer.needsRecord(announcement)) return [];
+    let recorded: readonly Rival[] | undefined;
+    try {
+      return (recorded = await this.#record(strength, (claim) => this.#records.claim(claim)));
+    } finally {
+      if (recorded?.length !== 0) this.#withdraw(announcement);
+    }
+  }
+
+  async #record<Result extends readonly Rival[] | undefined>(
+    strength: AdvisoryLockStrength,
+    write: (claim: Claim) => Promise<Result>,
+  ): Promise<Result> {
+    const isNew = !this.#recorded.has(strength);
     // Note the strength before writing the record. If the reply is lost, the record may exist and must be removed on
     // release.
-    this.#held.add(strength);
-    const rivals = await this.#records.claim(claim);
-    if (rivals.length > 0 && isNew) this.#held.delete(strength);
-    if (!this.#monitor.has(this.#txnId)) throw partitionedError();
+    this.#recorded.add(strength);
+    const rivals = await write(this.#claimOf(strength));
+    if (rivals?.length !== 0 && isNew) this.#recorded.delete(strength);
     return rivals;
+  }
+
+  #claimOf(strength: AdvisoryLockStrength): Claim {
+    return { name: this.#name, txnId: this.#txnId, strength, processId: this.#options.processId };
   }
 
   /** Waits for the lock in the leader's lock table. On failure, a lock that was already held there is kept. */
@@ -156,8 +207,8 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
 
   /** Takes the lock in the lock table again, after another session has found that the entry was lost. */
   async #reacquireTableEntry(): Promise<void> {
-    const strength = this.#held.has('update') ? 'update' : 'share';
-    if (this.#isReacquiring || this.#isReleased || !this.#held.has(strength)) return;
+    const strength = this.#hasClaim('update') ? 'update' : 'share';
+    if (this.#isReacquiring || this.#isReleased || !this.#hasClaim(strength)) return;
     this.#isReacquiring = true;
     const { signal } = new AbortController();
     await this.#queue(strength, { wait: 'block', timeoutMs: REACQUIRE_TIMEOUT_MS, signal }).catch(
@@ -165,6 +216,13 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     );
     this.#isReacquiring = false;
     if (this.#wasReleased()) await this.#releaseTableEntry();
+  }
+
+  #hasClaim(strength: AdvisoryLockStrength): boolean {
+    return (
+      this.#recorded.has(strength) ||
+      [...this.#announced].some((each) => each.strength === strength)
+    );
   }
 
   #wasReleased(): boolean {
@@ -177,8 +235,14 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   }
 
   async downgrade(): Promise<void> {
-    if (!this.#held.has('share')) await this.#claim('share');
-    await this.#removeRecord('update');
+    for (const announcement of this.#announced) announcement.strength = 'share';
+    // An announcement stays valid as a shared one, so the first is enough.
+    for (const spare of [...this.#announced].slice(1)) this.#withdraw(spare);
+    if (this.#recorded.has('update')) {
+      if (!this.#recorded.has('share'))
+        await this.#record('share', (claim) => this.#records.claim(claim));
+      await this.#removeRecord('update');
+    }
     await this.#grants.unlock({ weakened: [{ key: this.#key, strength: 'share' }] });
   }
 
@@ -186,7 +250,8 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     if (this.#isReleased) return;
     this.#isReleased = true;
     await this.#acquiring;
-    for (const strength of [...this.#held]) {
+    for (const announcement of this.#announced) this.#withdraw(announcement);
+    for (const strength of [...this.#recorded]) {
       // A record that cannot be removed is harmless. The next session that finds it learns that its owner has ended,
       // and removes it.
       await this.#removeRecord(strength).catch((error: unknown) => {
@@ -202,7 +267,12 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
 
   async #removeRecord(strength: AdvisoryLockStrength): Promise<void> {
     await this.#records.removeOwn({ name: this.#name, txnId: this.#txnId, strength });
-    this.#held.delete(strength);
+    this.#recorded.delete(strength);
+  }
+
+  #withdraw(announcement: Announcement): void {
+    this.#announced.delete(announcement);
+    this.#announcer.withdraw(announcement);
   }
 }
 

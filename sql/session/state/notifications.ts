@@ -4,14 +4,15 @@
  * connection then sends them to the client.
  */
 import { type Steps, wait } from '../../../base/steps.ts';
-import type { KvTxn, StateBeforeReplay } from '../../../base/kv/kv-txn.ts';
+import type { SessionTxn, StateBeforeReplay } from '../../../base/kv/kv-txn.ts';
 import { SqlError, invalidParameterValue } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import type { NotificationHooks } from '../../functions/session-hooks.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
 import { sessionWait } from '../../../base/waits.ts';
-import type { Listener, Notification } from '../../notifications/notification-queue.ts';
+import type { Listener, Sending } from '../../notifications/notification-queue.ts';
+import type { Notification } from '../../notifications/queue-rows.ts';
 import type { SessionOptions } from '../session-api.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
 import type { SessionMemory } from './session-memory.ts';
@@ -53,6 +54,7 @@ export class Notifications implements Listener, NotificationHooks {
   #actionBytes = 0;
   /** Channel and payload of each pending NOTIFY, so that duplicates are sent only once. */
   readonly #pendingKeys = new Set<string>();
+  #sending: Sending | undefined;
   #isEntered = false;
   #waiting: Notification[] = [];
   #waitingBytes = 0;
@@ -135,6 +137,7 @@ export class Notifications implements Listener, NotificationHooks {
 
   /** Removes and returns the pending actions after the first `count`. */
   #takeActions(count: number): readonly Action[] {
+    this.#sending = undefined;
     const taken = this.#actions.splice(count);
     for (const action of taken) {
       this.#free(action);
@@ -178,8 +181,8 @@ export class Notifications implements Listener, NotificationHooks {
     };
   }
 
-  /** Registers the session as a listener if needed, and appends the transaction's notifications to the queue. */
-  *beforeCommit(txn: KvTxn): Steps<void> {
+  /** Registers the session as a listener if needed, and sends the transaction's notifications. */
+  *beforeCommit(txn: SessionTxn, hasMoreWork: boolean): Steps<void> {
     const { notifications } = this.#ctx.shared;
     if (!this.#isEntered && this.#actions.some(({ kind }) => kind === 'listen')) {
       this.#isEntered = true;
@@ -188,11 +191,14 @@ export class Notifications implements Listener, NotificationHooks {
     const sent = this.#actions.flatMap((action) =>
       action.kind === 'notify' ? action.notification : [],
     );
-    if (sent.length > 0) yield* wait(notifications.put(txn, sent));
+    if (sent.length === 0) return;
+    this.#sending = { notifications: sent, hasMoreWork, signal: this.#ctx.signal, isStored: false };
+    yield* notifications.send(txn, this.#sending);
   }
 
-  /** Applies the committed LISTEN and UNLISTEN actions, and wakes the readers if anything was sent. */
+  /** Applies the committed LISTEN and UNLISTEN actions, and wakes the readers if anything was stored. */
   *afterCommit(): Steps<void> {
+    const isStored = this.#sending?.isStored === true;
     const actions = this.#takeActions(0);
     for (const action of actions) {
       if (action.kind === 'listen') this.#channels.add(action.channel);
@@ -200,7 +206,7 @@ export class Notifications implements Listener, NotificationHooks {
       else if (action.kind === 'unlisten all') this.#channels.clear();
     }
     this.#leaveIfIdle();
-    if (!actions.some(({ kind }) => kind === 'notify')) return;
+    if (!isStored) return;
     const { notifications } = this.#ctx.shared;
     notifications.onCommitted();
     // A session receives its own notifications with the response to the commit, as in PostgreSQL.

@@ -287,10 +287,11 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     const roles = block.catalog.hasChanged ? block.catalog.roleDependencies : undefined;
     if (roles?.hasPendingEdits === true) yield* writeRoleEdits(ctx, block);
     if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));
-    // Queue the notifications last, because that takes a lock that blocks every other NOTIFY until this commit ends.
+    // Queue the notifications last, because that can take a lock that blocks every other NOTIFY until this commit ends.
     if (ctx.notifications.count > 0) {
       beforeNotify = block.txn.mark();
-      yield* ctx.notifications.beforeCommit(block.txn);
+      const hasMoreWork = block.catalog.hasChanged || block.versions !== undefined;
+      yield* ctx.notifications.beforeCommit(block.txn, hasMoreWork);
     }
     if (block.catalog.hasChanged) yield* lockChangedMembers(block);
     if (block.versions !== undefined) yield* block.versions.beforeCommit(block.txn);

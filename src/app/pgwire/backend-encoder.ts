@@ -12,7 +12,7 @@ import { UTF8 } from '../../../sql/types/text/encoding.ts';
 import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { typeLength } from '../../../sql/types/type-registry.ts';
 import { copyBytes, putUint32 } from '../../../base/bytes.ts';
-import type { Notification } from '../../../sql/notifications/notification-queue.ts';
+import type { Notification } from '../../../sql/notifications/queue-rows.ts';
 
 /** The properties of a result column that RowDescription reports. */
 export interface ColumnDescription {

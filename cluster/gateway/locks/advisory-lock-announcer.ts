@@ -1,0 +1,358 @@
+/**
+ * Makes advisory locks exclusive without a log entry (ADVISORY-1). A node *announces* each lock to a majority of the
+ * acceptors, which keep it in memory (advisory-lock-witness.ts). Two majorities intersect, so of two conflicting locks
+ * at least one is told to ask the other's node. That node knows exactly which locks it has.
+ *
+ * Before its first announcement, a node stores a *registration*. That durable record tells a witness without memory
+ * which nodes to suspect. It also makes every later lock on any node announce itself (ADVISORY-2). The registration
+ * shares the lease of the node's locks (advisory-lock-monitor.ts), and ends when the node has needed none for a while.
+ */
+import { must } from '../../../base/assert.ts';
+import type { NodeId, TxnId } from '../../../base/ids.ts';
+import { txnNode } from '../../../base/ids.ts';
+import type { AdvisoryLockStrength, HeldAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
+import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { SINCE } from '../../../base/version.ts';
+import { allAcceptors, isQuorum } from '../../clock/acceptors.ts';
+import type {
+  AnnouncedLock,
+  LockAnnouncement,
+  LockWithdrawal,
+} from '../../protocol/bodies/advisory-locks.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
+import { FIND_LEADER_MS } from '../routing/range-router.ts';
+import type { TxnServices } from '../txn-services.ts';
+import { partitionedError } from './advisory-lock-monitor.ts';
+import type { AdvisoryLockRecords, Claim } from './advisory-lock-records.ts';
+import { AdvisoryLockWitness } from './advisory-lock-witness.ts';
+import { AnnouncedLocks, WITNESSED_MAX } from './announced-locks.ts';
+
+type Services = Pick<
+  TxnServices,
+  | 'self'
+  | 'env'
+  | 'ids'
+  | 'clock'
+  | 'transport'
+  | 'peers'
+  | 'version'
+  | 'shortcuts'
+  | 'advisoryLocks'
+>;
+
+const RENEW_MS = 1000;
+/** A registration ends after this long without a lock. */
+const REGISTRATION_IDLE_MS = 60_000;
+/** While a node is down, the registrations of dead nodes are removed at every such renewal. */
+const SWEEP_RENEWALS = 10;
+const ROUND_RETRY_MS = 50;
+/** How long a waiter stays announced. If its node fails meanwhile, the lock is taken until that node is presumed dead. */
+const EARLY_MS = 100;
+/** If more locks have records when a node registers, all its locks get records. */
+const RECORDED_NAMES_MAX = 1000;
+
+interface Registration {
+  readonly id: TxnId;
+  /** The names that had records after the registration was stored. Their owners may not have announced them. */
+  readonly recordedNames: ReadonlySet<string> | 'all';
+  readonly locks: AnnouncedLocks<Announcement>;
+  readonly tokens: Map<NodeId, string>;
+  lastNumber: number;
+  idleMs: number;
+}
+
+export interface Announcement extends AnnouncedLock {
+  readonly registration: Registration;
+  /** It can only be weakened, so what the witnesses have stays sufficient. */
+  strength: AdvisoryLockStrength;
+  /** An `early` one travels beside its lock table request. It excludes nothing, and a conflicting lock withdraws it. */
+  state: 'early' | 'checking' | 'held' | 'withdrawn';
+  /** The suspects that a majority has named, or undefined if no majority has replied. */
+  round: Promise<ReadonlySet<TxnId> | undefined> | undefined;
+}
+
+export class AdvisoryLockAnnouncer {
+  readonly #services: Services;
+  readonly #records: AdvisoryLockRecords;
+  readonly #witness: AdvisoryLockWitness;
+  #registration: Registration | undefined;
+  #registering: Promise<void> | undefined;
+  /** The ended registrations whose records are being removed. */
+  readonly #removing = new Set<TxnId>();
+
+  constructor(services: Services, records: AdvisoryLockRecords) {
+    this.#services = services;
+    this.#records = records;
+    this.#witness = new AdvisoryLockWitness(services, records);
+    services.transport.register(MESSAGES.holdRivals, (body) => this.#rivalsHere(body));
+    services.transport.register(MESSAGES.holdList, (id) => this.#locksKnownHere(id));
+  }
+
+  /** Whether this node announces its locks even if no other node does. */
+  get isPreferred(): boolean {
+    const { shortcuts, version } = this.#services;
+    return shortcuts['announced-locks'] && version.current >= SINCE.announcedLocks;
+  }
+
+  get isRegistered(): boolean {
+    return this.#registration !== undefined;
+  }
+
+  /** Announces a lock for which the lock table is still being asked, unless that is certain to wait. */
+  announceEarly(claim: Claim): Announcement | undefined {
+    const registration = this.#registration;
+    if (registration === undefined || registration.locks.conflicting(claim).length > 0)
+      return undefined;
+    const announcement = this.#announce(registration, claim);
+    const expire = (): void => {
+      if (announcement.state === 'early') this.withdraw(announcement);
+    };
+    void announcement.round?.then(() => {
+      if (announcement.state === 'early') this.#services.env.scheduler.after(EARLY_MS, expire);
+    });
+    return announcement;
+  }
+
+  /**
+   * Returns the announcement of a lock that the lock table has granted, and the owners that conflict with it. If there
+   * are any, it has been withdrawn. A registration stands for the owners on a node that does not reply.
+   */
+  async claim(
+    claim: Claim,
+    early: Announcement | undefined,
+  ): Promise<{ readonly announcement: Announcement; readonly rivals: readonly TxnId[] }> {
+    while (this.#registration === undefined) await (this.#registering ??= this.#register());
+    const registration = this.#registration;
+    const isUsable = early?.state === 'early' && early.registration === registration;
+    const announcement = isUsable ? early : this.#announce(registration, claim);
+    announcement.state = 'checking';
+    let isHeld = false;
+    try {
+      const rivals = await this.#findRivals(announcement);
+      isHeld = rivals.length === 0;
+      return { announcement, rivals };
+    } finally {
+      if (isHeld) announcement.state = 'held';
+      else this.withdraw(announcement);
+    }
+  }
+
+  /** ADVISORY-2: returns whether the lock needs a record too. */
+  needsRecord({ name, registration: { recordedNames } }: Announcement): boolean {
+    if (!this.#services.shortcuts['announced-locks']) return true;
+    return (recordedNames === 'all' || recordedNames.has(name)) && !isBroken('ADVISORY-2');
+  }
+
+  withdraw(announcement: Announcement): void {
+    if (announcement.state === 'withdrawn') return;
+    const { registration, number } = announcement;
+    announcement.state = 'withdrawn';
+    registration.locks.delete(number);
+    this.#castWithdrawal({ registration: registration.id, number });
+  }
+
+  /** Returns all advisory locks that are held in the cluster. Witnesses report those of a node that does not reply. */
+  async list(): Promise<readonly HeldAdvisoryLock[]> {
+    const { transport, clock } = this.#services;
+    const { locks, registrations } = await this.#records.list();
+    const announced = registrations.map(async (id) => {
+      const own = await transport.ask(txnNode(id), MESSAGES.holdList, id);
+      if (own !== undefined) return own;
+      const known = await transport.askAll(allAcceptors(clock.acceptors), MESSAGES.holdList, id);
+      return known.flatMap((each) => each ?? []);
+    });
+    const distinct = new Map<string, HeldAdvisoryLock>();
+    for (const { txnId, name, strength, processId } of [
+      ...locks,
+      ...(await Promise.all(announced)).flat(),
+    ])
+      distinct.set(txnId + strength, { name, strength, processId });
+    return [...distinct.values()].sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
+  }
+
+  #locksKnownHere(id: TxnId): readonly AnnouncedLock[] {
+    if (txnNode(id) !== this.#services.self) return this.#witness.locksOf(id);
+    const all = this.#registration?.id === id ? this.#registration.locks.all() : [];
+    return all.filter(({ state }) => state === 'held').map(plain);
+  }
+
+  /* ---------- announcing ---------- */
+
+  #announce(registration: Registration, { name, strength, txnId, processId }: Claim): Announcement {
+    const announcement: Announcement = {
+      registration,
+      number: ++registration.lastNumber,
+      name,
+      strength,
+      txnId,
+      processId,
+      state: 'early',
+      round: undefined,
+    };
+    registration.idleMs = 0;
+    registration.locks.add(announcement);
+    announcement.round = this.#reachMajority(announcement);
+    return announcement;
+  }
+
+  async #reachMajority(announcement: Announcement): Promise<ReadonlySet<TxnId> | undefined> {
+    const { responsive, scheduler } = this.#services.env;
+    const deadlineMs = responsive.nowMs() + FIND_LEADER_MS;
+    const body = { registration: announcement.registration.id, lock: plain(announcement) };
+    while (announcement.state !== 'withdrawn' && responsive.nowMs() <= deadlineMs) {
+      const suspects = await this.#round(body);
+      if (suspects !== undefined) return suspects;
+      await scheduler.sleep(ROUND_RETRY_MS);
+    }
+    return undefined;
+  }
+
+  /** CLOCK-3: replies count only within one generation of acceptors, and only while it is the newest known. */
+  #round(body: LockAnnouncement): Promise<ReadonlySet<TxnId> | undefined> {
+    const { clock, transport } = this.#services;
+    const { acceptors } = clock;
+    const answered = new Set<NodeId>();
+    const suspects = new Set<TxnId>();
+    let isDone = false;
+    return new Promise((resolve, reject) => {
+      const asked = allAcceptors(acceptors).map(async (node) => {
+        const reply = await transport.ask(node, MESSAGES.holdAnnounce, body);
+        if (isDone || reply?.generation !== acceptors.generation) return;
+        answered.add(node);
+        for (const id of reply.suspects) suspects.add(id);
+        const isCurrent = clock.isCurrent && clock.acceptors === acceptors;
+        isDone = isCurrent && isQuorum(acceptors, (each) => answered.has(each));
+        if (isDone) resolve(suspects);
+      });
+      Promise.all(asked).then(() => {
+        if (!isDone) resolve(undefined);
+      }, reject);
+    });
+  }
+
+  async #findRivals(announcement: Announcement): Promise<readonly TxnId[]> {
+    const lock = plain(announcement);
+    const local = must(this.#rivalsHere({ registration: announcement.registration.id, lock }));
+    if (local.length > 0) return local;
+    const suspects = await announcement.round;
+    if (suspects === undefined) throw partitionedError();
+    if (suspects.size === 0) return local;
+    return (await Promise.all(Array.from(suspects, (id) => this.#rivalsOf(id, lock)))).flat();
+  }
+
+  async #rivalsOf(registration: TxnId, lock: AnnouncedLock): Promise<readonly TxnId[]> {
+    const { transport, advisoryLocks } = this.#services;
+    const question = { registration, lock };
+    const rivals = await transport.ask(txnNode(registration), MESSAGES.holdRivals, question);
+    if (rivals !== undefined && rivals !== null) return rivals;
+    if (rivals === undefined && !(await advisoryLocks.isGone(registration))) return [registration];
+    this.#remove(registration);
+    return [];
+  }
+
+  /** Returns the owners on this node that conflict with the lock, or null if the registration has ended. */
+  #rivalsHere({ registration: id, lock }: LockAnnouncement): readonly TxnId[] | null {
+    // A registration that is still being stored has no locks, but has not ended.
+    if (this.#registration?.id !== id) return this.#services.advisoryLocks.has(id) ? [] : null;
+    const rivals: TxnId[] = [];
+    for (const other of this.#registration.locks.conflicting(lock)) {
+      if (other.state !== 'early') rivals.push(other.txnId);
+      else if (!isBroken('ADVISORY-1 early')) this.withdraw(other);
+    }
+    return rivals;
+  }
+
+  #castWithdrawal(body: LockWithdrawal): void {
+    const { self, clock, transport } = this.#services;
+    for (const node of allAcceptors(clock.acceptors)) {
+      if (node === self) this.#witness.withdraw(body);
+      else transport.cast(node, MESSAGES.holdWithdraw, body);
+    }
+  }
+
+  /* ---------- the registration ---------- */
+
+  async #register(): Promise<void> {
+    const { ids, advisoryLocks } = this.#services;
+    const id = ids.next() as string as TxnId;
+    const onLost = (): void => {
+      if (this.#registration?.id === id) this.#registration = undefined;
+    };
+    try {
+      await advisoryLocks.enter(id, { onLost, onMissed: () => undefined, isRegistration: true });
+      await this.#records.register(id);
+      const { locks, registrations } = await this.#records.list();
+      if (!advisoryLocks.has(id)) throw partitionedError();
+      const names = new Set(locks.map(({ name }) => name));
+      this.#registration = {
+        id,
+        recordedNames: names.size > RECORDED_NAMES_MAX ? 'all' : names,
+        locks: new AnnouncedLocks(),
+        tokens: new Map(),
+        lastNumber: 0,
+        idleMs: 0,
+      };
+      this.#renew(this.#registration, 0);
+      void this.#removeDead(registrations);
+    } catch (error) {
+      advisoryLocks.leave(id);
+      throw error;
+    } finally {
+      this.#registering = undefined;
+    }
+  }
+
+  /** Repairs what the witnesses have missed or forgotten. Safety does not depend on that. */
+  #renew(registration: Registration, count: number): void {
+    const { env, clock, transport, peers, advisoryLocks } = this.#services;
+    if (registration !== this.#registration) return;
+    if (registration.idleMs >= REGISTRATION_IDLE_MS && registration.locks.size === 0) {
+      this.#registration = undefined;
+      advisoryLocks.leave(registration.id);
+      this.#remove(registration.id);
+      return;
+    }
+    registration.idleMs = registration.locks.size > 0 ? 0 : registration.idleMs + RENEW_MS;
+    for (const node of allAcceptors(clock.acceptors)) void this.#sendList(registration, node, true);
+    if (count > 0 && count % SWEEP_RENEWALS === 0 && !peers().every((id) => transport.isUp(id)))
+      this.#records.registrations().then((ids) => this.#removeDead(ids), ignoreKvError);
+    env.scheduler.after(RENEW_MS, () => this.#renew(registration, count + 1));
+  }
+
+  async #sendList(registration: Registration, node: NodeId, mayRepeat: boolean): Promise<void> {
+    const { id, locks, tokens, lastNumber } = registration;
+    if (locks.size > WITNESSED_MAX || registration !== this.#registration) return;
+    const token = tokens.get(node) ?? null;
+    const list = { registration: id, token, lastNumber, locks: locks.all().map(plain) };
+    const wanted = await this.#services.transport.ask(node, MESSAGES.holdRenew, list);
+    if (wanted === undefined || wanted === token) return;
+    tokens.set(node, wanted);
+    if (mayRepeat) await this.#sendList(registration, node, false);
+  }
+
+  /** A witness that restarts would otherwise suspect these, and delay all locks until it presumes their nodes dead. */
+  async #removeDead(registrations: readonly TxnId[]): Promise<void> {
+    const { self, transport, advisoryLocks } = this.#services;
+    for (const id of registrations) {
+      const node = txnNode(id);
+      if ((node === self || !transport.isUp(node)) && (await advisoryLocks.isGone(id)))
+        this.#remove(id);
+    }
+  }
+
+  /** The registration must have ended. Whatever this fails to remove is found again when a witness suspects it. */
+  #remove(registration: TxnId): void {
+    this.#castWithdrawal({ registration, number: null });
+    if (this.#removing.has(registration)) return;
+    this.#removing.add(registration);
+    void this.#records
+      .unregister(registration)
+      .catch(ignoreKvError)
+      .finally(() => this.#removing.delete(registration));
+  }
+}
+
+function plain({ number, name, strength, txnId, processId }: AnnouncedLock): AnnouncedLock {
+  return { number, name, strength, txnId, processId };
+}

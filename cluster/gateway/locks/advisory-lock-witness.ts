@@ -1,0 +1,122 @@
+/**
+ * An acceptor's part in advisory locks (ADVISORY-1). As a *witness*, it keeps the announced locks in memory, and tells
+ * each new announcement which other registrations may conflict with it. It decides nothing, so a stale entry only costs
+ * the announcer a question (advisory-lock-announcer.ts).
+ *
+ * A witness may forget at any time, as it does at a restart or a change of acceptors. It then reads all registrations,
+ * and suspects each of holding every lock until that registration has sent a complete list.
+ */
+import type { TxnId } from '../../../base/ids.ts';
+import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import type {
+  AnnouncedLock,
+  AnnouncementList,
+  LockAnnouncement,
+  LockWithdrawal,
+  WitnessReply,
+} from '../../protocol/bodies/advisory-locks.ts';
+import { MESSAGES } from '../../protocol/peer-messages.ts';
+import type { TxnServices } from '../txn-services.ts';
+import type { AdvisoryLockRecords } from './advisory-lock-records.ts';
+import { AnnouncedLocks, WITNESSED_MAX } from './announced-locks.ts';
+
+type Services = Pick<TxnServices, 'clock' | 'ids' | 'transport'>;
+
+/** A node has one registration, but the end of an earlier one may have been missed. The witness forgets all beyond this. */
+const REGISTRATIONS_MAX = 4096;
+
+interface Witnessed {
+  readonly token: string;
+  readonly locks: AnnouncedLocks<AnnouncedLock>;
+  /** True once a list with the token has arrived. Until then, `locks` may lack earlier announcements. */
+  isComplete: boolean;
+}
+
+interface Memory {
+  readonly generation: number;
+  readonly registrations: Map<TxnId, Witnessed>;
+  /** Resolves to true once `registrations` includes all that existed when this memory began. */
+  loading: Promise<boolean> | undefined;
+}
+
+export class AdvisoryLockWitness {
+  readonly #services: Services;
+  readonly #records: AdvisoryLockRecords;
+  #memory: Memory | undefined;
+
+  constructor(services: Services, records: AdvisoryLockRecords) {
+    this.#services = services;
+    this.#records = records;
+    const { transport } = services;
+    transport.register(MESSAGES.holdAnnounce, (body) => this.#onAnnouncement(body));
+    transport.register(MESSAGES.holdWithdraw, (body) => this.withdraw(body));
+    transport.register(MESSAGES.holdRenew, (body) => this.#onList(body));
+  }
+
+  locksOf(registration: TxnId): readonly AnnouncedLock[] {
+    return this.#memory?.registrations.get(registration)?.locks.all() ?? [];
+  }
+
+  withdraw({ registration, number }: LockWithdrawal): void {
+    const registrations = this.#memory?.registrations;
+    if (number === null) registrations?.delete(registration);
+    else registrations?.get(registration)?.locks.delete(number);
+  }
+
+  /** Returns null if the registrations cannot be read. */
+  async #onAnnouncement({ registration, lock }: LockAnnouncement): Promise<WitnessReply | null> {
+    const memory = this.#currentMemory();
+    const isLoaded = await (memory.loading ??= this.#load(memory));
+    if (!isLoaded || memory !== this.#memory) return null;
+    if (this.#entryOf(memory, registration).locks.size >= WITNESSED_MAX)
+      memory.registrations.delete(registration);
+    this.#entryOf(memory, registration).locks.add(lock);
+    const suspects: TxnId[] = [];
+    for (const [id, { isComplete, locks }] of memory.registrations) {
+      const isUnknown = !isComplete && !isBroken('ADVISORY-1');
+      if (id !== registration && (isUnknown || locks.conflicting(lock).length > 0))
+        suspects.push(id);
+    }
+    return { generation: memory.generation, suspects };
+  }
+
+  /** A list may arrive late, so it removes no announcement that was made after it. */
+  #onList({ registration, token, lastNumber, locks }: AnnouncementList): string {
+    const entry = this.#entryOf(this.#currentMemory(), registration);
+    if (token !== entry.token) return entry.token;
+    for (const { number } of entry.locks.all())
+      if (number <= lastNumber) entry.locks.delete(number);
+    for (const lock of locks) entry.locks.add(lock);
+    entry.isComplete = true;
+    return token;
+  }
+
+  #currentMemory(): Memory {
+    const { generation } = this.#services.clock.acceptors;
+    const memory = this.#memory;
+    if (memory?.generation === generation && memory.registrations.size <= REGISTRATIONS_MAX)
+      return memory;
+    return (this.#memory = { generation, registrations: new Map(), loading: undefined });
+  }
+
+  async #load(memory: Memory): Promise<boolean> {
+    try {
+      for (const id of await this.#records.registrations()) this.#entryOf(memory, id);
+      return true;
+    } catch (error) {
+      ignoreKvError(error);
+      memory.loading = undefined;
+      return false;
+    }
+  }
+
+  #entryOf({ registrations }: Memory, registration: TxnId): Witnessed {
+    let entry = registrations.get(registration);
+    if (entry === undefined) {
+      entry = { token: this.#services.ids.next(), locks: new AnnouncedLocks(), isComplete: false };
+      registrations.set(registration, entry);
+    }
+    return entry;
+  }
+}
