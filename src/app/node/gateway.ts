@@ -94,7 +94,11 @@ export interface Gateway {
 
 export function makeGateway(parts: GatewayParts): Gateway {
   const { self, env, settings, hlc, clock, transport, membership, store } = parts;
-  const shortcuts = shortcutsWithout(settings.shortcutsOff);
+  const shortcuts = shortcutsWithout([
+    ...(settings.shortcutsOff ?? []),
+    // It has a lease, and quorum reads rely on no clock.
+    ...(settings.reads === 'quorum' ? (['unheard-notifications'] as const) : []),
+  ]);
   const sender = new RangeSender(env, self, {
     local: store,
     handleTraced: (request, cancellation) =>

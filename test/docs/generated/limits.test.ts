@@ -85,7 +85,7 @@ const SHARES: Readonly<Record<keyof MemoryShares, readonly [use: string, atLimit
     'Further frames are dropped, and their senders retry.',
   ],
   txnBytes: [
-    'Uncommitted writes of transactions, and rows that they lock ahead',
+    'Uncommitted writes (at most 7/8), rows that are locked ahead, and the keys of large reads',
     'Large transactions spill to scratch files, and upserts lock row by row.',
   ],
 };
