@@ -95,7 +95,7 @@ describe('quorate sim', () => {
     ],
     [['--scenario', 'paxos', '--seed', '2'], /--seed cannot be used with --scenario/],
     [['--minutes', '1000', '--page', at('none/out.html')], /out\.html" cannot be written/],
-    [['--break', 'all'], /unknown rule "all"; choose from: BACKUP-1, CLOCK-1/],
+    [['--break', 'all'], /unknown rule "all"; choose from: .*BACKUP-1, CLOCK-1/],
   ])('fails immediately with an explanation for arguments %j', async (args, words) => {
     expect(await sim(...args)).toEqual({ code: 1, output: expect.stringMatching(words) });
   });
