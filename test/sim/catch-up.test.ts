@@ -65,7 +65,7 @@ it('continues from the log after a snapshot, even if checkpoints ran during the 
   const settings = { logSegmentBytes: 1 << 14, raftTailBytes: 2000, checkpointSpreadMs: 0 };
   const at = await Reshaping.start({ joining: 1, settings });
   await at.lead(RIGHT, 1);
-  at.cluster.at(4).storageDelayMs = () => 500;
+  at.cluster.at(4).storageDelayMs = () => 300;
   const { done } = await at.beginMove(RIGHT, [1, 2, 4]);
   await at.until(() => at.replica(4, RIGHT)?.data.isInstalling === true);
   while (at.replica(4, RIGHT)?.data.isInstalling === true) {

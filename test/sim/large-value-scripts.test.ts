@@ -9,6 +9,7 @@ const { rowBytesMax } = bulkSizes;
 beforeAll(() => void Object.assign(bulkSizes, { rowBytesMax: 4 }));
 afterAll(() => void Object.assign(bulkSizes, { rowBytesMax }));
 
-describeSqlScripts('sql scripts with large values', scaledSample(ALL_SCRIPTS), () =>
+// Other files already run these scripts on clusters, so a reduced run takes an even smaller sample.
+describeSqlScripts('sql scripts with large values', scaledSample(scaledSample(ALL_SCRIPTS)), () =>
   clusterHost({ at: 'leader' }),
 );

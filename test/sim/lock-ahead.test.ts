@@ -4,6 +4,7 @@ import { SqlError } from '../../sql/errors/sql-error.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 
 const STATEMENTS = {
   add: 'UPDATE item SET n = n + 1 WHERE id = $1 RETURNING n',
@@ -152,13 +153,15 @@ describe('pipelined single-row statements in a block', () => {
     expect(shared).toEqual(['SELECT 1']);
   });
 
-  it('fetch large rows one by one', async () => {
-    const { setting, other, counted } = await open();
-    await setting.all(other, [
-      "INSERT INTO wide SELECT generate_series(1, 3), repeat('x', 400000)",
-    ]);
-    expect((await counted([1, 2, 3].map((id) => ['claim', id])))[1]).toBe(4);
-  });
+  // Until an upgrade is finalized, rows have their large values inside.
+  it('fetch large rows one by one', () =>
+    withBulkSizes({ rowBytesMax: 1 << 30 }, async () => {
+      const { setting, other, counted } = await open();
+      await setting.all(other, [
+        "INSERT INTO wide SELECT generate_series(1, 3), repeat('x', 400000)",
+      ]);
+      expect((await counted([1, 2, 3].map((id) => ['claim', id])))[1]).toBe(4);
+    }));
 
   it('release the rows of statements that never ran', async () => {
     const { setting, client, counted, tryLock } = await open();
