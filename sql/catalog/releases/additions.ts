@@ -36,7 +36,8 @@ export type Registry = keyof Release;
 
 const RELEASE_7: Release = {
   function:
-    'pg_stat_get_database_counts pg_stat_get_table_counts pg_ls_waldir pg_last_xact_replay_timestamp mxid_age',
+    'pg_stat_get_database_counts pg_stat_get_table_counts pg_ls_waldir pg_last_xact_replay_timestamp mxid_age ' +
+    'quorate_check_large_values',
   field: {
     'indexes.hasIntervalKeys': 'an index for overlapping ranges',
     'primary.hasIntervalKeys': 'an index for overlapping ranges',
