@@ -1,9 +1,7 @@
-/** Checksums: CRC-32 for the Raft log and stored values, and CRC-32C for LevelDB's files. */
+/** CRC-32, the checksum of the Raft log and of stored values. */
 import zlib from 'node:zlib';
-import { lazy } from './lazy.ts';
 
 export const POLYNOMIAL = 0xedb88320;
-const POLYNOMIAL_C = 0x82f63b78;
 /** From this length on, zlib's CRC is faster despite the cost of a subarray and a native call. */
 const LONG_BYTES = 256;
 
@@ -14,7 +12,7 @@ type Tables4 = [Int32Array, Int32Array, Int32Array, Int32Array];
  * Builds the lookup tables for slicing-by-N. Table `t` gives the contribution of a byte that is followed by `t` more
  * bytes.
  */
-function makeTables(polynomial: number, count: number): Int32Array[] {
+export function makeTables(polynomial: number, count: number): Int32Array[] {
   const first = new Int32Array(256);
   for (let i = 0; i < 256; i++) {
     let crc = i;
@@ -30,12 +28,6 @@ function makeTables(polynomial: number, count: number): Int32Array[] {
 }
 
 const [T0, T1, T2, T3] = makeTables(POLYNOMIAL, 4) as Tables4;
-/** The eight tables of CRC-32C. V8 needs no bounds checks for one constant array, which nearly doubles the speed. */
-const C = new Int32Array(8 * 256);
-const fillTablesC = lazy(() => {
-  for (const [t, table] of makeTables(POLYNOMIAL_C, 8).entries()) C.set(table, t * 256);
-  return C;
-});
 
 /**
  * Returns the CRC-32 of `bytes[start, end)`. `seed` continues an earlier checksum, or binds this one to other data such
@@ -70,36 +62,4 @@ export function crc32Text(text: string, seed = 0): number {
     crc = (crc >>> 8) ^ (T0[(crc ^ text.charCodeAt(i)) & 255] ?? 0);
   }
   return ~crc >>> 0;
-}
-
-/** Returns the CRC-32C of `bytes[start, end)`. It processes eight bytes at a time because it runs over whole files. */
-export function crc32c(bytes: Uint8Array, start: number, end: number): number {
-  fillTablesC();
-  const words = new DataView(bytes.buffer, bytes.byteOffset, end);
-  let crc = -1;
-  let i = start;
-  for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
-    const low = crc ^ words.getInt32(i, true);
-    const high = words.getInt32(i + 4, true);
-    crc =
-      (C[0x700 + (low & 255)] ?? 0) ^
-      (C[0x600 + ((low >>> 8) & 255)] ?? 0) ^
-      (C[0x500 + ((low >>> 16) & 255)] ?? 0) ^
-      (C[0x400 + (low >>> 24)] ?? 0) ^
-      (C[0x300 + (high & 255)] ?? 0) ^
-      (C[0x200 + ((high >>> 8) & 255)] ?? 0) ^
-      (C[0x100 + ((high >>> 16) & 255)] ?? 0) ^
-      (C[high >>> 24] ?? 0);
-  }
-  for (; i < end; i++) crc = (crc >>> 8) ^ (C[(crc ^ (bytes[i] ?? 0)) & 255] ?? 0);
-  return ~crc >>> 0;
-}
-
-/**
- * Decodes a checksum stored by LevelDB. LevelDB masks its CRCs because the CRC of data that contains its own CRC is
- * weak.
- */
-export function unmaskCrc(stored: number): number {
-  const rotated = (stored - 0xa282ead8) >>> 0;
-  return ((rotated >>> 17) | (rotated << 15)) >>> 0;
 }

@@ -3,11 +3,12 @@
  *
  * As classic-level configures it, LevelDB does not verify table files. A damaged file yields wrong or missing values,
  * and compaction then rewrites them with valid checksums (ADR 0019, ENGINE-6). So all files are verified before the
- * database is opened, and then one by one in the background while it is open.
+ * database is opened (ADR 0055), and then one by one in the background while it is open.
  *
  * LevelDB also silently skips damaged parts of its write-ahead log. `CheckedEngine` detects that.
  */
-import type { Disk } from '../../base/env/disk.ts';
+import type { Disk, DiskFile } from '../../base/env/disk.ts';
+import { DiskError } from '../../base/env/disk.ts';
 import type { Scheduler } from '../../base/env/env.ts';
 import { allEnded } from '../../base/maybe-promise.ts';
 import { EngineError } from './engine.ts';
@@ -42,9 +43,10 @@ export class LevelFiles {
 
   /** Takes files from the end of the list, and empties it if one is damaged. */
   async #checkEach(numbers: number[], pauseMs: number): Promise<void> {
+    const reader = new FileReader(this.#disk);
     for (let number = numbers.pop(); number !== undefined; number = numbers.pop()) {
       const name = `${String(number).padStart(6, '0')}.ldb`;
-      const file = await this.#disk.readAll(name);
+      const file = await (pauseMs > 0 ? this.#disk : reader).readAll(name);
       const offset =
         file === undefined ? 0 : await findDamage(file, () => yieldToForeground(this.#scheduler));
       // A compaction may have removed the file in the meantime, so check that it is still live.
@@ -80,6 +82,34 @@ export class LevelFiles {
     const tables = tablesIn(manifest);
     if (tables === undefined) throw damaged(name, 'contains an invalid record');
     return tables;
+  }
+}
+
+/** Reads one file after another into the same buffer, because new memory costs more than the checksums. */
+class FileReader {
+  readonly #disk: Disk;
+  #buffer = Buffer.alloc(0);
+
+  constructor(disk: Disk) {
+    this.#disk = disk;
+  }
+
+  /** The result is valid until the next call. */
+  async readAll(name: string): Promise<Buffer | undefined> {
+    let file: DiskFile;
+    try {
+      file = await this.#disk.open(name);
+    } catch (error) {
+      if (error instanceof DiskError && error.code === 'disk_missing') return undefined;
+      throw error;
+    }
+    try {
+      const size = await file.size();
+      if (size > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(size);
+      return this.#buffer.subarray(0, await file.readInto(0, this.#buffer.subarray(0, size)));
+    } finally {
+      await file.close();
+    }
   }
 }
 

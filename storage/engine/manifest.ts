@@ -6,7 +6,7 @@
  * length and a fragment type. A truncated record at the very end is an interrupted write and is ignored.
  */
 import { ByteReader } from '../../base/bytes.ts';
-import { crc32c, unmaskCrc } from '../../base/checksum.ts';
+import { crc32c, unmaskCrc } from '../../base/crc32c/crc32c.ts';
 
 const BLOCK_BYTES = 32 << 10;
 const HEADER_BYTES = 7;

@@ -3,10 +3,11 @@ import { readFileSync } from 'node:fs';
 import loadWabt from 'wabt';
 import type { DataFile } from './data-file.ts';
 
-const SOURCE = 'sql/extensions/vector/kernels.wat';
+export const VECTOR_SOURCE = 'sql/extensions/vector/kernels.wat';
+export const CRC_SOURCE = 'base/crc32c/crc32c-fold.wat';
 
-export async function assembleKernels(): Promise<{ base64: string }> {
-  const parsed = (await loadWabt()).parseWat(SOURCE, readFileSync(SOURCE, 'utf8'));
+export async function assemble(source: string): Promise<{ base64: string }> {
+  const parsed = (await loadWabt()).parseWat(source, readFileSync(source, 'utf8'));
   parsed.validate();
   return { base64: Buffer.from(parsed.toBinary({}).buffer).toString('base64') };
 }
@@ -15,8 +16,15 @@ export const KERNEL_FILES: readonly DataFile[] = [
   {
     name: 'vector-kernels.json',
     about: 'The WebAssembly module that computes vector distances.',
-    source: SOURCE,
+    source: VECTOR_SOURCE,
     license: 'The license of Quorate.',
-    generate: assembleKernels,
+    generate: () => assemble(VECTOR_SOURCE),
+  },
+  {
+    name: 'crc32c-fold.json',
+    about: 'The WebAssembly module that speeds up CRC-32C.',
+    source: CRC_SOURCE,
+    license: 'The license of Quorate.',
+    generate: () => assemble(CRC_SOURCE),
   },
 ];

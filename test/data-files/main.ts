@@ -28,7 +28,7 @@ if (url === undefined || names.some((name) => !FILES.some((file) => file.name ==
   process.exit(2);
 }
 
-const paths = ['sql', 'src'].flatMap((dir) =>
+const paths = ['sql', 'src', 'base'].flatMap((dir) =>
   readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((name) => path.join(dir, name)),
 );
 

@@ -8,7 +8,7 @@ import { halfBits, halfValues } from '../../../../sql/extensions/vector/half-flo
 import { SPARSEVEC, encodeSparse } from '../../../../sql/extensions/vector/sparse.ts';
 import { readFileSync } from 'node:fs';
 import pg from 'pg';
-import { assembleKernels } from '../../../data-files/kernel-files.ts';
+import { VECTOR_SOURCE, assemble } from '../../../data-files/kernel-files.ts';
 import { startLocalServer } from '../../../support/local-server.ts';
 import { encodeBinary } from '../../../../sql/types/binary-format.ts';
 import { HALF, SINGLE } from '../../../../sql/extensions/vector/dense.ts';
@@ -16,7 +16,7 @@ import { ByteWriter } from '../../../../base/bytes.ts';
 
 it('has kernels that were assembled from their source', async () => {
   const file = readFileSync('sql/extensions/vector/data/vector-kernels.json', 'utf8');
-  expect(file).toContain((await assembleKernels()).base64);
+  expect(file).toContain((await assemble(VECTOR_SOURCE)).base64);
 });
 
 it('rounds to the nearest half-precision number, with ties to even', () => {
