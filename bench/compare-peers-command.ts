@@ -13,6 +13,7 @@ import { ANALYTICS_GROUPS } from './targets/analytics-targets.ts';
 import { APPLICATION_GROUPS } from './targets/application-targets.ts';
 import type { Group } from './targets/benchmark-target.ts';
 import { comparedWith } from './targets/benchmark-target.ts';
+import { DATA_SHAPE_GROUP } from './targets/data-shape-targets.ts';
 import { ETCD_GROUP, SELF_GROUPS, TPCC_TARGET } from './targets/driver-targets.ts';
 import { INTROSPECTION_GROUP } from './targets/introspection-targets.ts';
 import { LOADING_GROUP } from './targets/loading-targets.ts';
@@ -32,6 +33,7 @@ export const GROUPS: readonly Group[] = [
   ...SELF_GROUPS,
   INTROSPECTION_GROUP,
   ...ANALYTICS_GROUPS,
+  DATA_SHAPE_GROUP,
   ROUTINE_GROUP,
   REPORT_INTERFERENCE_GROUP,
   LOADING_GROUP,

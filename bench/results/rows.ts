@@ -17,6 +17,7 @@ export const ROWS: readonly Row[] = [
   ['webapp-touch-c15', 'Web application: update of one row', 1],
   ['webapp-insert-c15', 'Web application: insert with a foreign key', 2],
   ['webapp-queue-c15', 'Web application: job queue', 2],
+  ['webapp-mix-c15', 'Web application: a mix of all eight scripts', 6],
   ['shop-counted-page-c15', 'Shop: sorted page with `OFFSET` and a count', 1],
   ['shop-upsert-c15', 'Shop: upsert with two foreign keys', 3],
   ['shop-order-c15', 'Shop: order of three products', 6],
@@ -34,6 +35,9 @@ export const ROWS: readonly Row[] = [
   ['analytics-group', 'GROUP BY over a million rows'],
   ['analytics-join', 'Join of a million rows with 100,000'],
   ['analytics-index', '1,000 scattered rows by an index'],
+  ['data-shapes-counter', 'Update of a counter beside a value of 3 MB'],
+  ['data-shapes-next-task', 'First tasks of a queue, among 100,000 deleted ones'],
+  ['data-shapes-latest', 'The latest 4,000 rows of a table with random keys'],
   ['plans-mean', '100 application statements on one node: geometric mean'],
   ['plans-worst', '100 application statements on one node: the worst'],
 ];

@@ -26,9 +26,10 @@ interface Concurrency {
 const MANY_CLIENTS: Concurrency = { clients: 15, limits: { bar: 0.8, aim: 1.5 } };
 const ONE_CLIENT: Concurrency = { clients: 1, limits: { bar: 0.5, aim: 1 } };
 
-async function measureScript(
+/** Each transaction runs a random one of the scripts. */
+async function measureScripts(
   application: Application,
-  script: Script,
+  scripts: readonly Script[],
   clients: number,
   runner: Runner,
   system: SqlSystem,
@@ -42,7 +43,9 @@ async function measureScript(
     load: (_, target) => runSql(target, ...tables, ...data, 'vacuum analyze'),
     check: (session) => checkApplication(session, application, countedRuns()),
   });
-  const args = ['-M', 'extended', ...scriptFiles(runner.directory(), [script.text])];
+  const args = ['-M', 'extended', ...scriptFiles(runner.directory(), scripts.map(({ text }) => text))];
+  // A mix does not report the runs of each script, so it checks only the invariants.
+  const script = scripts.length === 1 ? must(scripts[0]) : { name: 'mix', text: '' };
   return toolSample(run, async (seconds) => {
     const { succeeded = 0, failed = 0 } = runs.get(script) ?? {};
     // If pgbench ends with an error, the number of the script's runs stays unknown.
@@ -82,13 +85,25 @@ function groupOf(application: Application, concurrencies: readonly Concurrency[]
       const phase = script.isReadOnly ? 0 : 1;
       return againstPostgres(
         { name, title, limits, phase, unit: 'per second', needs: ['pgbench'] },
-        (...on) => measureScript(application, script, clients, ...on),
+        (...on) => measureScripts(application, [script], clients, ...on),
       );
     }),
   );
 }
 
+/** A mix has a group of its own, because it would invalidate the totals of the single scripts. */
+function mixOf(application: Application, { clients, limits }: Concurrency): Group {
+  const name = `${application.name}-mix-c${clients}`;
+  const title = `${application.name}, all scripts mixed, c${clients}`;
+  return [
+    againstPostgres({ name, title, limits, unit: 'per second', needs: ['pgbench'] }, (...on) =>
+      measureScripts(application, application.scripts, clients, ...on),
+    ),
+  ];
+}
+
 export const APPLICATION_GROUPS: readonly Group[] = [
   groupOf(WEBAPP, [MANY_CLIENTS, ONE_CLIENT]),
+  mixOf(WEBAPP, MANY_CLIENTS),
   groupOf(SHOP, [MANY_CLIENTS]),
 ];

@@ -22,7 +22,8 @@ const WARM_UP_MS = 1000;
 export interface TimedQuery {
   /** Within a group, all queries of the same name must return the same rows. */
   readonly name: string;
-  readonly sql: string;
+  /** The statements of a list are sent one at a time. The last one gives the result. */
+  readonly sql: string | readonly string[];
   readonly data: Data;
   readonly warmUpMs?: number;
 }
@@ -39,7 +40,10 @@ export async function timeQuery(
   });
   return withSession(target, async (session) => {
     let results: Result[] = [];
-    const query = async (): Promise<unknown> => (results = await session.query(sql));
+    const texts = [sql].flat();
+    const query = async (): Promise<void> => {
+      for (const text of texts) results = await session.query(text);
+    };
     // A short warm-up is used instead of `--warmup`, which would take longer than all measurement windows together.
     if (repetition === 1) await meanTimeUs(warmUpMs, query);
     const value = await meanTimeUs(seconds * 1000 * WINDOW_SHARE, query);
@@ -56,7 +60,7 @@ export function queryTarget(query: TimedQuery & Omit<Heading, 'unit'>): Benchmar
 /** Returns a target for each query. A key is the end of the target's name, a colon and the title. */
 export function queryTargets(
   common: Pick<TimedQuery, 'data' | 'warmUpMs'> & { prefix: string; limits: Limits },
-  queries: Readonly<Record<string, string>>,
+  queries: Readonly<Record<string, TimedQuery['sql']>>,
 ): BenchmarkTarget[] {
   return Object.entries(queries).map(([key, sql]) => {
     const [name, title = ''] = key.split(': ');
