@@ -160,15 +160,32 @@ export function withReferences(value: Uint8Array, references: readonly LargeValu
   return encodeRow([...others, ...references], entries);
 }
 
-/** The size down to which values leave a row. An update of its small columns then logs under 1 kB. */
-function targetBytes(rowBytesMax: number): number {
-  return (rowBytesMax * 3) >>> 3;
+/**
+ * Returns the size above which a value may leave a row of `rowBytes`. Every value that leaves costs its readers a
+ * lookup, so a row that is only a little too large keeps its short values.
+ */
+function keptBytesMax(rowBytes: number, rowBytesMax: number): number {
+  return Math.floor(rowBytesMax / (rowBytes > 2 * rowBytesMax ? 16 : 6));
 }
 
-/** Returns false if `separated` leaves a value with this first byte and size as it is. */
-export function isLargeRow(first: number | undefined, size: number, rowBytesMax: number): boolean {
-  if (first === PLAIN) return size > rowBytesMax;
-  return first === WITH_REFERENCES && size > targetBytes(rowBytesMax);
+export function mayBeLargeValue(bytes: number, rowBytesMax: number): boolean {
+  return bytes > keptBytesMax(Infinity, rowBytesMax);
+}
+
+/** Returns false if `separated` leaves the value at `bytes[start, end)` as it is. */
+export function isLargeRow(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  rowBytesMax: number,
+): boolean {
+  if (end - start <= rowBytesMax) return false;
+  const keptMax = keptBytesMax(end - start, rowBytesMax);
+  let isLarge = false;
+  const isRow = visitEntries(asBuffer(bytes), start, end, (_id, kind, from, to) => {
+    isLarge ||= hasLength(kind) && to - from > keptMax;
+  });
+  return isRow && isLarge;
 }
 
 export interface Separated {
@@ -186,20 +203,20 @@ export function separated(
   ts: Timestamp,
   rowBytesMax: number,
 ): Separated | undefined {
-  if (!isLargeRow(value[0], value.length, rowBytesMax) || key.charCodeAt(0) !== TABLES)
+  if (key.charCodeAt(0) !== TABLES || !isLargeRow(value, 0, value.length, rowBytesMax))
     return undefined;
   const entries = entriesOf(asBuffer(value)) ?? [];
+  const keptMax = keptBytesMax(value.length, rowBytesMax);
   const candidates = entries
-    .filter(({ kind, content }) => hasLength(kind) && content.length > rowBytesMax >>> 4)
+    .filter(({ kind, content }) => hasLength(kind) && content.length > keptMax)
     .sort((a, b) => b.content.length - a.content.length || a.id - b.id);
   const moved = new Set<Entry>();
   let bytes = value.length;
   for (const entry of candidates) {
-    if (bytes <= targetBytes(rowBytesMax)) break;
+    if (bytes <= rowBytesMax) break;
     moved.add(entry);
     bytes -= entry.content.length - REFERENCE_BYTES;
   }
-  if (moved.size === 0) return undefined;
   const values = Array.from(moved, ({ id, kind, content }) => ({
     reference: new LargeValue(key, id, kind, content.length, ts),
     content,
@@ -219,25 +236,38 @@ function lengthBytes(kind: number): number {
 
 /** Returns the entries of a row or of its inner row, or undefined if the bytes are not a row. */
 function entriesOf(bytes: Buffer): Entry[] | undefined {
-  let at = bytes[0] === WITH_REFERENCES ? innerRowAt(bytes, 0) : 0;
-  if (bytes[at++] !== PLAIN) return undefined;
   const entries: Entry[] = [];
-  for (let id = 0; at < bytes.length;) {
+  const isRow = visitEntries(bytes, 0, bytes.length, (id, kind, from, to) => {
+    entries.push({ id, kind, content: bytes.subarray(from, to) });
+  });
+  return isRow ? entries : undefined;
+}
+
+/** Passes the bounds of each entry's content to `visit`. Returns false if `bytes[start, end)` is not a row. */
+function visitEntries(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  visit: (id: number, kind: number, from: number, to: number) => void,
+): boolean {
+  let at = bytes[start] === WITH_REFERENCES ? innerRowAt(bytes, start) : start;
+  if (at >= end || bytes[at++] !== PLAIN) return false;
+  for (let id = 0; at < end;) {
     let tag = 0;
     for (let shift = 0, byte = 128; byte >= 128; shift += 7) {
-      if (shift > 21 || at === bytes.length) return undefined;
+      if (shift > 21 || at === end) return false;
       byte = bytes[at++] ?? 0;
       tag |= (byte & 127) << shift;
     }
     const kind = tag & 7;
-    const start = at + lengthBytes(kind);
-    if (tag < 8 || start > bytes.length) return undefined;
-    at = start + (hasLength(kind) ? bytes.readUIntBE(at, start - at) : (FIXED_BYTES[kind] ?? 0));
-    if (at > bytes.length) return undefined;
+    const from = at + lengthBytes(kind);
+    if (tag < 8 || from > end) return false;
+    at = from + (hasLength(kind) ? bytes.readUIntBE(at, from - at) : (FIXED_BYTES[kind] ?? 0));
+    if (at > end) return false;
     id += tag >>> 3;
-    entries.push({ id, kind, content: bytes.subarray(start, at) });
+    visit(id, kind, from, at);
   }
-  return entries;
+  return true;
 }
 
 /** The longest tag and length of an entry. */

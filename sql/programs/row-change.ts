@@ -53,6 +53,7 @@ import type { RowWrite } from '../exec/scan-tally.ts';
 import { contentUsesOf } from '../algebra/content-uses.ts';
 import {
   changedOrdinals,
+  keepsLongValue,
   mayRepeatLargeValue,
   neededByDelete,
   neededByUpdate,
@@ -311,6 +312,7 @@ export class CompiledChange {
         if (decision === undefined || !mayRepeatLargeValue(decision.writes[0]?.value))
           return decision;
         const update = { key, before: must(decision.before), after: decision.row };
+        if (session === undefined && !keepsLongValue(update, needed)) return decision;
         const kept = yield* writeKeepingValues(this.#rereading(txn, args), codec, update);
         return { ...decision, writes: decision.writes.with(0, kept) };
       } catch (error) {

@@ -229,7 +229,7 @@ export function hasLargeRow(chunk: Buffer, rowBytesMax: number): boolean {
   for (let i = 0; i < count; i++) {
     reader.skip(reader.varint());
     const size = Math.max(0, reader.varint() - 1);
-    if (isLargeRow(chunk[reader.offset], size, rowBytesMax)) return true;
+    if (isLargeRow(chunk, reader.offset, reader.offset + size, rowBytesMax)) return true;
     reader.skip(size);
   }
   return false;

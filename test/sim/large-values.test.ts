@@ -109,6 +109,45 @@ describe.each(['the leader', 'a node without a replica'])('at %s', (place) => {
     expect(sent).toBeLessThan(BYTES / 4);
   });
 
+  it.each([
+    ['one value just above the limit', 1, 900],
+    ['one value that PostgreSQL keeps in its row', 1, 1900],
+    ['several values of medium size', 5, 250],
+    ['many short values', 30, 90],
+  ])('logs under 1 kB for a counter beside %s', async (_, count, bytes) => {
+    const columns = Array.from(
+      { length: count },
+      (_, i) => `c${i} text DEFAULT repeat('x', ${bytes})`,
+    );
+    await measure(
+      `DROP TABLE IF EXISTS wide; CREATE TABLE wide (id int PRIMARY KEY, n int, ${columns.join()})`,
+    );
+    await measure('INSERT INTO wide VALUES (1, 0)');
+    for (const where of ['id = 1', 'n >= 0']) {
+      const { answer, logBytes } = await measure(`UPDATE wide SET n = n + 1 WHERE ${where}`);
+      expect(answer).toBe('UPDATE 1');
+      expect(logBytes).toBeLessThan(1000);
+    }
+    expect((await measure('SELECT n, length(c0 || n) FROM wide')).answer).toBe(
+      `SELECT 1 2 ${bytes + 1}`,
+    );
+  });
+
+  it('replaces one in a block with as many requests as a small value needs', async () => {
+    await measure(`CREATE TABLE post (id int PRIMARY KEY, summary text, body text);
+      INSERT INTO post VALUES (1, repeat('s', 200), repeat('b', 5000))`);
+    const requestsFor = async (bytes: number) => {
+      await measure('BEGIN; SELECT id FROM post WHERE id = 1');
+      const counts = await setting.counted(gateway, () =>
+        client.run(`UPDATE post SET body = repeat('c', ${bytes}) WHERE id = 1 RETURNING id`),
+      );
+      await measure('ROLLBACK');
+      return [counts['rangeReadsRemote'], counts['rangeLocksRemote'], counts['rangeOthersRemote']];
+    };
+    await requestsFor(1);
+    expect(await requestsFor(5000)).toEqual(await requestsFor(1));
+  });
+
   it('builds an index and checks a new foreign key without them', async () => {
     const { answer, values } = await measure(
       'CREATE INDEX ON doc (title); ALTER TABLE doc ADD FOREIGN KEY (seen) REFERENCES note',

@@ -161,6 +161,17 @@ describe('the first listener', () => {
     expect(heard(listener)).toEqual(all);
   });
 
+  it('needs no lease to expire if reads go through a quorum', async () => {
+    const { setting, world, listener, sender } = await start(6, { reads: 'quorum' });
+    await withBroken('NOTIFY-1', async () => {
+      await setting.all(sender, ["NOTIFY a, 'early'"]);
+      await setting.all(listener, ['LISTEN a']);
+      await setting.all(sender, ["NOTIFY a, 'late'"]);
+    });
+    await world.run(100);
+    expect(heard(listener)).toEqual(['a late']);
+  });
+
   it.each([
     [undefined, ['a 1']],
     ['NOTIFY-1 commit', []],

@@ -55,3 +55,45 @@ describe('a queue table', () => {
     expect(setting.cluster.fatal).toEqual([]);
   });
 });
+
+describe('ten times the churn', () => {
+  const READS = [
+    'SELECT id FROM jobs ORDER BY due LIMIT 3',
+    'SELECT count(*) FROM jobs',
+    'SELECT id FROM workers ORDER BY seen LIMIT 1',
+    'SELECT sum(seen) FROM workers',
+  ];
+
+  it('does not make reads step over more deleted keys', async () => {
+    const setting = await Setting.start(3, { memoryTableBytes: 100_000, checkpointSpreadMs: 0 }, 1);
+    const client = await setting.world.settle(setting.connect(1));
+    await setting.all(client, [
+      'CREATE TABLE jobs (id serial PRIMARY KEY, due int); CREATE INDEX ON jobs (due)',
+      'INSERT INTO jobs (due) SELECT 1000 + i FROM generate_series(1, 5) i',
+      'CREATE TABLE workers (id int PRIMARY KEY, seen int); CREATE INDEX ON workers (seen)',
+      'INSERT INTO workers SELECT i, 0 FROM generate_series(1, 20) i',
+    ]);
+    const stepsAfter = async (rounds: number): Promise<number[]> => {
+      for (let round = 0; round < rounds; round++) {
+        await setting.all(client, [
+          'INSERT INTO jobs (due) SELECT i FROM generate_series(1, 300) i',
+          'DELETE FROM jobs WHERE due < 1000',
+          ...Array.from({ length: 10 }, () => 'UPDATE workers SET seen = seen + 1'),
+        ]);
+      }
+      // A node steps over new tombstones once.
+      await setting.all(client, [...READS, ...READS]);
+      const steps: number[] = [];
+      for (const read of READS)
+        steps.push((await setting.counted(1, () => client.run(read)))['deadKeysScanned']!);
+      return steps;
+    };
+    const [little, much] = [await stepsAfter(3), await stepsAfter(27)];
+    expect(await setting.all(client, READS.slice(1))).toEqual([
+      'SELECT 1 5',
+      'SELECT 1 1',
+      'SELECT 1 6000',
+    ]);
+    for (const [i, steps] of much.entries()) expect(steps).toBeLessThanOrEqual(little[i]!);
+  });
+});

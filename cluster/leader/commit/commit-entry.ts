@@ -124,7 +124,7 @@ function rowBytesMaxFor(
   const { rowBytesMax } = bulkSizes;
   if (host.version.current < SINCE.largeValues) return undefined;
   for (const { value } of writes)
-    if (value !== null && isLargeRow(value[0], value.length, rowBytesMax)) return rowBytesMax;
+    if (value !== null && isLargeRow(value, 0, value.length, rowBytesMax)) return rowBytesMax;
   return stagedParts > 0 ? rowBytesMax : undefined;
 }
 

@@ -99,8 +99,7 @@ function encoded(
 
 function hasLargeRow({ rows: { values, valueStarts }, from, to }: PackedPart): boolean {
   for (let row = from; row < to; row++) {
-    const start = valueStarts[row] ?? 0;
-    if (isLargeRow(values[start], (valueStarts[row + 1] ?? 0) - start, bulkSizes.rowBytesMax))
+    if (isLargeRow(values, valueStarts[row] ?? 0, valueStarts[row + 1] ?? 0, bulkSizes.rowBytesMax))
       return true;
   }
   return false;

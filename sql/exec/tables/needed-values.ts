@@ -4,7 +4,12 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { KvTxn, KvWrite, TableFence } from '../../../base/kv/kv-txn.ts';
-import { LargeValue, isLargeRow, referencesOf } from '../../../base/kv/value-references.ts';
+import {
+  LargeValue,
+  isLargeRow,
+  mayBeLargeValue,
+  referencesOf,
+} from '../../../base/kv/value-references.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -106,7 +111,7 @@ export function changedOrdinals({ columns }: TableDescriptor, before: Row, after
 
 /** Whether an encoded row may have a large value that is already stored, because the statement has fetched it. */
 export function mayRepeatLargeValue(value: Uint8Array | null | undefined): boolean {
-  return !!value && isLargeRow(value[0], value.length, bulkSizes.rowBytesMax);
+  return !!value && isLargeRow(value, 0, value.length, bulkSizes.rowBytesMax);
 }
 
 export interface StoredUpdate {
@@ -124,6 +129,8 @@ export function* keepingLargeValues(
   { table, keyFence }: TableCodec,
   updates: readonly StoredUpdate[],
 ): Steps<Row[]> {
+  if (!updates.some((update) => keepsLongValue(update, table.columns.keys())))
+    return updates.map(({ after }) => after);
   const keys = updates.map(({ key }) => key);
   const stored = yield* wait(txn.getMany(keys, keyFence));
   return updates.map(({ key, before, after }, at) => {
@@ -137,6 +144,26 @@ export function* keepingLargeValues(
         : datum;
     });
   });
+}
+
+/**
+ * Whether an update leaves a fetched value unchanged that may be stored outside its row. Otherwise it need not read the
+ * references again, which may cost a round trip.
+ */
+export function keepsLongValue(
+  { before, after }: StoredUpdate,
+  ordinals: Iterable<number>,
+): boolean {
+  for (const ordinal of ordinals) {
+    const datum = after[ordinal] ?? null;
+    if (datum === null || datum instanceof LargeValue) continue;
+    const isLong =
+      typeof datum === 'string'
+        ? mayBeLargeValue(Buffer.byteLength(datum), bulkSizes.rowBytesMax)
+        : typeof datum === 'object';
+    if (isLong && isIdentical(before[ordinal] ?? null, datum)) return true;
+  }
+  return false;
 }
 
 /** Returns the write of the row itself, for an update that keeps its key. */
