@@ -43,7 +43,14 @@ async function measureScripts(
     load: (_, target) => runSql(target, ...tables, ...data, 'vacuum analyze'),
     check: (session) => checkApplication(session, application, countedRuns()),
   });
-  const args = ['-M', 'extended', ...scriptFiles(runner.directory(), scripts.map(({ text }) => text))];
+  const args = [
+    '-M',
+    'extended',
+    ...scriptFiles(
+      runner.directory(),
+      scripts.map(({ text }) => text),
+    ),
+  ];
   // A mix does not report the runs of each script, so it checks only the invariants.
   const script = scripts.length === 1 ? must(scripts[0]) : { name: 'mix', text: '' };
   return toolSample(run, async (seconds) => {

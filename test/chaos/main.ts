@@ -20,6 +20,7 @@ import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
 import { releasedProgram } from '../support/released-program.ts';
 import { Availability, quantile } from './availability.ts';
 import { ChaosClients } from './clients.ts';
+import { DocumentLoad } from './documents.ts';
 import { FakeClock, findFakeTime } from './fake-clock.ts';
 import type { Fault, Hit, Room } from './faults.ts';
 import { FAULTS, begin, heal, setUpBallast } from './faults.ts';
@@ -180,10 +181,13 @@ class Chaos {
   ): Promise<string[]> {
     await clients.setUp();
     await pgbench?.setUp();
+    const documents = new DocumentLoad(cluster, this.#options.thinkMs);
+    await documents.setUp();
     if (this.#disk !== undefined) await setUpBallast(cluster);
     await clients.spreadRanges(this.#options.replicas);
     clients.start();
     pgbench?.start();
+    documents.start();
     const kinds = this.#possible();
     await pause(SETTLE_MS);
     const end = performance.now() + this.#options.minutes * 60_000;
@@ -195,10 +199,13 @@ class Chaos {
     }
     await clients.stop();
     await pgbench?.stop();
+    const { writes, problems } = await documents.stop();
+    print(`documents: ${writes} writes`);
     const audit = await pgbench?.audit();
     if (audit !== undefined) print(`pgbench: ${audit.transfers} transactions`);
     return [
       ...new Set(clients.surprises),
+      ...problems,
       ...(audit?.problem === undefined ? [] : [audit.problem]),
     ];
   }

@@ -17,7 +17,12 @@ it('computes the standard check value', () => {
 it('gets the same checksum with and without folding', () => {
   const bytes = seededRandom(1).bytes(200_000).subarray(3);
   const around = (middle, reach) => Array.from({ length: 2 * reach }, (_, i) => middle - reach + i);
-  const lengths = [...around(500, 500), ...around(65_536, 20), ...around(65_536 + 384, 20), 190_001];
+  const lengths = [
+    ...around(500, 500),
+    ...around(65_536, 20),
+    ...around(65_536 + 384, 20),
+    190_001,
+  ];
   for (const length of lengths) {
     const start = length % 37;
     expect(crc32c(bytes, start, start + length)).toBe(crc32c(bytes, start, start + length, false));
