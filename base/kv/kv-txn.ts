@@ -89,8 +89,8 @@ export interface ScanOptions {
   readonly expectedRows?: number | undefined;
   /** The rows and columns that the caller depends on (TXN-20). The scan still returns every row. */
   readonly filter?: ReadFilter | undefined;
-  /** For a scan without a fence that needs no large value. */
-  readonly keepsReferences?: boolean;
+  /** For a scan without a fence: the ids of the columns whose large values it needs. The default is all. */
+  readonly largeColumns?: readonly number[] | undefined;
 }
 
 /**

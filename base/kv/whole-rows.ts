@@ -26,13 +26,16 @@ export interface LargeValueReader {
 /** A scan, or one request, fetches large values of about this size together, and at least those of one row. */
 export const FETCHED_BYTES = 1 << 20;
 
+/** Names the columns whose large values a read needs. The default is all. */
+export type WantedValues = Pick<TableFence, 'largeColumns'>;
+
 type Value = Uint8Array | undefined;
 
 /** Returns the references of a row whose values a read with this fence needs. */
 export function wantedOf(
   key: Key,
   value: Value,
-  table: TableFence | undefined,
+  table: WantedValues | undefined,
 ): readonly LargeValue[] {
   const references = referencesOf(key, value);
   const ids = table?.largeColumns;
@@ -45,7 +48,7 @@ export function wholeValues(
   reader: LargeValueReader,
   keys: readonly Key[],
   values: readonly Value[],
-  table: TableFence | undefined,
+  table: WantedValues | undefined,
 ): MaybePromise<readonly Value[]> {
   let at = 0;
   while (at < values.length && values[at]?.[0] !== WITH_REFERENCES) at++;
@@ -67,7 +70,7 @@ export function wholeValues(
 export function wholeRows<Row extends { readonly key: Key; readonly value: Value }>(
   reader: LargeValueReader,
   rows: readonly Row[],
-  table: TableFence | undefined,
+  table: WantedValues | undefined,
 ): MaybePromise<Row[]> {
   if (!mayHaveReferences(rows)) return rows as Row[];
   const [keys, values] = [rows.map(({ key }) => key), rows.map(({ value }) => value)];
@@ -85,7 +88,7 @@ export type RowBatch = readonly KvRow[] | { readonly parts: readonly PackedPart[
 
 /** A batch of a scan whose large values are still to be fetched. It returns its rows in pieces of bounded size. */
 export class UnfetchedRows {
-  readonly #table: TableFence | undefined;
+  readonly #table: WantedValues | undefined;
   readonly #isPacked: boolean;
   /** The rows to return next, from `#next` on. The parts follow them, last first. */
   #rows: readonly KvRow[];
@@ -93,7 +96,7 @@ export class UnfetchedRows {
   readonly #parts: PackedPart[];
 
   /** Returns undefined if the batch needs no large value. */
-  static of(batch: RowBatch, table: TableFence | undefined): UnfetchedRows | undefined {
+  static of(batch: RowBatch, table: WantedValues | undefined): UnfetchedRows | undefined {
     const isNeeded =
       'parts' in batch
         ? batch.parts.some((part) => needsValues(part, table))
@@ -101,7 +104,7 @@ export class UnfetchedRows {
     return isNeeded ? new UnfetchedRows(batch, table) : undefined;
   }
 
-  private constructor(batch: RowBatch, table: TableFence | undefined) {
+  private constructor(batch: RowBatch, table: WantedValues | undefined) {
     this.#table = table;
     this.#isPacked = 'parts' in batch;
     this.#rows = 'parts' in batch ? [] : batch;
@@ -128,7 +131,7 @@ export class UnfetchedRows {
   }
 }
 
-function needsValues({ rows, from, to }: PackedPart, table: TableFence | undefined): boolean {
+function needsValues({ rows, from, to }: PackedPart, table: WantedValues | undefined): boolean {
   const ids = table?.largeColumns;
   if (ids?.length === 0 || !rows.hasReferences) return false;
   const { values, valueStarts } = rows;

@@ -30,7 +30,7 @@ import type { TxnSnapshot } from './txn-snapshot.ts';
 import type { FollowerReads } from './follower-reads.ts';
 import type { Protection } from '../reservations/protection.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
-import type { LargeValueReader, RowBatch } from '../../../base/kv/whole-rows.ts';
+import type { LargeValueReader, RowBatch, WantedValues } from '../../../base/kv/whole-rows.ts';
 import { UnfetchedRows } from '../../../base/kv/whole-rows.ts';
 
 export type ScanningTxn = TxnContext<'router'> &
@@ -61,7 +61,7 @@ export class TxnCursor implements KvCursor {
   /** Returns the writes to overlay. Those of a view end at the view's creation. */
   readonly #writes: () => WriteBuffer;
   readonly #isReverse: boolean;
-  readonly #keepsReferences: boolean;
+  readonly #wanted: WantedValues;
   /** The span that remains to be read. */
   #remaining: Span;
   #limit: number;
@@ -91,7 +91,7 @@ export class TxnCursor implements KvCursor {
     this.#remaining = span;
     this.isExhausted = span.start >= span.end;
     this.#isReverse = options.reverse ?? false;
-    this.#keepsReferences = options.keepsReferences ?? false;
+    this.#wanted = table ?? options;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
     const isLimited = (options.expectedRows ?? this.#limit) < Infinity;
     this.#firmBatchesLeft = isLimited ? FIRM_BATCHES_MAX : 0;
@@ -295,7 +295,7 @@ export class TxnCursor implements KvCursor {
     this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH);
     if (!this.isExhausted) (this.#ahead ??= new ReadAhead()).note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;
-    this.#unfetched = this.#keepsReferences ? undefined : UnfetchedRows.of(batch, this.#table);
+    this.#unfetched = UnfetchedRows.of(batch, this.#wanted);
     if (this.#unfetched !== undefined) {
       this.isExhausted = false;
       return this.#nextWhole(this.#unfetched);

@@ -97,7 +97,7 @@ export class SmallRewrite extends TableRewrite {
   *#admit(table: TableDescriptor): Steps<void> {
     if (!hasStoredRows(table) || this.#counted.has(table.id) || !this.#mayStop()) return;
     this.#counted.add(table.id);
-    const { span, fence } = codecOf(table);
+    const { span, keyFence: fence } = codecOf(table);
     const limit = bulkSizes.onlineRowsMin + 1 - this.#rowCount;
     let count = 0;
     const { txn } = this.ports;

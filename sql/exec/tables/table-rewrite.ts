@@ -48,6 +48,8 @@ import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { train } from '../nearest/training.ts';
 import type { StatementMemory } from '../node-memory.ts';
 import { storableRowCheck } from './storable-rows.ts';
+import { checkOf } from '../../compile/table-checks.ts';
+import { neededByUpdate } from './needed-values.ts';
 
 export interface RewritePorts extends ExecPorts {
   readonly kv: KvClient;
@@ -68,7 +70,7 @@ export class TableRewrite implements SchemaRows {
 
   *isEmpty(table: TableDescriptor): Steps<boolean> {
     const codec = codecOf(table);
-    const cursor = this.ports.txn.scan(codec.span, codec.fence, { limit: 1 });
+    const cursor = this.ports.txn.scan(codec.span, codec.keyFence, { limit: 1 });
     const rows = yield* wait(cursor.next());
     cursor.close();
     return rows === undefined;
@@ -83,7 +85,7 @@ export class TableRewrite implements SchemaRows {
     const { kv, signal } = this.ports;
     const txn = kv.begin({ txnMaxBytes: 1, signal });
     const limit = bulkSizes.indexRowsMin + 1;
-    const cursor = txn.scan(codecOf(table).span, undefined, { limit });
+    const cursor = txn.scan(codecOf(table).span, undefined, { limit, largeColumns: [] });
     try {
       let count = 0;
       for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
@@ -107,13 +109,16 @@ export class TableRewrite implements SchemaRows {
     lock: LockOptions | undefined,
   ): Steps<VectorTraining | undefined> {
     const { kv, signal, txn } = this.ports;
-    const { span, fence } = codecOf(table);
+    const { span } = codecOf(table);
+    const indexCodec = new IndexCodec(table, index);
+    const fence = codecOf(table).fenceFor(indexCodec.ordinals);
     if (lock !== undefined && !isTemporary(table)) yield* this.lockForTraining(table, lock);
     const apart = lock === undefined ? kv.begin({ txnMaxBytes: 1, signal }) : undefined;
     const memory = this.ports.newMemory?.();
     try {
-      const rows = apart?.scan(span, undefined) ?? txn.scan(span, fence);
-      return yield* train(rows, new IndexCodec(table, index), { ...this.ports, memory });
+      const rows =
+        apart?.scan(span, undefined, { largeColumns: fence.largeColumns }) ?? txn.scan(span, fence);
+      return yield* train(rows, indexCodec, { ...this.ports, memory });
     } finally {
       memory?.end();
       apart?.rollback();
@@ -234,23 +239,26 @@ export class TableRewrite implements SchemaRows {
   ): Steps<void> {
     const codec = codecOf(table);
     const read = codec.readerOf([ordinal]);
-    yield* this.#eachBatch(table, codec.fence, (rows) =>
+    yield* this.#eachBatch(table, codec.fenceFor([ordinal]), (rows) =>
       evaluatingEach(rows, (row) => verify(read(row)[ordinal] ?? null), new Yielder(this.ports)),
     );
   }
 
   verifyCheck(table: TableDescriptor, check: CheckDescriptor): Steps<void> {
-    return this.verifyRows(table, check.sql, this.#rowCheckOf(table, check));
+    const { ordinals } = checkOf(table, check);
+    return this.verifyRows(table, check.sql, this.#rowCheckOf(table, check), ordinals);
   }
 
-  /** The name identifies the check among those of the table. */
+  /** The name identifies the check among those of the table. It needs the large values of only `ordinals`. */
   protected *verifyRows(
     table: TableDescriptor,
     _name: string,
     verify: (row: Row) => void,
+    ordinals: Iterable<number> = table.columns.keys(),
   ): Steps<void> {
     const codec = codecOf(table);
-    yield* this.#eachBatch(table, codec.fence, (rows) =>
+    const fence = codec.fenceFor([...ordinals, ...neededByUpdate(table, [])]);
+    yield* this.#eachBatch(table, fence, (rows) =>
       evaluatingEach(rows, (row) => verify(codec.readRow(row)), new Yielder(this.ports)),
     );
   }
@@ -284,7 +292,7 @@ export class TableRewrite implements SchemaRows {
   *#count(table: TableDescriptor, prefix: Key): Steps<number> {
     let count = 0;
     const codec = codecOf(table);
-    const cursor = this.ports.txn.scan(prefixSpan(prefix), codec.fence);
+    const cursor = this.ports.txn.scan(prefixSpan(prefix), codec.keyFence);
     const yielder = new Yielder(this.ports);
     for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
       count += rows.length;

@@ -68,7 +68,7 @@ export function* statisticsOf(
     start = yield* readPart(
       ports,
       sample,
-      (txn) => own?.scan(span, codec.fence) ?? txn.scan(span, undefined, { keepsReferences: true }),
+      (txn) => own?.scan(span, codec.fence) ?? txn.scan(span, undefined, { largeColumns: [] }),
     );
   }
   const { count, rows } = sample;
