@@ -33,11 +33,10 @@ export interface BulkSizes {
   readonly blockBytes: number;
   /** A staged part that changes at least this many rows of existing extents replaces them block by block. */
   readonly replacedRowsMin: number;
-  /**
-   * A larger row stores its largest values outside itself, so that an update of the others logs under 1 kB. The leader
-   * writes this size into the log entry.
-   */
+  /** A larger row stores its largest values outside itself. The leader writes this size into the log entry. */
   readonly rowBytesMax: number;
+  /** From this size on, the log has only the changed columns of an updated row. */
+  readonly patchedBytesMin: number;
   /** Number of rows in a row page, the unit that large scans read. */
   readonly pageRows: number;
   /** A long scan of a range without a local replica grows to this batch size, because each batch takes a round trip. */
@@ -100,7 +99,8 @@ export const bulkSizes: BulkSizes = {
   blockBytes: 4 << 10,
   replacedRowsMin: 500,
   // A page of a large object just fits.
-  rowBytesMax: 800,
+  rowBytesMax: 2100,
+  patchedBytesMin: 600,
   pageRows: 1000,
   remoteBatchRows: 4000,
   deadRunKeys: 16,

@@ -40,6 +40,8 @@ export const SINCE = {
   intervalKeys: 7,
   /** Log entries with `rowBytesMax`, rows with references, and the range request `largeValues`. */
   largeValues: 7,
+  /** Log entries with `patches`. */
+  rowPatches: 7,
   /** Advisory locks without records, and the registrations of their nodes. */
   announcedLocks: 7,
   /** Remembering that no node reads the notification queue. An older reader does not outwait that. */

@@ -160,16 +160,14 @@ export function withReferences(value: Uint8Array, references: readonly LargeValu
   return encodeRow([...others, ...references], entries);
 }
 
-/**
- * Returns the size above which a value may leave a row of `rowBytes`. Every value that leaves costs its readers a
- * lookup, so a row that is only a little too large keeps its short values.
- */
-function keptBytesMax(rowBytes: number, rowBytesMax: number): number {
-  return Math.floor(rowBytesMax / (rowBytes > 2 * rowBytesMax ? 16 : 6));
+/** The size down to which values leave a row. */
+function targetBytes(rowBytesMax: number): number {
+  return (rowBytesMax * 3) >>> 3;
 }
 
+/** A shorter value always stays in its row. */
 export function mayBeLargeValue(bytes: number, rowBytesMax: number): boolean {
-  return bytes > keptBytesMax(Infinity, rowBytesMax);
+  return bytes > rowBytesMax >>> 4;
 }
 
 /** Returns false if `separated` leaves the value at `bytes[start, end)` as it is. */
@@ -179,11 +177,11 @@ export function isLargeRow(
   end: number,
   rowBytesMax: number,
 ): boolean {
-  if (end - start <= rowBytesMax) return false;
-  const keptMax = keptBytesMax(end - start, rowBytesMax);
+  const bytesMax = bytes[start] === WITH_REFERENCES ? targetBytes(rowBytesMax) : rowBytesMax;
+  if (end - start <= bytesMax) return false;
   let isLarge = false;
   const isRow = visitEntries(asBuffer(bytes), start, end, (_id, kind, from, to) => {
-    isLarge ||= hasLength(kind) && to - from > keptMax;
+    isLarge ||= hasLength(kind) && mayBeLargeValue(to - from, rowBytesMax);
   });
   return isRow && isLarge;
 }
@@ -206,14 +204,13 @@ export function separated(
   if (key.charCodeAt(0) !== TABLES || !isLargeRow(value, 0, value.length, rowBytesMax))
     return undefined;
   const entries = entriesOf(asBuffer(value)) ?? [];
-  const keptMax = keptBytesMax(value.length, rowBytesMax);
   const candidates = entries
-    .filter(({ kind, content }) => hasLength(kind) && content.length > keptMax)
+    .filter(({ kind, content }) => hasLength(kind) && mayBeLargeValue(content.length, rowBytesMax))
     .sort((a, b) => b.content.length - a.content.length || a.id - b.id);
   const moved = new Set<Entry>();
   let bytes = value.length;
   for (const entry of candidates) {
-    if (bytes <= rowBytesMax) break;
+    if (bytes <= targetBytes(rowBytesMax)) break;
     moved.add(entry);
     bytes -= entry.content.length - REFERENCE_BYTES;
   }
@@ -241,6 +238,23 @@ function entriesOf(bytes: Buffer): Entry[] | undefined {
     entries.push({ id, kind, content: bytes.subarray(from, to) });
   });
   return isRow ? entries : undefined;
+}
+
+/**
+ * Passes the bounds of the adjacent parts of a row to `visit`: those of its header and references with id 0, and then
+ * those of each column's whole entry. Other values than rows may be visited in part.
+ */
+export function visitParts(
+  row: Buffer,
+  visit: (id: number, from: number, to: number) => void,
+): void {
+  let at = (row[0] === WITH_REFERENCES ? innerRowAt(row, 0) : 0) + 1;
+  if (at > row.length) return;
+  visit(0, 0, at);
+  visitEntries(row, 0, row.length, (id, _kind, _from, to) => {
+    visit(id, at, to);
+    at = to;
+  });
 }
 
 /** Passes the bounds of each entry's content to `visit`. Returns false if `bytes[start, end)` is not a row. */

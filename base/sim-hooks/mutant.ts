@@ -59,6 +59,7 @@ export const RULES = [
   'RANGE-8',
   'RANGE-8 move',
   'RANGE-9',
+  'RANGE-10',
   'SCHEMA-1',
   'SUB-1',
   'TXN-1',

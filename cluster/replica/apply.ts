@@ -4,7 +4,8 @@
  * state. A command for an attempt that is already decided does nothing, because an abort marker can precede the
  * attempt's own entry in the log.
  *
- * Applying is synchronous, except for splits and for commits of large transactions, which read from the store.
+ * Applying is synchronous, except for splits, commits of large transactions and replayed patches, which read from the
+ * store.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
@@ -25,6 +26,7 @@ import { NO_LOCKS } from './transferred-locks.ts';
 import { afterStep } from './merge-marks.ts';
 import type { SplitFence } from './range-state.ts';
 import { RangeState } from './range-state.ts';
+import { withoutPatches } from './row-patches.ts';
 
 export interface Applied {
   /** The new right half, if the command was a split. */
@@ -38,6 +40,8 @@ export function applyCommand(
   mvcc: Mvcc,
   command: Command,
 ): MaybePromise<Applied> {
+  if ((command.kind === 'commit' || command.kind === 'prepare') && command.patches !== undefined)
+    return applyPatched(state, mvcc, command);
   const result = applyByKind(state, mvcc, command);
   if (result instanceof Promise) {
     return result.then((applied) => {
@@ -47,6 +51,14 @@ export function applyCommand(
   }
   finishEntry(state, mvcc, command);
   return result;
+}
+
+function applyPatched(
+  state: RangeState,
+  mvcc: Mvcc,
+  command: CommitCommand | PrepareCommand,
+): MaybePromise<Applied> {
+  return thenMaybe(withoutPatches(command, mvcc), (whole) => applyCommand(state, mvcc, whole));
 }
 
 function applyByKind(state: RangeState, mvcc: Mvcc, command: Command): MaybePromise<Applied> {

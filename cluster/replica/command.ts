@@ -28,6 +28,12 @@ export interface NoopCommand {
   readonly kind: 'noop';
   readonly ts: Timestamp;
 }
+/** A write that names the version of its row from which it differs (row-patches.ts). */
+export interface RowPatch {
+  readonly key: Key;
+  readonly baseTs: Timestamp;
+  readonly bytes: Uint8Array;
+}
 /** A one-phase commit (TXN-8). */
 export interface CommitCommand {
   readonly kind: 'commit';
@@ -40,6 +46,8 @@ export interface CommitCommand {
   readonly participants?: readonly Span[] | undefined;
   /** Set if the writes may have large rows. Every replica must move the same values out of them. */
   readonly rowBytesMax?: number | undefined;
+  /** Further writes. Only the logged form of a command has them. */
+  readonly patches?: readonly RowPatch[] | undefined;
 }
 /**
  * TXN-7: the prepare record, which is a participant's "yes" vote in two-phase commit. It holds the writes and the read
@@ -61,6 +69,7 @@ export interface PrepareCommand {
   readonly participants: readonly Span[] | undefined;
   /** See `CommitCommand`. */
   readonly rowBytesMax?: number | undefined;
+  readonly patches?: readonly RowPatch[] | undefined;
 }
 /**
  * The decision of a two-phase commit. A `commitTs` of 0 means abort. If the range has no prepare record, the abort is
@@ -178,6 +187,7 @@ const MERGE_STEPS = ['begin', 'freeze', 'thaw', 'end'] as const;
 /** The flags of a prepare record's optional fields. */
 const HAS_PARTICIPANTS = 1;
 const HAS_ROW_BYTES = 2;
+const HAS_PATCHES = 4;
 
 const writer = new ByteWriter(4096);
 
@@ -255,9 +265,12 @@ function encodeFields(out: ByteWriter, command: Command): void {
       out.key(command.attemptId);
       writeWrites(out, command.writes);
       out.varint(command.stagedParts);
-      if ((command.participants ?? command.rowBytesMax) !== undefined)
+      // An optional field is written if it or a later one is set.
+      if ((command.participants ?? command.rowBytesMax ?? command.patches) !== undefined)
         writeSpans(out, command.participants ?? []);
-      if (command.rowBytesMax !== undefined) out.varint(command.rowBytesMax);
+      if ((command.rowBytesMax ?? command.patches) !== undefined)
+        out.varint(command.rowBytesMax ?? 0);
+      if (command.patches !== undefined) writePatches(out, command.patches);
       return;
     case 'prepare':
       encodePrepare(out, command);
@@ -307,8 +320,10 @@ function decodeFields(reader: ByteReader, kind: Command['kind'], ts: Timestamp):
       const stagedParts = reader.varint();
       const spans = reader.remaining > 0 ? readSpans(reader) : undefined;
       const participants = spans?.length === 0 ? undefined : spans;
-      const rowBytesMax = reader.remaining > 0 ? reader.varint() : undefined;
-      return { kind, ts, attemptId, writes, stagedParts, participants, rowBytesMax };
+      const bytesMax = reader.remaining > 0 ? reader.varint() : 0;
+      const rowBytesMax = bytesMax === 0 ? undefined : bytesMax;
+      const patches = reader.remaining > 0 ? readPatches(reader) : undefined;
+      return { kind, ts, attemptId, writes, stagedParts, participants, rowBytesMax, patches };
     }
     case 'prepare':
       return decodePrepare(reader, ts);
@@ -354,10 +369,15 @@ export function encodePrepare(out: ByteWriter, command: Omit<PrepareCommand, 'ki
   writeKeys(out, command.lockedKeys);
   out.key(command.anchor);
   writeSpans(out, [command.span]);
-  const { participants, rowBytesMax } = command;
-  out.u8((participants ? HAS_PARTICIPANTS : 0) | (rowBytesMax === undefined ? 0 : HAS_ROW_BYTES));
+  const { participants, rowBytesMax, patches } = command;
+  out.u8(
+    (participants ? HAS_PARTICIPANTS : 0) |
+      (rowBytesMax === undefined ? 0 : HAS_ROW_BYTES) |
+      (patches ? HAS_PATCHES : 0),
+  );
   if (participants !== undefined) writeSpans(out, participants);
   if (rowBytesMax !== undefined) out.varint(rowBytesMax);
+  if (patches !== undefined) writePatches(out, patches);
 }
 
 export function decodePrepare(reader: ByteReader, ts: Timestamp): PrepareCommand {
@@ -373,6 +393,7 @@ export function decodePrepare(reader: ByteReader, ts: Timestamp): PrepareCommand
   const flags = reader.u8();
   const participants = flags & HAS_PARTICIPANTS ? readSpans(reader) : undefined;
   const rowBytesMax = flags & HAS_ROW_BYTES ? reader.varint() : undefined;
+  const patches = flags & HAS_PATCHES ? readPatches(reader) : undefined;
   return {
     kind: 'prepare',
     ts,
@@ -386,5 +407,22 @@ export function decodePrepare(reader: ByteReader, ts: Timestamp): PrepareCommand
     span,
     participants,
     rowBytesMax,
+    patches,
   };
+}
+
+function writePatches(out: ByteWriter, patches: readonly RowPatch[]): void {
+  out.varint(patches.length);
+  for (const { key, baseTs, bytes } of patches) {
+    out.key(key);
+    out.f64(baseTs);
+    out.bytes(bytes);
+  }
+}
+
+function readPatches(reader: ByteReader): RowPatch[] {
+  const patches: RowPatch[] = [];
+  for (let left = reader.varint(); left > 0; left--)
+    patches.push({ key: reader.key(), baseTs: reader.f64() as Timestamp, bytes: reader.bytes() });
+  return patches;
 }

@@ -51,6 +51,8 @@ import type { Shortcuts } from '../../base/shortcuts.ts';
 import { KEY_MIN } from '../../base/span.ts';
 import { leaderWait } from '../leader/leader-waits.ts';
 import { dropLocksFrom } from '../leader/locks/lock-import.ts';
+import { withPatches } from './row-patches.ts';
+import { SINCE } from '../../base/version.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {
@@ -297,7 +299,11 @@ export class Replica {
   ): boolean {
     assert(!leader.isClosed && leader === this.#leaderState, 'only the current leader can propose');
     this.#proposeDelayed(leader);
-    const accepted = this.raft.propose(encodeCommand(command));
+    const mayPatch =
+      (command.kind === 'commit' || command.kind === 'prepare') &&
+      this.host.version.current >= SINCE.rowPatches;
+    const logged = mayPatch ? withPatches(command, this.host.mvcc, leader.pending) : command;
+    const accepted = this.raft.propose(encodeCommand(logged));
     if (accepted === undefined) return false;
     leader.addProposal({ index: accepted.index, command, holder, done });
     this.host.wake(this.rangeId);

@@ -98,8 +98,8 @@ export class EntryApplier {
           this.#ports.onFatal(error);
           return;
         }
-        // A split met corruption while reading its schema fence. It has changed nothing yet, so a snapshot can repair
-        // the replica.
+        // The entry met corruption in a schema fence or in the base of a patch. It has changed nothing yet, so a
+        // snapshot can repair the replica.
         this.#isApplying = false;
         this.#ports.onDamaged();
       },

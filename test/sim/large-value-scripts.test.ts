@@ -5,9 +5,9 @@ import { clusterHost } from '../support/cluster-host.ts';
 import { scaledSample } from '../support/property-runs.ts';
 import { ALL_SCRIPTS, describeSqlScripts } from '../support/script-shards.ts';
 
-const { rowBytesMax } = bulkSizes;
-beforeAll(() => void Object.assign(bulkSizes, { rowBytesMax: 4 }));
-afterAll(() => void Object.assign(bulkSizes, { rowBytesMax }));
+const { rowBytesMax, patchedBytesMin } = bulkSizes;
+beforeAll(() => void Object.assign(bulkSizes, { rowBytesMax: 4, patchedBytesMin: 1 }));
+afterAll(() => void Object.assign(bulkSizes, { rowBytesMax, patchedBytesMin }));
 
 // Other files already run these scripts on clusters, so a reduced run takes an even smaller sample.
 describeSqlScripts('sql scripts with large values', scaledSample(scaledSample(ALL_SCRIPTS)), () =>

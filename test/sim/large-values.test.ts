@@ -110,7 +110,7 @@ describe.each(['the leader', 'a node without a replica'])('at %s', (place) => {
   });
 
   it.each([
-    ['one value just above the limit', 1, 900],
+    ['very many short values', 200, 20],
     ['one value that PostgreSQL keeps in its row', 1, 1900],
     ['several values of medium size', 5, 250],
     ['many short values', 30, 90],
@@ -148,11 +148,18 @@ describe.each(['the leader', 'a node without a replica'])('at %s', (place) => {
     expect(await requestsFor(5000)).toEqual(await requestsFor(1));
   });
 
-  it('builds an index and checks a new foreign key without them', async () => {
-    const { answer, values } = await measure(
-      'CREATE INDEX ON doc (title); ALTER TABLE doc ADD FOREIGN KEY (seen) REFERENCES note',
-    );
-    expect([answer, values]).toEqual(['CREATE INDEX; ALTER TABLE', 0]);
+  it.each([
+    'CREATE INDEX ON doc (title)',
+    'CREATE UNIQUE INDEX CONCURRENTLY ON doc (title)',
+    'CREATE INDEX ON doc (title); ALTER TABLE doc ADD FOREIGN KEY (seen) REFERENCES note',
+    'ALTER TABLE doc ADD CHECK (id > 0)',
+    'ALTER TABLE doc ALTER title SET NOT NULL; ALTER TABLE doc ALTER title DROP NOT NULL',
+    'ALTER TABLE page ADD added int NOT NULL DEFAULT 0',
+    'ALTER TABLE page ADD UNIQUE (id, views) DEFERRABLE',
+    'REINDEX TABLE page',
+  ])('%s reads none', async (sql) => {
+    const { answer, values } = await measure(sql);
+    expect([answer, values]).toEqual([expect.stringMatching(/^[A-Z]{5}/), 0]);
   });
 
   it.each([

@@ -44,6 +44,7 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   'RANGE-8 move': 'parent-locks.test.ts',
   'RANGE-8': 'parent-locks.test.ts',
   'RANGE-9': 'large-value-crashes.test.ts',
+  'RANGE-10': 'row-patches.test.ts',
   'TXN-49': 'split-table-locks.test.ts',
   'TXN-8 last vote': 'last-vote.test.ts',
   'TXN-12 last vote': 'last-vote.test.ts',

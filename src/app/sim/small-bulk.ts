@@ -30,6 +30,7 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     blockBytes: around(60),
     replacedRowsMin: 1 + (seed % 3),
     rowBytesMax: ROW_BYTES[seed % ROW_BYTES.length] ?? bulkSizes.rowBytesMax,
+    patchedBytesMin: seed % 5 === 0 ? bulkSizes.patchedBytesMin : 1,
     pageRows: around(8),
     remoteBatchRows: seed % 2 === 0 ? 1000 : bulkSizes.remoteBatchRows,
     deadRunKeys: 2,

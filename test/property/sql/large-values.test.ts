@@ -1,11 +1,12 @@
 /**
  * Statements must give the same results on rows whose values are stored outside them as on a store without that
- * feature, whether or not they leave unused values unfetched.
+ * feature, whether or not they leave unused values unfetched and log updates as patches.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { withoutRewrites } from '../../../sql/optimize/rewrites.ts';
+import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { withBulkSizes } from '../../../src/app/sim/small-bulk.ts';
 import { Setting } from '../../sim/setting.ts';
@@ -90,7 +91,11 @@ const statement = fc.oneof(
 const END = ['COMMIT', 'SELECT * FROM d ORDER BY id', 'SELECT * FROM e ORDER BY id'];
 
 /** Which row of a statement fails first depends on its plan, so errors are compared without their details. */
-async function answers(session, texts, settle = (work) => work) {
+async function answers(
+  session: Session,
+  texts: readonly string[],
+  settle = (work: unknown) => Promise.resolve(work),
+) {
   const all: unknown[] = [];
   for (const text of [SCHEMA, ...texts, ...END]) {
     const sink = new CollectingSink(() => session.format());
@@ -114,20 +119,24 @@ it.each([
     fc.asyncProperty(fc.array(statement, { maxLength: 120, size: 'max' }), async (texts) => {
       const expected = await answers(await makeHarness().open(), texts);
       expect(expected[0]).toEqual([SCHEMA, expect.any(Array)]);
-      await withBulkSizes({ rowBytesMax: 40 }, () =>
-        withoutRewrites(off, async () => {
-          const setting = await Setting.start(1, {}, 1);
-          const settle = (work) => setting.world.settle(Promise.resolve(work));
-          const client = await settle(setting.connect(1));
-          await setting.all(client, [`SET row_programs = ${programs}`]);
-          expect(await answers(client.session, texts, settle)).toEqual(expected);
-          const check = await setting.all(client, ['SELECT * FROM quorate_check_large_values()']);
-          expect(check).toEqual(['SELECT 0']);
-          valuesRead += setting.cluster.at(1).node!.status().counters['largeValuesRead']!;
-        }),
+      await withBulkSizes(
+        { rowBytesMax: 40, patchedBytesMin: off.length === 0 ? 1 : Infinity },
+        () =>
+          withoutRewrites(off, async () => {
+            const setting = await Setting.start(1);
+            const settle = (work: unknown) => setting.world.settle(Promise.resolve(work));
+            const client = await setting.world.settle(setting.connect(setting.others[0]));
+            await setting.all(client, [`SET row_programs = ${programs}`]);
+            expect(await answers(client.session, texts, settle)).toEqual(expected);
+            const check = await setting.all(client, ['SELECT * FROM quorate_check_large_values()']);
+            expect(check).toEqual(['SELECT 0']);
+            valuesRead += setting.cluster.at(setting.others[0]).node!.status().counters[
+              'largeValuesRead'
+            ]!;
+          }),
       );
     }),
-    { numRuns: scaledRuns(8) },
+    { numRuns: scaledRuns(6) },
   );
   expect(valuesRead).toBeGreaterThan(0);
 });

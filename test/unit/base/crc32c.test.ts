@@ -16,7 +16,8 @@ it('computes the standard check value', () => {
 
 it('gets the same checksum with and without folding', () => {
   const bytes = seededRandom(1).bytes(200_000).subarray(3);
-  const around = (middle, reach) => Array.from({ length: 2 * reach }, (_, i) => middle - reach + i);
+  const around = (middle: number, reach: number) =>
+    Array.from({ length: 2 * reach }, (_, i) => middle - reach + i);
   const lengths = [
     ...around(500, 500),
     ...around(65_536, 20),

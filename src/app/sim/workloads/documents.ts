@@ -42,7 +42,7 @@ export function documents(): Workload {
     name: 'documents',
     clients: 4,
     isBulk: true,
-    sizes: { rowBytesMax: 40 },
+    sizes: { rowBytesMax: 40, patchedBytesMin: 1 },
 
     async setUp(client) {
       await client.query(

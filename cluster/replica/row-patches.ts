@@ -1,0 +1,159 @@
+/**
+ * A log entry describes the update of a wide row as a *patch*: the bytes that are new, and the places in the row's
+ * previous version, its *base*, from which the others are copied. Replicas store the whole row.
+ *
+ *   patch   CRC-32 of the result (4 bytes), then pairs of new bytes and a copy (its offset and length in the base)
+ *
+ * RANGE-10: the base is the version that the write directly replaces. A replica can lack it only while it replays
+ * entries that its store already includes, and the write can then be left out.
+ */
+import { assert } from '../../base/assert.ts';
+import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { ByteReader, ByteWriter, asBuffer } from '../../base/bytes.ts';
+import { crc32 } from '../../base/checksum.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { isLargeRow, visitParts } from '../../base/kv/value-references.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
+import type { Key } from '../../base/span.ts';
+import { spanContains } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
+import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
+import type { VersionInfo } from '../../storage/mvcc/mvcc-types.ts';
+import type { PendingWrites } from '../leader/commit/pending-writes.ts';
+import type { Write } from '../protocol/requests.ts';
+import type { CommitCommand, PrepareCommand, RowPatch } from './command.ts';
+
+type Writing = CommitCommand | PrepareCommand;
+type Store = Pick<Mvcc, 'newest' | 'versionAt'>;
+
+interface Base {
+  readonly ts: Timestamp;
+  readonly value: Uint8Array;
+}
+
+/** A shorter run of equal bytes costs less than its copy. */
+const COPY_BYTES_MIN = 6;
+
+/** Returns the command to log. It must be proposed in the same synchronous step, and `pending` must not include it. */
+export function withPatches(
+  command: Writing,
+  store: Store,
+  pending: Pick<PendingWrites, 'inFlight'>,
+): Writing {
+  let patches: RowPatch[] | undefined;
+  for (const { key, value } of command.writes) {
+    if (value === null || value.length < bulkSizes.patchedBytesMin) continue;
+    const base = spanContains(TABLES_SPAN, key) ? baseOf(key, store, pending) : undefined;
+    const bytes = base && difference(asBuffer(base.value), asBuffer(value));
+    if (base && bytes) (patches ??= []).push({ key, baseTs: base.ts, bytes });
+  }
+  if (patches === undefined) return command;
+  const patched = new Set(patches.map(({ key }) => key));
+  return { ...command, writes: command.writes.filter(({ key }) => !patched.has(key)), patches };
+}
+
+function baseOf(
+  key: Key,
+  store: Store,
+  pending: Pick<PendingWrites, 'inFlight'>,
+): Base | undefined {
+  const inFlight = isBroken('RANGE-10') ? undefined : pending.inFlight(key);
+  if (inFlight !== undefined) {
+    if ('holder' in inFlight || inFlight.value === null) return undefined;
+    const { ts, value } = inFlight;
+    // A large row is stored in another form than it is written.
+    return isLargeRow(value, 0, value.length, bulkSizes.rowBytesMax) ? undefined : { ts, value };
+  }
+  try {
+    const newest = store.newest(key);
+    return newest?.value && { ts: newest.ts, value: newest.value };
+  } catch (error) {
+    ignoreDamagedEntry(error);
+    return undefined;
+  }
+}
+
+/** Returns a patch that copies the unchanged columns, or undefined if there are none. */
+function difference(base: Buffer, row: Buffer): Uint8Array | undefined {
+  const inBase = new Map<number, readonly [from: number, to: number]>();
+  visitParts(base, (id, from, to) => inBase.set(id, [from, to]));
+  const copies: { from: number; to: number; shift: number }[] = [];
+  visitParts(row, (id, from, to) => {
+    const old = inBase.get(id);
+    if (old === undefined || base.compare(row, from, to, old[0], old[1]) !== 0) return;
+    const [last, shift] = [copies.at(-1), old[0] - from];
+    if (last?.to === from && last.shift === shift) last.to = to;
+    else copies.push({ from, to, shift });
+  });
+  const useful = copies.filter(({ from, to }) => to - from >= COPY_BYTES_MIN);
+  if (useful.length === 0) return undefined;
+  const out = new ByteWriter(256);
+  out.u32(crc32(row, 0, row.length));
+  let at = 0;
+  for (const { from, to, shift } of [...useful, { from: row.length, to: row.length, shift: 0 }]) {
+    out.bytes(row.subarray(at, from));
+    out.varint(from + shift);
+    out.varint(to - from);
+    at = to;
+  }
+  return out.copy();
+}
+
+/** Returns the command with whole rows. Damage causes a rejection, because `olderBases` reads the rows again. */
+export function withoutPatches(command: Writing, store: Store): MaybePromise<Writing> {
+  const { patches = [] } = command;
+  let bases: (VersionInfo | undefined)[] = [];
+  try {
+    bases = patches.map(({ key }) => store.newest(key));
+  } catch (error) {
+    ignoreDamagedEntry(error);
+  }
+  return patches.every(({ baseTs }, i) => bases[i]?.ts === baseTs)
+    ? restored(command, bases)
+    : olderBases(patches, store).then((older) => restored(command, older));
+}
+
+async function olderBases(
+  patches: readonly RowPatch[],
+  store: Store,
+): Promise<(VersionInfo | undefined)[]> {
+  const bases: (VersionInfo | undefined)[] = [];
+  for (const { key, baseTs } of patches) {
+    assert(
+      (store.newest(key)?.ts ?? baseTs) >= baseTs,
+      'a row is older than the base of its patch',
+    );
+    const version = await store.versionAt(key, baseTs);
+    bases.push(version?.ts === baseTs ? version : undefined);
+  }
+  return bases;
+}
+
+function restored(command: Writing, bases: readonly (VersionInfo | undefined)[]): Writing {
+  const writes: Write[] = [...command.writes];
+  for (const [i, { key, bytes }] of (command.patches ?? []).entries()) {
+    const base = bases[i]?.value;
+    if (base !== undefined) writes.push({ key, value: patchedRow(base, bytes) });
+  }
+  return {
+    ...command,
+    writes: writes.sort((a, b) => (a.key < b.key ? -1 : 1)),
+    patches: undefined,
+  };
+}
+
+function patchedRow(base: Uint8Array, patch: Uint8Array): Uint8Array {
+  const reader = new ByteReader(patch);
+  const checksum = reader.u32();
+  const parts: Uint8Array[] = [];
+  while (reader.remaining > 0) {
+    parts.push(reader.bytes());
+    const from = reader.varint();
+    parts.push(base.subarray(from, from + reader.varint()));
+  }
+  const row = Buffer.concat(parts);
+  assert(crc32(row, 0, row.length) === checksum, 'a patch does not fit the stored row');
+  return row;
+}
