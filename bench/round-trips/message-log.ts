@@ -15,12 +15,17 @@ export interface LoggedMessage {
   readonly content: string;
 }
 
-/** Returns the messages that are sent while `work` runs. */
+/** Returns the messages that are sent while `work` runs. `onMessage` gets each one before its frame leaves. */
 export async function logMessages(
   { machines, world }: EmbeddedCluster,
   work: () => Promise<unknown>,
+  onMessage?: (message: LoggedMessage) => void,
 ): Promise<LoggedMessage[]> {
   const log: LoggedMessage[] = [];
+  const add = (message: LoggedMessage): void => {
+    log.push(message);
+    onMessage?.(message);
+  };
   /** The content of each call, by the calling node and the call's id. */
   const calls = new Map<string, string>();
   const stops = machines.map(({ id: from, node }) => {
@@ -31,13 +36,13 @@ export async function logMessages(
       const request = kind === 'reply' ? calls.get(`${to} ${id}`) : undefined;
       if (request !== undefined && request !== '') content += ` (to ${request})`;
       const type = kind === 'reply' ? `${name} reply` : name;
-      log.push({ sentMs: world.nowMs, from, to, type, content });
+      add({ sentMs: world.nowMs, from, to, type, content });
     };
     const stopRaft = transport.watchRaft((to, range, bytes) => {
       const message = decodeMessage(bytes);
       const entries = message.kind === 'append' ? message.entries : [];
       const content = [`r${range}`, ...entries.map(({ data }) => commandKind(data))].join(' ');
-      log.push({ sentMs: world.nowMs, from, to, type: `raft ${message.kind}`, content });
+      add({ sentMs: world.nowMs, from, to, type: `raft ${message.kind}`, content });
     });
     return (): void => {
       transport.onSent = undefined;

@@ -17,7 +17,7 @@ import { aligned, print, reportViolations } from '../table.ts';
 import { calibrate, perTransaction } from './calibration.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
 import { DATA_SETS } from './data-sets.ts';
-import type { ClusterResult, RunOptions } from './simulated-run.ts';
+import type { ClusterResult, RunOptions, ScaleSample } from './simulated-run.ts';
 import { simulateCluster, simulateJoins } from './simulated-run.ts';
 
 const NODES_MAX = 48;
@@ -51,12 +51,14 @@ export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
     const results = await measureLayouts(data, scenarios, sizes, options, flags.placement);
     const lines = scenarios.map((scenario) => {
       const baseline = scenario.baseline ?? scenario;
-      const byLayout = new Map<string, Sample>();
+      const byLayout = new Map<string, ScaleSample>();
       for (const [layout, { samples }] of results) {
         const sample = samples.get(layout === BASELINE ? baseline : scenario);
         if (sample !== undefined) byLayout.set(layout, sample);
       }
       print(`${scenario.name}: ${scenario.title}\n${formatScenario(byLayout)}`);
+      for (const [layout, sample] of byLayout)
+        if (sample.nodes.length > REPLICAS) print(`${layout}:\n${formatNodes(sample)}`);
       const rateIn = (layout: string): number => rateOf(must(byLayout.get(layout)));
       const ratioOn = (nodes: number) => rateIn(`${nodes} nodes, split`) / rateIn(BASELINE);
       const points = sizes.map((nodes) => ({ place: String(nodes), y: ratioOn(nodes) }));
@@ -115,18 +117,45 @@ function rateOf({ operations, simulatedMs }: Sample): number {
 export function formatScenario(samples: ReadonlyMap<string, Sample>): string {
   const [baseline = NaN] = [...samples.values()].map(rateOf);
   const rows = [...samples].map(([layout, sample]) => {
-    const { conflicts, simulatedMs, nodes } = sample;
-    const busy = nodes.map(({ cpuSeconds = NaN }) => (1000 * cpuSeconds) / simulatedMs);
+    const { conflicts } = sample;
+    const busy = busyShares(sample);
     const shares = [meanOf(busy), Math.max(...busy)];
     const countOf = (name: string) => perTransaction(sample, (node) => node.counters[name]);
     return [
       layout,
       rateOf(sample).toFixed(0) + (conflicts === 0 ? '' : ` (${conflicts} retried)`),
       (rateOf(sample) / baseline).toFixed(2),
-      shares.map((share) => `${Math.round(100 * share)}%`).join(', '),
+      shares.map(percent).join(', '),
       (1000 * perTransaction(sample, (node) => node.cpuSeconds)).toFixed(2),
       ...Object.values(TRAFFIC).map((name) => countOf(name).toFixed(2)),
     ];
   });
   return aligned([HEADER, ...rows]);
+}
+
+function busyShares({ nodes, simulatedMs }: Sample): number[] {
+  return nodes.map(({ cpuSeconds = NaN }) => (1000 * cpuSeconds) / simulatedMs);
+}
+
+function percent(share: number): string {
+  return `${Math.round(100 * share)}%`;
+}
+
+/** Returns every node's busy share, and the frames that the busiest and the median node handle in a second. */
+export function formatNodes(sample: ScaleSample): string {
+  const busy = busyShares(sample);
+  const order = [...busy.keys()].sort((a, b) => must(busy[b]) - must(busy[a]));
+  const [busiest, median] = [must(order[0]), must(order[order.length >> 1])];
+  const perSecond = rateOf(sample) / sample.frames.operations;
+  const countsOf = (kind: string): number[] =>
+    [busiest, median].map((at) => (sample.frames.kinds[at]?.get(kind) ?? 0) * perSecond);
+  const kinds = new Set(
+    [busiest, median].flatMap((at) => [...must(sample.frames.kinds[at]).keys()]),
+  );
+  const rows = [...kinds]
+    .sort((a, b) => must(countsOf(b)[0]) - must(countsOf(a)[0]))
+    .map((kind) => [kind, ...countsOf(kind).map((count) => count.toFixed(0))]);
+  const header = ['frames/s', `busiest (node ${busiest + 1})`, `median (node ${median + 1})`];
+  const ratio = (must(busy[busiest]) / must(busy[median])).toFixed(2);
+  return `busy: ${busy.map(percent).join(' ')}; busiest over median: ${ratio}\n${aligned([header, ...rows])}`;
 }

@@ -10,6 +10,8 @@ import type { Load, Sample } from '../machines/closed-loop.ts';
 import { ClosedLoop } from '../machines/closed-loop.ts';
 import { Machines, RealTime } from '../machines/machines.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
+import type { FrameKinds } from './frame-kinds.ts';
+import { countFrames } from './frame-kinds.ts';
 
 const PARTS_PER_NODE = 2;
 /** The cluster idles this long, so that moves end, and tables get the read leases that gateways have asked for. */
@@ -18,6 +20,7 @@ const SETTLE_MS = 6000;
 const WARM_UP_RUNS_PER_CLIENT = 3;
 /** With fewer, the transactions that are in progress at the ends of the window would distort the rate. */
 const MEASURED_RUNS_PER_CLIENT_MIN = 5;
+const COUNTED_RUNS_PER_CLIENT = 2;
 const PLACEMENT = { ms: 300_000, slowdown: 100, clientsPerNode: 2 };
 
 export interface RunOptions {
@@ -29,8 +32,13 @@ export interface RunOptions {
   readonly latency: Latency | undefined;
 }
 
+export interface ScaleSample extends Sample {
+  /** The frames during further operations, which are not timed because counting slows them down. */
+  readonly frames: { readonly operations: number; readonly kinds: FrameKinds };
+}
+
 export interface ClusterResult {
-  readonly samples: ReadonlyMap<Scenario, Sample>;
+  readonly samples: ReadonlyMap<Scenario, ScaleSample>;
   readonly violations: readonly string[];
 }
 
@@ -112,7 +120,7 @@ async function measureAll(
   const realSeconds = (seconds * machines.count) / REPLICAS;
   const leaderOf = (index: number): number => must(ranges[index % ranges.length]?.leader);
   machines.startCpus(new RealTime(), latency);
-  const samples = new Map<Scenario, Sample>();
+  const samples = new Map<Scenario, ScaleSample>();
   for (const scenario of scenarios) {
     const loop = new ClosedLoop(machines, {
       clients,
@@ -123,7 +131,10 @@ async function measureAll(
     await loop.pause(SETTLE_MS);
     await loop.run(WARM_UP_RUNS_PER_CLIENT * clients);
     await loop.measure(0, warmUpSeconds);
-    samples.set(scenario, await loop.measure(MEASURED_RUNS_PER_CLIENT_MIN * clients, realSeconds));
+    const sample = await loop.measure(MEASURED_RUNS_PER_CLIENT_MIN * clients, realSeconds);
+    const operations = COUNTED_RUNS_PER_CLIENT * clients;
+    const kinds = await countFrames(machines.simulated.cluster, () => loop.run(operations));
+    samples.set(scenario, { ...sample, frames: { operations, kinds } });
     await loop.stop();
   }
   const violations = await machines.withSession((session) => data.check(session, parts));

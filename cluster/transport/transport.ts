@@ -157,6 +157,7 @@ export class Transport {
   introduction: Introduction = { own: () => '', refusalOf: () => undefined };
   /** Set by tools that trace the traffic. Raft messages go to `watchRaft` instead. */
   onSent: ((message: SentMessage) => void) | undefined;
+  onFrameSent: ((to: NodeId) => void) | undefined;
   /** Set by the simulator. The caller of a failed handler only sees an unknown outcome, and would hide a bug. */
   onHandlerError: ((error: unknown) => void) | undefined;
   #onRaft: ((from: NodeId, range: RangeId, bytes: Uint8Array) => void) | undefined;
@@ -173,7 +174,10 @@ export class Transport {
     this.#frames = new OutgoingFrames(env, {
       epoch,
       readHlc: () => ports.readHlc(),
-      send: (to, frame) => this.#relay.send(to, frame),
+      send: (to, frame) => {
+        this.onFrameSent?.(to);
+        this.#relay.send(to, frame);
+      },
     });
     this.#peerMonitor = new PeerMonitor(env, {
       ping: (peer, ping) => this.#ping(peer, ping),

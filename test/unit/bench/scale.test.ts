@@ -6,7 +6,7 @@ import { evenLeaders, rangesOf } from '../../../bench/layouts/layouts.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import { splitTables } from '../../../bench/no-retry/split-tables.ts';
 import { DATA_SETS } from '../../../bench/scale/data-sets.ts';
-import { formatScenario } from '../../../bench/scale/scale-command.ts';
+import { formatNodes, formatScenario } from '../../../bench/scale/scale-command.ts';
 import { simulateCluster } from '../../../bench/scale/simulated-run.ts';
 import { INVARIANTS, runMix, setUp } from '../../../bench/scale/tenant-shop.ts';
 
@@ -66,6 +66,11 @@ it("a client at its tenant's leader commits without a request to another node", 
   );
   expect(near).toBeLessThan(0.1);
   expect(anywhere).toBeGreaterThan(0.4);
+  const [report = '', nearReport] = [...result.samples.values()].map(formatNodes);
+  expect(report).toMatch(/^busy: \d+% \d+% \d+%; busiest over median: 1\.\d\d\n/);
+  for (const kind of ['raft', 'range prepare'])
+    expect(report).toMatch(new RegExp(`\\| ${kind} +\\| [1-9]`));
+  expect(nearReport).toContain('| raft');
 });
 
 it("the tenants' shop keeps its invariants, and they notice a lost write", () =>
