@@ -40,8 +40,8 @@ export interface DiskFile {
 
 export interface Disk {
   list(): Promise<string[]>;
-  /** Opens a file for reading and writing. Rejects with `disk_missing` if it does not exist. */
-  open(name: string): Promise<DiskFile>;
+  /** Opens a file, by default also for writing. Rejects with `disk_missing` if it does not exist. */
+  open(name: string, isReadOnly?: boolean): Promise<DiskFile>;
   /** Creates a zero-filled file of `sizeBytes`, and syncs both the file and its directory entry. */
   create(name: string, sizeBytes: number): Promise<DiskFile>;
   /** Replaces a small file atomically and durably. */

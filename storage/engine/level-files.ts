@@ -98,7 +98,7 @@ class FileReader {
   async readAll(name: string): Promise<Buffer | undefined> {
     let file: DiskFile;
     try {
-      file = await this.#disk.open(name);
+      file = await this.#disk.open(name, true);
     } catch (error) {
       if (error instanceof DiskError && error.code === 'disk_missing') return undefined;
       throw error;

@@ -77,9 +77,10 @@ export class NodeDisk implements Disk {
     });
   }
 
-  open(name: string): Promise<DiskFile> {
+  open(name: string, isReadOnly = false): Promise<DiskFile> {
     return attempt(`open ${name}`, async () => {
-      const handle = await despiteShortage(() => fs.promises.open(this.#path(name), OPEN_FLAGS));
+      const flags = isReadOnly ? fs.constants.O_RDONLY : OPEN_FLAGS;
+      const handle = await despiteShortage(() => fs.promises.open(this.#path(name), flags));
       return new NodeDiskFile(name, { handle, hasDsync: HAS_DSYNC }, this.#mode);
     });
   }

@@ -107,7 +107,7 @@ export function delayedDisk(
   });
   return {
     list: () => real.list(),
-    open: async (name) => delayed(await real.open(name)),
+    open: async (name, isReadOnly) => delayed(await real.open(name, isReadOnly)),
     create: async (name, sizeBytes) => delayed(await real.create(name, sizeBytes)),
     replace: (name, bytes) => real.replace(name, bytes),
     readAll: (name) => real.readAll(name),
