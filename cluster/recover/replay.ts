@@ -10,6 +10,7 @@ import { decodeCommand } from '../replica/command.ts';
 import { RangeState } from '../replica/range-state.ts';
 import type { LocalRanges } from '../store/local-blobs.ts';
 import type { GroupLog } from '../store/raft-group.ts';
+import { hasPatches, withoutPatches } from '../replica/row-patches.ts';
 
 export interface Replayed {
   readonly state: RangeState;
@@ -52,7 +53,10 @@ class Replay {
   async replayToEnd(replica: Replayed): Promise<void> {
     const { state } = replica;
     for (const { index, term, data } of this.#entriesAfter(state)) {
-      const command = decodeCommand(data);
+      const logged = decodeCommand(data);
+      const command = hasPatches(logged)
+        ? await withoutPatches(logged, this.#mvcc, state.threshold)
+        : logged;
       const isMerge = command.kind === 'merge';
       if (isMerge && !(await this.#absorbRightRange(RangeState.decode(command.right)))) return;
       if (this.#mvcc.isFull()) await this.#mvcc.whenNotFull();

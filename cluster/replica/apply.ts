@@ -4,8 +4,7 @@
  * state. A command for an attempt that is already decided does nothing, because an abort marker can precede the
  * attempt's own entry in the log.
  *
- * Applying is synchronous, except for splits, commits of large transactions and replayed patches, which read from the
- * store.
+ * Applying is synchronous, except for splits and for commits of large transactions, which read from the store.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
@@ -26,7 +25,8 @@ import { NO_LOCKS } from './transferred-locks.ts';
 import { afterStep } from './merge-marks.ts';
 import type { SplitFence } from './range-state.ts';
 import { RangeState } from './range-state.ts';
-import { withoutPatches } from './row-patches.ts';
+import { hasPatches } from './row-patches.ts';
+import { assert } from '../../base/assert.ts';
 
 export interface Applied {
   /** The new right half, if the command was a split. */
@@ -40,8 +40,7 @@ export function applyCommand(
   mvcc: Mvcc,
   command: Command,
 ): MaybePromise<Applied> {
-  if ((command.kind === 'commit' || command.kind === 'prepare') && command.patches !== undefined)
-    return applyPatched(state, mvcc, command);
+  assert(!hasPatches(command), 'a command must get its whole rows before it is applied');
   const result = applyByKind(state, mvcc, command);
   if (result instanceof Promise) {
     return result.then((applied) => {
@@ -51,14 +50,6 @@ export function applyCommand(
   }
   finishEntry(state, mvcc, command);
   return result;
-}
-
-function applyPatched(
-  state: RangeState,
-  mvcc: Mvcc,
-  command: CommitCommand | PrepareCommand,
-): MaybePromise<Applied> {
-  return thenMaybe(withoutPatches(command, mvcc), (whole) => applyCommand(state, mvcc, whole));
 }
 
 function applyByKind(state: RangeState, mvcc: Mvcc, command: Command): MaybePromise<Applied> {

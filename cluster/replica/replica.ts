@@ -14,7 +14,7 @@
 import { assert } from '../../base/assert.ts';
 import type { Cancellation } from '../../base/cancellation.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { isPromise } from '../../base/maybe-promise.ts';
+import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
 import type { AttemptId, NodeId, RangeId, TxnId } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
@@ -32,7 +32,7 @@ import type { RangeRequest, Write } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import type { Applied } from './apply.ts';
 import { applyCommand } from './apply.ts';
-import type { Command } from './command.ts';
+import type { Command, CommitCommand, PrepareCommand } from './command.ts';
 import { decodeCommand, encodeCommand } from './command.ts';
 import { evaluate } from '../leader/evaluate.ts';
 import { isPublishedByAppends } from './publication.ts';
@@ -51,7 +51,7 @@ import type { Shortcuts } from '../../base/shortcuts.ts';
 import { KEY_MIN } from '../../base/span.ts';
 import { leaderWait } from '../leader/leader-waits.ts';
 import { dropLocksFrom } from '../leader/locks/lock-import.ts';
-import { withPatches } from './row-patches.ts';
+import { hasPatches, withPatches, withoutPatches } from './row-patches.ts';
 import { SINCE } from '../../base/version.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
@@ -346,6 +346,19 @@ export class Replica {
         ? leader.proposalAt(entry.index)
         : undefined;
     const command = proposal?.command ?? decodeCommand(entry.data);
+    return hasPatches(command) ? this.#applyPatched(entry, command) : this.#apply(entry, command);
+  }
+
+  /** RANGE-10: everything that follows an entry, such as the keys that a prepare record blocks, needs all its writes. */
+  #applyPatched(
+    entry: { index: number; term: number },
+    command: CommitCommand | PrepareCommand,
+  ): MaybePromise<Applied> {
+    const whole = withoutPatches(command, this.host.mvcc, this.state.threshold);
+    return thenMaybe(whole, (each) => this.#apply(entry, each));
+  }
+
+  #apply(entry: { index: number; term: number }, command: Command): MaybePromise<Applied> {
     const writes = this.#writesOf(command);
     const result = applyCommand(this.state, this.host.mvcc, command);
     if (isPromise(result)) {

@@ -18,12 +18,12 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key } from '../../base/span.ts';
 import { spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { ignoreDamagedEntry } from '../../storage/engine/engine.ts';
+import { DamagedEntry, ignoreDamagedEntry } from '../../storage/engine/engine.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { VersionInfo } from '../../storage/mvcc/mvcc-types.ts';
 import type { PendingWrites } from '../leader/commit/pending-writes.ts';
 import type { Write } from '../protocol/requests.ts';
-import type { CommitCommand, PrepareCommand, RowPatch } from './command.ts';
+import type { Command, CommitCommand, PrepareCommand, RowPatch } from './command.ts';
 
 type Writing = CommitCommand | PrepareCommand;
 type Store = Pick<Mvcc, 'newest' | 'versionAt'>;
@@ -101,8 +101,19 @@ function difference(base: Buffer, row: Buffer): Uint8Array | undefined {
   return out.copy();
 }
 
-/** Returns the command with whole rows. Damage causes a rejection, because `olderBases` reads the rows again. */
-export function withoutPatches(command: Writing, store: Store): MaybePromise<Writing> {
+export function hasPatches(command: Command): command is Writing & { readonly patches: object } {
+  return (command.kind === 'commit' || command.kind === 'prepare') && command.patches !== undefined;
+}
+
+/**
+ * Returns the command with whole rows. `threshold` is the range's GC threshold. Damage causes a rejection, because
+ * `olderBases` reads the rows again.
+ */
+export function withoutPatches(
+  command: Writing,
+  store: Store,
+  threshold: Timestamp,
+): MaybePromise<Writing> {
   const { patches = [] } = command;
   let bases: (VersionInfo | undefined)[] = [];
   try {
@@ -112,19 +123,20 @@ export function withoutPatches(command: Writing, store: Store): MaybePromise<Wri
   }
   return patches.every(({ baseTs }, i) => bases[i]?.ts === baseTs)
     ? restored(command, bases)
-    : olderBases(patches, store).then((older) => restored(command, older));
+    : olderBases(patches, store, threshold).then((older) => restored(command, older));
 }
 
 async function olderBases(
   patches: readonly RowPatch[],
   store: Store,
+  threshold: Timestamp,
 ): Promise<(VersionInfo | undefined)[]> {
   const bases: (VersionInfo | undefined)[] = [];
   for (const { key, baseTs } of patches) {
-    assert(
-      (store.newest(key)?.ts ?? baseTs) >= baseTs,
-      'a row is older than the base of its patch',
-    );
+    const newestTs = store.newest(key)?.ts;
+    // Only a durable threshold lets a store forget a key, so this replica needs a Raft snapshot.
+    if (newestTs === undefined && threshold < baseTs) throw new DamagedEntry(key);
+    assert((newestTs ?? baseTs) >= baseTs, 'a row is older than the base of its patch');
     const version = await store.versionAt(key, baseTs);
     bases.push(version?.ts === baseTs ? version : undefined);
   }

@@ -15,6 +15,8 @@ import { withBroken } from '../../src/app/sim/mutants.ts';
 import { MvccStore } from '../../storage/mvcc/mvcc-store.ts';
 import { ManualScheduler } from '../support/manual-scheduler.ts';
 import { scaledRuns } from '../support/property-runs.ts';
+import { Stage, increment, read } from './mutants/stage.ts';
+import { LEFT } from './reshaping.ts';
 
 const KEY = `${indexPrefix(100, 1)}a` as Key;
 const encode = compileRowEncoder(
@@ -67,11 +69,12 @@ async function logOf(steps: readonly Step[]) {
   return { log, rows: commands.map(({ writes }) => writes[0]!.value ?? undefined) };
 }
 
-async function apply(store: MvccStore, entries: readonly Buffer[]): Promise<void> {
+async function apply(store: MvccStore, entries: readonly Buffer[], threshold = 0): Promise<void> {
   for (const entry of entries) {
     const { writes, ts, attemptId } = await withoutPatches(
       decodeCommand(entry) as CommitCommand,
       store,
+      threshold as Timestamp,
     );
     store.apply(writes, ts, attemptId);
   }
@@ -97,7 +100,7 @@ async function wrongAfterCrash(
   for (let done = await store.collect(thresholds); done.resume !== undefined;)
     done = await store.collect(thresholds, done.resume);
   store = await open(engine.crash(() => true));
-  await apply(store, log.slice(durable));
+  await apply(store, log.slice(durable), threshold);
   const wrong: number[] = [];
   for (let ts = Math.max(1, threshold); ts <= rows.length; ts++) {
     const found = await store.get(KEY, ts as Timestamp);
@@ -127,4 +130,28 @@ it('logs only the changed columns', async () => {
 it('loses a write if its base is older than the write in flight', async () => {
   expect(await wrongAfterCrash(COUNTED, 2, 2, 2)).toEqual([]);
   expect(await withBroken('RANGE-10', () => wrongAfterCrash(COUNTED, 2, 2, 2))).toEqual([3]);
+});
+
+it('counts a row that has vanished as damage', async () => {
+  const { log } = await logOf(COUNTED);
+  await expect(apply(await open(new CrashEngine()), log.slice(1))).rejects.toThrow('damaged');
+});
+
+it('blocks the patched row of a prepare record that a new leader applies', async () => {
+  const stage = await Stage.start(3);
+  await stage.sql(1, "UPDATE t SET pad = repeat('x', 1000)");
+  const writer = await stage.connect(2, 'BEGIN', increment(1), increment(101));
+  await stage.untilBlocked();
+  stage.holdCommitDecisions();
+  // The followers get the record, but do not learn that it is committed.
+  stage.holdRaft(
+    LEFT,
+    (message) => message.from === 1 && (message.kind !== 'append' || message.entries.length === 0),
+  );
+  expect(await writer.run('COMMIT')).toBe('COMMIT');
+  stage.cluster.crash(1);
+  await stage.untilNode1IsReplaced();
+  const reader = await stage.connect(3);
+  expect(await stage.finish(reader.send(read(1)))).toBe('1');
+  expect(stage.cluster.fatal).toEqual([]);
 });
