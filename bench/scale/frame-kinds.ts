@@ -1,6 +1,6 @@
 /** Counts the frames that each simulated node sends and receives, by the kinds of their messages. */
 import { must } from '../../base/assert.ts';
-import type { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
+import type { SimulatedCluster } from '../layouts/simulated-cluster.ts';
 import type { LoggedMessage } from '../round-trips/message-log.ts';
 import { logMessages } from '../round-trips/message-log.ts';
 
@@ -8,7 +8,7 @@ import { logMessages } from '../round-trips/message-log.ts';
 export type FrameKinds = readonly ReadonlyMap<string, number>[];
 
 export async function countFrames(
-  cluster: EmbeddedCluster,
+  { cluster }: SimulatedCluster,
   work: () => Promise<unknown>,
 ): Promise<FrameKinds> {
   const counts = new Map(cluster.machines.map(({ id }) => [id, new Map<string, number>()]));

@@ -133,7 +133,7 @@ async function measureAll(
     await loop.measure(0, warmUpSeconds);
     const sample = await loop.measure(MEASURED_RUNS_PER_CLIENT_MIN * clients, realSeconds);
     const operations = COUNTED_RUNS_PER_CLIENT * clients;
-    const kinds = await countFrames(machines.simulated.cluster, () => loop.run(operations));
+    const kinds = await countFrames(machines.simulated, () => loop.run(operations));
     samples.set(scenario, { ...sample, frames: { operations, kinds } });
     await loop.stop();
   }
