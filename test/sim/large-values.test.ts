@@ -6,6 +6,7 @@ import { must } from '../../base/assert.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import { TS_MAX } from '../../base/timestamp.ts';
 import { pieceSpanOf } from '../../storage/mvcc/large/piece-keys.ts';
+import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 
 const BYTES = 192_000;
 /** The text does not compress, and has its own value in each row. */
@@ -160,6 +161,15 @@ describe.each(['the leader', 'a node without a replica'])('at %s', (place) => {
   ])('%s reads none', async (sql) => {
     const { answer, values } = await measure(sql);
     expect([answer, values]).toEqual([expect.stringMatching(/^[A-Z]{5}/), 0]);
+  });
+
+  it('builds an index and validates constraints online without them', async () => {
+    const change =
+      'ALTER TABLE doc ADD UNIQUE (title, id), ADD FOREIGN KEY (seen) REFERENCES note, ADD CHECK (id < 99)';
+    const { answer, values } = await withBulkSizes({ onlineRowsMin: 1 }, () => measure(change));
+    expect([answer, values]).toEqual(['ALTER TABLE', 0]);
+    const failing = () => measure("ALTER TABLE doc ADD CHECK (body LIKE 'x%')");
+    expect((await withBulkSizes({ onlineRowsMin: 1 }, failing)).answer).toBe('23514');
   });
 
   it.each([

@@ -40,6 +40,8 @@ export type RowStep =
       readonly table: TableDescriptor;
       readonly name: string;
       readonly verify: (row: Row) => void;
+      /** The columns of `table` whose large values it needs. */
+      readonly ordinals: readonly number[];
     };
 
 export interface TableWork {
@@ -171,6 +173,7 @@ export class RowWork extends TableRewrite {
       table,
       name,
       verify: (row) => verify(row[ordinal] ?? null),
+      ordinals: [ordinal],
     });
   }
 
@@ -178,9 +181,10 @@ export class RowWork extends TableRewrite {
     table: TableDescriptor,
     name: string,
     verify: (row: Row) => void,
+    ordinals: Iterable<number> = table.columns.keys(),
   ): Steps<void> {
-    if (!hasStoredRows(table)) return yield* super.verifyRows(table, name, verify);
-    this.#workOn(table).steps.push({ kind: 'check', table, name, verify });
+    if (!hasStoredRows(table)) return yield* super.verifyRows(table, name, verify, ordinals);
+    this.#workOn(table).steps.push({ kind: 'check', table, name, verify, ordinals: [...ordinals] });
   }
 
   override *verifyForeignKey(check: ForeignKeyCheck): Steps<void> {

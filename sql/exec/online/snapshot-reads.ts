@@ -9,6 +9,7 @@ import type {
   KvVersion,
   ScanOptions,
   SessionTxn,
+  TableFence,
 } from '../../../base/kv/kv-txn.ts';
 import { publishedTimestamp } from '../../../base/kv/run-transaction.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -49,8 +50,10 @@ export class SnapshotReads implements CheckReads {
     return (await this.getMany(keys)).map((value) => value !== undefined);
   }
 
-  scan(span: Span, _table?: unknown, options: ScanOptions = {}): KvCursor {
-    return new ResumingCursor(this.#ports, this.#tsOf(span.start), span, options);
+  /** The fence only names the large values to fetch, because its version may not be committed yet. */
+  scan(span: Span, table?: TableFence, options: ScanOptions = {}): KvCursor {
+    const wanted = { ...options, largeColumns: table?.largeColumns ?? options.largeColumns };
+    return new ResumingCursor(this.#ports, this.#tsOf(span.start), span, wanted);
   }
 
   #read<T>(
@@ -135,8 +138,8 @@ class ResumingCursor implements KvCursor {
 
   #advance(last: Key, count: number): void {
     const { start, end } = this.#span;
-    const { reverse = false, limit } = this.#options;
+    const { reverse = false, limit, largeColumns } = this.#options;
     this.#span = reverse ? { start, end: last } : { start: keyAfter(last), end };
-    if (limit !== undefined) this.#options = { reverse, limit: limit - count };
+    if (limit !== undefined) this.#options = { reverse, limit: limit - count, largeColumns };
   }
 }

@@ -28,8 +28,9 @@ import { codecOf, type IndexCodec, type TableCodec } from '../tables/table-codec
 import { emptyRow } from '../tables/table-writer.ts';
 import type { Copy, CopyPorts, Fill, FillPlace } from './copy-ports.ts';
 import { RowPipeline } from './row-pipeline.ts';
-import type { TableWork } from './row-work.ts';
+import type { RowStep, TableWork } from './row-work.ts';
 import { storableRowCheck } from '../tables/storable-rows.ts';
+import { neededByUpdate } from '../tables/needed-values.ts';
 
 export interface CopyTarget {
   /** The table as it will be published. Its primary index is that of the source, unless the rows are rewritten. */
@@ -58,6 +59,8 @@ export class TableCopy implements Copy {
   readonly #isRewritten: boolean;
   readonly #hasNewKeys: boolean;
   readonly #keepsValues: boolean;
+  /** The ids of the columns whose large values the steps need. Undefined means all. */
+  readonly #largeColumns: readonly number[] | undefined;
   readonly #keyMap: Key | undefined;
 
   constructor(ports: CopyPorts, work: TableWork, { table, indexIds, keyMapId }: CopyTarget) {
@@ -69,6 +72,9 @@ export class TableCopy implements Copy {
     this.#hasSteps = work.steps.length > 0;
     this.#isRewritten = table.primary.id !== work.source.primary.id;
     this.#hasNewKeys = keyMapId !== undefined;
+    const needsAll =
+      this.#isRewritten || storableRowCheck(table, ports.kv.clusterVersion()) !== undefined;
+    this.#largeColumns = needsAll ? undefined : work.steps.flatMap(columnsNeededBy);
     this.#keepsValues = keepsValues(work, table);
     this.#keyMap =
       keyMapId === undefined || this.#keepsValues
@@ -134,7 +140,9 @@ export class TableCopy implements Copy {
     const writer = this.#writer;
     const { start, end } = this.#reader.span;
     yield* this.#deleteLeftovers(fill, from);
-    const cursor = fill.source.scan({ start: from.next ?? start, end }, undefined);
+    const cursor = fill.source.scan({ start: from.next ?? start, end }, undefined, {
+      largeColumns: this.#largeColumns,
+    });
     const sorter = new EntrySorter(writer.prefix, this.#ports);
     const yielder = new Yielder(this.#ports, ROWS_PER_WRITE);
     let { rowCount, last } = from;
@@ -361,4 +369,11 @@ function withValues(keys: readonly Key[], values: readonly (Uint8Array | undefin
     const value = values[i];
     return value === undefined ? [] : { key, value };
   });
+}
+
+function columnsNeededBy(step: RowStep): number[] {
+  const { table } = step;
+  const ordinals =
+    step.kind === 'check' ? [...step.ordinals, ...neededByUpdate(table, [])] : table.columns.keys();
+  return Array.from(ordinals, (ordinal) => must(table.columns[ordinal]).id);
 }
