@@ -84,6 +84,12 @@ export interface BulkSizes {
   readonly copyBatchRows: number;
   /** A publisher's transaction with more bytes of messages is not kept in memory, but applied in such segments. */
   readonly sourceSegmentBytes: number;
+  /**
+   * A cluster of N members uses delegates if N is at least `crowdMembersMin`, and more than `crowdFactor * sqrt(N)`
+   * nodes use one server at the same time (delegates.ts).
+   */
+  readonly crowdMembersMin: number;
+  readonly crowdFactor: number;
 }
 
 export const bulkSizes: BulkSizes = {
@@ -125,4 +131,6 @@ export const bulkSizes: BulkSizes = {
   copyBatchBytes: 8 << 20,
   copyBatchRows: 200_000,
   sourceSegmentBytes: 4 << 20,
+  crowdMembersMin: 10,
+  crowdFactor: 2,
 };

@@ -55,6 +55,8 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     copyBatchBytes: 1000,
     copyBatchRows: 5 << (seed % 3),
     sourceSegmentBytes: 300 << (seed % 4),
+    crowdMembersMin: bulkSizes.crowdMembersMin,
+    crowdFactor: bulkSizes.crowdFactor,
   };
   const settings = {
     memoryTableBytes: around(20_000),
