@@ -13,6 +13,8 @@ import type { NodeInfo } from './kv/kv-client.ts';
 /** A node counts once in this time, so that one fast client is no crowd. */
 const SLOT_MS = 5;
 const WINDOW_MS = 50;
+/** A group has this many times sqrt(N) members. Its members can take turns, but the server cannot. */
+const GROUP_FACTOR = 1.25;
 /** How long a node uses its delegate after a server has reported a crowd. */
 export const CROWD_MS = 250;
 
@@ -81,10 +83,16 @@ export function groupOf(
     .filter(({ locality }) => firstTierOf(locality) === firstTierOf(own.locality))
     .map(({ nodeId }) => nodeId)
     .sort((a, b) => a - b);
-  const groups = Math.ceil(near.length / Math.ceil(Math.sqrt(nodes.length)));
+  const groups = Math.ceil(near.length / Math.ceil(GROUP_FACTOR * Math.sqrt(nodes.length)));
   const index = near.indexOf(self) % groups;
-  const group = near.filter((_, i) => i % groups === index);
-  const first = salt % group.length;
+  return rotated(
+    near.filter((_, i) => i % groups === index),
+    salt,
+  );
+}
+
+export function rotated(group: readonly NodeId[], by: number): NodeId[] {
+  const first = by % group.length;
   return [...group.slice(first), ...group.slice(0, first)];
 }
 

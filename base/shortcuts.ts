@@ -46,6 +46,12 @@ export const SHORTCUTS = [
   'unheard-notifications',
   /** The leader appends the notifications of a transaction that has done nothing else (NOTIFY-1). */
   'notify-at-leader',
+  /** A frame stays open for more messages while its node has other frames to write, or no client waits for it. */
+  'shared-frames',
+  /** While many nodes run clock rounds, one node of each group runs them for the others (CLOCK-8). */
+  'delegated-rounds',
+  /** The reply to a first lock request stays valid until the gather beside it has ended (TXN-50). */
+  'row-leases',
 ] as const;
 
 /** Earlier releases had these too. The flag still accepts them. */

@@ -40,6 +40,8 @@ export const SINCE = {
   intervalKeys: 7,
   /** Log entries with `rowBytesMax`, rows with references, and the range request `largeValues`. */
   largeValues: 7,
+  /** Clock rounds through a delegate. An older node would not answer them. */
+  delegatedRounds: 7,
   /** Log entries with `patches`. */
   rowPatches: 7,
   /** Advisory locks without records, and the registrations of their nodes. */

@@ -23,6 +23,8 @@
  *   or been forwarded to every timestamp committed in that range, and this node leads them all.
  * - CLOCK-6: a timestamp may be published before its commit is known (`publishAhead`). It counts as published only
  *   when a round with at least that timestamp has finished (`whenPublished`).
+ * - CLOCK-8: another node can run a round for this one, if it begins that round after the request has arrived
+ *   (round-delegates.ts).
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
@@ -55,6 +57,21 @@ export interface ClockPeers {
   isVotingMember(): boolean;
 }
 
+/** See round-delegates.ts. */
+export interface Delegation {
+  /** Whether this node should reach the acceptors only through its shared rounds. */
+  readonly isCrowded: boolean;
+  /** Counts a request for this acceptor's clock that stands for `weight` nodes. */
+  noteRequest(from: NodeId, weight: number): void;
+  /** Sends a round to this node's delegate, and returns that node. Returns undefined if it has none. */
+  send(request: RoundRequest): NodeId | undefined;
+  noteLate(delegate: NodeId): void;
+  /** Records a finished round that has served other nodes. */
+  noteServed(beganMs: number, tookMs: number): void;
+  /** The earliest monotonic time for the round after that one. */
+  readonly nextRoundMs: number | undefined;
+}
+
 interface Waiter {
   readonly resolve: (ts: Timestamp) => void;
   /** Set only for callers that prefer an error to waiting indefinitely for a majority. */
@@ -70,6 +87,9 @@ interface Round {
   isBackground: boolean;
   beganMs: number;
   waiters: Waiter[];
+  /** The number of other nodes' rounds that this one serves. Such a round is never delegated, so there are no chains. */
+  served: number;
+  delegate: NodeId | undefined;
 }
 
 /**
@@ -93,6 +113,7 @@ const RESEND_MS = 150;
 export const MAJORITY_MAX_MS = 4000;
 
 export class QuorumClock {
+  delegation: Delegation | undefined;
   readonly #self: NodeId;
   readonly #env: Env;
   readonly #hlc: Hlc;
@@ -170,8 +191,9 @@ export class QuorumClock {
     const rounds = this.#openRounds();
     const ts = rounds.reduce((highest, round) => maxTimestamp(highest, round.ts), TS_ZERO);
     const waiters = rounds.flatMap((round) => round.waiters);
+    const served = rounds.reduce((sum, round) => sum + round.served, 0);
     this.#inFlight = [];
-    this.#begin({ number: 0, ts, isBackground: false, beganMs: 0, waiters });
+    this.#begin({ ...newRound(ts, false), waiters, served });
   }
 
   /** Returns whether the acceptors are exactly these nodes, with no change in progress. */
@@ -207,6 +229,11 @@ export class QuorumClock {
   /** Whether rounds follow each other without a pause. Any recent timestamp is then published soon, without a request. */
   get isBusy(): boolean {
     return this.#wasQueued && this.hasRounds;
+  }
+
+  /** Whether the acceptors have too many requests for opening rounds and relayed gathers, which no delegate combines. */
+  get isCrowded(): boolean {
+    return this.delegation?.isCrowded === true;
   }
 
   /** Whether a round is in flight, or about to begin. */
@@ -259,6 +286,19 @@ export class QuorumClock {
   /** Like `tryPublish`, for periodic work. No other caller waits for this round to finish. */
   publishInBackground(ts: Timestamp): Promise<Timestamp> {
     return this.#join(ts, true, true);
+  }
+
+  /** Like `tryPublish`, for the round of a node whose delegate this one is. */
+  runForPeer(ts: Timestamp): Promise<Timestamp> {
+    if (this.#next?.served === 0) {
+      // The round may now be due sooner.
+      this.#overlap?.cancel();
+      this.#overlap = undefined;
+    }
+    const next = this.#want(ts, false);
+    const round = isBroken('CLOCK-8') ? (this.#inFlight[0] ?? next) : next;
+    round.served++;
+    return this.#waitFor(round, true);
   }
 
   /** Starts to publish a timestamp that `whenPublished` will probably be asked for. */
@@ -319,6 +359,7 @@ export class QuorumClock {
   onRound(from: NodeId, request: RoundRequest): void {
     this.#hlc.forward(request.ts);
     if (!this.#peers.isVotingMember()) return;
+    this.delegation?.noteRequest(from, 1 + (request.served ?? 0));
     const answer = (): void => {
       this.#peers.sendAnswer(from, { round: request.round, ts: shown });
     };
@@ -342,6 +383,15 @@ export class QuorumClock {
     if (last >= 0) this.#finish(last + 1);
   }
 
+  /** Handles the result of a delegate's round. It also finishes the earlier rounds (CLOCK-6). */
+  onDelegated(from: NodeId, answer: RoundAnswer): void {
+    const at = this.#inFlight.findIndex(({ number }) => number === answer.round);
+    if (this.#inFlight[at]?.delegate !== from) return;
+    reached('clock: a delegate ran a round');
+    this.#highest = maxTimestamp(this.#highest, answer.ts);
+    this.#finish(at + 1);
+  }
+
   /**
    * CLOCK-6: a reply to a later round counts too, because that round began later and carries at least the same `ts`.
    */
@@ -363,7 +413,7 @@ export class QuorumClock {
   /** Returns the next round, which will publish `ts`. */
   #want(ts: Timestamp, isBackground: boolean): Round {
     if (this.#next === undefined && !isBackground) this.#wasQueued = this.#waitMs() > 0;
-    const next = (this.#next ??= { number: 0, ts, isBackground, beganMs: 0, waiters: [] });
+    const next = (this.#next ??= newRound(ts, isBackground));
     next.ts = maxTimestamp(next.ts, ts);
     next.isBackground &&= isBackground;
     this.#scheduleRound();
@@ -393,10 +443,14 @@ export class QuorumClock {
 
   /** Returns how long the next round must wait, unless the previous one finishes sooner. */
   #waitMs(): number {
-    const previous = this.#inFlight.findLast((round) => !round.isBackground);
-    return previous === undefined
-      ? 0
-      : previous.beganMs + OVERLAP_MS - this.#env.clock.monotonicMs();
+    // Two nodes may take each other for the delegate, so a round for others does not wait for a delegated one.
+    const isServing = (this.#next?.served ?? 0) > 0;
+    const previous = this.#inFlight.findLast(
+      (round) => !round.isBackground && !(isServing && round.delegate !== undefined),
+    );
+    const dueMs =
+      previous === undefined ? this.delegation?.nextRoundMs : previous.beganMs + OVERLAP_MS;
+    return dueMs === undefined ? 0 : dueMs - this.#env.clock.monotonicMs();
   }
 
   #begin(round: Round): void {
@@ -408,6 +462,11 @@ export class QuorumClock {
     round.beganMs = this.#env.clock.monotonicMs();
     this.#roundsTotal++;
     if (this.#inFlight.push(round) === 1) this.#resendAfter(this.slowMs);
+    // A change of the acceptors and the rebuilding of a node rely on replies of the acceptors themselves.
+    if (this.isCrowded && round.served === 0 && this.#isSettled() && this.#peers.isVotingMember()) {
+      round.delegate = this.delegation?.send({ round: round.number, ts: round.ts });
+      if (round.delegate !== undefined) return;
+    }
     const { members, outgoing } = this.#acceptors;
     const majority = outgoing.length === 0 ? Math.floor(members.length / 2) + 1 : Infinity;
     this.#send(round, this.#peersByLastReply.slice(0, majority - (this.#isAcceptor() ? 1 : 0)));
@@ -419,6 +478,7 @@ export class QuorumClock {
       const [oldest, newest] = [this.#inFlight[0], this.#inFlight.at(-1)];
       if (oldest === undefined || newest === undefined) return;
       reached('clock: a slow round was resent to all acceptors');
+      if (oldest.delegate !== undefined) this.delegation?.noteLate(oldest.delegate);
       this.#rejectOverdue();
       this.#resendAfter(RESEND_MS);
       const silent = this.#peersByLastReply.filter(
@@ -428,8 +488,8 @@ export class QuorumClock {
     });
   }
 
-  #send({ number: round, ts }: Round, acceptors: readonly NodeId[]): void {
-    for (const acceptor of acceptors) this.#peers.sendRound(acceptor, { round, ts });
+  #send({ number: round, ts, served }: Round, acceptors: readonly NodeId[]): void {
+    for (const acceptor of acceptors) this.#peers.sendRound(acceptor, { round, ts, served });
     if (!this.#isAcceptor() || this.#hasAnswered(this.#self, round)) return;
     this.#hlc.forward(ts);
     const shown = this.#hlc.read();
@@ -484,10 +544,11 @@ export class QuorumClock {
     const nowMs = this.#env.clock.monotonicMs();
     this.#resend?.cancel();
     this.#hlc.forward(this.#highest);
-    for (const { number, ts, beganMs, waiters } of this.#inFlight.splice(0, count)) {
+    for (const { number, ts, beganMs, waiters, served } of this.#inFlight.splice(0, count)) {
       this.#lastFinished = number;
       this.#published = maxTimestamp(this.#published, ts);
       this.#roundTripMs = nowMs - beganMs;
+      if (served > 0) this.delegation?.noteServed(beganMs, this.#roundTripMs);
       for (const waiter of waiters) waiter.resolve(this.#highest);
     }
     const [oldest] = this.#inFlight;
@@ -496,6 +557,10 @@ export class QuorumClock {
     this.#overlap = undefined;
     if (this.#next !== undefined) this.#scheduleRound();
   }
+}
+
+function newRound(ts: Timestamp, isBackground: boolean): Round {
+  return { number: 0, ts, isBackground, beganMs: 0, waiters: [], served: 0, delegate: undefined };
 }
 
 /** Returns the other acceptors. Their order depends on the node, so that the rounds of all nodes spread over them. */

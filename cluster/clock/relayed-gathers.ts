@@ -61,6 +61,7 @@ export class RelayedGathers {
     this.#ports = ports;
     this.#lastTicket = Math.floor(env.random.next() * FIRST_TICKET_MAX);
     transport.register(MESSAGES.clockRelay, (relay, { from }) => {
+      ports.clock.delegation?.noteRequest(from, 1);
       if (accepts(from)) this.#forward(relay);
     });
     transport.register(MESSAGES.clockRelayed, (relay, { from }) => {
@@ -73,7 +74,8 @@ export class RelayedGathers {
   /** Returns the ticket for a request that is about to go to `leader`, or undefined if there will be no relay. */
   ask(leader: NodeId): number | undefined {
     const { self, env, clock, isEnabled } = this.#ports;
-    if (leader === self || clock.isMajorityWith(leader) || !isEnabled) return undefined;
+    if (leader === self || clock.isMajorityWith(leader) || !isEnabled || clock.isCrowded)
+      return undefined;
     if (clock.majorityWith(leader).length === 0 || clock.reading() === undefined) return undefined;
     if (this.#unsent.size === 0) {
       const previousMs = this.#wantedMs;

@@ -114,7 +114,7 @@ function dispatch(
     case 'awaitCommit':
       return awaitCommit(replica, leader, request);
     case 'release':
-      return releaseLocks(leader, request);
+      return releaseLocks(replica, leader, request);
     case 'idle':
       leader.reservations.noteIdle(request.txnId, request.idleMs);
       return { kind: 'done' };

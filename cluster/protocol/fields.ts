@@ -75,6 +75,16 @@ export function optional<T>({ write, read }: Field<T>): Field<T | undefined> {
   };
 }
 
+/** An optional field at the very end of a body. A release that lacks it neither sends nor reads it. */
+export function trailing<T>({ write, read }: Field<T>): Field<T | undefined> {
+  return {
+    write(out, value) {
+      if (value !== undefined) write(out, value);
+    },
+    read: (reader) => (reader.remaining === 0 ? undefined : read(reader)),
+  };
+}
+
 export function list<T>({ write, read }: Field<T>): Field<readonly T[]> {
   return {
     write(out, items) {

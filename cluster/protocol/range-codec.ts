@@ -46,6 +46,7 @@ import {
   optional,
   plain,
   record,
+  trailing,
   union,
 } from './fields.ts';
 import { hasFilters, readFilters, writeFilters } from './filter-codec.ts';
@@ -276,6 +277,7 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     hasOverlap: BOOL,
     hasNoLaterCommit: BOOL,
     changedKey: optional(KEY),
+    leasedUntil: trailing(TS),
   },
   lockRefused: { reason: plain() },
   revalidated: { isUnchanged: BOOL, changedKey: optional(KEY) },

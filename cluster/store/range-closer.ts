@@ -25,7 +25,7 @@ import type { Store } from './store.ts';
 export interface RangeCloserPorts {
   readonly self: NodeId;
   readonly hlc: Hlc;
-  readonly clock: Pick<QuorumClock, 'reading'>;
+  readonly clock: Pick<QuorumClock, 'reading' | 'delegation' | 'acceptors'>;
   readonly store: Pick<Store, 'group' | 'inKeyOrder'>;
   /** Returns whether this node accepts Raft and clock messages from the peer. */
   readonly accepts: (peer: NodeId) => boolean;
@@ -53,10 +53,11 @@ export class RangeCloser {
   }
 
   #answer(from: NodeId, request: OpeningRequest): OpeningReply | undefined {
-    const { hlc, clock, store, accepts, contention } = this.#ports;
+    const { self, hlc, clock, store, accepts, contention } = this.#ports;
     hlc.forward(request.ts);
     const ts = accepts(from) ? clock.reading() : undefined;
     if (ts === undefined) return undefined;
+    if (clock.acceptors.members.includes(self)) clock.delegation?.noteRequest(from, 1);
     const { highestSeen } = hlc;
     const closed: ClosedRange[] = [];
     const followed: RangeTerm[] = [];

@@ -1,11 +1,15 @@
 /**
  * The frames that a node is filling, one for each peer. A socket write costs more than most messages do, so a frame
- * leaves only at the end of the event-loop iteration. If no client waits for any of its messages, it stays open for the
- * next message that one does wait for, up to `DELAY_MAX_MS`.
+ * leaves at the end of the event-loop iteration at the earliest. Its most urgent message decides when (`Urgency`).
+ *
+ * With many peers, few messages of one iteration have the same destination. So an iteration writes only the oldest
+ * `WRITES_MAX` frames, and the node handles new input before it writes the next ones. Without input, that takes
+ * microseconds. At a saturated node, requests have to queue anyway. They now queue here, where they share frames.
  *
  * The stamp is taken when the frame is sent, not when its first message is added. The receiver forwards its HLC to the
  * stamp before it handles any message, so its HLC is at least what the sender's was when any of them was written.
  */
+import { must } from '../../base/assert.ts';
 import { ByteWriter } from '../../base/bytes.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { NodeId } from '../../base/ids.ts';
@@ -13,7 +17,18 @@ import type { Timestamp } from '../../base/timestamp.ts';
 
 export const KIND_GENERATION = 8;
 
-const DELAY_MAX_MS = 50;
+/**
+ * - `urgent`: many clients wait for the message. The frame leaves in this iteration.
+ * - `prompt`: a client waits for the message.
+ * - `idle`: no client is known to wait. The frame leaves in the first iteration that has no prompt one to write.
+ * - `late`: no client can be waiting. The frame stays open even on an idle node.
+ */
+export type Urgency = 'urgent' | keyof typeof DELAY_MAX_MS;
+
+/** A node of three has two peers, so none of its prompt frames has to wait. */
+const WRITES_MAX = 2;
+/** A frame that has waited this long leaves at the end of the iteration, however many others do. */
+const DELAY_MAX_MS = { prompt: 10, idle: 20, late: 50 };
 /** A frame that reaches this size is sent at once, without waiting for the end of the event-loop iteration. */
 const FRAME_BYTES_HIGH = 1 << 20;
 const INITIAL_BYTES = 4096;
@@ -23,6 +38,8 @@ const BLANK_STAMP = new Uint8Array(32);
 interface FramePorts {
   /** Random id of this process. Within an epoch, the frames to each peer are numbered from 1. */
   readonly epoch: number;
+  /** The shortcut `shared-frames`. Without it, all frames leave at the end of each iteration. */
+  readonly mayHold: boolean;
   readonly readHlc: () => Timestamp;
   readonly send: (to: NodeId, frame: Uint8Array) => void;
 }
@@ -31,15 +48,20 @@ export interface Frame {
   readonly to: NodeId;
   out: ByteWriter;
   sentCount: number;
-  /** Whether the frame leaves at the end of this iteration. */
-  isDue: boolean;
+  /** Undefined while the frame is empty. An urgent frame is a prompt one whose deadline has passed. */
+  urgency: Exclude<Urgency, 'urgent'> | undefined;
+  /** The monotonic time at which the frame must leave. Infinity until it has been left out of an iteration. */
+  deadlineMs: number;
 }
 
 export class OutgoingFrames {
   readonly #env: Env;
   readonly #ports: FramePorts;
   readonly #frames = new Map<NodeId, Frame>();
-  #due: Frame[] = [];
+  /** The frames of each urgency, oldest first. `#idle` may list frames that have become prompt since. */
+  #prompt: Frame[] = [];
+  #idle: Frame[] = [];
+  #isScheduled = false;
   #hasTimer = false;
   #generation = 0;
 
@@ -59,7 +81,13 @@ export class OutgoingFrames {
     this.#env.counters.netMessagesSent++;
     let frame = this.#frames.get(to);
     if (frame === undefined) {
-      frame = { to, out: new ByteWriter(INITIAL_BYTES), sentCount: 0, isDue: false };
+      frame = {
+        to,
+        out: new ByteWriter(INITIAL_BYTES),
+        sentCount: 0,
+        urgency: undefined,
+        deadlineMs: Infinity,
+      };
       this.#frames.set(to, frame);
     }
     const { out } = frame;
@@ -74,36 +102,83 @@ export class OutgoingFrames {
     return frame;
   }
 
-  end(frame: Frame, mayDelay = false): void {
-    if (frame.out.length >= FRAME_BYTES_HIGH) this.#send([frame]);
-    else if (frame.isDue) return;
-    else if (mayDelay) this.#limitDelay();
-    else {
-      frame.isDue = true;
-      if (this.#due.push(frame) === 1) this.#env.scheduler.deferLast(this.#sendDue);
+  end(frame: Frame, urgency: Urgency = 'prompt'): void {
+    if (frame.out.length >= FRAME_BYTES_HIGH) {
+      this.#sendEarly([frame]);
+      return;
     }
+    if (urgency === 'urgent') frame.deadlineMs = -Infinity;
+    const before = frame.urgency;
+    if (before === 'prompt' || before === urgency) return;
+    if (urgency === 'prompt' || urgency === 'urgent' || !this.#ports.mayHold) {
+      frame.urgency = 'prompt';
+      this.#prompt.push(frame);
+    } else if (urgency === 'idle') {
+      frame.urgency = 'idle';
+      this.#idle.push(frame);
+    } else {
+      if (before === undefined) this.#keepOpen(frame);
+      return;
+    }
+    if (!this.#isScheduled) this.#env.scheduler.deferLast(this.#sendDue);
+    this.#isScheduled = true;
   }
 
   /** Sends all frames now. */
   flush(): void {
-    this.#send([...this.#frames.values()]);
+    this.#sendEarly([...this.#frames.values()]);
   }
 
-  #limitDelay(): void {
-    if (this.#hasTimer) return;
-    this.#hasTimer = true;
-    this.#env.scheduler.after(DELAY_MAX_MS, () => {
-      this.#hasTimer = false;
-      for (const frame of this.#frames.values()) if (frame.out.length > 0) this.end(frame);
-    });
+  #sendEarly(frames: readonly Frame[]): void {
+    this.#send(frames);
+    this.#prompt = this.#prompt.filter(({ urgency }) => urgency === 'prompt');
+    this.#idle = this.#idle.filter(isIdle);
   }
+
+  #keepOpen(frame: Frame): void {
+    frame.urgency = 'late';
+    frame.deadlineMs = this.#env.clock.monotonicMs() + DELAY_MAX_MS.late;
+    if (!this.#hasTimer) this.#env.scheduler.after(DELAY_MAX_MS.late, this.#endLate);
+    this.#hasTimer = true;
+  }
+
+  /** Timers have a resolution of a millisecond, so a frame with less time left is due. */
+  readonly #endLate = (): void => {
+    const nowMs = this.#env.clock.monotonicMs();
+    let nextMs = Infinity;
+    for (const frame of this.#frames.values()) {
+      if (frame.urgency !== 'late') continue;
+      if (frame.deadlineMs < nowMs + 1) this.end(frame);
+      else nextMs = Math.min(nextMs, frame.deadlineMs);
+    }
+    this.#hasTimer = nextMs < Infinity;
+    if (this.#hasTimer) this.#env.scheduler.after(nextMs - nowMs, this.#endLate);
+  };
 
   readonly #sendDue = (): void => {
-    const frames = this.#due;
-    this.#due = [];
-    for (const frame of frames) frame.isDue = false;
-    this.#send(frames);
+    let due = this.#prompt;
+    if (this.#idle.length > 0 || (due.length > WRITES_MAX && this.#ports.mayHold))
+      due = this.#takeOldest();
+    else this.#prompt = [];
+    this.#isScheduled = this.#prompt.length + this.#idle.length > 0;
+    if (this.#isScheduled) this.#env.scheduler.deferLast(this.#sendDue);
+    this.#send(due);
   };
+
+  /** Removes and returns the frames that leave in this iteration. */
+  #takeOldest(): Frame[] {
+    const idle = this.#idle.filter(isIdle);
+    const due = (this.#prompt.length > 0 ? this.#prompt : idle).splice(0, WRITES_MAX);
+    const nowMs = this.#env.clock.monotonicMs();
+    const mayStay = (frame: Frame): boolean => {
+      frame.deadlineMs = Math.min(frame.deadlineMs, nowMs + DELAY_MAX_MS[must(frame.urgency)]);
+      if (frame.deadlineMs <= nowMs) due.push(frame);
+      return frame.deadlineMs > nowMs;
+    };
+    this.#prompt = this.#prompt.filter(mayStay);
+    this.#idle = idle.filter(mayStay);
+    return due;
+  }
 
   #send(frames: readonly Frame[]): void {
     const { clock, counters } = this.#env;
@@ -113,6 +188,8 @@ export class OutgoingFrames {
       const { out } = frame;
       const { length } = out;
       if (length === 0) continue;
+      frame.urgency = undefined;
+      frame.deadlineMs = Infinity;
       out.setF64(0, hlc);
       out.setF64(8, wallMs);
       out.setF64(16, this.#ports.epoch);
@@ -127,4 +204,8 @@ export class OutgoingFrames {
       this.#ports.send(frame.to, bytes);
     }
   }
+}
+
+function isIdle({ urgency }: Frame): boolean {
+  return urgency === 'idle';
 }

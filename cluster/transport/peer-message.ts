@@ -1,6 +1,7 @@
 /** The declaration of a message between nodes. The sender and the handler both take their types from it. */
 import type { BodyCodec } from './body-codec.ts';
 import { msgpack } from './body-codec.ts';
+import type { Urgency } from './outgoing-frames.ts';
 
 interface Declaration {
   /** The name on the wire. */
@@ -9,6 +10,8 @@ interface Declaration {
   readonly since?: number | undefined;
   /** Set for a periodic cast that gets no response. After any other message, silence makes the receiver a suspect. */
   readonly isUnanswered?: boolean;
+  /** For a cast. The default is `prompt`. */
+  readonly urgency?: Urgency;
   /** The sender and the receiver, for the manual. */
   readonly route: string;
   /** For the manual. */

@@ -35,6 +35,7 @@ import { ENVELOPE_MARK } from './envelope.ts';
 import { FrameSenders } from './frame-senders.ts';
 import { FrameWindow } from './frame-window.ts';
 import { IncomingCall, IncomingCalls } from './incoming-calls.ts';
+import type { Urgency } from './outgoing-frames.ts';
 import { KIND_GENERATION, OutgoingFrames } from './outgoing-frames.ts';
 import type { Ping } from './peer-monitor.ts';
 import { PeerMonitor } from './peer-monitor.ts';
@@ -72,11 +73,14 @@ export type Handler<Request, Reply> = (body: Request, context: CallContext) => M
 
 export interface CallOptions {
   readonly timeoutMs?: number;
+  readonly urgency?: Urgency | undefined;
   readonly cancellation?: Cancellation | undefined;
 }
 
 export interface TransportPorts {
   readonly self: NodeId;
+  /** False if the shortcut `shared-frames` is off. */
+  readonly mayHoldFrames?: boolean;
   /** Returns the other members. */
   peers(): readonly NodeId[];
   /** Returns the release that the peer is known to run at least. */
@@ -173,6 +177,7 @@ export class Transport {
     this.#lastId = epoch % FIRST_ID_MAX;
     this.#frames = new OutgoingFrames(env, {
       epoch,
+      mayHold: ports.mayHoldFrames ?? true,
       readHlc: () => ports.readHlc(),
       send: (to, frame) => {
         this.onFrameSent?.(to);
@@ -306,7 +311,7 @@ export class Transport {
     const frame = this.#frames.begin(to, KIND_CAST);
     frame.out.key(message.name);
     writeSized(frame.out, message.request, body);
-    this.#frames.end(frame);
+    this.#frames.end(frame, message.urgency);
   }
 
   /** Sends a request and resolves to the response. Rejects with a `TransportError`. */
@@ -358,7 +363,7 @@ export class Transport {
       cancellation?.onCancel(call.onCancel);
       this.#outstanding.set(id, call);
     });
-    this.#frames.end(frame);
+    this.#frames.end(frame, options?.urgency);
     return answer;
   }
 
@@ -560,7 +565,7 @@ export class Transport {
       return;
     }
     if (!isPromise(answer)) {
-      this.#answer(from, id, method.message, answer, false);
+      this.#answer(from, id, method, request, answer);
       return;
     }
     const calls = this.#incoming.of(from);
@@ -568,7 +573,7 @@ export class Transport {
     answer.then(
       (reply) => {
         calls.delete(id);
-        this.#answer(from, id, method.message, reply, method.mayDelay?.(request, reply) === true);
+        this.#answer(from, id, method, request, reply);
       },
       (error: unknown) => {
         calls.delete(id);
@@ -580,15 +585,15 @@ export class Transport {
   #answer(
     to: NodeId,
     id: number,
-    message: Method['message'],
+    { message, mayDelay }: Method,
+    request: unknown,
     body: unknown,
-    mayDelay: boolean,
   ): void {
     this.onSent?.({ kind: 'reply', to, name: message.name, id, body });
     const frame = this.#frames.begin(to, KIND_ANSWER);
     frame.out.varint(id);
     writeSized(frame.out, message.reply, body);
-    this.#frames.end(frame, mayDelay);
+    this.#frames.end(frame, mayDelay?.(request, body) === true ? 'late' : 'prompt');
   }
 
   #fail(to: NodeId, id: number, error: unknown): void {

@@ -68,6 +68,25 @@ describe('the simulator', () => {
     expect([...missed]).toEqual([]);
   });
 
+  it('finds no violation on ten nodes, with delegates and row leases', async () => {
+    const { failure, story, reached } = await simulate({
+      seed: 3,
+      minutes: 0.08,
+      calmMs: 1000,
+      nodes: 3,
+      joining: 7,
+      thinkMs: THINK_MS,
+      hasExactClocks: true,
+      settings: { shortcutsOff: [] },
+      workloads: ['bank', 'lists'].flatMap((name) => WORKLOADS[name]?.() ?? []),
+      faults: ['crash', 'split', 'pause'],
+      reshapes: ['move'],
+    });
+    expect(failure, story.join('\n')).toBeUndefined();
+    expect(reached).toContain('clock: a delegate ran a round');
+    expect(reached).toContain('row lease: spared a second request');
+  });
+
   it('reaches every bulk write and index build coverage probe with few rows', async () => {
     const missed = new Set(PROBES.filter((probe) => /^(bulk|index):/.test(probe)));
     // The first seed has reached every probe in a small run. A change of the product only makes the search longer.

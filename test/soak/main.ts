@@ -12,6 +12,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { SEED_MAX } from '../../src/app/console/replay.ts';
 import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
 import { drawWorkloads, simulate } from '../../src/app/sim/simulation.ts';
+import { RESHAPES } from '../../src/app/sim/reshaper.ts';
 import type { SimWorld } from '../../src/app/sim/world.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
@@ -26,7 +27,15 @@ import { Watchdog } from './watchdog.ts';
 import { checkPatterns } from '../sql-checker/patterns/simulated.ts';
 import { checkProgress, reportOf as progressReportOf } from '../progress/checker.ts';
 
-type Part = 'sql' | 'patterns' | 'progress' | 'simulator' | 'services' | 'mutants' | 'postgres';
+type Part =
+  | 'sql'
+  | 'patterns'
+  | 'progress'
+  | 'simulator'
+  | 'services'
+  | 'large'
+  | 'mutants'
+  | 'postgres';
 
 interface Flags {
   readonly minutes: number;
@@ -69,9 +78,19 @@ const flags = new Command('npm run soak --')
       '--only <part>',
       'run one part; "services" is the simulator with backups, coordination, replication and ' +
         'online rewrites in every seed, "mutants" measures how often a broken rule is detected, ' +
+        '"large" is the simulator with 10 to 16 nodes, ' +
         '"patterns" plays schedules of application patterns, "progress" checks waits and retries, ' +
         'and "postgres" is the SQL checker with real processes',
-    ).choices(['sql', 'patterns', 'progress', 'simulator', 'services', 'mutants', 'postgres']),
+    ).choices([
+      'sql',
+      'patterns',
+      'progress',
+      'simulator',
+      'services',
+      'large',
+      'mutants',
+      'postgres',
+    ]),
   )
   .option('--seed <n>', 'run only this seed', (text) => Math.ceil(positive(SEED_MAX)(text)))
   .addOption(
@@ -87,7 +106,7 @@ const flags = new Command('npm run soak --')
 
 const coverage = new Coverage();
 const watchdog = new Watchdog(flags.stallMinutes * 60_000);
-/** The world of the running seed, in the parts `simulator` and `services`. */
+/** The world of the running seed, in the parts `simulator`, `services` and `large`. */
 let world: SimWorld | undefined;
 const { theme, break: broken } = flags;
 // A short soak runs only adjacent searches. Mixing them makes that a fair sample of the rules.
@@ -105,6 +124,14 @@ const PARTS: Readonly<Record<Part, (seed: number) => Promise<string | undefined>
   progress: async (seed) => progressReportOf(await withBroken(broken, () => checkProgress(seed))),
   postgres: (seed) => checkProcesses({ seed, theme, rounds: PROCESS_ROUNDS }, coverage),
   simulator: (seed) => runSimulator({ seed, minutes: SIMULATOR_MINUTES }),
+  large: (seed) =>
+    runSimulator({
+      seed,
+      nodes: 3,
+      joining: 7 + (seed % 7),
+      reshapes: RESHAPES.filter((kind, i) => kind === 'move' || ((seed >> i) & 1) === 1),
+      ...SERVICE_DURATION,
+    }),
   mutants: (seed) => detections.run(seed),
   services(seed) {
     const drawn = drawWorkloads(seededRandom(seed + 1), seed, SERVICE_WORKLOADS);
@@ -188,7 +215,7 @@ function progress(): number {
 async function soak(): Promise<boolean> {
   const parts: readonly Part[] =
     flags.only === undefined
-      ? ['sql', 'patterns', 'progress', 'simulator', 'services', 'mutants']
+      ? ['sql', 'patterns', 'progress', 'simulator', 'services', 'large', 'mutants']
       : [flags.only];
   if (flags.seed !== undefined) {
     for (const part of parts) if ((await runSeed(part, flags.seed)) !== 'ok') return false;

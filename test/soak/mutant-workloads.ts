@@ -14,6 +14,7 @@ interface Search {
   /** A shorter run, for the same reason. */
   readonly minutes?: number;
   readonly nodes?: number;
+  readonly joining?: number;
   readonly settings?: Partial<NodeSettings>;
   /** The failure that the broken rule is expected to cause. */
   readonly violation: RegExp;
@@ -38,6 +39,7 @@ const MOVING = { workloads: [], nodes: 5, reshapes: ['move'] } as const;
 
 /** The seed chooses the workloads and faults for a mutant that is not listed. */
 export const SEARCHES: Partial<Record<Rule, Search>> = {
+  'CLOCK-8': { workloads: TWO, nodes: 3, joining: 7, reshapes: ['move'], violation: ANOMALY },
   'BACKUP-1': {
     workloads: [],
     faults: [],

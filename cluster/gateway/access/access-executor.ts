@@ -4,6 +4,7 @@
  * The requests themselves are built by follower-reads.ts and txn-locks.ts.
  */
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
+import type { EarlyRequests } from '../reads/early-requests.ts';
 import { TxnRounds } from '../reads/txn-rounds.ts';
 import { describePlan, planAccess } from './access-plan.ts';
 import type { TxnContext } from '../txn.ts';
@@ -50,7 +51,7 @@ export class AccessExecutor {
     if (plan.trains === 'leaders' || plan.trains === 'leaders and early')
       this.rounds ??= new TxnRounds(this.#txn, rangeId);
     if (plan.trains === 'leaders and early')
-      services.openingRounds.early.noteTransaction(services.clock);
+      this.#early(plan.waitsFor === 'locks').noteTransaction(services.clock);
     const trace = cancellation.meter?.trace;
     if (trace !== undefined && plan !== this.#lastTraced) {
       this.#lastTraced = plan;
@@ -83,18 +84,23 @@ export class AccessExecutor {
       replica: isLed ? 'leader' : isFollower ? 'follower' : 'none',
       holdsEveryLease: local !== undefined,
       hasRounds: openingRounds.isEnabled,
+      clock: clock.isCrowded ? 'crowded' : clock.hasRounds ? 'shared' : 'idle',
       expectsRemoteReads:
         this.rounds?.forecast.isAnyLikely ?? openingRounds.expectsRemoteReads(first?.rangeId),
-      expectsEarlySuccess: openingRounds.early.admits(clock),
+      expectsEarlySuccess: this.#early(request?.kind === 'lock').admits(clock),
       expectsOpenRanges: isOnlyRange && openingRounds.areRangesLeftOpen,
     };
     const { snapshot, waitsFor } = this.plan(access, first?.rangeId);
     if (snapshot === 'own clock') return local;
     if (snapshot === 'opening round')
       return must(this.rounds).open(waitsFor === 'closing' ? rangeId : undefined);
-    if (snapshot === 'request' || snapshot === 'both')
-      return this.#send(must(request), snapshot === 'both');
-    return undefined;
+    if (snapshot === undefined || snapshot === 'clock round') return undefined;
+    return this.#send(must(request), snapshot);
+  }
+
+  #early(isLock: boolean): EarlyRequests {
+    const { early, earlyLocks } = this.#txn.services.openingRounds;
+    return isLock ? earlyLocks : early;
   }
 
   /** Returns the present, by a clock round: the snapshot of a plan that has no other, or the target of a move. */
@@ -105,14 +111,15 @@ export class AccessExecutor {
 
   #send<Reply>(
     request: FirstRequest<Reply>,
-    hasRound: boolean,
+    snapshot: 'request' | 'both' | 'clock and request',
   ): MaybePromise<Timestamp | undefined> {
+    const hasRound = snapshot !== 'request';
     const isEarlyRead = hasRound && request.kind !== 'lock';
     const reading = isEarlyRead ? undefined : this.#txn.services.clock.reading();
     if (reading === undefined && !isEarlyRead) return undefined;
     if (!hasRound)
       return thenMaybe(request.send(reading), (reply) => this.#accept(request, reply, undefined));
-    const round = must(this.rounds).open();
+    const round = snapshot === 'both' ? must(this.rounds).open() : Promise.resolve(this.gather());
     const sent = (async () => request.send(reading))();
     // A lock request must not outlive its call, even if the round fails.
     const both = isEarlyRead ? Promise.all([sent, round]) : allEnded([sent, round]);
@@ -130,7 +137,7 @@ export class AccessExecutor {
       let ts = snapshotFor(validity, gathered);
       if (gathered !== undefined) {
         if (!validity.isGather)
-          this.#txn.services.openingRounds.early.note(gathered, validity.until);
+          this.#early(request.kind === 'lock').note(gathered, ts ?? validity.until);
         const isUnchecked =
           request.kind === 'lock' ? isBroken('TXN-31 first lock') : isBroken('TXN-31');
         if (isUnchecked && gathered > validity.until) ts = gathered;

@@ -19,6 +19,8 @@ interface Layout {
   readonly holdsEveryLease: boolean;
   /** The shortcut `opening-round` is on. */
   readonly hasRounds: boolean;
+  /** Clock rounds of other transactions are in flight, or go through a delegate (CLOCK-8). */
+  readonly clock: 'idle' | 'shared' | 'crowded';
 }
 
 /** What the gateway has learned from earlier transactions. */
@@ -107,10 +109,17 @@ export type Access =
 
 export interface AccessPlan {
   /**
-   * What takes the snapshot. `both` sends the request beside an opening round (TXN-31). Undefined if there is a snapshot,
-   * or a further plan takes it.
+   * What takes the snapshot. `both` sends the request beside an opening round (TXN-31), and `clock and request` beside a
+   * clock round. Undefined if there is a snapshot, or a further plan takes it.
    */
-  readonly snapshot: 'own clock' | 'clock round' | 'opening round' | 'request' | 'both' | undefined;
+  readonly snapshot:
+    | 'own clock'
+    | 'clock round'
+    | 'opening round'
+    | 'request'
+    | 'both'
+    | 'clock and request'
+    | undefined;
   /** Undefined if the rows are read under a further plan. The leader answers whatever a replica declines. */
   readonly readsAt: 'leader' | 'replica' | undefined;
   /** `closing` is the leader's reply to an opening round. A reservation adds its own wait at the leader. */
@@ -140,6 +149,7 @@ const EARLY = { trains: 'leaders and early' } as const;
 export const PLANS = {
   ownClock: plan('this node holds every lease', { snapshot: 'own clock' }),
   clockOnly: plan('an opening round does not apply', BY_CLOCK),
+  clockInCrowd: plan('many nodes are asking the acceptors', BY_CLOCK),
   clockForLocalReads: plan('no remote reads are expected', { ...BY_CLOCK, trains: 'leaders' }),
   clockBeforeRead: plan('early requests have had to be repeated', { ...BY_CLOCK, ...EARLY }),
   roundForReplica: plan('a local replica may serve the read', { ...BY_ROUND, waitsFor: 'closing' }),
@@ -172,6 +182,11 @@ export const PLANS = {
     ...LOCKING,
     ...EARLY,
     snapshot: 'both',
+  }),
+  lockBesideClock: plan('other transactions share the clock round', {
+    ...LOCKING,
+    ...EARLY,
+    snapshot: 'clock and request',
   }),
   lockAfterSnapshot: plan('the request cannot take the snapshot', LOCKING),
   lockAfterBackoff: plan('early requests have had to be repeated', { ...LOCKING, ...EARLY }),
@@ -235,6 +250,7 @@ function planRound(access: FirstAccess): AccessPlan {
   if (!access.hasRounds || (access.isOnlyRange && (isLed || access.leader === 'unknown')))
     return PLANS.clockOnly;
   if (access.holdsEveryLease) return PLANS.ownClock;
+  if (access.clock === 'crowded') return PLANS.clockInCrowd;
   if (!isLed && access.request !== 'none') return PLANS.roundForReplica;
   return access.expectsRemoteReads ? PLANS.roundForLaterReads : PLANS.clockForLocalReads;
 }
@@ -250,6 +266,7 @@ function planFirstRead(access: FirstAccess): AccessPlan {
     return planRound(access);
   if (access.isOnlyRange && access.leader === 'unknown') return PLANS.clockOnly;
   if (isMajority && !access.expectsRemoteReads) return PLANS.onlyRead;
+  if (access.clock === 'crowded') return PLANS.clockInCrowd;
   if (access.expectsEarlySuccess) return PLANS.earlyRead;
   return access.expectsRemoteReads ? PLANS.roundBeforeRead : PLANS.clockBeforeRead;
 }
@@ -261,7 +278,10 @@ function planFirstLock(access: FirstAccess): AccessPlan {
     return access.expectsRemoteReads ? PLANS.lockBesideRound : PLANS.onlyLock;
   }
   if (!access.hasRounds) return PLANS.lockAfterSnapshot;
-  return access.expectsEarlySuccess ? PLANS.earlyLock : PLANS.lockAfterBackoff;
+  if (!access.expectsEarlySuccess) return PLANS.lockAfterBackoff;
+  const { clock, expectsRemoteReads } = access;
+  const isShared = clock === 'crowded' || (clock === 'shared' && !expectsRemoteReads);
+  return isShared ? PLANS.lockBesideClock : PLANS.earlyLock;
 }
 
 /** Locks are optimistic only where that is allowed, and saves a round trip. */
@@ -287,6 +307,11 @@ function planClaim({ isLed, hasRemoteRead, isOptional, mayOverlap }: ClaimAccess
   return isOptional ? PLANS.optionalClaim : PLANS.requiredClaim;
 }
 
+const SNAPSHOT_TEXTS: Readonly<Record<string, string>> = {
+  both: 'opening round beside the request',
+  'clock and request': 'clock round beside the request',
+};
+
 /** Returns the text of a plan in a trace. */
 export function describePlan({
   snapshot,
@@ -296,8 +321,7 @@ export function describePlan({
   reason,
 }: AccessPlan): string {
   const steps = [
-    snapshot &&
-      `snapshot by ${snapshot === 'both' ? 'opening round beside the request' : snapshot}`,
+    snapshot && `snapshot by ${SNAPSHOT_TEXTS[snapshot] ?? snapshot}`,
     readsAt && `read at ${readsAt}`,
     waitsFor && `wait for ${waitsFor}`,
     reserves && `reserve ${reserves}`,

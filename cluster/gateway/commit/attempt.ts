@@ -47,6 +47,7 @@ export type AttemptingTxn = TxnContext<'clock' | 'notices' | 'shortcuts'> &
   StagingTxn &
   VotingTxn & {
     readonly footprint: Pick<Footprint, 'deferred'>;
+    readonly waitCount: number;
     /** Resolves when the prepare records of the last refused attempt are gone. */
     aborting: Promise<void> | undefined;
     /** Records that the commit releases everything in a range, which then needs no `release` request. */
@@ -105,7 +106,9 @@ export async function attemptCommit(
   if (list.length > 1) {
     // A range that has voted last knows the outcome already.
     const undecided = first.map(({ prepare }) => prepare.span);
-    void services.recovery.resolveAndForget(attempt, highest.ts, undecided);
+    // If this transaction had to wait for its rows, the next one is probably waiting for the decision.
+    const urgency = txn.waitCount > 0 ? 'prompt' : 'idle';
+    void services.recovery.resolveAndForget(attempt, highest.ts, undecided, urgency);
   }
   // The commit or its decision releases the locks.
   for (const { range } of list) txn.noteReleased(range.rangeId);

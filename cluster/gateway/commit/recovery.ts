@@ -23,6 +23,7 @@ import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { Unrouted } from '../../protocol/requests.ts';
 import type { RangeReply, VoteReply } from '../../protocol/replies.ts';
+import type { Urgency } from '../../transport/outgoing-frames.ts';
 import { ForgetQueue, type Forgettable } from './forget-queue.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 
@@ -44,7 +45,7 @@ export type RecoveryResult =
   | { readonly kind: 'forgotten' }
   | { readonly kind: 'unknown' };
 
-const OPTIONS = { timeoutMs: 8000 };
+const TIMEOUT_MS = 8000;
 const RUNNING_MAX = 1000;
 const ABORTED_MAX = 1000;
 
@@ -150,11 +151,16 @@ export class Recovery {
   }
 
   /** Sends a request to each range that now overlaps one of the spans, and returns the replies. */
-  async #cover(spans: readonly Span[], make: (part: Span) => Unrouted): Promise<RangeReply[]> {
+  async #cover(
+    spans: readonly Span[],
+    make: (part: Span) => Unrouted,
+    urgency?: Urgency,
+  ): Promise<RangeReply[]> {
+    const options = { timeoutMs: TIMEOUT_MS, urgency: this.#mayBatch ? urgency : undefined };
     const replies: RangeReply[] = [];
     const visit = async (range: RangeDescriptor, parts: readonly Span[]): Promise<boolean> => {
       for (const part of parts) {
-        const reply = await this.#router.send(range, make(part), OPTIONS);
+        const reply = await this.#router.send(range, make(part), options);
         if (reply.kind === 'moved') return false;
         replies.push(reply);
       }
@@ -172,10 +178,11 @@ export class Recovery {
     { attemptId, anchor, spans }: Attempt,
     commitTs: Timestamp,
     undecided: readonly Span[] = spans,
+    urgency?: Urgency,
   ): Promise<void> {
     if (commitTs === 0) this.#aborted.set(attemptId, true);
     try {
-      await this.#resolve(attemptId, anchor, undecided, commitTs);
+      await this.#resolve(attemptId, anchor, undecided, commitTs, urgency);
     } catch (error) {
       ignoreKvError(error);
       return;
@@ -193,7 +200,7 @@ export class Recovery {
   #forget(batches: readonly Forgettable[]): void {
     for (const batch of batches) {
       const request = (span: Span): Unrouted => ({ ...batch, kind: 'forget', span });
-      this.#cover([batch.span], request).catch(ignoreKvError);
+      this.#cover([batch.span], request, 'late').catch(ignoreKvError);
     }
   }
 
@@ -202,7 +209,12 @@ export class Recovery {
     anchor: Key,
     spans: readonly Span[],
     commitTs: Timestamp,
+    urgency?: Urgency,
   ): Promise<RangeReply[]> {
-    return this.#cover(spans, (span) => ({ kind: 'resolve', attemptId, anchor, span, commitTs }));
+    return this.#cover(
+      spans,
+      (span) => ({ kind: 'resolve', attemptId, anchor, span, commitTs }),
+      urgency,
+    );
   }
 }

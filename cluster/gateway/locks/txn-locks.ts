@@ -309,12 +309,17 @@ export class TxnLocks implements LockRequests {
           extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) };
         return this.request(range, { keys, fences, options: asked, opening });
       },
-      validityOf,
+      validityOf: (reply) => validityOf(reply, call, footprint.grants.hasReleasedLocks),
       accept: (reply, ts) => {
-        const { grant, rows } = must(reply);
+        const { grant, rows, hlc } = must(reply);
         reached('lock: the reply served as the gather');
         this.keepGrant(grant, range);
         const values = rows.map(({ value }) => value);
+        if (ts > hlc) {
+          reached('row lease: spared a second request');
+          // The lease does not cover prefetched rows.
+          extra = [];
+        }
         extra.forEach((each, i) =>
           footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
         );
@@ -609,8 +614,18 @@ export class TxnLocks implements LockRequests {
 }
 
 /** There is no reply if the range has split or merged, which may have ended a long wait. */
-function validityOf(reply: LockedReply | undefined): FirstReply | 'outdated' {
+function validityOf(
+  reply: LockedReply | undefined,
+  { keys, wanted }: LockCall,
+  hasReleasedLocks: boolean,
+): FirstReply | 'outdated' {
   if (reply === undefined) return 'outdated';
-  const { newestTs, hlc, isGather, hasWaited } = reply;
-  return { since: newestTs, until: hlc, isGather, hasWaited };
+  const { newestTs, hlc, isGather, hasWaited, rows } = reply;
+  // TXN-50: an earlier release could arrive late, and end the lease. Rows without a lock are not leased.
+  const isLeased =
+    !isGather &&
+    !hasReleasedLocks &&
+    rows.slice(keys.length, wanted.length).every(({ value }) => value === undefined);
+  const leasedUntil = isLeased ? reply.leasedUntil : undefined;
+  return { since: newestTs, until: hlc, isGather, hasWaited, leasedUntil };
 }

@@ -159,7 +159,8 @@ export class OpeningRound {
     this.#acceptors = clock.acceptors;
     const wanted = new Map<NodeId, Wanted>();
     const own = this.#addLeaders(wanted, candidates);
-    if (this.#waiter !== undefined) {
+    if (clock.isCrowded) this.#fallBack();
+    else if (this.#waiter !== undefined) {
       this.#addAcceptors(wanted);
       this.#fallbackTimer = env.scheduler.after(this.#times.limitMs, () => {
         for (const node of wanted.keys()) {

@@ -10,6 +10,7 @@ import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Clock, Env } from '../../../base/env/env.ts';
 import type { Deadline } from '../../transport/deadlines.ts';
 import { Deadlines } from '../../transport/deadlines.ts';
+import type { Urgency } from '../../transport/outgoing-frames.ts';
 import type { Transport } from '../../transport/transport.ts';
 import { TransportError } from '../../transport/transport.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -28,6 +29,7 @@ import type { ReadBatch } from '../../protocol/bodies/read-batches.ts';
 
 export interface SendOptions {
   readonly timeoutMs: number;
+  readonly urgency?: Urgency | undefined;
   readonly cancellation?: Cancellation | undefined;
   /** The meter to charge. Needed only if `cancellation` is not the statement's, which has its own meter. */
   readonly meter?: Meter | undefined;

@@ -59,6 +59,7 @@ import { whenReleased } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { leaderWait } from '../leader-waits.ts';
+import { leaseRows } from './row-leases.ts';
 import { waitsOf } from './lock-reports.ts';
 
 /**
@@ -440,6 +441,9 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   const { txnId } = request;
   for (const id of request.fenceLocks)
     leader.locks.noteExplicitFenceLock(txnId, replica.fences.keyOf(id));
+  // The clock ceiling must cover `now`, so this check is in the same synchronous step (CLOCK-1).
+  const isGather =
+    request.isOpening && clock.isMajorityWith(txnNode(txnId)) && clock.reading() !== undefined;
   return {
     kind: 'locked',
     grant: grantOf(replica, leader, txnId),
@@ -447,14 +451,14 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     newestTs,
     hlc: now,
     isRevalidated,
-    // The clock ceiling must cover `now`, so this check is in the same synchronous step (CLOCK-1).
-    isGather:
-      request.isOpening && clock.isMajorityWith(txnNode(txnId)) && clock.reading() !== undefined,
+    isGather,
     hasWaited: job.hasWaited,
     hasCollided: job.hasCollided,
     hasNoLaterCommit: leader.lastCommitTs <= request.readTs,
     hasOverlap: leader.hasWritersBeside(txnNode(txnId)),
     changedKey,
+    leasedUntil:
+      request.isOpening && !isGather ? leaseRows(replica, leader, request, rows) : undefined,
   };
 }
 
@@ -537,7 +541,12 @@ export function grantOf(replica: Replica, leader: LeaderState, txnId: TxnId): Lo
   return { rangeId, generation, term, epoch };
 }
 
-export function releaseLocks(leader: LeaderState, request: ReleaseRequest): RangeReply {
+export function releaseLocks(
+  replica: Replica,
+  leader: LeaderState,
+  request: ReleaseRequest,
+): RangeReply {
+  leader.endRowLease(request.txnId, replica.host.hlc.read());
   leader.closeToLateLocks(request.txnId);
   leader.release(request.txnId);
   return { kind: 'done' };
@@ -553,6 +562,7 @@ export function unlockKeys(
   { txnId, keys, weakened, fences, endsSpans, generation }: UnlockRequest,
 ): RangeReply {
   const { locks } = leader;
+  leader.endRowLease(txnId, replica.host.hlc.read());
   leader.closeToLateLocks(txnId);
   if (endsSpans === true) locks.unlockSpans(txnId);
   locks.unlock(txnId, [...keys, ...fences.map((id) => replica.fences.keyOf(id))]);

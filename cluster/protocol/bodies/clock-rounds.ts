@@ -9,6 +9,8 @@ export interface RoundRequest {
   readonly round: number;
   /** The timestamp to publish, or 0 for a plain gather. */
   readonly ts: Timestamp;
+  /** The number of other nodes' rounds that a delegate's round serves. An older node ignores it. */
+  readonly served?: number;
 }
 
 export interface RoundAnswer {
@@ -17,11 +19,16 @@ export interface RoundAnswer {
 }
 
 export const ROUND_CODEC: BodyCodec<RoundRequest & RoundAnswer> = {
-  write: (out, { round, ts }) => {
+  write: (out, { round, ts, served = 0 }) => {
     out.varint(round);
     out.f64(ts);
+    if (served > 0) out.varint(served);
   },
-  read: (reader) => ({ round: reader.varint(), ts: reader.f64() as Timestamp }),
+  read: (reader) => ({
+    round: reader.varint(),
+    ts: reader.f64() as Timestamp,
+    served: reader.remaining > 0 ? reader.varint() : 0,
+  }),
 };
 
 /** The timestamp of a prepare record that has just been proposed. */

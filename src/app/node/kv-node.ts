@@ -16,9 +16,9 @@ import { ClockCeiling } from '../../../cluster/clock/clock-ceiling.ts';
 import { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
 import { ClockRecorder } from '../../../cluster/clock/clock-recorder.ts';
 import { Hlc } from '../../../cluster/clock/hlc.ts';
-import type { RoundAnswer, RoundRequest } from '../../../cluster/protocol/bodies/clock-rounds.ts';
-import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
-import { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
+import { makeClock } from './clock.ts';
+import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
+import type { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
 import { confirmsCommit, waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
@@ -146,8 +146,10 @@ export abstract class KvNode {
       membership.acceptors.members,
       config.settings.maxClockAheadMs,
     );
+    const shortcuts = shortcutsWithout(config.settings.shortcutsOff);
     this.transport = new Transport(env, network, {
       self: this.#self,
+      mayHoldFrames: shortcuts['shared-frames'],
       peers: () => this.membership.peers,
       versionOf: (peer) => this.version.of(peer),
       readHlc: () => this.hlc.read(),
@@ -206,8 +208,20 @@ export abstract class KvNode {
       // The timestamps follow the other nodes if this node's wall clock is behind.
       () => Math.max(env.clock.wallMs(), this.#guard.medianWallMs() ?? 0),
     );
-    this.clock = this.#makeClock(ceiling);
-    this.#relays = this.#makeRelays();
+    [this.clock, this.#relays] = makeClock({
+      self: this.#self,
+      env,
+      hlc: this.hlc,
+      ceiling,
+      transport,
+      shortcuts,
+      membership: this.membership,
+      ownMembership: this.ownMembership,
+      version: this.version,
+      majority: this.#majority,
+      leadsEverything: () => this.store.leadsEverything(),
+      nodeInfo: (node) => this.#nodeInfo(node),
+    });
     this.#floor = new SnapshotFloor({
       env,
       gossip: this.gossip,
@@ -408,39 +422,6 @@ export abstract class KvNode {
     });
   }
 
-  #makeClock(ceiling: ClockCeiling): QuorumClock {
-    const { transport } = this;
-    const peers = {
-      sendRound: (to: NodeId, request: RoundRequest) =>
-        transport.cast(to, MESSAGES.clockRound, request),
-      sendAnswer: (to: NodeId, answer: RoundAnswer) =>
-        transport.cast(to, MESSAGES.clockAnswer, answer),
-      isPartitioned: () => this.#majority.isPartitioned,
-      leadsEverything: () => this.store.leadsEverything(),
-      isVotingMember: () => this.ownMembership.isVotingMember,
-    };
-    const clock = new QuorumClock(
-      {
-        env: this.env,
-        hlc: this.hlc,
-        ceiling,
-        peers,
-        shortcuts: shortcutsWithout(this.config.settings.shortcutsOff),
-      },
-      this.#self,
-      this.membership.current.acceptors,
-    );
-    // Like Raft messages, clock messages are ignored until the peer has announced itself. The peer may know that this
-    // node runs on an outdated directory.
-    transport.register(MESSAGES.clockRound, (body, { from }) => {
-      if (this.ownMembership.accepts(from)) clock.onRound(from, body);
-    });
-    transport.register(MESSAGES.clockAnswer, (body, { from }) => {
-      if (this.ownMembership.accepts(from)) clock.onAnswer(from, body);
-    });
-    return clock;
-  }
-
   #makeClockRecorder(): ClockRecorder {
     return new ClockRecorder({
       env: this.env,
@@ -450,17 +431,6 @@ export abstract class KvNode {
       maxAheadMs: this.config.settings.maxClockAheadMs,
       isPartitioned: () => this.isPartitioned,
       onFatal: this.#onFatal,
-    });
-  }
-
-  #makeRelays(): RelayedGathers {
-    return new RelayedGathers({
-      self: this.#self,
-      env: this.env,
-      clock: this.clock,
-      transport: this.transport,
-      accepts: (peer) => this.ownMembership.accepts(peer),
-      isEnabled: shortcutsWithout(this.config.settings.shortcutsOff)['relayed-gather'],
     });
   }
 

@@ -54,6 +54,8 @@ export interface SimulationOptions {
    * Topology changes to make. By default there are none if `faults` is given, and otherwise they are chosen randomly.
    */
   readonly reshapes?: readonly Reshape[] | undefined;
+  /** The nodes that join the founders before the run. A few clients then count as a crowd (base/delegates.ts). */
+  readonly joining?: number | undefined;
   /** Maximum think time of a client between two workload steps. */
   readonly thinkMs?: number | undefined;
   /** Overrides the randomly chosen node settings. */
@@ -236,6 +238,8 @@ class Simulation {
     const backups = drawBackups(options, this.#bulk !== undefined);
     this.#sizes = { ...this.#bulk?.sizes, ...feeds?.sizes, ...drawRowLocks(options) };
     for (const { sizes } of workloads) Object.assign(this.#sizes, sizes);
+    if (options.joining !== undefined)
+      Object.assign(this.#sizes, { crowdMembersMin: 0, crowdFactor: (options.seed % 3) / 20 });
     this.#horizonMs = kinds.includes('short outcome horizon')
       ? pick(ownRandom, SHORT_HORIZONS_MS)
       : undefined;
@@ -279,7 +283,7 @@ class Simulation {
       onStory: options.onStory,
     });
     this.#setting =
-      `${size} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}${feeds ? ', with feeds' : ''}; ${JSON.stringify({ ...settings, ...this.#sizes, backupSizes: backups?.sizes, horizonMs: this.#horizonMs })}; ` +
+      `${size + (options.joining ?? 0)} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}${feeds ? ', with feeds' : ''}; ${JSON.stringify({ ...settings, ...this.#sizes, backupSizes: backups?.sizes, horizonMs: this.#horizonMs })}; ` +
       `think time up to ${this.#thinkMs} ms; clock skew up to ${skewMaxMs} ms, clock rate error up to ${rateErrorMax}; faults: ${[...kinds, ...reshapes].join(', ') || 'none'}`;
   }
 
@@ -332,6 +336,7 @@ class Simulation {
   async #play(): Promise<void> {
     const { random } = this.#world;
     await this.#cluster.start();
+    for (let left = this.#options.joining ?? 0; left > 0; left--) await this.#cluster.join();
     const clients: Promise<void>[] = [];
     for (const workload of this.#workloads) {
       const client = await this.#world.settle(this.#connect(1));

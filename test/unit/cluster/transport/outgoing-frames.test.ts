@@ -2,21 +2,23 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../../base/ids.ts';
 import { TS_ZERO } from '../../../../base/timestamp.ts';
+import type { Urgency } from '../../../../cluster/transport/outgoing-frames.ts';
 import { OutgoingFrames } from '../../../../cluster/transport/outgoing-frames.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
-function newFrames() {
+function newFrames(mayHold = true) {
   const world = new SimWorld(1);
   const { env } = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
   const sent: string[] = [];
   const frames = new OutgoingFrames(env, {
     epoch: 1,
+    mayHold,
     readHlc: () => TS_ZERO,
     send: (to, frame) =>
       sent.push(`${Math.round(world.nowMs)} ms to ${to}: ${frame.subarray(32).join(' ')}`),
   });
-  const send = (to: number, kind: number, mayDelay = false) =>
-    frames.end(frames.begin(nodeId(to), kind), mayDelay);
+  const send = (to: number, kind: number, urgency?: Urgency) =>
+    frames.end(frames.begin(nodeId(to), kind), urgency);
   return { world, env, frames, send, sent };
 }
 
@@ -31,19 +33,71 @@ it('each peer gets one frame for an iteration, including its deferred tasks', as
 
 it("a delayed message leaves with the peer's next one, or after 50 ms", async () => {
   const { world, send, sent } = newFrames();
-  send(2, 1, true);
-  send(3, 2, true);
+  send(2, 1, 'late');
+  send(3, 2, 'late');
   world.after(20, () => send(2, 3));
-  world.after(70, () => send(2, 4, true));
+  world.after(70, () => send(2, 4, 'late'));
   await world.run(1000);
   expect(sent).toEqual(['20 ms to 2: 1 3', '50 ms to 3: 2', '120 ms to 2: 4']);
 });
 
 it('CLOCK-3: a new generation precedes later messages, even if a delayed frame was open', async () => {
   const { world, frames, send, sent } = newFrames();
-  send(2, 1, true);
+  send(2, 1, 'late');
   frames.setGeneration(7);
   send(2, 2);
   await world.run(1000);
   expect(sent).toEqual(['0 ms to 2: 1', '0 ms to 2: 8 7 2']);
+});
+
+it('an iteration writes two frames and the urgent ones, and the others collect further messages', async () => {
+  const { world, env, send, sent } = newFrames();
+  send(6, 1, 'idle');
+  for (const to of [2, 3, 4]) send(to, 1);
+  send(5, 1, 'urgent');
+  env.scheduler.deferLast(() => [4, 5].forEach((to) => send(to, 2)));
+  await world.run(1000);
+  expect(sent).toEqual(
+    ['2: 1', '3: 1', '5: 1', '4: 1 2', '5: 2', '6: 1'].map((each) => `0 ms to ${each}`),
+  );
+});
+
+it('a busy node keeps a message that no client waits for, but for at most 20 ms', async () => {
+  const { world, env, send, sent } = newFrames();
+  const work = (): void => {
+    send(9, 0);
+    env.scheduler.deferLast(work);
+  };
+  work();
+  for (const to of [2, 3]) send(to, 1, 'idle');
+  world.after(7, () => send(2, 2));
+  await world.run(30);
+  expect(sent.filter((each) => !each.includes('to 9'))).toEqual([
+    '7 ms to 2: 1 2',
+    '20 ms to 3: 1',
+  ]);
+});
+
+it('each peer gets the same messages in the same order without the shortcut, in more frames', async () => {
+  const play = async (mayHold: boolean) => {
+    const { world, frames, send, sent } = newFrames(mayHold);
+    const { random } = world;
+    for (let i = 0; i < 2000; i++) {
+      const [to, urgency] = [
+        random.int(1, 9),
+        (['urgent', 'prompt', 'idle', 'late'] as const)[random.int(0, 3)],
+      ];
+      world.after(random.next() * 2, () =>
+        i % 500 === 0 ? frames.flush() : send(to, i % 256, urgency),
+      );
+    }
+    await world.run(53);
+    const byPeer = new Map<string, string>();
+    for (const [, to = '', kinds] of sent.map((each) => /to (\d):(.*)/.exec(each)!))
+      byPeer.set(to, (byPeer.get(to) ?? '') + kinds!);
+    return { byPeer, count: sent.length };
+  };
+  const [on, off] = [await play(true), await play(false)];
+  expect(on.byPeer).toEqual(off.byPeer);
+  expect(on.count).toBeLessThan(0.7 * off.count);
 });
