@@ -13,7 +13,7 @@ import type { NodeInfo } from './kv/kv-client.ts';
 /** A node counts once in this time, so that one fast client is no crowd. */
 const SLOT_MS = 5;
 const WINDOW_MS = 50;
-/** A group has this many times sqrt(N) members. Its members can take turns, but the server cannot. */
+/** A group has up to this many times sqrt(N) members. Larger groups move work from the server to the delegates. */
 const GROUP_FACTOR = 1.25;
 /** How long a node uses its delegate after a server has reported a crowd. */
 export const CROWD_MS = 250;

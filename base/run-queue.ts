@@ -61,6 +61,11 @@ export class RunQueue {
     return nowMs - this.#firstSliceMs < ITERATION_MS;
   }
 
+  /** Returns whether long work is waiting, or has just been resumed. A time slice then follows this iteration. */
+  hasLongWork(nowMs: number): boolean {
+    return !this.#isEmpty || nowMs - this.#resumedMs < SLICE_MS;
+  }
+
   readonly #endIteration = (): void => {
     this.#firstSliceMs = undefined;
   };

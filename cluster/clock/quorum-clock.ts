@@ -435,7 +435,9 @@ export class QuorumClock {
 
   #beginIfDue(): void {
     const next = this.#next;
-    if (next === undefined || this.#inFlight.length >= this.#inFlightMax) return;
+    if (next === undefined) return;
+    const mayPass = next.served > 0 && this.#inFlight.at(-1)?.delegate !== undefined;
+    if (this.#inFlight.length >= this.#inFlightMax && !mayPass) return;
     const waitMs = this.#waitMs();
     if (waitMs <= 0) this.#begin(next);
     else this.#overlap ??= this.#env.scheduler.after(waitMs, () => this.#begin(next));

@@ -127,14 +127,14 @@ export class RoundDelegates implements Delegation {
 
   send(request: RoundRequest): NodeId | undefined {
     const { self, env, transport } = this.#ports;
-    // By then the failure detector has judged a silent delegate.
-    const forgivenMs = env.clock.monotonicMs() - SILENT_MS;
-    const isAble = (node: NodeId): boolean =>
-      transport.isUp(node) && (this.#lateMs.get(node) ?? -Infinity) < forgivenMs;
+    // A late delegate is skipped until it replies, or until the failure detector can have noticed its loss.
+    const retryBeforeMs = env.clock.monotonicMs() - SILENT_MS;
+    const isAvailable = (node: NodeId): boolean =>
+      transport.isUp(node) && (this.#lateMs.get(node) ?? -Infinity) < retryBeforeMs;
     // The nodes' HLCs are close to each other under load, whatever their wall clocks show.
     const turn = Math.floor(unixMsOf(request.ts) / TURN_MS);
     const delegate =
-      rotated(this.#group, turn).find((node) => node === self || isAble(node)) ?? self;
+      rotated(this.#group, turn).find((node) => node === self || isAvailable(node)) ?? self;
     if (delegate === self) return undefined;
     transport.cast(delegate, MESSAGES.clockDelegate, request);
     return delegate;

@@ -277,6 +277,7 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     hasOverlap: BOOL,
     hasNoLaterCommit: BOOL,
     changedKey: optional(KEY),
+    // A batch of replies has only those of reads, so nothing follows this field.
     leasedUntil: trailing(TS),
   },
   lockRefused: { reason: plain() },

@@ -116,7 +116,7 @@ export interface LockedReply {
   readonly hasNoLaterCommit?: boolean | undefined;
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
-  /** The locked rows, the absence of `alsoRead` rows and the schema versions are valid up to here (TXN-50). */
+  /** The locked rows and the schema versions are valid up to here (TXN-50). */
   readonly leasedUntil?: Timestamp | undefined;
 }
 export interface LockRefusedReply {

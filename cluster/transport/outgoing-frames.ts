@@ -4,7 +4,7 @@
  *
  * With many peers, few messages of one iteration have the same destination. So an iteration writes only the oldest
  * `WRITES_MAX` frames, and the node handles new input before it writes the next ones. Without input, that takes
- * microseconds. At a saturated node, requests have to queue anyway. They now queue here, where they share frames.
+ * microseconds. At a saturated node, requests have to queue anyway. They queue here, where they share frames.
  *
  * The stamp is taken when the frame is sent, not when its first message is added. The receiver forwards its HLC to the
  * stamp before it handles any message, so its HLC is at least what the sender's was when any of them was written.
@@ -25,7 +25,7 @@ export const KIND_GENERATION = 8;
  */
 export type Urgency = 'urgent' | keyof typeof DELAY_MAX_MS;
 
-/** A node of three has two peers, so none of its prompt frames has to wait. */
+/** A node of three has two peers, so only its late frames wait. */
 const WRITES_MAX = 2;
 /** A frame that has waited this long leaves at the end of the iteration, however many others do. */
 const DELAY_MAX_MS = { prompt: 10, idle: 20, late: 50 };
@@ -39,7 +39,7 @@ interface FramePorts {
   /** Random id of this process. Within an epoch, the frames to each peer are numbered from 1. */
   readonly epoch: number;
   /** The shortcut `shared-frames`. Without it, all frames leave at the end of each iteration. */
-  readonly mayHold: boolean;
+  readonly mayDelay: boolean;
   readonly readHlc: () => Timestamp;
   readonly send: (to: NodeId, frame: Uint8Array) => void;
 }
@@ -110,7 +110,8 @@ export class OutgoingFrames {
     if (urgency === 'urgent') frame.deadlineMs = -Infinity;
     const before = frame.urgency;
     if (before === 'prompt' || before === urgency) return;
-    if (urgency === 'prompt' || urgency === 'urgent' || !this.#ports.mayHold) {
+    const mayWait = urgency === 'late' || (urgency === 'idle' && this.#frames.size > WRITES_MAX);
+    if (!mayWait || !this.#ports.mayDelay) {
       frame.urgency = 'prompt';
       this.#prompt.push(frame);
     } else if (urgency === 'idle') {
@@ -157,7 +158,7 @@ export class OutgoingFrames {
 
   readonly #sendDue = (): void => {
     let due = this.#prompt;
-    if (this.#idle.length > 0 || (due.length > WRITES_MAX && this.#ports.mayHold))
+    if (this.#idle.length > 0 || (due.length > WRITES_MAX && this.#ports.mayDelay))
       due = this.#takeOldest();
     else this.#prompt = [];
     this.#isScheduled = this.#prompt.length + this.#idle.length > 0;
@@ -168,8 +169,12 @@ export class OutgoingFrames {
   /** Removes and returns the frames that leave in this iteration. */
   #takeOldest(): Frame[] {
     const idle = this.#idle.filter(isIdle);
-    const due = (this.#prompt.length > 0 ? this.#prompt : idle).splice(0, WRITES_MAX);
     const nowMs = this.#env.clock.monotonicMs();
+    // Long work must not run ahead of any output.
+    const due =
+      this.#env.scheduler.runQueue?.hasLongWork(nowMs) === true
+        ? this.#prompt.splice(0).concat(idle.splice(0))
+        : (this.#prompt.length > 0 ? this.#prompt : idle).splice(0, WRITES_MAX);
     const mayStay = (frame: Frame): boolean => {
       frame.deadlineMs = Math.min(frame.deadlineMs, nowMs + DELAY_MAX_MS[must(frame.urgency)]);
       if (frame.deadlineMs <= nowMs) due.push(frame);

@@ -80,7 +80,7 @@ export interface CallOptions {
 export interface TransportPorts {
   readonly self: NodeId;
   /** False if the shortcut `shared-frames` is off. */
-  readonly mayHoldFrames?: boolean;
+  readonly mayDelayFrames?: boolean;
   /** Returns the other members. */
   peers(): readonly NodeId[];
   /** Returns the release that the peer is known to run at least. */
@@ -177,7 +177,7 @@ export class Transport {
     this.#lastId = epoch % FIRST_ID_MAX;
     this.#frames = new OutgoingFrames(env, {
       epoch,
-      mayHold: ports.mayHoldFrames ?? true,
+      mayDelay: ports.mayDelayFrames ?? true,
       readHlc: () => ports.readHlc(),
       send: (to, frame) => {
         this.onFrameSent?.(to);
@@ -432,7 +432,7 @@ export class Transport {
     return call;
   }
 
-  /** Sends all buffered frames now, instead of at the end of the event-loop iteration. */
+  /** Sends all buffered frames now, whatever their urgency. */
   flush(): void {
     this.#frames.flush();
   }

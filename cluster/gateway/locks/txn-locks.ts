@@ -620,12 +620,9 @@ function validityOf(
   hasReleasedLocks: boolean,
 ): FirstReply | 'outdated' {
   if (reply === undefined) return 'outdated';
-  const { newestTs, hlc, isGather, hasWaited, rows } = reply;
+  const { newestTs, hlc, isGather, hasWaited } = reply;
   // TXN-50: an earlier release could arrive late, and end the lease. Rows without a lock are not leased.
-  const isLeased =
-    !isGather &&
-    !hasReleasedLocks &&
-    rows.slice(keys.length, wanted.length).every(({ value }) => value === undefined);
+  const isLeased = !isGather && !hasReleasedLocks && wanted.length === keys.length;
   const leasedUntil = isLeased ? reply.leasedUntil : undefined;
   return { since: newestTs, until: hlc, isGather, hasWaited, leasedUntil };
 }

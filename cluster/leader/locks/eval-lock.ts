@@ -457,8 +457,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     hasNoLaterCommit: leader.lastCommitTs <= request.readTs,
     hasOverlap: leader.hasWritersBeside(txnNode(txnId)),
     changedKey,
-    leasedUntil:
-      request.isOpening && !isGather ? leaseRows(replica, leader, request, rows) : undefined,
+    leasedUntil: request.isOpening && !isGather ? leaseRows(replica, leader, request) : undefined,
   };
 }
 

@@ -15,7 +15,6 @@ import type { Key, Span } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO, addMs, maxTimestamp, minTimestamp } from '../../../base/timestamp.ts';
-import type { LockedValue } from '../../protocol/replies.ts';
 import type { LockRequest, Write } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
@@ -36,14 +35,13 @@ interface Writer {
 }
 
 /**
- * Leases the locked rows of a first request, and its further keys that have no row. Returns the end of the lease. Rows
- * that other transactions may update meanwhile get none, because each update would move the clock ahead.
+ * Leases the locked rows of a first request, and returns the end of the lease. Rows that other transactions may write
+ * meanwhile get none, because each write would move the clock ahead.
  */
 export function leaseRows(
   replica: Replica,
   leader: LeaderState,
-  { txnId, keys, alsoRead, fences, strength }: LockRequest,
-  rows: readonly LockedValue[],
+  { txnId, keys, fences, strength }: LockRequest,
 ): Timestamp | undefined {
   const { hlc, settings } = replica.host;
   if (!settings.shortcuts['row-leases'] || strength === 'key share') return undefined;
@@ -51,8 +49,7 @@ export function leaseRows(
   const wanted = addMs(hlc.wall(), ROW_LEASE_MS);
   replica.keepCeilingAhead(leader, wanted);
   const until = minTimestamp(wanted, replica.state.ceiling);
-  const unused = alsoRead.filter((_, i) => rows[keys.length + i]?.value === undefined);
-  const lease = { txnId, keys: keys.concat(unused), fences, until };
+  const lease = { txnId, keys, fences, until };
   return (leader.rowLeases ??= new RowLeases()).add(lease) ? until : undefined;
 }
 

@@ -149,7 +149,7 @@ export abstract class KvNode {
     const shortcuts = shortcutsWithout(config.settings.shortcutsOff);
     this.transport = new Transport(env, network, {
       self: this.#self,
-      mayHoldFrames: shortcuts['shared-frames'],
+      mayDelayFrames: shortcuts['shared-frames'],
       peers: () => this.membership.peers,
       versionOf: (peer) => this.version.of(peer),
       readHlc: () => this.hlc.read(),

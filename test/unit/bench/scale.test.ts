@@ -1,9 +1,12 @@
 /** Tests the layouts and the report of `quorate bench scale`, and the split tables of `bench no-retry`. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { must } from '../../../base/assert.ts';
 import { SeededRandom } from '../../../bench/driver/random.ts';
 import { evenLeaders, rangesOf } from '../../../bench/layouts/layouts.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
+import { CostModel } from '../../../bench/machines/cost-model.ts';
+import { Machines } from '../../../bench/machines/machines.ts';
+import { perTransaction } from '../../../bench/scale/calibration.ts';
 import { splitTables } from '../../../bench/no-retry/split-tables.ts';
 import { DATA_SETS } from '../../../bench/scale/data-sets.ts';
 import { formatNodes, formatScenario } from '../../../bench/scale/scale-command.ts';
@@ -102,3 +105,21 @@ it('split tables have two ranges with different leaders', () =>
     expect((await rangesOf(sql)).map(({ leader }) => leader)).toEqual([1, 2, 3, 1, 2]);
     expect((await sql('SHOW RANGES FROM TABLE filled')).map(([, start]) => start)).toContain('(6)');
   }));
+
+it('a transfer on 24 busy nodes takes at most ten socket writes, and one lock request for each row', async () => {
+  // Counted CPU time makes the result independent of this machine.
+  const startCpus = vi.spyOn(Machines.prototype, 'startCpus');
+  startCpus.mockImplementation(function (this: Machines) {
+    startCpus.mockRestore();
+    this.startCpus(new CostModel(this));
+  });
+  const data = must(DATA_SETS[0]);
+  const scenarios = data.scenarios.filter(({ name }) => name === 'transfer');
+  const options = { clientsPerNode: 24, seconds: 0, warmUpSeconds: 0, latency: undefined };
+  const result = await simulateCluster(data, scenarios, { nodes: 24, isSplit: true }, options);
+  const sample = must([...result.samples.values()][0]);
+  const countOf = (name: string) => perTransaction(sample, (node) => node.counters[name]);
+  expect(result.violations).toEqual([]);
+  expect(countOf('socketWrites')).toBeLessThanOrEqual(10);
+  expect(countOf('rangeLocksLocal') + countOf('rangeLocksRemote')).toBeCloseTo(2, 1);
+});

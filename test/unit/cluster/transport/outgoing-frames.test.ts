@@ -1,18 +1,19 @@
 /** Tests when a node's frames leave. Each message here is only its kind. */
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../../base/ids.ts';
+import { RunQueue } from '../../../../base/run-queue.ts';
 import { TS_ZERO } from '../../../../base/timestamp.ts';
 import type { Urgency } from '../../../../cluster/transport/outgoing-frames.ts';
 import { OutgoingFrames } from '../../../../cluster/transport/outgoing-frames.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
-function newFrames(mayHold = true) {
+function newFrames(mayDelay = true) {
   const world = new SimWorld(1);
   const { env } = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
   const sent: string[] = [];
   const frames = new OutgoingFrames(env, {
     epoch: 1,
-    mayHold,
+    mayDelay,
     readHlc: () => TS_ZERO,
     send: (to, frame) =>
       sent.push(`${Math.round(world.nowMs)} ms to ${to}: ${frame.subarray(32).join(' ')}`),
@@ -52,8 +53,9 @@ it('CLOCK-3: a new generation precedes later messages, even if a delayed frame w
 
 it('an iteration writes two frames and the urgent ones, and the others collect further messages', async () => {
   const { world, env, send, sent } = newFrames();
+  for (const to of [2, 3]) send(to, 1);
   send(6, 1, 'idle');
-  for (const to of [2, 3, 4]) send(to, 1);
+  send(4, 1);
   send(5, 1, 'urgent');
   env.scheduler.deferLast(() => [4, 5].forEach((to) => send(to, 2)));
   await world.run(1000);
@@ -65,9 +67,10 @@ it('an iteration writes two frames and the urgent ones, and the others collect f
 it('a busy node keeps a message that no client waits for, but for at most 20 ms', async () => {
   const { world, env, send, sent } = newFrames();
   const work = (): void => {
-    send(9, 0);
+    send(90, 0);
     env.scheduler.deferLast(work);
   };
+  send(91, 0);
   work();
   for (const to of [2, 3]) send(to, 1, 'idle');
   world.after(7, () => send(2, 2));
@@ -79,8 +82,8 @@ it('a busy node keeps a message that no client waits for, but for at most 20 ms'
 });
 
 it('each peer gets the same messages in the same order without the shortcut, in more frames', async () => {
-  const play = async (mayHold: boolean) => {
-    const { world, frames, send, sent } = newFrames(mayHold);
+  const play = async (mayDelay: boolean) => {
+    const { world, frames, send, sent } = newFrames(mayDelay);
     const { random } = world;
     for (let i = 0; i < 2000; i++) {
       const [to, urgency] = [
@@ -100,4 +103,14 @@ it('each peer gets the same messages in the same order without the shortcut, in 
   const [on, off] = [await play(true), await play(false)];
   expect(on.byPeer).toEqual(off.byPeer);
   expect(on.count).toBeLessThan(0.7 * off.count);
+});
+
+it('all frames leave before the next time slice of long work', async () => {
+  const { world, env, send, sent } = newFrames();
+  const runQueue = new RunQueue(env);
+  Object.assign(env.scheduler, { runQueue });
+  await world.run(10);
+  for (const to of [2, 3, 4, 5]) send(to, 1);
+  send(6, 1, 'idle');
+  expect(await world.settle(runQueue.nextTurn().then(() => sent.length))).toBe(5);
 });
