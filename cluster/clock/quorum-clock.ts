@@ -59,8 +59,6 @@ export interface ClockPeers {
 
 /** See round-delegates.ts. */
 export interface Delegation {
-  /** Whether this node should reach the acceptors only through its shared rounds. */
-  readonly isCrowded: boolean;
   /** Counts a request for this acceptor's clock that stands for `weight` nodes. */
   noteRequest(from: NodeId, weight: number): void;
   /** Sends a round to this node's delegate, and returns that node. Returns undefined if it has none. */
@@ -113,7 +111,10 @@ const RESEND_MS = 150;
 export const MAJORITY_MAX_MS = 4000;
 
 export class QuorumClock {
+  /** Undefined in a cluster that is too small for a crowd. */
   delegation: Delegation | undefined;
+  /** Set by `delegation` while this node should gather only by rounds, which its delegate can combine. */
+  isCrowded = false;
   readonly #self: NodeId;
   readonly #env: Env;
   readonly #hlc: Hlc;
@@ -229,11 +230,6 @@ export class QuorumClock {
   /** Whether rounds follow each other without a pause. Any recent timestamp is then published soon, without a request. */
   get isBusy(): boolean {
     return this.#wasQueued && this.hasRounds;
-  }
-
-  /** Whether the acceptors have too many requests for opening rounds and relayed gathers, which no delegate combines. */
-  get isCrowded(): boolean {
-    return this.delegation?.isCrowded === true;
   }
 
   /** Whether a round is in flight, or about to begin. */

@@ -9,7 +9,7 @@
  * acceptors too (quorum-clock.ts), and its node then chooses the next member of its group.
  */
 import { CROWD_MS, CrowdMeter, groupOf, rotated } from '../../base/delegates.ts';
-import type { Env } from '../../base/env/env.ts';
+import type { Env, Timer } from '../../base/env/env.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { NodeInfo } from '../../base/kv/kv-client.ts';
 import { ignoreKvError } from '../../base/kv/kv-errors.ts';
@@ -35,7 +35,7 @@ const SMOOTHING = 1 / 4;
 
 export interface DelegatePorts {
   readonly self: NodeId;
-  readonly env: Pick<Env, 'clock'>;
+  readonly env: Pick<Env, 'clock' | 'scheduler'>;
   readonly clock: QuorumClock;
   readonly transport: Pick<Transport, 'register' | 'cast' | 'isUp'>;
   /** Returns the other members. */
@@ -50,8 +50,9 @@ export interface DelegatePorts {
 export class RoundDelegates implements Delegation {
   readonly #ports: DelegatePorts;
   readonly #meter: CrowdMeter;
-  /** All times are monotonic. Undefined if no crowd is known. */
-  #crowdedUntilMs: number | undefined;
+  /** All times are monotonic. */
+  #crowdedUntilMs = -Infinity;
+  #crowdEnd: Timer | undefined;
   /** When each node was last told of the crowd. */
   readonly #reportedMs = new Map<NodeId, number>();
   /** The delegates that owe an overdue reply, and since when. */
@@ -96,7 +97,7 @@ export class RoundDelegates implements Delegation {
     clock.runForPeer(ts).then((highest) => {
       transport.cast(from, MESSAGES.clockDelegated, { round, ts: highest });
       const nowMs = env.clock.monotonicMs();
-      this.#report(from, nowMs, (this.#crowdedUntilMs ?? nowMs) - nowMs);
+      this.#report(from, nowMs, this.#crowdedUntilMs - nowMs);
     }, ignoreKvError);
   }
 
@@ -109,20 +110,16 @@ export class RoundDelegates implements Delegation {
   /* ---------- any node ---------- */
 
   #onCrowded(leftMs: number): void {
-    const { self, env, clock, peers, nodeInfo } = this.#ports;
+    const { self, env, clock, peers, nodeInfo, isEnabled } = this.#ports;
     const untilMs = env.clock.monotonicMs() + leftMs;
-    this.#crowdedUntilMs = Math.max(this.#crowdedUntilMs ?? untilMs, untilMs);
+    if (untilMs <= this.#crowdedUntilMs) return;
+    this.#crowdedUntilMs = untilMs;
+    clock.isCrowded = isEnabled();
+    this.#crowdEnd?.cancel();
+    this.#crowdEnd = env.scheduler.after(leftMs, () => (clock.isCrowded = false));
     const acceptors = allAcceptors(clock.acceptors);
     const group = groupOf(self, [self, ...peers()].map(nodeInfo), 0);
     this.#group = group.filter((node) => !acceptors.includes(node));
-  }
-
-  get isCrowded(): boolean {
-    if (this.#crowdedUntilMs === undefined) return false;
-    const { env, isEnabled } = this.#ports;
-    if (env.clock.monotonicMs() < this.#crowdedUntilMs) return isEnabled();
-    this.#crowdedUntilMs = undefined;
-    return false;
   }
 
   send(request: RoundRequest): NodeId | undefined {

@@ -57,7 +57,8 @@ export class RangeCloser {
     hlc.forward(request.ts);
     const ts = accepts(from) ? clock.reading() : undefined;
     if (ts === undefined) return undefined;
-    if (clock.acceptors.members.includes(self)) clock.delegation?.noteRequest(from, 1);
+    if (clock.delegation !== undefined && clock.acceptors.members.includes(self))
+      clock.delegation.noteRequest(from, 1);
     const { highestSeen } = hlc;
     const closed: ClosedRange[] = [];
     const followed: RangeTerm[] = [];

@@ -44,7 +44,11 @@ async function start(size: number, { seed = 1, isOn = true, version = RELEASE_VE
       transport,
       ceiling: new ClockCeiling({ appendCeiling: () => Promise.resolve() }, TS_MAX, () => 0),
       shortcuts: shortcutsWithout(isOn ? [] : ['delegated-rounds']),
-      membership: { peers, current: { acceptors: firstAcceptors(idsTo(3)) } },
+      membership: {
+        peers,
+        onChange: () => undefined,
+        current: { acceptors: firstAcceptors(idsTo(3)) },
+      },
       ownMembership: { isVotingMember: true, accepts: () => true },
       version: { current: version },
       majority: { isPartitioned: false },

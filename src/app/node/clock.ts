@@ -1,4 +1,5 @@
 /** Assembles a node's quorum clock, and connects it to the transport. */
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Env } from '../../../base/env/env.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import type { NodeInfo } from '../../../base/kv/kv-client.ts';
@@ -27,6 +28,7 @@ interface ClockParts {
   readonly membership: {
     readonly peers: readonly NodeId[];
     readonly current: Pick<MembershipRecord, 'acceptors'>;
+    onChange(listener: () => void): void;
   };
   readonly ownMembership: Pick<Membership, 'isVotingMember' | 'accepts'>;
   readonly version: Pick<ClusterVersion, 'current'>;
@@ -56,12 +58,18 @@ export function makeClock(parts: ClockParts): [QuorumClock, RelayedGathers] {
   });
   const accepts = (peer: NodeId): boolean => ownMembership.accepts(peer);
   const common = { self, env, clock, transport, accepts };
-  clock.delegation = new RoundDelegates({
+  const delegates = new RoundDelegates({
     ...common,
     peers: () => membership.peers,
     nodeInfo: parts.nodeInfo,
     isEnabled: () =>
       shortcuts['delegated-rounds'] && parts.version.current >= SINCE.delegatedRounds,
   });
+  const connect = (): void => {
+    const isLarge = membership.peers.length + 1 >= bulkSizes.crowdMembersMin;
+    clock.delegation = isLarge ? delegates : undefined;
+  };
+  connect();
+  membership.onChange(connect);
   return [clock, new RelayedGathers({ ...common, isEnabled: shortcuts['relayed-gather'] })];
 }
