@@ -80,6 +80,7 @@ export const SCALE_FLAGS = {
     description:
       'For each size above three, also measure the layout that placement finds within five simulated minutes after the nodes have joined.',
   },
+  without: names('Shortcuts to switch off in the simulated nodes.', 'none'),
   chart: text('file', 'Also draw the rates, as an SVG file.'),
   calibrate: {
     description:

@@ -3,6 +3,7 @@
  * range, and then into a new cluster of each size with its ranges spread evenly.
  */
 import { must } from '../../base/assert.ts';
+import { SHORTCUTS } from '../../base/shortcuts.ts';
 import { chosen, numbersIn } from '../chosen.ts';
 import { latencyOf } from '../driver/latency.ts';
 import type { ScaleFlags } from '../flags/simulation-flags.ts';
@@ -37,7 +38,16 @@ export async function runScaleCommand(flags: ScaleFlags): Promise<number> {
   const offered = DATA_SETS.flatMap(({ scenarios }) => scenarios);
   const wanted = chosen('--only', flags.only, offered);
   const { clients: clientsPerNode, seconds, warmup: warmUpSeconds } = flags;
-  const options = { clientsPerNode, seconds, warmUpSeconds, latency: latencyOf(flags) };
+  const shortcuts = SHORTCUTS.map((name) => ({ name }));
+  const off = flags.without === undefined ? [] : chosen('--without', flags.without, shortcuts);
+  const shortcutsOff = off.map(({ name }) => name);
+  const options = {
+    clientsPerNode,
+    seconds,
+    warmUpSeconds,
+    shortcutsOff,
+    latency: latencyOf(flags),
+  };
   const charts: Chart[] = [];
   let exitCode = 0;
   if (!flags.calibrate) print(LEGEND);

@@ -1,5 +1,6 @@
 /** Measures scenarios on one cluster of simulated machines. */
 import { must } from '../../base/assert.ts';
+import type { Shortcut } from '../../base/shortcuts.ts';
 import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
 import { sqlOf } from '../driver/database.ts';
 import type { Latency } from '../driver/latency.ts';
@@ -30,6 +31,7 @@ export interface RunOptions {
   /** The real time for which a scenario runs before its first measurement in this process, so that V8 optimizes it. */
   readonly warmUpSeconds: number;
   readonly latency: Latency | undefined;
+  readonly shortcutsOff?: readonly Shortcut[];
 }
 
 export interface ScaleSample extends Sample {
@@ -53,7 +55,11 @@ export async function simulateCluster(
   { nodes, isSplit }: { readonly nodes: number; readonly isSplit: boolean },
   options: RunOptions,
 ): Promise<ClusterResult> {
-  const simulated = await SimulatedCluster.start(1, nodes, { autoSplit: false, autovacuum: false });
+  const simulated = await SimulatedCluster.start(1, nodes, {
+    autoSplit: false,
+    autovacuum: false,
+    shortcutsOff: options.shortcutsOff ?? [],
+  });
   simulated.stopPlacement();
   const machines = new Machines(simulated);
   const ranges = await machines.withSession(async (session) => {
@@ -82,7 +88,11 @@ export async function simulateJoins(
   options: RunOptions,
 ): Promise<ClusterResult> {
   const busyRequests = DEFAULT_SETTINGS.busyRequests / PLACEMENT.slowdown;
-  const simulated = await SimulatedCluster.start(1, REPLICAS, { autovacuum: false, busyRequests });
+  const simulated = await SimulatedCluster.start(1, REPLICAS, {
+    autovacuum: false,
+    busyRequests,
+    shortcutsOff: options.shortcutsOff ?? [],
+  });
   const machines = new Machines(simulated);
   const [parts, clients] = [partsOf(nodes), PLACEMENT.clientsPerNode * nodes];
   const session = await simulated.run(machines.connect(1));
