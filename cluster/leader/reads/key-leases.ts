@@ -9,7 +9,10 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 
-/** No lease is granted for this long after a request has had to wait for one, so that the request gets its turn. */
+/**
+ * After a request has had to wait for a lease, its keys are not leased for this long, so that it gets its turn. A write
+ * ends the pause when it has found its keys free.
+ */
 const PAUSE_MS = 2000;
 
 interface Granted {
@@ -22,6 +25,8 @@ export class KeyLeases {
   readonly #env: Pick<Env, 'clock' | 'scheduler'>;
   readonly #granted = new Set<Granted>();
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  /** The end of the pause for single keys. Only keys that were leased get an entry. */
+  readonly #pausedKeys = new Map<Key, number>();
 
   constructor(env: Pick<Env, 'clock' | 'scheduler'>) {
     this.#env = env;
@@ -30,7 +35,10 @@ export class KeyLeases {
   /** `onWanted` is called whenever a request begins to wait for the lease. */
   grant(keys: readonly Key[], durationMs: number, onWanted: () => void): KeyLease | undefined {
     const { clock, scheduler } = this.#env;
-    if (clock.monotonicMs() < this.#pausedUntilMs) return undefined;
+    const nowMs = clock.monotonicMs();
+    for (const [key, endMs] of this.#pausedKeys) if (endMs <= nowMs) this.#pausedKeys.delete(key);
+    if (nowMs < this.#pausedUntilMs || keys.some((key) => this.#pausedKeys.has(key)))
+      return undefined;
     let wake: (() => void) | undefined;
     const granted = { keys, onWanted, ended: new Promise<void>((resolve) => (wake = resolve)) };
     const release = (): void => {
@@ -52,13 +60,21 @@ export class KeyLeases {
 
   /** Returns undefined if none of the written keys is leased. Without `writes`, every lease counts. */
   whenFree(writes?: readonly { readonly key: Key }[]): Promise<undefined> | undefined {
-    if (this.#granted.size === 0 || isBroken('TXN-37 write')) return undefined;
-    const inTheWay = [...this.#granted].filter(
-      ({ keys }) => writes?.some(({ key }) => keys.includes(key)) ?? true,
-    );
-    if (inTheWay.length === 0) return undefined;
+    if (this.#granted.size + this.#pausedKeys.size === 0 || isBroken('TXN-37 write'))
+      return undefined;
+    const written = writes && new Set(writes.map(({ key }) => key));
+    const isWritten = (key: Key): boolean => written?.has(key) ?? true;
+    const inTheWay = [...this.#granted].filter(({ keys }) => keys.some(isWritten));
+    if (inTheWay.length === 0) {
+      for (const key of written ?? []) this.#pausedKeys.delete(key);
+      return undefined;
+    }
     reached('key lease: a request waited');
-    this.#pausedUntilMs = this.#env.clock.monotonicMs() + PAUSE_MS;
+    const untilMs = this.#env.clock.monotonicMs() + PAUSE_MS;
+    if (written === undefined) this.#pausedUntilMs = untilMs;
+    else
+      for (const key of inTheWay.flatMap(({ keys }) => keys.filter(isWritten)))
+        this.#pausedKeys.set(key, untilMs);
     for (const { onWanted } of inTheWay) onWanted();
     return Promise.all(inTheWay.map(({ ended }) => ended)).then(() => undefined);
   }
