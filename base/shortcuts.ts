@@ -26,6 +26,8 @@ export const SHORTCUTS = [
   'presumed-checks',
   /** A transaction borrows the sequences that it will probably use (TXN-37). */
   'sequence-loans',
+  /** When many nodes use sequences, other nodes than the catalog's leader serve them and combine requests (TXN-51). */
+  'sequence-keepers',
   /** Writers skip the range of a partitioned table that this node has created (RANGE-7, RANGE-8). */
   'partition-fences',
   /** Placement brings together the leaders of ranges that commit together, and moves leaders to their gateways. */

@@ -44,6 +44,8 @@ export const SINCE = {
   delegatedRounds: 7,
   /** Log entries with `patches`. */
   rowPatches: 7,
+  /** Sequences that a node other than the catalog's leader serves. An older node asks only the leader. */
+  sequenceKeepers: 7,
   /** Advisory locks without records, and the registrations of their nodes. */
   announcedLocks: 7,
   /** Remembering that no node reads the notification queue. An older reader does not outwait that. */

@@ -199,6 +199,8 @@ export interface KvClient {
 
   /** Returns the presumed leader of the key's range, if one is known. It is only a hint, and may be stale. */
   leaderOf(k: Key): NodeId | undefined;
+  /** Returns the presumed replicas of the key's range. This is a hint too. */
+  replicasOf(k: Key): readonly NodeId[];
 
   /**
    * Leases catalog keys (TXN-37). Returns undefined unless this node leads their range under a lease, and no write to

@@ -124,6 +124,7 @@ export const CASES: Readonly<Record<keyof Shortcuts, Cases>> = {
   'read-leases': [['reads'], SIX],
   'presumed-checks': [['insert'], ALL],
   'sequence-loans': [['order'], ALL],
+  'sequence-keepers': [['order'], SIX],
   'partition-fences': [['tenant'], ALL],
   'gathered-leaders': [['placed-transfer', 'placed-order'], ['3-split']],
   'optimistic-locks': [['order'], ALL],

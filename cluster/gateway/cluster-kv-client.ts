@@ -155,6 +155,10 @@ export class ClusterKvClient implements KvClient {
     return router.leaderOf(range);
   }
 
+  replicasOf(k: Key): readonly NodeId[] {
+    return this.#services.router.find(k).replicas;
+  }
+
   leaseKeys(keys: readonly Key[], onWanted: () => void): KeyLease | undefined {
     const { router, replicas } = this.#services;
     return replicas.leaseKeys(router.find(KEY_MIN).rangeId, keys, onWanted);

@@ -377,6 +377,8 @@ export interface SequenceDescriptor extends Owned {
   readonly max: bigint;
   readonly cache: bigint;
   readonly cycles: boolean;
+  /** Set for NO ORDER: each node hands out values from a stock of its own. */
+  readonly isUnordered?: true | undefined;
   readonly ownedBy: ColumnPlace | undefined;
   readonly comment?: string | undefined;
 }

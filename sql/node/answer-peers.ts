@@ -12,6 +12,7 @@ export function answerPeers(shared: SharedState): void {
     conflictCounts,
     reserves,
     borrower,
+    sequenceLeases,
     databases,
     firstRuns,
   } = shared;
@@ -54,10 +55,15 @@ export function answerPeers(shared: SharedState): void {
     for (const loan of loans) reserves.endLoan(loan.key, loan);
   });
   peers.onQuestion(SEQUENCE_QUESTIONS.recall, ({ id }) => borrower.answerRecall(id));
+  peers.onQuestion(SEQUENCE_QUESTIONS.lease, (request) => sequenceLeases.grantor.answer(request));
+  peers.onQuestion(SEQUENCE_QUESTIONS.revoke, ({ key }) => sequenceLeases.revoke(key));
   peers.onQuestion(SEQUENCE_QUESTIONS.numbers, (request) =>
-    databases.stateOf(request.database).sequences.answerNumbers(request),
+    databases.stateOf(request.database).sequences.answers.asServer(request),
+  );
+  peers.onQuestion(SEQUENCE_QUESTIONS.delegatedNumbers, (request) =>
+    databases.stateOf(request.database).sequences.answers.asDelegate(request),
   );
   peers.onQuestion(SEQUENCE_QUESTIONS.unusedNumbers, (request) =>
-    databases.stateOf(request.database).sequences.answerUnused(request),
+    databases.stateOf(request.database).sequences.answers.takeBack(request),
   );
 }

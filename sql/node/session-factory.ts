@@ -35,6 +35,9 @@ import { PlanCache } from '../session/run/plan-cache.ts';
 import { ProgramTexts } from '../session/run/program-texts.ts';
 import { UnnamedStatements } from '../session/run/unnamed-statements.ts';
 import { SequenceAllocator } from '../sequences/sequence-allocator.ts';
+import { SequenceCrowds } from '../sequences/sequence-crowds.ts';
+import { SequenceKeepers } from '../sequences/sequence-keepers.ts';
+import { SequenceLeases } from '../sequences/sequence-leases.ts';
 import { SequenceReserves } from '../sequences/sequence-reserves.ts';
 import type {
   Applicant,
@@ -126,7 +129,10 @@ export class SqlSessionFactory implements SessionFactory {
 
   constructor(kv: KvClient, env: SessionEnv, options: SessionFactoryOptions) {
     this.#options = options;
-    const reserves = new SequenceReserves(kv, env);
+    const crowds = new SequenceCrowds(kv, env);
+    const keepers = new SequenceKeepers(kv, env);
+    const sequenceLeases = new SequenceLeases(kv, env, keepers);
+    const reserves = new SequenceReserves(kv, env, keepers, sequenceLeases);
     const borrower = new SequenceBorrower(kv, env);
     const memory = options.memory ?? new NodeMemory();
     const pool = memory.caches.statements;
@@ -172,6 +178,7 @@ export class SqlSessionFactory implements SessionFactory {
       sessions: new Map<number, KnownSession>(),
       reserves,
       borrower,
+      sequenceLeases,
       objectIds: new ObjectIds(kv),
       transactionIds: new IdRegistry(kv, env),
       notifications: new NotificationQueue(kv, env),
@@ -199,6 +206,9 @@ export class SqlSessionFactory implements SessionFactory {
         keys: catalogCache.keys,
         reserves,
         borrower,
+        keepers,
+        crowds,
+        leases: sequenceLeases,
       }),
       systemCatalogs: {
         15: new SystemCatalogs(work, systemTables, catalogCache, env.counters, 15),

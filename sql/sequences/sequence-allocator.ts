@@ -2,17 +2,16 @@
  * Allocates sequence values for a node's sessions in one database.
  *
  * As in PostgreSQL, allocation is not transactional: it runs in its own small transactions, and a rollback does not
- * return values. The leader of the sequence's range serves the values from its reserve (sequence-reserves.ts), and the
- * other nodes ask it (sequence-questions.ts) or borrow from it (sequence-borrower.ts). Any node can allocate with a
- * transaction instead, so correctness does not depend on knowing the leader.
+ * return values. One node serves an ordered sequence from its reserve (sequence-reserves.ts), and the other nodes ask
+ * it (sequence-requests.ts) or borrow from it (sequence-borrower.ts). Any node can allocate with a transaction instead,
+ * so correctness does not depend on knowing that node. Every node serves an unordered sequence (sequence-stocks.ts).
  *
  * Each allocation also reads the sequence's descriptor, because the cached one may be stale. Values must not be handed
  * out for a sequence that was dropped, restarted or altered on another node (`SequenceChanged`).
  */
 import { must } from '../../base/assert.ts';
-import type { NodeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { LockOptions } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
@@ -24,6 +23,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { SequenceBatches } from './sequence-batches.ts';
 import type { KnownSequence, State, TakenNumbers } from './sequence-numbers.ts';
 import {
+  SequenceChanged,
   decodeState,
   encodeState,
   exhausted,
@@ -31,8 +31,14 @@ import {
   stateOf,
   withoutUnused,
 } from './sequence-numbers.ts';
-import type { NumbersAnswer, NumbersQuestion, UnusedQuestion } from './sequence-questions.ts';
-import { SequenceQuestions } from './sequence-questions.ts';
+import { SequenceAnswers } from './sequence-answers.ts';
+import type { SequenceCrowds } from './sequence-crowds.ts';
+import { SequenceRequests } from './sequence-requests.ts';
+import { setvalKey } from './sequence-claims.ts';
+import type { SequenceKeepers } from './sequence-keepers.ts';
+import type { SequenceLeases } from './sequence-leases.ts';
+import { SequenceStocks } from './sequence-stocks.ts';
+import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { SequenceReserves } from './sequence-reserves.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import type { SequenceBorrower } from './sequence-borrower.ts';
@@ -40,17 +46,6 @@ import { SequenceForecasts } from './sequence-forecasts.ts';
 import { delegatedWait } from '../../base/waits.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
 import { pointSpan } from '../../base/span.ts';
-
-/** Thrown when a cached sequence descriptor is stale. The caller must look the sequence up again. */
-export class SequenceChanged extends Error {
-  override readonly name = 'SequenceChanged';
-  readonly id: number;
-
-  constructor(id: number) {
-    super(`sequence ${id} has changed`);
-    this.id = id;
-  }
-}
 
 interface Parts {
   readonly kv: KvClient;
@@ -60,6 +55,9 @@ interface Parts {
   readonly keys: DatabaseKeys;
   readonly reserves: SequenceReserves;
   readonly borrower: SequenceBorrower;
+  readonly crowds: SequenceCrowds;
+  readonly keepers: SequenceKeepers;
+  readonly leases: SequenceLeases;
 }
 
 const TXN_BYTES = 1 << 20;
@@ -68,11 +66,15 @@ const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10000 
 
 export class SequenceAllocator {
   readonly forecasts: SequenceForecasts;
+  readonly answers: SequenceAnswers;
   readonly #parts: Parts;
-  readonly #questions: SequenceQuestions;
+  readonly #requests: SequenceRequests;
+  readonly #stocks: SequenceStocks;
   /** Requests that this node serves. They never wait for `#forwarded`, so two nodes cannot wait for each other. */
   readonly #local: SequenceBatches;
+  /** Requests for the sequence's server. For the same reason, they never wait for `#delegated`. */
   readonly #forwarded: SequenceBatches;
+  readonly #delegated: SequenceBatches;
   readonly #signal = new AbortController().signal;
 
   /** States of temporary sequences by `stateId`. Undefined if the states are stored in the cluster. */
@@ -82,7 +84,8 @@ export class SequenceAllocator {
     this.forecasts = new SequenceForecasts(parts.borrower, parts.keys);
     this.#parts = parts;
     this.#states = states;
-    this.#questions = new SequenceQuestions(parts.kv, parts.database);
+    this.#requests = new SequenceRequests(parts);
+    this.#stocks = new SequenceStocks(parts, (sequence, next) => this.#change(sequence, next));
     this.#local = new SequenceBatches(parts.env, (sequence, count) =>
       thenMaybe(
         this.#takeReserved(sequence, count),
@@ -91,6 +94,14 @@ export class SequenceAllocator {
     );
     this.#forwarded = new SequenceBatches(parts.env, (sequence, count) =>
       this.#forward(sequence, count),
+    );
+    this.#delegated = new SequenceBatches(parts.env, (sequence, count) =>
+      this.#delegate(sequence, count),
+    );
+    this.answers = new SequenceAnswers(
+      parts,
+      (sequence, count) => this.#allocateHere(sequence, count),
+      (sequence, count) => this.#forwarded.add(sequence, count),
     );
   }
 
@@ -102,11 +113,17 @@ export class SequenceAllocator {
   /** Allocates between 1 and `count` values. Rejects with 2200H if the sequence is exhausted. */
   allocate(sequence: KnownSequence, count: number): MaybePromise<TakenNumbers> {
     if (this.#states !== undefined) return this.#take(sequence, count);
-    if (!this.isRemote(sequence)) return this.#allocateHere(sequence, count);
-    const { borrower, keys } = this.#parts;
+    if (this.#isStocked(sequence)) return this.#stocks.take(sequence, count);
+    const { kv, borrower, keys, keepers, crowds } = this.#parts;
     const { descriptor } = sequence;
-    const borrowed = borrower.take(keys.sequence(descriptor.stateId), descriptor, count);
-    return thenMaybe(borrowed, (taken) => taken ?? this.#forwarded.add(sequence, count));
+    const key = keys.sequence(descriptor.stateId);
+    if (!this.isRemote(sequence)) {
+      keepers.noteUse(key, kv.nodeId);
+      return this.#allocateHere(sequence, count);
+    }
+    const borrowed = borrower.take(key, descriptor, count);
+    const batches = crowds.delegateOf(key) === undefined ? this.#forwarded : this.#delegated;
+    return thenMaybe(borrowed, (taken) => taken ?? batches.add(sequence, count));
   }
 
   /** Shows a call of this allocator as a wait of the session that has `signal` (TXN-46), and returns `work`. */
@@ -120,31 +137,8 @@ export class SequenceAllocator {
 
   /** Returns whether another node hands out the sequence's values. */
   isRemote({ descriptor, isOwn }: KnownSequence): boolean {
-    return this.#states === undefined && !isOwn && this.#otherLeader(descriptor) !== undefined;
-  }
-
-  /** Allocates values for another node. */
-  answerNumbers(question: NumbersQuestion): MaybePromise<NumbersAnswer> {
-    const { keys, reserves } = this.#parts;
-    if (this.#otherLeader(question) !== undefined) return 'declined';
-    const known = reserves.descriptorOf(keys.sequence(question.stateId));
-    const answer = thenMaybe(
-      known?.version === question.version ? known : this.#readDescriptor(question),
-      (descriptor): MaybePromise<NumbersAnswer> => {
-        if (descriptor === undefined) return 'declined';
-        return thenMaybe(
-          this.#allocateHere({ descriptor, isOwn: false }, question.count),
-          answerOf,
-        );
-      },
-    );
-    return isPromise(answer) ? answer.catch(refusalOf) : answer;
-  }
-
-  /** Takes back values that another node did not use. Returns false if there is no open reserve. */
-  answerUnused(question: UnusedQuestion): boolean {
-    const { keys, reserves } = this.#parts;
-    return reserves.takeBack(keys.sequence(question.stateId), question);
+    if (this.#states !== undefined || isOwn || descriptor.isUnordered === true) return false;
+    return this.#isServedElsewhere(descriptor);
   }
 
   async setValue(sequence: KnownSequence, value: bigint, isCalled: boolean): Promise<void> {
@@ -187,6 +181,10 @@ export class SequenceAllocator {
    * statement that used fewer values than it allocated then leaves no gap.
    */
   async giveBack(sequence: KnownSequence, taken: TakenNumbers, lastUsed: bigint): Promise<void> {
+    if (this.#isStocked(sequence)) {
+      this.#stocks.takeBack(sequence, taken, lastUsed);
+      return;
+    }
     const { keys, reserves, borrower } = this.#parts;
     const { stateId } = sequence.descriptor;
     if (taken.askedAt !== undefined) await borrower.returnEarly(keys.sequence(stateId));
@@ -194,31 +192,28 @@ export class SequenceAllocator {
     const isDone =
       taken.from === undefined
         ? reserves.takeBack(keys.sequence(stateId), unused)
-        : await this.#questions.giveBack(taken.from, stateId, unused);
+        : await this.#requests.giveBack(taken.from, stateId, unused);
     if (!isDone) await this.#change(sequence, (state) => withoutUnused(state, unused));
   }
 
-  /** Returns the presumed leader of the sequence's range, unless it is this node or unknown. */
-  #otherLeader({ stateId }: Pick<SequenceDescriptor, 'stateId'>): NodeId | undefined {
-    const { kv, keys } = this.#parts;
-    const leader = kv.leaderOf(keys.sequence(stateId));
-    return leader === kv.nodeId ? undefined : leader;
+  #isServedElsewhere({ stateId }: SequenceDescriptor): boolean {
+    const { kv, keys, keepers, crowds } = this.#parts;
+    const key = keys.sequence(stateId);
+    return (crowds.delegateOf(key) ?? keepers.serverOf(key) ?? kv.nodeId) !== kv.nodeId;
+  }
+
+  #isStocked({ descriptor, isOwn }: KnownSequence): boolean {
+    return descriptor.isUnordered === true && !isOwn && this.#states === undefined;
   }
 
   async #forward(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
-    const { descriptor } = sequence;
-    const leader = this.#otherLeader(descriptor);
-    const taken =
-      leader === undefined ? undefined : await this.#questions.take(leader, descriptor, count);
+    const taken = await this.#requests.take(sequence.descriptor, count);
     return taken ?? this.#allocateHere(sequence, count);
   }
 
-  /** Returns the committed descriptor, or undefined if it cannot be read at once or has another version. */
-  async #readDescriptor({ id, version }: NumbersQuestion): Promise<SequenceDescriptor | undefined> {
-    const { kv, keys } = this.#parts;
-    const [bytes] = (await kv.latestGets([{ key: keys.descriptor(id) }], this.#signal)) ?? [];
-    const found = bytes === undefined ? undefined : decodeDescriptor(bytes);
-    return found?.kind === 'sequence' && found.version === version ? found : undefined;
+  async #delegate(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
+    const taken = await this.#requests.takeFromDelegate(sequence.descriptor, count);
+    return taken ?? this.#forwarded.add(sequence, count);
   }
 
   #allocateHere(sequence: KnownSequence, count: number): MaybePromise<TakenNumbers> {
@@ -237,7 +232,7 @@ export class SequenceAllocator {
   }
 
   async #take(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
-    const { kv, keys, reserves } = this.#parts;
+    const { kv, keys, reserves, keepers } = this.#parts;
     const { descriptor, isOwn } = sequence;
     const key = keys.sequence(descriptor.stateId);
     const release = (): Promise<void> => this.#release(descriptor);
@@ -253,7 +248,7 @@ export class SequenceAllocator {
       // Unused values are recognized by their allocation id and their last value, so these must not repeat together.
       const hasWrapped =
         must(values[0]) + BigInt(values.length - 1) * descriptor.increment !== last;
-      if (isOwn || hasWrapped || encoded === undefined || kv.leaderOf(key) !== kv.nodeId)
+      if (isOwn || hasWrapped || encoded === undefined || keepers.serverOf(key) !== kv.nodeId)
         return after;
       const descriptorRow = { key: keys.descriptor(descriptor.id), value: encoded };
       return reserves.toStore(key, { sequence: descriptor, descriptorRow, before, after, release });
@@ -297,6 +292,9 @@ export class SequenceAllocator {
           return;
         }
         await txn.put(key, encodeState(next), undefined);
+        // TXN-51: the stocks of all nodes end with their allocation id.
+        const endsStocks = descriptor.isUnordered === true && next.takeId !== stored.takeId;
+        if (endsStocks && !isBroken('TXN-51 setval')) await txn.delete(setvalKey(key), undefined);
         await txn.commit();
         return;
       } catch (error) {
@@ -305,16 +303,6 @@ export class SequenceAllocator {
       }
     }
   }
-}
-
-function answerOf({ values, takeId }: TakenNumbers): NumbersAnswer {
-  return { first: must(values[0]), count: values.length, takeId };
-}
-
-function refusalOf(error: unknown): NumbersAnswer {
-  if (error instanceof KvError) return error.code === 'lock_timeout' ? 'locked' : 'declined';
-  if (error instanceof SequenceChanged || error instanceof SqlError) return 'declined';
-  throw error;
 }
 
 function isCurrentVersion({ version }: SequenceDescriptor, bytes: Uint8Array | undefined): boolean {

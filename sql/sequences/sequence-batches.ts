@@ -6,11 +6,12 @@
  * Each sequence has one queue, whose length is bounded by the number of sessions and peers.
  */
 import type { MaybePromise } from '../../base/maybe-promise.ts';
+import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { KnownSequence, TakenNumbers } from './sequence-numbers.ts';
 import { exhausted } from './sequence-numbers.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 
-type Take = (sequence: KnownSequence, count: number) => MaybePromise<TakenNumbers>;
+export type Take = (sequence: KnownSequence, count: number) => MaybePromise<TakenNumbers>;
 
 interface Request {
   readonly sequence: KnownSequence;
@@ -30,13 +31,13 @@ export class SequenceBatches {
   }
 
   isServing(sequence: KnownSequence): boolean {
-    return this.#queues.size > 0 && this.#queues.has(queueKey(sequence));
+    return this.#queues.size > 0 && this.#queues.has(versionKey(sequence.descriptor));
   }
 
   add(sequence: KnownSequence, count: number): Promise<TakenNumbers> {
     return new Promise((resolve, reject) => {
       const request = { sequence, count, resolve, reject };
-      const key = queueKey(sequence);
+      const key = versionKey(sequence.descriptor);
       const queue = this.#queues.get(key);
       if (queue !== undefined) {
         queue.push(request);
@@ -65,7 +66,7 @@ export class SequenceBatches {
 }
 
 /** Requests for different descriptor versions are not batched together, because one of the versions is stale. */
-function queueKey({ descriptor }: KnownSequence): string {
+export function versionKey(descriptor: SequenceDescriptor): string {
   return `${descriptor.stateId} ${descriptor.version}`;
 }
 

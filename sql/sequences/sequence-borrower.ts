@@ -15,13 +15,12 @@ import type { Key } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { SessionEnv, SessionTimer } from '../exec/session-env.ts';
+import { readClocks, timeLeftMs } from './lease-time.ts';
 import type { TakenNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';
 import type { LoanAnswer, LoanTerms, LoanUse } from './sequence-questions.ts';
 import { LOAN_PAUSE_MS, SEQUENCE_QUESTIONS } from './sequence-questions.ts';
 
-/** The share of a loan's time that the borrower uses. Clock rates may differ by the rest. */
-const USABLE_SHARE = 0.9;
 /** How many pauses and ended loans are remembered. */
 const REMEMBERED_MAX = 1024;
 
@@ -143,22 +142,15 @@ export class SequenceBorrower {
     return { values, takeId: terms.takeId, from: lender, askedAt: asked.ts };
   }
 
-  /** The boot clock counts too, because the monotonic clock stands still while the machine is suspended. */
   #timeLeftMs({ asked }: Loan, { durationMs }: LoanTerms): number {
     if (isBroken('TXN-37 expiry')) return 60_000;
-    const now = this.#now();
-    return USABLE_SHARE * durationMs - Math.max(now.ms - asked.ms, now.bootMs - asked.bootMs);
-  }
-
-  #now(): { readonly ms: number; readonly bootMs: number } {
-    const { clock } = this.#env;
-    return { ms: clock.monotonicMs(), bootMs: clock.bootMs?.() ?? clock.wallMs() };
+    return timeLeftMs(asked, durationMs, readClocks(this.#env));
   }
 
   #request(demands: readonly Demand[]): void {
     const kv = this.#kv;
     if (!kv.shortcuts['sequence-loans']) return;
-    const asked = { ts: kv.now(), ...this.#now() };
+    const asked = { ts: kv.now(), ...readClocks(this.#env) };
     const loans: Loan[] = [];
     for (const demand of demands) {
       const { key, descriptor } = demand.sequence;

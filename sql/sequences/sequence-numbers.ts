@@ -34,6 +34,17 @@ export interface KnownSequence {
   readonly owner?: Descriptor | undefined;
 }
 
+/** Thrown when a cached sequence descriptor is stale. The caller must look the sequence up again. */
+export class SequenceChanged extends Error {
+  override readonly name = 'SequenceChanged';
+  readonly id: number;
+
+  constructor(id: number) {
+    super(`sequence ${id} has changed`);
+    this.id = id;
+  }
+}
+
 /** Allocated sequence values, in the order in which they must be used. */
 export interface TakenNumbers {
   readonly values: readonly bigint[];
@@ -76,6 +87,11 @@ export function numbersAfter(
     isCalled = true;
   }
   return values;
+}
+
+/** Returns how many values lie between `last` and the sequence's bound. A very large count is rounded. */
+export function countAfter({ increment, min, max }: SequenceDescriptor, last: bigint): number {
+  return Number(((increment > 0n ? max : min) - last) / increment);
 }
 
 export function exhausted({ name, increment, min, max }: SequenceDescriptor): SqlError {

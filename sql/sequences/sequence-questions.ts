@@ -1,30 +1,43 @@
-/**
- * The requests with which a node gets sequence values from the leader of the sequence's range, and returns unused ones.
- * The asking session has already checked its privileges.
- *
- * A leader may decline. The asking node then runs its own
- * transaction, which also produces the right error if the sequence is exhausted or has changed.
- */
+/** The questions that nodes ask each other about sequences. The asking session has already checked its privileges. */
 import type { NodeId } from '../../base/ids.ts';
-import type { KvClient } from '../../base/kv/kv-client.ts';
-import { KvError } from '../../base/kv/kv-errors.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
-import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
-import { numbersAfter } from './sequence-numbers.ts';
+import type { Claim } from './sequence-claims.ts';
+import type { UnusedNumbers } from './sequence-numbers.ts';
 import { question } from '../../base/kv/peer-question.ts';
 import type { Key } from '../../base/span.ts';
 
-export interface NumbersQuestion extends Pick<SequenceDescriptor, 'id' | 'version' | 'stateId'> {
+export interface Routing {
+  /** The asking node. Release 6 omits it, and is never redirected. */
+  readonly user?: NodeId;
+  /** Set if the leader has just named the receiver as the keeper. */
+  isAppointed?: true;
+  /** A keeper that has not served this request. */
+  failed?: NodeId;
+  /** The number of nodes for which a delegate asks, including itself. */
+  weight?: number;
+}
+
+export type Redirect = { readonly keeper: NodeId } | 'not keeper';
+
+export interface NumbersQuestion
+  extends Routing, Pick<SequenceDescriptor, 'id' | 'version' | 'stateId'> {
   /** OID of the sequence's database. */
   readonly database: number;
   readonly count: number;
 }
 
-/** Consecutive values of the sequence, or the reason why there are none. */
-export type NumbersAnswer =
-  | { readonly first: bigint; readonly count: number; readonly takeId: string }
-  | 'locked'
-  | 'declined';
+/** Consecutive values of a sequence. */
+export interface Numbers {
+  readonly first: bigint;
+  readonly count: number;
+  readonly takeId: string;
+  /** The node that allocated them, if it is not the answering node. */
+  from?: NodeId;
+  /** Set while the sequence has a crowd: for how long to use delegates (sequence-crowds.ts). */
+  crowdMs?: number;
+}
+
+export type NumbersAnswer = Numbers | 'locked' | 'declined';
 
 /** The answer is false if the node has no open reserve, and has therefore done nothing. */
 export interface UnusedQuestion extends UnusedNumbers {
@@ -62,6 +75,14 @@ export interface LoanUse {
   readonly used: number | undefined;
 }
 
+export interface LeaseQuestion {
+  readonly holder: NodeId;
+  readonly claims: readonly Claim[];
+}
+
+/** The duration of the lease in milliseconds, or the reason why there is none. */
+export type LeaseAnswer = number | 'refused' | 'not keeper';
+
 export const SEQUENCE_QUESTIONS = {
   reserve: question<ReserveQuestion, Uint8Array | undefined>({
     kind: 'reserve',
@@ -71,12 +92,19 @@ export const SEQUENCE_QUESTIONS = {
     kind: 'release reserves',
     purpose: 'Release all sequence reserves, because a node is shutting down.',
   }),
-  numbers: question<NumbersQuestion, NumbersAnswer>({
+  numbers: question<NumbersQuestion, NumbersAnswer | Redirect>({
     kind: 'numbers',
     // Longer than the leader may wait for the sequence's row lock, for the previous batch and for this one. Giving up
     // earlier would leave a gap. A request to a dead or partitioned leader fails as soon as the transport notices.
     timeoutMs: 25_000,
-    purpose: "Get sequence values from the leader of the sequence's range.",
+    purpose: "Get sequence values from the sequence's keeper, or from the leader of its range.",
+  }),
+  delegatedNumbers: question<NumbersQuestion, NumbersAnswer>({
+    kind: 'delegated numbers',
+    since: 7,
+    // The delegate may have to wait for two `numbers` questions in a row.
+    timeoutMs: 50_000,
+    purpose: 'Get sequence values through a node that combines the requests of its group.',
   }),
   unusedNumbers: question<UnusedQuestion, boolean>({
     kind: 'unused numbers',
@@ -94,43 +122,14 @@ export const SEQUENCE_QUESTIONS = {
     kind: 'recall sequence',
     purpose: 'End the loan of a sequence, because another node needs it.',
   }),
+  lease: question<LeaseQuestion, readonly LeaseAnswer[]>({
+    kind: 'lease sequences',
+    since: 7,
+    purpose: 'Get or renew the promise that sequences are not set or altered for a short time.',
+  }),
+  revoke: question<{ readonly key: Key }, true>({
+    kind: 'revoke sequence',
+    since: 7,
+    purpose: 'End the lease of a sequence, because a write waits for it.',
+  }),
 };
-
-export class SequenceQuestions {
-  readonly #kv: KvClient;
-  readonly #database: number;
-
-  constructor(kv: KvClient, database: number) {
-    this.#kv = kv;
-    this.#database = database;
-  }
-
-  /** Returns undefined if the leader declines or its reply is lost. A lost reply leaves a gap. */
-  async take(
-    leader: NodeId,
-    sequence: SequenceDescriptor,
-    count: number,
-  ): Promise<TakenNumbers | undefined> {
-    const { id, version, stateId } = sequence;
-    const database = this.#database;
-    const question: NumbersQuestion = { database, id, version, stateId, count };
-    const answer = await this.#kv.peers.askPeer(leader, SEQUENCE_QUESTIONS.numbers, question);
-    if (answer === 'locked')
-      throw new KvError('lock_timeout', 'another transaction is changing the sequence');
-    if (typeof answer !== 'object') return undefined;
-    const values = numbersAfter(sequence, { last: answer.first, isCalled: false }, answer.count);
-    return { values, takeId: answer.takeId, from: leader };
-  }
-
-  /**
-   * Returns false only if the node certainly did not take the values back. After a lost reply they must not be returned
-   * again, because the node may have handed them out since.
-   */
-  async giveBack(node: NodeId, stateId: string, unused: UnusedNumbers): Promise<boolean> {
-    const database = this.#database;
-    const question: UnusedQuestion = { database, stateId, ...unused };
-    return (
-      (await this.#kv.peers.askPeer(node, SEQUENCE_QUESTIONS.unusedNumbers, question)) !== false
-    );
-  }
-}

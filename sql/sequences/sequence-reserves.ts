@@ -1,11 +1,11 @@
 /**
  * Preallocates sequence values so that `nextval` does not cost a commit each time. When a sequence is used repeatedly,
- * the leader of its range writes a later value than it needs into the sequence's row, along with its node id. The extra
- * values are its reserve.
+ * the node that serves it writes a later value than it needs into the sequence's row, along with its node id. The extra
+ * values are its reserve. That node is the leader of the row's range, or a keeper (sequence-keepers.ts).
  *
  * - Reserved values are handed out only while the reserve is open, and only after a read confirms that the row and the
  *   descriptor are unchanged. Values are therefore ordered across all nodes, and `setval` and `ALTER SEQUENCE` take
- *   effect immediately.
+ *   effect immediately. A keeper has a lease instead of that read (TXN-51).
  * - Sequences are not transactional, so the confirming read is exempt from TXN-5. Otherwise each `nextval` could make
  *   the next write in the catalog's range wait for a gather.
  * - Any other writer of the row asks the owner to close the reserve, and continues after the last used value, which
@@ -23,10 +23,19 @@ import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { KvRow } from '../../base/kv/kv-txn.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { State, TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
-import { decodeState, encodeState, numbersAfter, withoutUnused } from './sequence-numbers.ts';
+import {
+  countAfter,
+  decodeState,
+  encodeState,
+  numbersAfter,
+  withoutUnused,
+} from './sequence-numbers.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import type { BorrowQuestion, LoanAnswer, LoanUse, ReserveQuestion } from './sequence-questions.ts';
 import { SEQUENCE_QUESTIONS } from './sequence-questions.ts';
+import type { Claim } from './sequence-claims.ts';
+import type { SequenceKeepers } from './sequence-keepers.ts';
+import type { SequenceLeases } from './sequence-leases.ts';
 import { SequenceLender } from './sequence-lender.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { NodeId } from '../../base/ids.ts';
@@ -35,6 +44,9 @@ import type { NodeId } from '../../base/ids.ts';
 const AHEAD_MIN = 32;
 const AHEAD_GROWTH = 4;
 const AHEAD_MAX = 1024;
+/** A keeper's refill takes several round trips, so it reserves what it would use in `KEPT_MS`, if that is more. */
+const KEPT_MS = 2000;
+const KEPT_AHEAD_MAX = 65_536;
 /** The most values in one loan. They leave a gap if the borrower fails. */
 const LOAN_MAX = 256;
 const SWEEP_MS = 1000;
@@ -52,6 +64,8 @@ interface Reserve {
   readonly end: bigint;
   /** The sequence's row and its descriptor's row. The reserve is valid for as long as both are unchanged. */
   readonly rows: readonly KvRow[];
+  readonly claim: Claim;
+  readonly madeAtMs: number;
   /** The state after the last value handed out. It no longer changes once the reserve is closed and has no loan. */
   state: State;
   isOpen: boolean;
@@ -80,20 +94,19 @@ interface Allocation {
 export class SequenceReserves {
   readonly #kv: KvClient;
   readonly #env: SessionEnv;
+  readonly #keepers: SequenceKeepers;
+  readonly #leases: SequenceLeases;
   /** Recently used sequences, by the key of their row. */
   readonly #busy = new Map<Key, Busy>();
   readonly #signal = new AbortController().signal;
   #isStopped = false;
   #releasing: Promise<unknown> | undefined;
 
-  constructor(kv: KvClient, env: SessionEnv) {
+  constructor(kv: KvClient, env: SessionEnv, keepers: SequenceKeepers, leases: SequenceLeases) {
     this.#kv = kv;
     this.#env = env;
-  }
-
-  /** Returns the descriptor that the sequence's newest reserve was made for. It may be stale. */
-  descriptorOf(key: Key): SequenceDescriptor | undefined {
-    return this.#busy.get(key)?.reserves[0]?.sequence;
+    this.#keepers = keepers;
+    this.#leases = leases;
   }
 
   /**
@@ -114,10 +127,12 @@ export class SequenceReserves {
         : busy.lender.recall()?.then(() => this.take(key, sequence, count));
     if (!hasLeft(reserve, count)) return afterLoan();
     busy.idleMs = 0;
-    return thenMaybe(this.#kv.latestGets(reserve.rows, this.#signal, true), (found) => {
+    const isLeased = this.#keepers.isKeeper(key) && this.#leases.covers(reserve.claim);
+    const found = isLeased ? undefined : this.#kv.latestGets(reserve.rows, this.#signal, true);
+    return thenMaybe(found, (rows) => {
       const later = afterLoan();
       if (later !== undefined) return later;
-      if (!isUnchanged(reserve, found) || !hasLeft(reserve, count)) return undefined;
+      if (!(isLeased || isUnchanged(reserve, rows)) || !hasLeft(reserve, count)) return undefined;
       const { takeId } = reserve;
       const values = numbersAfter(sequence, reserve.state, count);
       reserve.state = { last: must(values.at(-1)), isCalled: true, takeId };
@@ -127,6 +142,7 @@ export class SequenceReserves {
 
   /** Lends the next values of a reserve to another node (TXN-37). */
   lend(borrower: NodeId, { id, key, version }: BorrowQuestion['wanted'][number]): LoanAnswer {
+    if (this.#keepers.appointments.route(key, borrower) !== undefined) return 'busy';
     const busy = this.#busy.get(key);
     const reserve = busy?.reserves[0];
     if (busy === undefined || reserve?.sequence.version !== version) return 'no reserve';
@@ -177,23 +193,23 @@ export class SequenceReserves {
       return after;
     }
     for (const reserve of busy.reserves) reserve.isOpen = false;
-    const isRefill = before.takeId !== undefined && busy.reserves[0]?.takeId === before.takeId;
-    busy.ahead = isRefill ? Math.min(busy.ahead * AHEAD_GROWTH, AHEAD_MAX) : AHEAD_MIN;
+    const madeAtMs = this.#env.clock.monotonicMs();
+    busy.ahead = nextSize(busy, before, this.#keepers.isKeeper(key), madeAtMs);
     const wasIdle = busy.idleMs >= IDLE_MS;
     busy.idleMs = 0;
     if (wasIdle) return after;
     // A reserve ends at the sequence's bound, even with CYCLE.
-    const end = numbersAfter({ ...sequence, cycles: false }, after, busy.ahead).at(-1);
-    if (end === undefined) return after;
+    const count = Math.min(busy.ahead, countAfter(sequence, after.last));
+    if (count <= 0) return after;
+    const end = after.last + BigInt(count) * sequence.increment;
     const takeId = must(after.takeId);
     const stored = { last: end, isCalled: true, takeId, keeper: this.#kv.nodeId };
     // Copy the descriptor, which may be a slice of a much larger buffer.
-    const rows = [
-      { key, value: encodeState(stored) },
-      { key: descriptorRow.key, value: new Uint8Array(descriptorRow.value) },
-    ];
+    const copy = { key: descriptorRow.key, value: new Uint8Array(descriptorRow.value) };
+    const rows = [{ key, value: encodeState(stored) }, copy];
+    const claim = { key, descriptorRow: copy, takeId, keeper: stored.keeper };
     // Register the reserve before the commit, because other nodes may see the commit before this node does.
-    const reserve = { sequence, takeId, end, rows, state: after, isOpen: true };
+    const reserve = { sequence, takeId, end, rows, claim, madeAtMs, state: after, isOpen: true };
     busy.reserves = [reserve, ...busy.reserves.slice(0, 1)];
     return stored;
   }
@@ -241,6 +257,7 @@ export class SequenceReserves {
   /** Has all nodes release their reserves. This node takes no new ones. Never rejects. */
   stop(): Promise<void> {
     this.#isStopped = true;
+    this.#leases.stop();
     return new Promise((resolve) => {
       const timer = this.#env.scheduler.after(STOP_MAX_MS, resolve);
       const finish = (): void => {
@@ -278,6 +295,21 @@ export class SequenceReserves {
     else if (busy.idleMs === IDLE_MS && busy.reserves.length > 0)
       busy.release().catch(() => undefined);
   }
+}
+
+function nextSize(
+  { ahead, reserves }: Busy,
+  before: State,
+  isKept: boolean,
+  nowMs: number,
+): number {
+  const previous = reserves[0];
+  if (previous === undefined || previous.takeId !== before.takeId)
+    return isKept ? AHEAD_MAX : AHEAD_MIN;
+  if (!isKept) return Math.min(ahead * AHEAD_GROWTH, AHEAD_MAX);
+  const used = ahead - Number((previous.end - before.last) / previous.sequence.increment);
+  const expected = Math.round((used * KEPT_MS) / Math.max(nowMs - previous.madeAtMs, 1));
+  return Math.min(Math.max(expected, AHEAD_MAX), KEPT_AHEAD_MAX);
 }
 
 function isUnchanged(

@@ -11,6 +11,7 @@ const ROOTS = [
   ['field', 'sql/types/datum.ts', 'Value'],
   ['syntax', 'sql/parser/ast/ast-change.ts', 'RowStatement'],
   ['syntax', 'sql/parser/ast/ast.ts', 'Expr'],
+  ['syntax', 'sql/parser/ast/ast-schema.ts', 'CreateSequence'],
   ['syntax', 'sql/parser/plpgsql/ast-plpgsql.ts', 'Body'],
 ] as const;
 

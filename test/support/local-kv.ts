@@ -325,6 +325,10 @@ export class LocalKv implements KvClient, LocalStore {
     });
   }
 
+  replicasOf(): readonly NodeId[] {
+    return [this.nodeId];
+  }
+
   leaseKeys(): undefined {
     return undefined;
   }

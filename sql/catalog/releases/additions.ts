@@ -41,7 +41,9 @@ const RELEASE_7: Release = {
   field: {
     'indexes.hasIntervalKeys': 'an index for overlapping ranges',
     'primary.hasIntervalKeys': 'an index for overlapping ranges',
+    'sequence.isUnordered': 'a sequence with NO ORDER',
   },
+  syntax: { 'options.isOrdered': 'the sequence option ORDER or NO ORDER' },
 };
 
 /** The additions to each registry, by name. */

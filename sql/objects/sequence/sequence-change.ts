@@ -274,7 +274,7 @@ function* writeSequence(editor: SchemaEditor, sequence: NewSequence): Steps<Sequ
 
 type SequenceNumbers = Pick<
   SequenceDescriptor,
-  'start' | 'increment' | 'min' | 'max' | 'cache' | 'cycles'
+  'start' | 'increment' | 'min' | 'max' | 'cache' | 'cycles' | 'isUnordered'
 >;
 
 type Options = ReadonlyMap<string, string | undefined>;
@@ -304,7 +304,7 @@ function optionsOf(editor: SchemaEditor, list: readonly SequenceOption[]): Optio
     }
     if (option.value !== undefined && !NAMING_OPTIONS.has(name))
       decodeText(INT8, option.value, FOLD_CONTEXT);
-    values.set(name, option.name === 'cycle' ? 'yes' : option.value);
+    values.set(name, option.name === 'cycle' || option.isOrdered === true ? 'yes' : option.value);
   }
   return values;
 }
@@ -354,7 +354,9 @@ function sequenceNumbers(
   const cache = number('cache') ?? before?.cache ?? 1n;
   if (cache <= 0n) throw invalidParameterValue(`CACHE (${cache}) must be greater than zero`);
   const cycles = options.has('cycle') ? options.get('cycle') !== undefined : before?.cycles;
-  return { start, increment, min, max, cache, cycles: cycles ?? false };
+  const numbers = { start, increment, min, max, cache, cycles: cycles ?? false };
+  if (!options.has('order')) return numbers;
+  return { ...numbers, isUnordered: options.get('order') === undefined ? true : undefined };
 }
 
 function boundsOf(type: SqlType): readonly [bigint, bigint] {

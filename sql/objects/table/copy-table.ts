@@ -131,11 +131,20 @@ function* sequenceOptionsOf(
   column: ColumnDescriptor,
 ): Steps<readonly SequenceOption[]> {
   const [sequence] = yield* sequencesOf(editor, [column]);
-  const { start, increment, min: minvalue, max: maxvalue, cache, cycles } = must(sequence);
+  const {
+    start,
+    increment,
+    min: minvalue,
+    max: maxvalue,
+    cache,
+    cycles,
+    isUnordered,
+  } = must(sequence);
   const numbers = Object.entries({ start, increment, minvalue, maxvalue, cache });
   return [
     ...numbers.map(([name, value]) => ({ name, value: String(value), position: 0 })),
     { name: cycles ? 'cycle' : 'no cycle', value: undefined, position: 0 },
+    { name: 'order', value: undefined, isOrdered: isUnordered !== true, position: 0 },
   ];
 }
 

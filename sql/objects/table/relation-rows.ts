@@ -123,7 +123,14 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         relreplident: 'n',
       };
     case 'sequence':
-      return { relkind: 'S', relpages: 1, reltuples: 1, relnatts: 3, relreplident: 'n' };
+      return {
+        relkind: 'S',
+        relpages: 1,
+        reltuples: 1,
+        relnatts: 3,
+        relreplident: 'n',
+        reloptions: relation.isUnordered && ['order=false'],
+      };
   }
 }
 

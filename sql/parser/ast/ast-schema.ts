@@ -230,6 +230,8 @@ export interface SequenceOption {
   readonly name: string;
   /** A number with its sign, or a dotted name quoted as in SQL; undefined for a bare option. */
   readonly value: string | undefined;
+  /** Set for ORDER and NO ORDER, which both have the name `order`. */
+  readonly isOrdered?: boolean;
   readonly position: number;
 }
 

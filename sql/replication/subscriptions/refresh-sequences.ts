@@ -11,7 +11,7 @@ import { SqlError, serializationFailure } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { fullName } from '../../parser/names/relation-names.ts';
 import { withNewestCatalog } from '../../session/catalog/table-lookup.ts';
-import { SequenceChanged } from '../../sequences/sequence-allocator.ts';
+import { SequenceChanged } from '../../sequences/sequence-numbers.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
 import type { PublisherCommands } from './publisher-commands.ts';
 import { relationNameOf } from './publisher-commands.ts';

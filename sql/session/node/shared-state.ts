@@ -19,6 +19,7 @@ import type { PlanCache } from '../run/plan-cache.ts';
 import type { ProgramTexts } from '../run/program-texts.ts';
 import type { UnnamedStatements } from '../run/unnamed-statements.ts';
 import type { SequenceAllocator } from '../../sequences/sequence-allocator.ts';
+import type { SequenceLeases } from '../../sequences/sequence-leases.ts';
 import type { SequenceReserves } from '../../sequences/sequence-reserves.ts';
 import type { ClientRules, NodeStatusReport, SqlAddress } from '../session-api.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
@@ -72,6 +73,7 @@ export interface SharedState {
   readonly sequences: SequenceAllocator;
   readonly reserves: SequenceReserves;
   readonly borrower: SequenceBorrower;
+  readonly sequenceLeases: SequenceLeases;
   readonly objectIds: ObjectIds;
   readonly transactionIds: IdRegistry;
   readonly notifications: NotificationQueue;

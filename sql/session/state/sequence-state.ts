@@ -20,7 +20,7 @@ import type { SequenceHooks } from '../../functions/session-hooks.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SequenceAllocator } from '../../sequences/sequence-allocator.ts';
-import { SequenceChanged } from '../../sequences/sequence-allocator.ts';
+import { SequenceChanged } from '../../sequences/sequence-numbers.ts';
 import type { KnownSequence, TakenNumbers } from '../../sequences/sequence-numbers.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';

@@ -118,6 +118,7 @@ export function optionGrammar($: Parser) {
       let value: string | undefined;
       $.OR([
         { ALT: () => (name = valueOf($.CONSUME(K.cycle))) },
+        { ALT: () => (name = valueOf($.CONSUME(K.order))) },
         {
           ALT: () => {
             const no = valueOf($.CONSUME(K.no));
@@ -125,6 +126,7 @@ export function optionGrammar($: Parser) {
               { ALT: () => $.CONSUME(K.minvalue) },
               { ALT: () => $.CONSUME(K.maxvalue) },
               { ALT: () => $.CONSUME1(K.cycle) },
+              { ALT: () => $.CONSUME1(K.order) },
             ]);
             name = `${no} ${valueOf(word)}`;
           },
@@ -158,6 +160,8 @@ export function optionGrammar($: Parser) {
           },
         },
       ]);
+      if (name.endsWith('order'))
+        return { name: 'order', value, isOrdered: name === 'order', position };
       return { name, value, position };
     },
 
