@@ -18,6 +18,8 @@ import { SINCE } from '../../base/version.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import type { NumbersQuestion } from './sequence-questions.ts';
 
+/** A busy node asks for one sequence less often than for the clock, so the meter counts over longer periods. */
+const METER_SLOWDOWN = 4;
 const TURN_MS = 20;
 /**
  * A group has up to this many times sqrt(N) members. The server cannot share its work as the delegates do, so few large
@@ -62,7 +64,7 @@ export class SequenceCrowds {
     if (meter === undefined)
       this.#meters.set(key, (meter = new CrowdMeter(() => this.#nodes().length)));
     const nowMs = this.#clock.monotonicMs();
-    if (!meter.note(user, weight, nowMs)) return undefined;
+    if (!meter.note(user, weight, nowMs / METER_SLOWDOWN)) return undefined;
     this.noteCrowd(key, kv.nodeId, CROWD_MS);
     return CROWD_MS;
   }
@@ -105,7 +107,7 @@ export class SequenceCrowds {
   /** Returns the number of nodes for which this node's next request stands. */
   takeWeight(key: Key): number {
     const users = this.#crowds.get(key)?.users;
-    const weight = 1 + (users?.size ?? 0);
+    const weight = Math.max(users?.size ?? 0, 1);
     users?.clear();
     return weight;
   }

@@ -13,7 +13,7 @@ export interface Routing {
   isAppointed?: true;
   /** A keeper that has not served this request. */
   failed?: NodeId;
-  /** The number of nodes for which a delegate asks, including itself. */
+  /** The number of other nodes for which a delegate asks, if there are several. */
   weight?: number;
 }
 

@@ -81,16 +81,18 @@ it.each([
 it('a crowd uses delegates without a gap, a lone client does not, and both outlast a lost keeper', async () => {
   const nodes = await SequenceCluster.start(12);
   const keeper = await nodes.createBusy('s');
+  // At this pace, few nodes ask in the same milliseconds.
+  for (let i = 0; i < 20; i++) await nodes.load('s', 1).then(() => nodes.at.world.run(15));
   let values: number[] = [];
   const direct = await nodes.receivers('numbers', async () => (values = await nodes.load('s', 20)));
-  expect(values).toEqual(numbersFrom(601, 240));
+  expect(values).toEqual(numbersFrom(841, 240));
   expect(direct.length).toBeLessThan(150);
 
   nodes.at.cluster.net.isolate(nodeId(keeper));
   const others = nodes.ids.filter((id) => id !== keeper);
   const [later, ms] = await nodes.timed(() => nodes.load('s', 1, others));
   expect(later).toEqual(numbersFrom(must(later[0]), 11));
-  expect(later[0]).toBeGreaterThan(840);
+  expect(later[0]).toBeGreaterThan(1080);
   expect(ms).toBeLessThan(3000);
 
   const lone = () => nodes.load('s', 100, others.slice(-1));
