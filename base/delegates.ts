@@ -8,13 +8,10 @@
  */
 import { bulkSizes } from './bulk-sizes.ts';
 import type { NodeId } from './ids.ts';
-import type { NodeInfo } from './kv/kv-client.ts';
 
 /** A node counts once in this time, so that one fast client is no crowd. */
 const SLOT_MS = 5;
 const WINDOW_MS = 50;
-/** A group has up to this many times sqrt(N) members. Larger groups move work from the server to the delegates. */
-const GROUP_FACTOR = 1.25;
 /** How long a node uses its delegate after a server has reported a crowd. */
 export const CROWD_MS = 250;
 
@@ -66,34 +63,28 @@ function limitOf(members: number): number {
   return (bulkSizes.crowdFactor * Math.sqrt(members) * WINDOW_MS) / SLOT_MS;
 }
 
-/**
- * Returns the group of `self`, including itself. Its delegate is the first member that is up and responds. `nodes` are
- * all members except the servers. Services with different values of `salt` get different delegates.
- *
- * A group stays within the first tier of a locality, so that no request makes a detour through another region.
- */
-export function groupOf(
-  self: NodeId,
-  nodes: readonly Omit<NodeInfo, 'isUp'>[],
-  salt: number,
-): NodeId[] {
-  const own = nodes.find(({ nodeId }) => nodeId === self);
-  if (own === undefined) return [self];
-  const near = nodes
-    .filter(({ locality }) => firstTierOf(locality) === firstTierOf(own.locality))
-    .map(({ nodeId }) => nodeId)
-    .sort((a, b) => a - b);
-  const groups = Math.ceil(near.length / Math.ceil(GROUP_FACTOR * Math.sqrt(nodes.length)));
-  const index = near.indexOf(self) % groups;
-  return rotated(
-    near.filter((_, i) => i % groups === index),
-    salt,
-  );
+interface Member {
+  readonly nodeId: NodeId;
+  readonly locality: string | undefined;
 }
 
-export function rotated(group: readonly NodeId[], by: number): NodeId[] {
-  const first = by % group.length;
-  return [...group.slice(first), ...group.slice(0, first)];
+/**
+ * Returns the group of `self`, which has up to `factor * sqrt(N)` of the N members. Larger groups move work from the
+ * server to the delegates. A group stays within the first tier of a locality, so that no request makes a detour through
+ * another region.
+ */
+export function groupOf<T extends Member>(
+  self: NodeId,
+  members: readonly T[],
+  factor: number,
+): T[] {
+  const tier = firstTierOf(members.find(({ nodeId }) => nodeId === self)?.locality);
+  const near = members
+    .filter(({ locality }) => firstTierOf(locality) === tier)
+    .sort((a, b) => a.nodeId - b.nodeId);
+  const groups = Math.ceil(near.length / Math.ceil(factor * Math.sqrt(members.length)));
+  const index = near.findIndex(({ nodeId }) => nodeId === self) % groups;
+  return near.filter((_, i) => i % groups === index);
 }
 
 function firstTierOf(locality: string | undefined): string | undefined {

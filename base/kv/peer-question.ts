@@ -9,6 +9,8 @@ export interface PeerQuestion<Request extends object, Reply> {
   readonly since?: number;
   /** Set if the usual short timeout is not enough. */
   readonly timeoutMs?: number;
+  /** Set if one request serves many clients. Its frame and that of the reply then wait for no others. */
+  readonly isUrgent?: boolean;
   /** For the manual. */
   readonly purpose: string;
   /** Never set. It only carries the types. */

@@ -8,7 +8,7 @@
  * An acceptor reports a crowd to the nodes that ask it, and a delegate passes that on. A slow round goes to the
  * acceptors too (quorum-clock.ts), and its node then chooses the next member of its group.
  */
-import { CROWD_MS, CrowdMeter, groupOf, rotated } from '../../base/delegates.ts';
+import { CROWD_MS, CrowdMeter, groupOf } from '../../base/delegates.ts';
 import type { Env, Timer } from '../../base/env/env.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { NodeInfo } from '../../base/kv/kv-client.ts';
@@ -23,6 +23,7 @@ import type { Delegation, QuorumClock } from './quorum-clock.ts';
 
 /** The interval at which a node is told again that the crowd lasts. */
 const REPORT_MS = CROWD_MS / 4;
+const GROUP_FACTOR = 1.25;
 /** The members of a group, other than acceptors, take turns of this length as its delegate. */
 const TURN_MS = 40;
 /**
@@ -118,8 +119,8 @@ export class RoundDelegates implements Delegation {
     this.#crowdEnd?.cancel();
     this.#crowdEnd = env.scheduler.after(leftMs, () => (clock.isCrowded = false));
     const acceptors = allAcceptors(clock.acceptors);
-    const group = groupOf(self, [self, ...peers()].map(nodeInfo), 0);
-    this.#group = group.filter((node) => !acceptors.includes(node));
+    const group = groupOf(self, [self, ...peers()].map(nodeInfo), GROUP_FACTOR);
+    this.#group = group.map(({ nodeId }) => nodeId).filter((node) => !acceptors.includes(node));
   }
 
   send(request: RoundRequest): NodeId | undefined {
@@ -129,9 +130,9 @@ export class RoundDelegates implements Delegation {
     const isAvailable = (node: NodeId): boolean =>
       transport.isUp(node) && (this.#lateMs.get(node) ?? -Infinity) < retryBeforeMs;
     // The nodes' HLCs are close to each other under load, whatever their wall clocks show.
-    const turn = Math.floor(unixMsOf(request.ts) / TURN_MS);
-    const delegate =
-      rotated(this.#group, turn).find((node) => node === self || isAvailable(node)) ?? self;
+    const turn = Math.floor(unixMsOf(request.ts) / TURN_MS) % this.#group.length;
+    const inTurn = [...this.#group.slice(turn), ...this.#group.slice(0, turn)];
+    const delegate = inTurn.find((node) => node === self || isAvailable(node)) ?? self;
     if (delegate === self) return undefined;
     transport.cast(delegate, MESSAGES.clockDelegate, request);
     return delegate;

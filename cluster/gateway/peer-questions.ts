@@ -9,14 +9,17 @@ export class PeerQuestions implements KvPeers {
   readonly #transport: Transport;
   readonly #peers: () => readonly NodeId[];
   readonly #answers = new Map<string, (request: object) => unknown>();
+  readonly #urgentKinds = new Set<string>();
   /** The message with the release and the timeout of each question. */
   readonly #messages = new WeakMap<object, typeof MESSAGES.sqlQuestion>();
 
   constructor(transport: Transport, peers: () => readonly NodeId[]) {
     this.#transport = transport;
     this.#peers = peers;
-    transport.register(MESSAGES.sqlQuestion, (request) =>
-      this.#answers.get(request.kind)?.(request),
+    transport.register(
+      MESSAGES.sqlQuestion,
+      (request) => this.#answers.get(request.kind)?.(request),
+      ({ kind }) => (this.#urgentKinds.has(kind) ? 'urgent' : 'prompt'),
     );
   }
 
@@ -28,7 +31,8 @@ export class PeerQuestions implements KvPeers {
     const { kind, since, timeoutMs = MESSAGES.sqlQuestion.timeoutMs } = question;
     let message = this.#messages.get(question);
     if (message === undefined) {
-      message = { ...MESSAGES.sqlQuestion, since, timeoutMs };
+      const urgency = question.isUrgent === true ? 'urgent' : 'prompt';
+      message = { ...MESSAGES.sqlQuestion, since, timeoutMs, urgency };
       this.#messages.set(question, message);
     }
     return this.#transport.ask(node, message, { kind, ...request }) as Promise<Reply | undefined>;
@@ -46,6 +50,7 @@ export class PeerQuestions implements KvPeers {
     question: PeerQuestion<Request, Reply>,
     answer: (request: Request) => MaybePromise<Reply>,
   ): void {
+    if (question.isUrgent === true) this.#urgentKinds.add(question.kind);
     this.#answers.set(question.kind, answer as (request: object) => unknown);
   }
 }

@@ -59,12 +59,13 @@ export function waitsForLocks(request: Unrouted): boolean {
 }
 
 /**
- * Returns whether the reply only confirms that a participant has applied or may forget a commit. Recovery waits for its
+ * A reply is late if it only confirms that a participant has applied or may forget a commit. Recovery waits for its
  * decision, which it addresses to the anchor's key alone.
  */
-export function confirmsCommit(request: RangeRequest, reply: RangeReply): boolean {
-  if (request.kind === 'forget') return true;
-  return request.kind === 'resolve' && reply.kind === 'committed' && !isPoint(request.span);
+export function urgencyOfReply(request: RangeRequest, reply: RangeReply): 'prompt' | 'late' {
+  const isApplied =
+    request.kind === 'resolve' && reply.kind === 'committed' && !isPoint(request.span);
+  return isApplied || request.kind === 'forget' ? 'late' : 'prompt';
 }
 
 /**

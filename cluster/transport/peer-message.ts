@@ -10,7 +10,7 @@ interface Declaration {
   readonly since?: number | undefined;
   /** Set for a periodic cast that gets no response. After any other message, silence makes the receiver a suspect. */
   readonly isUnanswered?: boolean;
-  /** For a cast. The default is `prompt`. */
+  /** For the request. The default is `prompt`. */
   readonly urgency?: Urgency;
   /** The sender and the receiver, for the manual. */
   readonly route: string;

@@ -126,7 +126,7 @@ const FIRST_ID_MAX = 2 ** 30;
 interface Method {
   readonly message: PeerMessage<unknown, unknown>;
   readonly handler: Handler<unknown, unknown>;
-  readonly mayDelay: ((request: unknown, reply: unknown) => boolean) | undefined;
+  readonly urgencyOf: ((request: unknown, reply: unknown) => Urgency) | undefined;
 }
 
 interface Outstanding extends Deadline {
@@ -255,13 +255,13 @@ export class Transport {
     return this.#peerMonitor.isAsConnected(peer);
   }
 
-  /** `mayDelay` selects the replies for which no client waits. They share the frame of a later message. */
+  /** Without `urgencyOf`, every reply is prompt. */
   register<Request, Reply>(
     message: PeerMessage<Request, Reply>,
     handler: NoInfer<Handler<Request, Reply>>,
-    mayDelay?: NoInfer<(request: Request, reply: Reply) => boolean>,
+    urgencyOf?: NoInfer<(request: Request, reply: Reply) => Urgency>,
   ): void {
-    this.#methods.set(message.name, { message, handler, mayDelay } as Method);
+    this.#methods.set(message.name, { message, handler, urgencyOf } as Method);
   }
 
   onRaft(handler: (from: NodeId, range: RangeId, bytes: Uint8Array) => void): void {
@@ -363,7 +363,7 @@ export class Transport {
       cancellation?.onCancel(call.onCancel);
       this.#outstanding.set(id, call);
     });
-    this.#frames.end(frame, options?.urgency);
+    this.#frames.end(frame, options?.urgency ?? message.urgency);
     return answer;
   }
 
@@ -585,7 +585,7 @@ export class Transport {
   #answer(
     to: NodeId,
     id: number,
-    { message, mayDelay }: Method,
+    { message, urgencyOf }: Method,
     request: unknown,
     body: unknown,
   ): void {
@@ -593,7 +593,7 @@ export class Transport {
     const frame = this.#frames.begin(to, KIND_ANSWER);
     frame.out.varint(id);
     writeSized(frame.out, message.reply, body);
-    this.#frames.end(frame, mayDelay?.(request, body) === true ? 'late' : 'prompt');
+    this.#frames.end(frame, urgencyOf?.(request, body));
   }
 
   #fail(to: NodeId, id: number, error: unknown): void {

@@ -8,7 +8,7 @@
  */
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import { crc32Text } from '../../base/checksum.ts';
-import { CROWD_MS, CrowdMeter } from '../../base/delegates.ts';
+import { CROWD_MS, CrowdMeter, groupOf } from '../../base/delegates.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { KvClient, NodeInfo } from '../../base/kv/kv-client.ts';
 import { LruCache } from '../../base/lru-cache.ts';
@@ -113,7 +113,7 @@ export class SequenceCrowds {
   }
 
   #candidates(key: Key, server: NodeId): readonly NodeId[] {
-    const live = groupOf(this.#kv.nodeId, this.#nodes())
+    const live = groupOf(this.#kv.nodeId, this.#nodes(), GROUP_FACTOR)
       .filter(({ nodeId, isUp }) => isUp && nodeId !== server)
       .map(({ nodeId }) => nodeId);
     // The replicas of the catalog's range already serve the quorum clock.
@@ -133,16 +133,4 @@ export class SequenceCrowds {
       this.#members = { nodes: this.#kv.nodes(), untilMs: nowMs + MEMBERS_MS };
     return this.#members.nodes;
   }
-}
-
-/** A group stays within the first tier of a locality, so that no request makes a detour through another region. */
-function groupOf(self: NodeId, nodes: readonly NodeInfo[]): readonly NodeInfo[] {
-  const regionOf = (node?: NodeInfo): string | undefined => node?.locality?.split(',')[0];
-  const region = regionOf(nodes.find(({ nodeId }) => nodeId === self));
-  const near = nodes
-    .filter((node) => regionOf(node) === region)
-    .sort((a, b) => a.nodeId - b.nodeId);
-  const groups = Math.ceil(near.length / (GROUP_FACTOR * Math.sqrt(nodes.length)));
-  const index = near.findIndex(({ nodeId }) => nodeId === self) % groups;
-  return near.filter((_, i) => i % groups === index);
 }

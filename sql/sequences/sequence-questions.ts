@@ -94,6 +94,7 @@ export const SEQUENCE_QUESTIONS = {
   }),
   numbers: question<NumbersQuestion, NumbersAnswer | Redirect>({
     kind: 'numbers',
+    isUrgent: true,
     // Longer than the leader may wait for the sequence's row lock, for the previous batch and for this one. Giving up
     // earlier would leave a gap. A request to a dead or partitioned leader fails as soon as the transport notices.
     timeoutMs: 25_000,
@@ -102,8 +103,8 @@ export const SEQUENCE_QUESTIONS = {
   delegatedNumbers: question<NumbersQuestion, NumbersAnswer>({
     kind: 'delegated numbers',
     since: 7,
-    // The delegate may have to wait for two `numbers` questions in a row.
-    timeoutMs: 50_000,
+    // The usual short timeout applies, although it leaves a gap. Otherwise any stalled node would stop its whole group.
+    isUrgent: true,
     purpose: 'Get sequence values through a node that combines the requests of its group.',
   }),
   unusedNumbers: question<UnusedQuestion, boolean>({

@@ -173,7 +173,13 @@ it('the groups divide the nodes, and none spans two regions', () => {
     nodeId: id,
     locality: `region=${regionOf(id)},rack=${id}`,
   }));
-  const groups = new Set(idsTo(48).map((id) => groupOf(id, nodes, 0).join()));
+  const groups = new Set(
+    idsTo(48).map((id) =>
+      groupOf(id, nodes, 1.25)
+        .map((each) => each.nodeId)
+        .join(),
+    ),
+  );
   const members = [...groups].map((group) => group.split(',').map(Number));
   expect(members.map((group) => group.length)).toEqual([8, 8, 8, 8, 8, 8]);
   expect(new Set(members.flat()).size).toBe(48);

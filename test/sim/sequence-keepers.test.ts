@@ -78,7 +78,7 @@ it.each([
   expect(await nodes.createBusy('s')).toBe(nodes.at.leader);
 });
 
-it('a crowd uses delegates without a gap, a lone client does not, and both outlast a lost keeper', async () => {
+it('a crowd uses delegates without a gap, a lone client does not, and both outlast a lost node', async () => {
   const nodes = await SequenceCluster.start(12);
   const keeper = await nodes.createBusy('s');
   // At this pace, few nodes ask in the same milliseconds.
@@ -87,6 +87,16 @@ it('a crowd uses delegates without a gap, a lone client does not, and both outla
   const direct = await nodes.receivers('numbers', async () => (values = await nodes.load('s', 20)));
   expect(values).toEqual(numbersFrom(841, 240));
   expect(direct.length).toBeLessThan(150);
+
+  const stalled = must(nodes.ids.find((id) => id !== keeper && id !== nodes.at.leader));
+  const running = nodes.ids.filter((id) => id !== stalled);
+  nodes.at.cluster.at(stalled).process?.pause();
+  const [, stalledMs] = await nodes.timed(() => nodes.load('s', 100, running));
+  nodes.at.cluster.at(stalled).process?.resume();
+  expect(stalledMs).toBeGreaterThan(500);
+  expect(stalledMs).toBeLessThan(1200);
+  await nodes.at.world.run(2500);
+  await nodes.load('s', 20);
 
   nodes.at.cluster.net.isolate(nodeId(keeper));
   const others = nodes.ids.filter((id) => id !== keeper);

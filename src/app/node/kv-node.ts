@@ -20,7 +20,7 @@ import { makeClock } from './clock.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import type { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
-import { confirmsCommit, waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
+import { urgencyOfReply, waitsForLocks } from '../../../cluster/protocol/request-traits.ts';
 import type { GroupLog } from '../../../cluster/store/raft-group.ts';
 import { SnapshotTransfer } from '../../../cluster/store/snapshot-transfer.ts';
 import { VersionAges } from '../../../cluster/replica/age-marks.ts';
@@ -506,10 +506,10 @@ export abstract class KvNode {
       const cancellation = waitsForLocks(request) ? context.cancellation() : undefined;
       return store.answer(request, cancellation, context.from);
     };
-    const mayDelay = shortcutsWithout(settings.shortcutsOff)['batched-decisions']
-      ? confirmsCommit
+    const urgencyOf = shortcutsWithout(settings.shortcutsOff)['batched-decisions']
+      ? urgencyOfReply
       : undefined;
-    transport.register(MESSAGES.range, handle, mayDelay);
+    transport.register(MESSAGES.range, handle, urgencyOf);
     transport.register(MESSAGES.readBatch, (batch, context) =>
       run(answerReadBatch(store, env, batch, context)),
     );
