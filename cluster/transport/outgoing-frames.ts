@@ -2,9 +2,9 @@
  * The frames that a node is filling, one for each peer. A socket write costs more than most messages do, so a frame
  * leaves at the end of the event-loop iteration at the earliest. Its most urgent message decides when (`Urgency`).
  *
- * With many peers, few messages of one iteration have the same destination. So an iteration writes only the oldest
- * `WRITES_MAX` frames, and the node handles new input before it writes the next ones. Without input, that takes
- * microseconds. At a saturated node, requests have to queue anyway. They queue here, where they share frames.
+ * With many peers, few messages of one iteration have the same destination. So while more than `FEW_FRAMES` are waiting,
+ * an iteration writes only the oldest one, and the node handles new input before it writes the next. Without input, that
+ * takes microseconds. At a saturated node, requests have to queue anyway. They queue here, where they share frames.
  *
  * The stamp is taken when the frame is sent, not when its first message is added. The receiver forwards its HLC to the
  * stamp before it handles any message, so its HLC is at least what the sender's was when any of them was written.
@@ -26,7 +26,7 @@ export const KIND_GENERATION = 8;
 export type Urgency = 'urgent' | keyof typeof DELAY_MAX_MS;
 
 /** A node of three has two peers, so only its late frames wait. */
-const WRITES_MAX = 2;
+const FEW_FRAMES = 2;
 /** A frame that has waited this long leaves at the end of the iteration, however many others do. */
 const DELAY_MAX_MS = { prompt: 10, idle: 20, late: 50 };
 /** A frame that reaches this size is sent at once, without waiting for the end of the event-loop iteration. */
@@ -110,7 +110,7 @@ export class OutgoingFrames {
     if (urgency === 'urgent') frame.deadlineMs = -Infinity;
     const before = frame.urgency;
     if (before === 'prompt' || before === urgency) return;
-    const mayWait = urgency === 'late' || (urgency === 'idle' && this.#frames.size > WRITES_MAX);
+    const mayWait = urgency === 'late' || (urgency === 'idle' && this.#frames.size > FEW_FRAMES);
     if (!mayWait || !this.#ports.mayDelay) {
       frame.urgency = 'prompt';
       this.#prompt.push(frame);
@@ -158,7 +158,7 @@ export class OutgoingFrames {
 
   readonly #sendDue = (): void => {
     let due = this.#prompt;
-    if (this.#idle.length > 0 || (due.length > WRITES_MAX && this.#ports.mayDelay))
+    if (this.#idle.length > 0 || (due.length > FEW_FRAMES && this.#ports.mayDelay))
       due = this.#takeOldest();
     else this.#prompt = [];
     this.#isScheduled = this.#prompt.length + this.#idle.length > 0;
@@ -170,11 +170,12 @@ export class OutgoingFrames {
   #takeOldest(): Frame[] {
     const idle = this.#idle.filter(isIdle);
     const nowMs = this.#env.clock.monotonicMs();
+    const first = this.#prompt.length > 0 ? this.#prompt : idle;
     // Long work must not run ahead of any output.
     const due =
       this.#env.scheduler.runQueue?.hasLongWork(nowMs) === true
         ? this.#prompt.splice(0).concat(idle.splice(0))
-        : (this.#prompt.length > 0 ? this.#prompt : idle).splice(0, WRITES_MAX);
+        : first.splice(0, first.length > FEW_FRAMES ? 1 : FEW_FRAMES);
     const mayStay = (frame: Frame): boolean => {
       frame.deadlineMs = Math.min(frame.deadlineMs, nowMs + DELAY_MAX_MS[must(frame.urgency)]);
       if (frame.deadlineMs <= nowMs) due.push(frame);

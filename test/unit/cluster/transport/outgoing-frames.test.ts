@@ -51,7 +51,7 @@ it('CLOCK-3: a new generation precedes later messages, even if a delayed frame w
   expect(sent).toEqual(['0 ms to 2: 1', '0 ms to 2: 8 7 2']);
 });
 
-it('an iteration writes two frames and the urgent ones, and the others collect further messages', async () => {
+it('an iteration writes the oldest frame and the urgent ones, and the others collect further messages', async () => {
   const { world, env, send, sent } = newFrames();
   for (const to of [2, 3]) send(to, 1);
   send(6, 1, 'idle');
@@ -60,7 +60,7 @@ it('an iteration writes two frames and the urgent ones, and the others collect f
   env.scheduler.deferLast(() => [4, 5].forEach((to) => send(to, 2)));
   await world.run(1000);
   expect(sent).toEqual(
-    ['2: 1', '3: 1', '5: 1', '4: 1 2', '5: 2', '6: 1'].map((each) => `0 ms to ${each}`),
+    ['2: 1', '5: 1', '3: 1', '4: 1 2', '5: 2', '6: 1'].map((each) => `0 ms to ${each}`),
   );
 });
 
