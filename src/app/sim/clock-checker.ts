@@ -38,11 +38,12 @@ export class ClockChecker {
   readonly #terms = new Map<number, number>();
   #limit = TS_ZERO;
 
-  constructor(world: SimWorld, cluster: EmbeddedCluster, maxAheadMs: number) {
+  constructor(world: SimWorld, cluster: EmbeddedCluster, maxAheadMs: number, joined = 0) {
     this.#world = world;
     this.#cluster = cluster;
     this.#maxAheadMs = maxAheadMs;
-    this.#ahead = acceptorsOf(cluster.machines).map(() => Number.NEGATIVE_INFINITY);
+    const founders = cluster.machines.slice(0, cluster.machines.length - joined);
+    this.#ahead = acceptorsOf(founders).map(() => Number.NEGATIVE_INFINITY);
   }
 
   observe(): void {

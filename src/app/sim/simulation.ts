@@ -348,7 +348,12 @@ class Simulation {
     if (this.#horizonMs !== undefined) shortenOutcomeHorizon(this.#cluster, this.#horizonMs);
     const raftChecker = new RaftChecker(this.#cluster);
     const { maxClockAheadMs = DEFAULT_SETTINGS.maxClockAheadMs } = this.#settings;
-    const clockChecker = new ClockChecker(this.#world, this.#cluster, maxClockAheadMs);
+    const clockChecker = new ClockChecker(
+      this.#world,
+      this.#cluster,
+      maxClockAheadMs,
+      this.#options.joining,
+    );
     this.#observePeriodically(RAFT_EVERY_MS, () => raftChecker.observe());
     this.#observePeriodically(RAFT_EVERY_MS, () => clockChecker.observe());
     this.#observePeriodically(REPLICAS_EVERY_MS, () => this.#checker.observe());
