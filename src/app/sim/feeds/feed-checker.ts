@@ -127,8 +127,12 @@ export class FeedChecker {
     const { net, world } = this.#cluster;
     net.faults = { ...net.faults, delayMinMs: net.faults.delayMaxMs };
     await world.run(IN_FLIGHT_MS);
+    // A follower that is awake, as after a repair, wakes its leader with its next heartbeat reply.
+    const awake = new Set(
+      this.#groups().flatMap(({ quiet, rangeId }) => (quiet === undefined ? rangeId : [])),
+    );
     const quiescent = this.#groups().filter(
-      ({ raft, quiet }) => raft.isLeader && quiet !== undefined,
+      ({ raft, rangeId }) => raft.isLeader && !awake.has(rangeId),
     );
     const before = quiescent.map((group) => ({
       group,
