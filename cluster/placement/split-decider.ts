@@ -29,7 +29,10 @@ export function spreadLoadOf({ busyRequests }: SplitLimits, hasSpareNodes: boole
 export const OVERSIZE = 8;
 /** The best ratio of the storage engine's compression. */
 const COMPRESSION_MAX = 22;
-/** Minimum number of commits in a period for its sample to be representative. */
+/**
+ * Minimum number of commits in a period for its sample to be representative. It falls with `busyRequests`, or a range
+ * could be busy and be split without any regard to its commits.
+ */
 const COMMITS_MIN = 50;
 /** How long a representative sample of commits is remembered. */
 const REMEMBERED_MS = 600_000;
@@ -72,7 +75,8 @@ export class SplitDecider {
   noteTraffic(traffic: Traffic, load: number, nowMs: number): void {
     const { commits } = traffic;
     this.#latest = { traffic, load };
-    if (commits.count >= COMMITS_MIN) this.#commits = { sample: commits, atMs: nowMs };
+    if (commits.count >= Math.min(COMMITS_MIN, this.#limits.busyRequests / 2))
+      this.#commits = { sample: commits, atMs: nowMs };
     else if (nowMs - (this.#commits?.atMs ?? nowMs) > REMEMBERED_MS) this.#commits = undefined;
     this.whyNotSplit = undefined;
     if (load < this.#limits.busyRequests) this.#halving = undefined;
