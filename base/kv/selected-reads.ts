@@ -11,6 +11,11 @@ export interface ReadSelection {
    * has read only by locking them are then left out too.
    */
   exemptLocks?(statement: object | undefined): number | undefined;
+  /**
+   * Returns whether the statement locks the rows that its scans find in the table. A key that was locked for a new row
+   * is then not left out, because the statement could change the row that another transaction has inserted there.
+   */
+  locksScannedRows?(tableId: number, statement: object | undefined): boolean;
 }
 
 export interface AttributedRead extends FilteredRead {
@@ -25,9 +30,9 @@ export interface AttributedRead extends FilteredRead {
 export function selectReads(
   reads: readonly AttributedRead[],
   selection: ReadSelection,
-  lockedBy: (lockCount: number) => readonly Key[],
+  lockedBy: (lockCount: number, withClaims: boolean) => readonly Key[],
 ): FilteredRead[] {
-  let locked: { readonly count: number; readonly keys: readonly Key[] } | undefined;
+  let locked: { readonly count: number; readonly keys: Map<boolean, readonly Key[]> } | undefined;
   return reads.flatMap((read) => {
     const tableId = tableIdOf(read.start);
     const isScan = !isPoint(read) && !isExistenceCheck(read);
@@ -36,8 +41,11 @@ export function selectReads(
     if (count === undefined) return read;
     // An existence check can only fail a statement, so it brings no value into one.
     if (read.isByLock || isExistenceCheck(read)) return [];
-    if (locked?.count !== count) locked = { count, keys: lockedBy(count).toSorted() };
-    return without(read, locked.keys);
+    if (locked?.count !== count) locked = { count, keys: new Map() };
+    const withClaims = selection.locksScannedRows?.(tableId, read.statement) !== true;
+    const keys = locked.keys.get(withClaims) ?? lockedBy(count, withClaims).toSorted();
+    locked.keys.set(withClaims, keys);
+    return without(read, keys);
   });
 }
 

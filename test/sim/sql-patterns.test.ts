@@ -18,3 +18,8 @@ it.each(PATTERNS.map((pattern) => [pattern.name, pattern] as const))(
     expect(committed).toBeGreaterThan(9 * SCHEDULES);
   },
 );
+
+// In one of these schedules, an election delays a change of the price until another one has inserted the next period.
+it('a restart does not update a newer row at the key that its first run was going to insert', async () => {
+  expect((await checkPatterns({ seed: 1136601979, schedules: 6 })).failure).toBeUndefined();
+});

@@ -69,6 +69,8 @@ interface RecordedRequest {
   strengthened: readonly Downgrade[];
   readonly fences: readonly number[];
   readonly strength: LockStrength;
+  /** True for the keys of new rows (`LockOptions.isClaim`). */
+  readonly isClaim?: boolean;
 }
 
 interface HeldGrant {
@@ -171,8 +173,10 @@ export class Grants {
   }
 
   /** Returns the keys that were requested before the mark `count`. */
-  keysUpTo(count: number): readonly Key[] {
-    return this.#requests.slice(0, count).flatMap(({ keys }) => keys);
+  keysUpTo(count: number, withClaims: boolean): readonly Key[] {
+    return this.#requests
+      .slice(0, count)
+      .flatMap(({ keys, isClaim }) => (isClaim === true && !withClaims ? [] : keys));
   }
 
   /** The row locks that the transaction holds or has requested. */
@@ -191,7 +195,7 @@ export class Grants {
   }
 
   /** Records a lock request before it is sent. */
-  recordRequest(rangeId: number, wanted: RequestedLocks): void {
+  recordRequest(rangeId: number, wanted: RequestedLocks, isClaim = false): void {
     const { keys, strength, fenceLocks } = (this.#lastRequest = wanted);
     const isFirst = this.#addRange(rangeId);
     if (wanted.inSpans === true) {
@@ -212,6 +216,7 @@ export class Grants {
       strengthened,
       fences: fenceLocks,
       strength,
+      isClaim,
     });
     for (const key of fresh) {
       known.set(key, strength);

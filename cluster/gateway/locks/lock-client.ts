@@ -45,7 +45,10 @@ export interface WantedLocks {
   readonly fences: readonly TableFence[];
   /** Ids of tables whose schema fences are also to be locked. */
   readonly fenceLocks?: readonly number[];
-  readonly options: Pick<LockOptions, 'strength' | 'timeoutMs' | 'alsoRead' | 'inSpans'> &
+  readonly options: Pick<
+    LockOptions,
+    'strength' | 'timeoutMs' | 'alsoRead' | 'inSpans' | 'isClaim'
+  > &
     Pick<LockRequest, 'wait'>;
   readonly limitRows?: number;
   readonly isAhead?: boolean;
@@ -122,13 +125,16 @@ export class LockClient {
     if (wanted.isBrief === true) return this.#sendBrief(range, request);
     const waitedMs = this.#waitedMs;
     this.#waitedMs = 0;
-    if (options.timeoutMs === 0) return this.#send(range, request, wanted.giveUp);
+    if (options.timeoutMs === 0) return this.#send(range, request, wanted.giveUp, options.isClaim);
     const { clock } = this.#owner.services.env;
     const sinceMs = clock.monotonicMs() - waitedMs;
-    return thenMaybe(this.#send(range, withRemainingTimeout(request, waitedMs)), (reply) => {
-      if (reply.kind === 'moved') this.#waitedMs = clock.monotonicMs() - sinceMs;
-      return reply;
-    });
+    return thenMaybe(
+      this.#send(range, withRemainingTimeout(request, waitedMs), undefined, options.isClaim),
+      (reply) => {
+        if (reply.kind === 'moved') this.#waitedMs = clock.monotonicMs() - sinceMs;
+        return reply;
+      },
+    );
   }
 
   async #sendBrief(range: RangeDescriptor, request: Unrouted<LockRequest>): Promise<RangeReply> {
@@ -153,6 +159,7 @@ export class LockClient {
     descriptor: RangeDescriptor,
     request: Unrouted<LockRequest> | Unrouted<ReserveRequest>,
     giveUp?: Cancellation,
+    isClaim = false,
   ): MaybePromise<RangeReply> {
     const grants = this.#grants;
     const { services, cancellation } = this.#owner;
@@ -168,7 +175,7 @@ export class LockClient {
     const isLock = request.kind === 'lock';
     const timeoutMs =
       isLock && request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;
-    if (isLock) grants.recordRequest(descriptor.rangeId, request);
+    if (isLock) grants.recordRequest(descriptor.rangeId, request, isClaim);
     const sent = router.send(descriptor, request, { timeoutMs, cancellation: given });
     if (!isPromise(sent)) return sent;
     this.isWaiting = true;

@@ -312,14 +312,14 @@ export class OptimisticLocks implements Assumptions {
   /** Records the locks before they are requested, so that the end of the transaction releases them. */
   #requestFor(
     { rangeId, generation }: RangeDescriptor,
-    locks: readonly RowLock[],
+    locks: readonly (RowLock & Partial<Unconfirmed>)[],
     isAwaited: boolean,
   ): TryLockRequest {
     const { txnId } = this.#txn;
     const { grants } = this.#txn.footprint;
     this.#txn.checkActive();
-    for (const { key, strength } of locks)
-      grants.recordRequest(rangeId, { keys: [key], strength, fenceLocks: NO_TABLES });
+    for (const { key, strength, isClaim } of locks)
+      grants.recordRequest(rangeId, { keys: [key], strength, fenceLocks: NO_TABLES }, isClaim);
     return { kind: 'tryLock', rangeId, generation, txnId, locks, isAwaited };
   }
 

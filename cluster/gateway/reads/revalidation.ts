@@ -57,7 +57,9 @@ export async function revalidateReads(
   const { reads, grants } = txn.footprint;
   for (let round = 0; ; round++) {
     const spans = selection
-      ? selectReads(reads.attributed(), selection, (count) => grants.keysUpTo(count))
+      ? selectReads(reads.attributed(), selection, (count, withClaims) =>
+          grants.keysUpTo(count, withClaims),
+        )
       : reads.spans();
     const change = await revalidate(txn, spans, from, to, selection && true);
     if (change === undefined || round === PREDICATE_ROUNDS_MAX) return change;

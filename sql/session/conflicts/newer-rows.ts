@@ -141,6 +141,8 @@ function* check(
       );
     },
     exemptLocks: (statement) => (statement === undefined ? fewest : checked.get(statement)),
+    locksScannedRows: (tableId, statement) =>
+      statement instanceof BlockStatement && statement.scans?.get(tableId) !== undefined,
   };
   const conflict = yield* wait(txn.findChangedRead(selection, since));
   if (conflict !== undefined)
