@@ -172,7 +172,7 @@ describe.each(Object.entries(LAYOUTS))('a commit after a locking scan, with %s',
 
 describe('the tallies workload', () => {
   it.each([
-    { name: 'feeds', seed: 13, hasFeeds: true, faults: [] },
+    { name: 'feeds', seed: 27, hasFeeds: true, faults: [] },
     {
       name: 'splits and new leaders',
       seed: 2,
