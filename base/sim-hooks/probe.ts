@@ -89,6 +89,7 @@ export const PROBES = [
   'lock: an optimistic lock arrived too late',
   'lock: an optimistic lock was not available',
   'lock: the reply served as the gather',
+  'lock: the rows of a first lock were read again',
   'lock: waited for a commit that had an early reply',
   'lock: waited for a schema change',
   'lock: the snapshot was advanced to a newer row version',

@@ -17,8 +17,8 @@ async function start(settings = {}) {
   await stage.world.run(6000);
   const client = await stage.connect(5, 'BEGIN', LOCK, 'COMMIT');
   await stage.untilBlocked();
-  let requests = 0;
-  stage.watchRequests(({ kind }) => (requests += Number(kind === 'lock')));
+  const requests: string[] = [];
+  stage.watchRequests(({ kind }) => requests.push(kind));
   /** Runs the first statement of a block. `meanwhile` runs between its lock request and its gather. */
   const first = async (text: string, meanwhile?: () => Promise<unknown>): Promise<string> => {
     stage.holdLinks([5], [1, 2, 3]);
@@ -30,21 +30,25 @@ async function start(settings = {}) {
     return stage.world.settle(result);
   };
   const loseLocks = (): void => must(stage.at.replica(4, RIGHT)).replica.releaseLocksOf(nodeId(5));
-  return { stage, client, first, loseLocks, requests: () => requests };
+  return { stage, client, first, loseLocks, requests };
 }
 
 it.each([
-  [[], 1],
-  [['row-leases'], 2],
-])(
-  'with %j off, a first lock below the snapshot takes %i requests',
-  async (shortcutsOff, count) => {
-    const { first, client, requests } = await start({ shortcutsOff });
-    expect(await first(LOCK)).toBe('0');
-    expect(requests()).toBe(count);
-    expect(await client.run(increment(101), 'COMMIT', read(101))).toBe('1');
-  },
-);
+  ['FOR UPDATE', [], ['lock']],
+  ['FOR UPDATE', ['row-leases'], ['lock', 'get']],
+  ['FOR KEY SHARE', [], ['lock', 'get']],
+])('%s below the snapshot, with %j off, sends %j', async (clause, shortcutsOff, kinds) => {
+  const { first, client, requests } = await start({ shortcutsOff });
+  expect(await first(`${read(101)} ${clause}`)).toBe('0');
+  expect(requests).toEqual(kinds);
+  expect(await client.run(increment(101), 'COMMIT', read(101))).toBe('1');
+});
+
+it('sees an update that FOR KEY SHARE allowed before the snapshot, and keeps the lock', async () => {
+  const { stage, first } = await start();
+  expect(await first(`${read(101)} FOR KEY SHARE`, () => stage.sql(4, increment(101)))).toBe('1');
+  expect(await (await stage.connect(4)).run(`${LOCK} NOWAIT`)).toBe('55P03');
+});
 
 it.each([
   [undefined, ['1', '1']],

@@ -32,6 +32,8 @@ export interface FirstRequest<Reply> {
   validityOf(reply: Reply): FirstReply | 'unusable' | 'outdated';
   /** Keeps a reply that is valid at the snapshot `ts`. */
   accept(reply: Reply, ts: Timestamp): void;
+  /** Keeps the locks of a reply whose rows are not valid at the snapshot. */
+  keepLocks?(reply: Reply): void;
 }
 
 export class AccessExecutor {
@@ -143,6 +145,7 @@ export class AccessExecutor {
         if (isUnchecked && gathered > validity.until) ts = gathered;
       }
       if (ts !== undefined) request.accept(reply, ts);
+      else request.keepLocks?.(reply);
       if (ts !== undefined || validity.hasWaited) return ts;
     }
     if (gathered !== undefined && request.kind !== 'lock')

@@ -94,6 +94,8 @@ interface LockCall {
   readonly options: LockOptions;
   /** The result, if the request that was sent before the snapshot is valid at it. */
   rows: LockedRow[] | undefined;
+  /** If that request only got the locks: the lowest snapshot at which their rows may be read. */
+  lockedSince: Timestamp | undefined;
 }
 
 export class TxnLocks implements LockRequests {
@@ -127,7 +129,14 @@ export class TxnLocks implements LockRequests {
     if (this.#hasLaterRows && !this.#holdsAll(keys, options.strength))
       return thenMaybe(this.releaseLaterRows(), () => this.lock(keys, table, options));
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-    const call: LockCall = { keys, wanted, table, options, rows: undefined };
+    const call: LockCall = {
+      keys,
+      wanted,
+      table,
+      options,
+      rows: undefined,
+      lockedSince: undefined,
+    };
     if (table === undefined) return this.#confirmAndLock(call);
     const isImplicit = options.isImplicit === true;
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
@@ -247,11 +256,21 @@ export class TxnLocks implements LockRequests {
     const ts = await this.#txn.snapshot.read();
     if (replies === false || replies.some(({ newestTs }) => newestTs > ts)) return undefined;
     for (const reply of replies) await this.optimistic.noteReply(table.tableId, reply, false);
+    this.#keepPeeked(keys, values, table, options.strength);
+    return values;
+  }
+
+  /** `values` are the result of `peek`, so they include the transaction's own writes. */
+  #keepPeeked(
+    keys: readonly Key[],
+    values: Values,
+    table: TableFence,
+    strength: LockStrength,
+  ): void {
     keys.forEach((key, i) => {
       if (this.#txn.footprint.writes.get(key) === undefined)
-        this.keepRows([key], [values[i]], table, options.strength);
+        this.keepRows([key], [values[i]], table, strength);
     });
-    return values;
   }
 
   /** Confirms the optimistic locks, if they must be granted before the transaction waits for these keys. */
@@ -280,8 +299,21 @@ export class TxnLocks implements LockRequests {
     const { snapshot, access } = this.#txn;
     if (snapshot.ts !== undefined) return this.#lock(call);
     const open: Opener = () => thenMaybe(this.#openByLock(call), (ts) => ts ?? access.open());
-    // If the reply is not valid at the snapshot, the request is repeated. Any locks already granted are kept.
-    return thenMaybe(snapshot.read(open), () => call.rows ?? this.#lock(call));
+    return thenMaybe(snapshot.read(open), (ts) => {
+      if (call.rows !== undefined) return call.rows;
+      const isLocked = call.lockedSince !== undefined && call.lockedSince <= ts;
+      return isLocked ? this.#readLocked(call) : this.#lock(call);
+    });
+  }
+
+  /** Reads rows that the first request has locked. Unlike a lock request, a read may be served by a local replica. */
+  async #readLocked({ keys, wanted, table, options }: LockCall): Promise<LockedRow[]> {
+    reached('lock: the rows of a first lock were read again');
+    if (table === undefined)
+      return this.#rowsOf(wanted, await this.#txn.getMany(wanted, undefined), options);
+    const values = await this.#txn.peek(wanted, table);
+    this.#keepPeeked(keys, values, table, options.strength);
+    return this.#rowsOf(wanted, values, options);
   }
 
   /**
@@ -325,6 +357,10 @@ export class TxnLocks implements LockRequests {
         );
         this.keepRows(keys, values, table, strength, ts);
         call.rows = this.#rowsOf(wanted, values, options);
+      },
+      keepLocks: (reply) => {
+        this.keepGrant(must(reply).grant, range);
+        call.lockedSince = must(reply).newestTs;
       },
     });
   }
