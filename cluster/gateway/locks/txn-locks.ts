@@ -95,7 +95,7 @@ interface LockCall {
   /** The result, if the request that was sent before the snapshot is valid at it. */
   rows: LockedRow[] | undefined;
   /** If that request only got the locks: the lowest snapshot at which their rows may be read. */
-  lockedSince: Timestamp | undefined;
+  lockedSince?: Timestamp;
 }
 
 export class TxnLocks implements LockRequests {
@@ -129,14 +129,7 @@ export class TxnLocks implements LockRequests {
     if (this.#hasLaterRows && !this.#holdsAll(keys, options.strength))
       return thenMaybe(this.releaseLaterRows(), () => this.lock(keys, table, options));
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-    const call: LockCall = {
-      keys,
-      wanted,
-      table,
-      options,
-      rows: undefined,
-      lockedSince: undefined,
-    };
+    const call: LockCall = { keys, wanted, table, options, rows: undefined };
     if (table === undefined) return this.#confirmAndLock(call);
     const isImplicit = options.isImplicit === true;
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
