@@ -109,6 +109,7 @@ export interface SessionFactoryOptions {
   readonly callRunner?: CallRunner;
   /** The memory limit for all statements and sessions together. Without it, only `work_mem` bounds them. */
   readonly memory?: NodeMemory;
+  readonly observer?: SharedState['observer'];
   /** The size of the plan cache. With 0, every statement is planned. */
   readonly plansMax?: number;
   /** Settings whose values this node determines, such as its connection limit and its port. */
@@ -165,6 +166,7 @@ export class SqlSessionFactory implements SessionFactory {
       backups: options.backups,
       publishers: options.publishers,
       callRunner: options.callRunner,
+      observer: options.observer,
       memory,
       runQueue: env.scheduler.runQueue ?? new RunQueue(env),
       startedMs: env.clock.wallMs(),

@@ -1,4 +1,6 @@
 /** The environment of one execution of a plan: its transaction, parameters and limits. */
+import type { FilteredScan } from './filters/scan-filter.ts';
+import type { Frame } from './frame.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { KvReads, KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { RowKeySet } from '../exec/spill/row-key-set.ts';
@@ -34,7 +36,9 @@ export interface Execution extends SpeculativePorts {
   readonly realMemo?: ReadonlyMap<object, unknown>;
   readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'largeValues' | 'uniqueInt'>;
   /** Undefined if the statement is to be answered by a single latest read (`Plan.isLatestRead`), and in a runahead task. */
-  readonly txn: KvTxn | undefined;
+  txn: KvTxn | undefined;
+  /** Called whenever a scan of current rows is opened. `describe` is the same function for each execution. */
+  onScan?: ((describe: () => FilteredScan, frame: Frame) => void) | undefined;
   /** The source of the statement's table reads. If absent, reads see the transaction's current state. */
   reads?: KvReads | undefined;
   /** Whether scans run at the leaders of their ranges (see fragments/distribute-scan.ts). The default is 'never'. */

@@ -3,6 +3,7 @@
  * planner never waits for I/O: for a name that is not cached it throws `CatalogMiss`, and the session reads the catalog
  * and plans again. Plans are immutable and shared between sessions.
  */
+import type { Rel } from '../algebra/rel.ts';
 import type { Execution } from './execution.ts';
 import type { TableFence } from '../../base/kv/kv-txn.ts';
 import type { Key } from '../../base/span.ts';
@@ -138,6 +139,8 @@ export interface Plan {
   readonly asksForNames: boolean;
   /** True if the statement calls `set_config`, so that a stable function may change its result while it runs. */
   readonly changesSettings: boolean;
+  /** The optimized statement, if it changes or locks rows. */
+  readonly lockingRel: Rel | undefined;
   readonly columnUses: readonly ColumnUse[];
   readonly drawUses: DrawUses;
   /** Set if the statement locks rows with NOWAIT or SKIP LOCKED. */

@@ -31,6 +31,7 @@ export interface ClusterRuntimeOptions {
   readonly pace: Pace;
   readonly wallMs: number;
   readonly random: Random;
+  readonly observer?: NodeEnvironment['observer'];
 }
 
 /**
@@ -65,7 +66,7 @@ export class ClusterRuntime {
   /** The first fatal error of a node or of this harness. */
   #failure: Error | undefined;
 
-  constructor(image: Image, { pace, wallMs, random }: ClusterRuntimeOptions) {
+  constructor(image: Image, { pace, wallMs, random, observer }: ClusterRuntimeOptions) {
     const onFatal = (cause: unknown): void => {
       this.#failure ??= new Error(`the cluster has failed: ${String(cause)}`, { cause });
       this.close();
@@ -80,6 +81,7 @@ export class ClusterRuntime {
       timeline: this.timeline,
       network: this.network,
       random,
+      observer,
       stores: new MemoryStores(),
       onAnswer: () => (this.#image = undefined),
       onFatal,

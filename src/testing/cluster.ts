@@ -11,7 +11,9 @@ import { EndpointPool } from './endpoint.ts';
 import { realMs } from './real-time.ts';
 import type { Image } from './cluster-runtime.ts';
 import { ClusterRuntime } from './cluster-runtime.ts';
-import type { Cluster, Duration, ForkOptions } from './types.ts';
+import { findRaces } from './races/find-races.ts';
+import { RaceRecorder } from './races/recorder.ts';
+import type { Cluster, Duration, ForkOptions, Race } from './types.ts';
 
 /** The initial state of a cluster, to which `reset` returns. */
 export interface Origin {
@@ -32,6 +34,7 @@ export class ClusterPool extends EndpointPool {
   readonly #origin: Origin;
   readonly #onClose: () => void;
   readonly #forks = new Set<ClusterPool>();
+  readonly #recorder = new RaceRecorder();
   readonly #byNode = new Map<number, EndpointPool>();
   /** The running nodes. Undefined until they are started. */
   #runtime: ClusterRuntime | undefined;
@@ -120,6 +123,11 @@ export class ClusterPool extends EndpointPool {
     });
   }
 
+  async findRaces(work: () => unknown): Promise<Race[]> {
+    this.#checkOpen();
+    return findRaces(this.#recorder, work);
+  }
+
   close(): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     const listeners = this.#endpoints().map((endpoint) => endpoint.closeListener());
@@ -165,7 +173,12 @@ export class ClusterPool extends EndpointPool {
   async #started(): Promise<ClusterRuntime> {
     if (this.#runtime !== undefined) return this.#runtime;
     const { image, pace, random } = this.#origin;
-    const room = new ClusterRuntime(image, { pace, wallMs: this.#wallMs(), random });
+    const room = new ClusterRuntime(image, {
+      pace,
+      wallMs: this.#wallMs(),
+      random,
+      observer: this.#recorder,
+    });
     this.#runtime = room;
     await room.open();
     this.#checkOpen();

@@ -16,6 +16,7 @@ export type {
   ForkOptions,
   QueryResult,
   Queryable,
+  Race,
   Row,
   Scenario,
   Session,

@@ -2,6 +2,7 @@
  * One incarnation of a node, from start to crash: the production node running on in-memory ports. It works on a copy of
  * the given storage, so any work that continues after the crash has no visible effect.
  */
+import type { TransactionObserver } from '../../sql/session/node/transaction-observer.ts';
 import { Counters } from '../../base/counters.ts';
 import { nodeId } from '../../base/ids.ts';
 import type { Env, Network, Random, Scheduler } from '../../base/env/env.ts';
@@ -37,6 +38,7 @@ export interface NodeEnvironment {
   readonly timeline: Timeline;
   readonly network: ClusterNetwork;
   readonly random: Random;
+  readonly observer: TransactionObserver | undefined;
   readonly stores: MemoryStores;
   /** Called whenever the node writes to a client, which may acknowledge a commit. */
   readonly onAnswer: () => void;
@@ -166,6 +168,7 @@ export class NodeRun {
           isReady,
           backups,
           scratch,
+          observer: this.#environment.observer,
         })),
       aloneSinceMs,
       // Clients use node 1 by default, and a statement costs much less when its gateway is the leader.

@@ -118,7 +118,25 @@ export interface Cluster extends Endpoint, AsyncDisposal {
   restart(node: number): Promise<void>;
   /** Advances the cluster's time by `duration` without waiting for that much real time. */
   advance(duration: Duration): Promise<void>;
+  /**
+   * Runs `work`, and returns the races among its concurrent transactions that PostgreSQL would not prevent at READ
+   * COMMITTED. It sees all sessions of this cluster, also those of drivers, but not those of its forks.
+   */
+  findRaces(work: () => unknown): Promise<Race[]>;
   close(): Promise<void>;
+}
+
+/** One transaction runs `read` and `write`. On PostgreSQL, another can commit `concurrentWrite` unseen by that read. */
+export interface Race {
+  readonly kind: 'lost update' | 'write skew' | 'check-then-insert';
+  readonly read: string;
+  readonly write: string;
+  readonly concurrentWrite: string;
+  /** The table and the row that `concurrentWrite` wrote. The values are texts, cut to 60 characters. */
+  readonly table: string;
+  readonly row: Readonly<Record<string, string | null>>;
+  /** All of the above on several lines, with a remedy. */
+  readonly message: string;
 }
 
 /** A test that `explore` runs many times. Its functions must not keep state from one run to the next. */

@@ -147,6 +147,7 @@ function buildExactScan(
       isUnread,
     });
   const compiled = compileWith(path);
+  const { describe } = compiled;
   const whole = mayCoverNone ? compileWith(wholeTable(scan)) : undefined;
   const isOne = path.equal.every(isSingle);
   const isSystem = isSystemRelation(scan.table);
@@ -207,9 +208,13 @@ function buildExactScan(
     title: titleOf(scan, path, isRowWise),
     details: detailsOf(scan, path, { rest, needs }),
     cost: () => ({ startup: 0, total: path.rows * path.rowCost }),
-    open: (frame, sieve) =>
-      spread?.(frame, { reduction: reductionIn(frame), env, rows }) ??
-      openScan(compiled, frame, path.isTentative ? whole : undefined, sieve),
+    open: (frame, sieve) => {
+      if (describe !== undefined) frame.execution.onScan?.(describe, frame);
+      return (
+        spread?.(frame, { reduction: reductionIn(frame), env, rows }) ??
+        openScan(compiled, frame, path.isTentative ? whole : undefined, sieve)
+      );
+    },
   };
   if (bitmap === undefined && inverted === undefined) return node;
   const entryFilters = new WeakMap<Frame, IndexScanFilter | undefined>();
@@ -237,6 +242,7 @@ function buildExactScan(
     title: `Bitmap Heap Scan on ${nameWithAlias(scan)}`,
     details: [`Recheck Cond: ${all.map(formatScalar).join(' AND ')}`],
     open: (outer) => {
+      if (describe !== undefined) outer.execution.onScan?.(describe, outer);
       const filter = outer.execution.txn && compiled.predicateRead?.()(undefined, outer);
       // The copy identifies this execution to the index scans below.
       const frame = { ...outer };

@@ -58,7 +58,10 @@ function* lookUp(
 ): Steps<Answer[]> {
   const first = frames[0];
   if (first === undefined) return [];
-  const { spec, predicate } = scan;
+  const { spec, predicate, describe } = scan;
+  const { onScan } = first.execution;
+  if (onScan !== undefined && describe !== undefined)
+    for (const frame of frames) onScan(describe, frame);
   const own = scan.filters.ofLookups(first);
   const indexFilter = indexFilterOf(scan, own, first, 'ofLookups');
   const source = sourceOf(scan, first);

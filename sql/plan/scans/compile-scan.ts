@@ -86,6 +86,8 @@ export interface CompiledScan {
   readonly filters: ScanFilters;
   /** Planned on first use. Undefined if the scan has no read filters. */
   readonly predicateRead: (() => WithPredicateRead) | undefined;
+  /** Returns the scan with all its conditions, whichever index it uses. Undefined if it has no read filters. */
+  readonly describe: (() => FilteredScan) | undefined;
   readonly isSecondary: boolean;
   readonly skips: boolean;
   /** Set if the batches of several spans may be merged. Returns the rows that the consumer is expected to read. */
@@ -187,6 +189,7 @@ export function compileScan(
     site,
     filters: hasFilters ? planScanFilters(filtered) : NO_FILTERS,
     predicateRead: hasFilters ? lazy(() => planPredicateRead(asFullScan())) : undefined,
+    describe: hasFilters ? asFullScan : undefined,
     isSecondary: !path.isPrimary,
     rowCost: path.rowCost,
     skips: path.skip !== undefined,

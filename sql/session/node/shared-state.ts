@@ -1,4 +1,5 @@
 /** The state that the sessions of a node share. */
+import type { TransactionObserver } from './transaction-observer.ts';
 import type { Publishers } from '../../../base/publishers.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { Backups } from '../../../base/kv/backups.ts';
@@ -89,6 +90,7 @@ export interface SharedState {
   readonly backups: Backups | undefined;
   readonly publishers: Publishers | undefined;
   readonly callRunner: CallRunner | undefined;
+  readonly observer: TransactionObserver | undefined;
   readonly memory: NodeMemory;
   readonly runQueue: RunQueue;
   /** The node's sessions, by process id. */

@@ -145,7 +145,7 @@ function* attempt(
     return yield* byOperators(ctx, plan, statement, how);
   if (needsTurn) yield* takePlanTurn(ctx, plan);
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
-  const isOff = ctx.settings.config.rowPrograms === 'off';
+  const isOff = ctx.settings.config.rowPrograms === 'off' || ctx.shared.observer?.isOn === true;
   try {
     const few = isOff ? undefined : yield* asProgram(ctx, plan, statement, how);
     if (few !== undefined) return few;
@@ -206,15 +206,17 @@ function* mayFireTriggers(
 function* byOperators(
   ctx: SessionContext,
   plan: Plan,
-  { parameters, isInterleaved: isSuspending, parsed }: NestedStatement<Plan>,
+  nested: NestedStatement<Plan>,
   how: RunOptions,
 ): Steps<NestedRows> {
+  const { parameters, isInterleaved: isSuspending, parsed } = nested;
   const { reads, isOneOfMany, hold } = how;
   const opening = {
     parameters,
     isSuspending,
     reads,
     isOneOfMany,
+    nested,
     hold: plan.isBareInsert ? hold : undefined,
     // A restart would not take back buffered rows.
     ownsDraws: how.ownsDraws && hold === undefined,

@@ -1,4 +1,5 @@
 /** One attempt to execute a plan, up to its first batch of rows. */
+import type { NestedText } from '../node/transaction-observer.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -41,6 +42,7 @@ export interface Opening {
   readonly hold?: Execution['hold'];
   /** True if a restart of the statement would replace all values that the transaction has drawn. */
   readonly ownsDraws?: boolean;
+  readonly nested?: NestedText;
 }
 
 /** Starts executing a plan. Returns undefined if a latest read turns out to need a snapshot. */
@@ -131,6 +133,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     evalContext.reusesCalls = isRewriteOn('reuse policy calls');
   const memory = ctx.keptMemory.forStatement();
   execution.memory = memory;
+  ctx.shared.observer?.onPlan(ctx, plan, execution, opening.nested);
   let rows: RowStream | undefined;
   try {
     const running = yield* plan.open(execution);

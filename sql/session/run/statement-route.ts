@@ -24,6 +24,7 @@ export type RouteContext = SessionWith<
   | 'temporary'
   | 'shared.kv'
   | 'shared.leaderRuns'
+  | 'shared.observer'
 >;
 
 /** The routes of a row program. */
@@ -74,7 +75,8 @@ export function rowRouteOf(
   const { program, isLatestRead, isReadOnly, columns } = plan;
   const { block, settings, shared } = ctx;
   const { isDefaultReadOnly, encoding, rowPrograms, txnMaxBytes } = settings.config;
-  if (program === undefined || rowPrograms === 'off') return undefined;
+  if (program === undefined || rowPrograms === 'off' || shared.observer?.isOn === true)
+    return undefined;
   // Only the operators wait for a turn, and protect a rerun.
   if (applyModes(ctx, plan)) return undefined;
   if (ctx.reruns.isDue) return undefined;

@@ -129,7 +129,7 @@ export interface SessionContext {
   /** Returns the current transaction block, after beginning an implicit one if there is none. */
   ensureBlock(): TransactionBlock;
   /** Leaves the current transaction block, which the caller commits or rolls back. A retry keeps its `ctid` values. */
-  leaveBlock(reason: 'ended' | 'retry'): void;
+  leaveBlock(reason: 'commit' | 'rollback' | 'retry'): void;
   /**
    * In a historical transaction, returns the transaction in which row security policies read current data. Otherwise
    * returns undefined.

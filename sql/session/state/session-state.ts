@@ -340,6 +340,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   }
 
   beginBlock(isExplicit: boolean, options?: NewBlock): TransactionBlock {
+    this.shared.observer?.onBegin(this);
     return (this.block = this.#newBlock(isExplicit, options));
   }
 
@@ -347,9 +348,10 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     return this.block ?? this.beginBlock(false);
   }
 
-  leaveBlock(reason: 'ended' | 'retry'): void {
+  leaveBlock(reason: 'commit' | 'rollback' | 'retry'): void {
+    this.shared.observer?.onEnd(this, reason === 'commit');
     this.block = undefined;
-    if (reason !== 'ended') return;
+    if (reason === 'retry') return;
     if (this.turn.isWanted) this.turn.end();
     this.reruns.noteEnd();
     this.#ctids?.endTransaction();

@@ -336,7 +336,7 @@ export function endCommitted(
   block.changes.addTo(ctx.shared, ctx.databaseCounts);
   ctx.databaseCounts.commits++;
   block.releaseMemory();
-  ctx.leaveBlock('ended');
+  ctx.leaveBlock('commit');
   ctx.portals.onCommitted();
   ctx.settings.endBlock();
   ctx.advisory.releaseSince(0);
@@ -357,7 +357,7 @@ export function abandonBlock(ctx: RollbackContext): void {
   const { block } = ctx;
   if (block === undefined) return;
   ctx.databaseCounts.rollbacks++;
-  ctx.leaveBlock('ended');
+  ctx.leaveBlock('rollback');
   block.rollback();
   block.releaseMemory();
   ctx.portals.closeIdle((portal) => portal.isOfTransaction);

@@ -86,6 +86,12 @@ export class AdvisoryLocks implements AdvisoryHooks {
     return this.#held.size > 0;
   }
 
+  /** Returns the name and mode of each lock that the session holds. */
+  *held(): Iterable<readonly [string, AdvisoryLockStrength]> {
+    for (const [name, { strength }] of this.#held)
+      if (strength !== undefined) yield [name, strength];
+  }
+
   /** Resets the per-statement state when a statement starts or restarts. */
   beginStatement(): void {
     this.#answer = undefined;

@@ -1,0 +1,80 @@
+/** What a statement locks, tests and assigns. Columns go by name, because partitions number them differently. */
+import { stepsOfChange } from '../../../sql/algebra/change-parts.ts';
+import type { Change } from '../../../sql/algebra/change.ts';
+import type { Rel } from '../../../sql/algebra/rel.ts';
+import type { ColumnId, Scalar } from '../../../sql/algebra/scalar.ts';
+import { columnsIn, relsIn, scalarsOf } from '../../../sql/algebra/walk.ts';
+import { conjunctsOf } from '../../../sql/optimize/conditions.ts';
+import { withoutCasts } from '../../../sql/plan/column-uses.ts';
+
+export interface PlanFacts {
+  /** The scans whose rows are locked, by the id of their key column. `skipping` stands for SKIP LOCKED. */
+  readonly lockedScans: Map<ColumnId, 'locking' | 'target' | 'skipping'>;
+  /** True if it has ON CONFLICT, so that a concurrent insert does not make it fail. */
+  isUpsert: boolean;
+  /** The columns that get a value which does not depend on their previous one. */
+  readonly overwritten: Set<string>;
+  /** The columns of the changed rows that its conditions use. */
+  readonly tested: Set<string>;
+  /** Those tested columns whose concurrent change makes it skip the row, or decide again. */
+  readonly rechecked: Set<string>;
+}
+
+export function factsOf(rel: Rel | undefined): PlanFacts {
+  const facts: PlanFacts = {
+    lockedScans: new Map(),
+    isUpsert: false,
+    overwritten: new Set(),
+    tested: new Set(),
+    rechecked: new Set(),
+  };
+  const parts = rel === undefined ? [] : relsIn(rel);
+  for (const part of parts) {
+    for (const { keyColumn, isSkipping } of part.kind === 'lock' ? part.targets : [])
+      facts.lockedScans.set(keyColumn.id, isSkipping ? 'skipping' : 'locking');
+  }
+  for (const part of parts) if (part.kind === 'change') addChange(facts, part.change);
+  return facts;
+}
+
+function addChange(facts: PlanFacts, change: Change): void {
+  const isInsert = change.kind === 'insert';
+  const { table, columns, keyColumn } = isInsert ? change : change.scan;
+  if (isInsert) facts.isUpsert ||= change.onConflict !== undefined;
+  else facts.lockedScans.set(keyColumn.id, 'target');
+  const namesIn = (scalar: Scalar): string[] => {
+    const ids = columnsIn(scalar);
+    const revision = isInsert ? change.onConflict?.update?.revision : change.scan.revisionColumn;
+    // A test of `xmin` notices a change of any column.
+    const isWholeRow = revision !== undefined && ids.has(revision.id);
+    return table.columns
+      .filter((_, i) => isWholeRow || ids.has(columns[i]?.id ?? keyColumn.id))
+      .map(({ name }) => name);
+  };
+  const computed = new Set<string>();
+  for (const step of stepsOfChange(change)) {
+    for (const { ordinal, expr } of step.kind === 'update' ? step.set : []) {
+      const name = table.columns[ordinal]?.name ?? '';
+      (namesIn(expr).includes(name) ? computed : facts.overwritten).add(name);
+    }
+  }
+  for (const condition of conditionsOf(change)) {
+    for (const name of namesIn(condition)) {
+      facts.tested.add(name);
+      if (computed.has(name) || !isBound(condition)) facts.rechecked.add(name);
+    }
+  }
+}
+
+function conditionsOf(change: Change): readonly Scalar[] {
+  if (change.kind === 'insert') return conjunctsOf(change.onConflict?.update?.where);
+  return relsIn(change.source)
+    .filter(({ kind }) => kind === 'filter' || kind === 'join')
+    .flatMap((part) => scalarsOf(part).flatMap((each) => conjunctsOf(each)));
+}
+
+/** A test such as `balance >= 10` usually still holds after a concurrent change. */
+function isBound(condition: Scalar): boolean {
+  const test = withoutCasts(condition);
+  return test.kind === 'binary' && ['<', '<=', '>', '>='].includes(test.operator.symbol);
+}

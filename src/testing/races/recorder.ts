@@ -1,0 +1,270 @@
+/** Records the histories of a cluster's transactions while a test looks for races. All nodes share one recorder. */
+import type { KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
+import type { LockStrength } from '../../../base/kv/lock-strength.ts';
+import type { ReadFilter, RowMatcher } from '../../../base/kv/read-filter.ts';
+import { attempt } from '../../../base/kv/read-filter.ts';
+import { lazy } from '../../../base/lazy.ts';
+import type { Key } from '../../../base/span.ts';
+import { isTemporaryId } from '../../../sql/catalog/temporary/temporary-ids.ts';
+import { codecOf } from '../../../sql/exec/tables/table-codec.ts';
+import type { Execution } from '../../../sql/plan/execution.ts';
+import { filterDecoder } from '../../../sql/plan/filters/filter-codec.ts';
+import type { FilteredScan, ScanFilters } from '../../../sql/plan/filters/scan-filter.ts';
+import { planScanFilters } from '../../../sql/plan/filters/scan-filter.ts';
+import type { Frame } from '../../../sql/plan/frame.ts';
+import type { Plan } from '../../../sql/plan/statement-planner.ts';
+import { NO_SESSION } from '../../../sql/programs/no-session.ts';
+import { cachedTable } from '../../../sql/session/conflicts/conflict-site.ts';
+import type {
+  NestedText,
+  TransactionObserver,
+} from '../../../sql/session/node/transaction-observer.ts';
+import type { SessionContext } from '../../../sql/session/state/session-context.ts';
+import type { History, Step } from './history.ts';
+import type { PlanFacts } from './plan-facts.ts';
+import { factsOf } from './plan-facts.ts';
+
+/** The most statements, scans and written rows, together, of all transactions that ran beside another. */
+export const EVENTS_MAX = 100_000;
+/** Two of these modes do not exclude each other. */
+const WEAK_TABLE_LOCKS = new Set(['AccessShareLock', 'RowShareLock', 'RowExclusiveLock']);
+
+interface Open {
+  readonly history: History;
+  hasOverlap: boolean;
+  events: number;
+  /** The client's running statement, and its first step. */
+  statement: { readonly of: object | undefined; readonly first: Step } | undefined;
+  /** The step in which a request has failed. It is probably about to run again. */
+  failed: Step | undefined;
+}
+
+interface KnownScan {
+  readonly scan: FilteredScan;
+  readonly columns: ReadonlySet<string>;
+  readonly filters: ScanFilters;
+}
+
+type Overrides<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
+
+export interface Recording {
+  readonly histories: readonly History[];
+  readonly isComplete: boolean;
+}
+
+export class RaceRecorder implements TransactionObserver {
+  isOn = false;
+  #ticks = 0;
+  readonly #open = new Map<SessionContext, Open>();
+  #ended: History[] = [];
+  #events = 0;
+  #isComplete = true;
+  readonly #facts = new WeakMap<Plan, PlanFacts>();
+  readonly #scans = new WeakMap<object, KnownScan>();
+  readonly #decode = filterDecoder(NO_SESSION);
+
+  start(): void {
+    this.isOn = this.#isComplete = true;
+    this.#events = 0;
+  }
+
+  /** Returns the transactions that have run beside another. Those that are still open count as aborted. */
+  stop(): Recording {
+    for (const ctx of [...this.#open.keys()]) this.onEnd(ctx, false);
+    const histories = this.#ended;
+    this.#ended = [];
+    this.isOn = false;
+    return { histories, isComplete: this.#isComplete };
+  }
+
+  onBegin(ctx: SessionContext): void {
+    if (!this.isOn) return;
+    const beganAt = this.#open.get(ctx)?.history.beganAt ?? ++this.#ticks;
+    const history: History = {
+      beganAt,
+      endedAt: Infinity,
+      isCommitted: false,
+      isBlock: false,
+      isolation: undefined,
+      steps: [],
+      reads: [],
+      writes: [],
+      locks: [],
+    };
+    const { hasOverlap = false, events = 0 } = this.#open.get(ctx) ?? {};
+    this.#open.set(ctx, { history, hasOverlap, events, statement: undefined, failed: undefined });
+    if (this.#open.size > 1) for (const open of this.#open.values()) open.hasOverlap = true;
+  }
+
+  onEnd(ctx: SessionContext, isCommitted: boolean): void {
+    const open = this.#open.get(ctx);
+    if (open === undefined) return;
+    this.#open.delete(ctx);
+    if (!open.hasOverlap) return;
+    open.history.endedAt = ++this.#ticks;
+    open.history.isCommitted = isCommitted;
+    this.#events += open.events;
+    if (this.#events > EVENTS_MAX) this.#isComplete = false;
+    else if (open.history.steps.length > 0) this.#ended.push(open.history);
+  }
+
+  onPlan(ctx: SessionContext, plan: Plan, execution: Execution, nested?: NestedText): void {
+    const open = this.#open.get(ctx);
+    const { txn } = execution;
+    // A replay repeats statements that are recorded already, with the same results.
+    if (open === undefined || txn === undefined || ctx.recorder.isReplaying) return;
+    if (ctx.block?.isReadOnly !== false || !hasRoom(open)) return;
+    const step = this.#addStep(ctx, open, plan, execution, nested);
+    execution.onScan = (describe, frame) => this.#addRead(open, step, describe, frame);
+    execution.txn = withOverrides(txn, this.#recordingCalls(ctx, open, step, txn));
+  }
+
+  #addStep(
+    ctx: SessionContext,
+    open: Open,
+    plan: Plan,
+    { evalContext: format }: Execution,
+    nested: NestedText | undefined,
+  ): Step {
+    const { history, statement, failed } = open;
+    const text = (
+      nested?.text.slice(nested.parsed.start, nested.parsed.end) ??
+      ctx.statement?.text ??
+      ''
+    ).trim();
+    const shape = ctx.shared.statementCounts.names.ofText(text).id;
+    // A restart or a replay runs a statement again. Its first run has then had no effect.
+    const first = statement?.of === ctx.statement ? statement?.first : undefined;
+    if (first?.shape === shape && nested === undefined) forgetFrom(history, first);
+    else if (first !== undefined && failed?.shape === shape) forgetFrom(history, failed);
+    open.failed = undefined;
+    history.isBlock = ctx.block?.isExplicit === true;
+    history.isolation = ctx.settings.config.chosenIsolation;
+    for (const [name, strength] of ctx.advisory.held())
+      this.#addLock(history, `advisory ${name}`, strength);
+    for (const { tableId, mode } of ctx.block?.tableLocks ?? [])
+      if (!WEAK_TABLE_LOCKS.has(mode)) this.#addLock(history, `table ${tableId}`, 'update');
+    const facts = this.#facts.get(plan) ?? factsOf(plan.lockingRel);
+    this.#facts.set(plan, facts);
+    const step = { at: ++this.#ticks, text, shape, facts, format, keys: new Set<Key>() };
+    history.steps.push(step);
+    if (first === undefined || first.shape === shape)
+      open.statement = { of: ctx.statement, first: step };
+    return step;
+  }
+
+  #addRead(open: Open, step: Step, describe: () => FilteredScan, frame: Frame): void {
+    const { scan, columns, filters } = this.#scanOf(describe);
+    const kind = step.facts.lockedScans.get(scan.id) ?? 'plain';
+    if (kind === 'skipping' || isTemporaryId(scan.table.id) || !hasRoom(open)) return;
+    const filter = filters.ofRows(frame);
+    const matcher = lazy(() => ({ found: this.#matcherOf(filter) }));
+    open.history.reads.push({
+      step,
+      table: scan.table,
+      kind,
+      columns,
+      matcher: () => matcher().found,
+    });
+  }
+
+  #scanOf(describe: () => FilteredScan): KnownScan {
+    let known = this.#scans.get(describe);
+    if (known === undefined) {
+      const scan = describe();
+      const columns = new Set(scan.ordinals.map((i) => scan.table.columns[i]?.name ?? ''));
+      this.#scans.set(describe, (known = { scan, columns, filters: planScanFilters(scan) }));
+    }
+    return known;
+  }
+
+  #matcherOf(filter: ReadFilter | undefined): RowMatcher | undefined {
+    const bytes = filter?.encode();
+    return bytes && attempt(() => this.#decode(bytes, { stepsLeft: Infinity }));
+  }
+
+  #addLock({ locks }: History, name: string, strength: LockStrength): void {
+    locks.push({ at: ++this.#ticks, name, strength });
+  }
+
+  /** Returns replacements for the calls that lock or write rows. */
+  #recordingCalls(ctx: SessionContext, open: Open, step: Step, txn: KvTxn): Overrides<KvTxn> {
+    const { history } = open;
+    const tableOf = (fence: TableFence | undefined): ReturnType<typeof cachedTable> =>
+      fence === undefined || isTemporaryId(fence.tableId)
+        ? undefined
+        : cachedTable(ctx.shared, fence.tableId);
+    const write = async (
+      key: Key,
+      after: Uint8Array | undefined,
+      fence?: TableFence,
+    ): Promise<void> => {
+      const table = tableOf(fence);
+      if (table === undefined || fence === undefined || !hasRoom(open)) return;
+      step.keys.add(key);
+      this.#addLock(history, key, after === undefined ? 'update' : 'no key update');
+      if (!key.startsWith(codecOf(table).prefix)) return;
+      this.#addLock(history, `table ${table.id}`, 'share');
+      // Unlike a read, this adds no conflict and takes no reservation.
+      const [before] = (await txn.lookAhead?.([{ key, table: fence }])) ?? [];
+      history.writes.push({ step, at: ++this.#ticks, table, key, before, after });
+    };
+    return {
+      putPacked: undefined,
+      put: (key, value, fence) => write(key, value, fence).then(() => txn.put(key, value, fence)),
+      delete: (key, fence) => write(key, undefined, fence).then(() => txn.delete(key, fence)),
+      lock: async (keys, fence, options) => {
+        const { strength, isImplicit, ignoresValues } = options;
+        try {
+          const rows = await txn.lock(keys, fence, options);
+          // PostgreSQL locks no missing row. The locks of a change count when it writes.
+          for (const { key, value } of isImplicit === true ? [] : rows)
+            if (value !== undefined || ignoresValues === true)
+              this.#addLock(history, key, strength);
+          return rows;
+        } catch (error) {
+          open.failed = step;
+          const [table, [key]] = [tableOf(fence), keys];
+          if (isImplicit === true && table !== undefined && key !== undefined) {
+            for (const each of keys) step.keys.add(each);
+            history.writes.push({
+              step,
+              at: ++this.#ticks,
+              table,
+              key,
+              before: undefined,
+              after: undefined,
+            });
+          }
+          throw error;
+        }
+      },
+      lockSkipLocked: async (keys, fence, options) => {
+        const result = await txn.lockSkipLocked(keys, fence, options);
+        for (const i of result.taken) this.#addLock(history, keys[i] ?? '', options.strength);
+        return result;
+      },
+    };
+  }
+}
+
+function hasRoom(open: Open): boolean {
+  return ++open.events <= EVENTS_MAX;
+}
+
+function forgetFrom(history: History, { at }: Step): void {
+  history.steps = history.steps.filter((step) => step.at < at);
+  history.reads = history.reads.filter(({ step }) => step.at < at);
+  history.writes = history.writes.filter((write) => write.at < at);
+  history.locks = history.locks.filter((lock) => lock.at < at);
+}
+
+/** Returns a view of `target` in which some members are replaced. */
+function withOverrides<T extends object>(target: T, overrides: Overrides<T>): T {
+  return new Proxy(target, {
+    get: (_, name): unknown => {
+      const member: unknown = Reflect.get(name in overrides ? overrides : target, name);
+      return typeof member === 'function' ? member.bind(target) : member;
+    },
+  });
+}

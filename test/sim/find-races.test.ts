@@ -1,0 +1,145 @@
+/** Tests `findRaces`. test/e2e/races.test.ts confirms the scenarios' expectations on PostgreSQL. */
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { must } from '../../base/assert.ts';
+import type { Cluster } from '../../src/testing/index.ts';
+import { createCluster } from '../../src/testing/index.ts';
+import type { RaceScenario } from '../support/race-scenarios.ts';
+import { RACE_ROWS, RACE_SCENARIOS, RACE_SCHEMA, playClient } from '../support/race-scenarios.ts';
+
+const LOST_UPDATE = must(RACE_SCENARIOS[0]);
+let base: Cluster;
+
+beforeAll(async () => {
+  base = await createCluster({ time: 'virtual' });
+  await base.query(`${RACE_SCHEMA}; ${RACE_ROWS}`);
+});
+afterAll(() => base.close());
+
+async function play(scenario: RaceScenario, pools: readonly pg.Pool[]): Promise<void> {
+  const sessions = await Promise.all(pools.map((pool) => pool.connect()));
+  const failures = await Promise.all(
+    sessions.map((session, i) =>
+      playClient(scenario, i, async (text, ...values) => (await session.query(text, values)).rows),
+    ),
+  );
+  for (const session of sessions) session.release();
+  expect(failures.filter((code) => code !== undefined && code !== '40001')).toEqual([]);
+}
+
+describe.each(RACE_SCENARIOS)('$name', (scenario) => {
+  it(`gives ${scenario.race ?? 'no race'}, on one node and on two, before and after learning`, async () => {
+    const db = await base.fork();
+    for (const nodes of [
+      [1, 1],
+      [2, 3],
+      [3, 1],
+      [1, 1],
+    ]) {
+      const races = await db.findRaces(() =>
+        play(
+          scenario,
+          nodes.map((node) => db.node(node)),
+        ),
+      );
+      const shown = `nodes ${nodes.join()}\n${races.map(({ message }) => message).join('\n')}`;
+      expect(
+        races.map(({ kind }) => kind),
+        shown,
+      ).toEqual(scenario.race === undefined ? [] : [scenario.race]);
+      await db.query(RACE_ROWS);
+    }
+    await db.close();
+  });
+});
+
+it("names both statements and the row, also for a driver's sessions", async () => {
+  const db = await base.fork();
+  const pool = new pg.Pool({ connectionString: db.url });
+  const races = await db.findRaces(() => play(LOST_UPDATE, [pool, pool, pool, pool, pool]));
+  await pool.end();
+  expect(races).toEqual([
+    {
+      kind: 'lost update',
+      table: 'counters',
+      row: { id: '1', n: expect.stringMatching(/^[1-5]$/), version: '0', note: '' },
+      read: 'SELECT n FROM counters WHERE id = 1',
+      write: 'UPDATE counters SET n = $1 WHERE id = 1',
+      concurrentWrite: 'UPDATE counters SET n = $1 WHERE id = 1',
+      message: expect.stringContaining(
+        'lost update in table "counters", at the row (id, n, version, note)=(1, ',
+      ),
+    },
+  ]);
+});
+
+it('names the statements of a function that runs in autocommit mode', async () => {
+  const db = await base.fork();
+  const sessions = await Promise.all([db.connect(), db.connect()]);
+  const races = await db.findRaces(() =>
+    Promise.all(sessions.map((each) => each.query('SELECT bump()'))),
+  );
+  expect(races).toMatchObject([
+    {
+      kind: 'lost update',
+      read: expect.stringMatching(/^SELECT n .*FROM counters/),
+      write: expect.stringMatching(/^UPDATE counters/),
+    },
+  ]);
+});
+
+it('reports nothing for transactions that do not overlap, or that ran before the call', async () => {
+  const db = await base.fork();
+  await play(LOST_UPDATE, [db, db]);
+  expect(
+    await db.findRaces(() => play(LOST_UPDATE, [db]).then(() => play(LOST_UPDATE, [db]))),
+  ).toEqual([]);
+});
+
+it('finds a race although the pool must first open the second connection', async () => {
+  const db = await base.fork();
+  const pool = new pg.Pool({ connectionString: db.url });
+  for (const each of [db, pool]) {
+    await each.query('SELECT 1');
+    expect(
+      await db.findRaces(() => Promise.all([play(LOST_UPDATE, [each]), play(LOST_UPDATE, [each])])),
+    ).toHaveLength(1);
+  }
+  await pool.end();
+});
+
+it('throws beyond its limits, which a transaction that runs alone does not count against', async () => {
+  const db = await base.fork();
+  const other = await db.connect();
+  const loop = (count: number, text: string) =>
+    db.query(`DO $$ BEGIN FOR i IN 1..${count} LOOP ${text}; END LOOP; END $$`);
+  const beside = (work: () => Promise<unknown>) =>
+    other
+      .query(`BEGIN; SELECT FROM rooms`)
+      .then(work)
+      .finally(() => other.query('COMMIT'));
+  const updates = () => loop(3200, 'UPDATE counters SET n = i WHERE id = 1');
+  expect(await db.findRaces(updates)).toEqual([]);
+  await expect(db.findRaces(() => beside(updates))).rejects.toThrow('compare more than');
+  const scans = () =>
+    loop(2000, `PERFORM ${Array(50).fill('(SELECT id FROM rooms WHERE id = 1)').join()}`);
+  await expect(db.findRaces(() => beside(scans))).rejects.toThrow('more than 100000 statements');
+});
+
+it('omits large values from the row', async () => {
+  const db = await base.fork();
+  await db.query(
+    "UPDATE counters SET note = (SELECT string_agg(md5(i::text), '') FROM generate_series(1, 999) i)",
+  );
+  const [race] = await db.findRaces(() => play(LOST_UPDATE, [db, db]));
+  expect(Object.keys(must(race).row)).toEqual(['id', 'n', 'version']);
+});
+
+it('refuses wrong use, and can be used again after an error', async () => {
+  const db = await base.fork();
+  await expect(db.findRaces(Promise.resolve() as never)).rejects.toThrow('needs a function');
+  await expect(db.findRaces(() => db.findRaces(() => undefined))).rejects.toThrow(
+    'already running',
+  );
+  expect(await db.findRaces(() => play(LOST_UPDATE, [db, db]))).toHaveLength(1);
+});

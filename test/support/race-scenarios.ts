@@ -1,0 +1,298 @@
+/**
+ * Pairs of transactions for `findRaces`. Each has an invariant that any serial order keeps. Those with a `race` break it
+ * on PostgreSQL at READ COMMITTED, and the others keep it.
+ */
+type Sql = (text: string, ...values: unknown[]) => Promise<any[]>;
+type Client = (sql: Sql, index: number) => Promise<unknown>;
+
+export interface RaceScenario {
+  readonly name: string;
+  readonly race?: 'lost update' | 'write skew' | 'check-then-insert';
+  readonly begin?: string;
+  /** Both clients run `first`, unless there is a `second`. */
+  readonly first: Client;
+  readonly second?: Client;
+  /** A query that returns true. No client may have failed, except with 40001. */
+  readonly invariant: string;
+}
+
+export const RACE_SCHEMA = `
+  CREATE TABLE counters (id int PRIMARY KEY, n int, version int, note text);
+  CREATE TABLE doctors (name text PRIMARY KEY, on_call boolean, ward int);
+  CREATE INDEX ON doctors (ward);
+  CREATE TABLE users (id serial PRIMARY KEY, email text UNIQUE, visits int DEFAULT 1);
+  CREATE TABLE rooms (id int PRIMARY KEY, is_open boolean);
+  CREATE TABLE bookings (room int, day int);
+  CREATE TABLE jobs (id int PRIMARY KEY, state text, runs int);
+  CREATE TABLE parts (id int PRIMARY KEY, n int) PARTITION BY HASH (id);
+  CREATE TABLE parts_0 PARTITION OF parts FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+  CREATE TABLE parts_1 PARTITION OF parts FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+  CREATE FUNCTION bump() RETURNS void LANGUAGE plpgsql AS $$
+    DECLARE old int;
+    BEGIN
+      SELECT n INTO old FROM counters WHERE id = 1;
+      UPDATE counters SET n = old + 1 WHERE id = 1;
+    END $$`;
+
+export const RACE_ROWS = `
+  DELETE FROM counters; DELETE FROM doctors; DELETE FROM users; DELETE FROM rooms; DELETE FROM bookings;
+  DELETE FROM jobs; DELETE FROM parts;
+  INSERT INTO counters VALUES (1, 0, 0, ''), (2, 0, 0, ''), (3, 10, 0, '');
+  INSERT INTO doctors VALUES ('d0', true, 1), ('d1', true, 1), ('d2', true, 2);
+  INSERT INTO rooms VALUES (1, true), (2, true);
+  INSERT INTO jobs VALUES (1, 'new', 0), (2, 'new', 0);
+  INSERT INTO parts VALUES (1, 0), (2, 0)`;
+
+const READ = 'SELECT n FROM counters WHERE id = 1';
+const INCREMENT = 'UPDATE counters SET n = n + 1 WHERE id = 1';
+const COUNTED = 'SELECT n = 2 FROM counters WHERE id = 1';
+const ON_CALL = 'SELECT count(*) = 1 FROM doctors WHERE ward = 1 AND on_call';
+const ONE_USER = 'SELECT count(*) = 1 FROM users';
+const ONE_BOOKING = 'SELECT count(*) = 1 FROM bookings';
+const IN_CREDIT = 'SELECT n = 0 FROM counters WHERE id = 3';
+const RUN_ONCE = 'SELECT max(runs) = 1 FROM jobs';
+
+const addOne =
+  (read = READ, table = 'counters'): Client =>
+  async (sql) => {
+    const [row] = await sql(read);
+    await sql(`UPDATE ${table} SET n = $1 WHERE id = 1`, row.n + 1);
+  };
+const after =
+  (text: string, client: Client): Client =>
+  (sql, i) =>
+    sql(text).then(() => client(sql, i));
+const goOffCall =
+  (condition = ''): Client =>
+  async (sql, i) => {
+    const [{ n }] = await sql('SELECT count(*)::int AS n FROM doctors WHERE ward = 1 AND on_call');
+    if (n > 1) await sql(`UPDATE doctors SET on_call = false WHERE name = $1${condition}`, `d${i}`);
+  };
+const signUp =
+  (lock = '', conflict = ''): Client =>
+  async (sql) => {
+    const found = await sql(`SELECT id FROM users WHERE email = 'a@example.com'${lock}`);
+    if (found.length === 0)
+      await sql(`INSERT INTO users (email) VALUES ('a@example.com')${conflict}`);
+  };
+const book: Client = async (sql) => {
+  const found = await sql('SELECT 1 FROM bookings WHERE room = $1 AND day = $2', 1, 5);
+  if (found.length === 0) await sql('INSERT INTO bookings VALUES ($1, $2)', 1, 5);
+};
+const withdraw =
+  (condition = ''): Client =>
+  async (sql) => {
+    const [{ n }] = await sql('SELECT n FROM counters WHERE id = 3');
+    if (n >= 10) await sql(`UPDATE counters SET n = n - 10 WHERE id = 3${condition}`);
+  };
+const runJob =
+  (lock = '', condition = ''): Client =>
+  async (sql) => {
+    const [{ id }] = await sql(
+      `SELECT id FROM jobs WHERE state = 'new' ORDER BY id LIMIT 1${lock}`,
+    );
+    await sql(`UPDATE jobs SET state = 'done', runs = runs + 1 WHERE id = $1${condition}`, id);
+  };
+const only =
+  (text: string): Client =>
+  (sql) =>
+    sql(text);
+
+function racy(
+  race: RaceScenario['race'],
+  rows: [string, Client, string, Partial<RaceScenario>?][],
+): RaceScenario[] {
+  return rows.map(([name, first, invariant, more]) => ({ name, race, first, invariant, ...more }));
+}
+
+export const RACE_SCENARIOS: readonly RaceScenario[] = [
+  ...racy('lost update', [
+    ['read and write back', addOne(), COUNTED],
+    ['write back beside an increment', addOne(), COUNTED, { second: (sql) => sql(INCREMENT) }],
+    ['write back in a function', only('SELECT bump()'), COUNTED],
+    [
+      'write back from a subquery',
+      only(`UPDATE counters SET n = (${READ}) + 1 WHERE id = 1`),
+      COUNTED,
+    ],
+    [
+      'write back to a partition',
+      addOne('SELECT n FROM parts WHERE id = 1', 'parts'),
+      'SELECT sum(n) = 2 FROM parts',
+    ],
+    [
+      'write back after a join',
+      addOne('SELECT n FROM rooms JOIN counters USING (id) WHERE id = 1'),
+      COUNTED,
+    ],
+    [
+      'a lock after the read',
+      async (sql) => {
+        const [{ n }] = await sql(READ);
+        await sql('SELECT id FROM counters WHERE id = 1 FOR UPDATE');
+        await sql('UPDATE counters SET n = $1 WHERE id = 1', n + 1);
+      },
+      COUNTED,
+    ],
+    [
+      'locks on different rows',
+      (sql, i) => after(`SELECT FROM rooms WHERE id = ${i + 1} FOR UPDATE`, addOne())(sql, i),
+      COUNTED,
+    ],
+    ['a shared advisory lock', after('SELECT pg_advisory_xact_lock_shared(1)', addOne()), COUNTED],
+    [
+      'write back beside a check of another row',
+      async (sql, i) => {
+        await sql('SELECT * FROM jobs WHERE id = $1', i + 1);
+        await sql("UPDATE jobs SET state = 'done' WHERE id = $1 AND state = 'new'", i + 1);
+        await addOne()(sql, i);
+      },
+      COUNTED,
+    ],
+  ]),
+  ...racy('write skew', [
+    ['doctors on call', goOffCall(), ON_CALL],
+    ['doctors who check their own row', goOffCall(' AND on_call'), ON_CALL],
+    [
+      'doctors at REPEATABLE READ',
+      goOffCall(),
+      ON_CALL,
+      { begin: 'BEGIN ISOLATION LEVEL REPEATABLE READ' },
+    ],
+    ['an overdraft', withdraw(), IN_CREDIT],
+    ['a job that is claimed twice', runJob(), RUN_ONCE],
+    [
+      'a booking of a room that is being closed',
+      async (sql) => {
+        const [room] = await sql('SELECT is_open FROM rooms WHERE id = 1');
+        if (room.is_open) await sql('INSERT INTO bookings VALUES (1, 5)');
+      },
+      'SELECT NOT EXISTS (SELECT FROM bookings, rooms WHERE id = room AND NOT is_open)',
+      {
+        second: async (sql) => {
+          const found = await sql('SELECT FROM bookings WHERE room = 1');
+          if (found.length === 0) await sql('UPDATE rooms SET is_open = false WHERE id = 1');
+        },
+      },
+    ],
+  ]),
+  ...racy('check-then-insert', [
+    ['a sign-up', signUp(), ONE_USER],
+    ['FOR UPDATE of a missing row', signUp(' FOR UPDATE'), ONE_USER],
+    ['a booking without a unique index', book, ONE_BOOKING],
+    [
+      'INSERT with NOT EXISTS',
+      only(
+        'INSERT INTO bookings SELECT 1, 5 WHERE NOT EXISTS (SELECT FROM bookings WHERE room = 1)',
+      ),
+      ONE_BOOKING,
+    ],
+    [
+      'an update, or else an insert',
+      async (sql) => {
+        const found = await sql(
+          "UPDATE users SET visits = visits + 1 WHERE email = 'a' RETURNING id",
+        );
+        if (found.length === 0) await sql("INSERT INTO users (email) VALUES ('a')");
+      },
+      'SELECT visits = 2 FROM users',
+    ],
+  ]),
+  ...racy(undefined, [
+    ['FOR UPDATE', addOne(`${READ} FOR UPDATE`), COUNTED],
+    [
+      'FOR UPDATE in a scan',
+      addOne('SELECT n FROM counters WHERE id < 2 FOR NO KEY UPDATE'),
+      COUNTED,
+    ],
+    [
+      'FOR UPDATE of a partition',
+      addOne('SELECT n FROM parts WHERE id + 0 = 1 FOR UPDATE', 'parts'),
+      'SELECT sum(n) = 2 FROM parts',
+    ],
+    ['FOR UPDATE after a plain read', after(READ, addOne(`${READ} FOR UPDATE`)), COUNTED],
+    [
+      'FOR UPDATE of a parent row',
+      after('SELECT FROM rooms WHERE id = 1 FOR UPDATE', book),
+      ONE_BOOKING,
+    ],
+    ['an increment', only(INCREMENT), COUNTED],
+    [
+      'an increment in a scan',
+      only('UPDATE parts SET n = n + 1 WHERE n >= 0'),
+      'SELECT sum(n) = 4 FROM parts',
+    ],
+    [
+      'an increment after a read of another column',
+      after('SELECT note FROM counters WHERE id = 1', only(INCREMENT)),
+      COUNTED,
+    ],
+    ['a read after an increment', after(INCREMENT, only(READ)), COUNTED],
+    ['a conditional decrement', withdraw(' AND n >= 10'), IN_CREDIT],
+    [
+      'an upsert',
+      only(
+        "INSERT INTO users (email) VALUES ('a') ON CONFLICT (email) DO UPDATE SET visits = users.visits + 1",
+      ),
+      'SELECT visits = 2 FROM users',
+    ],
+    ['a check before ON CONFLICT DO NOTHING', signUp('', ' ON CONFLICT DO NOTHING'), ONE_USER],
+    [
+      'a version check',
+      async (sql) => {
+        const [{ n, version }] = await sql('SELECT * FROM counters WHERE id = 1');
+        const text =
+          'UPDATE counters SET n = $1, version = $2 + 1 WHERE id = 1 AND version = $2 RETURNING id';
+        if ((await sql(text, n + 1, version)).length > 0)
+          await sql('INSERT INTO bookings VALUES (1, 1)');
+      },
+      'SELECT n = (SELECT count(*) FROM bookings) FROM counters WHERE id = 1',
+    ],
+    ['a job that is claimed on condition', runJob('', " AND state = 'new'"), RUN_ONCE],
+    ['SKIP LOCKED', runJob(' FOR UPDATE SKIP LOCKED'), RUN_ONCE],
+    ['an advisory lock', after('SELECT pg_advisory_xact_lock(1)', goOffCall()), ON_CALL],
+    ['a table lock', after('LOCK TABLE bookings IN EXCLUSIVE MODE', book), ONE_BOOKING],
+    ['an earlier update of a common row', after(INCREMENT, book), ONE_BOOKING],
+    ['SERIALIZABLE', goOffCall(), ON_CALL, { begin: 'BEGIN ISOLATION LEVEL SERIALIZABLE' }],
+    [
+      'write back at REPEATABLE READ',
+      after('SELECT 1', async (sql, i) =>
+        addOne()(sql, i).then(() => sql('INSERT INTO bookings VALUES (1, 1)')),
+      ),
+      'SELECT n = (SELECT count(*) FROM bookings) FROM counters WHERE id = 1',
+      { begin: 'BEGIN ISOLATION LEVEL REPEATABLE READ' },
+    ],
+    [
+      'a reader beside a writer',
+      addOne(`${READ} FOR UPDATE`),
+      'SELECT n = 1 FROM counters WHERE id = 1',
+      { second: only(READ) },
+    ],
+    [
+      'different rows',
+      async (sql, i) => {
+        const [{ n }] = await sql('SELECT n FROM counters WHERE id + 0 = $1', i + 1);
+        await sql('UPDATE counters SET n = $1 WHERE id = $2', n + 1, i + 1);
+      },
+      'SELECT sum(n) = 12 FROM counters',
+    ],
+  ]),
+];
+
+/** Runs one client of a scenario in a block. Returns the SQLSTATE with which it failed, if any. */
+export async function playClient(
+  scenario: RaceScenario,
+  index: number,
+  sql: Sql,
+): Promise<string | undefined> {
+  try {
+    await sql(scenario.begin ?? 'BEGIN');
+    await (index === 0 ? scenario.first : (scenario.second ?? scenario.first))(sql, index);
+    await sql('COMMIT');
+    return undefined;
+  } catch (error: any) {
+    if (error.code === undefined) throw error;
+    await sql('ROLLBACK');
+    return error.code;
+  }
+}
