@@ -20,8 +20,8 @@ describe.runIf(wantsProgram('the race scenarios', whyNoPostgres('15')))('on Post
     await observer.query(RACE_SCHEMA);
   });
   afterAll(async () => {
-    await Promise.all([observer, ...clients].map((client) => client?.end()));
-    await postgres?.stop();
+    await Promise.all([observer, ...clients].map((client) => client.end()));
+    await postgres.stop();
   });
 
   /** The clients take turns, with one statement each. A client that waits for a lock misses its turn. */
@@ -30,7 +30,7 @@ describe.runIf(wantsProgram('the race scenarios', whyNoPostgres('15')))('on Post
     const outcomes = clients.map((client, i) =>
       playClient(scenario, i, async (text, ...values) => {
         await new Promise<void>((resolve) => (next[i] = resolve));
-        return (await client.query(text, values)).rows;
+        return (await client.query(text, values)).rows as never;
       }).finally(() => (next[i] = 'done')),
     );
     const blocked = "SELECT FROM pg_stat_activity WHERE pg_blocking_pids(pid) <> '{}'";

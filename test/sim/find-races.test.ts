@@ -20,7 +20,11 @@ async function play(scenario: RaceScenario, pools: readonly pg.Pool[]): Promise<
   const sessions = await Promise.all(pools.map((pool) => pool.connect()));
   const failures = await Promise.all(
     sessions.map((session, i) =>
-      playClient(scenario, i, async (text, ...values) => (await session.query(text, values)).rows),
+      playClient(
+        scenario,
+        i,
+        async (text, ...values) => (await session.query(text, values)).rows as never,
+      ),
     ),
   );
   for (const session of sessions) session.release();

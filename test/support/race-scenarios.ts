@@ -2,12 +2,13 @@
  * Pairs of transactions for `findRaces`. Each has an invariant that any serial order keeps. Those with a `race` break it
  * on PostgreSQL at READ COMMITTED, and the others keep it.
  */
-type Sql = (text: string, ...values: unknown[]) => Promise<any[]>;
+type Row = Record<'id' | 'n' | 'version', number> & { is_open: boolean };
+type Sql = (text: string, ...values: unknown[]) => Promise<Row[] & { 0: Row }>;
 type Client = (sql: Sql, index: number) => Promise<unknown>;
 
 export interface RaceScenario {
   readonly name: string;
-  readonly race?: 'lost update' | 'write skew' | 'check-then-insert';
+  readonly race?: 'lost update' | 'write skew' | 'check-then-insert' | undefined;
   readonly begin?: string;
   /** Both clients run `first`, unless there is a `second`. */
   readonly first: Client;
@@ -32,11 +33,19 @@ export const RACE_SCHEMA = `
     BEGIN
       SELECT n INTO old FROM counters WHERE id = 1;
       UPDATE counters SET n = old + 1 WHERE id = 1;
-    END $$`;
+    END $$;
+  CREATE TABLE tickets (room int, seat int);
+  CREATE FUNCTION limit_tickets() RETURNS trigger LANGUAGE plpgsql AS $$
+    BEGIN
+      RETURN CASE WHEN (SELECT count(*) FROM tickets WHERE room = NEW.room) = 0 THEN NEW END;
+    END $$;
+  CREATE TRIGGER limit_tickets BEFORE INSERT ON tickets FOR EACH ROW EXECUTE FUNCTION limit_tickets();
+  CREATE TABLE comments (id serial PRIMARY KEY, counter int REFERENCES counters ON DELETE CASCADE);
+  CREATE VIEW first_counter AS SELECT * FROM counters WHERE id = 1`;
 
 export const RACE_ROWS = `
   DELETE FROM counters; DELETE FROM doctors; DELETE FROM users; DELETE FROM rooms; DELETE FROM bookings;
-  DELETE FROM jobs; DELETE FROM parts;
+  DELETE FROM jobs; DELETE FROM parts; DELETE FROM tickets;
   INSERT INTO counters VALUES (1, 0, 0, ''), (2, 0, 0, ''), (3, 10, 0, '');
   INSERT INTO doctors VALUES ('d0', true, 1), ('d1', true, 1), ('d2', true, 2);
   INSERT INTO rooms VALUES (1, true), (2, true);
@@ -139,6 +148,8 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       (sql, i) => after(`SELECT FROM rooms WHERE id = ${i + 1} FOR UPDATE`, addOne())(sql, i),
       COUNTED,
     ],
+    ['write back through a view', addOne('SELECT n FROM first_counter', 'first_counter'), COUNTED],
+    ['write back after a savepoint', after('SAVEPOINT s', addOne()), COUNTED],
     ['a shared advisory lock', after('SELECT pg_advisory_xact_lock_shared(1)', addOne()), COUNTED],
     [
       'write back beside a check of another row',
@@ -159,6 +170,15 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       ON_CALL,
       { begin: 'BEGIN ISOLATION LEVEL REPEATABLE READ' },
     ],
+    [
+      'a job that is deleted twice',
+      async (sql) => {
+        if ((await sql('SELECT * FROM jobs WHERE id = 1')).length === 0) return;
+        await sql('DELETE FROM jobs WHERE id = 1');
+        await sql('INSERT INTO bookings VALUES (1, 1)');
+      },
+      ONE_BOOKING,
+    ],
     ['an overdraft', withdraw(), IN_CREDIT],
     ['a job that is claimed twice', runJob(), RUN_ONCE],
     [
@@ -177,6 +197,23 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
     ],
   ]),
   ...racy('check-then-insert', [
+    [
+      'a check in a trigger',
+      only('INSERT INTO tickets VALUES (1, 1)'),
+      'SELECT count(*) = 1 FROM tickets',
+    ],
+    [
+      'the highest number plus one',
+      only("INSERT INTO jobs SELECT max(id) + 1, 'new', 0 FROM jobs"),
+      'SELECT count(*) = 4 FROM jobs',
+    ],
+    [
+      'MERGE',
+      only(
+        'MERGE INTO bookings USING (VALUES (1)) v (r) ON room = r WHEN NOT MATCHED THEN INSERT VALUES (r, 1)',
+      ),
+      ONE_BOOKING,
+    ],
     ['a sign-up', signUp(), ONE_USER],
     ['FOR UPDATE of a missing row', signUp(' FOR UPDATE'), ONE_USER],
     ['a booking without a unique index', book, ONE_BOOKING],
@@ -215,6 +252,25 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'FOR UPDATE of a parent row',
       after('SELECT FROM rooms WHERE id = 1 FOR UPDATE', book),
       ONE_BOOKING,
+    ],
+    [
+      'an insert with a foreign key, and an increment of its parent',
+      after('INSERT INTO comments (counter) VALUES (1)', only(INCREMENT)),
+      COUNTED,
+    ],
+    [
+      'a queue in one statement',
+      only(`UPDATE jobs SET state = 'done', runs = runs + 1
+        WHERE id = (SELECT id FROM jobs WHERE state = 'new' ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)`),
+      RUN_ONCE,
+    ],
+    [
+      'a lookup of the id before an increment',
+      after(
+        "SELECT id FROM counters WHERE note = ''",
+        after(INCREMENT, only('SELECT * FROM counters WHERE id = 1')),
+      ),
+      COUNTED,
     ],
     ['an increment', only(INCREMENT), COUNTED],
     [
@@ -290,9 +346,10 @@ export async function playClient(
     await (index === 0 ? scenario.first : (scenario.second ?? scenario.first))(sql, index);
     await sql('COMMIT');
     return undefined;
-  } catch (error: any) {
-    if (error.code === undefined) throw error;
+  } catch (error) {
+    const { code } = error as { code?: string };
+    if (code === undefined) throw error;
     await sql('ROLLBACK');
-    return error.code;
+    return code;
   }
 }
