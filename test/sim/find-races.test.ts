@@ -122,12 +122,35 @@ it('throws beyond its limits, which a transaction that runs alone does not count
       .query(`BEGIN; SELECT FROM rooms`)
       .then(work)
       .finally(() => other.query('COMMIT'));
-  const updates = () => loop(3200, 'UPDATE counters SET n = i WHERE id = 1');
+  const updates = () => loop(1600, 'UPDATE counters SET n = i WHERE id = 1');
   expect(await db.findRaces(updates)).toEqual([]);
-  await expect(db.findRaces(() => beside(updates))).rejects.toThrow('compare more than');
+  await expect(db.findRaces(() => beside(updates))).rejects.toThrow('comparisons');
   const scans = () =>
     loop(2000, `PERFORM ${Array(50).fill('(SELECT id FROM rooms WHERE id = 1)').join()}`);
   await expect(db.findRaces(() => beside(scans))).rejects.toThrow('more than 100000 statements');
+});
+
+it('reports nothing for a reader that has not seen the write', async () => {
+  const db = await base.fork();
+  const reader = await db.connect();
+  await db.query("ALTER TABLE counters SET (concurrency_mode = 'locking')");
+  const races = await db.findRaces(async () => {
+    await reader.query('BEGIN');
+    await reader.query('SELECT n FROM counters WHERE id = 1');
+    await play(LOST_UPDATE, [db]);
+    await reader.query('COMMIT');
+  });
+  expect(races).toEqual([]);
+});
+
+it('compares two statements that insert many rows', async () => {
+  const db = await base.fork();
+  const fill = (sql: (text: string) => Promise<unknown>) =>
+    sql(
+      'INSERT INTO bookings SELECT 1, i FROM generate_series(1, 1000) i WHERE NOT EXISTS (SELECT FROM bookings)',
+    );
+  const races = await db.findRaces(() => play({ ...LOST_UPDATE, first: fill }, [db, db]));
+  expect(races).toMatchObject([{ kind: 'check-then-insert' }]);
 });
 
 it('omits large values from the row', async () => {

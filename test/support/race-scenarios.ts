@@ -149,6 +149,24 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       COUNTED,
     ],
     ['write back through a view', addOne('SELECT n FROM first_counter', 'first_counter'), COUNTED],
+    [
+      'a condition that still holds',
+      async (sql) => {
+        const [{ n }] = await sql('SELECT n FROM counters WHERE id = 3');
+        await sql('UPDATE counters SET n = $1 WHERE id = 3 AND n <> 0', n + 1);
+      },
+      'SELECT n = 12 FROM counters WHERE id = 3',
+    ],
+    [
+      'an advisory lock that is released before the commit',
+      after('SELECT pg_advisory_lock(1)', (sql, i) =>
+        addOne()(sql, i)
+          .then(() => sql('SELECT pg_advisory_unlock(1)'))
+          .then(() => sql('SELECT 1'))
+          .then(() => sql('SELECT 2')),
+      ),
+      COUNTED,
+    ],
     ['write back after a savepoint', after('SAVEPOINT s', addOne()), COUNTED],
     ['a shared advisory lock', after('SELECT pg_advisory_xact_lock_shared(1)', addOne()), COUNTED],
     [
@@ -176,6 +194,21 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
         if ((await sql('SELECT * FROM jobs WHERE id = 1')).length === 0) return;
         await sql('DELETE FROM jobs WHERE id = 1');
         await sql('INSERT INTO bookings VALUES (1, 1)');
+      },
+      ONE_BOOKING,
+    ],
+    [
+      'a lock after the snapshot of REPEATABLE READ',
+      after('SELECT pg_advisory_xact_lock(1)', goOffCall()),
+      ON_CALL,
+      { begin: 'BEGIN ISOLATION LEVEL REPEATABLE READ' },
+    ],
+    [
+      'an insert that is taken back if there is another',
+      async (sql) => {
+        await sql('SAVEPOINT s; INSERT INTO bookings VALUES (1, 1)');
+        if ((await sql('SELECT FROM bookings WHERE room = 1')).length > 1)
+          await sql('ROLLBACK TO s');
       },
       ONE_BOOKING,
     ],
@@ -213,6 +246,14 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
         'MERGE INTO bookings USING (VALUES (1)) v (r) ON room = r WHEN NOT MATCHED THEN INSERT VALUES (r, 1)',
       ),
       ONE_BOOKING,
+    ],
+    [
+      'ON CONFLICT for another key than the checked one',
+      async (sql, i) => {
+        if ((await sql("SELECT FROM jobs WHERE state = 'extra'")).length === 0)
+          await sql("INSERT INTO jobs VALUES ($1, 'extra', 0) ON CONFLICT DO NOTHING", 10 + i);
+      },
+      'SELECT count(*) = 3 FROM jobs',
     ],
     ['a sign-up', signUp(), ONE_USER],
     ['FOR UPDATE of a missing row', signUp(' FOR UPDATE'), ONE_USER],
@@ -305,6 +346,11 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'SELECT n = (SELECT count(*) FROM bookings) FROM counters WHERE id = 1',
     ],
     ['a job that is claimed on condition', runJob('', " AND state = 'new'"), RUN_ONCE],
+    [
+      'SKIP LOCKED after a count',
+      after("SELECT count(*) FROM jobs WHERE state = 'new'", runJob(' FOR UPDATE SKIP LOCKED')),
+      RUN_ONCE,
+    ],
     ['SKIP LOCKED', runJob(' FOR UPDATE SKIP LOCKED'), RUN_ONCE],
     ['an advisory lock', after('SELECT pg_advisory_xact_lock(1)', goOffCall()), ON_CALL],
     ['a table lock', after('LOCK TABLE bookings IN EXCLUSIVE MODE', book), ONE_BOOKING],

@@ -1,8 +1,8 @@
 /**
- * Decides whether a transaction's first request travels beside its gather (TXN-31). The request must be repeated if an
+ * Decides whether a transaction's first request travels beside its gather (TXN-31). Its rows must be read again if an
  * acceptor answers later than the leader, and has received a newer timestamp meanwhile. That is rare in a quiet cluster
  * and usual in a busy one. The gateway then backs off exponentially: it gathers first, in a round that its transactions
- * share, which takes as many round trips as a repeated request and half the messages.
+ * share, which takes as many round trips as a second read and half the messages.
  */
 import type { Timestamp } from '../../../base/timestamp.ts';
 

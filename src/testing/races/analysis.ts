@@ -14,7 +14,7 @@ import { attempt } from '../../../base/kv/read-filter.ts';
 import { storageIdOf } from '../../../sql/catalog/descriptors.ts';
 import { compileRawDecoder } from '../../../sql/rowcodec/row-value.ts';
 import type { Race } from '../types.ts';
-import type { History, Lock, Read, Write } from './history.ts';
+import type { History, Lock, Read, Step, Write } from './history.ts';
 
 export interface Finding {
   readonly kind: Race['kind'];
@@ -25,24 +25,27 @@ export interface Finding {
   readonly missed: Write;
 }
 
-/** Every read of a pair is compared with every write of it. This many comparisons take a few seconds. */
-const COMPARISONS_MAX = 10_000_000;
+/** The work for a pair is at most the square of its steps, reads and writes. This much takes several seconds. */
+const COMPARISONS_MAX = 20_000_000;
 
 export function* findingsIn(histories: readonly History[]): Iterable<Finding> {
   let comparisons = 0;
   for (const [one, other] of overlapping(histories)) {
     if (!one.isCommitted && !other.isCommitted) continue;
     if (one.isolation === 'serializable' && other.isolation === 'serializable') continue;
-    const reads = one.reads.length + other.reads.length;
-    comparisons += 1 + reads * (one.writes.length + other.writes.length);
+    comparisons += (sizeOf(one) + sizeOf(other)) ** 2;
     if (comparisons > COMPARISONS_MAX) {
       throw new RangeError(
-        `findRaces would have to compare more than ${COMPARISONS_MAX} scans and writes; run fewer or smaller transactions at once`,
+        `findRaces would have to make more than ${COMPARISONS_MAX} comparisons; run fewer or smaller transactions at once`,
       );
     }
     const seen = [...splitSchedules(one, other), ...splitSchedules(other, one)];
     yield* seen.length > 0 ? seen : [...sameCode(one, other), ...sameCode(other, one)];
   }
+}
+
+function sizeOf({ steps, reads, writes }: History): number {
+  return steps.length + reads.length + writes.length;
 }
 
 function* overlapping(histories: readonly History[]): Iterable<readonly [History, History]> {
@@ -56,63 +59,84 @@ function* overlapping(histories: readonly History[]): Iterable<readonly [History
 
 /** Returns the races in which `other` runs right after a read of `own`. */
 function* splitSchedules(own: History, other: History): Iterable<Finding> {
-  if (own.reads.length === 0 || own.writes.length === 0 || other.writes.length === 0) return;
-  const rivals = new Map(other.writes.map((write) => [write.key, write]));
-  const isStopped = own.writes.some((write) => {
-    const rival = rivals.get(write.key);
-    return rival !== undefined && (isRefused(own, write, rival) || isCompareAndSet(own, write));
-  });
-  if (isStopped) return;
+  if (own.reads.length === 0 || own.writes.length === 0 || isStoppedBy(own, other)) return;
   const blockedAt = firstExclusion(own.locks, other.locks);
-  const ownKeys = new Set(own.writes.filter(isDone).map(({ key }) => key));
-  const otherKeys = new Set(other.writes.filter(isDone).map(({ key }) => key));
-  const unseen = own.writes.find(
+  const [ownKeys, otherKeys] = [writtenKeys(own), writtenKeys(other)];
+  const unseen = own.writes.filter(
     (write) =>
       other.reads.some((read) => misses(read, write, otherKeys)) && !isCompareAndSet(own, write),
   );
-  for (const read of own.reads) {
-    if (read.step.at > blockedAt) continue;
-    for (const missed of other.writes) {
-      if (!misses(read, missed, ownKeys)) continue;
-      const clash = own.writes.find((each) => each.at > read.step.at && clashes(each, missed));
-      const write = clash ?? unseen;
-      if (write === undefined || isReadAgain(own, read, missed, write)) continue;
-      if (isInsert(missed) && isNewRow(write)) {
-        if (!write.step.facts.isUpsert) yield { kind: 'check-then-insert', read, write, missed };
-      } else
-        yield { kind: clash === undefined ? 'write skew' : 'lost update', read, write, missed };
-      break;
-    }
+  for (const missed of other.writes) {
+    const first = own.reads.find((read) => misses(read, missed, ownKeys));
+    if (first === undefined) continue;
+    const isLater = ({ at }: Write): boolean => at > first.step.at;
+    const clash = own.writes.find((each) => isLater(each) && clashes(each, missed));
+    const write = clash ?? unseen.find(isLater) ?? unseen[0];
+    if (write === undefined) continue;
+    const read = decidingRead(own, first, missed, write);
+    if (snapshotOf(own, read.step) > blockedAt || !misses(read, missed, ownKeys)) continue;
+    if (!isInsert(missed) || !isNewRow(write) || !isLater(write))
+      yield { kind: clash === undefined ? 'write skew' : 'lost update', read, write, missed };
+    else if (clash?.step.facts.isUpsert !== true)
+      yield { kind: 'check-then-insert', read, write, missed };
   }
 }
 
 /** Returns the races in which `late` has seen a write of `own`, and would otherwise have made one like it. */
 function* sameCode(own: History, late: History): Iterable<Finding> {
-  if (!own.isCommitted || late.endedAt < own.endedAt || own.isBlock !== late.isBlock) return;
-  const isContested = (write: Write): boolean => late.reads.some((read) => affects(read, write));
-  if (own.writes.some((write) => isContested(write) && isCompareAndSet(own, write))) return;
+  if (own.commitTs === undefined || own.isBlock !== late.isBlock || isStoppedBy(own, late)) return;
+  if (late.isCommitted && (late.snapshotTs ?? 0) < own.commitTs) return;
+  const contested = own.writes.filter((write) => late.reads.some((read) => affects(read, write)));
+  if (contested.some((write) => isCompareAndSet(own, write))) return;
   for (const [i, step] of own.steps.entries()) {
     const lateStep = late.steps[i];
     if (lateStep?.shape !== step.shape) return;
     const lateLocks = late.locks.filter(({ at }) => at < lateStep.at);
-    if (firstExclusion(own.locks, lateLocks) < step.at) return;
+    if (firstExclusion(own.locks, lateLocks) < snapshotOf(own, step)) return;
     const lateReads = late.reads.filter((read) => read.step === lateStep);
+    const seen = contested.filter(
+      (write) => write.at > step.at && lateReads.some((read) => misses(read, write)),
+    );
     for (const read of own.reads.filter((each) => each.step === step)) {
-      const write = own.writes.find(
-        (each) =>
-          each.at > step.at &&
-          misses(read, each) &&
-          lateReads.some((lateRead) => misses(lateRead, each)) &&
-          !isReadAgain(own, read, each, each),
-      );
-      if (write === undefined || (isInsert(write) && write.step.facts.isUpsert)) continue;
-      const isSameRow = picksRow(read, write) && !isInsert(write);
-      if (isSameRow && isRefused(own, write, write)) continue;
-      const isLost = isSameRow && clashes(write, write) && matches(read, write, write.after);
-      const kind = isLost ? 'lost update' : 'write skew';
-      yield { kind: isInsert(write) ? 'check-then-insert' : kind, read, write, missed: write };
+      const write = seen.find((each) => misses(read, each));
+      if (write === undefined || decidingRead(own, read, write, write).step !== step) continue;
+      const kind = kindOfRepeated(own, read, write);
+      if (kind !== undefined) yield { kind, read, write, missed: write };
     }
   }
+}
+
+/** Returns what happens if two transactions both make the read before either has made the write. */
+function kindOfRepeated(own: History, read: Read, write: Write): Race['kind'] | undefined {
+  if (isInsert(write))
+    return write.step.facts.isUpsert && hasUniqueKey(read) ? undefined : 'check-then-insert';
+  if (!picksRow(read, write)) return 'write skew';
+  if (isRefused(own, write, write)) return undefined;
+  return clashes(write, write) && matches(read, write, write.after) ? 'lost update' : 'write skew';
+}
+
+/** Returns whether `own` would notice on PostgreSQL that `other` has changed a row, by a condition or an error. */
+function isStoppedBy(own: History, other: History): boolean {
+  const rivals = new Map<string, Write>(other.writes.map((write) => [write.key, write]));
+  const isUpdated = ({ name }: Lock): boolean => rivals.get(name)?.before !== undefined;
+  if (keepsSnapshot(own) && own.locks.some(isUpdated)) return true;
+  return own.writes.some((write) => {
+    const rival = rivals.get(write.key);
+    return rival !== undefined && (isRefused(own, write, rival) || isCompareAndSet(own, write));
+  });
+}
+
+function keepsSnapshot({ isolation }: History): boolean {
+  return isolation === 'repeatable read' || isolation === 'serializable';
+}
+
+/** Returns when PostgreSQL would take the snapshot of a step. Only the locks from before then protect its reads. */
+function snapshotOf(history: History, step: Step): number {
+  return (keepsSnapshot(history) ? (history.steps[0] ?? step) : step).at;
+}
+
+function writtenKeys({ writes }: History): ReadonlySet<string> {
+  return new Set(writes.filter(isDone).map(({ key }) => key));
 }
 
 /**
@@ -121,6 +145,7 @@ function* sameCode(own: History, late: History): Iterable<Finding> {
  * the rows that its transaction has written, which it has then not missed.
  */
 function misses(read: Read, write: Write, ownKeys?: ReadonlySet<string>): boolean {
+  if (read.kind === 'skipping') return false;
   if (read.kind === 'plain') return affects(read, write);
   const isNew = affects(read, write) && !matches(read, write, write.before);
   return isNew && ownKeys?.has(write.key) !== true;
@@ -136,30 +161,48 @@ function matches({ matcher }: Read, { key }: Write, value: Uint8Array | undefine
   return value !== undefined && attempt(() => matcher()?.matches(key, value)) !== false;
 }
 
-/** Returns whether the transaction acts on a later read of the same data, as when it checks again under a lock. */
-function isReadAgain({ reads }: History, first: Read, missed: Write, write: Write): boolean {
-  return reads.some(
-    (read) =>
-      read.kind !== 'target' &&
-      read.step.at > first.step.at &&
-      read.step.at < write.at &&
-      affects(read, missed),
+/** Returns the last read of the missed row before `write`. A transaction may check again once it has a lock. */
+function decidingRead({ reads }: History, first: Read, missed: Write, write: Write): Read {
+  const isBetween = ({ kind, step }: Read): boolean =>
+    kind !== 'target' && step.at > first.step.at && step.at < write.at;
+  // SKIP LOCKED stops before most rows, and is meant to miss the work of others.
+  const covers = (read: Read): boolean =>
+    read.kind === 'skipping' ? read.table.id === missed.table.id : affects(read, missed);
+  return reads.findLast((read) => isBetween(read) && covers(read)) ?? first;
+}
+
+/** Returns whether a read uses all columns of a unique index, so that it probably looks for that key. */
+function hasUniqueKey({ table, columns }: Read): boolean {
+  const isUsed = ({ columnId }: { columnId: number | undefined }): boolean =>
+    table.columns.some(({ id, name }) => id === columnId && columns.has(name));
+  return [table.primary, ...table.indexes].some(
+    (index) =>
+      index.isUnique &&
+      index.columns.every((each) => each.expression !== undefined || isUsed(each)),
   );
+}
+
+const sharing = new WeakMap<Step, Map<Step, boolean>>();
+
+function shareKey(one: Step, other: Step): boolean {
+  const known = sharing.get(one) ?? new Map<Step, boolean>();
+  const isShared = known.get(other) ?? [...one.keys].some((key) => other.keys.has(key));
+  sharing.set(one, known.set(other, isShared));
+  return isShared;
 }
 
 /** Returns whether `write` overwrites a value of `rival`, or inserts the same unique key. */
 function clashes(write: Write, rival: Write): boolean {
   if (storageIdOf(write.table) !== storageIdOf(rival.table)) return false;
-  if (isInsert(rival))
-    return isNewRow(write) && [...write.step.keys].some((key) => rival.step.keys.has(key));
+  if (isInsert(rival)) return isNewRow(write) && shareKey(write.step, rival.step);
   const { keys, facts } = write.step;
   const isSameRow = isDone(write) ? write.key === rival.key : keys.has(rival.key);
   return isSameRow && changedColumns(rival).some((name) => facts.overwritten.has(name));
 }
 
 /** Returns whether PostgreSQL would let `write` notice that `rival` has changed its row, by a condition or an error. */
-function isRefused({ isolation }: History, write: Write, rival: Write): boolean {
-  if (isolation === 'repeatable read' || isolation === 'serializable') return !isInsert(rival);
+function isRefused(own: History, write: Write, rival: Write): boolean {
+  if (keepsSnapshot(own)) return !isInsert(rival);
   return changedColumns(rival).some((name) => write.step.facts.rechecked.has(name));
 }
 

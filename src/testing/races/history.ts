@@ -2,6 +2,7 @@
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RowMatcher } from '../../../base/kv/read-filter.ts';
 import type { Key } from '../../../base/span.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
 import type { TableDescriptor } from '../../../sql/catalog/descriptors.ts';
 import type { FormatContext } from '../../../sql/types/format-context.ts';
 import type { PlanFacts } from './plan-facts.ts';
@@ -21,8 +22,8 @@ export interface Step {
 export interface Read {
   readonly step: Step;
   readonly table: TableDescriptor;
-  /** `target` finds the rows of an UPDATE, DELETE or MERGE, and `locking` those of a clause such as FOR UPDATE. */
-  readonly kind: 'plain' | 'locking' | 'target';
+  /** `target` finds the rows of an UPDATE, DELETE or MERGE, and `locking` those of FOR UPDATE and the like. */
+  readonly kind: 'plain' | 'locking' | 'skipping' | 'target';
   /** The names of the columns that the statement uses. */
   readonly columns: ReadonlySet<string>;
   /** Returns undefined if the read depends on all rows and columns. Call it only after the statement has ended. */
@@ -51,6 +52,9 @@ export interface History {
   /** Infinity while the transaction is open. */
   endedAt: number;
   isCommitted: boolean;
+  /** Set when it ends. `commitTs` is set only if it has committed writes. */
+  snapshotTs?: Timestamp | undefined;
+  commitTs?: Timestamp | undefined;
   isBlock: boolean;
   /** The level that the client has asked for, if any. */
   isolation: string | undefined;

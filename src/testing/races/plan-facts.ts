@@ -6,6 +6,7 @@ import type { ColumnId, Scalar } from '../../../sql/algebra/scalar.ts';
 import { columnsIn, relsIn, scalarsOf } from '../../../sql/algebra/walk.ts';
 import { conjunctsOf } from '../../../sql/optimize/conditions.ts';
 import { withoutCasts } from '../../../sql/plan/column-uses.ts';
+import { isIntegerType } from '../../../sql/types/sql-type.ts';
 
 export interface PlanFacts {
   /** The scans whose rows are locked, by the id of their key column. `skipping` stands for SKIP LOCKED. */
@@ -61,7 +62,7 @@ function addChange(facts: PlanFacts, change: Change): void {
   for (const condition of conditionsOf(change)) {
     for (const name of namesIn(condition)) {
       facts.tested.add(name);
-      if (computed.has(name) || !isBound(condition)) facts.rechecked.add(name);
+      if (computed.has(name) || !isLoose(condition)) facts.rechecked.add(name);
     }
   }
 }
@@ -73,8 +74,12 @@ function conditionsOf(change: Change): readonly Scalar[] {
     .flatMap((part) => scalarsOf(part).flatMap((each) => conjunctsOf(each)));
 }
 
-/** A test such as `balance >= 10` usually still holds after a concurrent change. */
-function isBound(condition: Scalar): boolean {
+/** Tests such as `balance >= 10` and `balance <> 0` usually still hold after a concurrent change. */
+function isLoose(condition: Scalar): boolean {
   const test = withoutCasts(condition);
-  return test.kind === 'binary' && ['<', '<=', '>', '>='].includes(test.operator.symbol);
+  if (test.kind === 'is null') return test.negated;
+  if (test.kind !== 'binary') return false;
+  const { symbol, leftType } = test.operator;
+  const isNumber = isIntegerType(leftType) || /^(numeric|float)/.test(leftType.name);
+  return ['<', '<=', '>', '>='].includes(symbol) || (symbol === '<>' && isNumber);
 }

@@ -29,10 +29,14 @@ export const EVENTS_MAX = 100_000;
 /** Two of these modes do not exclude each other. */
 const WEAK_TABLE_LOCKS = new Set(['AccessShareLock', 'RowShareLock', 'RowExclusiveLock']);
 
+const ADVISORY = 'advisory ';
+
 interface Open {
   readonly history: History;
   hasOverlap: boolean;
   events: number;
+  /** The advisory locks and table locks that the history has, each after its strength. */
+  readonly held: Set<string>;
   /** The client's running statement, and its first step. */
   statement: { readonly of: object | undefined; readonly first: Step } | undefined;
   /** The step in which a request has failed. It is probably about to run again. */
@@ -92,7 +96,14 @@ export class RaceRecorder implements TransactionObserver {
       locks: [],
     };
     const { hasOverlap = false, events = 0 } = this.#open.get(ctx) ?? {};
-    this.#open.set(ctx, { history, hasOverlap, events, statement: undefined, failed: undefined });
+    this.#open.set(ctx, {
+      history,
+      hasOverlap,
+      events,
+      held: new Set(),
+      statement: undefined,
+      failed: undefined,
+    });
     if (this.#open.size > 1) for (const open of this.#open.values()) open.hasOverlap = true;
   }
 
@@ -101,11 +112,21 @@ export class RaceRecorder implements TransactionObserver {
     if (open === undefined) return;
     this.#open.delete(ctx);
     if (!open.hasOverlap) return;
-    open.history.endedAt = ++this.#ticks;
-    open.history.isCommitted = isCommitted;
+    const { history } = open;
+    history.endedAt = ++this.#ticks;
+    history.isCommitted = isCommitted;
+    history.snapshotTs = ctx.block?.txn.snapshotTs;
+    if (isCommitted && history.writes.length > 0) history.commitTs = ctx.lastCommitTs;
+    if (isCommitted) {
+      // A lock that was released before the commit has protected nothing.
+      const held = new Set(Array.from(ctx.advisory.held(), ([name]) => ADVISORY + name));
+      history.locks = history.locks.filter(
+        ({ name }) => !name.startsWith(ADVISORY) || held.has(name),
+      );
+    }
     this.#events += open.events;
     if (this.#events > EVENTS_MAX) this.#isComplete = false;
-    else if (open.history.steps.length > 0) this.#ended.push(open.history);
+    else if (history.steps.length > 0) this.#ended.push(history);
   }
 
   onPlan(ctx: SessionContext, plan: Plan, execution: Execution, nested?: NestedText): void {
@@ -133,22 +154,28 @@ export class RaceRecorder implements TransactionObserver {
       ''
     ).trim();
     const shape = ctx.shared.statementCounts.names.ofText(text).id;
+    const facts = this.#facts.get(plan) ?? factsOf(plan.lockingRel);
+    this.#facts.set(plan, facts);
     // A restart or a replay runs a statement again. Its first run has then had no effect.
     const first = statement?.of === ctx.statement ? statement?.first : undefined;
-    if (first?.shape === shape && nested === undefined) forgetFrom(history, first);
-    else if (first !== undefined && failed?.shape === shape) forgetFrom(history, failed);
+    const isRerun = nested === undefined && (failed !== undefined || first?.facts === facts);
+    if (first?.shape === shape && isRerun) forgetFrom(open, first);
+    else if (first !== undefined && failed?.shape === shape) forgetFrom(open, failed);
     open.failed = undefined;
     history.isBlock = ctx.block?.isExplicit === true;
     history.isolation = ctx.settings.config.chosenIsolation;
-    for (const [name, strength] of ctx.advisory.held())
-      this.#addLock(history, `advisory ${name}`, strength);
+    const hold = (name: string, strength: LockStrength): void => {
+      if (open.held.has(strength + name)) return;
+      open.held.add(strength + name);
+      this.#addLock(history, name, strength);
+    };
+    for (const [name, strength] of ctx.advisory.held()) hold(ADVISORY + name, strength);
     for (const { tableId, mode } of ctx.block?.tableLocks ?? [])
-      if (!WEAK_TABLE_LOCKS.has(mode)) this.#addLock(history, `table ${tableId}`, 'update');
-    const facts = this.#facts.get(plan) ?? factsOf(plan.lockingRel);
-    this.#facts.set(plan, facts);
+      if (!WEAK_TABLE_LOCKS.has(mode)) hold(`table ${tableId}`, 'update');
+
     const step = { at: ++this.#ticks, text, shape, facts, format, keys: new Set<Key>() };
     history.steps.push(step);
-    if (first === undefined || first.shape === shape)
+    if (first === undefined || (first.shape === shape && isRerun))
       open.statement = { of: ctx.statement, first: step };
     return step;
   }
@@ -156,7 +183,7 @@ export class RaceRecorder implements TransactionObserver {
   #addRead(open: Open, step: Step, describe: () => FilteredScan, frame: Frame): void {
     const { scan, columns, filters } = this.#scanOf(describe);
     const kind = step.facts.lockedScans.get(scan.id) ?? 'plain';
-    if (kind === 'skipping' || isTemporaryId(scan.table.id) || !hasRoom(open)) return;
+    if (isTemporaryId(scan.table.id) || !hasRoom(open)) return;
     const filter = filters.ofRows(frame);
     const matcher = lazy(() => ({ found: this.#matcherOf(filter) }));
     open.history.reads.push({
@@ -205,8 +232,9 @@ export class RaceRecorder implements TransactionObserver {
       this.#addLock(history, key, after === undefined ? 'update' : 'no key update');
       if (!key.startsWith(codecOf(table).prefix)) return;
       this.#addLock(history, `table ${table.id}`, 'share');
-      // Unlike a read, this adds no conflict and takes no reservation.
-      const [before] = (await txn.lookAhead?.([{ key, table: fence }])) ?? [];
+      // Unlike a read, `lookAhead` takes no reservation. It gives up in a very large transaction.
+      const [before] =
+        (await txn.lookAhead?.([{ key, table: fence }])) ?? (await txn.getMany([key], fence));
       history.writes.push({ step, at: ++this.#ticks, table, key, before, after });
     };
     return {
@@ -252,7 +280,8 @@ function hasRoom(open: Open): boolean {
   return ++open.events <= EVENTS_MAX;
 }
 
-function forgetFrom(history: History, { at }: Step): void {
+function forgetFrom({ history, held }: Open, { at }: Step): void {
+  held.clear();
   history.steps = history.steps.filter((step) => step.at < at);
   history.reads = history.reads.filter(({ step }) => step.at < at);
   history.writes = history.writes.filter((write) => write.at < at);
