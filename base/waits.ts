@@ -66,7 +66,7 @@ export const WAITS = {
   'worker wait': {
     type: 'IPC',
     event: 'worker',
-    awaited: 'a worker thread that runs a costly function call',
+    awaited: 'a worker process that runs a costly function call',
   },
   'session wait': {
     type: 'IPC',
