@@ -78,17 +78,18 @@ export function runScript(file: string, modules: Modules = {}): LoadedScript {
  * Runs a script and returns its exports. Inside a sandbox such as Jest's, the script is evaluated in that sandbox, so
  * that it uses the sandbox's `Error` and `Date` classes.
  */
-export function exportsOfScript(file: string): unknown {
+export function exportsOfScript(file: string, modules: Modules = {}): unknown {
   if (vm.runInThisContext('Object') === Object) {
     ensureCache(file);
-    return runScript(file).exports;
+    return runScript(file, modules).exports;
   }
   // oxlint-disable-next-line no-eval -- only so is it the sandbox's
   const body = globalThis.eval(
     `${fs.readFileSync(file, 'latin1')}//# sourceURL=${pathToFileURL(file).href}`,
   ) as Body;
   const exports = {};
-  body(exports, createRequire(file), file, path.dirname(file));
+  const require = createRequire(file);
+  body(exports, (name): unknown => modules[name] ?? require(name), file, path.dirname(file));
   return exports;
 }
 

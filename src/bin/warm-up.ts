@@ -1,6 +1,6 @@
 /**
  * Creates the V8 bytecode caches for the bundled scripts (`cached-script.ts`) when the package is built or first used.
- * V8 compiles a function on its first call, so each script first runs some common statements on an in-memory cluster.
+ * V8 compiles a function on its first call, so testing.cjs first runs some common statements on an in-memory cluster.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -9,7 +9,8 @@ import type * as Testing from '../testing/index.ts';
 import { cacheFileOf, runScript } from './cached-script.ts';
 import { packageRoot } from '../app/host/package.ts';
 
-const SCRIPTS = ['dist/src/testing/testing.cjs', 'dist/src/bin/node.cjs'];
+const TESTING = path.join(packageRoot(), 'dist/src/testing/testing.cjs');
+const NODE = path.join(packageRoot(), 'dist/src/bin/node.cjs');
 
 /** Each added statement makes every startup slightly slower, and its own first execution much faster. */
 const STATEMENTS: readonly (readonly [text: string, ...parameters: unknown[]])[] = [
@@ -27,16 +28,20 @@ const STATEMENTS: readonly (readonly [text: string, ...parameters: unknown[]])[]
 ];
 
 export async function makeCaches(): Promise<void> {
-  for (const name of SCRIPTS) {
-    const file = path.join(packageRoot(), name);
+  for (const file of [TESTING, NODE]) {
     if (!fs.existsSync(cacheFileOf(file))) await makeCache(file);
   }
 }
 
 export async function makeCache(file: string): Promise<void> {
-  const script = runScript(file, { 'quorate:errors': errors });
-  await warmUp(script.exports as typeof Testing);
-  script.saveCache();
+  const shared = { 'quorate:errors': errors };
+  const testing = runScript(TESTING, shared);
+  if (path.basename(file) === path.basename(NODE)) {
+    runScript(NODE, { ...shared, './testing.cjs': testing.exports }).saveCache();
+    return;
+  }
+  await warmUp(testing.exports as typeof Testing);
+  testing.saveCache();
 }
 
 async function warmUp({ createCluster }: typeof Testing): Promise<void> {

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { isolatedDeclarationSync } from 'rolldown/experimental';
-import { transformSync } from 'rolldown/utils';
+import { parseSync, transformSync } from 'rolldown/utils';
 
 const RELATIVE_IMPORT = /(from |import\(?\s*)["'](\.[^"']*)\.[jt]s["']/g;
 const DATA_IMPORT = /from ["'](\.[^"']*\.json)["']/g;
@@ -12,7 +12,7 @@ export function buildModules(root, files) {
   withImports(files, (file) => {
     const to = path.join(root, 'dist', file.replace(/ts$/, 'js'));
     const { code, map } = checked(
-      transformSync(file, readFileSync(path.join(root, file), 'utf8'), {
+      transformSync(file, withoutComments(file, readFileSync(path.join(root, file), 'utf8')), {
         target: 'es2023',
         tsconfig: false,
         sourcemap: true,
@@ -28,6 +28,21 @@ export function buildModules(root, files) {
     write(`${to}.map`, JSON.stringify({ ...map, sources, sourcesContent: undefined }));
     return code;
   });
+}
+
+/**
+ * Removes the comments, which are a sixth of the compiled code. Line numbers stay the same, and so do inline comments,
+ * which can be annotations for the bundler.
+ */
+function withoutComments(file, source) {
+  let code = '';
+  let copied = 0;
+  for (const { type, value, start, end } of parseSync(file, source).comments) {
+    if (type === 'Block' ? !value.startsWith('*') : source.startsWith('#!', start)) continue;
+    code += source.slice(copied, start) + value.replace(/[^\n]+/g, '');
+    copied = end;
+  }
+  return code + source.slice(copied);
 }
 
 /** Emits type declarations for `entry` and the files that they refer to, for both `import` and `require`. */

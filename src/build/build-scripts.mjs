@@ -1,15 +1,12 @@
-// Bundles the node and `quorate/testing`, with their libraries, into one script each, because V8 can cache the bytecode
-// of a script (cached-script.ts). The code is not minified, so stack traces stay readable, and a comment marks the
-// start of each module.
-import { readdirSync, readFileSync } from 'node:fs';
+// Bundles the node and `quorate/testing`, with their libraries, into scripts, because V8 can cache the bytecode of a
+// script (cached-script.ts). testing.cjs has the whole database. node.cjs takes that from testing.cjs, and adds what a
+// real process needs. The code is not minified, so stack traces stay readable.
 import path from 'node:path';
 import { build } from 'rolldown';
+import { MSGPACKR_ADDON } from './build-libraries.mjs';
 import { write } from './build-modules.mjs';
 
-/**
- * The node script must share the errors module with the command line, which uses its class to distinguish failures from
- * bugs.
- */
+/** A node must share the errors module with the command line, which uses its class to tell failures from bugs. */
 const SHARED_ERRORS = 'quorate:errors';
 
 /** The import of a mutant check or a coverage probe. */
@@ -17,69 +14,55 @@ const SIM_HOOK = /\/sim-hooks\//;
 /** The state that every hook reads, and the forms of a branch that the bundler should have removed. */
 const SIM_HOOK_REMAINS = /\b(mutantState|probeState|if \(!?false\b|(?<![=?]{2} )false (\?|&&) ).*/;
 
+const ENTRY = /\.cjs\.mjs$/;
 const LATE_IMPORT = /\bimport\(("\.[^"]+")\)/;
 
 /**
- * Builds the scripts. Returns stub source code, by file path, that replaces the bundled modules in the command line.
- * `otherModuleIds` are the modules of the other bundles, whose libraries also need a notice.
+ * Builds the scripts. Returns the paths of the modules that they contain, and stub source code, by file path, that
+ * replaces the node's modules in the command line.
  */
-export async function buildScripts(dist, otherModuleIds) {
+export async function buildScripts(dist) {
   const at = (file) => path.join(dist, file);
-  const testing = await buildScript(at('src/testing/testing.cjs'), {
-    exports: `export * from './index.js';`,
-    // Use msgpackr without its native addon, which takes longer to load than it saves in a test.
-    aliases: { msgpackr: 'msgpackr/pack' },
-    externals: {},
-  });
-  const node = await buildScript(at('src/bin/node.cjs'), {
-    // `createCluster` is included because an in-memory cluster is used to warm up the bytecode cache.
-    exports: `export * from '../app/host/process/node-process.js';
-      export { createCluster } from '../testing/index.js';`,
-    aliases: {},
-    externals: {
-      [at('base/errors.js')]: SHARED_ERRORS,
-      // These packages locate their native addons relative to their own files, so they cannot be bundled.
-      'classic-level': 'classic-level',
-      msgpackr: 'msgpackr',
-    },
-  });
-  await buildTestingEntries(at('src/testing'), testing.exports);
-  write(at('NOTICES.txt'), noticesOf([...testing.moduleIds, ...node.moduleIds, ...otherModuleIds]));
-  // The stub ends up in a chunk of the command line, so `import.meta.url` is in the folder of node.cjs.
-  return {
-    [at('src/app/host/process/node-process.js')]: `
-      import { fileURLToPath } from 'node:url';
-      import * as errors from '../../../../base/errors.js';
-      import { ensureCache, runScript } from '../../../bin/cached-script.js';
-      const file = fileURLToPath(new URL('node.cjs', import.meta.url));
-      ensureCache(file);
-      export const { runNode } = runScript(file, { '${SHARED_ERRORS}': errors }).exports;`,
+  const files = {
+    'testing.cjs': at('src/testing/testing.cjs'),
+    'node.cjs': at('src/bin/node.cjs'),
   };
-}
-
-async function buildScript(file, { exports, aliases, externals }) {
-  const { output } = await build({
-    ...entryOf(file, exports, [
-      { name: 'sim-hooks', transform: { filter: { code: SIM_HOOK }, handler: withoutSimHooks } },
-      {
-        name: 'libraries',
-        // Replace this module, because it loads chevrotain with a top-level `await`, which a CommonJS script cannot
-        // contain.
-        load: {
-          filter: { id: /parser[\\/]chevrotain\.js$/ },
-          handler: () => `export * from 'chevrotain';`,
-        },
-        transform: { filter: { code: LATE_IMPORT }, handler: withImportsAtOnce },
-        resolveId: {
-          filter: { id: /^[^.]|[\\/]errors\.js$/ },
-          handler(name, importer) {
-            if (name in aliases) return this.resolve(aliases[name], importer);
-            const id = externals[name.startsWith('.') ? path.join(importer, '..', name) : name];
-            return id === undefined ? null : { id, external: true };
-          },
+  const testingIndex = at('src/testing/index.js');
+  // The first import turns on the native addon of msgpackr. The second makes the bundler put all shared code in one file.
+  const nodeSource = `import 'msgpackr';
+    import '../testing/index.js';
+    export * from '../app/host/process/node-process.js';`;
+  const externals = {
+    [at('base/errors.js')]: SHARED_ERRORS,
+    // This package locates its native addon relative to its own files, so it cannot be bundled.
+    'classic-level': 'classic-level',
+    [MSGPACKR_ADDON]: MSGPACKR_ADDON,
+  };
+  let testingExports;
+  const options = entryOf(files['node.cjs'], nodeSource, [
+    { name: 'sim-hooks', transform: { filter: { code: SIM_HOOK }, handler: withoutSimHooks } },
+    {
+      name: 'libraries',
+      transform: { filter: { code: LATE_IMPORT }, handler: withImportsAtOnce },
+      resolveId: {
+        filter: { id: /^[^.]|[\\/]errors\.js$/ },
+        handler(name, importer) {
+          // The native addon takes longer to load than it saves in a test, so only the node's entry imports it.
+          if (name === 'msgpackr' && !ENTRY.test(importer))
+            return this.resolve('msgpackr/pack', importer);
+          const id = externals[name.startsWith('.') ? path.join(importer, '..', name) : name];
+          return id === undefined ? null : { id, external: true };
         },
       },
-    ]),
+      buildEnd() {
+        testingExports = this.getModuleInfo(testingIndex)?.exports;
+      },
+    },
+  ]);
+  const { output } = await build({
+    ...options,
+    input: { testing: testingIndex, node: options.input },
+    preserveEntrySignatures: 'allow-extension',
     write: false,
     output: {
       format: 'cjs',
@@ -87,22 +70,39 @@ async function buildScript(file, { exports, aliases, externals }) {
       // Node's global `Buffer` is a getter, which V8 would call for every use.
       intro: 'const { Buffer } = globalThis;',
       charset: 'ascii',
-      codeSplitting: false,
+      entryFileNames: '[name].cjs',
       dynamicImportInCjs: false,
       comments: false,
     },
   });
-  const [chunk] = output;
-  const [line] = /^.*[^\0-\x7f].*$/m.exec(chunk.code) ?? [];
+  if (output.length !== 2)
+    throw new Error(
+      `expected two scripts, but got ${output.map(({ fileName }) => fileName).join(', ')}`,
+    );
+  for (const { fileName, code } of output) writeScript(files[fileName], code);
+  await buildTestingEntries(at('src/testing'), testingExports);
+  // The stub ends up in a chunk of the command line, so `import.meta.url` is in the folder of node.cjs.
+  const stub = `
+    import { fileURLToPath } from 'node:url';
+    import * as errors from '../../../../base/errors.js';
+    import { exportsOfScript } from '../../../bin/cached-script.js';
+    const shared = { '${SHARED_ERRORS}': errors };
+    const run = (name) => exportsOfScript(fileURLToPath(new URL(name, import.meta.url)), shared);
+    shared['./testing.cjs'] = run('../testing/testing.cjs');
+    export const { runNode } = run('node.cjs');`;
+  return {
+    moduleIds: output.flatMap(({ moduleIds }) => moduleIds),
+    standIns: { [at('src/app/host/process/node-process.js')]: stub },
+  };
+}
+
+function writeScript(file, code) {
+  const [line] = /^.*[^\0-\x7f].*$/m.exec(code) ?? [];
   if (line !== undefined) throw new Error(`${file} must be ASCII; use escapes in: ${line}`);
-  const [hook] = SIM_HOOK_REMAINS.exec(chunk.code) ?? [];
+  const [hook] = SIM_HOOK_REMAINS.exec(code) ?? [];
   if (hook !== undefined) throw new Error(`${file} must not contain simulator hooks: ${hook}`);
   const head = '// Run by cached-script.js. Contains libraries: see NOTICES.txt in dist.';
-  write(
-    file,
-    `${head}\n(function (exports, require, __filename, __dirname) {\n${chunk.code}\n})\n`,
-  );
-  return chunk;
+  write(file, `${head}\n(function (exports, require, __filename, __dirname) {\n${code}\n})\n`);
 }
 
 /**
@@ -133,8 +133,9 @@ async function buildTestingEntries(dir, names) {
   const list = `{ ${names.join(', ')} }`;
   const text = `
     import path from 'node:path';
+    import * as errors from '../../base/errors.js';
     import { exportsOfScript } from '../bin/cached-script.js';
-    export const ${list} = exportsOfScript(path.join(__dirname, 'testing.cjs'));`;
+    export const ${list} = exportsOfScript(path.join(__dirname, 'testing.cjs'), { '${SHARED_ERRORS}': errors });`;
   await build({ ...entryOf(file, text, []), output: { file, format: 'cjs', strict: true } });
   write(
     path.join(dir, 'entry.js'),
@@ -162,36 +163,8 @@ function entryOf(file, text, plugins) {
   const id = `${file}.mjs`;
   const entry = {
     name: 'entry',
-    resolveId: { filter: { id: /\.cjs\.mjs$/ }, handler: () => id },
-    load: { filter: { id: /\.cjs\.mjs$/ }, handler: () => text },
+    resolveId: { filter: { id: ENTRY }, handler: () => id },
+    load: { filter: { id: ENTRY }, handler: () => text },
   };
   return { input: id, platform: 'node', logLevel: 'warn', plugins: [entry, ...plugins] };
-}
-
-/** Returns the license notices of the packages that contain the given modules. */
-function noticesOf(modules) {
-  const packages = modules.flatMap(
-    (file) => /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/.exec(file) ?? [],
-  );
-  const notices = [...new Set(packages)].sort().map((dir) => {
-    const manifest = JSON.parse(readFileSync(path.join(dir, 'package.json'), 'utf8'));
-    return [`==== ${manifest.name} ${manifest.version}`, ...licencesIn(dir, manifest)].join('\n\n');
-  });
-  return ['The scripts (*.cjs) and the console contain parts of these libraries.', ...notices].join(
-    '\n\n',
-  );
-}
-
-/** Returns a package's license files, or else the license section of its README. */
-function licencesIn(dir, manifest) {
-  const read = (name) => readFileSync(path.join(dir, name), 'utf8');
-  const files = readdirSync(dir).filter((name) => /^(licen[cs]e|notice)/i.test(name));
-  if (files.length > 0) return files.map(read);
-  // Some packages of the AWS SDK are published without the license file that the others have.
-  if (manifest.name.startsWith('@aws-sdk/') && manifest.license === 'Apache-2.0')
-    return [read('../core/LICENSE')];
-  const section = /^#+ licen[cs]e[^]*/im.exec(read('README.md'));
-  if (section === null)
-    throw new Error(`${dir} has no license text to include with its bundled copy`);
-  return section;
 }

@@ -1,5 +1,5 @@
 // Builds dist. Each source file is compiled to a module, without type checking. The parts that must start quickly are
-// then bundled: the command line into a few files, and the node and `quorate/testing` into one script each.
+// then bundled: the command line into chunks, and the node and `quorate/testing` into scripts.
 //
 // The modules also run unbundled, for example as compiled by `tsc -p tsconfig.build.json`. Only the console's page and
 // the AWS SDK need their bundles. This file is plain JavaScript, like setup.mjs, which calls it.
@@ -8,9 +8,14 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { buildAwsSdk } from './build-aws-sdk.mjs';
+import { buildLibraries } from './build-libraries.mjs';
 import { buildModules, buildTypes, write } from './build-modules.mjs';
+import { buildNotices } from './build-notices.mjs';
 import { buildPage } from './build-page.mjs';
 import { buildCoordEntries, buildScripts } from './build-scripts.mjs';
+
+/** The folders of dist that are compiled from the product's sources, as opposed to those of the tests. */
+const PRODUCT = ['base', 'storage', 'cluster', 'sql', 'src', 'bench'];
 
 export async function buildAll(root) {
   const dist = path.join(root, 'dist');
@@ -22,9 +27,11 @@ export async function buildAll(root) {
   await buildCoordEntries(path.join(dist, 'src/coord'));
   await settleChoices(path.join(dist, 'sql/parser/grammar/choices.js'));
   await checkFunctions(dist);
+  await importChevrotain(path.join(dist, 'sql/parser/chevrotain.js'));
   const bundled = [...(await buildPage(root)), ...(await buildAwsSdk(dist))];
-  const standIns = await buildScripts(dist, bundled);
+  const { moduleIds, standIns } = await buildScripts(dist);
   await joinCommandLine(path.join(dist, 'src/bin/quorate.js'), standIns);
+  buildNotices(dist, PRODUCT, [...bundled, ...moduleIds, ...(await buildLibraries(dist, PRODUCT))]);
 }
 
 function sourcesIn(root) {
@@ -63,6 +70,16 @@ async function settleChoices(file) {
   const { grammarChoices } = await import(pathToFileURL(file).href);
   const json = JSON.stringify(grammarChoices());
   write(file, `export function grammarChoices() {\n\treturn JSON.parse('${json}');\n}\n`);
+  rmSync(`${file}.map`);
+}
+
+/**
+ * Replaces the module that loads chevrotain with a plain import, which can be bundled. The source uses a top-level
+ * `await`, which neither a CommonJS script nor `require` allows.
+ */
+async function importChevrotain(file) {
+  const names = Object.keys(await import(pathToFileURL(file).href));
+  write(file, `export { ${names.join(', ')} } from "chevrotain";\n`);
   rmSync(`${file}.map`);
 }
 

@@ -16,6 +16,7 @@ interface Manifest {
   readonly version: string;
   readonly scripts: Readonly<Record<string, string>>;
   readonly dependencies: Readonly<Record<string, string>>;
+  readonly optionalDependencies: Readonly<Record<string, string>>;
 }
 
 const manifest = JSON.parse(fs.readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as Manifest;
@@ -27,6 +28,10 @@ const PACKAGE = 'node_modules/quorate';
 /** Runs Node.js in a project that has the package installed. */
 function node(...args: string[]): string {
   return execFileSync(process.execPath, args, { cwd: dir, encoding: 'utf8', stdio: 'pipe' });
+}
+
+function read(file: string): string {
+  return fs.readFileSync(path.join(dir, PACKAGE, file), 'utf8');
 }
 
 function quorate(...args: string[]): string {
@@ -50,7 +55,7 @@ beforeAll(() => {
     .map((entry) =>
       path.relative(path.join(dir, 'package'), path.join(entry.parentPath, entry.name)),
     );
-  for (const name of Object.keys(manifest.dependencies)) {
+  for (const name of Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies })) {
     const link = path.join(dir, 'node_modules', name);
     fs.mkdirSync(path.dirname(link), { recursive: true });
     fs.symlinkSync(path.join(ROOT, 'node_modules', name), link);
@@ -62,7 +67,7 @@ afterAll(() => fs.rmSync(dir, { recursive: true, force: true }));
 
 it('has the compiled program, and neither tests nor sources', () => {
   const compiled =
-    /^dist\/(base|src|sql|storage|cluster|bench)\/.*\.c?js$|^dist\/src\/(testing|coord)\/.*\.d\.c?ts$/;
+    /^dist\/(base|src|sql|storage|cluster|bench|lib)\/.*\.c?js$|^dist\/src\/(testing|coord)\/.*\.d\.c?ts$/;
   const page = 'dist/src/app/console/page/';
   const data = /^dist\/(base|src|sql)\/(.*\/)?data\/[a-z\d-]+\.json$/;
   const others = files.filter(
@@ -139,7 +144,6 @@ it('locks every package of the AWS SDK to a release for Node.js 20, which only t
 });
 
 it('has the license of each library in the bundle of the AWS SDK', () => {
-  const read = (file: string): string => fs.readFileSync(path.join(dir, PACKAGE, file), 'utf8');
   const bundle = read('dist/src/app/host/stores/aws-sdk.cjs');
   const names = new Set(bundle.match(/(?<=\/\/ \S*node_modules\/)(@[^/]+\/)?[^/]+/g));
   expect(names).toContain('@aws-sdk/nested-clients');
@@ -148,6 +152,45 @@ it('has the license of each library in the bundle of the AWS SDK', () => {
     const notice = notices.find((each) => each.startsWith(`${name} `));
     expect(notice, name).toMatch(/Apache License|Permission/);
   }
+});
+
+it('has the text of each license that a data file names', () => {
+  const notices = read('dist/NOTICES.txt').split('\n==== ');
+  const dataFiles = files.filter((file) => /^dist\/.*\.json$/.test(file));
+  expect(dataFiles).not.toEqual([]);
+  const missing = dataFiles.flatMap((file) => {
+    const { license } = JSON.parse(read(file)) as { license: string };
+    const names = license.split(/\.(?: |$)/).filter((each) => /^(?!Copyright )./.test(each));
+    expect(names, file).not.toEqual([]);
+    return names
+      .filter((name) => name !== 'The license of Quorate')
+      .filter((name) => {
+        const notice = notices.find((each) => each.startsWith(`${name}\n`)) ?? '';
+        const hasText = /"AS IS"|is in the public domain/.test(notice);
+        return !hasText || !notice.includes(`\n${file.slice('dist/'.length)}\n`);
+      })
+      .map((name) => `${file}: ${name}`);
+  });
+  expect(missing, 'add the text to src/build/licenses and build-notices.mjs').toEqual([]);
+});
+
+it('has the database only once in its scripts, and gives only the node the native addon of msgpackr', () => {
+  const scripts = ['dist/src/testing/testing.cjs', 'dist/src/bin/node.cjs'].map(read);
+  expect(scripts.map((text) => text.includes('QuorateSession = class'))).toEqual([true, false]);
+  expect(scripts.map((text) => text.includes('msgpackr-extract'))).toEqual([false, true]);
+});
+
+it('finds the libraries that its scripts and modules load on first use', () => {
+  const output = runModule(`
+    import { createCluster } from 'quorate/testing';
+    import { stemOf } from 'quorate/dist/sql/functions/search/stemmers.js';
+    const cluster = await createCluster({ nodes: 1 });
+    const languages = await cluster.query("SELECT cfgname FROM pg_ts_config WHERE cfgname NOT IN ('simple', 'yiddish')");
+    for (const { cfgname } of languages.rows) stemOf(cfgname, 'nodes');
+    const { rows } = await cluster.query(\`SELECT 'a' < 'B' COLLATE "de-x-icu" AS sorts, to_tsvector('greek', 'ΚΟΜΒΟΙ')::text AS stem\`);
+    await cluster.close();
+    console.log(languages.rows.length, rows[0].sorts, rows[0].stem);`);
+  expect(output).toBe("27 true 'κομβ':1\n");
 });
 
 it('reads an AWS profile without the packages of the AWS SDK', () => {
@@ -223,9 +266,12 @@ it('starts from the bytecode that its first use or its script has cached, for an
   const script = `
     import { runScript } from 'quorate/dist/src/bin/cached-script.js';
     import * as errors from 'quorate/dist/src/base/errors.js';
+    const shared = { 'quorate:errors': errors };
     for (const name of ['testing/testing.cjs', 'bin/node.cjs']) {
       const file = ${JSON.stringify(path.join(dir, PACKAGE, 'dist/src/'))} + name;
-      console.log(runScript(file, { 'quorate:errors': errors }).isFromCache);
+      const script = runScript(file, shared);
+      shared['./testing.cjs'] = script.exports;
+      console.log(script.isFromCache);
     }`;
   const flags = ['--max-old-space-size=900', '--max-semi-space-size=8', '--no-memory-reducer'];
   expect(runModule(script, ...flags)).toBe('true\ntrue\n');
