@@ -127,6 +127,7 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     const diagram = tab.page.getByRole('figure', { name: 'Sequence diagram' });
     expect(await diagram.getByTitle('client to node 3').innerText()).toContain(MARKUP);
     expect(await diagram.getByText(/^vote, range \d+: yes/).count()).toBeGreaterThanOrEqual(2);
+    expect(await diagram.getByTitle('node 3 to client').innerText()).toBe('INSERT returns');
     await tab.ask('RESET transaction_trace', 3);
   });
 

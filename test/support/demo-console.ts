@@ -67,7 +67,7 @@ export class DemoConsole {
     });
     page.setDefaultTimeout(WAIT_MAX_MS);
     const opened = new ConsolePage(page, this.origin);
-    await page.goto(`${this.origin}/console/#live`);
+    await page.goto(`${this.origin}/console/`);
     return opened;
   }
 

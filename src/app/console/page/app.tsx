@@ -39,10 +39,10 @@ const TABS: readonly { name: string; title: string; View: ComponentType<ViewProp
   { name: 'replays', title: 'Replays', View: ReplaysView },
 ];
 
-/** A demo opens on the SQL tab, and a node on the Health tab. `#operate` is another name for the Health tab. */
+/** A demo opens on the Live tab, and a node on the Health tab. `#operate` is another name for the Health tab. */
 function shownTab(asked: string, about: About | undefined): string | undefined {
   if (TABS.some(({ name }) => name === asked)) return asked;
-  return about && (about.isDemo && asked !== 'operate' ? 'sql' : 'health');
+  return about && (about.isDemo && asked !== 'operate' ? 'live' : 'health');
 }
 
 export function App() {

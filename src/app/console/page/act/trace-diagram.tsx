@@ -1,18 +1,10 @@
 /** Draws the rows of `quorate_trace` as a sequence diagram: one lane for the client, and one for each node. */
 import type { StatementResult } from '../../api.ts';
 import { formatMs } from '../parts/format.ts';
+import type { Step } from './trace-steps.ts';
+import { CLIENT, stepsOf } from './trace-steps.ts';
 
 const COLUMNS = 'step start_ms duration_ms event sent_by node_id range_id detail';
-const CLIENT = 'client';
-
-interface Step {
-  readonly startMs: number | undefined;
-  readonly durationMs: number | undefined;
-  readonly event: string;
-  readonly from: string;
-  readonly to: string;
-  readonly label: string;
-}
 
 export function isTrace({ columns }: StatementResult): boolean {
   return columns.map(({ name }) => name).join(' ') === COLUMNS;
@@ -22,12 +14,13 @@ export function TraceDiagram({ rows }: Pick<StatementResult, 'rows'>) {
   if (rows.length === 0)
     return (
       <p class="faint">
-        There is no trace yet. With transaction_trace on, run a transaction, and then press Trace.
+        This session has no trace yet. With transaction_trace on, run a transaction here, and then
+        press Trace.
       </p>
     );
-  const steps = rows.map(stepOf);
+  const steps = stepsOf(rows);
   const gateway = steps.find(({ event }) => event === 'statement')?.to;
-  const nodes = steps.flatMap(({ from, to }) => [from, to]).sort();
+  const nodes = steps.flatMap(({ kind, from, to }) => (kind === 'idle' ? [] : [from, to])).sort();
   const lanes = [...new Set([CLIENT, gateway ?? CLIENT, ...nodes])];
   const totalMs = Math.max(...steps.map(({ startMs = 0, durationMs = 0 }) => startMs + durationMs));
   const percent = (ms = 0): string => `${(100 * ms) / (totalMs || 1)}%`;
@@ -48,27 +41,37 @@ export function TraceDiagram({ rows }: Pick<StatementResult, 'rows'>) {
         <span>duration</span>
       </div>
       {steps.map((step, i) => (
-        <div key={i} class={`trace-row trace-${toneOf(step.event)}`}>
+        <div key={i} class={`trace-row trace-${toneOf(step.event)} trace-${step.kind}`}>
           <span>{step.startMs !== undefined && formatMs(step.startMs)}</span>
           <div class="trace-lanes">
             <Mark step={step} lanes={lanes} />
           </div>
           <span>
             {step.durationMs !== undefined && formatMs(step.durationMs)}
-            <i style={{ marginLeft: percent(step.startMs), width: percent(step.durationMs) }} />
+            {step.kind !== 'idle' && (
+              <i style={{ marginLeft: percent(step.startMs), width: percent(step.durationMs) }} />
+            )}
           </span>
         </div>
       ))}
       <figcaption class="faint">
-        Arrows are requests, and boxes are events at one node. Waits are yellow, votes and syncs
-        green, and reruns and errors red. Bars that overlap in time ran concurrently.
+        Solid arrows are requests, dashed arrows are replies, and boxes are events at one node.
+        Waits are yellow, votes and syncs green, and reruns and errors red. Bars that overlap in
+        time ran concurrently. Start times and bars leave out idle time.
       </figcaption>
     </figure>
   );
 }
 
 /** A lane is two grid columns wide, so that an arrow can start at its middle. */
-function Mark({ step: { from, to, label }, lanes }: { step: Step; lanes: readonly string[] }) {
+function Mark({
+  step: { kind, from, to, label },
+  lanes,
+}: {
+  step: Step;
+  lanes: readonly string[];
+}) {
+  if (kind === 'idle') return <p>{label}</p>;
   const start = 2 * lanes.indexOf(from) + 2;
   const end = 2 * lanes.indexOf(to) + 2;
   if (from === to)
@@ -86,30 +89,6 @@ function Mark({ step: { from, to, label }, lanes }: { step: Step; lanes: readonl
       <span>{label}</span>
     </p>
   );
-}
-
-function stepOf([
-  ,
-  start,
-  duration,
-  name,
-  sender,
-  node,
-  range,
-  detail,
-]: StatementResult['rows'][number]): Step {
-  const event = name ?? '';
-  const to = node ? `node ${node}` : 'hidden node';
-  const subject = range ? `${event}, range ${range}` : event;
-  const described = detail && detail !== 'ok' ? `${subject}: ${detail}` : subject;
-  return {
-    startMs: start ? Number(start) : undefined,
-    durationMs: duration ? Number(duration) : undefined,
-    event,
-    from: event === 'statement' ? CLIENT : sender ? `node ${sender}` : to,
-    to,
-    label: event === 'statement' ? (detail ?? '') : described,
-  };
 }
 
 function toneOf(event: string): string {
