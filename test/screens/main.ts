@@ -1,22 +1,32 @@
 /**
  * `npm run screens` takes the screenshots for the manual. It starts a demo, plays the whole console tour in a browser,
- * and puts the cluster under load. It fails if a step of the tour fails.
+ * and puts the cluster under load. It fails if a step of the tour fails. `npm run screens -- trace` takes only the
+ * picture of a trace.
  */
 import path from 'node:path';
 import type { ConsolePage } from '../support/demo-console.ts';
 import { DemoConsole } from '../support/demo-console.ts';
 import { ROOT } from '../support/project-root.ts';
+import { shootTrace } from './trace.ts';
 
 const ORDERS = 20_000;
 const CUSTOMERS = 2000;
 /** The load runs for this long before a disk is slowed, and for as long afterward. */
 const PHASE_MS = 100_000;
 
+function fileOf(name: string): string {
+  return path.join(ROOT, 'docs', 'screens', `${name}.png`);
+}
+
 async function shoot({ page }: ConsolePage, name: string, fullPage = true): Promise<void> {
-  const file = path.join(ROOT, 'docs', 'screens', `${name}.png`);
   await page.mouse.move(0, 0);
-  await page.screenshot({ path: file, fullPage });
-  console.log(path.relative(ROOT, file));
+  await page.screenshot({ path: fileOf(name), fullPage });
+  console.log(path.relative(ROOT, fileOf(name)));
+}
+
+async function trace(demo: DemoConsole): Promise<void> {
+  await shootTrace(demo, fileOf('trace'));
+  console.log(path.relative(ROOT, fileOf('trace')));
 }
 
 async function playTour(demo: DemoConsole): Promise<void> {
@@ -71,10 +81,16 @@ async function runLoad(demo: DemoConsole): Promise<void> {
   );
 }
 
-const demo = await DemoConsole.start();
-try {
-  await operate(demo);
-  await playTour(demo);
-} finally {
-  await demo.stop();
+async function onNewDemo(
+  ...scenes: readonly ((demo: DemoConsole) => Promise<void>)[]
+): Promise<void> {
+  const demo = await DemoConsole.start();
+  try {
+    for (const scene of scenes) await scene(demo);
+  } finally {
+    await demo.stop();
+  }
 }
+
+await onNewDemo(trace);
+if (process.argv[2] !== 'trace') await onNewDemo(operate, playTour);
