@@ -10,7 +10,22 @@ const only = (name, from, to) => ({
 /** The basic types and helpers in `base`, without the ports and the key-value interface. */
 const BASICS = 'base/(?!contention/|env/|kv/)';
 
-/** The layers of `sql`, from the bottom up. A layer imports nothing from those above it, not even types. */
+/** The layers, from the bottom up. A layer imports nothing from those above it, not even types. */
+const LAYERS = [
+  'base',
+  'storage',
+  'cluster',
+  'sql',
+  'src/app',
+  'src/coord',
+  'src/testing',
+  'bench',
+  'src/build',
+  'src/bin',
+  'test',
+];
+
+/** The layers within `sql`, from the bottom up. */
 const SQL_LAYERS = [
   'errors',
   'parser',
@@ -48,21 +63,18 @@ const SQL_LAYERS = [
   'node',
 ];
 
-const sqlLayers = SQL_LAYERS.slice(0, -1).map((layer, i) => ({
-  name: `sql-${layer}-knows-what-is-below`,
-  severity: 'error',
-  from: { path: `^sql/${layer}/` },
-  to: { path: `^sql/(${SQL_LAYERS.slice(i + 1).join('|')})/` },
-}));
+/** The map in docs/internals/01-overview.md takes its order from these rules. */
+const layered = (folders) =>
+  folders.slice(0, -1).map((folder, i) => ({
+    name: `layer-${folder.replaceAll('/', '-')}`,
+    severity: 'error',
+    from: { path: `^${folder}/` },
+    to: { path: `^(${folders.slice(i + 1).join('|')})/` },
+  }));
 
 module.exports = {
   forbidden: [
-    {
-      name: 'nothing-imports-tests',
-      severity: 'error',
-      from: { pathNot: '^test/' },
-      to: { path: '^test/' },
-    },
+    ...layered(LAYERS),
     {
       name: 'bench-is-imported-by-its-command-only',
       severity: 'error',
@@ -70,12 +82,6 @@ module.exports = {
         pathNot: '^(bench/|test/|src/bin/(cli/bench-commands|commands/connect/bench-cluster)\\.ts)',
       },
       to: { path: '^bench/' },
-    },
-    {
-      name: 'bench-is-below-the-command-line',
-      severity: 'error',
-      from: { path: '^bench/' },
-      to: { path: '^src/bin/' },
     },
     {
       name: 'rules-are-broken-by-the-simulator-only',
@@ -88,18 +94,6 @@ module.exports = {
       severity: 'error',
       from: { pathNot: '^(base/sim-hooks/probe|src/app/sim/probes)\\.ts' },
       to: { path: '^base/sim-hooks/probe-state' },
-    },
-    {
-      name: 'src-is-the-top-layer',
-      severity: 'error',
-      from: { path: '^(base|sql|storage|cluster)/' },
-      to: { path: '^src/' },
-    },
-    {
-      name: 'entry-points-are-on-top',
-      severity: 'error',
-      from: { path: '^src/app/' },
-      to: { path: '^src/(bin|build|coord|testing)/' },
     },
     {
       name: 'only-commands-use-the-host',
@@ -156,7 +150,7 @@ module.exports = {
       '^sql/',
       `^(${BASICS}|base/(contention|kv)/|sql/|node_modules/(chevrotain|@chevrotain|@types|snowball-stemmers|@orama|@noble|fflate)|module$)`,
     ),
-    ...sqlLayers,
+    ...layered(SQL_LAYERS.map((layer) => `sql/${layer}`)),
     {
       name: 'leaders-parse-no-statements',
       severity: 'error',
@@ -168,6 +162,12 @@ module.exports = {
       severity: 'error',
       from: {},
       to: { path: '^sql/', pathNot: `^sql/(${SQL_LAYERS.join('|')})/` },
+    },
+    {
+      name: 'every-src-folder-has-a-layer',
+      severity: 'error',
+      from: {},
+      to: { path: '^src/', pathNot: `^(${LAYERS.join('|')})/` },
     },
     {
       name: 'only-stemmers-and-compression-are-loaded-late',
