@@ -55,7 +55,8 @@ export async function buildScripts(dist) {
         },
       },
       buildEnd() {
-        testingExports = this.getModuleInfo(testingIndex)?.exports;
+        const id = [...this.getModuleIds()].find((each) => path.normalize(each) === testingIndex);
+        testingExports = this.getModuleInfo(id).exports;
       },
     },
   ]);
