@@ -106,6 +106,7 @@ export const FOLDERS: Readonly<Record<string, string>> = {
 
   'src/testing': 'The library `quorate/testing`, which runs a cluster inside a test process.',
   'src/testing/explore': "the search through the interleavings of an application's transactions",
+  'src/testing/races': "the report of races in an application's transactions",
 
   bench: '`quorate bench`. Most folders are one subcommand.',
   'bench/backup': 'backups and restores',
