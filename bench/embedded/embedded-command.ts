@@ -1,20 +1,19 @@
 /**
- * Compares `quorate/testing` with PGlite, if that is installed. `quorate bench embedded` measures the start, fork and
- * reset times that a test suite sees, and `quorate bench inserts` the CPU time of single-row inserts. Each repetition
- * runs each side in a new process, alternately.
+ * Compares `quorate/testing` with PGlite, if that is installed. `quorate bench embedded` measures the steps of a test
+ * suite, and `quorate bench inserts` the CPU time of single-row inserts. Each repetition runs each side in a new
+ * process, alternately.
  */
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { QuorateError } from '../../base/errors.ts';
 import { packageRoot } from '../../src/app/host/package.ts';
-import { timeMs } from '../driver/wait.ts';
 import type { EmbeddedFlags, InsertsFlags } from '../flags/workload-flags.ts';
 import { runProgram } from '../peers/programs.ts';
 import { spreadOf } from '../statistics.ts';
 import { aligned, print } from '../table.ts';
-import type { InsertCase, Side } from './probe.ts';
-
-const HEADER = ['', 'Quorate', 'PGlite', 'times as fast'];
+import { MIGRATIONS, type MigrationStyle } from './migrations.ts';
+import type { InsertCase, Side, Suite, SuiteResult } from './probe.ts';
 
 const SERIAL = {
   schema: ['CREATE TABLE t (id serial PRIMARY KEY, name text, parent int)'],
@@ -46,57 +45,82 @@ const CASES: readonly InsertCase[] = [
   { name: 'identity, two indexes, foreign key', ...INDEXED },
 ];
 
-export async function runEmbeddedCommand({ repeat, tables, rows }: EmbeddedFlags): Promise<number> {
-  const steps = await compare(findSides(), repeat, 'probeStart', [tables, rows]);
-  const empty: number[] = [];
-  while (empty.length < repeat)
-    empty.push(await timeMs(() => runProgram(process.execPath, ['-e', '0'])));
-  print(`${tables} tables, ${rows} rows; milliseconds, median (min to max) of ${repeat} runs`);
-  print(
-    `${aligned([HEADER, ...steps])}Node.js ${process.version}; "node -e 0" takes ${cellOf(empty)}`,
-  );
+export async function runEmbeddedCommand(flags: EmbeddedFlags): Promise<number> {
+  const { repeat, tables, rows } = flags;
+  const suite: Suite = { migration: styleNamed(flags.migration), tables, rows };
+  const sides = [quorate('Quorate, 1 node', 1), quorate('Quorate, 3 nodes', 3), ...pglite()];
+  const results = await alternate<SuiteResult>(sides, repeat, 'probeSuite', [suite]);
+  const header = ['', ...sides.map(({ name }) => name)];
+  const steps = Object.keys(results[0]?.[0]?.steps ?? {});
+  const rowsOf = (cell: (wallMs: number[], cpuMs: number[]) => string): string[][] =>
+    steps.map((step) => [
+      step,
+      ...results.map((runs) => {
+        const times = runs.flatMap((run) => run.steps[step] ?? []);
+        return cell(
+          times.map(({ wallMs }) => wallMs),
+          times.map(({ cpuMs }) => cpuMs),
+        );
+      }),
+    ]);
+  const memory = results.map((runs) => `${medianOf(runs.map((run) => run.peakBytes / 1e6))} MB`);
+  const medians = rowsOf((wallMs, cpuMs) => `${medianOf(wallMs)} (${medianOf(cpuMs)})`);
+  print(`Migration "${suite.migration}", ${rows} rows, Node.js ${process.version}\n`);
+  print(`Elapsed milliseconds (CPU milliseconds), medians of ${repeat} runs:\n`);
+  print(aligned([header, ...medians, ['peak memory with one fork', ...memory]]));
+  print('Elapsed milliseconds, lowest to highest:\n');
+  print(aligned([header, ...rowsOf(rangeOf)]));
   return 0;
 }
 
+function styleNamed(name: string): MigrationStyle {
+  if (Object.hasOwn(MIGRATIONS, name)) return name as MigrationStyle;
+  const names = Object.keys(MIGRATIONS).join(', ');
+  throw new QuorateError('bench', `unknown migration "${name}": use one of ${names}`);
+}
+
 export async function runInsertsCommand({ repeat, count }: InsertsFlags): Promise<number> {
-  const [sides, driverUrl] = [findSides(), findPackage('pg')];
-  const rows = [HEADER];
-  for (const each of CASES.filter(({ usesDriver }) => !usesDriver || driverUrl !== undefined))
-    rows.push(...(await compare(sides, repeat, 'probeInserts', [each, count, driverUrl])));
+  const [sides, driverUrl] = [[quorate('Quorate', 3), ...pglite()], findPackage('pg')];
+  const rows = [['', 'Quorate', 'PGlite', 'times as fast']];
+  for (const each of CASES.filter(({ usesDriver }) => !usesDriver || driverUrl !== undefined)) {
+    const args = [each, count, driverUrl];
+    const [ours = [], theirs] = await alternate<number>(sides, repeat, 'probeInserts', args);
+    const ratio = theirs && figureOf(spreadOf(theirs).median / spreadOf(ours).median);
+    rows.push([each.name, cellOf(ours), theirs ? cellOf(theirs) : '-', ratio ?? '-']);
+  }
   print(`${count} inserts; milliseconds of CPU time, median (min to max) of ${repeat} runs`);
   print(`${aligned(rows)}Node.js ${process.version}`);
   return 0;
 }
 
-/** Calls a function of probe.ts in new processes. Returns a table row for each figure in its result. */
-async function compare(
+/** Calls a function of probe.ts in new processes. Returns the results of each side. */
+async function alternate<Result>(
   sides: readonly Side[],
   repeat: number,
   probe: string,
   args: readonly unknown[],
-): Promise<string[][]> {
-  const figures: Record<string, Record<Side['name'], number[]>> = {};
+): Promise<Result[][]> {
+  const results = new Map(sides.map((side): [Side, Result[]] => [side, []]));
   for (const side of Array.from({ length: repeat }, () => sides).flat()) {
     const program = `
       const { ${probe} } = await import(${JSON.stringify(urlInDist('bench/embedded/probe.js'))});
       const result = await ${probe}(...${JSON.stringify([side, ...args])});
       process.stdout.write('result ' + JSON.stringify(result) + '\\n', () => process.exit(0));`;
     const output = await runProgram(process.execPath, ['--input-type=module', '--eval', program]);
-    const json = /^result (.*)/m.exec(output)?.[1] ?? output;
-    for (const [name, value] of Object.entries(JSON.parse(json) as Record<string, number>))
-      (figures[name] ??= { Quorate: [], PGlite: [] })[side.name].push(value);
+    results.get(side)?.push(JSON.parse(/^result (.*)/m.exec(output)?.[1] ?? output) as Result);
   }
-  return Object.entries(figures).map(([name, { Quorate: ours, PGlite: theirs }]) => {
-    const ratio = figureOf(spreadOf(theirs).median / spreadOf(ours).median);
-    return [name, cellOf(ours), ...(theirs.length === 0 ? ['-', '-'] : [cellOf(theirs), ratio])];
-  });
+  return [...results.values()];
 }
 
-function findSides(): Side[] {
-  const ours: Side = { name: 'Quorate', url: urlInDist('src/testing/entry.js') };
+function quorate(name: string, nodes: number): Side {
+  return { name, url: urlInDist('src/testing/entry.js'), nodes };
+}
+
+/** Returns no side if PGlite is not installed. */
+function pglite(): Side[] {
   // PGlite's ES module is next to its CommonJS entry.
   const url = findPackage('@electric-sql/pglite')?.replace(/\.cjs$/, '.js');
-  return url === undefined ? [ours] : [ours, { name: 'PGlite', url }];
+  return url === undefined ? [] : [{ name: 'PGlite', url, nodes: undefined }];
 }
 
 function urlInDist(file: string): string {
@@ -119,7 +143,13 @@ function findPackage(name: string): string | undefined {
 
 const figureOf = (value: number): string => (value < 10 ? value.toPrecision(2) : value.toFixed(0));
 
+const medianOf = (samples: readonly number[]): string => figureOf(spreadOf(samples).median);
+
+function rangeOf(samples: readonly number[]): string {
+  const { min, max } = spreadOf(samples);
+  return `${figureOf(min)} to ${figureOf(max)}`;
+}
+
 function cellOf(samples: readonly number[]): string {
-  const { median, min, max } = spreadOf(samples);
-  return `${figureOf(median)} (${figureOf(min)} to ${figureOf(max)})`;
+  return `${medianOf(samples)} (${rangeOf(samples)})`;
 }

@@ -170,8 +170,18 @@ export type NoRetryFlags = FlagValues<typeof NO_RETRY_FLAGS>;
 
 export const EMBEDDED_FLAGS = {
   repeat: integer('Number of repetitions.', 5, 1, 100),
-  tables: integer('Number of tables in the database that is forked.', 100, 1, 10_000),
-  rows: integer('Total number of rows in these tables.', 10_000, 1, 10_000_000),
+  migration: {
+    value: 'drizzle|autocommit|prisma|history',
+    description: 'Style of the migration.',
+    default: 'drizzle',
+  },
+  tables: integer('Number of tables that the migration creates.', 60, 1, 10_000),
+  rows: integer(
+    'Total number of rows in these tables. The bulk statements use ten times as many.',
+    10_000,
+    1,
+    10_000_000,
+  ),
 } as const satisfies Flags;
 
 export type EmbeddedFlags = FlagValues<typeof EMBEDDED_FLAGS>;

@@ -246,9 +246,9 @@ export const BENCH: CommandDefinition = {
     }),
     command({
       name: 'embedded',
-      summary: 'Measure start, fork and reset of quorate/testing',
+      summary: 'Measure start, migration, fork and queries of quorate/testing',
       details: 'Also measures PGlite if it is installed.',
-      examples: ['bench embedded --tables 20'],
+      examples: ['bench embedded', 'bench embedded --migration prisma --tables 240'],
       flags: EMBEDDED_FLAGS,
       run: async ({ flags }) =>
         (await import('../../../bench/embedded/embedded-command.ts')).runEmbeddedCommand(flags),
