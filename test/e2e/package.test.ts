@@ -305,9 +305,9 @@ it.each([
   ]);
 });
 
-it('measures a start, a fork and a reset', () => {
+it('measures the steps of a test suite', () => {
   const output = quorate('bench', 'embedded', '--repeat', '1', '--tables', '2', '--rows', '10');
-  expect(output.match(/^\| [a-z, ]+ \| [\d.]+ \(/gm)).toHaveLength(6);
+  expect(output.match(/^\| [\w, ]+ \| [\d.]+ \(/gm)).toHaveLength(10);
 });
 
 it('prints its version and its help', () => {
