@@ -381,7 +381,9 @@ export class Store {
     const replica = this.#groups.get(range)?.replica;
     if (replica === undefined) return;
     const { generation } = replica.state.descriptor;
-    replica.leaderState?.watch.note(from, { ...request, rangeId: range, generation });
+    // A spread followed by new fields would create a hidden class for every read.
+    const routed = Object.assign({}, request, { rangeId: range, generation });
+    replica.leaderState?.watch.note(from, routed);
   }
 
   /** Notifies the local replica that a leader has reported the entry at `position` as committed. */
