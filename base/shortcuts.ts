@@ -36,7 +36,7 @@ export const SHORTCUTS = [
   'optimistic-locks',
   /** After a conflict in a secondary index, a scan is validated by its conditions on the table's rows (TXN-20). */
   'predicate-reads',
-  /** The schema changes of one transaction request a table's lock only once. */
+  /** The schema changes of one transaction request a table's lock only once, and not for further new objects. */
   'reused-table-locks',
   /** The range of a hot row votes after the other participants, so that its update can stay deferred (TXN-8). */
   'last-vote',

@@ -79,6 +79,11 @@ export interface NewFence extends TableFence {
    * advance, so the change must depend only on data that the lock protects.
    */
   readonly reusesLock?: boolean;
+  /**
+   * True if this transaction has just allocated the id. No other transaction can know it before the commit, so the
+   * table counts as locked. After an earlier schema change, no lock is requested and the snapshot does not advance.
+   */
+  readonly isNew?: boolean;
 }
 
 export interface ScanOptions {
@@ -481,7 +486,7 @@ export interface KvTxn {
    * No other transaction can write to the table until this one ends. This transaction's own requests may use either
    * version from now on.
    */
-  bumpFence(fence: NewFence, options: LockOptions): Promise<void>;
+  bumpFence(fence: NewFence, options: LockOptions): MaybePromise<void>;
 
   /**
    * Checks whether statements on this table's rows should be deferred to the commit, which pays off when its row locks

@@ -390,16 +390,16 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     await this.tableLocks.waitForTable(tableId, options);
   }
 
-  async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
+  bumpFence(fence: NewFence, options: LockOptions): MaybePromise<void> {
+    // The fence update gets its own write sequence number, so that ROLLBACK TO can undo it.
+    const bump = (): void => this.footprint.fences.bump(fence, this.footprint.writes.takeSeq());
     const mayReuse = this.services.shortcuts['reused-table-locks'];
     if (this.footprint.fences.needsLock(fence, mayReuse))
-      await this.lockTable(fence.tableId, options);
-    else {
-      await this.snapshot.read();
+      return this.lockTable(fence.tableId, options).then(bump);
+    return thenMaybe(this.snapshot.read(), () => {
       this.footprint.reads.addTable(fence.tableId);
-    }
-    // The fence update gets its own write sequence number, so that ROLLBACK TO can undo it.
-    this.footprint.fences.bump(fence, this.footprint.writes.takeSeq());
+      bump();
+    });
   }
 
   /* ---------- deferred programs (TXN-34) ---------- */

@@ -22,7 +22,9 @@ function isLocking({ isUnused, skipsLock }: NewFence): boolean {
 }
 
 export class TxnFences {
-  #bumps: (Numbered & NewFence)[] = [];
+  #bumps: { readonly fence: NewFence; readonly seq: number }[] = [];
+  /** For each table in `#bumps`, whether one of its bumps has the table lock. Created by the first bump. */
+  #isLocked: Map<number, boolean> | undefined;
   #planned: Numbered[] = [];
 
   get hasBumps(): boolean {
@@ -30,25 +32,33 @@ export class TxnFences {
   }
 
   bump(fence: NewFence, seq: number): void {
-    this.#bumps.push({ ...fence, seq });
+    this.#bumps.push({ fence, seq });
+    this.#index(fence);
+  }
+
+  #index(fence: NewFence): void {
+    const isLocked = (this.#isLocked ??= new Map<number, boolean>());
+    isLocked.set(fence.tableId, isLocking(fence) || isLocked.get(fence.tableId) === true);
   }
 
   /**
    * Returns whether this bump must request the table lock. An earlier bump's lock lasts as long as that bump, and the
-   * snapshot has included all writes to the table since it was granted. COMMIT verifies the grant (TXN-6).
+   * snapshot has included all writes to the table since it was granted. COMMIT verifies the grant (TXN-6). A new
+   * table has no other users. Its lock only advances the snapshot, which the first bump has already done.
    */
   needsLock(fence: NewFence, mayReuse: boolean): boolean {
-    const isHeldBy = (bump: NewFence): boolean => bump.tableId === fence.tableId && isLocking(bump);
-    return (
-      isLocking(fence) && !(mayReuse && fence.reusesLock === true && this.#bumps.some(isHeldBy))
-    );
+    if (!isLocking(fence)) return false;
+    if (!mayReuse) return true;
+    if (fence.isNew === true) return !this.hasBumps;
+    return fence.reusesLock !== true || this.#isLocked?.get(fence.tableId) !== true;
   }
 
   /** Returns the newest schema version that the transaction has set for each table. */
   bumps(): readonly NewFence[] {
     if (this.#bumps.length === 0) return NO_BUMPS;
     const newest = new Map<number, NewFence>();
-    for (const { tableId, version, keepsReads } of this.#bumps) {
+    for (const { fence } of this.#bumps) {
+      const { tableId, version, keepsReads } = fence;
       const keepsAll = keepsReads && newest.get(tableId)?.keepsReads !== false;
       newest.set(tableId, { tableId, version, keepsReads: keepsAll });
     }
@@ -59,8 +69,8 @@ export class TxnFences {
   invalidations(): readonly NewFence[] {
     const used = new Set(
       this.#bumps
-        .filter((each) => each.isUnused !== true || each.isAnnounced === true)
-        .map(({ tableId }) => tableId),
+        .filter(({ fence }) => fence.isUnused !== true || fence.isAnnounced === true)
+        .map(({ fence }) => fence.tableId),
     );
     return this.bumps().filter(({ tableId }) => used.has(tableId));
   }
@@ -101,12 +111,13 @@ export class TxnFences {
    */
   fencesToCheck(table: TableFence | undefined): readonly TableFence[] {
     if (table === undefined) return NO_FENCES;
-    if (this.#bumps.length === 0) return [table];
-    return this.#bumps.some(({ tableId }) => tableId === table.tableId) ? NO_FENCES : [table];
+    return this.#isLocked?.has(table.tableId) === true ? NO_FENCES : [table];
   }
 
   rollbackTo(writeSeq: number): void {
     this.#bumps = this.#bumps.filter(({ seq }) => seq <= writeSeq);
+    this.#isLocked = undefined;
+    for (const { fence } of this.#bumps) this.#index(fence);
     this.#planned = this.#planned.filter(({ seq }) => seq < writeSeq);
   }
 }

@@ -4,6 +4,7 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { GROUP_IDS, RECOVERY_KEY, isGroupId } from '../../base/kv/keyspace.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { type Key, pointSpan, prefixSpan } from '../../base/span.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
 import { type WaitingSession, delegatedWait } from '../../base/waits.ts';
@@ -55,7 +56,12 @@ export class ObjectIds {
     return new ObjectIds(this.#kv, emptyBatch(count), this.#session);
   }
 
-  async next(): Promise<number> {
+  next(): MaybePromise<number> {
+    const batch = this.#batch;
+    return batch.next === batch.end ? this.#nextAfterRefill() : batch.next++;
+  }
+
+  async #nextAfterRefill(): Promise<number> {
     const batch = this.#batch;
     while (batch.next === batch.end) {
       if (batch.reserving !== undefined) await this.#asWait(batch.reserving);

@@ -2,6 +2,7 @@
  * Gives each run of one statement the same new ids, in the same order. An online schema change copies rows under the
  * ids of its first run, and commits a later run.
  */
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 
 /** Object ids by partition group, in a form that can be stored as JSON. */
 export type StoredIds = readonly {
@@ -37,7 +38,7 @@ export class RepeatedIds {
     for (const each of [this.#states, ...this.#objects.values()]) each.rewind();
   }
 
-  async objectId(group: string | undefined, allocate: () => Promise<number>): Promise<number> {
+  async objectId(group: string | undefined, allocate: () => MaybePromise<number>): Promise<number> {
     const ids = this.#objects.get(group) ?? new Repeated();
     this.#objects.set(group, ids);
     return ids.next() ?? ids.add(await allocate());

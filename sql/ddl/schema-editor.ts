@@ -2,6 +2,7 @@
  * Writes new versions of descriptors together with their schema fences and dependency edges. A schema change consists
  * of ordinary writes in an ordinary transaction. They commit or roll back with it, and its later statements see them.
  */
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Steps } from '../../base/steps.ts';
 import { wait } from '../../base/steps.ts';
 import { garbageKey } from '../catalog/store/catalog-keys.ts';
@@ -50,6 +51,8 @@ const SALT_KEY_BYTES = 32;
 export class SchemaEditor extends SchemaNames implements ObjectSource {
   /** The tables that ALTER TABLE is changing. Other changes to them must go into these builders. */
   readonly openTables = new Map<number, TableBuilder>();
+  /** The ids that this editor has allocated, and that no earlier run of the statement has used. */
+  readonly #newIds = new Set<number>();
 
   get catalog(): TxnCatalog {
     return this.ports.catalog;
@@ -161,10 +164,11 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
   *newObjectId(schema?: string, group?: string): Steps<number> {
     const { catalog, objectIds, repeatedIds } = this.ports;
     if (schema === TEMPORARY_SCHEMA) return catalog.newTemporaryId();
-    const allocate = (): Promise<number> =>
+    const allocate = (): MaybePromise<number> =>
       group === undefined ? objectIds.next() : objectIds.nextInGroup(group);
     const id = yield* wait(repeatedIds?.objectId(group, allocate) ?? allocate());
     catalog.noteNewId(id);
+    if (repeatedIds === undefined) this.#newIds.add(id);
     return id;
   }
 
@@ -208,6 +212,7 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
       keepsReads = false,
       skipsLock: isAsked = false,
       reusesLock = false,
+      needsSnapshot = false,
     }: PreparedWrite<D>,
   ): Steps<D> {
     const { catalog, txn } = this.ports;
@@ -215,9 +220,11 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     const { version } = descriptor;
     const tableId = storageIdOf(descriptor);
     const skipsLock = isAsked || (before === undefined && this.ports.createsMany === true);
+    const isNew = before === undefined && !needsSnapshot && this.#newIds.has(tableId);
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
-    yield* wait(txn.bumpFence({ tableId, version, keepsReads, skipsLock, reusesLock }, lock));
+    const fence = { tableId, version, keepsReads, skipsLock, reusesLock, isNew };
+    yield* wait(txn.bumpFence(fence, lock));
     yield* requireStorable(this, before, descriptor);
     const after = yield* withNamedRelations(catalog, descriptor, before);
     yield* catalog.write(after);

@@ -26,7 +26,7 @@ async function tripsOf(text: string): Promise<number> {
   return Math.round((setting.world.nowMs - fromMs) / (2 * ONE_WAY_MS));
 }
 
-it('locks a table once in a transaction, and all names of a new table together', async () => {
+it('locks a table once in a transaction, and of a new table only its names', async () => {
   await setting.all(client, ['begin', 'alter table t add a int']);
   const trips = [
     await tripsOf('create index i on t (a)'),
@@ -34,9 +34,10 @@ it('locks a table once in a transaction, and all names of a new table together',
     await tripsOf('alter table t alter a set not null'),
     await tripsOf('drop index i'),
     await tripsOf('create table u (a int primary key, b int unique, c int unique)'),
+    await tripsOf('alter table u add d int'),
   ];
   expect(await setting.all(client, ['rollback'])).toEqual(['ROLLBACK']);
-  expect(trips).toEqual([1, 0, 0, 0, 3]);
+  expect(trips).toEqual([1, 0, 0, 0, 1, 0]);
 });
 
 it('locks the table again after ROLLBACK TO has released it, and only then', async () => {
@@ -58,6 +59,9 @@ const STEPS = [
   'alter table t add foreign key (n) references parent',
   'alter table t alter n type bigint',
   'update t set n = n + 1 where id = 0',
+  'create table if not exists u (id int primary key, n int references parent)',
+  'create table if not exists u as select * from t',
+  'create table if not exists u (id int references t, n int); insert into u table t',
   'savepoint s',
   'rollback to s',
 ];
@@ -73,7 +77,8 @@ async function randomMigrations(shortcutsOff: readonly Shortcut[]): Promise<stri
     'create table parent (id int primary key)',
     'insert into parent select generate_series(0, 35)',
   ]);
-  for (let round = 0; round < 12; round++) {
+  const cleanUp = ['table u order by id', 'drop table if exists u', 'drop table t'];
+  for (let round = 0; round < 16; round++) {
     const create = 'create table t (id int primary key, n int); insert into t values (0, 0)';
     await at.all(migrator, [create, 'begin', 'savepoint s']);
     for (let id = 1; id <= 6; id++) {
@@ -82,7 +87,7 @@ async function randomMigrations(shortcutsOff: readonly Shortcut[]): Promise<stri
         ...(await at.all(inserter, [`insert into t values (${id}, ${random.int(0, 40)})`])),
       );
     }
-    output.push(...(await at.all(migrator, ['commit', 'table t order by n, id', 'drop table t'])));
+    output.push(...(await at.all(migrator, ['commit', 'table t order by n, id', ...cleanUp])));
   }
   return output;
 }

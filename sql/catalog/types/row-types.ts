@@ -31,6 +31,16 @@ export function newRowType(relation: TableDescriptor | ViewDescriptor): SqlType 
   return namedRowType({ oid, schema, name }, columnsByName(relation));
 }
 
+/** A quick test for two versions of a table. It may return false although their row types are equal. */
+export function hasSameRowType(before: TableDescriptor, after: TableDescriptor): boolean {
+  return (
+    before.name === after.name &&
+    before.schema === after.schema &&
+    before.columns.length === after.columns.length &&
+    before.columns.every((column, i) => column === after.columns[i])
+  );
+}
+
 /** Returns undefined unless the descriptor is that of a type, table or view. */
 export function typeOfDescriptor(found: Descriptor | undefined): SqlType | undefined {
   if (found?.kind === 'type') return typeOf(found);

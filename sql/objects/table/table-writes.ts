@@ -6,6 +6,7 @@ import type {
   IndexDescriptor,
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
+import { hasSameRowType } from '../../catalog/types/row-types.ts';
 import { withOids } from '../../catalog/tables/part-oids.ts';
 import { isScriptMember, withMembership } from '../extension/members.ts';
 import { checkFencedTable } from './fenced-tables.ts';
@@ -33,7 +34,7 @@ export function* beforeTableWrite(
   const { catalog, txn, lock } = editor.ports;
   const numbered = yield* withOids(given, () => editor.newObjectId(given.schema));
   const table = withDefinition(editor, before, withMembership(editor, before, numbered));
-  if (before === undefined) return { descriptor: table };
+  if (before === undefined) return { descriptor: table, needsSnapshot: table.family !== undefined };
   if (editor.ports.isChanging(table.id) && !isSameShape(before, table))
     editor.requireNotInUse(table, 'alter');
   // A move has locked the table under its old storage id, and no other transaction knows the new one.
@@ -59,7 +60,8 @@ export function* afterTableWrite(
   yield* updateReplicaCount(editor, before, after);
   if (after.family !== undefined && !unsettled.has(after.id)) unsettled.set(after.id, before);
   if (mayChangeRefusals(before, after)) noteRepublished(editor, after.id, before);
-  yield* propagateTypeChange(editor, before, after);
+  if (before === undefined || !hasSameRowType(before, after))
+    yield* propagateTypeChange(editor, before, after);
 }
 
 /** Gives a partitioned table the version of its definition, which its partitions then copy (RANGE-7). */
@@ -115,6 +117,7 @@ function isSameShape(before: TableDescriptor, after: TableDescriptor): boolean {
 function onlyAdds(before: TableDescriptor, after: TableDescriptor): boolean {
   const isColumnKept = (column: ColumnDescriptor, ordinal: number): boolean => {
     const now = after.columns[ordinal];
+    if (now === column) return true;
     if (now?.id !== column.id || now.name !== column.name) return false;
     if (now.generatedSql !== undefined && now.generatedSql !== column.generatedSql) return false;
     const isSameOrder = now.type.collation?.oid === column.type.collation?.oid;

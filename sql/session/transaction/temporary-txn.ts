@@ -215,8 +215,8 @@ export class TemporaryTxn implements SessionTxn {
     this.#store.put(key, value);
   }
 
-  async bumpFence(fence: NewFence, options: LockOptions): Promise<void> {
-    if (!isTemporaryTable(fence)) await this.#txn.bumpFence(fence, options);
+  bumpFence(fence: NewFence, options: LockOptions): MaybePromise<void> {
+    return isTemporaryTable(fence) ? undefined : this.#txn.bumpFence(fence, options);
   }
 
   shareParents(tableIds: readonly number[], options: LockOptions): MaybePromise<void> {
@@ -234,7 +234,7 @@ export class TemporaryTxn implements SessionTxn {
   // -- rollback points, commit and rollback -------------------------------------------------------------------
 
   mark(): CombinedMark {
-    return { ...this.#txn.mark(), own: this.#store.mark() };
+    return { own: this.#store.mark(), ...this.#txn.mark() };
   }
 
   rollbackTo(mark: CombinedMark): void {
