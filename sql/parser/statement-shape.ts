@@ -40,17 +40,12 @@ export function shapeOf(text: string): StatementShape {
  * unquoted values of custom settings, as in `SET app.token = abc`.
  */
 export function utilityShapeOf(written: string): StatementShape {
-  let text = '';
-  let at = 0;
-  for (const { startOffset, image } of scan(written)) {
-    const gap = written.slice(at, startOffset);
-    text += (gap.trim() === '' ? gap : ' ') + image;
-    at = startOffset + image.length;
-  }
-  const tokens = scan(text);
+  const { text, tokens } = withoutComments(written);
   const places = new Set(constantsIn(tokens));
   let state: 'other' | 'name' | 'custom name' | 'value' = 'other';
-  for (const [i, { tokenType, image }] of tokens.entries()) {
+  const firstSet = tokens.findIndex(({ tokenType }) => tokenType === K.set);
+  for (let i = firstSet; i >= 0 && i < tokens.length; i++) {
+    const { tokenType, image } = tokens[i] as SqlToken;
     const isAssignment = tokenType === K.to || tokenType === T.Equals;
     if (tokenType === T.Semicolon) state = 'other';
     else if (state === 'value') {
@@ -61,6 +56,19 @@ export function utilityShapeOf(written: string): StatementShape {
     else if (isAssignment) state = state === 'custom name' ? 'value' : 'other';
   }
   return shapeWithout(text, tokens, places);
+}
+
+function withoutComments(written: string): { text: string; tokens: readonly SqlToken[] } {
+  const tokens = scan(written);
+  if (!written.includes('--') && !written.includes('/*')) return { text: written, tokens };
+  let text = '';
+  let at = 0;
+  for (const { startOffset, image } of tokens) {
+    const gap = written.slice(at, startOffset);
+    text += (gap.trim() === '' ? gap : ' ') + image;
+    at = startOffset + image.length;
+  }
+  return { text, tokens: scan(text) };
 }
 
 /** `places` has the indexes of the tokens to replace. */
@@ -74,16 +82,21 @@ function shapeWithout(
   const words: string[] = [];
   let shown = '';
   let at = tokens[0]?.startOffset ?? 0;
-  for (const [i, token] of tokens.entries()) {
-    const isSign = token.image === '-' && places.has(i + 1) && isSignAt(tokens, i);
-    if (isSign) continue;
-    const isSigned = places.has(i) && tokens[i - 1]?.image === '-' && isSignAt(tokens, i - 1);
+  for (let i = 0; i < tokens.length; i++) {
+    const token = tokens[i] as SqlToken;
+    if (!places.has(i)) {
+      const isSign = token.image === '-' && places.has(i + 1) && isSignAt(tokens, i);
+      if (!isSign) words.push(wordOf(token));
+      continue;
+    }
+    const isSigned = tokens[i - 1]?.image === '-' && isSignAt(tokens, i - 1);
     const { startOffset } = (isSigned ? tokens[i - 1] : undefined) ?? token;
-    const end = token.startOffset + token.image.length;
-    shown += places.has(i) ? `${text.slice(at, startOffset)}$${++count}` : text.slice(at, end);
-    words.push(places.has(i) ? '?' : wordOf(token));
-    at = end;
+    shown += `${text.slice(at, startOffset)}$${++count}`;
+    words.push('?');
+    at = token.startOffset + token.image.length;
   }
+  const last = tokens.at(-1);
+  if (last !== undefined) shown += text.slice(at, last.startOffset + last.image.length);
   return { shown, words: words.join('\0') };
 }
 
@@ -103,7 +116,9 @@ function constantsIn(tokens: readonly SqlToken[]): ReadonlySet<number> {
   const places = new Set<number>();
   let isInList = false;
   let isInSize = false;
-  for (const [i, { tokenType }] of tokens.entries()) {
+  for (let i = 0; i < tokens.length; i++) {
+    const { tokenType } = tokens[i] as SqlToken;
+    if (tokenType === T.Identifier) continue;
     const before = tokens[i - 1];
     if (tokenType === K.by) isInList = true;
     else if (tokenType === T.LeftParen || ENDS_LIST.has(tokenType)) isInList = false;

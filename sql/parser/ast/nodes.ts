@@ -46,3 +46,8 @@ export function signedNumber(
     isNegative = !isNegative;
   return literal.kind === 'number' ? { literal, isNegative } : undefined;
 }
+
+/** True for a literal without a cast. It names no type, function or relation. */
+export function isBareLiteral({ kind }: Expr): boolean {
+  return kind === 'string' || kind === 'number' || kind === 'boolean' || kind === 'null';
+}

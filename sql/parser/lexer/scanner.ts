@@ -126,11 +126,10 @@ class Scanner {
 
   /** Scans up to `STEP_TOKENS` tokens. Returns false at the end of the text or after an error. */
   scanSome(): boolean {
-    for (let count = 0; count < STEP_TOKENS; count++) {
-      if (!this.#skipBlanks() || !this.#next()) return false;
-      noteBuilt(TREE_BYTES);
-    }
-    return true;
+    let count = 0;
+    while (count < STEP_TOKENS && this.#skipBlanks() && this.#next()) count++;
+    noteBuilt(count * TREE_BYTES);
+    return count === STEP_TOKENS;
   }
 
   /** Skips whitespace and comments. Returns false at the end of the text and after an unterminated comment. */
@@ -237,15 +236,17 @@ class Scanner {
     const text = this.#text;
     let end = start + 1;
     let isLower = text.charCodeAt(start) >= 97;
+    let isAscii = text.charCodeAt(start) <= 127;
     for (; end < text.length; end++) {
       const code = text.charCodeAt(end);
-      const charClass = classOf(code);
-      if (charClass !== IDENTIFIER_START && charClass !== DIGIT && code !== 36) break;
+      if (code >= 97 && code <= 122) continue;
       if (code >= 65 && code <= 90) isLower = false;
+      else if (code > 127) isAscii = false;
+      else if (code !== 95 && code !== 36 && (code < 48 || code > 57)) break;
     }
     if (end - start <= 2 && this.#isPrefixedLiteral(start, end)) return this.#prefixed(start, end);
     const written = text.slice(start, end);
-    const word = isLower ? written : foldCase(written);
+    const word = isLower ? written : isAscii ? written.toLowerCase() : foldCase(written);
     const keyword = T.KEYWORDS_BY_WORD.get(word);
     if (keyword === T.K.time) this.#endAsOf();
     if (keyword !== undefined) return this.#push(keyword, start, end, word);
@@ -402,7 +403,8 @@ class Scanner {
     const end = endOfQuoted(text, from, 34, false);
     if (end < 0) return this.#invalid(start, text.length, 'unterminated quoted identifier');
     if (end === from) return this.#invalid(start, end + 1, 'zero-length delimited identifier');
-    const name = text.slice(from, end).replaceAll('""', '"');
+    const written = text.slice(from, end);
+    const name = written.includes('"') ? written.replaceAll('""', '"') : written;
     return this.#push(T.Identifier, start, end + 1, finish(name));
   }
 
@@ -595,8 +597,8 @@ export function foldCase(word: string): string {
 export function truncateIdentifier(name: string): string {
   // A UTF-16 code unit takes at most three bytes in UTF-8.
   if (name.length * 3 <= IDENTIFIER_BYTES_MAX) return name;
+  if (Buffer.byteLength(name) <= IDENTIFIER_BYTES_MAX) return name;
   const bytes = Buffer.from(name, 'utf8');
-  if (bytes.length <= IDENTIFIER_BYTES_MAX) return name;
   let end = IDENTIFIER_BYTES_MAX;
   // Back up to a character boundary. UTF-8 continuation bytes have the form 10xxxxxx.
   while (((bytes[end] ?? 0) & 0xc0) === 0x80) end--;

@@ -47,7 +47,8 @@ export function typeNameGrammar($: Parser) {
         $.CONSUME(T.RightBracket);
         if (!hasWord) arrayDimensions++;
       });
-      return { ...type, arrayDimensions };
+      const { schema, name, modifiers, intervalFields, position } = type;
+      return { schema, name, modifiers, intervalFields, position, arrayDimensions };
     },
 
     simpleType: (): SimpleType =>
