@@ -4,6 +4,7 @@ import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { inputTypes } from '../catalog/routines/routines.ts';
 import { isBuiltInType, typesOf } from '../catalog/types/type-names.ts';
 import type { Expr, FunctionCall, TypeName } from '../parser/ast/ast.ts';
+import { isBareLiteral } from '../parser/ast/nodes.ts';
 import { isFixedOid } from '../types/enumeration.ts';
 import { isExtensionTypeName } from '../extensions/all-extensions.ts';
 import { typeOid } from '../types/sql-type.ts';
@@ -17,6 +18,7 @@ import { isSystemFunctionName } from './calls/routine-calls.ts';
  * Returns the expression with a schema added to the name of each user-defined type and function that occurs in `types`.
  */
 export function withTypeSchemas(expr: Expr, types: readonly Embedded[]): Expr {
+  if (isBareLiteral(expr)) return expr;
   const find = typesOf(types);
   const routines = routinesAmong(types);
   const change = (node: unknown): unknown => {

@@ -4,6 +4,7 @@
  */
 import { SqlError } from '../errors/sql-error.ts';
 import type { Expr, StringLiteral } from '../parser/ast/ast.ts';
+import { isBareLiteral } from '../parser/ast/nodes.ts';
 import {
   fullName,
   regclassLiteral,
@@ -51,6 +52,7 @@ export function sequenceArgument(arg: Expr): Expr {
 
 /** Returns the string literals that name relations, as the argument of a sequence function or as a `regclass`. */
 export function relationLiteralsIn(expr: Expr): ReadonlySet<StringLiteral> {
+  if (isBareLiteral(expr)) return new Set();
   const found = new Set(sequenceLiteralsIn(expr));
   const visit = (node: unknown): void => {
     if (typeof node !== 'object' || node === null) return;
@@ -90,14 +92,15 @@ function isName(text: string): boolean {
 }
 
 export function relationTextsOf(holder: Holder): ReadonlySet<string> {
-  const { columns = [], checks = [] } =
-    holder.kind === 'type'
-      ? { columns: holder.domain && [holder.domain], checks: holder.domain?.checks }
-      : { checks: undefined, ...holder };
   const found = new Set<string>();
-  for (const { defaultSql } of columns)
-    for (const text of relationTextsIn(defaultSql)) found.add(text);
-  for (const { sql } of checks) for (const text of relationTextsIn(sql)) found.add(text);
+  const add = (sql: string | undefined): void => {
+    if (sql !== undefined) relationTextsIn(sql).forEach((text) => found.add(text));
+  };
+  if (holder.kind === 'type') add(holder.domain?.defaultSql);
+  else holder.columns.forEach(({ defaultSql }) => add(defaultSql));
+  const checked =
+    holder.kind === 'type' ? holder.domain : holder.kind === 'table' ? holder : undefined;
+  checked?.checks.forEach(({ sql }) => add(sql));
   return found;
 }
 

@@ -79,11 +79,21 @@ export function contextOf(
   };
   if (typeof source === 'string') return contextIn(source, catalog, undefined, parameterTypes);
   const { text, dateOrder } = source;
-  // Spreading would call the getters of the context, which throw.
-  const evalContext = Object.create(FOLD_CONTEXT, {
-    dateOrder: { value: dateOrder },
-  }) as typeof FOLD_CONTEXT;
-  return contextIn(text, catalog, undefined, parameterTypes, evalContext);
+  return contextIn(text, catalog, undefined, parameterTypes, foldContextWith(dateOrder));
+}
+
+const foldContexts = new Map<unknown, typeof FOLD_CONTEXT>();
+
+function foldContextWith(dateOrder: (typeof FOLD_CONTEXT)['dateOrder']): typeof FOLD_CONTEXT {
+  let context = foldContexts.get(dateOrder);
+  if (context === undefined) {
+    // Spreading would call the getters of the context, which throw.
+    context = Object.create(FOLD_CONTEXT, {
+      dateOrder: { value: dateOrder },
+    }) as typeof FOLD_CONTEXT;
+    foldContexts.set(dateOrder, context);
+  }
+  return context;
 }
 
 export function contextIn(

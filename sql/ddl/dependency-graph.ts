@@ -44,14 +44,23 @@ export function graphRowsOf(
   return rows;
 }
 
-function edgesByOtherEnd(kinds: ObjectKinds, descriptor: Descriptor): Map<number, Dependency[]> {
+/** A write needs the edges of the previous version again, and those of the new one several times. */
+const grouped = new WeakMap<Descriptor, ReadonlyMap<number, readonly Dependency[]>>();
+
+function edgesByOtherEnd(
+  kinds: ObjectKinds,
+  descriptor: Descriptor,
+): ReadonlyMap<number, readonly Dependency[]> {
+  const known = grouped.get(descriptor);
+  if (known !== undefined) return known;
   const byOther = new Map<number, Dependency[]>();
-  for (const edge of referencesOf(kinds, descriptor)) {
+  referencesOf(kinds, descriptor).forEach((edge) => {
     const other = otherEnd(edge, descriptor.id);
-    if (other === descriptor.id) continue;
+    if (other === descriptor.id) return;
     if (!byOther.has(other)) byOther.set(other, []);
     must(byOther.get(other)).push(edge);
-  }
+  });
+  grouped.set(descriptor, byOther);
   return byOther;
 }
 
@@ -97,7 +106,8 @@ export function* updateGraph(
 ): Steps<void> {
   const { id } = must(after ?? before);
   if (isTemporaryId(id)) return;
-  for (const edge of referencesOf(kinds, after)) rejectTemporaryDependency(id, otherEnd(edge, id));
+  if (after !== undefined)
+    for (const other of edgesByOtherEnd(kinds, after).keys()) rejectTemporaryDependency(id, other);
   const { keys } = catalog;
   const same = before && after && unchangedEnds(kinds, before, after);
   const had = graphRowsOf(kinds, keys, before, same);

@@ -18,7 +18,7 @@ import { parseKeyName } from '../catalog/namespaces.ts';
 import { descriptorOf, routinesCalled } from '../catalog/routines/called-routines.ts';
 import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
-import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
+import { isSimpleBuiltIn, typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import type { ConfigurationDescriptor } from '../catalog/types/search-objects.ts';
 import { bindDomainCondition, bindValue, contextOf } from '../compile/row-expressions.ts';
 import { callsIn, typeNamesIn } from '../ddl/names/named-types.ts';
@@ -34,12 +34,16 @@ import { nodesIn } from '../routines/body-nodes.ts';
 
 /** Returns the edges to the user-defined types and functions in `types`. */
 export function onTypes(from: Address, types: readonly Embedded[] = []): Dependency[] {
-  return types.flatMap((each) => {
-    if (!isType(each)) return dependency(from, addressOf(descriptorOf(each)));
-    const id = enumOidOf(typeOid(each));
-    if (id < FIRST_OBJECT_ID) return [];
-    return dependency(from, addressAt(id === typeOid(each) ? 'type' : 'array type', id));
-  });
+  const edges: Dependency[] = [];
+  for (const each of types) {
+    if (!isType(each)) edges.push(dependency(from, addressOf(descriptorOf(each))));
+    else if (typeOid(each) >= FIRST_OBJECT_ID) {
+      const id = enumOidOf(typeOid(each));
+      const kind = id === typeOid(each) ? 'type' : 'array type';
+      if (id >= FIRST_OBJECT_ID) edges.push(dependency(from, addressAt(kind, id)));
+    }
+  }
+  return edges;
 }
 
 /**
@@ -191,6 +195,7 @@ export function ofTypeDefinition(
   };
   const visit = (part: Embedded): void => {
     if (isType(part)) {
+      if (isSimpleBuiltIn(part)) return;
       embed('type', userTypeName(part)?.oid);
       embed('collation', part.collation?.oid);
     } else embed('routine', descriptorOf(part).id);

@@ -2,6 +2,7 @@
  * Binds and compiles expressions outside of queries: defaults, check constraints, values of EXECUTE and SPLIT AT, and
  * conditions of COPY. It also produces the text that schema statements store for their expressions.
  */
+import { ProcessCache } from '../../base/cache/process-cache.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import {
   columnsIn,
@@ -46,7 +47,7 @@ import {
 import type { BoundOverRow } from '../compile/row-expressions.ts';
 import { frameOf, NO_ROW } from '../compile/frame.ts';
 import type { AsOf, Expr } from '../parser/ast/ast.ts';
-import { plainCall } from '../parser/ast/nodes.ts';
+import { hasQuery, plainCall } from '../parser/ast/nodes.ts';
 import { columnNames, isSystemUser } from '../parser/ast/column-names.ts';
 import { withOperatorSchemas } from './stored-expression-notes.ts';
 import { evaluating } from '../exec/evaluation-wait.ts';
@@ -60,7 +61,7 @@ import { checkOf } from '../compile/table-checks.ts';
 import type { Computed, TimeInputs } from './statement-planner.ts';
 import { withTypeSchemas, withUserCalls } from '../binder/type-schemas.ts';
 import { mapChildren, withTypeRenamed } from './renamed-types.ts';
-import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
+import { isSimpleBuiltIn, typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import { mapEmbedded, migrateValue } from '../types/user-types.ts';
 import { typesAfter } from './domain-expressions.ts';
 import { bindGenerated } from '../compile/generated-values.ts';
@@ -433,6 +434,12 @@ function defaultFor(
   }
 }
 
+/**
+ * The stored texts of valid defaults that use only built-in types and functions, and no literal that depends on the
+ * session. Most columns of a schema share a few of them, such as `now()`.
+ */
+const builtInDefaults = new ProcessCache<string>();
+
 function defaultSql(
   expr: Expr,
   column: NamedType,
@@ -440,14 +447,23 @@ function defaultSql(
   types: readonly Embedded[],
   use: ValueUse,
 ): string {
-  const ctx = contextOf({ text, dateOrder: evalContext.dateOrder }, types);
+  const { dateOrder } = evalContext;
+  const { type } = column;
+  const isShared = types.length === 1 && isSimpleBuiltIn(type) && !hasQuery(expr);
+  const key =
+    isShared && `${use} ${dateOrder} ${type.oid} ${type.modifier} ${printExpression(expr)}`;
+  const known = key === false ? undefined : builtInDefaults.get(key);
+  if (known !== undefined) return known;
+  const ctx = contextOf({ text, dateOrder }, types);
   if (expr.kind === 'column ref' && !isSystemUser(expr)) {
     const place = use === 'partition bound' ? use : 'DEFAULT';
     throw ctx.refused(`cannot use column reference in ${place} expression`, expr.position);
   }
   bindDefaultIn(ctx, withUserCalls(expr, types), column, use);
   const fixed = withFixedLiterals(expr, ctx, evalContext, RELATIVE_TIME);
-  return printExpression(withOperatorSchemas(withTypeSchemas(fixed, types), types));
+  const sql = printExpression(withOperatorSchemas(withTypeSchemas(fixed, types), types));
+  if (key !== false && ctx.sessionLiterals === undefined) builtInDefaults.set(key, sql);
+  return sql;
 }
 
 /** Compiles the conversion for ALTER COLUMN ... TYPE: a function from an old row to the column's new value. */

@@ -18,7 +18,6 @@ export function anonymousCall({ language, body }: Do): RoutineCall {
     throw new SqlError(SQLSTATE.UNDEFINED_OBJECT, `language "${language}" does not exist`);
   }
   const routine: RoutineDescriptor = {
-    ...ROUTINE_DEFAULTS,
     id: ANONYMOUS_ID,
     schema: '',
     name: 'inline_code_block',
@@ -28,6 +27,7 @@ export function anonymousCall({ language, body }: Do): RoutineCall {
     returnsSet: false,
     language,
     body,
+    ...ROUTINE_DEFAULTS,
   };
   return { routine, types: [], result: VOID };
 }

@@ -185,7 +185,7 @@ export class CatalogCache {
   }
 
   /** Caches a committed descriptor. Does nothing if the same or a newer version is already cached. */
-  put(descriptor: Descriptor): void {
+  put(descriptor: Descriptor, encoded?: Uint8Array): void {
     if (descriptor.version < (this.#evictedVersions.get(descriptor.id) ?? 0)) return;
     const known = this.byId(descriptor.id);
     if (known !== undefined) {
@@ -209,7 +209,7 @@ export class CatalogCache {
       this.#noteRoles(own);
       return;
     }
-    this.decoded.handOver(this.keys.descriptor(own.id), own);
+    this.decoded.handOver(this.keys.descriptor(own.id), own, encoded);
     if (!this.#pinnedNames.has(nameOf(own))) charge.resize(usedDescriptorBytes(own));
   }
 
@@ -236,7 +236,7 @@ export class CatalogCache {
    * Caches a descriptor whose change has just committed. If the object has a new name, it may now shadow objects of
    * that name in other schemas. Those are evicted, which also invalidates the plans that use them.
    */
-  announce(descriptor: Descriptor): void {
+  announce(descriptor: Descriptor, encoded?: Uint8Array): void {
     const { id } = descriptor;
     const name = keyNameOf(descriptor);
     const known = this.byId(id);
@@ -250,7 +250,7 @@ export class CatalogCache {
         this.#generation++;
       }
     }
-    this.put(descriptor);
+    this.put(descriptor, encoded);
   }
 
   forget(oidOrStorageId: number): void {

@@ -222,6 +222,9 @@ export function copyJournalKey(subscription: number, tableId: number): Key {
   return (ROOT + 'J' + encodeId(subscription) + encodeId(tableId)) as Key;
 }
 
+const NOT_ASCII = /[^\0-\x7f]/;
+
 function binary(text: string): string {
+  if (!NOT_ASCII.test(text)) return text;
   return Buffer.from(text, 'utf8').toString('latin1');
 }

@@ -31,10 +31,10 @@ export class DecodedDescriptors {
 
   /**
    * Called when the catalog cache starts to pay for a descriptor. It must call `forget` when it stops. Any other
-   * version is forgotten.
+   * version is forgotten. A node that has written the descriptor passes its encoding, and so never decodes it.
    */
-  handOver(key: Key, descriptor: Descriptor): void {
-    const known = this.#byKey.get(key);
+  handOver(key: Key, descriptor: Descriptor, encoded?: Uint8Array): void {
+    const known = encoded ? { value: new Uint8Array(encoded), descriptor } : this.#byKey.get(key);
     if (known?.descriptor === descriptor) this.#byKey.set(key, known, known.value.length);
     else this.forget(key);
   }

@@ -57,6 +57,9 @@ export function decodeName(bytes: Uint8Array): NameEntry {
   return { kind: kind as NameEntry['kind'], id: Number(id) };
 }
 
+/** The parts of a descriptor are immutable, and its next version shares most of them. */
+const storedForms = new WeakMap<object, object>();
+
 /**
  * Replaces the values that JSON cannot hold, and copies only the objects that contain one. This and `revive` walk the
  * tree themselves, because a callback makes `JSON.stringify` and `JSON.parse` several times slower.
@@ -68,12 +71,16 @@ function storedForm(value: unknown): unknown {
     const items = value.map(storedForm);
     return items.every((item, i) => item === value[i]) ? value : items;
   }
+  const known = storedForms.get(value);
+  if (known !== undefined) return known;
   let fields = value as Record<string, unknown>;
   for (const key in value) {
     const field = fields[key];
+    if (key !== 'missing' && typeof field !== 'object' && typeof field !== 'bigint') continue;
     const stored = key === 'missing' ? encodeMissing(value as ColumnDescriptor) : storedForm(field);
     if (stored !== field) fields = { ...fields, [key]: stored };
   }
+  storedForms.set(value, fields);
   return fields;
 }
 

@@ -48,6 +48,7 @@ import { TxnEntries } from './txn-entries.ts';
 
 export interface CatalogMark {
   readonly changes: readonly Descriptor[];
+  readonly ownRoles: RolesDescriptor | undefined;
   readonly dropped: readonly number[];
   readonly writes: CatalogWrite | undefined;
   readonly hasChanged: boolean;
@@ -77,7 +78,11 @@ export class TxnCatalog {
   readonly #caller: Caller;
   /** The descriptors that this transaction has written, oldest first. The last one for an id wins. */
   #changes: readonly Descriptor[] = [];
+  /** The last roles descriptor among `#changes`. Every privilege check asks for it. */
+  #ownRoles: RolesDescriptor | undefined;
   #dropped: readonly number[] = [];
+  /** The encodings of `#changes`. With them, the node's next schema change need not decode what this one wrote. */
+  #encoded: Map<number, { descriptor: Descriptor; bytes: Uint8Array }> | undefined;
   #writes: CatalogWrite | undefined;
   #hasChanged = false;
   #isAtSnapshot = false;
@@ -287,8 +292,8 @@ export class TxnCatalog {
    * so that a privilege that is revoked meanwhile stops working.
    */
   get uncommittedRoles(): RolesDescriptor | undefined {
-    const own = this.#changes.findLast(({ kind }) => kind === 'roles');
-    if (own?.kind !== 'roles') return undefined;
+    const own = this.#ownRoles;
+    if (own === undefined) return undefined;
     const newest = this.#cache.byId(ROLES_ID);
     if (newest?.kind !== 'roles' || !this.roleDependencies.hasPendingEdits) return own;
     return this.roleDependencies.withEdits(newest) ?? own;
@@ -320,7 +325,11 @@ export class TxnCatalog {
 
   /** Reads several names with one request, so that `nameInTxn` needs none for them. */
   *prefetchNames(schema: string, names: readonly string[]): Steps<void> {
-    const keys = [...new Set(names)].map((name) => this.keys.name(schema, name));
+    if (schema === TEMPORARY_SCHEMA) return;
+    const keys = [...new Set(names)]
+      .map((name) => this.keys.name(schema, name))
+      .filter((key) => this.#localNames?.has(key) !== true);
+    if (keys.length === 0) return;
     const values = yield* wait(this.#txn.getMany(keys, undefined));
     keys.forEach((key, i) =>
       (this.#localNames ??= new Map()).set(key, values[i] && decodeName(values[i])),
@@ -490,9 +499,13 @@ export class TxnCatalog {
     const keys = id === ROLES_ID ? FIRST_KEYS : this.keys;
     yield* this.#change(keys, id);
     this.#changes = [...this.#changes, descriptor];
+    if (descriptor.kind === 'roles') this.#ownRoles = descriptor;
     const bytes = encodeDescriptor(seenFrom(FIRST_DATABASE, descriptor));
     yield* wait(this.#txn.put(keys.descriptor(id), bytes, undefined));
-    if (id !== ROLES_ID) yield* writeOwningDatabase(this.#txn, id, this.database);
+    if (id !== ROLES_ID) {
+      yield* writeOwningDatabase(this.#txn, id, this.database);
+      (this.#encoded ??= new Map()).set(id, { descriptor, bytes });
+    }
     (this.#local ??= new Map()).set(descriptor.id, descriptor);
   }
 
@@ -528,6 +541,7 @@ export class TxnCatalog {
   mark(): CatalogMark {
     return {
       changes: this.#changes,
+      ownRoles: this.#ownRoles,
       dropped: this.#dropped,
       writes: this.#writes,
       hasChanged: this.#hasChanged,
@@ -537,6 +551,7 @@ export class TxnCatalog {
 
   rollbackTo(mark: CatalogMark): void {
     this.#changes = mark.changes;
+    this.#ownRoles = mark.ownRoles;
     this.#dropped = mark.dropped;
     this.#writes = mark.writes;
     this.#hasChanged = mark.hasChanged;
@@ -549,11 +564,17 @@ export class TxnCatalog {
     if (this.#dropped.length === 0 && this.#changes.length === 0) return;
     const dropped = new Set(this.#dropped);
     for (const id of dropped) this.#cache.forget(id);
-    // Earlier versions of the roles descriptor may lack what other transactions have committed since.
+    // The written roles descriptor may lack what other transactions have committed since.
     const roles = this.uncommittedRoles;
-    for (const descriptor of this.#changes) {
+    const last = new Map(this.#changes.map((each) => [each.id, each]));
+    for (const descriptor of last.values()) {
       if (descriptor.kind === 'roles' && descriptor !== roles) continue;
-      if (!dropped.has(descriptor.id)) this.#cache.announce(descriptor);
+      if (dropped.has(descriptor.id)) continue;
+      const encoded = this.#encoded?.get(descriptor.id);
+      this.#cache.announce(
+        descriptor,
+        encoded?.descriptor === descriptor ? encoded.bytes : undefined,
+      );
     }
   }
 

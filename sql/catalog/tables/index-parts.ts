@@ -60,6 +60,13 @@ export function needsColumn(index: IndexDescriptor, column: ColumnDescriptor): b
   return usesColumn(index, column) || index.includedIds?.includes(column.id) === true;
 }
 
+/** Returns the columns for which `needsColumn` is true. */
+export function neededColumns(table: TableDescriptor, index: IndexDescriptor): ColumnDescriptor[] {
+  if (!isPlainIndex(index)) return table.columns.filter((column) => needsColumn(index, column));
+  const ids = index.columns.map(({ columnId }) => columnId).concat(index.includedIds ?? []);
+  return table.columns.filter(({ id }) => ids.includes(id));
+}
+
 export function usesWholeRow(
   index: IndexDescriptor,
   table: Pick<TableDescriptor, 'name' | 'columns'>,

@@ -7,6 +7,7 @@
 import type { Steps } from '../../../base/steps.ts';
 import { FIRST_OBJECT_ID } from '../store/catalog-keys.ts';
 import type {
+  ColumnDescriptor,
   IndexDescriptor,
   PolicyDescriptor,
   RowSecurity,
@@ -51,27 +52,44 @@ export function derivedSchemaOid(name: string): number {
   return DERIVED_SCHEMA_OIDS + (hash & 0x0fff_ffff);
 }
 
+/** Counts the OIDs that `fillOids` assigns. */
 function missingOids(table: TableDescriptor): number {
-  let count = 0;
-  fillOids(table, () => ++count);
+  let count = table.columns.filter(lacksDefaultOid).length;
+  const countPart = ({ oid }: { readonly oid?: number | undefined }): void => {
+    if (oid === undefined) count++;
+  };
+  const countIndex = (index: IndexDescriptor): void => {
+    countPart(index);
+    if (index.isConstraint && index.constraintOid === undefined) count++;
+  };
+  countIndex(table.primary);
+  table.indexes.forEach(countIndex);
+  table.checks.forEach(countPart);
+  table.foreignKeys.forEach(countPart);
+  table.rowSecurity?.policies.forEach(countPart);
   return count;
 }
 
+function lacksDefaultOid(column: ColumnDescriptor): boolean {
+  return (
+    column.defaultOid === undefined && (column.defaultSql ?? column.generatedSql) !== undefined
+  );
+}
+
+/** Unlike a spread followed by a new field, `Object.assign` gives all copies the same hidden class. */
 function fillOids(table: TableDescriptor, next: () => number): TableDescriptor {
   const part = <T extends { readonly oid?: number | undefined }>(each: T): T =>
-    each.oid === undefined ? { ...each, oid: next() } : each;
+    each.oid === undefined ? Object.assign({}, each, { oid: next() }) : each;
   const index = (each: IndexDescriptor): IndexDescriptor => {
     const numbered = part(each);
     if (!each.isConstraint || each.constraintOid !== undefined) return numbered;
-    return { ...numbered, constraintOid: next() };
+    return Object.assign({}, numbered, { constraintOid: next() });
   };
   return {
     ...table,
-    columns: table.columns.map((column) => {
-      const isWithout =
-        (column.defaultSql ?? column.generatedSql) === undefined || column.defaultOid !== undefined;
-      return isWithout ? column : { ...column, defaultOid: next() };
-    }),
+    columns: table.columns.map((column) =>
+      lacksDefaultOid(column) ? { ...column, defaultOid: next() } : column,
+    ),
     primary: index(table.primary),
     indexes: table.indexes.map(index),
     checks: table.checks.map(part),

@@ -181,6 +181,9 @@ export class TableBuilder {
       isHidden: column.isHidden ?? false,
       identity: column.identity,
       ownedSequenceId: undefined,
+      // Adding a field to a copy would give each column a hidden class of its own.
+      defaultTypes: undefined,
+      defaultOid: undefined,
     };
     this.columns.push(added);
     return added;
@@ -281,7 +284,7 @@ export class TableBuilder {
   }
 
   addIndex(index: Omit<IndexDescriptor, 'id'>): IndexDescriptor {
-    const added = { ...index, id: this.newIndexId() };
+    const added = Object.assign({}, index, { id: this.newIndexId() });
     this.indexes.push(added);
     return added;
   }
@@ -376,12 +379,20 @@ export class TableBuilder {
   finish(): TableDescriptor {
     for (const column of this.columns) if (column.isVirtual) this.#refuseIndexOn(column);
     for (const index of [this.primary, ...this.indexes]) this.#checkKeyTypes(index);
+    const base = this.#base;
     return {
       kind: 'table',
       id: this.id,
       storageId: this.storageId,
-      ...this.#base,
-      ...this.#owned,
+      schema: base.schema,
+      name: base.name,
+      version: base.version,
+      comment: base.comment,
+      namedRelations: base.namedRelations,
+      extensionOid: base.extensionOid,
+      initialAcl: base.initialAcl,
+      owner: this.#owned.owner,
+      acl: this.#owned.acl,
       collation: this.collation,
       columns: this.columns,
       primary: this.primary,

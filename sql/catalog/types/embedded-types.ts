@@ -3,14 +3,20 @@
  * its expressions name.
  */
 import { partsOf } from '../../types/user-types.ts';
-import type { Embedded } from '../../types/sql-type.ts';
+import type { Embedded, SqlType } from '../../types/sql-type.ts';
 import type {
   ColumnDescriptor,
   Descriptor,
   IndexDescriptor,
   TableDescriptor,
 } from '../descriptors.ts';
+import { FIRST_OBJECT_ID } from '../store/catalog-keys.ts';
 import { typeOf } from '../descriptors.ts';
+
+/** True for a built-in type that has neither parts nor a collation, and so depends on nothing in the catalog. */
+export function isSimpleBuiltIn({ oid, domain, element, fields, collation }: SqlType): boolean {
+  return oid < FIRST_OBJECT_ID && (domain ?? element ?? fields ?? collation) === undefined;
+}
 
 export function typesEmbeddedIn(holder: Descriptor | undefined): readonly Embedded[] {
   switch (holder?.kind) {

@@ -4,6 +4,7 @@
  */
 import type { Steps } from '../../../base/steps.ts';
 import type { Expr, FunctionCall, TypeName } from '../../parser/ast/ast.ts';
+import { isBareLiteral } from '../../parser/ast/nodes.ts';
 import { typeOid } from '../../types/sql-type.ts';
 import type { Embedded, RecordField, SqlType } from '../../types/sql-type.ts';
 import type { SchemaEditor } from '../schema-editor.ts';
@@ -41,6 +42,7 @@ export function* typesNamedIn(
   expr: Expr,
   over: readonly Column[] = [],
 ): Steps<readonly Embedded[] | undefined> {
+  if (isBareLiteral(expr)) return undefined;
   const found = new Map<number, SqlType>();
   for (const name of typeNamesIn(expr)) {
     const type = (yield* editor.typesFor(name))(name.schema, name.name);
@@ -206,16 +208,30 @@ function isOperation(node: object): node is { operator: string; schema?: string 
   return 'operator' in node && typeof node.operator === 'string';
 }
 
-export function callsIn(node: unknown): readonly FunctionCall[] {
-  if (typeof node !== 'object' || node === null) return [];
-  const within = Object.values(node).flatMap(callsIn);
-  return 'kind' in node && node.kind === 'function call'
-    ? [node as FunctionCall, ...within]
-    : within;
+export function callsIn(tree: unknown): readonly FunctionCall[] {
+  const calls: FunctionCall[] = [];
+  walk(tree, (node) => {
+    if (isCall(node)) calls.push(node);
+    return true;
+  });
+  return calls;
 }
 
-export function typeNamesIn(node: unknown): readonly TypeName[] {
-  if (typeof node !== 'object' || node === null) return [];
-  if ('arrayDimensions' in node) return [node as TypeName];
-  return Object.values(node).flatMap(typeNamesIn);
+export function typeNamesIn(tree: unknown): readonly TypeName[] {
+  const names: TypeName[] = [];
+  walk(tree, (node) => {
+    if (!isTypeName(node)) return true;
+    names.push(node);
+    return false;
+  });
+  return names;
+}
+
+/** Visits each node before its children, and skips these if `visit` returns false. */
+function walk(node: unknown, visit: (node: object) => boolean): void {
+  if (typeof node !== 'object' || node === null || !visit(node)) return;
+  for (const key in node) {
+    const child = (node as Record<string, unknown>)[key];
+    if (typeof child === 'object') walk(child, visit);
+  }
 }

@@ -93,6 +93,7 @@ export function* withNamedRelations<D extends Descriptor>(
     const relationId = kept?.relationId ?? (yield* lookUp(catalog, placesOf(holder, text)));
     if (relationId !== undefined) named.push({ text, relationId });
   }
+  if (named.length === 0 && holder.namedRelations === undefined) return holder;
   return { ...holder, namedRelations: named.length === 0 ? undefined : named };
 }
 

@@ -104,6 +104,7 @@ export class SchemaNames extends SchemaPrivileges {
 
   /** Returns whether a relation has this name. A composite type counts, because it is listed in `pg_class`. */
   *isRelationNameTaken(schema: string, name: string): Steps<boolean> {
+    yield* this.ports.catalog.prefetchNames(schema, [name, keyName('type', name)]);
     if (yield* this.isNameTaken(schema, name)) return true;
     return (yield* this.#typeIn(schema, name))?.attributes !== undefined;
   }

@@ -5,7 +5,7 @@
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { LockOptions } from '../../../base/kv/kv-txn.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { NO_STEPS, type Steps } from '../../../base/steps.ts';
 import type {
   IndexDescriptor,
   TableDescriptor,
@@ -16,7 +16,6 @@ import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { eachPart } from '../tables/packed-parts.ts';
 import type { ForeignKeyCheck } from '../tables/schema-rows.ts';
-import { codecOf } from '../tables/table-codec.ts';
 import { TableRewrite, type RewritePorts } from '../tables/table-rewrite.ts';
 import { NeedsOneTransaction } from './copy-ports.ts';
 
@@ -99,12 +98,11 @@ export class SmallRewrite extends TableRewrite {
   *#admit(table: TableDescriptor): Steps<void> {
     if (!hasStoredRows(table) || this.#counted.has(table.id) || !this.#mayStop()) return;
     this.#counted.add(table.id);
-    const { span, keyFence: fence } = codecOf(table);
     const limit = bulkSizes.onlineRowsMin + 1 - this.#rowCount;
     let count = 0;
-    const { txn } = this.ports;
-    yield* eachPart(txn.scan(span, fence, { limit }), function* ({ from, to }): Steps<void> {
+    yield* eachPart(this.scanKeys(table, limit), ({ from, to }) => {
       count += to - from;
+      return NO_STEPS;
     });
     this.#rowCount += count;
     if (this.#rowCount > bulkSizes.onlineRowsMin) throw new TooManyRows();

@@ -10,13 +10,19 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { eachMaybe } from '../../../base/maybe-promise.ts';
 import type { PackedPart } from '../../../base/packed-rows.ts';
 import { allOf, rowsOfPart, unpacked, valuesOfPart } from '../../../base/packed-rows.ts';
-import type { Key } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import { prefixSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { ROW_END, indexPrefix, tablePrefix } from '../../../base/kv/keyspace.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
-import type { LockOptions, KvRow, SessionTxn, TableFence } from '../../../base/kv/kv-txn.ts';
+import type {
+  LockOptions,
+  KvCursor,
+  KvRow,
+  SessionTxn,
+  TableFence,
+} from '../../../base/kv/kv-txn.ts';
 import type {
   CheckDescriptor,
   ColumnDescriptor,
@@ -24,7 +30,7 @@ import type {
   TableDescriptor,
   VectorTraining,
 } from '../../catalog/descriptors.ts';
-import { storageIdOf } from '../../catalog/descriptors.ts';
+import { isPlainIndex, storageIdOf } from '../../catalog/descriptors.ts';
 import type { TableStatistics } from '../../catalog/tables/statistics.ts';
 import type { ForeignKeyCheck, SchemaRows } from './schema-rows.ts';
 import { SqlError, uniqueViolation } from '../../errors/sql-error.ts';
@@ -68,9 +74,14 @@ export class TableRewrite implements SchemaRows {
     this.ports = ports;
   }
 
+  /** Scans at most `limit` rows, without their large values. */
+  protected scanKeys(table: TableDescriptor, limit: number): KvCursor {
+    const fence = { tableId: storageIdOf(table), version: table.version, largeColumns: [] };
+    return this.ports.txn.scan(rowSpanOf(table), fence, { limit });
+  }
+
   *isEmpty(table: TableDescriptor): Steps<boolean> {
-    const codec = codecOf(table);
-    const cursor = this.ports.txn.scan(codec.span, codec.keyFence, { limit: 1 });
+    const cursor = this.scanKeys(table, 1);
     const rows = yield* wait(cursor.next());
     cursor.close();
     return rows === undefined;
@@ -85,7 +96,7 @@ export class TableRewrite implements SchemaRows {
     const { kv, signal } = this.ports;
     const txn = kv.begin({ txnMaxBytes: 1, signal });
     const limit = bulkSizes.indexRowsMin + 1;
-    const cursor = txn.scan(codecOf(table).span, undefined, { limit, largeColumns: [] });
+    const cursor = txn.scan(rowSpanOf(table), undefined, { limit, largeColumns: [] });
     try {
       let count = 0;
       for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
@@ -131,6 +142,8 @@ export class TableRewrite implements SchemaRows {
   }
 
   *fillIndex(table: TableDescriptor, index: IndexDescriptor): Steps<void> {
+    // Compiling an expression can fail, and must do so even without rows.
+    if (isPlainIndex(index) && (yield* this.isEmpty(table))) return;
     const { txn } = this.ports;
     const codec = codecOf(table);
     const indexCodec = new IndexCodec(table, index);
@@ -285,8 +298,9 @@ export class TableRewrite implements SchemaRows {
     return found.holds;
   }
 
-  verifyForeignKey(check: ForeignKeyCheck): Steps<void> {
-    return verifyForeignKey(this.ports, this.ports.txn, check);
+  *verifyForeignKey(check: ForeignKeyCheck): Steps<void> {
+    if (yield* this.isEmpty(check.table)) return;
+    yield* verifyForeignKey(this.ports, this.ports.txn, check);
   }
 
   *#count(table: TableDescriptor, prefix: Key): Steps<number> {
@@ -353,14 +367,18 @@ export class TableRewrite implements SchemaRows {
     fence: TableFence,
     visit: (part: PackedPart) => Steps<void>,
   ): Steps<void> {
-    const span = prefixSpan(indexPrefix(storageIdOf(table), table.primary.id));
-    const cursor = this.ports.txn.scan(span, fence);
+    const cursor = this.ports.txn.scan(rowSpanOf(table), fence);
     const yielder = new Yielder(this.ports, ROWS_PER_WRITE);
     yield* eachPart(cursor, function* (part): Steps<void> {
       yield* visit(part);
       yield* yielder.after(part.to - part.from);
     });
   }
+}
+
+/** Unlike `codecOf`, this compiles nothing. A migration mostly changes empty tables, and each version only once. */
+function rowSpanOf(table: TableDescriptor): Span {
+  return prefixSpan(indexPrefix(storageIdOf(table), table.primary.id));
 }
 
 export function containsNull(table: TableDescriptor, column: ColumnDescriptor): SqlError {

@@ -31,7 +31,7 @@ import { collatedKey } from './indexes/collated-keys.ts';
 import { checkPartitionedIndex } from './partitions/inheritance-rules.ts';
 import { embedsType } from '../../types/user-types.ts';
 import { typesEmbeddedIn } from '../../catalog/types/embedded-types.ts';
-import { rowTypeOf } from '../../catalog/types/row-types.ts';
+import { hasSameRowType, rowTypeOf } from '../../catalog/types/row-types.ts';
 import { recomputeKeys, visibleChange } from '../type/computed-keys.ts';
 
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
@@ -145,7 +145,9 @@ function* finish(alteration: Alteration): Steps<void> {
   } else {
     for (const index of alteration.newIndexes) yield* rows.fillIndex(after, index);
   }
-  const typeChange = visibleChange(rowTypeOf(before), rowTypeOf(after));
+  const typeChange = hasSameRowType(before, after)
+    ? undefined
+    : visibleChange(rowTypeOf(before), rowTypeOf(after));
   if (typeChange !== undefined) yield* recomputeKeys(editor, before, typeChange);
   for (const verify of alteration.verify) {
     yield* editor.ports.yieldIfDue();

@@ -101,8 +101,10 @@ export function lockOptions(
 export function schemaLockOptions(ctx: Pick<SessionContext, 'settings'>): LockOptions {
   const { lockTimeoutMs } = ctx.settings.config;
   return {
-    ...lockOptions(ctx),
+    strength: 'update',
+    wait: 'block',
     timeoutMs: lockTimeoutMs === 0 ? DDL_LOCK_TIMEOUT_MS : lockTimeoutMs,
+    isImplicit: false,
     isIdleTimeout: lockTimeoutMs === 0,
   };
 }

@@ -13,6 +13,7 @@ import { sequenceNames } from '../catalog/sequence-names.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { restarting } from '../run/statement-restart.ts';
 import type { SessionContext } from '../state/session-context.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
 import type { DdlEvents } from './ddl-events.ts';
 import { completeIndex } from './index-completion.ts';
@@ -92,6 +93,15 @@ export function* runSchemaChange(
   return tag;
 }
 
+/** One run of a schema change, which may consist of several attempts. */
+interface ChangeRun extends Pick<SchemaChange, 'apply' | 'events'> {
+  readonly ctx: SessionContext;
+  readonly block: TransactionBlock;
+  readonly job: Job;
+  readonly hooks: RunHooks;
+  mayAdvance: boolean;
+}
+
 /** Makes the change in the session's transaction, and restarts it when the snapshot moves. */
 function* applyChange(
   ctx: SessionContext,
@@ -100,40 +110,46 @@ function* applyChange(
   hooks: RunHooks,
 ): Steps<Applied> {
   const block = ctx.ensureBlock();
-  let mayAdvance = block.txn.snapshotTs !== undefined;
-  /** A name that does not resolve may be newer than the snapshot, so the statement restarts once at a new one. */
-  const applyOrRestart = function* (editor: SchemaEditor): Steps<void> {
-    try {
-      yield* events?.apply(editor, () => apply(editor)) ?? apply(editor);
-    } catch (error) {
-      if (!mayAdvance || !mayBeNewerThanSnapshot(ctx, error)) throw error;
-      mayAdvance = false;
-      throw new KvError('snapshot_moved', 'another transaction changed the schema');
-    }
-  };
-  const attempt = function* (): Steps<Applied | undefined> {
-    if (events !== undefined && !(yield* events.begin())) return undefined;
-    // Buffer notices until the attempt succeeds, so that a restart does not send them twice.
-    const notices: Notice[] = [];
-    ctx.sequences.begin(sequenceNames(ctx));
-    const editor = makeEditor(ctx, block, job, {
-      ...hooks(),
-      journal: events?.journal,
-      moveLater: (table) => scheduleMove(ctx, table),
-      note: (notice) => notices.push(notice),
-    });
-    if (!block.isReadOnly) yield* migrateCatalog(editor);
-    yield* ctx.routines.around([], applyOrRestart(editor));
-    yield* propagateToChildren(editor);
-    yield* updateWriteRefusals(editor);
-    // New refusals of a partitioned table are a new definition, which its partitions record.
-    yield* propagateToChildren(editor);
-    return { editor, notices };
-  };
-  const applied = yield* restarting(ctx, attempt);
+  const mayAdvance = block.txn.snapshotTs !== undefined;
+  const run: ChangeRun = { ctx, block, job, apply, events, hooks, mayAdvance };
+  const applied = yield* restarting(ctx, () => attempt(run));
   if (applied !== undefined) return applied;
   yield* must(events).start();
-  return must(yield* restarting(ctx, attempt));
+  return must(yield* restarting(ctx, () => attempt(run)));
+}
+
+/** Returns undefined if event triggers must fire first. */
+function* attempt(run: ChangeRun): Steps<Applied | undefined> {
+  const { ctx, block, job, events, hooks } = run;
+  if (events !== undefined && !(yield* events.begin())) return undefined;
+  // Buffer notices until the attempt succeeds, so that a restart does not send them twice.
+  const notices: Notice[] = [];
+  ctx.sequences.begin(sequenceNames(ctx));
+  const editor = makeEditor(ctx, block, job, {
+    journal: events?.journal,
+    moveLater: (table) => scheduleMove(ctx, table),
+    note: (notice) => notices.push(notice),
+    ...hooks(),
+  });
+  if (!block.isReadOnly) yield* migrateCatalog(editor);
+  yield* ctx.routines.around([], applyOrRestart(run, editor));
+  yield* propagateToChildren(editor);
+  yield* updateWriteRefusals(editor);
+  // New refusals of a partitioned table are a new definition, which its partitions record.
+  yield* propagateToChildren(editor);
+  return { editor, notices };
+}
+
+/** A name that does not resolve may be newer than the snapshot, so the statement restarts once at a new one. */
+function* applyOrRestart(run: ChangeRun, editor: SchemaEditor): Steps<void> {
+  const { ctx, apply, events } = run;
+  try {
+    yield* events?.apply(editor, () => apply(editor)) ?? apply(editor);
+  } catch (error) {
+    if (!run.mayAdvance || !mayBeNewerThanSnapshot(ctx, error)) throw error;
+    run.mayAdvance = false;
+    throw new KvError('snapshot_moved', 'another transaction changed the schema');
+  }
 }
 
 /** How often `runInOwnTransaction` tries a change. Failing it wastes the statement's work outside the catalog. */

@@ -56,6 +56,13 @@ export function makeEditor(
   const evalContext = new SessionEvalContext(ctx);
   const { searchPath, namedPath, user, sessionUser } = ctx.settings.config;
   const yielder = new Yielder(execPorts(ctx));
+  const rowPorts = {
+    kv,
+    txn,
+    newMemory: () => ctx.keptMemory.forStatement(),
+    format: evalContext,
+    checkPredicate: (table, check) => planner.check(table, check, evalContext),
+  } satisfies Partial<RewritePorts>;
   return new SchemaEditor({
     catalog,
     txn,
@@ -93,14 +100,7 @@ export function makeEditor(
       wait(ctx.allocatorOf(descriptor).setValue({ descriptor, isOwn: true }, last, isCalled)),
     copySequenceState: (row) => wait(ctx.shared.sequences.copyOf(row)),
     lock: schemaLockOptions(ctx),
-    rows: rowsOf({
-      ...execPorts(ctx),
-      kv,
-      txn,
-      newMemory: () => ctx.keptMemory.forStatement(),
-      format: evalContext,
-      checkPredicate: (table, check) => planner.check(table, check, evalContext),
-    }),
+    rows: rowsOf(Object.assign(execPorts(ctx), rowPorts)),
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds.forSession(ctx.signal),
     copy: block.copy,

@@ -12,6 +12,7 @@ import { columnsByName, isOwnable, ownedSequenceIds } from '../../../catalog/des
 import { CLASS } from '../../../catalog/system/oids.ts';
 import { attributeNumber, gapsAfterDrop } from '../../../catalog/tables/attribute-numbers.ts';
 import { namesIn } from '../../../catalog/tables/index-parts.ts';
+import { isSimpleBuiltIn } from '../../../catalog/types/embedded-types.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
 import type { SchemaEditor } from '../../../ddl/schema-editor.ts';
 import type { Part } from '../../common-operations.ts';
@@ -148,31 +149,37 @@ export function onColumnsIn(
 
 export function columnReferences(table: TableDescriptor): Dependency[] {
   const edges: Dependency[] = [];
-  for (const column of table.columns) {
-    const { type, identity, defaultSql, generatedSql } = column;
-    const own = addressAt('column', table.id, column.id);
-    edges.push(...onDeclaredType(own, type));
-    for (const id of ownedSequenceIds(column))
-      edges.push(
-        dependency(addressAt('relation', id), own, identity === undefined ? 'auto' : 'internal'),
-      );
-    if ((defaultSql ?? generatedSql) === undefined || identity !== undefined) continue;
-    const value = addressAt('default', table.id, column.defaultOid);
-    edges.push(
-      dependency(value, own, generatedSql === undefined ? 'auto' : 'internal'),
-      ...onColumnsIn(
-        value,
-        table,
-        generatedSql === undefined ? [] : namesIn(generatedSql),
-        'normal',
-      ),
-      ...onTypes(value, [type]),
-      ...onTypesTransitively(value, generatedSql, column.defaultTypes),
-      ...onFieldsOfDefault(value, column),
-      ...onFieldsOverRow(value, generatedSql, table),
-      ...onConfigurations(value, column.configurations),
-      ...onNamedRelations(value, defaultSql, table.namedRelations),
-    );
-  }
+  table.columns.forEach((column) => addColumnEdges(edges, table, column));
   return edges;
+}
+
+/** This runs for every column of every version of a table, so it skips the groups of edges that must be empty. */
+function addColumnEdges(
+  edges: Dependency[],
+  table: TableDescriptor,
+  column: ColumnDescriptor,
+): void {
+  const { type, identity, defaultSql, generatedSql, defaultTypes, configurations } = column;
+  const own = addressAt('column', table.id, column.id);
+  const isBuiltIn = isSimpleBuiltIn(type);
+  if (!isBuiltIn) edges.push(...onDeclaredType(own, type));
+  if (column.ownedSequenceId !== undefined) {
+    const how = identity === undefined ? 'auto' : 'internal';
+    for (const id of ownedSequenceIds(column))
+      edges.push(dependency(addressAt('relation', id), own, how));
+  }
+  if ((defaultSql ?? generatedSql) === undefined || identity !== undefined) return;
+  const value = addressAt('default', table.id, column.defaultOid);
+  edges.push(dependency(value, own, generatedSql === undefined ? 'auto' : 'internal'));
+  if (generatedSql !== undefined)
+    edges.push(...onColumnsIn(value, table, namesIn(generatedSql), 'normal'));
+  if (!isBuiltIn) edges.push(...onTypes(value, [type]));
+  if (defaultTypes !== undefined) {
+    edges.push(...onTypesTransitively(value, generatedSql, defaultTypes));
+    edges.push(...onFieldsOfDefault(value, column));
+  }
+  if (generatedSql !== undefined) edges.push(...onFieldsOverRow(value, generatedSql, table));
+  if (configurations !== undefined) edges.push(...onConfigurations(value, configurations));
+  if (table.namedRelations !== undefined)
+    edges.push(...onNamedRelations(value, defaultSql, table.namedRelations));
 }

@@ -39,9 +39,10 @@ export function* addForeignKey(
   builder: TableBuilder,
   constraint: ForeignKeyConstraint,
 ): Steps<ForeignKeyDescriptor> {
-  const referenced = yield* referencedTable(editor, builder, constraint.table);
-  checkReferencedPersistence(builder.finish(), referenced);
-  const columnIds = columnsOf(builder.finish(), constraint.columns);
+  const table = builder.finish();
+  const referenced = yield* referencedTable(editor, table, constraint.table);
+  checkReferencedPersistence(table, referenced);
+  const columnIds = columnsOf(table, constraint.columns);
   const referencedColumnIds = referencedColumns(referenced, constraint);
   if (referenced.id !== builder.id) {
     const columns = referenced.columns.filter(({ id }) => referencedColumnIds.includes(id));
@@ -67,13 +68,13 @@ export function* addForeignKey(
     match: constraint.match,
     onDelete: constraint.onDelete,
     onUpdate: constraint.onUpdate,
-    setColumnIds: setColumns(builder.finish(), constraint, columnIds),
+    setColumnIds: setColumns(table, constraint, columnIds),
     hasPeriod: constraint.hasPeriod === true || undefined,
     isNotValidated: constraint.notValid || constraint.enforced === false || undefined,
     isNotEnforced: constraint.enforced === false || undefined,
     timing: timingOf(constraint),
   };
-  checkTypes(builder.finish(), key, referenced);
+  checkTypes(table, key, referenced);
   checkGeneratedForeignKey(builder, key);
   checkLeaseReference(key, referenced);
   for (const [event, action] of Object.entries({ UPDATE: key.onUpdate, DELETE: key.onDelete })) {
@@ -125,10 +126,9 @@ export function timingOf(constraint: {
 /** Resolves the referenced table. It may be the table that is being built, which is not yet in the catalog. */
 function* referencedTable(
   editor: SchemaEditor,
-  builder: TableBuilder,
+  self: TableDescriptor,
   name: QualifiedName,
 ): Steps<TableDescriptor> {
-  const self = builder.finish();
   const { searchPath } = editor.ports;
   // The temporary schema joins the search path only once it has an object.
   const isFirstTemporary = isTemporary(self) && !searchPath.includes(self.schema);

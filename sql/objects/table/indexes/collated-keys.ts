@@ -18,5 +18,5 @@ export function collatedKey(
     key,
     method,
   );
-  return { ...key, collation };
+  return Object.assign({}, key, { collation });
 }

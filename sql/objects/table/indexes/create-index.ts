@@ -79,6 +79,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
  * it must not satisfy IF NOT EXISTS.
  */
 function* dropUnfinishedIndex(editor: SchemaEditor, schema: string, name: string): Steps<boolean> {
+  if (!(yield* editor.isRelationNameTaken(schema, name))) return false;
   const entry = yield* editor.catalog.nameInTxn(schema, name);
   if (entry?.kind !== 'index') return false;
   const table = yield* tableWithId(editor, entry.id);

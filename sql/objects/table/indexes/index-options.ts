@@ -39,8 +39,8 @@ export function indexOptionsOf(
     throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `${what} does not exist`);
   });
   return {
-    ...(isConstraint && { parameters: parameterTexts(given.storage) }),
     includedIds: ids.length === 0 ? undefined : ids,
+    ...(isConstraint && { parameters: parameterTexts(given.storage) }),
     areNullsEqual: given.kind !== 'exclude' && given.nullsNotDistinct ? true : undefined,
   };
 }

@@ -5,7 +5,7 @@ import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descript
 import { namedIndexes, referencedIndex } from '../../../catalog/descriptors.ts';
 import { CLASS } from '../../../catalog/system/oids.ts';
 import { classOfColumn, usesDefaultBtreeClass } from '../../../catalog/tables/index-classes.ts';
-import { needsColumn } from '../../../catalog/tables/index-parts.ts';
+import { neededColumns } from '../../../catalog/tables/index-parts.ts';
 import type { ObjectKind } from '../../../ddl/object-kind.ts';
 import type { Part } from '../../common-operations.ts';
 import { partOperations, withoutPart } from '../../common-operations.ts';
@@ -65,10 +65,8 @@ export function indexReferences(table: TableDescriptor): Dependency[] {
     if (index.isConstraint) edges.push(dependency(own, outer, 'internal'));
     if (index.columns.every(({ expression }) => expression !== undefined))
       edges.push(dependency(outer, addressOf(table), 'auto'));
-    for (const column of table.columns) {
-      if (needsColumn(index, column))
-        edges.push(dependency(outer, addressAt('column', table.id, column.id), 'auto'));
-    }
+    for (const { id } of neededColumns(table, index))
+      edges.push(dependency(outer, addressAt('column', table.id, id), 'auto'));
     const onExpression = (sql: string, types: IndexDescriptor['whereTypes']): void => {
       edges.push(...onTypesTransitively(own, sql, types), ...onFieldsOverRow(own, sql, table));
     };

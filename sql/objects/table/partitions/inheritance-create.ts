@@ -1,5 +1,5 @@
 /** CREATE TABLE with PARTITION BY, PARTITION OF or INHERITS. */
-import type { Steps } from '../../../../base/steps.ts';
+import { type Steps, wait } from '../../../../base/steps.ts';
 import type {
   ColumnDescriptor,
   TableDescriptor,
@@ -47,6 +47,10 @@ export function* createTableWithInheritance(
   if (partitionBy !== undefined && inherits.length > 0) {
     const message = 'cannot create partitioned table as inheritance child';
     throw new SqlError(SQLSTATE.INVALID_OBJECT_DEFINITION, message);
+  }
+  if (partitionOf === undefined && partitionBy === undefined && inherits.length === 0) {
+    yield* createTable(editor, statement, () => wait(statement));
+    return;
   }
   const parents: TableDescriptor[] = [];
   let evaluated: Bound | undefined;
