@@ -27,6 +27,32 @@ const STATEMENTS: readonly (readonly [text: string, ...parameters: unknown[]])[]
   ['SELECT name, count(*) FROM a JOIN b ON b.a = a.id GROUP BY name ORDER BY name LIMIT 1'],
 ];
 
+/** What migration tools generate. Nearly every test process starts with a migration. */
+const MIGRATION: readonly string[] = [
+  'CREATE SCHEMA IF NOT EXISTS tool',
+  'BEGIN',
+  `CREATE TYPE "public"."state" AS ENUM('old', 'new')`,
+  `CREATE TABLE IF NOT EXISTS "c" (
+    "id" uuid DEFAULT gen_random_uuid() NOT NULL, "n" integer GENERATED ALWAYS AS IDENTITY, "a" integer DEFAULT 0,
+    "state" "state" DEFAULT 'new', "name" varchar(9) DEFAULT '', "data" jsonb DEFAULT '{}'::jsonb, "tags" text[],
+    "price" numeric(9, 2), "done" boolean DEFAULT false, "at" timestamp(3) with time zone DEFAULT CURRENT_TIMESTAMP,
+    CONSTRAINT "c_pk" PRIMARY KEY("id"), CONSTRAINT "c_name" UNIQUE("name", "a"))`,
+  `DO $$ BEGIN
+    ALTER TABLE "c" ADD CONSTRAINT "c_a" FOREIGN KEY ("a") REFERENCES "public"."a"("id")
+      ON DELETE cascade ON UPDATE no action;
+  EXCEPTION WHEN duplicate_object THEN null; END $$`,
+  'CREATE INDEX IF NOT EXISTS "c_at" ON "c" USING btree ("a", "at" DESC NULLS LAST)',
+  `ALTER TABLE c ADD COLUMN note text NOT NULL DEFAULT 'none', ADD CHECK (a >= 0)`,
+  'ALTER TABLE c ALTER COLUMN a SET NOT NULL, ALTER COLUMN price TYPE bigint, DROP COLUMN tags',
+  'ALTER TABLE c RENAME COLUMN note TO remark',
+  `INSERT INTO c (a, name) VALUES (1, 'one')`,
+  `UPDATE c SET remark = name WHERE price IS NULL`,
+  'COMMIT',
+  '-- A comment\nCREATE UNIQUE INDEX c_n ON c (n) WHERE done; DROP INDEX c_at',
+  'CREATE INDEX ON c (state)',
+  'TRUNCATE c',
+];
+
 export async function makeCaches(): Promise<void> {
   for (const file of [TESTING, NODE]) {
     if (!fs.existsSync(cacheFileOf(file))) await makeCache(file);
@@ -47,6 +73,7 @@ export async function makeCache(file: string): Promise<void> {
 async function warmUp({ createCluster }: typeof Testing): Promise<void> {
   const cluster = await createCluster();
   for (const [text, ...parameters] of STATEMENTS) await cluster.query(text, parameters);
+  for (const text of MIGRATION) await cluster.query(text);
   const fork = await cluster.fork();
   await fork.query('SELECT * FROM a');
   await fork.reset();
