@@ -80,8 +80,6 @@ export interface PreparedWrite<D> {
   readonly skipsLock?: boolean;
   /** True if the lock of an earlier change to the object protects all that this change reads. */
   readonly reusesLock?: boolean;
-  /** True if the creation of the object reads the rows of other tables, so that its lock must advance the snapshot. */
-  readonly needsSnapshot?: boolean;
 }
 
 /** The permanent descriptors of a database, as the consistency check has read them. */

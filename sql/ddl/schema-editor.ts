@@ -51,6 +51,8 @@ const SALT_KEY_BYTES = 32;
 export class SchemaEditor extends SchemaNames implements ObjectSource {
   /** The tables that ALTER TABLE is changing. Other changes to them must go into these builders. */
   readonly openTables = new Map<number, TableBuilder>();
+  /** True once it has created an object whose lock may have been skipped, together with its advance of the snapshot. */
+  hasNewObject = false;
   /** The ids that this editor has allocated, and that no earlier run of the statement has used. */
   readonly #newIds = new Set<number>();
 
@@ -212,7 +214,6 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
       keepsReads = false,
       skipsLock: isAsked = false,
       reusesLock = false,
-      needsSnapshot = false,
     }: PreparedWrite<D>,
   ): Steps<D> {
     const { catalog, txn } = this.ports;
@@ -220,7 +221,9 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     const { version } = descriptor;
     const tableId = storageIdOf(descriptor);
     const skipsLock = isAsked || (before === undefined && this.ports.createsMany === true);
-    const isNew = before === undefined && !needsSnapshot && this.#newIds.has(tableId);
+    const isNew =
+      before === undefined && this.ports.fillsLater !== true && this.#newIds.has(tableId);
+    this.hasNewObject ||= isNew;
     // The schema fence must be written before the descriptor. Writing the fence waits for other schema changes and
     // moves the snapshot past them.
     const fence = { tableId, version, keepsReads, skipsLock, reusesLock, isNew };

@@ -66,6 +66,8 @@ export interface SchemaPorts {
   readonly clusterVersion: () => number;
   /** New objects then get no table lock. Each would cost a round trip, and no other transaction knows their ids. */
   readonly createsMany?: boolean;
+  /** True if the statement goes on to fill its new table from a query. The table's lock must then advance the snapshot. */
+  readonly fillsLater?: boolean;
   /** Set if the transaction may be a copy (TXN-48). A refresh adds its view. */
   readonly copy?: { readonly refreshedIds: Set<number> } | undefined;
   /** Set while an extension's script runs. The objects that the script creates become members of the extension. */

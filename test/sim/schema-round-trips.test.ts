@@ -40,6 +40,20 @@ it('locks a table once in a transaction, and of a new table only its names', asy
   expect(trips).toEqual([1, 0, 0, 0, 1, 0]);
 });
 
+it.each([
+  'create table copied as select * from source',
+  'create materialized view copied as select * from source',
+  'create table copied (id int); insert into copied select * from source',
+  'do $$ begin create table copied (id int); insert into copied select * from source; end $$',
+])('after an earlier change, "%s" sees the rows committed since', async (text) => {
+  await setting.all(writer, ['drop table if exists source', 'create table source (id int)']);
+  await setting.all(client, ['begin', 'alter table t add a int']);
+  await setting.all(writer, ['insert into source values (1)']);
+  await setting.all(client, [text]);
+  const [copied] = await setting.all(client, ['table copied', 'rollback']);
+  expect([copied]).toEqual(await setting.all(writer, ['table source']));
+});
+
 it('locks the table again after ROLLBACK TO has released it, and only then', async () => {
   const undone = ['savepoint s', 'alter table t add c int', 'rollback to s'];
   await setting.all(client, ['begin', ...undone]);

@@ -34,7 +34,7 @@ export function* beforeTableWrite(
   const { catalog, txn, lock } = editor.ports;
   const numbered = yield* withOids(given, () => editor.newObjectId(given.schema));
   const table = withDefinition(editor, before, withMembership(editor, before, numbered));
-  if (before === undefined) return { descriptor: table, needsSnapshot: table.family !== undefined };
+  if (before === undefined) return { descriptor: table };
   if (editor.ports.isChanging(table.id) && !isSameShape(before, table))
     editor.requireNotInUse(table, 'alter');
   // A move has locked the table under its old storage id, and no other transaction knows the new one.

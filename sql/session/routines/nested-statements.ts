@@ -60,8 +60,9 @@ export function* runPlanned(
   statement: NestedStatement<Plan>,
   caller: Caller,
 ): Steps<NestedRows> {
-  if (ctx.block?.hasNewAdvisoryLock === true && wantsNewerSnapshot(ctx))
-    yield* tryNewerSnapshot(ctx.block);
+  const { block } = ctx;
+  if (block && (block.hasNewAdvisoryLock || block.hasSkippedAdvance) && wantsNewerSnapshot(ctx))
+    yield* tryNewerSnapshot(block);
   const first = yield* firstPlanOf(ctx, statement, false);
   const plan = first.classify ? yield* variantFor(ctx, statement, first) : first;
   const { inserts } = caller;

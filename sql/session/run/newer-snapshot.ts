@@ -24,9 +24,9 @@ export const IS_MISSING: ReadonlySet<string> = new Set([
  * Returns whether the next statement should first try to advance the snapshot. It should see what the previous holder
  * of a new advisory lock has committed. And a block that has read only the catalog has no reason to keep its snapshot.
  */
-export function wantsNewerSnapshot({ block, settings }: BlockContext): boolean {
+export function wantsNewerSnapshot({ block, settings }: BlockContext, usesRows = true): boolean {
   if (block === undefined || !canAdvance(block)) return false;
-  if (block.hasNewAdvisoryLock) return true;
+  if (block.hasNewAdvisoryLock || (block.hasSkippedAdvance && usesRows)) return true;
   return !block.txn.hasUsedTables && !hasStableCatalog(block, settings);
 }
 
@@ -49,7 +49,7 @@ export function canAdvance(block: TransactionBlock): boolean {
 
 /** Returns the conflict that keeps the snapshot where it is, if there is one. */
 export function* tryNewerSnapshot(block: TransactionBlock): Steps<KvError | undefined> {
-  block.hasNewAdvisoryLock = false;
+  block.hasNewAdvisoryLock = block.hasSkippedAdvance = false;
   const conflict = yield* wait(block.txn.tryAdvance());
   if (conflict === undefined) block.catalog.useNewest();
   return conflict;

@@ -213,7 +213,8 @@ export class StatementLifecycle {
       const usesData = !traits.keepsBlockFresh && !traits.isAllowedInFailedBlock;
       if (usesData && traits.dataStatement === undefined && startsTurn(ctx, job, traits))
         yield* takeTurn(ctx, []);
-      if (usesData && wantsNewerSnapshot(ctx)) yield* tryNewerSnapshot(must(ctx.block));
+      if (usesData && wantsNewerSnapshot(ctx, traits.dataStatement !== undefined))
+        yield* tryNewerSnapshot(must(ctx.block));
       const source = this.#joinBlock(statement, traits, job, mode);
       if (ctx.reruns.clockReader !== undefined && !traits.keepsBlockFresh && ctx.reruns.isDue)
         yield* protectBeforeClock(ctx, statement);

@@ -74,7 +74,8 @@ export function* runSchemaChange(
       `cannot execute ${tag} in a read-only transaction`,
     );
   }
-  const run = (hooks: RunHooks): Steps<Applied> => applyChange(ctx, job, { apply, events }, hooks);
+  const run = (hooks: RunHooks): Steps<Applied> =>
+    applyChange(ctx, job, { apply, events }, () => ({ fillsLater: endsLater, ...hooks() }));
   const builds: NamedBuild[] = [];
   const inTransaction = (rowsOf?: EditorHooks['rowsOf']): Steps<Applied> =>
     run(() => {
@@ -131,12 +132,14 @@ function* attempt(run: ChangeRun): Steps<Applied | undefined> {
     note: (notice) => notices.push(notice),
     ...hooks(),
   });
+  const isFirstChange = !block.catalog.hasChanged;
   if (!block.isReadOnly) yield* migrateCatalog(editor);
   yield* ctx.routines.around([], applyOrRestart(run, editor));
   yield* propagateToChildren(editor);
   yield* updateWriteRefusals(editor);
   // New refusals of a partitioned table are a new definition, which its partitions record.
   yield* propagateToChildren(editor);
+  block.hasSkippedAdvance ||= editor.hasNewObject && !isFirstChange;
   return { editor, notices };
 }
 

@@ -35,6 +35,7 @@ export interface EditorHooks {
   readonly rowsOf?: ((ports: RewritePorts) => SchemaRows) | undefined;
   readonly repeatedIds?: RepeatedIds | undefined;
   readonly journal?: DdlJournal | undefined;
+  readonly fillsLater?: boolean;
 }
 
 export function makeEditor(
@@ -47,6 +48,7 @@ export function makeEditor(
     moveLater,
     repeatedIds,
     journal,
+    fillsLater = false,
     rowsOf = (ports) => new TableRewrite(ports),
   }: EditorHooks,
 ): SchemaEditor {
@@ -104,6 +106,7 @@ export function makeEditor(
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds.forSession(ctx.signal),
     copy: block.copy,
+    fillsLater,
     journal,
     repeatedIds,
     versionsDefinitions: kv.shortcuts['partition-fences'],

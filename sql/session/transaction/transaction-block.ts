@@ -64,6 +64,8 @@ export class TransactionBlock {
   readonly drawOrder: DrawOrder;
   /** True if the block has acquired an advisory lock since it last tried to advance its snapshot. */
   hasNewAdvisoryLock = false;
+  /** True if it has since created an object without a table lock. Its next query advances the snapshot instead. */
+  hasSkippedAdvance = false;
   /** The number of statements of routines that have used a table, or were neither queries nor row changes. */
   routineAccessCount = 0;
   /** True once an expression has read a value of this session or node, such as `currval` or a setting. */
