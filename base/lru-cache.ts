@@ -32,6 +32,10 @@ export class LruCache<K, V> {
     return this.#entries.values();
   }
 
+  entries(): Iterable<readonly [K, V]> {
+    return this.#entries.entries();
+  }
+
   evictOldest(): void {
     const oldest = this.#entries.keys().next();
     if (oldest.done !== true) this.delete(oldest.value);

@@ -27,6 +27,7 @@ import {
   isAutomatic,
   reservationOf,
 } from './contention-policy.ts';
+import type { FormerCrowd } from './hot-rows.ts';
 import { CROWDED_MS, HotRows } from './hot-rows.ts';
 import type { Mechanism } from './mechanisms.ts';
 
@@ -73,6 +74,15 @@ interface Table extends TableRecord, ReadSite {
   hasHadBurst: boolean;
   /** Resolves when the other nodes have learned that the table's writers must wait for their locks. */
   withdrawal: Promise<void> | undefined;
+}
+
+/** A copy of a node's records as plain data. Its times count from the moment of the copy. */
+export interface LearnedContention {
+  readonly tables: readonly (ReadSite &
+    Pick<Table, 'freeCommits' | 'hasHadBurst' | 'deferredUntilMs'>)[];
+  readonly sites: readonly Site[];
+  readonly misses: readonly (Pick<Site, 'runs' | 'written'> & { readonly key: string })[];
+  readonly crowds: readonly FormerCrowd[];
 }
 
 export interface ContentionSettings {
@@ -343,6 +353,41 @@ export class ContentionTracker {
       .map(sharedPartOf);
   }
 
+  /** Unlike `all`, this includes the counts that nodes do not share. */
+  learned(): LearnedContention {
+    const now = this.#env.clock.wallMs();
+    return {
+      tables: Array.from(this.#tables.values(), (table) => {
+        const { freeCommits, hasHadBurst } = table;
+        const counts = { freeCommits, hasHadBurst, deferredUntilMs: table.deferredUntilMs - now };
+        return Object.assign(shifted(table, -now), counts);
+      }),
+      sites: Array.from(this.#sites.values(), (site) =>
+        Object.assign(shifted(site, -now), { runs: site.runs, cyclic: site.cyclic }),
+      ),
+      misses: Array.from(this.#misses.entries(), ([key, { runs, written }]) => {
+        return { key, runs, written };
+      }),
+      crowds: this.hotRows.formerCrowds(),
+    };
+  }
+
+  /** Adds the evidence of a copy, and replaces this node's counts with the copy's. */
+  inherit({ tables, sites, misses, crowds }: LearnedContention): void {
+    const now = this.#env.clock.wallMs();
+    this.merge([...tables, ...sites].map((record) => shifted(record, now)));
+    for (const { table, freeCommits, hasHadBurst, deferredUntilMs } of tables) {
+      const counts = { freeCommits, hasHadBurst, deferredUntilMs: deferredUntilMs + now };
+      Object.assign(this.#table(table), counts);
+    }
+    for (const { statement, table, written, writing, runs, cyclic } of sites) {
+      const counts = { written, writing, runs, cyclic };
+      Object.assign(this.#site(statement, table, written, writing), counts);
+    }
+    for (const { key, runs, written } of misses) this.#misses.set(key, { runs, written });
+    this.hotRows.inherit(crowds);
+  }
+
   /** Records the evidence, and sends it to the other nodes. Returns false if it was known already. */
   #share(record: ReadSite, evidence: Evidence, lastsMs = LASTS_MS[evidence]): boolean {
     const now = this.#env.clock.wallMs();
@@ -408,6 +453,11 @@ function isContended(table: TableRecord, nowMs: number): boolean {
 
 function keyOf(statement: string, tableId: number): string {
   return `${tableId} ${statement}`;
+}
+
+function shifted({ statement, table, until, written, writing }: ReadSite, ms: number): ReadSite {
+  const expiries = Object.entries(until).map(([name, at]) => [name, Math.round(at + ms)] as const);
+  return { statement, table, until: Object.fromEntries(expiries), written, writing };
 }
 
 function sharedPartOf({ statement, table, until, written, writing }: ReadSite): ReadSite {

@@ -53,6 +53,13 @@ export interface HotReport {
   readonly isCrowded?: boolean;
 }
 
+/** A table that was crowded, and for how much longer the node remembers that. */
+export interface FormerCrowd {
+  readonly tableId: number;
+  readonly queueId: number;
+  readonly leftMs: number;
+}
+
 interface HotTable {
   readonly tableId: number;
   queueId: number;
@@ -131,6 +138,19 @@ export class HotRows {
   formerQueueOf(tableId: number): number | undefined {
     const former = this.#formerCrowds.get(tableId);
     return former && former.untilMs > this.#env.clock.monotonicMs() ? former.queueId : undefined;
+  }
+
+  formerCrowds(): FormerCrowd[] {
+    const now = this.#env.clock.monotonicMs();
+    return Array.from(this.#formerCrowds.entries(), ([tableId, { queueId, untilMs }]) => {
+      return { tableId, queueId, leftMs: untilMs - now };
+    });
+  }
+
+  inherit(crowds: readonly FormerCrowd[]): void {
+    const now = this.#env.clock.monotonicMs();
+    for (const { tableId, queueId, leftMs } of crowds)
+      this.#formerCrowds.set(tableId, { queueId, untilMs: now + leftMs });
   }
 
   isHot(tableId: number, key: Key): boolean {

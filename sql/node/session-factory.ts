@@ -3,6 +3,7 @@
  * caches, and connects them to the features above them.
  */
 import { cancellationOf } from '../../base/cancellation.ts';
+import type { LearnedContention } from '../../base/contention/contention-tracker.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import type { Publishers } from '../../base/publishers.ts';
@@ -13,6 +14,7 @@ import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from '../session/evaluation/backend-signals.ts';
 import { CoordService } from '../coord-extension/coord-service.ts';
 import { FailedBlocks } from '../session/conflicts/failed-blocks.ts';
+import type { LearnedRuns } from '../session/conflicts/first-runs.ts';
 import { FirstRuns } from '../session/conflicts/first-runs.ts';
 import { LearnedReadsStore } from '../session/conflicts/learned-reads-store.ts';
 import { Fingerprints } from '../session/conflicts/fingerprints.ts';
@@ -113,6 +115,12 @@ export interface SessionFactoryOptions {
   readonly plansMax?: number;
   /** Settings whose values this node determines, such as its connection limit and its port. */
   readonly serverSettings?: ReadonlyMap<string, string>;
+}
+
+/** What a node has learned about its workload, and keeps only in memory. */
+export interface Learned {
+  readonly contention: LearnedContention;
+  readonly firstRuns: LearnedRuns;
 }
 
 export class SqlSessionFactory implements SessionFactory {
@@ -244,6 +252,17 @@ export class SqlSessionFactory implements SessionFactory {
   /** Creates the service that keeps the learned reservations across restarts. The caller must start it. */
   learnedReadsStore(onError: (error: unknown) => void): LearnedReadsStore {
     return new LearnedReadsStore(this.#shared, onError);
+  }
+
+  learned(): Learned {
+    const { kv, firstRuns } = this.#shared;
+    return { contention: kv.contention.learned(), firstRuns: firstRuns.learned() };
+  }
+
+  /** Takes over what a node with the same data has learned. */
+  inherit({ contention, firstRuns }: Learned): void {
+    this.#shared.kv.contention.inherit(contention);
+    this.#shared.firstRuns.inherit(firstRuns);
   }
 
   /** Releases all preallocated sequence values, so that a restart from the stored state leaves no gaps. */

@@ -8,6 +8,7 @@ import { MemoryStores } from '../app/sim/memory-stores.ts';
 import { must } from '../../base/assert.ts';
 import type { Random } from '../../base/env/env.ts';
 import { nodeId } from '../../base/ids.ts';
+import type { Learned } from '../../sql/node/session-factory.ts';
 import { DatabaseError } from './database-error.ts';
 import { ClusterNetwork } from './cluster-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';
@@ -25,6 +26,11 @@ export interface Image {
    * the image for all later ones.
    */
   isRaw: boolean;
+  /**
+   * What the running nodes had learned. Every new node inherits all of it, because a node may not have told the others
+   * yet. The first node comes last, because it serves most clients and so has the best counts.
+   */
+  readonly learned: readonly Learned[];
 }
 
 export interface ClusterRuntimeOptions {
@@ -46,7 +52,7 @@ const SETTLE_MAX_MS = 30_000;
 const NOTICE_MS = 2500;
 
 export function emptyImage(size: number): Image {
-  return { storages: Array.from({ length: size }, emptyStorage), isRaw: false };
+  return { storages: Array.from({ length: size }, emptyStorage), isRaw: false, learned: [] };
 }
 
 export class ClusterRuntime {
@@ -84,8 +90,9 @@ export class ClusterRuntime {
       onAnswer: () => (this.#image = undefined),
       onFatal,
     };
+    const past = { aloneSinceMs: LONG_AGO_MS, learned: image.learned };
     for (const [i, storage] of image.storages.entries()) {
-      this.#runs.set(i + 1, new NodeRun(i + 1, this.#environment, storage, LONG_AGO_MS));
+      this.#runs.set(i + 1, new NodeRun(i + 1, this.#environment, storage, past));
     }
   }
 
@@ -133,7 +140,8 @@ export class ClusterRuntime {
     const kept = this.#crashed.get(node);
     if (kept === undefined) return;
     this.#crashed.delete(node);
-    this.#runs.set(node, new NodeRun(node, this.#environment, kept.storage, kept.sinceMs));
+    const past = { aloneSinceMs: kept.sinceMs, learned: [] };
+    this.#runs.set(node, new NodeRun(node, this.#environment, kept.storage, past));
   }
 
   /** Waits until the cluster is ready, and checkpoints a raw image. Must be called before any other use. */
@@ -174,7 +182,8 @@ export class ClusterRuntime {
     // Usually there is nothing to prepare, and the nodes need not be woken.
     await promisesDrained();
     if (!isDone()) await this.timeline.settle(NOTICE_MS, isDone);
-    return { storages: this.#storages(), isRaw: true };
+    const learned = this.nodes.toReversed().flatMap((node) => this.#runs.get(node)?.learned() ?? []);
+    return { storages: this.#storages(), isRaw: true, learned };
   }
 
   #storages(): Storage[] {

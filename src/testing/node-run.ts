@@ -17,6 +17,7 @@ import type { MembershipRecord } from '../../cluster/membership/membership-recor
 import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
+import type { Learned } from '../../sql/node/session-factory.ts';
 import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import type { ClusterNetwork } from './cluster-network.ts';
@@ -41,6 +42,13 @@ export interface NodeEnvironment {
   /** Called whenever the node writes to a client, which may acknowledge a commit. */
   readonly onAnswer: () => void;
   readonly onFatal: (error: unknown) => void;
+}
+
+export interface NodePast {
+  /** The monotonic time at which the node's previous incarnation ended. */
+  readonly aloneSinceMs: number;
+  /** What the node inherits. Where the entries disagree, the last one counts. */
+  readonly learned: readonly Learned[];
 }
 
 /** An image is taken without a checkpoint if the forks have at most this many bytes to replay. */
@@ -72,14 +80,13 @@ export class NodeRun {
   #sessions: SqlSessionFactory | undefined;
   #isAlive = true;
 
-  /** `aloneSinceMs` is the monotonic time at which the node's previous incarnation ended. */
-  constructor(id: number, around: NodeEnvironment, storage: Storage, aloneSinceMs: number) {
+  constructor(id: number, around: NodeEnvironment, storage: Storage, past: NodePast) {
     this.#id = id;
     this.#environment = around;
     this.#disk = storage.disk.copy();
     this.#engine = storage.engine.copy();
     this.#membership = storage.roster;
-    this.#start(aloneSinceMs).catch(this.#onFatal);
+    this.#start(past).catch(this.#onFatal);
   }
 
   /** Whether the node accepts clients. */
@@ -95,6 +102,10 @@ export class NodeRun {
   /** Returns a copy of the node's storage, as a power failure would leave it. */
   storage(): Storage {
     return { disk: this.#disk.copy(), engine: this.#engine.copy(), roster: this.#membership };
+  }
+
+  learned(): Learned | undefined {
+    return this.#sessions?.learned();
   }
 
   /**
@@ -132,7 +143,7 @@ export class NodeRun {
     if (this.#isAlive) this.#environment.onFatal(error);
   };
 
-  async #start(aloneSinceMs: number): Promise<void> {
+  async #start({ aloneSinceMs, learned }: NodePast): Promise<void> {
     const { timeline, random } = this.#environment;
     const scheduler = this.#scheduler();
     const env: Env = {
@@ -176,6 +187,7 @@ export class NodeRun {
         this.#onFatal(new Error(`node ${this.#id} is no longer a member of the cluster`)),
       onFatal: this.#onFatal,
     });
+    for (const each of learned) this.#sessions?.inherit(each);
     await node.start();
     this.#node = node;
     new GarbageSweeper(node.kv, env).start();

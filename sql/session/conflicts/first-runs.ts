@@ -26,6 +26,9 @@ export interface FirstRunsQuestion {
   readonly readOnly?: readonly string[];
 }
 
+/** The sites that have ended, as plain data. */
+export type LearnedRuns = readonly { readonly site: string; readonly isReadOnly: boolean }[];
+
 interface Ended {
   /** True while no transaction of the site has written. */
   readonly isReadOnly: boolean;
@@ -109,6 +112,14 @@ export class FirstRuns {
     for (const site of begun) this.#enter(site, { hasRival: false });
     const readers = new Set(readOnly);
     for (const site of ended) this.#record(site, readers.has(site));
+  }
+
+  learned(): LearnedRuns {
+    return Array.from(this.#ended.entries(), ([site, { isReadOnly }]) => ({ site, isReadOnly }));
+  }
+
+  inherit(runs: LearnedRuns): void {
+    for (const { site, isReadOnly } of runs) this.#record(site, isReadOnly);
   }
 
   /** Returns whether the record has changed. */
