@@ -109,7 +109,9 @@ function* decide(
   if (known !== undefined) return known;
   const now = must(txn.snapshotTs);
   const { id, startedAt } = question;
-  if (startedAt !== null && startedAt < microsOfTimestamp(addMs(now, -RETENTION_MS))) {
+  const offsetMicros = BigInt(Math.round(ctx.time.statement.dateOffsetMs * 1000));
+  const oldest = microsOfTimestamp(addMs(now, -RETENTION_MS)) + offsetMicros;
+  if (startedAt !== null && startedAt < oldest) {
     const message = `the outcome of transaction "${id}" is no longer known`;
     throw new SqlError(SQLSTATE.OBJECT_NOT_IN_PREREQUISITE_STATE, message, {
       detail: 'It started more than 24 hours ago, so its outcome may have been deleted.',

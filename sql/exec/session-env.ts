@@ -19,6 +19,11 @@ export interface SessionEnv {
     monotonicMs(): number;
     /** Like `monotonicMs`, but also advances while the machine is suspended. */
     bootMs?(): number;
+    /**
+     * How far `wallMs` is ahead of the clock from which cluster timestamps derive. Only a test that sets the date has
+     * an offset, because timestamps can neither go back nor precede 2025.
+     */
+    dateOffsetMs?(): number;
   };
   readonly random: {
     /** Uniform in [0, 1). */

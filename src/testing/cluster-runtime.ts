@@ -36,6 +36,7 @@ export interface Image {
 export interface ClusterRuntimeOptions {
   readonly pace: Pace;
   readonly wallMs: number;
+  readonly dateOffsetMs: number;
   readonly random: Random;
 }
 
@@ -59,6 +60,8 @@ export class ClusterRuntime {
   readonly timeline: Timeline;
   readonly network: ClusterNetwork;
   readonly nodes: readonly number[];
+  /** The date that SQL shows, minus the nodes' wall clock. That clock versions the data, so it never goes back. */
+  dateOffsetMs: number;
   readonly #environment: NodeEnvironment;
   readonly #runs = new Map<number, NodeRun>();
   /** Storage and crash time of each node that is down. */
@@ -71,12 +74,13 @@ export class ClusterRuntime {
   /** The first fatal error of a node or of this harness. */
   #failure: Error | undefined;
 
-  constructor(image: Image, { pace, wallMs, random }: ClusterRuntimeOptions) {
+  constructor(image: Image, { pace, wallMs, dateOffsetMs, random }: ClusterRuntimeOptions) {
     const onFatal = (cause: unknown): void => {
       this.#failure ??= new Error(`the cluster has failed: ${String(cause)}`, { cause });
       this.close();
     };
     this.#origin = image;
+    this.dateOffsetMs = dateOffsetMs;
     if (pace === 'driven') clearWorkCaches();
     this.timeline = new Timeline(pace, wallMs, onFatal);
     this.nodes = image.storages.map((_, i) => i + 1);
@@ -87,6 +91,7 @@ export class ClusterRuntime {
       network: this.network,
       random,
       stores: new MemoryStores(),
+      dateOffsetMs: () => this.dateOffsetMs,
       onAnswer: () => (this.#image = undefined),
       onFatal,
     };

@@ -6,12 +6,13 @@
 import { EPOCH_UNIX_MS, TICKS_PER_MS, TS_MAX } from '../../base/timestamp.ts';
 import type { Random } from '../../base/env/env.ts';
 import { checkGroups, checkNode, checkOptions, checkPort } from './checks.ts';
+import { unixMsOfDate } from './date.ts';
 import { millisecondsOf } from './duration.ts';
 import { EndpointPool } from './endpoint.ts';
 import { realMs } from './real-time.ts';
 import type { Image } from './cluster-runtime.ts';
 import { ClusterRuntime } from './cluster-runtime.ts';
-import type { Cluster, Duration, ForkOptions } from './types.ts';
+import type { Cluster, DateTime, Duration, ForkOptions } from './types.ts';
 
 /** The initial state of a cluster, to which `reset` returns. */
 export interface Origin {
@@ -21,6 +22,7 @@ export interface Origin {
   /** The cluster's wall clock at the real time `realMs`. */
   readonly wallMs: number;
   readonly realMs: number;
+  readonly dateOffsetMs: number;
 }
 
 const CLOSED = 'the cluster is closed';
@@ -69,13 +71,17 @@ export class ClusterPool extends EndpointPool {
   }
 
   async fork(options: ForkOptions = {}): Promise<Cluster> {
-    checkOptions(options, ['port']);
-    const { port } = options;
+    checkOptions(options, ['port', 'now']);
+    const { port, now } = options;
     checkPort(port);
+    const dateMs = now === undefined ? undefined : unixMsOfDate(now);
     const created = await this.#enqueue(async () => {
       const image = (await this.#runtime?.image()) ?? this.#origin.image;
       this.#checkOpen();
-      const origin = { ...this.#origin, image, wallMs: this.#wallMs(), realMs: realMs() };
+      const wallMs = this.#wallMs();
+      const dateOffsetMs =
+        dateMs === undefined ? (this.#runtime ?? this.#origin).dateOffsetMs : dateMs - wallMs;
+      const origin = { ...this.#origin, image, wallMs, realMs: realMs(), dateOffsetMs };
       const fork: ClusterPool = new ClusterPool(origin, () => this.#forks.delete(fork));
       this.#forks.add(fork);
       return fork;
@@ -118,6 +124,11 @@ export class ClusterPool extends EndpointPool {
       }
       await timeline.advance(ms);
     });
+  }
+
+  async setTime(now: DateTime): Promise<void> {
+    const dateMs = unixMsOfDate(now);
+    await this.#withForks((room) => void (room.dateOffsetMs = dateMs - room.timeline.wallMs));
   }
 
   close(): Promise<void> {
@@ -164,8 +175,8 @@ export class ClusterPool extends EndpointPool {
 
   async #started(): Promise<ClusterRuntime> {
     if (this.#runtime !== undefined) return this.#runtime;
-    const { image, pace, random } = this.#origin;
-    const room = new ClusterRuntime(image, { pace, wallMs: this.#wallMs(), random });
+    const { image, pace, dateOffsetMs, random } = this.#origin;
+    const room = new ClusterRuntime(image, { pace, wallMs: this.#wallMs(), dateOffsetMs, random });
     this.#runtime = room;
     await room.open();
     this.#checkOpen();
@@ -188,7 +199,7 @@ export class ClusterPool extends EndpointPool {
   }
 
   async #withForks(
-    act: (room: ClusterRuntime, cluster: ClusterPool) => Promise<void>,
+    act: (room: ClusterRuntime, cluster: ClusterPool) => Promise<void> | undefined,
   ): Promise<void> {
     await this.#enqueue(async () => act(await this.#started(), this));
     for (const fork of [...this.#forks]) {

@@ -9,6 +9,7 @@ export { ExploreError } from './explore/explore-error.ts';
 export type {
   Cluster,
   ClusterOptions,
+  DateTime,
   Duration,
   Endpoint,
   ExploreOptions,

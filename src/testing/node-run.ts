@@ -14,6 +14,7 @@ import type { MemoryStores } from '../app/sim/memory-stores.ts';
 import { MemoryScratch } from '../app/sim/memory-scratch.ts';
 import { NO_USAGE, silentLogger, sleepWith } from '../app/sim/world.ts';
 import type { MembershipRecord } from '../../cluster/membership/membership-record.ts';
+import type { SessionEnv } from '../../sql/exec/session-env.ts';
 import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
@@ -39,6 +40,7 @@ export interface NodeEnvironment {
   readonly network: ClusterNetwork;
   readonly random: Random;
   readonly stores: MemoryStores;
+  readonly dateOffsetMs: () => number;
   /** Called whenever the node writes to a client, which may acknowledge a commit. */
   readonly onAnswer: () => void;
   readonly onFatal: (error: unknown) => void;
@@ -144,7 +146,7 @@ export class NodeRun {
   };
 
   async #start({ aloneSinceMs, learned }: NodePast): Promise<void> {
-    const { timeline, random } = this.#environment;
+    const { timeline, random, dateOffsetMs } = this.#environment;
     const scheduler = this.#scheduler();
     const env: Env = {
       clock: timeline.clock,
@@ -153,6 +155,10 @@ export class NodeRun {
       scheduler,
       log: silentLogger,
       counters: new Counters(),
+    };
+    const sqlEnv: SessionEnv = {
+      ...env,
+      clock: { ...env.clock, wallMs: () => env.clock.wallMs() + dateOffsetMs(), dateOffsetMs },
     };
     const scratch = new MemoryScratch();
     const node = await QuorateNode.open(this.#config(), {
@@ -171,7 +177,7 @@ export class NodeRun {
       usage: () => NO_USAGE,
       backup: this.#environment.stores.ports(),
       makeSessions: (kv, isReady, backups) =>
-        (this.#sessions = new SqlSessionFactory(kv, env, {
+        (this.#sessions = new SqlSessionFactory(kv, sqlEnv, {
           planner: new Planner(),
           databases: FIRST_DATABASE_NAMES,
           isReady,

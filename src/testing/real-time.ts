@@ -14,6 +14,7 @@ export function realMs(): number {
   return uptime() * 1000;
 }
 
+export const RealDate = Date;
 export const realWallMs = Date.now;
 
 /** Yields to the event loop, so that other sockets and timers can run. */

@@ -7,6 +7,8 @@ import type { FieldDef, Pool, PoolClient } from 'pg';
 export interface ForkOptions {
   /** The port of `url` on 127.0.0.1, which is then opened immediately. Default: any free port, opened on first use. */
   readonly port?: number | undefined;
+  /** The date and time at which the clock starts. Default: that of the original for a fork, and else the machine's. */
+  readonly now?: DateTime | undefined;
 }
 
 export interface ClusterOptions extends ForkOptions {
@@ -21,6 +23,9 @@ export interface ClusterOptions extends ForkOptions {
 
 /** A number of milliseconds, or a text such as `'250 ms'`, `'10 minutes'` or `'1 day 2 hours'`. */
 export type Duration = number | string;
+
+/** A `Date`, Unix milliseconds, or an ISO 8601 text such as `'2020-02-29T12:00:00Z'`. The years are 1970 to 9999. */
+export type DateTime = Date | number | string;
 
 export type Row = Record<string, unknown>;
 
@@ -88,8 +93,8 @@ type AsyncDisposal = SymbolConstructor extends { readonly asyncDispose: infer Ke
   : object;
 
 /**
- * An in-memory cluster. Faults, `advance` and `close` apply to the cluster and all its forks, but never to the cluster
- * that it was forked from.
+ * An in-memory cluster. Faults, `advance`, `setTime` and `close` apply to the cluster and all its forks, but never to
+ * the cluster that it was forked from.
  */
 export interface Cluster extends Endpoint, AsyncDisposal {
   /** The ids of the cluster's nodes. */
@@ -118,6 +123,8 @@ export interface Cluster extends Endpoint, AsyncDisposal {
   restart(node: number): Promise<void>;
   /** Advances the cluster's time by `duration` without waiting for that much real time. */
   advance(duration: Duration): Promise<void>;
+  /** Sets the date and time that SQL shows, forward or back. Unlike in `advance`, no time passes for timeouts. */
+  setTime(now: DateTime): Promise<void>;
   close(): Promise<void>;
 }
 

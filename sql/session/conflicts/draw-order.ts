@@ -79,8 +79,9 @@ export class DrawOrder {
     let { start } = this.draws;
     if (snapshotTs !== undefined && snapshotTs > start.ts && snapshotTs <= statement.ts) {
       // A commit's timestamp has only the millisecond of its clock readings, so round up.
-      const ms = Math.min(Math.floor(unixMsOf(snapshotTs)) + 1, statement.ms);
-      start = { ms: Math.max(ms, start.ms), ts: snapshotTs };
+      const { dateOffsetMs } = statement;
+      const ms = Math.min(Math.floor(unixMsOf(snapshotTs)) + 1 + dateOffsetMs, statement.ms);
+      start = { ms: Math.max(ms, start.ms), ts: snapshotTs, dateOffsetMs };
     }
     const nowTs = start.ts;
     this.draws = { start, nowTs, clockTs, sequences, firstTs: minTimestamp(firstTs, nowTs), idTs };

@@ -62,7 +62,7 @@ export class FirstRuns {
   needsTrial(site: string, tableId: number, blockStartMs: number): boolean {
     const ended = this.#ended.get(site);
     if (ended?.isReadOnly === true) return false;
-    const isTried = ended !== undefined && ended.sinceMs <= blockStartMs;
+    const isTried = ended !== undefined && ended.sinceMs <= this.#withoutOffset(blockStartMs);
     if (isTried && !this.#kv.contention.isFirstBurst(tableId)) return false;
     if (this.#kv.contention.isOff('first-run')) return false;
     return this.#kv.clusterVersion() >= SINCE.trialReservations;
@@ -129,8 +129,13 @@ export class FirstRuns {
     this.#begun.delete(site);
     this.#ended.set(site, {
       isReadOnly,
-      sinceMs: known?.sinceMs ?? Math.floor(this.#env.clock.wallMs()),
+      sinceMs: known?.sinceMs ?? Math.floor(this.#withoutOffset(this.#env.clock.wallMs())),
     });
     return true;
+  }
+
+  /** Setting the date back must not make a site new again. */
+  #withoutOffset(ms: number): number {
+    return ms - (this.#env.clock.dateOffsetMs?.() ?? 0);
   }
 }

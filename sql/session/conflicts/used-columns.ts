@@ -145,7 +145,7 @@ export class UsedColumns {
         (!isTemporalType(type) && mayDerive((each) => takesDefault(each, drawn.sequence))) ||
         (mayCopyNumber && contains((text) => hasNumber(text, drawn))),
     );
-    const untilMs = unixMsOf(txn.snapshotTs ?? draws.start.ts);
+    const untilMs = unixMsOf(txn.snapshotTs ?? draws.start.ts) + draws.start.dateOffsetMs;
     const isTime =
       origins.has('now') ||
       (origins.has('routine') && !isPosition) ||

@@ -222,7 +222,7 @@ export class SessionEvalContext implements EvalContext {
   ascendingNanos(step: bigint): bigint {
     const nanos = this.clockMicros() * 1000n;
     return this.#ctx.recorder.drawOrdered('ascending clock', () =>
-      this.#ctx.random.ascending(nanos, step),
+      this.#ctx.random.ascending(nanos, step, this.#env.clock.dateOffsetMs?.() ?? 0),
     );
   }
 

@@ -11,6 +11,8 @@ import type { SessionEnv } from '../../exec/session-env.ts';
 export interface Moment {
   readonly ms: number;
   readonly ts: Timestamp;
+  /** Add this to the Unix time of a timestamp to compare it with `ms`. */
+  readonly dateOffsetMs: number;
 }
 
 type ClusterClock = Pick<KvClient, 'now' | 'timeOfDay'>;
@@ -31,7 +33,8 @@ export class MessageTime {
   }
 
   read(): Moment {
-    return { ms: this.#kv.timeOfDay(this.#clock.wallMs()), ts: this.#kv.now() };
+    const dateOffsetMs = this.#clock.dateOffsetMs?.() ?? 0;
+    return { ms: this.#kv.timeOfDay(this.#clock.wallMs()), ts: this.#kv.now(), dateOffsetMs };
   }
 
   /** Records the arrival time of a client message. */

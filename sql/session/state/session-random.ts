@@ -6,6 +6,7 @@ export type RandomMark = SeededRandom | undefined;
 export class SessionRandom {
   #seeded: SeededRandom | undefined;
   #lastNanos: bigint | undefined;
+  #dateOffsetMs = 0;
 
   seed(seed: number): void {
     this.#seeded = new SeededRandom(seed);
@@ -20,7 +21,10 @@ export class SessionRandom {
     return this.#seeded?.nextBits();
   }
 
-  ascending(nanos: bigint, step: bigint): bigint {
+  /** The values start again when a test has set the date. */
+  ascending(nanos: bigint, step: bigint, dateOffsetMs: number): bigint {
+    if (dateOffsetMs !== this.#dateOffsetMs) this.#lastNanos = undefined;
+    this.#dateOffsetMs = dateOffsetMs;
     const least = this.#lastNanos === undefined ? nanos : this.#lastNanos + step;
     return (this.#lastNanos = nanos > least ? nanos : least);
   }

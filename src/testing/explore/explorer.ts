@@ -64,6 +64,7 @@ class Explorer {
     const room = new ClusterRuntime(start.image, {
       pace: 'virtual',
       wallMs: start.wallMs,
+      dateOffsetMs: start.dateOffsetMs,
       random: randomOf(0, 0),
     });
     try {
@@ -159,11 +160,14 @@ async function startOf(scenario: Scenario, nodes: number): Promise<Start> {
     random: randomOf(0, 3),
     wallMs: WALL_MS,
     realMs: realMs(),
+    dateOffsetMs: 0,
   });
   try {
     await scenario.setup?.(await cluster.publish(undefined));
     const room = await cluster.start();
-    return { image: await room.image(), wallMs: Math.ceil(room.timeline.wallMs / 1000) * 1000 };
+    const image = await room.image();
+    const wallMs = Math.ceil(room.timeline.wallMs / 1000) * 1000;
+    return { image, wallMs, dateOffsetMs: room.dateOffsetMs };
   } finally {
     await cluster.close();
   }

@@ -134,7 +134,8 @@ export class Replayer {
   ): Promise<Replayed> {
     const wallMs = this.#start.wallMs + (isShifted ? LATER_MS : 0);
     const random = randomOf(0, Number(isShifted));
-    const room = new ClusterRuntime(this.#start.image, { pace: 'virtual', wallMs, random });
+    const { image, dateOffsetMs } = this.#start;
+    const room = new ClusterRuntime(image, { pace: 'virtual', wallMs, dateOffsetMs, random });
     try {
       await room.open();
       const own = await Connection.open(room, 1);

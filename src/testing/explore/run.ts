@@ -15,6 +15,7 @@ import type { HistoryEvent } from './history.ts';
 export interface Start {
   readonly image: Image;
   readonly wallMs: number;
+  readonly dateOffsetMs: number;
 }
 
 const DELAY_MIN_MS = 0.1;
@@ -42,11 +43,12 @@ export class Run {
   readonly #plan: Plan;
   #isPartitioned = false;
 
-  constructor({ image, wallMs }: Start, plan: Plan) {
+  constructor({ image, wallMs, dateOffsetMs }: Start, plan: Plan) {
     this.#plan = plan;
     this.room = new ClusterRuntime(image, {
       pace: 'virtual',
       wallMs,
+      dateOffsetMs,
       random: randomOf(plan.seed, 1),
     });
     this.actors = plan.clients.map((client) => new Actor(this.room, this.history, client));
