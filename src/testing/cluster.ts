@@ -9,10 +9,11 @@ import { checkGroups, checkNode, checkOptions, checkPort } from './checks.ts';
 import { unixMsOfDate } from './date.ts';
 import { millisecondsOf } from './duration.ts';
 import { EndpointPool } from './endpoint.ts';
+import { imageNameOf, writeImage } from './image-file.ts';
 import { realMs } from './real-time.ts';
 import type { Image } from './cluster-runtime.ts';
 import { ClusterRuntime } from './cluster-runtime.ts';
-import type { Cluster, DateTime, Duration, ForkOptions } from './types.ts';
+import type { Cluster, DateTime, Duration, ForkOptions, ImageFile } from './types.ts';
 
 /** The initial state of a cluster, to which `reset` returns. */
 export interface Origin {
@@ -87,6 +88,22 @@ export class ClusterPool extends EndpointPool {
       return fork;
     });
     return created.publish(port);
+  }
+
+  async saveImage(target: ImageFile): Promise<void> {
+    const name = imageNameOf(target);
+    await this.#enqueue(async () => {
+      const image = (await this.#runtime?.image()) ?? this.#origin.image;
+      // Replay the logs here, so that the clusters that start from the file need not.
+      const options = { ...this.#origin, pace: 'virtual', wallMs: this.#wallMs() } as const;
+      const room = new ClusterRuntime(image, options);
+      try {
+        await room.open();
+      } finally {
+        room.close();
+      }
+      await writeImage(name, { image, wallMs: room.timeline.wallMs });
+    });
   }
 
   reset(): Promise<void> {

@@ -6,6 +6,7 @@ export { createCluster } from './create-cluster.ts';
 export { DatabaseError } from './database-error.ts';
 export { explore } from './explore/entry-point.ts';
 export { ExploreError } from './explore/explore-error.ts';
+export { ImageError } from './image-error.ts';
 export type {
   Cluster,
   ClusterOptions,
@@ -15,6 +16,7 @@ export type {
   ExploreOptions,
   ExploreResult,
   ForkOptions,
+  ImageFile,
   QueryResult,
   Queryable,
   Row,

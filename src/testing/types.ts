@@ -12,14 +12,22 @@ export interface ForkOptions {
 }
 
 export interface ClusterOptions extends ForkOptions {
-  /** Number of nodes, from 1 to 7. Node ids start at 1. Default: 3. */
+  /** Number of nodes, from 1 to 7. Node ids start at 1. Default: that of the image, or 3. */
   readonly nodes?: number;
+  /** An image from `saveImage` to start from. One that is missing, damaged or outdated causes an `ImageError`. */
+  readonly image?: ImageFile | undefined;
   /**
    * How the cluster's time passes. With `'real'`, the default, it follows the machine's clock. With `'virtual'` it
    * stands still, except that it runs as fast as possible during `advance` and while a statement waits.
    */
   readonly time?: 'real' | 'virtual';
 }
+
+/**
+ * The path of an image, optionally with a key such as a hash of the migrations. If `createCluster` gets a key, it
+ * refuses an image that was saved with another one.
+ */
+export type ImageFile = string | { readonly file: string; readonly key?: string | undefined };
 
 /** A number of milliseconds, or a text such as `'250 ms'`, `'10 minutes'` or `'1 day 2 hours'`. */
 export type Duration = number | string;
@@ -106,10 +114,9 @@ export interface Cluster extends Endpoint, AsyncDisposal {
   node(node: number): Endpoint;
   /** Creates another cluster that starts with the data committed so far. All its nodes are up and connected. */
   fork(options?: ForkOptions): Promise<Cluster>;
-  /**
-   * Restores the initial state and ends all faults. A fork returns to the data it was created with, and any other
-   * cluster becomes empty.
-   */
+  /** Writes what a fork would start with to a file, for the option `image`. The file is replaced atomically. */
+  saveImage(image: ImageFile): Promise<void>;
+  /** Returns to the data and the date with which the cluster was created, and ends all faults. */
   reset(): Promise<void>;
   /**
    * Partitions the network, so that nodes reach only their own group. Nodes that are not listed form one more group.
