@@ -10,13 +10,13 @@ import { yieldToForeground } from './run-queue.ts';
 const TIME_SLICE_MS = 5;
 
 export interface LongWorkPorts {
-  readonly clock: { monotonicMs(): number };
+  readonly clock: { monotonicMs(): number; workMs?(): number };
   readonly scheduler: YieldingScheduler;
 }
 
 export class LongWork {
   readonly #ports: LongWorkPorts;
-  /** Monotonic time at which the current time slice began. */
+  /** When the current time slice began. */
   #begunMs = 0;
 
   constructor(ports: LongWorkPorts) {
@@ -24,9 +24,13 @@ export class LongWork {
   }
 
   *yieldNow(): Steps<void> {
-    const { clock, scheduler } = this.#ports;
-    if (clock.monotonicMs() - this.#begunMs < TIME_SLICE_MS) return;
-    yield* wait(yieldToForeground(scheduler));
-    this.#begunMs = clock.monotonicMs();
+    if (this.#nowMs() - this.#begunMs < TIME_SLICE_MS) return;
+    yield* wait(yieldToForeground(this.#ports.scheduler));
+    this.#begunMs = this.#nowMs();
+  }
+
+  #nowMs(): number {
+    const { clock } = this.#ports;
+    return clock.workMs?.() ?? clock.monotonicMs();
   }
 }

@@ -23,6 +23,8 @@ export interface Clock {
   bootMs(): number;
   /** Grows by the duration of each suspension, to within a second. Setting the wall clock never changes it. */
   suspendedMs?(): number;
+  /** Measures time slices instead of `monotonicMs`. A clock that stands still during computation must provide it. */
+  workMs?(): number;
 }
 
 export interface Random {
@@ -52,6 +54,8 @@ export interface Scheduler {
   deferLast(fn: () => void): void;
   /** The queue that all long work on this event loop shares. A simulated loop has none, because its tasks take no time. */
   readonly runQueue?: RunQueue;
+  /** True if a long iteration cannot make a node miss a deadline. Requests then need no admission control. */
+  readonly isPunctual?: boolean;
   /** Resolves after `delayMs`, or rejects with the signal's reason if it is aborted. */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
 }

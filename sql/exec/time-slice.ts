@@ -10,7 +10,7 @@ import { stepsDone } from '../../base/work-budget.ts';
 const SLICE_STEPS_MAX = 200_000;
 
 interface SlicePorts {
-  readonly clock: { monotonicMs(): number };
+  readonly clock: { monotonicMs(): number; workMs?(): number };
   readonly scheduler: YieldingScheduler;
 }
 
@@ -24,7 +24,8 @@ export class TimeSlice {
   }
 
   spentMs(): number {
-    const nowMs = this.#ports.clock.monotonicMs();
+    const { clock } = this.#ports;
+    const nowMs = clock.workMs?.() ?? clock.monotonicMs();
     if (this.#startMs === undefined) {
       const { scheduler } = this.#ports;
       // A slice that is not granted counts as spent.

@@ -76,10 +76,12 @@ export function runScript(file: string, modules: Modules = {}): LoadedScript {
 
 /**
  * Runs a script and returns its exports. Inside a sandbox such as Jest's, the script is evaluated in that sandbox, so
- * that it uses the sandbox's `Error` and `Date` classes.
+ * that it uses the sandbox's `Error` and `Date` classes. Bun and Deno also evaluate it without a cache, because they
+ * report a version of Node.js whose bytecode they cannot use.
  */
 export function exportsOfScript(file: string): unknown {
-  if (vm.runInThisContext('Object') === Object) {
+  const isNode = !('bun' in process.versions || 'deno' in process.versions);
+  if (isNode && vm.runInThisContext('Object') === Object) {
     ensureCache(file);
     return runScript(file).exports;
   }

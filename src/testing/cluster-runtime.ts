@@ -14,7 +14,7 @@ import { ClusterNetwork } from './cluster-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';
 import type { Storage, NodeEnvironment } from './node-run.ts';
 import { NodeRun, emptyStorage } from './node-run.ts';
-import { promisesDrained } from './real-time.ts';
+import { yieldToEventLoop } from './real-time.ts';
 import type { Pace } from './timeline.ts';
 import { Timeline } from './timeline.ts';
 
@@ -185,9 +185,11 @@ export class ClusterRuntime {
     const serving = [...this.#runs].filter(([node]) => this.canServe(node));
     const isDone = trackSettled(serving.map(([, run]) => run.prepareForImage()));
     // Usually there is nothing to prepare, and the nodes need not be woken.
-    await promisesDrained();
+    await yieldToEventLoop();
     if (!isDone()) await this.timeline.settle(NOTICE_MS, isDone);
-    const learned = this.nodes.toReversed().flatMap((node) => this.#runs.get(node)?.learned() ?? []);
+    const learned = this.nodes
+      .toReversed()
+      .flatMap((node) => this.#runs.get(node)?.learned() ?? []);
     return { storages: this.#storages(), isRaw: true, learned };
   }
 

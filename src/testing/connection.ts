@@ -6,7 +6,7 @@ import type { ServerMessage } from '../app/client/server-messages.ts';
 import { DatabaseError } from './database-error.ts';
 import type { WireValue } from './parameters.ts';
 import type { ClusterRuntime } from './cluster-runtime.ts';
-import { clearRealTimeout, setRealTimeout } from './real-time.ts';
+import { RealTimer } from './real-time.ts';
 
 export type { Answer, TextResult } from '../app/client/client-connection.ts';
 
@@ -135,7 +135,7 @@ export class Connection implements Link {
     const returned = this.#last.then(async () => {
       if (this.#end !== undefined) throw this.#end();
       // The borrower is treated like a driver with a socket: real time passes, and the process stays alive.
-      const keepAlive = setRealTimeout(() => undefined, TIMER_MAX_MS);
+      const keepAlive = new RealTimer(TIMER_MAX_MS, () => undefined);
       this.#runtime.timeline.countSocket(1);
       try {
         await new Promise<void>((resolve) => {
@@ -147,7 +147,7 @@ export class Connection implements Link {
       } finally {
         this.#loan = undefined;
         this.#runtime.timeline.countSocket(-1);
-        clearRealTimeout(keepAlive);
+        keepAlive.cancel();
       }
     });
     this.#last = returned.catch(() => undefined);

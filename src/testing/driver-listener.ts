@@ -5,7 +5,7 @@
 import type net from 'node:net';
 import { createRequire } from 'node:module';
 import { USER } from './connection.ts';
-import { clearRealTimeout, setRealTimeout } from './real-time.ts';
+import { RealTimer } from './real-time.ts';
 import type { RelayTarget } from './relay.ts';
 import { Relay } from './relay.ts';
 
@@ -67,9 +67,9 @@ export class DriverListener {
     const closing = [...this.#relays].flatMap((relay) => relay.takeDisconnect() ?? []);
     if (closing.length === 0) return;
     await new Promise<void>((resolve) => {
-      const timer = setRealTimeout(resolve, DISCONNECT_MAX_MS);
+      const timer = new RealTimer(DISCONNECT_MAX_MS, resolve);
       void Promise.all(closing).then(() => {
-        clearRealTimeout(timer);
+        timer.cancel();
         resolve();
       });
     });
@@ -110,7 +110,7 @@ function urlOf(port: number): string {
 /**
  * Listens on the loopback address and returns the port synchronously. The public `listen` resolves a given host
  * asynchronously, even an IP address, so the port would be known only later. This calls the internal `_listen2`
- * instead, which Node.js keeps for compatibility.
+ * instead, which Node.js keeps for compatibility. Bun lacks it, but its `listen` is synchronous.
  */
 function listenSync(server: net.Server): number {
   const { _listen2: listen } = server as {
@@ -118,8 +118,13 @@ function listenSync(server: net.Server): number {
   };
   // The error event arrives asynchronously. Ignore it, and detect failure below from the missing address.
   server.on('error', () => undefined);
-  listen?.call(server, HOST, 0, 4, BACKLOG);
+  if (listen === undefined) server.listen({ host: HOST, port: 0, backlog: BACKLOG });
+  else listen.call(server, HOST, 0, 4, BACKLOG);
   const address = server.address();
-  if (address === null || typeof address === 'string') throw new Error(`cannot listen on ${HOST}`);
+  if (address === null || typeof address === 'string') {
+    throw new Error(
+      `cannot open a port of ${HOST} on first use; pass the option port: 0 to open it at the start`,
+    );
+  }
   return address.port;
 }

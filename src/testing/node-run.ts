@@ -247,6 +247,8 @@ export class NodeRun {
       defer: (task) => timeline.defer(this.#whileAlive(task)),
       deferLast: (task) => timeline.deferLast(this.#whileAlive(task)),
       sleep: sleepWith(after, () => this.#isAlive),
+      // Admission control would make the order of concurrent statements depend on the machine's load.
+      isPunctual: true,
     };
   }
 }

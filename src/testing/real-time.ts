@@ -1,28 +1,103 @@
 /**
- * The real clock and timers, captured when this module loads. Fake timers that a test installs later do not affect
- * them.
+ * The real clock and timers. A test may install fake ones before or after this module loads:
+ *
+ * - Jest replaces the globals of its sandbox and `process.nextTick`, but not `node:timers`.
+ * - vitest and Sinon also replace the functions of `node:timers`, and keep the originals on their clock.
+ * - `node:test` replaces them too, and hides the originals.
+ * - Bun stops every timer and every monotonic clock, even through functions that were captured earlier.
+ *
+ * None of them affects `scheduler.yield`, or the `Date` of a new context.
  */
 import timers from 'node:timers';
+import { scheduler } from 'node:timers/promises';
+import vm from 'node:vm';
 
-export const { setTimeout: setRealTimeout, clearTimeout: clearRealTimeout } = timers;
-const { setImmediate: setRealImmediate } = timers;
-const nextTick = process.nextTick.bind(process);
+type Timers = Pick<typeof timers, 'setTimeout' | 'clearTimeout'>;
+
+/** Without real timers, the thread blocks for this long between two readings of the clock. */
+const POLL_MS = 0.25;
+
+export const RealDate = vm.runInNewContext('Date') as DateConstructor;
+export const realWallMs = RealDate.now;
+
+const isBun = 'bun' in process.versions;
 const uptime = process.uptime.bind(process);
+const original = originalTimers();
+const bunClock = { wallMs: realWallMs(), ms: 0 };
 
 /** Reads the monotonic clock. Until V8 has optimized it, `performance.now` costs several times as much. */
 export function realMs(): number {
-  return uptime() * 1000;
+  if (!isBun) return uptime() * 1000;
+  const wallMs = realWallMs();
+  bunClock.ms += Math.max(0, wallMs - bunClock.wallMs);
+  bunClock.wallMs = wallMs;
+  return bunClock.ms;
 }
 
-export const RealDate = Date;
-export const realWallMs = Date.now;
-
-/** Yields to the event loop, so that other sockets and timers can run. */
+/** Resolves after all pending microtasks have run, and the process's other sockets and timers have had their turn. */
 export function yieldToEventLoop(): Promise<void> {
-  return new Promise((resolve) => setRealImmediate(resolve));
+  return scheduler.yield();
 }
 
-/** Resolves after all pending microtasks have run. This holds only if it is called from a promise continuation. */
-export function promisesDrained(): Promise<void> {
-  return new Promise((resolve) => nextTick(resolve));
+/** A timer that fake timers do not affect. It keeps the process alive, unless `keepAlive(false)` is called. */
+export class RealTimer {
+  readonly #dueMs: number;
+  readonly #task: () => void;
+  /** Undefined while the timer polls. */
+  #timeout: NodeJS.Timeout | undefined;
+  #isOver = false;
+
+  constructor(delayMs: number, task: () => void) {
+    this.#dueMs = realMs() + delayMs;
+    this.#task = task;
+    if (original === undefined || hasBunStopped()) void this.#poll();
+    else this.#timeout = (0, original.setTimeout)(task, delayMs);
+  }
+
+  /** This also rescues a timer that Bun has stopped since it was set. */
+  keepAlive(isKept: boolean): void {
+    if (this.#timeout !== undefined && hasBunStopped()) {
+      this.#clear();
+      void this.#poll();
+    } else if (isKept) this.#timeout?.ref();
+    else this.#timeout?.unref();
+  }
+
+  cancel(): void {
+    this.#isOver = true;
+    this.#clear();
+  }
+
+  #clear(): void {
+    if (original !== undefined) (0, original.clearTimeout)(this.#timeout);
+    this.#timeout = undefined;
+  }
+
+  async #poll(): Promise<void> {
+    const cell = new Int32Array(new SharedArrayBuffer(4));
+    for (;;) {
+      await yieldToEventLoop();
+      if (this.#isOver) return;
+      if (realMs() >= this.#dueMs) break;
+      Atomics.wait(cell, 0, 0, POLL_MS);
+    }
+    this.#task();
+  }
+}
+
+function hasBunStopped(): boolean {
+  return isBun && (globalThis.setTimeout as { clock?: unknown }).clock === true;
+}
+
+/** Returns undefined if `node:test` has replaced them with its bound methods. */
+function originalTimers(): Timers | undefined {
+  const { setTimeout, clearTimeout } = timers;
+  const { clock } = setTimeout as {
+    clock?: { [Name in keyof Timers as `_${Name}`]?: Timers[Name] };
+  };
+  if (setTimeout.name.startsWith('bound ')) return undefined;
+  return {
+    setTimeout: clock?._setTimeout ?? setTimeout,
+    clearTimeout: clock?._clearTimeout ?? clearTimeout,
+  };
 }

@@ -13,13 +13,7 @@
  * - `driven` moves only on request, so a run depends only on the requests made.
  */
 import type { Clock, Timer } from '../../base/env/env.ts';
-import {
-  clearRealTimeout,
-  yieldToEventLoop,
-  promisesDrained,
-  realMs,
-  setRealTimeout,
-} from './real-time.ts';
+import { RealTimer, realMs, yieldToEventLoop } from './real-time.ts';
 
 export type Pace = 'real' | 'virtual' | 'driven';
 
@@ -49,8 +43,11 @@ const ITERATION_MS = 0.001;
  * node sees a pause.
  */
 const FLOW_MAX_MS = 50;
-/** The loop yields to the real event loop after running for this long. */
-const SLICE_MS = 4;
+/**
+ * Work charged for each check of a time slice when time does not follow the real clock. Long statements then yield, and
+ * do so at the same points in every run.
+ */
+const CHECK_MS = 1 / 16;
 /** Time advances when no work is pending, or after this many busy event-loop iterations. */
 const BUSY_ITERATIONS_MAX = 256;
 /**
@@ -94,7 +91,7 @@ export class Timeline {
   #isRunning = false;
   #isStopped = false;
   /** The real timer for the next alarm. It stays set while the loop runs, because that alarm rarely changes. */
-  #sleep: { readonly untilMs: number; readonly timer: NodeJS.Timeout } | undefined;
+  #sleep: { readonly untilMs: number; readonly timer: RealTimer } | undefined;
   #waitingCount = 0;
   #socketCount = 0;
 
@@ -109,7 +106,13 @@ export class Timeline {
     const wall = (): number => monotonicMs() + this.#wallOffsetMs;
     // The wall clock is the true time here, so neither a leap nor `settle` may count as a clock correction.
     const suspendedMs = (): number => this.#wallOffsetMs;
-    this.clock = { monotonicMs, bootMs: monotonicMs, wallMs: wall, suspendedMs };
+    let [countedMs, measuredMs] = [0, 0];
+    const workMs = (): number => {
+      if (this.#followsReal) measuredMs = realMs();
+      else countedMs += CHECK_MS;
+      return countedMs + measuredMs;
+    };
+    this.clock = { monotonicMs, bootMs: monotonicMs, wallMs: wall, suspendedMs, workMs };
   }
 
   /** The wall clock time, including real time that has not yet been simulated. */
@@ -238,18 +241,12 @@ export class Timeline {
   async #run(): Promise<void> {
     await Promise.resolve();
     let busyTurns = 0;
-    let sliceEndMs = realMs() + SLICE_MS;
     this.#setFlowing(true);
     for (;;) {
-      await promisesDrained();
+      await yieldToEventLoop();
       if (this.#isStopped) return;
-      this.#accountRealTime();
-      if (this.#accountedRealMs > sliceEndMs) {
-        this.#setFlowing(false);
-        await yieldToEventLoop();
-        this.#setFlowing(true);
-        sliceEndMs = realMs() + SLICE_MS;
-      }
+      // A driver may have connected or disconnected.
+      this.#setFlowing(true);
       if (this.pace === 'driven' && this.#fastForwards.length === 0) break;
       if (this.#hasWork() && ++busyTurns % BUSY_ITERATIONS_MAX !== 0) this.#runIteration();
       // Whether the next request finds this loop still running depends on real time, so it must not inherit the count.
@@ -368,9 +365,8 @@ export class Timeline {
     if (untilMs === Infinity) return;
     // Node.js 24 prints a warning for a negative delay.
     const delayMs = Math.max(0, untilMs - this.#nowMs);
-    this.#sleep ??= { untilMs, timer: setRealTimeout(this.#onSlept, delayMs) };
-    if (this.#waitingCount === 0) this.#sleep.timer.unref();
-    else this.#sleep.timer.ref();
+    this.#sleep ??= { untilMs, timer: new RealTimer(delayMs, this.#onSlept) };
+    this.#sleep.timer.keepAlive(this.#waitingCount > 0);
   }
 
   readonly #onSlept = (): void => {
@@ -379,7 +375,7 @@ export class Timeline {
   };
 
   #cancelSleep(): void {
-    clearRealTimeout(this.#sleep?.timer);
+    this.#sleep?.timer.cancel();
     this.#sleep = undefined;
   }
 }

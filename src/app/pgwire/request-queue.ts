@@ -23,7 +23,7 @@ const OVERTAKES_MAX = 8;
 
 type QueueEnv = Pick<Env, 'counters'> & {
   readonly clock: Pick<Env['clock'], 'monotonicMs'>;
-  readonly scheduler: Pick<Env['scheduler'], 'defer' | 'deferLast' | 'runQueue'>;
+  readonly scheduler: Pick<Env['scheduler'], 'defer' | 'deferLast' | 'runQueue' | 'isPunctual'>;
 };
 
 export class RequestQueue {
@@ -43,7 +43,7 @@ export class RequestQueue {
   /** Returns whether a request may start now. If not, the caller must `add` it. */
   admits(): boolean {
     this.#env.scheduler.runQueue?.noteShortRequest();
-    return this.#size === 0 && this.#hasBudget();
+    return this.#env.scheduler.isPunctual === true || (this.#size === 0 && this.#hasBudget());
   }
 
   add(start: () => void, isInTransaction: boolean): void {

@@ -5,7 +5,7 @@
  */
 import type { ClusterRuntime } from '../cluster-runtime.ts';
 import type { Answer, Request } from '../connection.ts';
-import { clearRealTimeout, setRealTimeout, yieldToEventLoop } from '../real-time.ts';
+import { RealTimer, yieldToEventLoop } from '../real-time.ts';
 import type { TestPool } from '../types.ts';
 import type { LinkContext } from './client-link.ts';
 import { ClientLink } from './client-link.ts';
@@ -135,9 +135,9 @@ export class Actor {
   /** Waits until the client issues a statement or finishes. Returns false if it does neither in time. */
   async #changes(maxMs: number): Promise<boolean> {
     const hasChanged = await new Promise<boolean>((resolve) => {
-      const timer = setRealTimeout(() => resolve(false), maxMs);
+      const timer = new RealTimer(maxMs, () => resolve(false));
       this.#onChange = () => {
-        clearRealTimeout(timer);
+        timer.cancel();
         resolve(true);
       };
     });

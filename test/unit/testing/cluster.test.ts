@@ -97,6 +97,23 @@ describe('statements', () => {
   });
 });
 
+describe('concurrent statements', () => {
+  it('start in the order in which they were sent, however long each of them takes', async () => {
+    const db = await createCluster({ nodes: 1 });
+    const [first, second] = [await db.connect(), await db.connect()];
+    const order: string[] = [];
+    const inTransaction = await db.connect();
+    await inTransaction.query('BEGIN');
+    await Promise.all([
+      first.query("SELECT length(repeat('a', 5000000) || 'b')"),
+      second.query('SHOW work_mem').then(() => order.push('second')),
+      inTransaction.query('SHOW work_mem').then(() => order.push('third')),
+    ]);
+    expect(order).toEqual(['second', 'third']);
+    await db.close();
+  });
+});
+
 describe('a fork', () => {
   it('has what was committed, and shares nothing afterwards', async () => {
     const parent = await base.fork();
@@ -238,6 +255,35 @@ describe('time', () => {
       'SET statement_timeout = 20; SELECT count(*) FROM generate_series(1, 1e15::int8)',
     );
     await expect(endless).rejects.toMatchObject({ code: '57014' });
+    await db.close();
+  });
+});
+
+describe.each(['real', 'virtual'] as const)("the test's event loop, in %s time,", (time) => {
+  const loop = (body: string): string => `DO $$ BEGIN LOOP ${body}; END LOOP; END $$`;
+
+  it.each([
+    ['a scan', 'SELECT count(*) FROM generate_series(1, 1e15::int8)'],
+    ['an insert', 'INSERT INTO t SELECT generate_series(1, 1e15::int8)'],
+    ['a loop of inserts', loop('INSERT INTO t VALUES (1)')],
+    ['a loop of dynamic statements', loop("EXECUTE 'SELECT 1'")],
+  ])('runs a timer during %s that never ends', async (_, text) => {
+    const db = await createCluster({ time, nodes: 1 });
+    await db.query('CREATE TABLE t (n int8)');
+    const running = failure(db.query(text));
+    setTimeout(() => void db.close(), 20);
+    expect(await running).toEqual(new Error('the cluster is closed'));
+  });
+
+  it('turns often during a long series of statements', async () => {
+    const db = await createCluster({ time, nodes: 1 });
+    const session = await db.connect();
+    let isOver = false;
+    const read = session.query('SELECT 1;'.repeat(2000)).then(() => (isOver = true));
+    let turns = 0;
+    for (; !(isOver as boolean); turns++) await new Promise(setImmediate);
+    await read;
+    expect(turns).toBeGreaterThan(10);
     await db.close();
   });
 });
