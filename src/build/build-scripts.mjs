@@ -3,6 +3,7 @@
 // start of each module.
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { write } from './build-modules.mjs';
 
@@ -30,6 +31,7 @@ export async function buildScripts(dist, otherModuleIds) {
     // Use msgpackr without its native addon, which takes longer to load than it saves in a test.
     aliases: { msgpackr: 'msgpackr/pack' },
     externals: {},
+    inject: await exportsIn(at('src/testing/host-globals.js')),
   });
   const node = await buildScript(at('src/bin/node.cjs'), {
     // `createCluster` is included because an in-memory cluster is used to warm up the bytecode cache.
@@ -57,7 +59,13 @@ export async function buildScripts(dist, otherModuleIds) {
   };
 }
 
-async function buildScript(file, { exports, aliases, externals }) {
+/** Returns an `inject` option that makes the exports of a module replace the globals of the same names. */
+async function exportsIn(file) {
+  const names = Object.keys(await import(pathToFileURL(file).href));
+  return Object.fromEntries(names.map((name) => [name, [file, name]]));
+}
+
+async function buildScript(file, { exports, aliases, externals, inject = {} }) {
   const { output } = await build({
     ...entryOf(file, exports, [
       { name: 'sim-hooks', transform: { filter: { code: SIM_HOOK }, handler: withoutSimHooks } },
@@ -80,6 +88,7 @@ async function buildScript(file, { exports, aliases, externals }) {
         },
       },
     ]),
+    transform: { inject },
     write: false,
     output: {
       format: 'cjs',
