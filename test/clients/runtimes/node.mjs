@@ -1,0 +1,5 @@
+// Runs the probe in plain Node.js or Deno.
+import * as testing from 'quorate/testing';
+import probe from './probe.cjs';
+
+await probe(testing);
