@@ -80,6 +80,18 @@ it(
   INSTALL_MS,
 );
 
+it('the recipe with an image migrates only when the migrations have changed', async () => {
+  const savedAt = async (): Promise<number> => {
+    const args = ['run', '--config', 'image/vitest.config.ts', '--testTimeout=60000'];
+    expect(await node('node_modules/vitest/vitest.mjs', ...args)).toContain('Tests  2 passed (2)');
+    return fs.statSync(path.join(project, 'node_modules/.cache/quorate.image')).mtimeMs;
+  };
+  const first = await savedAt();
+  expect(await savedAt()).toBe(first);
+  fs.appendFileSync(path.join(project, 'drizzle/migrations/0000_accounts.sql'), '-- changed\n');
+  expect(await savedAt()).not.toBe(first);
+});
+
 it.each(ORMS)('the node:test recipe for %s passes', async (orm) => {
   // Node.js 20 cannot run TypeScript, and removing the types here is much cheaper than a loader.
   const folder = path.join(project, orm);
@@ -92,8 +104,10 @@ it.each(ORMS)('the node:test recipe for %s passes', async (orm) => {
   expect(output).toMatch(/^# pass 2\n# fail 0$/m);
 });
 
-it('the manual quotes a recipe exactly', () => {
+it('the manual quotes the recipes exactly', () => {
   const read = (file: string): string => fs.readFileSync(path.join(ROOT, file), 'utf8');
-  const [, quoted] = /```ts\n([^]+?)```/.exec(read('docs/guide/testing-your-app.md')) ?? [];
-  expect(read('examples/recipes/drizzle/vitest.test.ts')).toContain(quoted);
+  const quotes = [...read('docs/guide/testing-your-app.md').matchAll(/```ts\n([^]+?)```/g)];
+  const files = ['drizzle/vitest.test.ts', 'image/global-setup.ts', 'image/vitest.test.ts'];
+  for (const [i, file] of files.entries())
+    expect(read(`examples/recipes/${file}`)).toContain(quotes[i]?.[1]);
 });
