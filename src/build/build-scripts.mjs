@@ -2,6 +2,7 @@
 // script (cached-script.ts). testing.cjs has the whole database. node.cjs takes that from testing.cjs, and adds what a
 // real process needs. The code is not minified, so stack traces stay readable.
 import path from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { MSGPACKR_ADDON } from './build-libraries.mjs';
 import { write } from './build-modules.mjs';
@@ -64,6 +65,7 @@ export async function buildScripts(dist) {
     ...options,
     input: { testing: testingIndex, node: options.input },
     preserveEntrySignatures: 'allow-extension',
+    transform: { inject: await exportsIn(at('src/testing/host-globals.js')) },
     write: false,
     output: {
       format: 'cjs',
@@ -95,6 +97,12 @@ export async function buildScripts(dist) {
     moduleIds: output.flatMap(({ moduleIds }) => moduleIds),
     standIns: { [at('src/app/host/process/node-process.js')]: stub },
   };
+}
+
+/** Returns an `inject` option that makes the exports of a module replace the globals of the same names. */
+async function exportsIn(file) {
+  const names = Object.keys(await import(pathToFileURL(file).href));
+  return Object.fromEntries(names.map((name) => [name, [file, name]]));
 }
 
 function writeScript(file, code) {

@@ -3,17 +3,18 @@
  * storage of all nodes at one instant, as a power failure would leave it. Images are copy-on-write, so taking one
  * copies no data. Faults take effect immediately, and `settle` waits until the nodes have reacted to them.
  */
-import { clearWorkCaches } from '../../base/work-budget.ts';
+
 import { MemoryStores } from '../app/sim/memory-stores.ts';
 import { must } from '../../base/assert.ts';
 import type { Random } from '../../base/env/env.ts';
 import { nodeId } from '../../base/ids.ts';
+import type { Learned } from '../../sql/node/session-factory.ts';
 import { DatabaseError } from './database-error.ts';
 import { ClusterNetwork } from './cluster-network.ts';
 import type { ClientSocket, ClientSocketHandlers } from './memory-socket.ts';
 import type { Storage, NodeEnvironment } from './node-run.ts';
 import { NodeRun, emptyStorage } from './node-run.ts';
-import { promisesDrained } from './real-time.ts';
+import { yieldToEventLoop } from './real-time.ts';
 import type { Pace } from './timeline.ts';
 import { Timeline } from './timeline.ts';
 
@@ -25,11 +26,17 @@ export interface Image {
    * the image for all later ones.
    */
   isRaw: boolean;
+  /**
+   * What the running nodes had learned. Every new node inherits all of it, because a node may not have told the others
+   * yet. The first node comes last, because it serves most clients and so has the best counts.
+   */
+  readonly learned: readonly Learned[];
 }
 
 export interface ClusterRuntimeOptions {
   readonly pace: Pace;
   readonly wallMs: number;
+  readonly dateOffsetMs: number;
   readonly random: Random;
   readonly observer?: NodeEnvironment['observer'];
 }
@@ -47,13 +54,15 @@ const SETTLE_MAX_MS = 30_000;
 const NOTICE_MS = 2500;
 
 export function emptyImage(size: number): Image {
-  return { storages: Array.from({ length: size }, emptyStorage), isRaw: false };
+  return { storages: Array.from({ length: size }, emptyStorage), isRaw: false, learned: [] };
 }
 
 export class ClusterRuntime {
   readonly timeline: Timeline;
   readonly network: ClusterNetwork;
   readonly nodes: readonly number[];
+  /** The date that SQL shows, minus the nodes' wall clock. That clock versions the data, so it never goes back. */
+  dateOffsetMs: number;
   readonly #environment: NodeEnvironment;
   readonly #runs = new Map<number, NodeRun>();
   /** Storage and crash time of each node that is down. */
@@ -66,13 +75,17 @@ export class ClusterRuntime {
   /** The first fatal error of a node or of this harness. */
   #failure: Error | undefined;
 
-  constructor(image: Image, { pace, wallMs, random, observer }: ClusterRuntimeOptions) {
+  constructor(
+    image: Image,
+    { pace, wallMs, dateOffsetMs, random, observer }: ClusterRuntimeOptions,
+  ) {
     const onFatal = (cause: unknown): void => {
       this.#failure ??= new Error(`the cluster has failed: ${String(cause)}`, { cause });
       this.close();
     };
     this.#origin = image;
-    if (pace === 'driven') clearWorkCaches();
+    this.dateOffsetMs = dateOffsetMs;
+
     this.timeline = new Timeline(pace, wallMs, onFatal);
     this.nodes = image.storages.map((_, i) => i + 1);
     this.network = new ClusterNetwork(this.timeline, this.nodes);
@@ -83,11 +96,13 @@ export class ClusterRuntime {
       random,
       observer,
       stores: new MemoryStores(),
+      dateOffsetMs: () => this.dateOffsetMs,
       onAnswer: () => (this.#image = undefined),
       onFatal,
     };
+    const past = { aloneSinceMs: LONG_AGO_MS, learned: image.learned };
     for (const [i, storage] of image.storages.entries()) {
-      this.#runs.set(i + 1, new NodeRun(i + 1, this.#environment, storage, LONG_AGO_MS));
+      this.#runs.set(i + 1, new NodeRun(i + 1, this.#environment, storage, past));
     }
   }
 
@@ -135,7 +150,8 @@ export class ClusterRuntime {
     const kept = this.#crashed.get(node);
     if (kept === undefined) return;
     this.#crashed.delete(node);
-    this.#runs.set(node, new NodeRun(node, this.#environment, kept.storage, kept.sinceMs));
+    const past = { aloneSinceMs: kept.sinceMs, learned: [] };
+    this.#runs.set(node, new NodeRun(node, this.#environment, kept.storage, past));
   }
 
   /** Waits until the cluster is ready, and checkpoints a raw image. Must be called before any other use. */
@@ -174,9 +190,12 @@ export class ClusterRuntime {
     const serving = [...this.#runs].filter(([node]) => this.canServe(node));
     const isDone = trackSettled(serving.map(([, run]) => run.prepareForImage()));
     // Usually there is nothing to prepare, and the nodes need not be woken.
-    await promisesDrained();
+    await yieldToEventLoop();
     if (!isDone()) await this.timeline.settle(NOTICE_MS, isDone);
-    return { storages: this.#storages(), isRaw: true };
+    const learned = this.nodes
+      .toReversed()
+      .flatMap((node) => this.#runs.get(node)?.learned() ?? []);
+    return { storages: this.#storages(), isRaw: true, learned };
   }
 
   #storages(): Storage[] {

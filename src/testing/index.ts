@@ -6,14 +6,17 @@ export { createCluster } from './create-cluster.ts';
 export { DatabaseError } from './database-error.ts';
 export { explore } from './explore/entry-point.ts';
 export { ExploreError } from './explore/explore-error.ts';
+export { ImageError } from './image-error.ts';
 export type {
   Cluster,
   ClusterOptions,
+  DateTime,
   Duration,
   Endpoint,
   ExploreOptions,
   ExploreResult,
   ForkOptions,
+  ImageFile,
   QueryResult,
   Queryable,
   Race,

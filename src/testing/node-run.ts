@@ -15,9 +15,11 @@ import type { MemoryStores } from '../app/sim/memory-stores.ts';
 import { MemoryScratch } from '../app/sim/memory-scratch.ts';
 import { NO_USAGE, silentLogger, sleepWith } from '../app/sim/world.ts';
 import type { MembershipRecord } from '../../cluster/membership/membership-record.ts';
+import type { SessionEnv } from '../../sql/exec/session-env.ts';
 import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { Planner } from '../../sql/plan/planner.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
+import type { Learned } from '../../sql/node/session-factory.ts';
 import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import type { ClusterNetwork } from './cluster-network.ts';
@@ -40,9 +42,17 @@ export interface NodeEnvironment {
   readonly random: Random;
   readonly observer: TransactionObserver | undefined;
   readonly stores: MemoryStores;
+  readonly dateOffsetMs: () => number;
   /** Called whenever the node writes to a client, which may acknowledge a commit. */
   readonly onAnswer: () => void;
   readonly onFatal: (error: unknown) => void;
+}
+
+export interface NodePast {
+  /** The monotonic time at which the node's previous incarnation ended. */
+  readonly aloneSinceMs: number;
+  /** What the node inherits. Where the entries disagree, the last one counts. */
+  readonly learned: readonly Learned[];
 }
 
 /** An image is taken without a checkpoint if the forks have at most this many bytes to replay. */
@@ -74,14 +84,13 @@ export class NodeRun {
   #sessions: SqlSessionFactory | undefined;
   #isAlive = true;
 
-  /** `aloneSinceMs` is the monotonic time at which the node's previous incarnation ended. */
-  constructor(id: number, around: NodeEnvironment, storage: Storage, aloneSinceMs: number) {
+  constructor(id: number, around: NodeEnvironment, storage: Storage, past: NodePast) {
     this.#id = id;
     this.#environment = around;
     this.#disk = storage.disk.copy();
     this.#engine = storage.engine.copy();
     this.#membership = storage.roster;
-    this.#start(aloneSinceMs).catch(this.#onFatal);
+    this.#start(past).catch(this.#onFatal);
   }
 
   /** Whether the node accepts clients. */
@@ -97,6 +106,10 @@ export class NodeRun {
   /** Returns a copy of the node's storage, as a power failure would leave it. */
   storage(): Storage {
     return { disk: this.#disk.copy(), engine: this.#engine.copy(), roster: this.#membership };
+  }
+
+  learned(): Learned | undefined {
+    return this.#sessions?.learned();
   }
 
   /**
@@ -134,8 +147,8 @@ export class NodeRun {
     if (this.#isAlive) this.#environment.onFatal(error);
   };
 
-  async #start(aloneSinceMs: number): Promise<void> {
-    const { timeline, random } = this.#environment;
+  async #start({ aloneSinceMs, learned }: NodePast): Promise<void> {
+    const { timeline, random, dateOffsetMs } = this.#environment;
     const scheduler = this.#scheduler();
     const env: Env = {
       clock: timeline.clock,
@@ -144,6 +157,10 @@ export class NodeRun {
       scheduler,
       log: silentLogger,
       counters: new Counters(),
+    };
+    const sqlEnv: SessionEnv = {
+      ...env,
+      clock: { ...env.clock, wallMs: () => env.clock.wallMs() + dateOffsetMs(), dateOffsetMs },
     };
     const scratch = new MemoryScratch();
     const node = await QuorateNode.open(this.#config(), {
@@ -162,7 +179,7 @@ export class NodeRun {
       usage: () => NO_USAGE,
       backup: this.#environment.stores.ports(),
       makeSessions: (kv, isReady, backups) =>
-        (this.#sessions = new SqlSessionFactory(kv, env, {
+        (this.#sessions = new SqlSessionFactory(kv, sqlEnv, {
           planner: new Planner(),
           databases: FIRST_DATABASE_NAMES,
           isReady,
@@ -179,6 +196,7 @@ export class NodeRun {
         this.#onFatal(new Error(`node ${this.#id} is no longer a member of the cluster`)),
       onFatal: this.#onFatal,
     });
+    for (const each of learned) this.#sessions?.inherit(each);
     await node.start();
     this.#node = node;
     new GarbageSweeper(node.kv, env).start();
@@ -232,6 +250,8 @@ export class NodeRun {
       defer: (task) => timeline.defer(this.#whileAlive(task)),
       deferLast: (task) => timeline.deferLast(this.#whileAlive(task)),
       sleep: sleepWith(after, () => this.#isAlive),
+      // Admission control would make the order of concurrent statements depend on the machine's load.
+      isPunctual: true,
     };
   }
 }

@@ -7,11 +7,15 @@ import type { FieldDef, Pool, PoolClient } from 'pg';
 export interface ForkOptions {
   /** The port of `url` on 127.0.0.1, which is then opened immediately. Default: any free port, opened on first use. */
   readonly port?: number | undefined;
+  /** The date and time at which the clock starts. Default: that of the original for a fork, and else the machine's. */
+  readonly now?: DateTime | undefined;
 }
 
 export interface ClusterOptions extends ForkOptions {
-  /** Number of nodes, from 1 to 7. Node ids start at 1. Default: 3. */
+  /** Number of nodes, from 1 to 7. Node ids start at 1. Default: that of the image, or 3. */
   readonly nodes?: number;
+  /** An image from `saveImage` to start from. One that is missing, damaged or outdated causes an `ImageError`. */
+  readonly image?: ImageFile | undefined;
   /**
    * How the cluster's time passes. With `'real'`, the default, it follows the machine's clock. With `'virtual'` it
    * stands still, except that it runs as fast as possible during `advance` and while a statement waits.
@@ -19,8 +23,17 @@ export interface ClusterOptions extends ForkOptions {
   readonly time?: 'real' | 'virtual';
 }
 
+/**
+ * The path of an image, optionally with a key such as a hash of the migrations. If `createCluster` gets a key, it
+ * refuses an image that was saved with another one.
+ */
+export type ImageFile = string | { readonly file: string; readonly key?: string | undefined };
+
 /** A number of milliseconds, or a text such as `'250 ms'`, `'10 minutes'` or `'1 day 2 hours'`. */
 export type Duration = number | string;
+
+/** A `Date`, Unix milliseconds, or an ISO 8601 text such as `'2020-02-29T12:00:00Z'`. The years are 1970 to 9999. */
+export type DateTime = Date | number | string;
 
 export type Row = Record<string, unknown>;
 
@@ -88,8 +101,8 @@ type AsyncDisposal = SymbolConstructor extends { readonly asyncDispose: infer Ke
   : object;
 
 /**
- * An in-memory cluster. Faults, `advance` and `close` apply to the cluster and all its forks, but never to the cluster
- * that it was forked from.
+ * An in-memory cluster. Faults, `advance`, `setTime` and `close` apply to the cluster and all its forks, but never to
+ * the cluster that it was forked from.
  */
 export interface Cluster extends Endpoint, AsyncDisposal {
   /** The ids of the cluster's nodes. */
@@ -101,10 +114,9 @@ export interface Cluster extends Endpoint, AsyncDisposal {
   node(node: number): Endpoint;
   /** Creates another cluster that starts with the data committed so far. All its nodes are up and connected. */
   fork(options?: ForkOptions): Promise<Cluster>;
-  /**
-   * Restores the initial state and ends all faults. A fork returns to the data it was created with, and any other
-   * cluster becomes empty.
-   */
+  /** Writes what a fork would start with to a file, for the option `image`. The file is replaced atomically. */
+  saveImage(image: ImageFile): Promise<void>;
+  /** Returns to the data with which the cluster was created, undoes `advance` and `setTime`, and ends all faults. */
   reset(): Promise<void>;
   /**
    * Partitions the network, so that nodes reach only their own group. Nodes that are not listed form one more group.
@@ -118,6 +130,8 @@ export interface Cluster extends Endpoint, AsyncDisposal {
   restart(node: number): Promise<void>;
   /** Advances the cluster's time by `duration` without waiting for that much real time. */
   advance(duration: Duration): Promise<void>;
+  /** Sets the date and time that SQL shows, forward or back. Unlike in `advance`, no time passes for timeouts. */
+  setTime(now: DateTime): Promise<void>;
   /**
    * Runs `work`, and returns the races among its concurrent transactions that PostgreSQL would not prevent at READ
    * COMMITTED. It sees all sessions of this cluster, also those of drivers, but not those of its forks.

@@ -26,6 +26,9 @@ export interface FirstRunsQuestion {
   readonly readOnly?: readonly string[];
 }
 
+/** The sites that have ended, as plain data. */
+export type LearnedRuns = readonly { readonly site: string; readonly isReadOnly: boolean }[];
+
 interface Ended {
   /** True while no transaction of the site has written. */
   readonly isReadOnly: boolean;
@@ -59,7 +62,7 @@ export class FirstRuns {
   needsTrial(site: string, tableId: number, blockStartMs: number): boolean {
     const ended = this.#ended.get(site);
     if (ended?.isReadOnly === true) return false;
-    const isTried = ended !== undefined && ended.sinceMs <= blockStartMs;
+    const isTried = ended !== undefined && ended.sinceMs <= this.#withoutOffset(blockStartMs);
     if (isTried && !this.#kv.contention.isFirstBurst(tableId)) return false;
     if (this.#kv.contention.isOff('first-run')) return false;
     return this.#kv.clusterVersion() >= SINCE.trialReservations;
@@ -111,6 +114,14 @@ export class FirstRuns {
     for (const site of ended) this.#record(site, readers.has(site));
   }
 
+  learned(): LearnedRuns {
+    return Array.from(this.#ended.entries(), ([site, { isReadOnly }]) => ({ site, isReadOnly }));
+  }
+
+  inherit(runs: LearnedRuns): void {
+    for (const { site, isReadOnly } of runs) this.#record(site, isReadOnly);
+  }
+
   /** Returns whether the record has changed. */
   #record(site: string, isReadOnly: boolean): boolean {
     const known = this.#ended.get(site);
@@ -118,8 +129,13 @@ export class FirstRuns {
     this.#begun.delete(site);
     this.#ended.set(site, {
       isReadOnly,
-      sinceMs: known?.sinceMs ?? Math.floor(this.#env.clock.wallMs()),
+      sinceMs: known?.sinceMs ?? Math.floor(this.#withoutOffset(this.#env.clock.wallMs())),
     });
     return true;
+  }
+
+  /** Setting the date back must not make a site new again. */
+  #withoutOffset(ms: number): number {
+    return ms - (this.#env.clock.dateOffsetMs?.() ?? 0);
   }
 }

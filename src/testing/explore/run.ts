@@ -2,6 +2,7 @@
  * One `explore` run. It runs the scenario's clients on a fresh cluster, first step by step as the plan specifies, and
  * then to completion.
  */
+import { clearWorkCaches } from '../../../base/work-budget.ts';
 import { must } from '../../../base/assert.ts';
 import type { Image } from '../cluster-runtime.ts';
 import { ClusterRuntime } from '../cluster-runtime.ts';
@@ -15,6 +16,7 @@ import type { HistoryEvent } from './history.ts';
 export interface Start {
   readonly image: Image;
   readonly wallMs: number;
+  readonly dateOffsetMs: number;
 }
 
 const DELAY_MIN_MS = 0.1;
@@ -42,11 +44,12 @@ export class Run {
   readonly #plan: Plan;
   #isPartitioned = false;
 
-  constructor({ image, wallMs }: Start, plan: Plan) {
+  constructor({ image, wallMs, dateOffsetMs }: Start, plan: Plan) {
     this.#plan = plan;
     this.room = new ClusterRuntime(image, {
       pace: 'virtual',
       wallMs,
+      dateOffsetMs,
       random: randomOf(plan.seed, 1),
     });
     this.actors = plan.clients.map((client) => new Actor(this.room, this.history, client));
@@ -62,6 +65,8 @@ export class Run {
   ): Promise<void> {
     const { timeline, network } = this.room;
     const random = randomOf(this.#plan.seed, 2);
+    // Cached work counts no steps, so it would change where a statement yields.
+    clearWorkCaches();
     await this.room.open();
     for (const actor of this.actors) await actor.start((db) => must(clients[actor.name])(db));
     timeline.pace = 'driven';
