@@ -5,7 +5,7 @@
 // npm also runs it with `--compile` after installing a clone's dependencies and before packing. The hooks for that are
 // `preprepare` and `prepack`, because npm warns every user of a package that has a `prepare` script. `--cache` only
 // writes the bytecode caches, for an installation in which the program itself cannot write.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execSync, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
@@ -29,7 +29,7 @@ const installed = path.join(modules, '.package-lock.json');
 const isInstalling = process.argv[2] === '--compile';
 if (!isInstalling && newest([path.join(root, 'package-lock.json')]) > newest([installed])) {
   print('installing packages ...');
-  run('npm', ['install', '--no-save', '--no-audit', '--no-fund', '--loglevel=error']);
+  run('npm install --no-save --no-audit --no-fund --loglevel=error');
 }
 
 if (isInstalling && !existsSync(path.join(modules, 'rolldown'))) {
@@ -95,11 +95,12 @@ function newest(paths) {
   return latest;
 }
 
-function run(command, args) {
+/** Uses a shell, because on Windows npm is a batch file. */
+function run(command) {
   try {
-    execFileSync(command, args, { cwd: root, stdio: ['ignore', 2, 2] });
-  } catch {
-    fail(`"${[path.basename(command), ...args].join(' ')}" failed; see above.`);
+    execSync(command, { cwd: root, stdio: ['ignore', 2, 2] });
+  } catch (error) {
+    fail(`"${command}" failed (${error.code ?? error.signal ?? `exit code ${error.status}`}).`);
   }
 }
 

@@ -1,9 +1,10 @@
 /** Writes a generated file in the project's format. */
-import { execFileSync } from 'node:child_process';
+import { execSync } from 'node:child_process';
 import fs from 'node:fs';
 import { ROOT } from './project-root.ts';
 
 export function writeFormatted(file: string, text: string): void {
   fs.writeFileSync(file, text);
-  execFileSync('npm', ['run', '--silent', 'format', '--', file], { cwd: ROOT });
+  // On Windows, npm needs a shell.
+  execSync(`npm run --silent format -- "${file}"`, { cwd: ROOT });
 }
