@@ -17,6 +17,7 @@ const LAST = 4;
 
 /** Field tags of a manifest record (LevelDB's `VersionEdit`). */
 const COMPARATOR = 1;
+const NEXT_FILE = 3;
 const COMPACT_POINTER = 5;
 const DELETED_FILE = 6;
 const NEW_FILE = 7;
@@ -30,8 +31,9 @@ export function manifestName(current: Buffer): string | undefined {
 export function tablesIn(manifest: Buffer): Set<number> | undefined {
   const tables = new Set<number>();
   const records = recordsIn(manifest);
-  for (const record of records ?? []) applyRecord(new ByteReader(record), tables);
-  return records === undefined ? undefined : tables;
+  // LevelDB installs a manifest only after it has written the next file number, and cannot open one without it.
+  const isComplete = records?.map((record) => applyRecord(new ByteReader(record), tables));
+  return isComplete?.includes(true) === true ? tables : undefined;
 }
 
 function recordsIn(bytes: Buffer): Buffer[] | undefined {
@@ -53,7 +55,9 @@ function recordsIn(bytes: Buffer): Buffer[] | undefined {
   }
 }
 
-function applyRecord(record: ByteReader, tables: Set<number>): void {
+/** Returns whether the record has the next file number. */
+function applyRecord(record: ByteReader, tables: Set<number>): boolean {
+  let hasNextFile = false;
   while (record.remaining > 0) {
     const tag = record.varint();
     switch (tag) {
@@ -78,6 +82,8 @@ function applyRecord(record: ByteReader, tables: Set<number>): void {
       default:
         // The remaining tags each carry one number: a log number, the next file number or the last sequence number.
         record.varint();
+        hasNextFile ||= tag === NEXT_FILE;
     }
   }
+  return hasNextFile;
 }
