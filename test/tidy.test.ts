@@ -5,6 +5,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { withSlashes } from './support/systems.ts';
 
 const root = path.resolve(import.meta.dirname, '..');
 const SOURCE_DIRS = ['base', 'src', 'sql', 'storage', 'cluster', 'bench'];
@@ -14,7 +15,7 @@ function filesUnder(dir: string, ending: RegExp): string[] {
   if (!fs.existsSync(full)) return [];
   return fs
     .readdirSync(full, { recursive: true, encoding: 'utf8' })
-    .map((name) => path.join(dir, name))
+    .map((name) => withSlashes(path.join(dir, name)))
     .filter((name) => ending.test(name) && !name.includes('node_modules'))
     .sort();
 }
@@ -116,7 +117,7 @@ function areAlike(a: string, b: string): boolean {
 }
 
 /** The document that defines the protocol's rules. Each rule has its own heading and one paragraph. */
-const PROTOCOL = path.join('docs', 'internals', 'invariants-and-proofs.md');
+const PROTOCOL = 'docs/internals/invariants-and-proofs.md';
 /** The simulator's aliases list former rules too. */
 const citing = sources.filter((file) => !file.endsWith('sim/aliases.ts'));
 const RULE = /^### ([A-Z]+-\d+)\n\n(\*\*.+(?:\n.+)*)\n(?=\n#|$(?!\n))/gm;
@@ -132,7 +133,7 @@ describe('tidy', () => {
 
   it('nothing is left unfinished or switched off', () => {
     const words = /\b(FIXME|XXX)\b|TODO(?!\(adr-\d{4}\))|\b(it|test|describe)\.(only|skip)\b/;
-    const self = path.join('test', 'tidy.test.ts');
+    const self = 'test/tidy.test.ts';
     const bad = [...sources, ...tests].filter((file) => file !== self && words.test(read(file)));
     expect(bad).toEqual([]);
   });
@@ -148,7 +149,7 @@ describe('tidy', () => {
   it('identifiers and file names use the usual terms', () => {
     const terms = Object.entries({ ...RETIRED_TERMS, ...RETIRED_IN_NAMES });
     const usual = new Map(terms.map(([word, term]) => [word.toLowerCase(), term]));
-    const self = path.join('test', 'tidy.test.ts');
+    const self = 'test/tidy.test.ts';
     const files = [...sources, ...tests].filter((file) => file.endsWith('.ts') && file !== self);
     const wrong = files.flatMap((file) => {
       const code = `${file} ${read(file).replace(COMMENT_OR_STRING, ' ')}`;
@@ -198,11 +199,16 @@ describe('tidy', () => {
         return;
       }
       for (const [target] of read(file).matchAll(/(?<=(?:from |import[ (])')\.[^']+/g))
-        visit(path.join(path.dirname(file), target), [...above, file]);
+        visit(path.posix.join(path.dirname(file), target), [...above, file]);
       done.add(file);
     };
     for (const file of sources) visit(file, []);
     expect(cycles).toEqual([]);
+  });
+
+  it('only the platform port names operating systems', () => {
+    const named = /(?:process\.platform|os\.platform\(\)) [!=]==|'(?:win32|darwin)'/;
+    expect(sources.filter((file) => named.test(read(file)))).toEqual([]);
   });
 
   it('comments name their subject', () => {
@@ -230,7 +236,7 @@ describe('tidy', () => {
       if (titles !== 1) wrong.push(`${file}: ${titles} titles`);
       for (const [link, target = '', anchor] of text.matchAll(/\]\(([^)#]*)(?:#([^)]*))?\)/g)) {
         if (/^[a-z]+:/.test(target)) continue;
-        const full = target === '' ? file : path.join(path.dirname(file), target);
+        const full = target === '' ? file : path.posix.join(path.dirname(file), target);
         const isThere = fs.existsSync(path.join(root, full));
         const hasAnchor = isThere && (anchor === undefined || anchorsOf(full).includes(anchor));
         if (!hasAnchor) wrong.push(`${file}: dead link ${link}`);

@@ -12,8 +12,8 @@ export interface Clock {
   /** Returns fractional Unix milliseconds. The wall clock may jump forward or backward. */
   wallMs(): number;
   /**
-   * Returns fractional milliseconds since an arbitrary moment. This clock never goes backward, and stands still while
-   * the machine is suspended.
+   * Returns fractional milliseconds since an arbitrary moment. This clock never goes backward, and may stand still
+   * while the machine is suspended.
    */
   monotonicMs(): number;
   /**

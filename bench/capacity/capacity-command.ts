@@ -23,6 +23,7 @@ import { rangesOf } from '../layouts/layouts.ts';
 import { withRunner } from '../runner.ts';
 import { startTable } from '../table.ts';
 import { Documents } from './documents.ts';
+import { diskSpaceOf } from '../../base/env/node/disk/disk-space.ts';
 
 /** Disk space for each byte of rows: four nodes and a backup, with room for compactions. */
 const DISK_FACTOR = 4;
@@ -99,8 +100,7 @@ export async function runCapacityCommand(flags: CapacityBenchFlags): Promise<num
 }
 
 function requireDiskSpace(bytes: number): void {
-  const { bavail, bsize } = fs.statfsSync(os.tmpdir());
-  if (bavail * bsize >= bytes) return;
+  if (diskSpaceOf(os.tmpdir()).freeBytes >= bytes) return;
   const needs = `the run needs ${Math.ceil(bytes / 1e9)} GB of free space in ${os.tmpdir()}`;
   throw new QuorateError('config', `${needs}: set TMPDIR, or lower --megabytes`);
 }

@@ -4,6 +4,7 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -11,12 +12,14 @@ import process from 'node:process';
 import { QuorateError } from '../../base/errors.ts';
 import { NO_LATENCY, delayArguments } from '../../src/app/flags/delay-flags.ts';
 import { programPath } from '../../src/app/host/package.ts';
-import { endProcess, killOnExit, runProgram } from '../peers/programs.ts';
+import { runProgram } from '../peers/programs.ts';
 import { stopOnSignal } from './interruption.ts';
 import type { Latency } from './latency.ts';
 import { observeNode } from './observe.ts';
 import { targetAt } from './queries.ts';
 import type { Endpoint, Target } from './target.ts';
+import { signalChild } from '../../base/env/node/child-signals.ts';
+import { platform } from '../../base/env/node/platform.ts';
 
 export interface ClusterNode {
   readonly name: string;
@@ -108,12 +111,12 @@ export async function startCluster(ports: Ports, options: ClusterOptions): Promi
   ];
   let child: ChildProcess;
   const stop = async (): Promise<void> => {
-    await endProcess(child, 'SIGTERM');
+    await stopSupervisor(child);
     fs.rmSync(dir, { recursive: true, force: true });
   };
   const start = async (): Promise<void> => {
-    child = spawn(node, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
-    child.once('exit', killOnExit(child, 'SIGTERM')).once('exit', stopOnSignal(stop));
+    child = spawnSupervisor(node, [program, ...args]);
+    child.once('exit', stopOnSignal(stop));
     await untilServes(child).catch(async (error: unknown) => {
       await stop();
       throw error;
@@ -125,10 +128,25 @@ export async function startCluster(ports: Ports, options: ClusterOptions): Promi
       return clusterIn(dir);
     },
     dir,
-    restart: (data) => (data === 'empty' ? stop() : endProcess(child, 'SIGTERM')).then(start),
+    restart: (data) => (data === 'empty' ? stop() : stopSupervisor(child)).then(start),
     addNode: () => runProgram(node, [program, 'node', 'add', '--data', dir]),
     stop,
   };
+}
+
+/** The supervisor is asked to stop when this process exits. It must outlive this process to stop its nodes. */
+function spawnSupervisor(node: string, args: readonly string[]): ChildProcess {
+  const detached = platform().killsChildrenAtExit;
+  const child = spawn(node, args, { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached });
+  const onExit = (): void => signalChild(child, 'SIGTERM');
+  process.prependOnceListener('exit', onExit);
+  return child.once('exit', () => process.off('exit', onExit));
+}
+
+async function stopSupervisor(child: ChildProcess): Promise<void> {
+  if (child.pid === undefined || child.exitCode !== null || child.signalCode !== null) return;
+  signalChild(child, 'SIGTERM');
+  await once(child, 'exit');
 }
 
 /**

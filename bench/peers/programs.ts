@@ -68,15 +68,15 @@ function failure(file: string, why: string): QuorateError<'bench'> {
 }
 
 /** Arranges for the child to be killed when this process exits. Returns a function that cancels this. */
-export function killOnExit(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): () => void {
-  const onExit = (): void => void child.kill(signal);
+function killOnExit(child: ChildProcess): () => void {
+  const onExit = (): void => void child.kill('SIGKILL');
   // Prepend the listener, so that children are killed before their directories are removed.
   process.prependOnceListener('exit', onExit);
   return () => void process.off('exit', onExit);
 }
 
 /** Sends the signal unless the child has ended, and waits for its exit. */
-export async function endProcess(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
+async function endProcess(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
   if (child.pid !== undefined && child.kill(signal)) await once(child, 'exit');
 }
 

@@ -378,7 +378,7 @@ export class ProcessCluster {
     this.#isStopped = true;
     for (const client of this.#clients) client.destroy();
     const exits = [...this.#running.values()].map(({ child, exit }) => {
-      child.kill('SIGCONT');
+      if (process.platform !== 'win32') child.kill('SIGCONT');
       child.kill('SIGINT');
       return exit;
     });

@@ -6,6 +6,7 @@
 import fs from 'node:fs';
 import process from 'node:process';
 import { lazy } from '../../lazy.ts';
+import { platform } from './platform.ts';
 
 const RESERVE_MIN = 96;
 const RESERVE_FRACTION = 1 / 8;
@@ -61,7 +62,7 @@ export const descriptors: () => DescriptorBudget = lazy(
 
 /** Returns NaN if there is no limit. */
 function readLimit(): number {
-  if (process.platform === 'win32') return Number.NaN;
+  if (!platform().hasOpenFilesLimit) return Number.NaN;
   try {
     return Number(
       /^Max open files +(\d+)/m.exec(fs.readFileSync('/proc/self/limits', 'latin1'))?.[1],

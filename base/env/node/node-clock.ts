@@ -1,11 +1,12 @@
 /**
- * The real clocks. While the machine is suspended, `performance.now` stands still, but the system's uptime and usually
- * the wall clock continue. `bootMs` follows both of those, so it diverges from the monotonic clock if either does
+ * The real clocks. While Linux is suspended, `performance.now` stands still, but the system's uptime and usually the
+ * wall clock continue. `bootMs` follows both of those, so it diverges from the monotonic clock if either does
  * (LEASE-4). A virtual machine paused by its host cannot be detected, because all of its clocks stop.
  */
 import os from 'node:os';
 import { performance } from 'node:perf_hooks';
 import type { Clock } from '../env.ts';
+import { platform } from './platform.ts';
 
 /**
  * Returns a wall clock with sub-millisecond resolution, which `Date.now` lacks. The fraction is interpolated from the
@@ -72,20 +73,20 @@ export function suspendedClock(
   };
 }
 
-export const nodeClock: Clock = {
-  wallMs: fineWallClock(
-    () => Date.now(),
-    () => performance.now(),
-  ),
-  monotonicMs: () => performance.now(),
-  suspendedMs: suspendedClock(
-    () => Date.now(),
-    () => os.uptime() * 1000,
-    () => performance.now(),
-  ),
-  bootMs: bootClock(
-    () => Date.now(),
-    () => os.uptime() * 1000,
-    () => performance.now(),
-  ),
-};
+/** Where the monotonic clock stands in for the uptime, it counts a suspension itself, and a lease simply expires. */
+function systemUptimeMs(): number {
+  return platform().hasFineUptime ? os.uptime() * 1000 : performance.now();
+}
+
+export function realClock(): Clock {
+  const wholeMs = (): number => Date.now();
+  const monotonicMs = (): number => performance.now();
+  return {
+    wallMs: fineWallClock(wholeMs, monotonicMs),
+    monotonicMs,
+    suspendedMs: suspendedClock(wholeMs, systemUptimeMs, monotonicMs),
+    bootMs: bootClock(wholeMs, systemUptimeMs, monotonicMs),
+  };
+}
+
+export const nodeClock: Clock = realClock();

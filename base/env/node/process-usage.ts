@@ -2,7 +2,6 @@
  * The process's resource usage since it started: memory, CPU time, garbage collection and event-loop load. Everything
  * is read on demand, except the event-loop delay, which a timer samples ten times a second.
  */
-import fs from 'node:fs';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import process from 'node:process';
 import v8 from 'node:v8';
@@ -10,6 +9,7 @@ import type { DescribedCounters } from '../../counter-descriptions.ts';
 import type { GcPause, GcMonitor } from './heap/gc-pauses.ts';
 import { watchGc } from './heap/gc-pauses.ts';
 import { lastKnown } from './shortage.ts';
+import { diskSpaceOf } from './disk/disk-space.ts';
 
 export interface ProcessUsage {
   /** Time since the process started, on the same clock as `gcLongest`. */
@@ -88,9 +88,4 @@ function gcCounters({ minor, major }: GcMonitor): Record<string, number> {
     gcMajorMs: major.ms,
     gcMajorMsMax: major.msMax,
   } satisfies DescribedCounters;
-}
-
-export function diskSpaceOf(dir: string): { freeBytes: number; sizeBytes: number } {
-  const { bavail, blocks, bsize } = fs.statfsSync(dir);
-  return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
 }

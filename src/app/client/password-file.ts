@@ -1,6 +1,7 @@
 /** Looks up passwords in libpq's password file, whose lines are `HOST:PORT:DATABASE:USER:PASSWORD`. */
 import fs from 'node:fs';
 import type { ConnectOptions } from './login.ts';
+import { platform } from '../../../base/env/node/platform.ts';
 
 const FIELD = String.raw`((?:\\.|[^:\\])*)`;
 const ENTRY = new RegExp(`^(?!#)${Array.from({ length: 5 }, () => FIELD).join(':')}`);
@@ -30,7 +31,8 @@ function readPrivate(file: string, warn: (text: string) => void): string {
   try {
     const stats = fs.statSync(file);
     if (!stats.isFile()) return '';
-    if ((stats.mode & GROUP_AND_OTHERS) === 0) return fs.readFileSync(file, 'utf8');
+    const isPrivate = !platform().hasFileModes || (stats.mode & GROUP_AND_OTHERS) === 0;
+    if (isPrivate) return fs.readFileSync(file, 'utf8');
     warn(`ignoring the password file ${file}, which other users can access: run chmod 600 on it`);
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;

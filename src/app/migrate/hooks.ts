@@ -1,7 +1,7 @@
 /** Runs the shell commands with which a user pauses, switches and resumes the application. */
 import { spawn } from 'node:child_process';
-import process from 'node:process';
 import { MigrationError } from './server.ts';
+import { killProcessTree } from '../../../base/env/node/child-signals.ts';
 
 /**
  * The command gets its own process group. Ctrl-C therefore cannot interrupt a switch, and an abort ends all of its
@@ -20,7 +20,7 @@ export async function runHook(
     stdio: ['ignore', 'inherit', 'inherit'],
   });
   const kill = (): void => {
-    if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
+    if (child.pid !== undefined) killProcessTree(child.pid);
   };
   signal?.addEventListener('abort', kill);
   const failure = await new Promise<string | undefined>((resolve) => {

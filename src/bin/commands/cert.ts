@@ -22,6 +22,7 @@ import {
 } from '../../app/host/certificates/issue-certificate.ts';
 import type { CertFlags, CertKind } from '../cli/cluster-commands.ts';
 import { CA_DAYS, CERTIFICATE_DAYS } from '../cli/defaults.ts';
+import { renameNow } from '../../../base/env/node/disk/rename.ts';
 
 /** X.509's limit on the length of a common name. */
 const ROLE_CHARS_MAX = 64;
@@ -169,7 +170,7 @@ function checkFree(file: string, { isOverwriting }: CertOptions): void {
 function replace(file: string, text: string, mode: number): void {
   fs.rmSync(`${file}.new`, { force: true });
   fs.writeFileSync(`${file}.new`, text, { mode, flush: true });
-  fs.renameSync(`${file}.new`, file);
+  renameNow(`${file}.new`, file);
 }
 
 function print(text: string): void {

@@ -11,6 +11,7 @@ import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
 import { listenAddressesOf } from '../../../src/app/node/listen-addresses.ts';
 import { BUILT_IN_RULES, INSECURE_RULES } from '../../../src/app/pgwire/login/built-in-rules.ts';
 import { startFlags } from '../../support/command-line.ts';
+import { LACKS } from '../../support/systems.ts';
 
 const LOCAL = '127.0.0.1';
 let dir: string;
@@ -38,15 +39,18 @@ describe('listen addresses', () => {
 
   it('are a list, each with an optional port', () => {
     const port = 5432;
-    expect(listen('10.1.2.3, [::1]:7000', 'db1.example.com,*:7001', '::1', '/run/q/')).toEqual([
+    expect(listen('10.1.2.3, [::1]:7000', 'db1.example.com,*:7001', '::1')).toEqual([
       { host: '10.1.2.3', port },
       { host: '::1', port: 7000 },
       { host: 'db1.example.com', port },
       { host: '*', port: 7001 },
       { host: '::1', port },
-      { path: '/run/q/.s.PGSQL.5432' },
     ]);
     expect(listen('off')).toEqual([{ host: 'h', port }]);
+  });
+
+  it.skipIf(LACKS.unixSockets)('may be the directory of a Unix socket', () => {
+    expect(listen('::1', '/run/q/')).toContainEqual({ path: '/run/q/.s.PGSQL.5432' });
   });
 
   it.each(['', '10.1.2.3:x', '10.1.2.3:70000', '[10.1.2.3]:1', 'a b', '1:2:3', '*.example.com'])(
@@ -57,10 +61,11 @@ describe('listen addresses', () => {
   );
 
   it('that other machines can reach require TLS', () => {
-    const away = { listen: ['127.0.0.1,localhost,/tmp,10.1.2.3'] };
+    const local = LACKS.unixSockets ? '127.0.0.1,localhost' : '127.0.0.1,localhost,/tmp';
+    const away = { listen: [`${local},10.1.2.3`] };
     expect(() => read(away)).toThrow('--listen 10.1.2.3 accepts remote clients');
     expect(read({ ...away, 'insecure-network': 'on' }).rules).toBe(INSECURE_RULES);
-    expect(read({ listen: ['127.0.0.1,localhost,/tmp'] }).rules).toBe(BUILT_IN_RULES);
+    expect(read({ listen: [local] }).rules).toBe(BUILT_IN_RULES);
   });
 });
 

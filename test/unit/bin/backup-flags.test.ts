@@ -27,14 +27,14 @@ it('reach the nodes of a supervisor from a configuration file', () => {
     backupDir: path.resolve('b'),
     backupS3Endpoint: 'http://host:9000',
     backupS3Region: 'eu-1',
-    backupS3Credentials: '/c',
+    backupS3Credentials: path.resolve('/c'),
     backupS3CredentialSource: 'file',
     backupS3Addressing: 'virtual',
     backupS3Proxy: 'http://proxy:3128',
-    backupS3Ca: '/ca',
+    backupS3Ca: path.resolve('/ca'),
     backupKeys: [
-      { name: 'k1', file: '/a=1' },
-      { name: 'k2', file: '/b' },
+      { name: 'k1', file: path.resolve('/a=1') },
+      { name: 'k2', file: path.resolve('/b') },
     ],
   });
 });

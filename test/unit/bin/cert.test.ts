@@ -9,6 +9,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { readCertificates } from '../../../base/env/node/net/certificate-files.ts';
 import { runCommandLine } from '../../support/command-line.ts';
+import { LACKS, withSlashes } from '../../support/systems.ts';
 
 let dir = '';
 beforeEach(() => {
@@ -28,21 +29,25 @@ async function cert(...args: string[]): Promise<string> {
   } finally {
     spy.mockRestore();
   }
-  return output.replaceAll(dir, 'DIR');
+  return withSlashes(output.replaceAll(dir, 'DIR'));
 }
 
 /** Runs a `quorate cert` command that must fail, and returns its error message. */
 async function refused(...args: string[]): Promise<string> {
   const error: unknown = await cert(...args).catch((thrown: unknown) => thrown);
-  return error instanceof Error ? error.message.replaceAll(dir, 'DIR') : 'not refused';
+  return error instanceof Error ? withSlashes(error.message.replaceAll(dir, 'DIR')) : 'not refused';
 }
 
 const openssl = (...args: string[]): string =>
-  execFileSync('openssl', args, { cwd: dir, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
+  execFileSync('openssl', args, {
+    cwd: dir,
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'pipe'],
+  }).replaceAll('\r\n', '\n');
 const textOf = (file: string): string => openssl('x509', '-in', file, '-noout', '-text');
 const read = (file: string): string => fs.readFileSync(path.join(dir, file), 'utf8');
 
-describe('certificates, as verified by openssl:', () => {
+describe.skipIf(LACKS.openssl)('certificates, as verified by openssl:', () => {
   it('a node certificate is valid as server and client, for its names and addresses', async () => {
     await cert('ca', '--certs', 'DIR');
     await cert('node', '10.0.0.1,db1.example,::1', '--certs', 'DIR', '--days', '7');
@@ -112,7 +117,7 @@ describe('files', () => {
   it('with keys are readable only by their owner, and replaced only with --overwrite', async () => {
     await cert('ca', '--certs', 'DIR');
     await cert('node', 'a', '--certs', 'DIR');
-    for (const file of ['ca.key', 'node.key']) {
+    for (const file of LACKS.fileModes ? [] : ['ca.key', 'node.key']) {
       expect(fs.statSync(path.join(dir, file)).mode & 0o777).toBe(0o600);
     }
     const key = read('node.key');

@@ -20,6 +20,7 @@ import { Connector } from '../../../src/bin/commands/connect/connector.ts';
 import { quorate } from '../../support/command-line.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
+import { LACKS } from '../../support/systems.ts';
 
 const WHO = [
   '-Atc',
@@ -154,20 +155,23 @@ it('leaves a server from the variables if it is not Quorate', async () => {
   expect(write.mock.calls.join()).toContain('(from PGPORT) is not a Quorate node');
 });
 
-it('tries each address, and names all of them and their origin if none works', async () => {
-  const other = await otherServer('HTTP/1.1 400 Bad Request\r\n');
-  expect(
-    await who('-h', `${dir},${host},${host}`, '-p', `1,${other.port},${port}`, '-U', 'bob'),
-  ).toBe('bob|quorate|');
-  setVariables({ PGHOST: `${dir},${host}`, PGPORT: other.port });
-  expect((await who()).split('\n')).toEqual([
-    `quorate: cannot connect to ${dir}/.s.PGSQL.${other.port}: the socket does not exist`,
-    `cannot connect to ${host}:${other.port}: the server does not speak PostgreSQL's protocol`,
-    'The address came from PGHOST and PGPORT. --url and --data take precedence.',
-    expect.stringContaining('Check that a node is running there.'),
-    expect.stringContaining('Check that this is the SQL port'),
-  ]);
-});
+it.skipIf(LACKS.unixSockets)(
+  'tries each address, and names all of them and their origin if none works',
+  async () => {
+    const other = await otherServer('HTTP/1.1 400 Bad Request\r\n');
+    expect(
+      await who('-h', `${dir},${host},${host}`, '-p', `1,${other.port},${port}`, '-U', 'bob'),
+    ).toBe('bob|quorate|');
+    setVariables({ PGHOST: `${dir},${host}`, PGPORT: other.port });
+    expect((await who()).split('\n')).toEqual([
+      `quorate: cannot connect to ${dir}/.s.PGSQL.${other.port}: the socket does not exist`,
+      `cannot connect to ${host}:${other.port}: the server does not speak PostgreSQL's protocol`,
+      'The address came from PGHOST and PGPORT. --url and --data take precedence.',
+      expect.stringContaining('Check that a node is running there.'),
+      expect.stringContaining('Check that this is the SQL port'),
+    ]);
+  },
+);
 
 it('takes the password from the URL, PGPASSWORD or a private password file', async () => {
   setVariables({ PGPORT: port, PGUSER: 'ann' });
@@ -175,7 +179,7 @@ it('takes the password from the URL, PGPASSWORD or a private password file', asy
   const file = path.join(dir, 'pgpass');
   fs.writeFileSync(file, `#*:*:*:*:a\n*:1:*:*:b\nlocalhost:*:*:ann:se\\:cret\r\n`);
   fs.chmodSync(file, 0o644);
-  expect(await who()).toContain('run chmod 600');
+  if (!LACKS.fileModes) expect(await who()).toContain('run chmod 600');
   fs.chmodSync(file, 0o600);
   expect(await who()).toBe('ann|quorate|');
   setVariables({ PGPASSWORD: 'mistaken' });

@@ -80,7 +80,7 @@ describe('settings flags', () => {
     expect(settingsOf({ certs: 'certs' })).toEqual({ certs: path.resolve('certs') });
     const settings = { ...DEFAULT_SETTINGS, ...settingsOf({ certs: '/c' }) };
     const known = decodeConfig(encodeConfig({ ...CONFIG, settings }), 'node.json').settings;
-    expect(known.certs).toBe('/c');
+    expect(known.certs).toBe(path.resolve('/c'));
     const without = { ...known, ...settingsOf({ certs: 'off' }) };
     const later = decodeConfig(encodeConfig({ ...CONFIG, settings: without }), 'node.json');
     expect(later.settings.certs).toBeUndefined();

@@ -145,7 +145,9 @@ it('stops at a backslash command, and prints the psql command without the passwo
   const inFile = await script('SELECT 1;\n\\connect other\nSELECT 2;');
   expect(inFile).toMatchObject({ code: 1, stdout: '1\n' });
   expect(inFile.stderr).toMatch(/^quorate:a.sql:2: \\connect is a command of psql/);
-  expect(inFile.stderr).toContain(`\n  psql ${url} -f a.sql\n`);
+  // A path of Windows is quoted for its backslashes.
+  const name = path.sep === '/' ? 'a.sql' : "'a.sql'";
+  expect(inFile.stderr).toContain(`\n  psql ${url} -f ${name}\n`);
   const { stderr } = await sql('password=secret sslmode=disable', '-c', '\\df');
   expect(stderr).toContain(`\n  psql '${url}?sslmode=disable' -c '\\df'\n`);
 });

@@ -5,9 +5,9 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { driveCacheFlush, syncDirectoryNow } from '../../../base/env/node/disk/directory-sync.ts';
+import { syncDirectoryNow } from '../../../base/env/node/disk/directory-sync.ts';
 import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
-import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../../storage/engine/level-engine.ts';
+import { LACKS, imitate } from '../../support/systems.ts';
 
 let dir = '';
 /** One entry for each sync: the file's path within `dir`, and the flags that it was opened with. */
@@ -32,45 +32,36 @@ afterEach(() => {
   fs.rmSync(dir, { recursive: true });
 });
 
-it.each([
+it.for([
   ['linux', ['a.part w+', '. r', '. r', '. r']],
   ['darwin', ['a.part w+', '. r', '. r', '. r']],
   ['win32', ['a.part w+', 'a r+', 'b r+']],
-] as const)('makes new, renamed and removed files durable on %s', async (platform, expected) => {
-  const disk = new NodeDisk(dir, platform);
-  await disk.replace('a', Buffer.from('x'));
-  await disk.rename('a', 'b');
-  await disk.remove('b');
-  expect(synced).toEqual(expected);
-});
+] as const)(
+  'makes new, renamed and removed files durable on %s',
+  async ([system, expected], { skip }) => {
+    skip(LACKS.directorySync && system !== 'win32');
+    imitate(system);
+    const disk = new NodeDisk(dir);
+    await disk.replace('a', Buffer.from('x'));
+    await disk.rename('a', 'b');
+    await disk.remove('b');
+    expect(synced).toEqual(expected);
+  },
+);
 
 it('opens no directory on Windows when it syncs in place', () => {
   const file = path.join(dir, 'a');
   fs.writeFileSync(file, '');
   const open = vi.spyOn(fs, 'openSync');
-  syncDirectoryNow({ directory: dir }, 'win32');
-  syncDirectoryNow({ directory: dir, file }, 'win32');
-  syncDirectoryNow({ directory: dir, file }, 'linux');
-  expect(open.mock.calls).toEqual([
-    [file, 'r+'],
-    [dir, 'r'],
-  ]);
+  imitate('win32');
+  syncDirectoryNow({ directory: dir });
+  syncDirectoryNow({ directory: dir, file });
+  expect(open.mock.calls).toEqual([[file, 'r+']]);
 });
 
-it.each([
-  ['darwin', ['. r']],
-  ['linux', []],
-] as const)(
-  "flushes the drive's cache after a synced batch if %s needs it",
-  async (platform, expected) => {
-    const afterSync = driveCacheFlush(dir, platform);
-    const engine = new LevelEngine(dir, { ...LEVEL_ENGINE_DEFAULTS, afterSync });
-    await engine.open();
-    const writes = [{ key: 'k', value: Buffer.from('v') }];
-    await engine.batch(writes, { sync: false });
-    expect(synced).toEqual([]);
-    await engine.batch(writes, { sync: true });
-    expect(synced).toEqual(expected);
-    await engine.close();
-  },
-);
+it.skipIf(LACKS.directorySync)('opens the directory on Linux when it syncs in place', () => {
+  const open = vi.spyOn(fs, 'openSync');
+  imitate('linux');
+  syncDirectoryNow({ directory: dir, file: path.join(dir, 'a') });
+  expect(open.mock.calls).toEqual([[dir, 'r']]);
+});

@@ -17,6 +17,7 @@ import { serveHttp } from '../../../base/env/node/net/http-server.ts';
 import { RefusalLog } from '../../../base/env/node/net/refusal-log.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
 import { httpRequest } from '../../support/http-client.ts';
+import { LACKS } from '../../support/systems.ts';
 
 const HOST = '127.0.0.1';
 const servers: HttpServer[] = [];
@@ -116,18 +117,21 @@ it.each(['1.0', '1.1'])('handles only one HTTP/%s request per connection', async
   expect(heard).toEqual(['/1']);
 });
 
-it('at the connection limit, admits a new client by evicting one from the busiest address', async () => {
-  const port = await serve({ connectionsMax: 2 });
-  const open = async (localAddress: string): Promise<net.Socket> => {
-    const client = net.connect({ port, host: HOST, localAddress });
-    await once(client, 'connect');
-    return client.resume();
-  };
-  const first = await open('127.0.0.2');
-  const second = await open('127.0.0.3');
-  const gone = once(second, 'close');
-  const third = await open('127.0.0.3');
-  await gone;
-  expect([first.closed, third.closed]).toEqual([false, false]);
-  for (const client of [first, third]) client.destroy();
-});
+it.skipIf(LACKS.loopbackAddresses)(
+  'at the connection limit, admits a new client by evicting one from the busiest address',
+  async () => {
+    const port = await serve({ connectionsMax: 2 });
+    const open = async (localAddress: string): Promise<net.Socket> => {
+      const client = net.connect({ port, host: HOST, localAddress });
+      await once(client, 'connect');
+      return client.resume();
+    };
+    const first = await open('127.0.0.2');
+    const second = await open('127.0.0.3');
+    const gone = once(second, 'close');
+    const third = await open('127.0.0.3');
+    await gone;
+    expect([first.closed, third.closed]).toEqual([false, false]);
+    for (const client of [first, third]) client.destroy();
+  },
+);

@@ -12,6 +12,7 @@ import {
 } from '../../../src/app/host/certificates/issue-certificate.ts';
 import { NodeCertificates } from '../../../base/env/node/net/node-certificates.ts';
 import { silentLogger } from '../../../src/app/sim/world.ts';
+import { LACKS, withSlashes } from '../../support/systems.ts';
 
 const NOW = Date.UTC(2026, 11, 24, 12);
 const DAY_MS = 86_400_000;
@@ -82,7 +83,7 @@ const renewal = (): string =>
 const refusal = (): Promise<string> =>
   watch().then(
     () => 'opened',
-    (error: unknown) => (error as Error).message.replaceAll(dir, 'DIR'),
+    (error: unknown) => withSlashes((error as Error).message.replaceAll(dir, 'DIR')),
   );
 
 describe('errors for unusable certificates name the file, the cause and the fix', () => {
@@ -140,7 +141,7 @@ describe('errors for unusable certificates name the file, the cause and the fix'
     expect(await refusal()).toBe('DIR/node.crt is damaged: copy it again');
   });
 
-  it('a key that others can read', async () => {
+  it.skipIf(LACKS.fileModes)('a key that others can read', async () => {
     write('node.key', node.key, 0o644);
     expect(await refusal()).toBe(
       'DIR/node.key is accessible to other users: run "chmod 600 DIR/node.key"',
@@ -218,7 +219,7 @@ describe('active certificates', () => {
     expect(certificates.forPeers).toBe(forPeers);
     const { warning } = certificates.status;
     expect(warning).toBe(
-      `${dir}/node.key does not match ${dir}/node.crt: copy both files again, or ${renewal()}; ` +
+      `${dir}${path.sep}node.key does not match ${dir}${path.sep}node.crt: copy both files again, or ${renewal()}; ` +
         'the previous certificates stay in use until 2027-12-24 12:00 UTC',
     );
     expect(logLines).toEqual([`certificates: ${warning}`]);
@@ -242,9 +243,9 @@ describe('active certificates', () => {
     await lookAt(NOW + 365 * DAY_MS);
     const on = 'on 2027-12-24 12:00 UTC';
     expect(logLines).toEqual([
-      `certificates: ${dir}/node.crt expires in 29 days, ${on}: ${renewal()}`,
-      `certificates: ${dir}/node.crt expires in 1 day, ${on}: ${renewal()}`,
-      `certificates: ${dir}/node.crt expired ${on}, and the time on this machine is 2027-12-24 12:00 UTC: ` +
+      `certificates: ${dir}${path.sep}node.crt expires in 29 days, ${on}: ${renewal()}`,
+      `certificates: ${dir}${path.sep}node.crt expires in 1 day, ${on}: ${renewal()}`,
+      `certificates: ${dir}${path.sep}node.crt expired ${on}, and the time on this machine is 2027-12-24 12:00 UTC: ` +
         `${renewal()}; new connections have no valid certificate until this is fixed`,
     ]);
   });

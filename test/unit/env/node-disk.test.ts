@@ -6,6 +6,7 @@ import { performance } from 'node:perf_hooks';
 import process from 'node:process';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
+import { LACKS } from '../../support/systems.ts';
 
 let dir = '';
 
@@ -135,16 +136,13 @@ describe('files', () => {
     expect(fs.readdirSync(dir)).toEqual([]);
   });
 
-  it.skipIf(!fs.existsSync('/dev/full'))(
-    'fail with disk_full when there is no free space',
-    async () => {
-      const disk = new NodeDisk(dir);
-      fs.symlinkSync('/dev/full', path.join(dir, 'full'));
-      const file = await disk.open('full');
-      await expect(file.writeDurably(0, Buffer.from('x'))).rejects.toMatchObject({
-        code: 'disk_full',
-      });
-      await file.close();
-    },
-  );
+  it.skipIf(LACKS.fullDevice)('fail with disk_full when there is no free space', async () => {
+    const disk = new NodeDisk(dir);
+    fs.symlinkSync('/dev/full', path.join(dir, 'full'));
+    const file = await disk.open('full');
+    await expect(file.writeDurably(0, Buffer.from('x'))).rejects.toMatchObject({
+      code: 'disk_full',
+    });
+    await file.close();
+  });
 });

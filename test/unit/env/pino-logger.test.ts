@@ -2,16 +2,22 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Counters } from '../../../base/counters.ts';
 import { pinoLogger } from '../../../base/env/node/pino-logger.ts';
+import { LACKS } from '../../support/systems.ts';
 
 let dir = '';
 
 beforeEach(() => {
   dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-log-'));
+  vi.spyOn(fs, 'openSync');
 });
 afterEach(() => {
+  // A logger never closes its file, and Windows cannot remove the directory before that.
+  const { calls, results } = vi.mocked(fs.openSync).mock;
+  for (const [i, { type, value }] of results.entries())
+    if (type === 'return' && calls[i]?.[1] === 'a') fs.closeSync(value);
   fs.rmSync(dir, { recursive: true });
 });
 
@@ -48,7 +54,7 @@ it('drops and counts lines that cannot be written, and reports the count once it
   expect(counters.logLinesDropped).toBe(2);
 });
 
-it.skipIf(!fs.existsSync('/dev/full'))('does not throw when the disk is full', () => {
+it.skipIf(LACKS.fullDevice)('does not throw when the disk is full', () => {
   const file = path.join(dir, 'log');
   fs.symlinkSync('/dev/full', file);
   const counters = new Counters();

@@ -4,6 +4,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { NodeScratchFiles } from '../../../base/env/node/disk/scratch-files.ts';
+import { LACKS } from '../../support/systems.ts';
+import { until } from '../../support/process-cluster.ts';
 
 describe('scratch files', () => {
   let directory = '';
@@ -24,11 +26,12 @@ describe('scratch files', () => {
     }
     expect(Buffer.from(await one.read(0, 12)).toString()).toBe('one 0;one 1;');
     expect(Buffer.from(await other.read(495, 5)).toString()).toBe('other');
-    expect(await fs.readdir(own)).toEqual([]);
+    if (!LACKS.immediateUnlink) expect(await fs.readdir(own)).toEqual([]);
     await expect(other.read(495, 6)).rejects.toMatchObject({ code: 'scratch_io' });
     one.close();
     one.close();
     other.close();
+    await until('no entries', async () => (await fs.readdir(own)).length === 0);
   });
 
   it('keep a single small chunk in memory', async () => {

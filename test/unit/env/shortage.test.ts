@@ -17,7 +17,7 @@ function newDisk(): NodeDisk {
     vi.restoreAllMocks();
     fs.rmSync(dir, { recursive: true });
   });
-  return new NodeDisk(dir, process.platform, { next: () => true, note: () => undefined });
+  return new NodeDisk(dir, { next: () => true, note: () => undefined });
 }
 
 it.each(['ENFILE', 'ENOMEM'])('opening and reading are repeated after %s', async (code) => {

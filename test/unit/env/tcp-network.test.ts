@@ -14,6 +14,7 @@ import { LOOPBACK, startEndpoint, stopEndpoints, until } from '../../support/tcp
 import type { JoinRequest } from '../../../base/env/node/peers/join-protocol.ts';
 import { requestJoin } from '../../../base/env/node/peers/join-protocol.ts';
 import { OLDEST_PEER_VERSION, PREVIOUS_VERSION, RELEASE_VERSION } from '../../../base/version.ts';
+import { LACKS } from '../../support/systems.ts';
 
 const A = nodeId(1);
 const B = nodeId(2);
@@ -61,7 +62,8 @@ function closed(socket: net.Socket): Promise<void> {
 describe('frames', () => {
   it('of all sizes arrive whole and in order', async () => {
     const { a, b } = await pair();
-    const sizes = [0, 1, 3, 65_535, 65_536, 5_000_000, 2, ...Array<number>(2000).fill(17)];
+    const small = Array<number>(LACKS.longWrites ? 1000 : 2000).fill(17);
+    const sizes = [0, 1, 3, 65_535, 65_536, 5_000_000, 2, ...small];
     const sent = sizes.map((size, i) => Buffer.alloc(size, i & 255));
     for (const frame of sent) a.network.send(B, frame);
     await until(b, () => b.frames.length === sent.length);

@@ -8,6 +8,7 @@ import process from 'node:process';
 import { afterEach, expect, it, vi } from 'vitest';
 import type { Listener, StreamSocket } from '../../../base/env/sockets.ts';
 import { clientSockets } from '../../../base/env/node/net/tcp-sockets.ts';
+import { LACKS } from '../../support/systems.ts';
 
 const HOST = '127.0.0.1';
 const listeners: Listener[] = [];
@@ -112,37 +113,40 @@ it('closes after a timeout if the client does not read the remaining data', asyn
   client.destroy();
 });
 
-it('listens on a Unix socket, even if a killed process left the socket file behind', async () => {
-  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-socket-'));
-  const file = path.join(dir, '.s.PGSQL.1');
-  const address = { path: file };
-  const onSocket = (socket: StreamSocket): void => {
-    socket.setHandlers({
-      onData: (bytes) => {
-        socket.write(Buffer.from(`${bytes.toString()} from ${socket.address ?? 'here'}`));
-        socket.end();
-      },
-      onDrain: () => undefined,
-      onEnd: () => undefined,
-      onClose: () => undefined,
+it.skipIf(LACKS.unixSockets)(
+  'listens on a Unix socket, even if a killed process left the socket file behind',
+  async () => {
+    const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-socket-'));
+    const file = path.join(dir, '.s.PGSQL.1');
+    const address = { path: file };
+    const onSocket = (socket: StreamSocket): void => {
+      socket.setHandlers({
+        onData: (bytes) => {
+          socket.write(Buffer.from(`${bytes.toString()} from ${socket.address ?? 'here'}`));
+          socket.end();
+        },
+        onDrain: () => undefined,
+        onEnd: () => undefined,
+        onClose: () => undefined,
+      });
+    };
+    const leaving = `require('net').createServer().listen(${JSON.stringify(file)}, () => process.kill(process.pid, 9))`;
+    spawnSync(process.execPath, ['-e', leaving]);
+    expect(fs.existsSync(file)).toBe(true);
+    listeners.push(await clientSockets().listen(address, onSocket));
+    await expect(clientSockets().listen(address, onSocket)).rejects.toMatchObject({
+      code: 'port_taken',
     });
-  };
-  const leaving = `require('net').createServer().listen(${JSON.stringify(file)}, () => process.kill(process.pid, 9))`;
-  spawnSync(process.execPath, ['-e', leaving]);
-  expect(fs.existsSync(file)).toBe(true);
-  listeners.push(await clientSockets().listen(address, onSocket));
-  await expect(clientSockets().listen(address, onSocket)).rejects.toMatchObject({
-    code: 'port_taken',
-  });
-  const client = net.connect(file);
-  client.write('hello');
-  const got: Buffer[] = [];
-  for await (const bytes of client) got.push(bytes as Buffer);
-  expect(Buffer.concat(got).toString()).toBe('hello from here');
-  for (const listener of listeners.splice(0)) await listener.close();
-  expect(fs.existsSync(file)).toBe(false);
-  fs.rmSync(dir, { recursive: true });
-});
+    const client = net.connect(file);
+    client.write('hello');
+    const got: Buffer[] = [];
+    for await (const bytes of client) got.push(bytes as Buffer);
+    expect(Buffer.concat(got).toString()).toBe('hello from here');
+    for (const listener of listeners.splice(0)) await listener.close();
+    expect(fs.existsSync(file)).toBe(false);
+    fs.rmSync(dir, { recursive: true });
+  },
+);
 
 it('a port that is in use fails with port_taken', async () => {
   const listener = await clientSockets().listen({ host: HOST, port: 0 }, () => undefined);

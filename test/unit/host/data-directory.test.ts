@@ -7,7 +7,9 @@ import path from 'node:path';
 import process from 'node:process';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { makeDataDirectory } from '../../../src/app/host/directory/data-directory.ts';
+import { LACKS } from '../../support/systems.ts';
 
+const withModes = it.skipIf(LACKS.fileModes);
 let dir = '';
 
 beforeEach(() => {
@@ -32,19 +34,22 @@ function fillAsOlderVersion(mode: number): void {
   fs.chmodSync(dir, mode);
 }
 
-it('creates a directory and its parents for the owner only', () => {
+withModes('creates a directory and its parents for the owner only', () => {
   makeDataDirectory(path.join(dir, 'a/b'));
   expect(modesOf('a', 'a/b')).toEqual(['700', '700']);
 });
 
-it("restricts permissions on an existing directory and its data, but not on the user's files", () => {
-  fillAsOlderVersion(0o755);
-  makeDataDirectory(dir);
-  expect(modesOf('.', 'raft', 'raft/log-1', 'node.json')).toEqual(['700', '700', '600', '600']);
-  expect(modesOf('notes.txt')).toEqual(['644']);
-});
+withModes(
+  "restricts permissions on an existing directory and its data, but not on the user's files",
+  () => {
+    fillAsOlderVersion(0o755);
+    makeDataDirectory(dir);
+    expect(modesOf('.', 'raft', 'raft/log-1', 'node.json')).toEqual(['700', '700', '600', '600']);
+    expect(modesOf('notes.txt')).toEqual(['644']);
+  },
+);
 
-it("keeps a shared directory's permissions, restricts the data in it, and warns", () => {
+withModes("keeps a shared directory's permissions, restricts the data in it, and warns", () => {
   fillAsOlderVersion(0o1777);
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   makeDataDirectory(dir);
@@ -52,13 +57,13 @@ it("keeps a shared directory's permissions, restricts the data in it, and warns"
   expect(write).toHaveBeenCalledWith(expect.stringContaining(`other users can list ${dir}`));
 });
 
-it('restricts the data in a directory that is already private', () => {
+withModes('restricts the data in a directory that is already private', () => {
   fillAsOlderVersion(0o700);
   makeDataDirectory(dir);
   expect(modesOf('raft', 'raft/log-1', 'node.json')).toEqual(['700', '600', '600']);
 });
 
-it('restricts the target of a symlinked entry, but changes nothing inside it', () => {
+withModes('restricts the target of a symlinked entry, but changes nothing inside it', () => {
   fillAsOlderVersion(0o755);
   fs.mkdirSync(path.join(dir, 'data'));
   fs.symlinkSync('../raft', path.join(dir, 'data/raft'));
@@ -69,7 +74,7 @@ it('restricts the target of a symlinked entry, but changes nothing inside it', (
   expect(modesOf('raft', 'raft/log-1', 'notes.txt', '.')).toEqual(['700', '644', '644', '755']);
 });
 
-it('keeps the permissions of a shared directory that a symlink points to, and warns', () => {
+withModes('keeps the permissions of a shared directory that a symlink points to, and warns', () => {
   fillAsOlderVersion(0o1777);
   fs.mkdirSync(path.join(dir, 'data'));
   fs.symlinkSync('..', path.join(dir, 'data/raft'));
@@ -79,12 +84,15 @@ it('keeps the permissions of a shared directory that a symlink points to, and wa
   expect(write).toHaveBeenCalledWith(expect.stringContaining('other users can list'));
 });
 
-it.each(['EPERM', 'ENOSYS', 'no error'])('warns and starts if chmod does nothing (%s)', (code) => {
-  fillAsOlderVersion(0o755);
-  vi.spyOn(fs, 'chmodSync').mockImplementation(() => {
-    if (code !== 'no error') throw Object.assign(new Error(code), { code, syscall: 'chmod' });
-  });
-  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
-  makeDataDirectory(dir);
-  expect(write).toHaveBeenCalledExactlyOnceWith(expect.stringContaining(`can list ${dir}:`));
-});
+withModes.each(['EPERM', 'ENOSYS', 'no error'])(
+  'warns and starts if chmod does nothing (%s)',
+  (code) => {
+    fillAsOlderVersion(0o755);
+    vi.spyOn(fs, 'chmodSync').mockImplementation(() => {
+      if (code !== 'no error') throw Object.assign(new Error(code), { code, syscall: 'chmod' });
+    });
+    const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+    makeDataDirectory(dir);
+    expect(write).toHaveBeenCalledExactlyOnceWith(expect.stringContaining(`can list ${dir}:`));
+  },
+);

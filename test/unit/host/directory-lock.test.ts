@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
+import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { lockDirectory } from '../../../src/app/host/directory/directory-lock.ts';
 import { MAIN } from '../../support/process-cluster.ts';
@@ -37,14 +38,14 @@ it('is recreated when its files are corrupt', async () => {
 });
 
 /** The second prefix runs the process in its own network namespace, like a container, if this machine allows that. */
-const PREFIXES = [[], ['unshare', '-U', '-r', '-n']];
+const PREFIXES = process.platform === 'linux' ? [[], ['unshare', '-U', '-r', '-n']] : [[]];
 
 it.each(PREFIXES)(
   'is released when its process exits, even if killed (%s ...)',
   async (...prefix) => {
     const module = path.join(path.dirname(MAIN), '../app/host/directory/directory-lock.js');
     const script = `
-    import { lockDirectory } from ${JSON.stringify(module)};
+    import { lockDirectory } from ${JSON.stringify(pathToFileURL(module))};
     const lock = await lockDirectory(${JSON.stringify(dir)});
     process.stdout.write(lock === undefined ? 'refused' : 'locked');
     setInterval(() => undefined, 1000);`;

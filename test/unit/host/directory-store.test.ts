@@ -12,13 +12,15 @@ import {
   put,
   textOf,
 } from '../../support/object-store-contract.ts';
+import { LACKS, withSlashes } from '../../support/systems.ts';
 
 let dir: string;
 let root: string;
 let store: ObjectStore;
 
 const portsOf = () => new NodeBackupPorts({ backupDir: root }, dir);
-const tree = () => fs.readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
+const tree = () =>
+  fs.readdirSync(root, { recursive: true, encoding: 'utf8' }).map(withSlashes).sort();
 const failure = (code: string) => Object.assign(new Error(code), { code });
 
 beforeEach(() => {
@@ -59,7 +61,7 @@ it('syncs the file before it gets its name, and its folders afterward', async ()
   const { open } = fs.promises;
   vi.spyOn(fs.promises, 'open').mockImplementation(async (file, ...rest) => {
     const handle = await open(file, ...rest);
-    const name = path.relative(root, String(file)).replace(/~.*/, '~');
+    const name = withSlashes(path.relative(root, String(file))).replace(/~.*/, '~');
     vi.spyOn(handle, 'sync').mockImplementation(() => {
       synced.push(`${name} ${fs.existsSync(path.join(root, 'a/b/x'))}`);
       return Promise.resolve();
@@ -67,23 +69,25 @@ it('syncs the file before it gets its name, and its folders afterward', async ()
     return handle;
   });
   await put(store, 'b/x');
-  expect(synced).toEqual(['a/~ false', 'a/b true', 'a true', ' true']);
+  const afterward = LACKS.directorySync ? ['a/b/x true'] : ['a/b true', 'a true', ' true'];
+  expect(synced).toEqual(['a/~ false', ...afterward]);
 });
 
 it('keeps files private, and removes empty folders', async () => {
   await put(store, 'b/c/x');
-  for (const name of ['', ...tree()])
+  for (const name of LACKS.fileModes ? [] : ['', ...tree()])
     expect(fs.statSync(path.join(root, name)).mode & 0o77).toBe(0);
   await store.remove('b/c/x', NEVER);
   expect(tree()).toEqual([]);
 });
 
-it.each([
+it.for([
   [failure('ENOSPC'), 'store_full'],
   [Object.assign(failure('UNKNOWN'), { errno: -os.constants.errno.EDQUOT }), 'store_full'],
   [failure('EROFS'), 'store_denied'],
   [failure('EIO'), 'store_unavailable'],
-])('%s gives %s and leaves nothing behind', async (error, code) => {
+] as const)('%s gives %s and leaves nothing behind', async ([error, code], { skip }) => {
+  skip(LACKS.quotaErrors && error.code === 'UNKNOWN');
   vi.spyOn(fs.promises, 'link').mockRejectedValue(error);
   const message = expect.stringContaining('"file:a/b/x"');
   await expect(put(store, 'b/x')).rejects.toMatchObject({ code, message });
@@ -91,7 +95,12 @@ it.each([
 });
 
 it("stops before it takes the space that is reserved for the node's data", async () => {
-  const space = Object.assign(fs.statfsSync(dir), { bsize: 1 << 20, blocks: 100_000, bavail: 769 });
+  const space = Object.assign(fs.statfsSync(dir), {
+    bsize: 1 << 20,
+    frsize: 1 << 20,
+    blocks: 100_000,
+    bavail: 769,
+  });
   vi.spyOn(fs.promises, 'statfs').mockResolvedValue(space);
   await expect(store.create('x', [Buffer.alloc(2 << 20)], NEVER)).rejects.toMatchObject({
     code: 'store_full',
@@ -112,7 +121,7 @@ it('removes stale temporary files, and lists no foreign ones', async () => {
   expect(await namesIn(store)).toEqual(['x']);
 });
 
-it('does not follow symbolic links below the directory', async () => {
+it.skipIf(LACKS.symlinks)('does not follow symbolic links below the directory', async () => {
   const outside = path.join(dir, 'outside');
   fs.mkdirSync(outside);
   fs.writeFileSync(path.join(outside, 'x'), 'private');

@@ -33,7 +33,9 @@ it('rejects the address of a running node, and a directory that is in use', asyn
 it('rejects a disk with too little free space for replicas', () => {
   const real = fs.statfsSync(dir);
   const statfs = vi.spyOn(fs, 'statfsSync');
-  statfs.mockReturnValue(Object.assign(real, { bsize: 1 << 20, bavail: 511, blocks: 1000 }));
+  statfs.mockReturnValue(
+    Object.assign(real, { bsize: 1 << 20, frsize: 1 << 20, bavail: 511, blocks: 1000 }),
+  );
   expect(() => checkFreeSpace(dir)).toThrow(/has 511MiB free, .* needs 512MiB/);
   real.bavail = 512;
   expect(() => checkFreeSpace(dir)).not.toThrow();

@@ -11,6 +11,7 @@ import { SUPERVISOR_TOPIC } from '../../../src/app/host/process/supervisor-messa
 import { NodeControls } from '../../../src/app/host/supervisor/node-controls.ts';
 import { DEFAULT_SETTINGS } from '../../../src/app/node/config.ts';
 import type { AccessRules } from '../../../src/app/pgwire/login/access-rules.ts';
+import { LACKS } from '../../support/systems.ts';
 
 describe('a node', () => {
   const ignore = (): void => undefined;
@@ -52,7 +53,7 @@ describe('a node', () => {
     },
   );
 
-  it('does not take a broken symlink for the absence of a file', () => {
+  it.skipIf(LACKS.symlinks)('does not take a broken symlink for the absence of a file', () => {
     fs.symlinkSync('nowhere', path.join(root, 'node1', 'hba.conf'));
     expect(open).toThrow('cannot read the client authentication rules');
   });

@@ -8,6 +8,7 @@ import process from 'node:process';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { ServiceNotifier } from '../../../src/app/host/process/service-notifier.ts';
 import { HAS_SYSTEMD_NOTIFY, NotifySocket } from '../../support/notify-socket.ts';
+import { LACKS } from '../../support/systems.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setInterval', 'performance'] }));
 afterEach(() => void vi.useRealTimers());
@@ -71,15 +72,18 @@ it.runIf(HAS_SYSTEMD_NOTIFY)('sends to the socket, and hides it from children', 
 const ENTRY_POINT = path.join(import.meta.dirname, '../../../docs/deploy/entrypoint.sh');
 const inContainer = (script: string) => spawn('sh', [ENTRY_POINT, 'sh', '-c', script, 'start']);
 
-it('a container exits with its node, except after a fatal error', async () => {
-  expect(await once(inContainer('exit 3'), 'exit')).toEqual([3, null]);
-  const halted = inContainer('exit 2');
-  expect(String(await once(halted.stderr, 'data'))).toContain('the node stays down');
-  halted.kill('SIGTERM');
-  expect(await once(halted, 'exit')).toEqual([2, null]);
-});
+it.skipIf(LACKS.unixShell)(
+  'a container exits with its node, except after a fatal error',
+  async () => {
+    expect(await once(inContainer('exit 3'), 'exit')).toEqual([3, null]);
+    const halted = inContainer('exit 2');
+    expect(String(await once(halted.stderr, 'data'))).toContain('the node stays down');
+    halted.kill('SIGTERM');
+    expect(await once(halted, 'exit')).toEqual([2, null]);
+  },
+);
 
-it('a container passes signals on, and waits for its node', async () => {
+it.skipIf(LACKS.unixShell)('a container passes signals on, and waits for its node', async () => {
   const container = inContainer(
     'trap "echo reloaded" HUP; trap "exit 7" TERM; echo up; while :; do sleep 0.05; done',
   );

@@ -1,18 +1,11 @@
 /**
- * What each operating system needs to make changes in a directory durable. The platform is a parameter, so that all
- * three ways can be tested on any system.
- *
- * - Linux and macOS: fsync of the directory.
- * - Windows cannot sync a directory (EPERM). NTFS journals directory entries, and syncing a file flushes the journal,
- *   so a renamed file is synced again under its new name.
- * - On macOS fsync(2) leaves the data in the drive's cache. Node's fsync uses F_FULLFSYNC, which flushes the whole
- *   cache, but LevelDB's does not: `driveCacheFlush` makes up for that.
+ * Makes changes in a directory durable. Linux and macOS sync the directory. Windows cannot (platform.ts), but NTFS
+ * journals directory entries, and syncing a file flushes the journal. So a renamed file is synced again under its new
+ * name.
  */
 import fs from 'node:fs';
-import process from 'node:process';
+import { platform } from '../platform.ts';
 import { despiteShortage } from '../shortage.ts';
-
-type Platform = typeof process.platform;
 
 interface SyncTarget {
   readonly path: string;
@@ -25,11 +18,8 @@ export interface DirectoryChange {
   readonly file?: string | undefined;
 }
 
-export async function syncDirectory(
-  change: DirectoryChange,
-  platform: Platform = process.platform,
-): Promise<void> {
-  const target = targetOf(change, platform);
+export async function syncDirectory(change: DirectoryChange): Promise<void> {
+  const target = targetOf(change);
   if (target === undefined) return;
   const handle = await despiteShortage(() => fs.promises.open(target.path, target.flags));
   try {
@@ -39,11 +29,8 @@ export async function syncDirectory(
   }
 }
 
-export function syncDirectoryNow(
-  change: DirectoryChange,
-  platform: Platform = process.platform,
-): void {
-  const target = targetOf(change, platform);
+export function syncDirectoryNow(change: DirectoryChange): void {
+  const target = targetOf(change);
   if (target === undefined) return;
   const fd = fs.openSync(target.path, target.flags);
   try {
@@ -53,22 +40,8 @@ export function syncDirectoryNow(
   }
 }
 
-/**
- * Returns the flush that must follow a synced LevelDB write in `directory`, or undefined if LevelDB's own sync is
- * enough.
- */
-export function driveCacheFlush(
-  directory: string,
-  platform: Platform = process.platform,
-): (() => Promise<void>) | undefined {
-  return platform === 'darwin' ? () => syncDirectory({ directory }, platform) : undefined;
-}
-
-function targetOf(
-  { directory, file }: DirectoryChange,
-  platform: Platform,
-): SyncTarget | undefined {
-  if (platform !== 'win32') return { path: directory, flags: 'r' };
+function targetOf({ directory, file }: DirectoryChange): SyncTarget | undefined {
+  if (platform().canSyncDirectory) return { path: directory, flags: 'r' };
   // FlushFileBuffers needs a handle with write access.
   return file === undefined ? undefined : { path: file, flags: 'r+' };
 }

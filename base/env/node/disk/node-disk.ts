@@ -12,25 +12,23 @@
  * second attempt would succeed without writing them. Opening and reading wait for the end of a shortage (shortage.ts).
  *
  * On Linux, `open` uses O_DSYNC, so that one system call does the work of a write and an fdatasync, including the flush
- * of the drive's cache (see open(2)). On other systems that flag guarantees less than libuv's fdatasync (F_FULLFSYNC on
- * macOS), so two calls are made.
+ * of the drive's cache. On other systems that flag guarantees less (platform.ts), so two calls are made.
  */
 import fs from 'node:fs';
 import { promisify } from 'node:util';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
-import process from 'node:process';
 import { assert } from '../../../assert.ts';
 import type { Disk, DiskErrorCode, DiskFile } from '../../disk.ts';
 import { DiskError } from '../../disk.ts';
 import { syncDirectory } from './directory-sync.ts';
 import { SyncMode } from './sync-mode.ts';
 import { despiteShortage } from '../shortage.ts';
+import { platform } from '../platform.ts';
+import { rename } from './rename.ts';
 
 const TEMPORARY_SUFFIX = '.part';
 const ZEROS = Buffer.alloc(1 << 20);
-const HAS_DSYNC = process.platform === 'linux';
-const OPEN_FLAGS = fs.constants.O_RDWR | (HAS_DSYNC ? fs.constants.O_DSYNC : 0);
 
 const fdatasync = promisify(fs.fdatasync);
 
@@ -38,23 +36,20 @@ type Mode = Pick<SyncMode, 'next' | 'note'>;
 
 export class NodeDisk implements Disk {
   readonly #directory: string;
-  readonly #platform: typeof process.platform;
   readonly #mode: Mode;
 
   /** Returns a disk whose syncs never block the event loop, for files that no client waits for. */
   static inBackground(directory: string): NodeDisk {
-    return new NodeDisk(directory, process.platform, { next: () => false, note: () => undefined });
+    return new NodeDisk(directory, { next: () => false, note: () => undefined });
   }
 
   /** Creates the directory if necessary, and removes leftover temporary files. */
   constructor(
     directory: string,
-    platform = process.platform,
     mode: Mode = new SyncMode(() => performance.eventLoopUtilization()),
   ) {
     this.#mode = mode;
     this.#directory = directory;
-    this.#platform = platform;
     try {
       fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
       for (const name of fs.readdirSync(directory)) {
@@ -79,9 +74,11 @@ export class NodeDisk implements Disk {
 
   open(name: string, isReadOnly = false): Promise<DiskFile> {
     return attempt(`open ${name}`, async () => {
-      const flags = isReadOnly ? fs.constants.O_RDONLY : OPEN_FLAGS;
+      const { O_RDONLY, O_RDWR, O_DSYNC } = fs.constants;
+      const hasDsync = platform().hasDurableDsync;
+      const flags = isReadOnly ? O_RDONLY : O_RDWR | (hasDsync ? O_DSYNC : 0);
       const handle = await despiteShortage(() => fs.promises.open(this.#path(name), flags));
-      return new NodeDiskFile(name, { handle, hasDsync: HAS_DSYNC }, this.#mode);
+      return new NodeDiskFile(name, { handle, hasDsync }, this.#mode);
     });
   }
 
@@ -116,7 +113,7 @@ export class NodeDisk implements Disk {
 
   rename(from: string, to: string): Promise<void> {
     return attempt(`rename ${from} to ${to}`, async () => {
-      await fs.promises.rename(this.#path(from), this.#path(to));
+      await rename(this.#path(from), this.#path(to));
       await this.#syncDirectory(to);
     });
   }
@@ -138,7 +135,7 @@ export class NodeDisk implements Disk {
     try {
       await fill(handle);
       await handle.sync();
-      await fs.promises.rename(passing, this.#path(name));
+      await rename(passing, this.#path(name));
       await this.#syncDirectory(name);
       return handle;
     } catch (error) {
@@ -151,7 +148,7 @@ export class NodeDisk implements Disk {
 
   #syncDirectory(newName?: string): Promise<void> {
     const file = newName === undefined ? undefined : this.#path(newName);
-    return syncDirectory({ directory: this.#directory, file }, this.#platform);
+    return syncDirectory({ directory: this.#directory, file });
   }
 
   #path(name: string): string {

@@ -12,6 +12,7 @@ import type { ScratchFile, ScratchFiles } from '../../../scratch.ts';
 import { ScratchError } from '../../../scratch.ts';
 import { descriptors } from '../descriptors.ts';
 import { isShortage } from '../shortage.ts';
+import { readDiskSpace } from './disk-space.ts';
 
 /** Backpressure threshold for the bytes waiting to be written, across all files. */
 const WAITING_BYTES_MAX = 16 << 20;
@@ -69,8 +70,8 @@ export class NodeScratchFiles implements ScratchFiles {
 }
 
 async function hasEnoughFreeSpace(directory: string): Promise<boolean> {
-  const { bavail, blocks, bsize } = await fs.promises.statfs(directory);
-  return bavail * bsize >= Math.min(FREE_BYTES_ENOUGH, blocks * bsize * FREE_SHARE_MIN);
+  const { freeBytes, sizeBytes } = await readDiskSpace(directory);
+  return freeBytes >= Math.min(FREE_BYTES_ENOUGH, sizeBytes * FREE_SHARE_MIN);
 }
 
 interface Owner {

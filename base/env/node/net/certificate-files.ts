@@ -8,8 +8,8 @@ import { X509Certificate, createPrivateKey } from 'node:crypto';
 import fs from 'node:fs/promises';
 import net from 'node:net';
 import path from 'node:path';
-import process from 'node:process';
 import { QuorateError } from '../../../errors.ts';
+import { platform } from '../platform.ts';
 
 export interface CertificateFiles {
   /** The PEM text of `ca.crt`. */
@@ -165,7 +165,7 @@ async function readKey(file: string, remedy: string): Promise<KeyObject> {
   const text = await read(file, remedy);
   const { mode, uid } = await fs.stat(file);
   const allowed = uid === 0 ? READ_BY_GROUP : 0;
-  if (process.platform !== 'win32' && (mode & OTHERS & ~allowed) !== 0) {
+  if (platform().hasFileModes && (mode & OTHERS & ~allowed) !== 0) {
     throw new CertificateError(`${file} is accessible to other users: run "chmod 600 ${file}"`);
   }
   if (DER.test(text)) throw new CertificateError(`${file} ${isDer('pkey', file)}`);

@@ -27,6 +27,7 @@ import type { FaultOrders, ToDemo, ToNode } from './demo-channel.ts';
 import { DEMO_TOPIC } from './demo-channel.ts';
 import { IpcChannel } from '../process/ipc-channel.ts';
 import { makeReplay } from '../process/replay-process.ts';
+import { signalChild } from '../../../../base/env/node/child-signals.ts';
 
 /** The supervisor operations that the console needs. */
 export interface DemoHost {
@@ -91,7 +92,7 @@ export class DemoConsole {
     const { paused } = this.#faults;
     this.#faults = NO_FAULTS;
     this.#killAtVote = undefined;
-    for (const node of paused) this.#running.get(node)?.child.kill('SIGCONT');
+    for (const node of paused) this.#signal(node, 'SIGCONT');
     await Promise.all([this.#broadcastFaults(), this.#server?.close()]);
   }
 
@@ -263,8 +264,13 @@ export class DemoConsole {
     } else if (before.down.includes(node)) {
       this.#host.start(node);
     } else if (isPaused !== before.paused.includes(node)) {
-      child?.kill(isPaused ? 'SIGSTOP' : 'SIGCONT');
+      this.#signal(node, isPaused ? 'SIGSTOP' : 'SIGCONT');
     }
+  }
+
+  #signal(node: number, signal: 'SIGSTOP' | 'SIGCONT'): void {
+    const child = this.#running.get(node)?.child;
+    if (child !== undefined) signalChild(child, signal);
   }
 
   /**

@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { ConfigError } from '../../node/config.ts';
+import { platform } from '../../../../base/env/node/platform.ts';
 
 /** Permission bits of the group and of other users. As a umask it also covers the files that LevelDB creates. */
 export const GROUP_AND_OTHERS = 0o077;
@@ -22,8 +23,7 @@ export function makeDataDirectory(dir: string): void {
   try {
     fs.mkdirSync(dir, { recursive: true, mode: OWNER_ONLY });
     fs.accessSync(dir, fs.constants.W_OK | fs.constants.R_OK | fs.constants.X_OK);
-    // Windows has access control lists instead of modes.
-    if (process.platform !== 'win32') closeToOthers(dir);
+    if (platform().hasFileModes) closeToOthers(dir);
   } catch (cause) {
     const { code = String(cause) } = cause as NodeJS.ErrnoException;
     throw new ConfigError(`cannot write to ${dir}: ${code}`);

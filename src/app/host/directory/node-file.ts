@@ -5,6 +5,7 @@ import { isRemoved } from '../../../../cluster/membership/membership-record.ts';
 import { syncDirectoryNow } from '../../../../base/env/node/disk/directory-sync.ts';
 import type { NodeConfig } from '../../node/config.ts';
 import { ConfigError, decodeConfig, encodeConfig } from '../../node/config.ts';
+import { renameNow } from '../../../../base/env/node/disk/rename.ts';
 
 export const CONFIG_FILE = 'node.json';
 const REMOVED_FILE = 'struck-off';
@@ -38,7 +39,7 @@ export function replaceFile(file: string, text: string): void {
   const dir = path.dirname(file);
   try {
     fs.writeFileSync(`${file}.new`, text, { flush: true });
-    fs.renameSync(`${file}.new`, file);
+    renameNow(`${file}.new`, file);
     syncDirectoryNow({ directory: dir, file });
   } catch (cause) {
     throw new ConfigError(`cannot write to ${dir}: ${String(cause)}`);

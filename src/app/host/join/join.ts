@@ -17,7 +17,7 @@ import { isOwnMachine } from '../../../../base/ip-address.ts';
 import { NodeCertificates } from '../../../../base/env/node/net/node-certificates.ts';
 import { nodeClock } from '../../../../base/env/node/node-clock.ts';
 import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
-import { diskSpaceOf } from '../../../../base/env/node/process-usage.ts';
+import { diskSpaceOf } from '../../../../base/env/node/disk/disk-space.ts';
 import type { NodeSettings } from '../../node/config.ts';
 import { ConfigError, isPort, parseMembers } from '../../node/config.ts';
 import type { ClusterConfig } from '../../node/members.ts';

@@ -18,6 +18,7 @@ import {
   SUPERVISOR_TOPIC,
   describeFailures,
 } from './supervisor-messages.ts';
+import { acceptParentSignals } from '../../../../base/env/node/child-signals.ts';
 
 /** The supervisor may finish an earlier reload first, so this exceeds twice `RELOAD_MAX_MS`. */
 const SUPERVISOR_MAX_MS = 12_000;
@@ -43,6 +44,7 @@ export class NodeControl {
     const lastFile = process.env[LAST_RULES_FILE];
     this.reloader = new Reloader({ dir, config, log, hostDir, lastFile });
     process.on('SIGHUP', () => void this.#onHangUp());
+    acceptParentSignals();
     if (hostDir === undefined) return;
     this.#supervisor = new IpcChannel(process, SUPERVISOR_TOPIC, ({ kind }: ToNode) =>
       kind === 'ping' ? isReady() : this.reloader.reload(),

@@ -4,7 +4,7 @@
  */
 import fs from 'node:fs';
 import path from 'node:path';
-import { diskSpaceOf } from '../../../../base/env/node/process-usage.ts';
+import { diskSpaceOf } from '../../../../base/env/node/disk/disk-space.ts';
 import { ConfigError } from '../../node/config.ts';
 import { isShortage } from '../../../../base/env/node/shortage.ts';
 

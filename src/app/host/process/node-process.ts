@@ -27,7 +27,7 @@ import { Counters } from '../../../../base/counters.ts';
 import { DiskError } from '../../../../base/env/disk.ts';
 import type { Logger } from '../../../../base/env/env.ts';
 import { watchSize } from '../../../../base/env/node/disk/directory-size.ts';
-import { driveCacheFlush } from '../../../../base/env/node/disk/directory-sync.ts';
+import { diskSpaceOf } from '../../../../base/env/node/disk/disk-space.ts';
 import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
 import { NodeScratchFiles } from '../../../../base/env/node/disk/scratch-files.ts';
 import { optimizeEarly } from '../../../../base/env/node/early-optimization.ts';
@@ -49,11 +49,7 @@ import { nodeRandom } from '../../../../base/env/node/node-random.ts';
 import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import { TcpNetwork } from '../../../../base/env/node/peers/tcp-network.ts';
 import { pinoLogger } from '../../../../base/env/node/pino-logger.ts';
-import {
-  diskSpaceOf,
-  heapLimitBytes,
-  watchProcess,
-} from '../../../../base/env/node/process-usage.ts';
+import { heapLimitBytes, watchProcess } from '../../../../base/env/node/process-usage.ts';
 import { PasswordStretcher } from '../../../../base/env/node/stretch-password.ts';
 import { QuorateError } from '../../../../base/errors.ts';
 import { installHeapGauge } from '../../../../base/heap-gauge.ts';
@@ -81,6 +77,7 @@ import { QuorateNode } from '../../node/quorate-node.ts';
 import { verifyPassword, logInToMonitor } from '../../pgwire/login/password-login.ts';
 import { RESERVED_CONNECTIONS } from '../../pgwire/server.ts';
 import { DemoNode } from '../demo/demo-node.ts';
+import { FlushedState } from '../directory/flushed-state.ts';
 import { takeRequest, waitForRequest } from '../directory/operator-requests.ts';
 import { NodeJoinHandler } from '../join/join-handler.ts';
 import { finishRecovery } from '../recovery/after-recovery.ts';
@@ -164,7 +161,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
     return undefined;
   });
   if (opened === undefined) return FATAL_ERROR;
-  const { node, sessions, recorder } = opened;
+  const { node, sessions, recorder, flushed } = opened;
   servers.node = node;
   control.reloader.attach(node, certificates);
   const passwords = new PasswordStretcher(nodeClock);
@@ -237,6 +234,7 @@ export async function runNode(started: NodeProcess): Promise<number> {
   void recorder.stop();
   await http.close();
   await node.stop();
+  await flushed.stop();
   certificates?.close();
   return STOPPED;
 }
@@ -293,6 +291,7 @@ interface OpenedNode {
   node: QuorateNode;
   sessions: SqlSessionFactory;
   recorder: MetricsRecorder;
+  flushed: FlushedState;
 }
 
 async function openNode(
@@ -338,12 +337,13 @@ async function openNode(
   };
   const stateDir = path.join(dir, 'state');
   const scratch = new NodeScratchFiles(path.join(dir, 'scratch'));
+  const flushed = new FlushedState(stateDir, log);
   const engine = new LevelEngine(stateDir, {
     ...LEVEL_ENGINE_DEFAULTS,
     cacheBytes: blockCacheBytes,
     ...engineSizesOn(diskSpaceOf(dir), { ...LEVEL_ENGINE_DEFAULTS, writeBufferBytes }),
     shortages: SHORTAGE_WAITS,
-    afterSync: driveCacheFlush(stateDir),
+    afterSync: () => flushed.afterSync(),
   });
   const usage = watchProcess(dir);
   const dataSize = watchSize(['raft', 'state', 'scratch'].map((name) => path.join(dir, name)));
@@ -423,13 +423,13 @@ async function openNode(
     onFatal,
   };
   try {
-    const files = new LevelFiles(new NodeDisk(stateDir), nodeScheduler);
-    await files.check();
+    await flushed.prepare();
     const node = await QuorateNode.open(config, ports);
     opened.node = node;
     opened.recorder = new MetricsRecorder(node);
-    files.scrubInBackground(onFatal);
-    return { node, sessions: must(opened.sessions), recorder: opened.recorder };
+    new LevelFiles(new NodeDisk(stateDir), nodeScheduler).scrubInBackground(onFatal);
+    flushed.start(onFatal);
+    return { node, sessions: must(opened.sessions), recorder: opened.recorder, flushed };
   } catch (error) {
     if (repair.scheduleRepair(error)) {
       // If the node was already assembled, parts of it may be running. Only exiting the process stops them.

@@ -25,7 +25,10 @@ export function makeReplay(request: ReplayRequest): Promise<string> {
   const command = programPath();
   const args = [`--max-old-space-size=${HEAP_MAX_MIB}`, command, 'sim', ...flags, '--json'];
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] });
+    const child = spawn(process.execPath, args, {
+      stdio: ['ignore', 'pipe', 'ignore'],
+      windowsHide: true,
+    });
     const kill = (): void => void child.kill('SIGKILL');
     const fail = (why: string): void =>
       reject(new Error(`${why}; try quorate sim ${flags.join(' ')} --page out.html`));

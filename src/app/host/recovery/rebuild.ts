@@ -5,6 +5,7 @@ import { QuorateError } from '../../../../base/errors.ts';
 import { nodeRandom } from '../../../../base/env/node/node-random.ts';
 import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
 import { openRecord } from '../../node/member-record.ts';
+import { renameNow } from '../../../../base/env/node/disk/rename.ts';
 
 /** The Raft log is moved first. After a crash in between, state without a log is recognized as incomplete. */
 const DATA = ['raft', 'state'];
@@ -18,7 +19,7 @@ export async function moveDataToBackup(dir: string, name: string): Promise<strin
   fs.mkdirSync(backupDir);
   for (const part of DATA) {
     const from = path.join(dir, part);
-    if (fs.existsSync(from)) fs.renameSync(from, path.join(backupDir, part));
+    if (fs.existsSync(from)) renameNow(from, path.join(backupDir, part));
   }
   // Mark the directory as rebuilding instead of blank. Otherwise several nodes rebuilt at once could bootstrap a new
   // cluster.
@@ -31,7 +32,7 @@ export async function moveDataToBackup(dir: string, name: string): Promise<strin
 
 /** Renames a directory of moved data so that it is never deleted automatically. */
 export function keepBackup(backupDir: string): void {
-  fs.renameSync(backupDir, unused(path.join(path.dirname(backupDir), BACKUP_PREFIX)));
+  renameNow(backupDir, unused(path.join(path.dirname(backupDir), BACKUP_PREFIX)));
 }
 
 function unused(name: string): string {

@@ -25,7 +25,6 @@ import {
 import { decodeDescriptor } from '../../../../sql/catalog/store/descriptor-codec.ts';
 import { CheckedEngine } from '../../../../storage/engine/checked-engine.ts';
 import { LEVEL_ENGINE_DEFAULTS, LevelEngine } from '../../../../storage/engine/level-engine.ts';
-import { LevelFiles } from '../../../../storage/engine/level-files.ts';
 import type { Mvcc } from '../../../../storage/mvcc/mvcc.ts';
 import { MvccStore } from '../../../../storage/mvcc/mvcc-store.ts';
 import { RaftLogStore } from '../../../../storage/raftlog/raft-log-store.ts';
@@ -36,10 +35,7 @@ import type { Key } from '../../../../base/span.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { TS_MAX, maxTimestamp } from '../../../../base/timestamp.ts';
 import { nodeClock } from '../../../../base/env/node/node-clock.ts';
-import {
-  driveCacheFlush,
-  syncDirectoryNow,
-} from '../../../../base/env/node/disk/directory-sync.ts';
+import { syncDirectoryNow } from '../../../../base/env/node/disk/directory-sync.ts';
 import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
 import { nodeRandom } from '../../../../base/env/node/node-random.ts';
 import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
@@ -52,6 +48,8 @@ import type { NodeDirectory } from '../directory/host-nodes.ts';
 import { saveConfig } from '../directory/node-file.ts';
 import { keepDamagedData } from './self-repair.ts';
 import { storageIdOf } from '../../../../sql/catalog/descriptors.ts';
+import { renameNow } from '../../../../base/env/node/disk/rename.ts';
+import { FLUSHED_DIR, FlushedState } from '../directory/flushed-state.ts';
 
 export interface NodeSurvey extends Survey {
   readonly clusterId: string;
@@ -131,14 +129,14 @@ export async function recoverDirectory(
   const [built, backupDir] = [builtIn(dir, token), backupDirIn(dir, token)];
   if (!isBuilt(dir, token)) {
     await build(survivor, plan, token);
-    fs.renameSync(path.join(dir, WORK), built);
+    renameNow(path.join(dir, WORK), built);
   }
   fs.mkdirSync(backupDir, { recursive: true });
   syncDirectoryNow({ directory: dir });
   for (const part of fs.readdirSync(built)) {
     const place = path.join(dir, part);
-    if (fs.existsSync(place)) fs.renameSync(place, path.join(backupDir, part));
-    fs.renameSync(path.join(built, part), place);
+    if (fs.existsSync(place)) renameNow(place, path.join(backupDir, part));
+    renameNow(path.join(built, part), place);
   }
   syncDirectoryNow({ directory: backupDir });
   keepDamagedData(dir);
@@ -189,10 +187,11 @@ async function withCopy<T>(
   const work = copyData(dir);
   const disk = new NodeDisk(path.join(work, 'raft'));
   const stateDir = path.join(work, 'state');
-  await new LevelFiles(new NodeDisk(stateDir), nodeScheduler).check();
+  const flushed = new FlushedState(stateDir, { warn: () => undefined });
+  await flushed.prepare();
   const level = new LevelEngine(stateDir, {
     ...LEVEL_ENGINE_DEFAULTS,
-    afterSync: driveCacheFlush(stateDir),
+    afterSync: () => flushed.afterSync(),
   });
   // Damage needs no handler here, because the read that finds it also throws.
   const engine = new CheckedEngine(level, { disk, onDamage: () => undefined });
@@ -235,14 +234,14 @@ async function withCopy<T>(
 function copyData(dir: string): string {
   const work = path.join(dir, WORK);
   fs.rmSync(work, { recursive: true, force: true });
-  for (const part of ['raft', 'state']) {
+  for (const part of ['raft', 'state', path.join('state', FLUSHED_DIR)]) {
     fs.mkdirSync(path.join(work, part), { recursive: true });
     const names = fs.existsSync(path.join(dir, part)) ? fs.readdirSync(path.join(dir, part)) : [];
-    for (const name of names) {
+    for (const name of names.filter((each) => each !== FLUSHED_DIR)) {
       const [from, to] = [path.join(dir, part, name), path.join(work, part, name)];
       // LevelDB never modifies an SSTable, so a hard link is as good as a copy.
       if (name.endsWith('.ldb')) fs.linkSync(from, to);
-      else if (part === 'state' || !/^(log|spare)-/.test(name))
+      else if (part !== 'raft' || !/^(log|spare)-/.test(name))
         fs.writeFileSync(to, fs.readFileSync(from), { flush: true });
     }
   }

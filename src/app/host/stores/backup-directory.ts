@@ -10,6 +10,7 @@ import { syncDirectory } from '../../../../base/env/node/disk/directory-sync.ts'
 import { BackupError } from '../../../../base/kv/backups.ts';
 import { formatSize } from '../../node/memory-shares.ts';
 import { errnoOf, unless } from './file-queue.ts';
+import { readDiskSpace } from '../../../../base/env/node/disk/disk-space.ts';
 
 /** No object name contains `~`, so a temporary file is never mistaken for an object. */
 export const TEMPORARY_FILE = /^~[0-9a-f]{16}\.[0-9a-f]{16}\.tmp$/;
@@ -103,14 +104,13 @@ export class BackupDirectory {
   /** Throws `store_full` if the folder shares its disk with the node's data, and the bytes would not leave enough. */
   async checkSpace(folder: readonly string[], sizeBytes: number): Promise<void> {
     const dir = this.pathOf(folder);
-    const data = await fs.promises.statfs(this.#dataDir);
-    const space = { freeBytes: data.bavail * data.bsize, sizeBytes: data.blocks * data.bsize };
+    const space = await readDiskSpace(this.#dataDir);
     const keptBytes = Math.ceil((reserveOf(space) * RESERVES_KEPT) / 2 ** 20) * 2 ** 20;
     if (space.sizeBytes === 0 || space.freeBytes - sizeBytes >= keptBytes) return;
     // Subvolumes, datasets and overlays of one disk have different device numbers, but report the same free space.
-    const own = await fs.promises.statfs(dir);
+    const own = await readDiskSpace(dir);
     const isShared =
-      Math.abs(own.bavail * own.bsize - space.freeBytes) <= 2 ** 20 ||
+      Math.abs(own.freeBytes - space.freeBytes) <= 2 ** 20 ||
       (await fs.promises.stat(dir)).dev === (await fs.promises.stat(this.#dataDir)).dev;
     if (!isShared) return;
     throw new BackupError(

@@ -193,7 +193,9 @@ export class DirectoryStore implements ObjectStore {
       await this.#sweep(steps);
       await steps.run(async () => {
         if (!(await this.#directory.hasFolder(folder))) return;
-        await unless(['ENOENT', 'EISDIR'], fs.promises.unlink(file));
+        // Only Linux tells the attempt to unlink a folder from a denied one.
+        const stats = await unless(['ENOENT'], fs.promises.lstat(file));
+        if (stats?.isDirectory() === false) await unless(['ENOENT'], fs.promises.unlink(file));
         // After a crash, a manifest must not reappear without the files that were removed after it.
         await this.#directory.sync(folder);
         await this.#directory.prune(folder);

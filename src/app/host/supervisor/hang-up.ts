@@ -5,6 +5,7 @@
 import fs from 'node:fs';
 import process from 'node:process';
 import tty from 'node:tty';
+import { platform } from '../../../../base/env/node/platform.ts';
 
 const POLL_MS = 500;
 
@@ -18,7 +19,7 @@ export function handleHangUp(on: { reload(): void; terminalClosed(): void }): vo
   let poll: NodeJS.Timeout | undefined;
   process.on('SIGHUP', () => {
     // Windows sends the signal only when the console closes.
-    if (process.platform === 'win32' || isClosed()) on.terminalClosed();
+    if (!platform().hasSignals || isClosed()) on.terminalClosed();
     else on.reload();
     // A terminal emulator may send the signal first, and close the terminal afterward.
     poll ??= setInterval(() => {

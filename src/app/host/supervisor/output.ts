@@ -5,6 +5,7 @@ import { nearestAddressOf } from '../../node/listen-addresses.ts';
 import type { HostNode } from '../directory/host-nodes.ts';
 import { clusterFileOf } from '../directory/host-nodes.ts';
 import type { HostOptions } from './host-options.ts';
+import { renameNow } from '../../../../base/env/node/disk/rename.ts';
 
 export function print(text: string): void {
   process.stdout.write(`quorate: ${text}\n`);
@@ -52,7 +53,7 @@ export function writeClusterFile(
   const sharedPort = typeof options.sharedPort === 'number' ? options.sharedPort : undefined;
   try {
     fs.writeFileSync(`${file}.new`, JSON.stringify({ nodes, sharedPort }, undefined, 2) + '\n');
-    fs.renameSync(`${file}.new`, file);
+    renameNow(`${file}.new`, file);
   } catch (error) {
     print(`could not update ${file}: ${String(error)}`);
   }

@@ -21,6 +21,7 @@ import { outputStartOf } from '../process/node-failure.ts';
 import { HOST_DIR, LAST_RULES_FILE } from '../process/supervisor-messages.ts';
 import { HAS_SHARED_PORT } from '../shared-port/messages.ts';
 import type { HostOptions } from './host-options.ts';
+import { signalChannels } from '../../../../base/env/node/child-signals.ts';
 
 export interface SpawnState {
   readonly clusterId: string;
@@ -82,7 +83,7 @@ export function spawnNode(
     ],
     // Each node gets its own process group, so that Ctrl-C reaches only the supervisor, which then stops the nodes
     // cleanly.
-    { stdio: ['ignore', output, output, 'ipc'], detached: true, env },
+    { stdio: ['ignore', output, output, ...signalChannels()], detached: true, env },
   );
   fs.closeSync(output);
   return { child, outputStart };

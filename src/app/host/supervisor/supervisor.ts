@@ -48,6 +48,7 @@ import { clusterIdOf, spawnNode } from './spawn-node.ts';
 import { STOP_MAX_MS, Takeover } from './takeover.ts';
 import { whenReady } from './when-ready.ts';
 import { isShortage } from '../../../../base/env/node/shortage.ts';
+import { acceptParentSignals, signalChild } from '../../../../base/env/node/child-signals.ts';
 
 /** How often to check whether a node that stays down can be restarted. */
 const REBUILD_POLL_MS = 500;
@@ -130,6 +131,7 @@ class Supervisor {
     const stop = (): void => void this.#stop();
     process.on('SIGINT', stop);
     process.on('SIGTERM', stop);
+    acceptParentSignals();
     handleHangUp({ reload: () => void this.#controls.reload(), terminalClosed: stop });
     this.#service.follow(() => this.#serviceState());
     print(`starting ${nodes.length} node${nodes.length === 1 ? '' : 's'} in ${dataDir} ...`);
@@ -450,7 +452,7 @@ class Supervisor {
     if (this.#children.size === 0) this.#stopped?.();
     // If the whole cluster is stopping, clients have no node to fail over to, so the nodes skip draining.
     const isAll = this.#memberCount === this.#nodes.size;
-    for (const child of this.#children.values()) child.kill(isAll ? 'SIGINT' : 'SIGTERM');
+    for (const child of this.#children.values()) signalChild(child, isAll ? 'SIGINT' : 'SIGTERM');
     const deadline = performance.now() + STOP_MAX_MS;
     while (this.#children.size > 0 && performance.now() < deadline) await sleep(20);
     for (const child of this.#children.values()) child.kill('SIGKILL');

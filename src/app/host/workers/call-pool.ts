@@ -3,7 +3,7 @@
  * whole process when one thread exhausts its heap. A worker starts on demand, and is killed when its statement is canceled
  * or when it has been idle for a while.
  */
-import type { ChildProcess } from 'node:child_process';
+import type { ChildProcess, ForkOptions, SpawnOptions } from 'node:child_process';
 import { fork } from 'node:child_process';
 import path from 'node:path';
 import process from 'node:process';
@@ -24,6 +24,7 @@ import { DatumAssembler, datumMessages } from './call-channel.ts';
 import { packageRoot } from '../package.ts';
 import type { NodeMemory } from '../../../../sql/exec/node-memory.ts';
 import { nodeIsFull } from '../../../../sql/exec/node-memory.ts';
+import { platform } from '../../../../base/env/node/platform.ts';
 
 const IDLE_MS = 10_000;
 /** A value in transit exists three times: as the value, as a serialized message, and in the I/O buffers. */
@@ -145,19 +146,22 @@ class CallWorker {
 
   constructor(heapBytes: number) {
     const program = path.join(packageRoot(), 'dist/src/bin/call-worker.js');
-    this.#child = fork(program, [String(heapBytes), String(process.pid)], {
+    const options: ForkOptions & SpawnOptions = {
       execArgv: [
         `--max-old-space-size=${Math.floor(heapBytes / 2 ** 20)}`,
         '--max-semi-space-size=8',
       ],
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
-    });
+      // A supervised node has no console, so Windows would open one for its child.
+      windowsHide: true,
+    };
+    this.#child = fork(program, [String(heapBytes), String(process.pid)], options);
     this.#child.unref();
     this.#child.on('message', (reply: WorkerReply) => this.#receive(reply));
     this.#child.on('error', (error) => this.#pending?.reject(error));
     this.#child.on('exit', (code, signal) => {
-      const isOutOfMemory = OUT_OF_MEMORY_SIGNALS.has(signal);
+      const isOutOfMemory = OUT_OF_MEMORY_SIGNALS.has(signal) || code === platform().abortExitCode;
       const error = isOutOfMemory ? workerOutOfMemory(heapBytes) : workerEnded(signal ?? code);
       this.#pending?.resolve(failedWith(error));
       this.kill();

@@ -4,6 +4,7 @@ import process from 'node:process';
 import readline from 'node:readline';
 import tty from 'node:tty';
 import { printable } from '../../../app/terminal/printable.ts';
+import { platform } from '../../../../base/env/node/platform.ts';
 
 /** Returns undefined if there is no terminal, or if the user enters nothing. */
 export async function promptForPassword(label: string): Promise<string | undefined> {
@@ -28,7 +29,8 @@ export async function promptForPassword(label: string): Promise<string | undefin
 function openTerminal(): tty.ReadStream | undefined {
   if (!process.stderr.isTTY) return undefined;
   try {
-    return new tty.ReadStream(fs.openSync('/dev/tty', 'r'));
+    // Windows needs write access to turn the echo off.
+    return new tty.ReadStream(fs.openSync(platform().terminalPath, 'r+'));
   } catch {
     return undefined;
   }

@@ -24,6 +24,7 @@ import { silentLogger } from '../../../../src/app/sim/world.ts';
 import { RawClient, fieldsOf } from '../../../e2e/raw-client.ts';
 import type { LocalServer } from '../../../support/local-server.ts';
 import { startLocalServer } from '../../../support/local-server.ts';
+import { until } from '../../../support/process-cluster.ts';
 
 const HOST = '127.0.0.1';
 const RULES = `
@@ -187,6 +188,8 @@ describe('direct TLS negotiation', () => {
     await client.end();
     expect(await answerTo({})).toContain('without ALPN protocol negotiation extension');
     await expect(answerTo({ ALPNProtocols: ['h2'] })).rejects.toThrow('no application protocol');
+    // The client can see the alert before the server sees that its write has ended.
+    await until('the warning', () => JSON.stringify(server.warnings).includes('no application'));
     expect(server.warnings.at(-1)).toMatchObject({
       address: HOST,
       reason: 'TLS handshake failed: no application protocol',

@@ -1,0 +1,120 @@
+/** Tests the code that differs between operating systems, by imitating each system's behavior. */
+import childProcesses from 'node:child_process';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
+import path from 'node:path';
+import { performance } from 'node:perf_hooks';
+import process from 'node:process';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
+import { killProcessTree } from '../../../base/env/node/child-signals.ts';
+import { diskSpaceOf, readDiskSpace } from '../../../base/env/node/disk/disk-space.ts';
+import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
+import { renameNow } from '../../../base/env/node/disk/rename.ts';
+import { realClock } from '../../../base/env/node/node-clock.ts';
+import { passwordInFile } from '../../../src/app/client/password-file.ts';
+import { replaceFile } from '../../../src/app/host/directory/node-file.ts';
+import { imitate } from '../../support/systems.ts';
+
+let dir = '';
+beforeEach(() => {
+  dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-platform-'));
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  syncBuiltinESMExports();
+  fs.rmSync(dir, { recursive: true });
+});
+
+describe('a lease', () => {
+  it.each([
+    ['linux', 10],
+    ['win32', 15.625],
+    ['darwin', 1000],
+  ] as const)('stays valid on %s, whose uptime moves in steps of %d ms', (system, stepMs) => {
+    imitate(system);
+    let nowMs = 0;
+    vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+    vi.spyOn(Date, 'now').mockImplementation(() => 1e12 + nowMs);
+    vi.spyOn(os, 'uptime').mockImplementation(() => (nowMs - (nowMs % stepMs)) / 1000);
+    const detector = new SuspendDetector(realClock(), 50);
+    const voidAt: number[] = [];
+    for (; nowMs < 3000; nowMs += 37) {
+      detector.sample();
+      if (nowMs > 300 && detector.hasJumpedSince(nowMs - 300)) voidAt.push(nowMs);
+    }
+    expect(voidAt).toEqual([]);
+  });
+});
+
+describe('a rename over an open file', () => {
+  const inUse = (): never => {
+    throw Object.assign(new Error('EPERM'), { code: 'EPERM' });
+  };
+
+  it('is repeated on Windows until the reader has closed the file', async () => {
+    imitate('win32');
+    const file = path.join(dir, 'node.json');
+    vi.spyOn(fs.promises, 'rename').mockImplementationOnce(inUse).mockImplementationOnce(inUse);
+    await new NodeDisk(dir).replace('node.json', Buffer.from('first'));
+    expect(fs.readFileSync(file, 'utf8')).toBe('first');
+    vi.spyOn(fs, 'renameSync').mockImplementationOnce(inUse).mockImplementationOnce(inUse);
+    replaceFile(file, 'second');
+    expect(fs.readFileSync(file, 'utf8')).toBe('second');
+  });
+
+  it.each([
+    ['win32', 251],
+    ['linux', 1],
+  ] as const)('that never closes fails on %s after %d tries', (system, tries) => {
+    imitate(system);
+    vi.spyOn(Atomics, 'wait').mockReturnValue('timed-out');
+    const rename = vi.spyOn(fs, 'renameSync').mockImplementation(inUse);
+    expect(() => renameNow('a', 'b')).toThrow('EPERM');
+    expect(rename).toHaveBeenCalledTimes(tries);
+  });
+});
+
+describe('the free space', () => {
+  function report(sizes: { bsize: number; frsize: number | undefined }): void {
+    const counts = Object.assign(fs.statfsSync(dir), { blocks: 1000, bavail: 10 }, sizes);
+    vi.spyOn(fs, 'statfsSync').mockReturnValue(counts);
+    vi.spyOn(fs.promises, 'statfs').mockResolvedValue(counts);
+  }
+
+  it.each([
+    ['linux', 16_384],
+    ['darwin', 1 << 20],
+  ] as const)('on %s is counted in units of %d bytes', async (system, unit) => {
+    imitate(system);
+    report({ bsize: 1 << 20, frsize: 16_384 });
+    const space = { freeBytes: 10 * unit, sizeBytes: 1000 * unit };
+    expect([diskSpaceOf(dir), await readDiskSpace(dir)]).toEqual([space, space]);
+  });
+
+  it.runIf(process.platform === 'linux')('is right on virtiofs without `frsize`', () => {
+    const { bsize } = fs.statfsSync(dir);
+    report({ bsize: 1 << 20, frsize: undefined });
+    expect(diskSpaceOf(dir).freeBytes).toBe(10 * bsize);
+  });
+});
+
+it('reads a password file on Windows, where every file seems open to all users', () => {
+  imitate('win32');
+  const file = path.join(dir, 'pgpass');
+  fs.writeFileSync(file, '*:*:*:*:secret\r\n');
+  fs.chmodSync(file, 0o666);
+  const login = { host: 'db', port: 1, database: 'd', user: 'u' };
+  expect(passwordInFile(file, login, expect.unreachable)).toBe('secret');
+});
+
+it('kills a process tree on Windows without a process group', () => {
+  imitate('win32');
+  const run = vi.spyOn(childProcesses, 'spawnSync').mockImplementation(vi.fn());
+  const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
+  syncBuiltinESMExports();
+  killProcessTree(7);
+  expect(run).toHaveBeenCalledWith('taskkill', ['/f', '/t', '/pid', '7'], expect.anything());
+  expect(kill).not.toHaveBeenCalled();
+});
