@@ -12,6 +12,9 @@ import { directExports } from './test/support/direct-exports.ts';
 import { FileCosts } from './test/support/file-costs.ts';
 import { IS_FULL_SIZE } from './test/support/property-runs.ts';
 
+// A script in package.json cannot set a variable in a way that every shell understands.
+if (process.env['npm_lifecycle_event'] === 'golden:update') process.env['GOLDEN_UPDATE'] = '1';
+
 /** Files in the folders of the quick tier that are too slow for it. `quick-budget.ts` names new ones. */
 const TOO_SLOW = [
   'test/golden/sql/{local-long,waiting-*}.test.ts',
@@ -140,7 +143,7 @@ export default defineConfig({
       ...DETERMINISTIC_TIERS.map((test) => ({ test })),
       {
         test: {
-          ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM]),
+          ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM, 'test/windows/**']),
           maxWorkers: Math.max(2, availableParallelism() - 1),
           sequence: { groupOrder: 2 },
         },
