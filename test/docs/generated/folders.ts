@@ -163,4 +163,5 @@ export const FOLDERS: Readonly<Record<string, string>> = {
   'test/sql-checker': 'the checker of strict serializability at the SQL level',
   'test/support': 'shared test code',
   'test/unit': 'unit tests',
+  'test/windows': 'the tests on Windows',
 };

@@ -155,6 +155,31 @@ describe.skipIf(LACKS.directorySync)('on macOS', () => {
     expect(fs.readFileSync(path.join(dir, 'CURRENT'))).toEqual(current);
   });
 
+  it('restores a manifest that has lost flushed records', async () => {
+    const { engine, flushed } = await open();
+    await write(engine, 1);
+    const manifest = path.join(dir, namesIn(dir, /^MANIFEST/)[0] ?? '');
+    const { size } = fs.statSync(manifest);
+    await engine.compact('', '\xff');
+    await flushed.afterSync();
+    await engine.close();
+    fs.truncateSync(manifest, size);
+    expect(await lostKeys()).toEqual([]);
+  });
+
+  it('never writes to a damaged table, which a recovery shares with the original directory', async () => {
+    const sizes = await compactUnflushed(false);
+    const added = namesIn(dir, /ldb$/).filter((name) => !sizes.has(name));
+    for (const name of added) {
+      fs.truncateSync(path.join(dir, name), 1);
+      fs.linkSync(path.join(dir, name), path.join(root, name));
+    }
+    expect(await lostKeys()).toEqual([]);
+    expect(added.map((name) => fs.statSync(path.join(root, name)).size)).toEqual(
+      added.map(() => 1),
+    );
+  });
+
   it('works without hard links, and warns', async () => {
     const failure = Object.assign(new Error('ENOTSUP'), { code: 'ENOTSUP' });
     vi.spyOn(fs.promises, 'link').mockRejectedValue(failure);

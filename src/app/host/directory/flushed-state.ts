@@ -62,9 +62,9 @@ export class FlushedState {
     // LevelDB would not notice a missing log. It ignores and deletes the files that its manifest no longer needs.
     for (const name of names.filter((each) => TABLE_OR_LOG.test(each))) {
       const file = path.join(this.#dir, name);
-      if (!fs.existsSync(file)) fs.linkSync(path.join(this.#copyDir, name), file);
+      if (!fs.existsSync(file)) linkOrCopy(path.join(this.#copyDir, name), file);
     }
-    await check(this.#state).catch(async (error: unknown) => {
+    await this.#check(names).catch(async (error: unknown) => {
       if (!(error instanceof EngineError && names.includes(CURRENT))) throw error;
       await this.#restoreManifest(error);
     });
@@ -78,6 +78,19 @@ export class FlushedState {
     await this.#refresh(false);
   }
 
+  /** A manifest that has lost its last records is valid, but may name a log that has been deleted since. */
+  async #check(copied: readonly string[]): Promise<void> {
+    await check(this.#state);
+    const own = copied.includes(CURRENT) ? await versionIn(this.#state) : undefined;
+    if (own === undefined || !copied.includes(own.name)) return;
+    const flushed = fs.readFileSync(path.join(this.#copyDir, own.name));
+    if (
+      flushed.length > own.manifest.length &&
+      own.manifest.equals(flushed.subarray(0, own.manifest.length))
+    )
+      throw new EngineError('engine_corrupt', 'state is damaged: its manifest has lost records');
+  }
+
   async #restoreManifest(damage: EngineError): Promise<void> {
     const copy = NodeDisk.inBackground(this.#copyDir);
     // Damage that the copy shares has another cause. The directory then stays as it is.
@@ -87,6 +100,10 @@ export class FlushedState {
     );
     if (version === undefined) throw damage;
     await install(this.#state, version);
+    // LevelDB may use their numbers again, and would then overwrite a file that has other links.
+    for (const name of await this.#state.list())
+      if (name.endsWith('.ldb') && !version.files.includes(name))
+        fs.rmSync(path.join(this.#dir, name));
     await check(this.#state);
     this.#log.warn({ damage: damage.message }, 'node: undid a compaction that was not flushed');
   }
@@ -172,6 +189,15 @@ export class FlushedState {
     fs.rmSync(this.#copyDir, { recursive: true });
     const text = 'node: the file system has no hard links, so a power cut can damage the data';
     this.#log.warn({ error: String(error) }, text);
+  }
+}
+
+function linkOrCopy(from: string, to: string): void {
+  try {
+    fs.linkSync(from, to);
+  } catch (error) {
+    if (!NO_HARD_LINKS.includes((error as NodeJS.ErrnoException).code)) throw error;
+    fs.writeFileSync(to, fs.readFileSync(from), { flush: true });
   }
 }
 
