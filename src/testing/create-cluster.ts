@@ -8,13 +8,11 @@ import { ClusterPool } from './cluster.ts';
 import { unixMsOfDate } from './date.ts';
 import type { SavedImage } from './image-file.ts';
 import { imageNameOf, readImage } from './image-file.ts';
-import { realMs, realWallMs } from './real-time.ts';
+import { importedNow, realMs, realWallMs } from './real-time.ts';
 import { emptyImage } from './cluster-runtime.ts';
 import type { Cluster, ClusterOptions } from './types.ts';
 
 const NODES = 3;
-/** A fake `Date` that was installed before the import gives a cluster its first date. */
-const importedNow = Date.now.bind(Date);
 
 /** Starts an in-memory cluster in this process. Resolves when the cluster is ready for queries. */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {

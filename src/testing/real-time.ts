@@ -19,6 +19,8 @@ const POLL_MS = 0.25;
 
 export const RealDate = vm.runInNewContext('Date') as DateConstructor;
 export const realWallMs = RealDate.now;
+/** A fake `Date` that was installed before the import gives a cluster its first date. */
+export const importedNow = Date.now.bind(Date);
 
 const isBun = 'bun' in process.versions;
 const uptime = process.uptime.bind(process);
