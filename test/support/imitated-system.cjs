@@ -5,6 +5,7 @@ for (const name of ['classic-level', 'msgpackr']) require(name);
 Object.defineProperty(process, 'platform', { value: process.env.IMITATED_SYSTEM });
 
 if (process.platform === 'win32') {
+  // oxlint-disable-next-line typescript/unbound-method -- it is called with its child
   const { kill } = ChildProcess.prototype;
   ChildProcess.prototype.kill = function (signal) {
     if (signal === 'SIGSTOP' || signal === 'SIGCONT') throw new Error(`Unknown signal: ${signal}`);
