@@ -302,10 +302,11 @@ export class TxnLocks implements LockRequests {
   /** Reads rows that the first request has locked. Unlike a lock request, a read may be served by a local replica. */
   async #readLocked({ keys, wanted, table, options }: LockCall): Promise<LockedRow[]> {
     reached('lock: the rows of a first lock were read again');
-    if (table === undefined)
-      return this.#rowsOf(wanted, await this.#txn.getMany(wanted, undefined), options);
-    const values = await this.#txn.peek(wanted, table);
-    this.#keepPeeked(keys, values, table, options.strength);
+    const txn = this.#txn;
+    const read = (): MaybePromise<Values> =>
+      table === undefined ? txn.getMany(wanted, undefined) : txn.peek(wanted, table);
+    const values = await (txn.access.rounds?.withoutTraining(read) ?? read());
+    if (table !== undefined) this.#keepPeeked(keys, values, table, options.strength);
     return this.#rowsOf(wanted, values, options);
   }
 

@@ -3,6 +3,7 @@
  * if its range is not closed at the snapshot: the leader was not expected, its clock was behind, or the snapshot came
  * from a lock or has moved. That costs as much as a read at the leader, but closes the leader's other ranges too.
  */
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { RangeId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -28,6 +29,7 @@ export class TxnRounds {
   #ts = TS_ZERO;
   /** The ranges for which a further round was joined. */
   #missed: RangeId[] = [];
+  #isTraining = true;
 
   constructor(txn: Txn, firstRange: RangeId | undefined) {
     this.#txn = txn;
@@ -54,9 +56,19 @@ export class TxnRounds {
   /** Records for later transactions that this one reads the range. */
   noteRead(range: RangeId): void {
     const leader = this.#all.closerOf(range);
-    if (leader === undefined) return;
+    if (leader === undefined || !this.#isTraining) return;
     if (leader !== this.#txn.services.self) this.forecast.noteNeeded(leader);
     this.#all.noteRead(range);
+  }
+
+  /** Runs a read that later transactions will probably not need, so that it causes no opening rounds for them. */
+  async withoutTraining<T>(read: () => MaybePromise<T>): Promise<T> {
+    this.#isTraining = false;
+    try {
+      return await read();
+    } finally {
+      this.#isTraining = true;
+    }
   }
 
   closedAt(range: RangeId, ts: Timestamp): ClosedRange | undefined {
