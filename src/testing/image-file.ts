@@ -15,6 +15,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Packr } from 'msgpackr';
 import { must } from '../../base/assert.ts';
+import { renameNow } from '../../base/env/node/disk/rename.ts';
 import { lazy } from '../../base/lazy.ts';
 import { MemEngine } from '../../storage/engine/mem-engine.ts';
 import { SimDisk } from '../app/sim/disk.ts';
@@ -91,7 +92,7 @@ export async function writeImage({ file, key }: ImageName, saved: SavedImage): P
   try {
     fs.mkdirSync(path.dirname(file), { recursive: true });
     fs.writeFileSync(temporary, bytes);
-    fs.renameSync(temporary, file);
+    renameNow(temporary, file);
   } catch (cause) {
     if (fs.existsSync(temporary)) fs.rmSync(temporary);
     throw new Error(`cannot write image "${file}": ${(cause as Error).message}`, { cause });

@@ -19,6 +19,8 @@ export const LACKS = {
   unixShell: IS_WINDOWS,
   /** Under Wine and some versions of Windows, a deleted file keeps its name until it is closed. */
   immediateUnlink: IS_WINDOWS,
+  /** Windows cannot replace a file until its readers have closed it. */
+  replaceOpenFile: IS_WINDOWS,
   /** Windows has no such error number. */
   quotaErrors: IS_WINDOWS,
   /** Wine fails with EMSGSIZE if one write to a socket has more than 1,024 buffers. */

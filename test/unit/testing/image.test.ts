@@ -3,9 +3,10 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Cluster, ClusterOptions } from '../../../src/testing/index.ts';
 import { ImageError, createCluster } from '../../../src/testing/index.ts';
+import { LACKS, imitate } from '../../support/systems.ts';
 
 const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-image-'));
 const file = path.join(dir, 'new folder', 'image');
@@ -71,16 +72,28 @@ it("starts at the machine's date or a given one, however far the saved clock was
   }
 });
 
-it('is replaced as a whole, so a reader of the old file is not disturbed', async () => {
-  const before = fs.readFileSync(file);
-  const reader = fs.openSync(file, 'r');
-  const db = await base.fork();
-  await Promise.all([db, base].map((each) => each.saveImage({ file, key: 'v1' })));
-  expect(fs.readFileSync(reader).equals(before)).toBe(true);
-  fs.closeSync(reader);
-  expect(fs.readFileSync(file).equals(before)).toBe(false);
-  expect(fs.readdirSync(path.dirname(file))).toEqual(['image']);
+it('is saved on Windows although another worker is just reading it', async () => {
+  imitate('win32');
+  const rename = vi.spyOn(fs, 'renameSync').mockImplementationOnce(() => {
+    throw Object.assign(new Error('EPERM'), { code: 'EPERM' });
+  });
+  await (await base.fork()).saveImage(path.join(dir, 'windows'));
+  expect(rename).toHaveBeenCalledTimes(2);
 });
+
+it.skipIf(LACKS.replaceOpenFile)(
+  'is replaced as a whole, so a reader of the old file is not disturbed',
+  async () => {
+    const before = fs.readFileSync(file);
+    const reader = fs.openSync(file, 'r');
+    const db = await base.fork();
+    await Promise.all([db, base].map((each) => each.saveImage({ file, key: 'v1' })));
+    expect(fs.readFileSync(reader).equals(before)).toBe(true);
+    fs.closeSync(reader);
+    expect(fs.readFileSync(file).equals(before)).toBe(false);
+    expect(fs.readdirSync(path.dirname(file))).toEqual(['image']);
+  },
+);
 
 it('is refused if it is missing, damaged or outdated', async () => {
   const bytes = fs.readFileSync(file);
