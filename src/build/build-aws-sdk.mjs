@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import path from 'node:path';
 import { build } from 'rolldown';
+import { MINIFY } from './build-minify.mjs';
 
 /** Returns the paths of the modules that the bundle contains. */
 export async function buildAwsSdk(dist) {
@@ -17,6 +18,7 @@ export async function buildAwsSdk(dist) {
       file,
       format: 'cjs',
       codeSplitting: false,
+      minify: MINIFY,
       postBanner: '// Contains libraries: see NOTICES.txt in dist.',
     },
   });

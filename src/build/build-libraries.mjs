@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { build } from 'rolldown';
+import { MINIFY } from './build-minify.mjs';
 
 /** These libraries are `devDependencies`. Each becomes an ES module with the names that the product imports from it. */
 const IMPORTED =
@@ -22,7 +23,7 @@ const HIDDEN_REQUIRE = /\beval\('(require\("zlib"\)\.\w+)'\)/;
 export const MSGPACKR_ADDON = 'msgpackr-extract';
 
 /**
- * Rewrites the modules, chunks and scripts in the given folders of dist, so it must run after they are built. Returns
+ * Rewrites the modules and scripts in the given folders of dist, so it must run after they are built. Returns
  * the paths of the modules that the bundles contain.
  */
 export async function buildLibraries(dist, folders) {
@@ -98,6 +99,7 @@ async function bundle(dir, entries, format, extension) {
       entryFileNames: `[name].${extension}`,
       chunkFileNames: `chunk-[name].${extension}`,
       comments: false,
+      minify: MINIFY,
       postBanner: '// Contains libraries: see NOTICES.txt in dist.',
     },
   });

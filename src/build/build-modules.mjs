@@ -76,7 +76,7 @@ function withImports(files, make) {
   }
 }
 
-function checked(result) {
+export function checked(result) {
   if (result.errors.length === 0) return result;
   throw new Error(result.errors.map((error) => error.codeframe ?? error.message).join('\n'));
 }

@@ -19,7 +19,7 @@ const DATA_LICENSES = {
 export function buildNotices(dist, folders, moduleIds) {
   const sections = [
     'Quorate is licensed under the Apache License 2.0: see LICENSE. It contains the following works of others.',
-    'DATA FILES\n\nThe scripts (*.cjs) and the chunks of the command line contain copies of these files.',
+    'DATA FILES\n\nThe scripts (*.cjs) contain copies of these files.',
     ...dataNotices(dist, folders),
     'LIBRARIES\n\nThe scripts, the folder lib and the console contain parts of these libraries.',
     ...libraryNotices(moduleIds),

@@ -1,10 +1,12 @@
 // Bundles the node and `quorate/testing`, with their libraries, into scripts, because V8 can cache the bytecode of a
 // script (cached-script.ts). testing.cjs has the whole database. node.cjs takes that from testing.cjs, and adds what a
-// real process needs. The code is not minified, so stack traces stay readable.
+// real process needs.
+import { rmSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { MSGPACKR_ADDON } from './build-libraries.mjs';
+import { minifiedScript } from './build-minify.mjs';
 import { write } from './build-modules.mjs';
 
 /** A node must share the errors module with the command line, which uses its class to tell failures from bugs. */
@@ -18,10 +20,7 @@ const SIM_HOOK_REMAINS = /\b(mutantState|probeState|if \(!?false\b|(?<![=?]{2} )
 const ENTRY = /\.cjs\.mjs$/;
 const LATE_IMPORT = /\bimport\(("\.[^"]+")\)/;
 
-/**
- * Builds the scripts. Returns the paths of the modules that they contain, and stub source code, by file path, that
- * replaces the node's modules in the command line.
- */
+/** Builds the scripts and their entry points. Returns the paths of the modules that they contain. */
 export async function buildScripts(dist) {
   const at = (file) => path.join(dist, file);
   const files = {
@@ -84,19 +83,23 @@ export async function buildScripts(dist) {
     );
   for (const { fileName, code } of output) writeScript(files[fileName], code);
   await buildTestingEntries(at('src/testing'), testingExports);
-  // The stub ends up in a chunk of the command line, so `import.meta.url` is in the folder of node.cjs.
-  const stub = `
-    import { fileURLToPath } from 'node:url';
-    import * as errors from '../../../../base/errors.js';
-    import { exportsOfScript } from '../../../bin/cached-script.js';
-    const shared = { '${SHARED_ERRORS}': errors };
-    const run = (name) => exportsOfScript(fileURLToPath(new URL(name, import.meta.url)), shared);
-    shared['./testing.cjs'] = run('../testing/testing.cjs');
-    export const { runNode } = run('node.cjs');`;
-  return {
-    moduleIds: output.flatMap(({ moduleIds }) => moduleIds),
-    standIns: { [at('src/app/host/process/node-process.js')]: stub },
-  };
+  buildNodeEntry(at('src/bin/node-entry.js'));
+  return output.flatMap(({ moduleIds }) => moduleIds);
+}
+
+/** Replaces the module through which `quorate start` imports the node with one that runs the scripts. */
+function buildNodeEntry(file) {
+  const lines = [
+    `import { fileURLToPath } from 'node:url';`,
+    `import * as errors from '../../base/errors.js';`,
+    `import { exportsOfScript } from './cached-script.js';`,
+    `const shared = { '${SHARED_ERRORS}': errors };`,
+    `const run = (name) => exportsOfScript(fileURLToPath(new URL(name, import.meta.url)), shared);`,
+    `shared['./testing.cjs'] = run('../testing/testing.cjs');`,
+    `export const { runNode } = run('node.cjs');`,
+  ];
+  write(file, `${lines.join('\n')}\n`);
+  rmSync(`${file}.map`);
 }
 
 /** Returns an `inject` option that makes the exports of a module replace the globals of the same names. */
@@ -105,13 +108,17 @@ async function exportsIn(file) {
   return Object.fromEntries(names.map((name) => [name, [file, name]]));
 }
 
-function writeScript(file, code) {
+function writeScript(file, bundle) {
+  const [hook] = SIM_HOOK_REMAINS.exec(bundle) ?? [];
+  if (hook !== undefined) throw new Error(`${file} must not contain simulator hooks: ${hook}`);
+  const code = minifiedScript(
+    file,
+    `(function (exports, require, __filename, __dirname) {\n${bundle}\n})`,
+  );
   const [line] = /^.*[^\0-\x7f].*$/m.exec(code) ?? [];
   if (line !== undefined) throw new Error(`${file} must be ASCII; use escapes in: ${line}`);
-  const [hook] = SIM_HOOK_REMAINS.exec(code) ?? [];
-  if (hook !== undefined) throw new Error(`${file} must not contain simulator hooks: ${hook}`);
   const head = '// Run by cached-script.js. Contains libraries: see NOTICES.txt in dist.';
-  write(file, `${head}\n(function (exports, require, __filename, __dirname) {\n${code}\n})\n`);
+  write(file, `${head}\n${code}`);
 }
 
 /**

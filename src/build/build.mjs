@@ -1,14 +1,14 @@
-// Builds dist. Each source file is compiled to a module, without type checking. The parts that must start quickly are
-// then bundled: the command line into chunks, and the node and `quorate/testing` into scripts.
+// Builds dist. Each source file is compiled to a module, without type checking. The node and `quorate/testing` must
+// start quickly, so they are then bundled into scripts.
 //
 // The modules also run unbundled, for example as compiled by `tsc -p tsconfig.build.json`. Only the console's page and
 // the AWS SDK need their bundles. This file is plain JavaScript, like setup.mjs, which calls it.
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { build } from 'rolldown';
 import { buildAwsSdk } from './build-aws-sdk.mjs';
 import { buildLibraries } from './build-libraries.mjs';
+import { minifyModules } from './build-minify.mjs';
 import { buildModules, buildTypes, write } from './build-modules.mjs';
 import { buildNotices } from './build-notices.mjs';
 import { buildPage } from './build-page.mjs';
@@ -29,9 +29,9 @@ export async function buildAll(root) {
   await checkFunctions(dist);
   await importChevrotain(path.join(dist, 'sql/parser/chevrotain.js'));
   const bundled = [...(await buildPage(root)), ...(await buildAwsSdk(dist))];
-  const { moduleIds, standIns } = await buildScripts(dist);
-  await joinCommandLine(path.join(dist, 'src/bin/quorate.js'), standIns);
-  buildNotices(dist, PRODUCT, [...bundled, ...moduleIds, ...(await buildLibraries(dist, PRODUCT))]);
+  bundled.push(...(await buildScripts(dist)), ...(await buildLibraries(dist, PRODUCT)));
+  buildNotices(dist, PRODUCT, bundled);
+  minifyModules(dist, PRODUCT);
 }
 
 function sourcesIn(root) {
@@ -80,24 +80,5 @@ async function settleChoices(file) {
 async function importChevrotain(file) {
   const names = Object.keys(await import(pathToFileURL(file).href));
   write(file, `export { ${names.join(', ')} } from "chevrotain";\n`);
-  rmSync(`${file}.map`);
-}
-
-/**
- * Bundles the command line, because resolving hundreds of modules takes as long as running them. `standIns` maps file
- * paths to replacement source code.
- */
-async function joinCommandLine(file, standIns) {
-  await build({
-    input: file,
-    platform: 'node',
-    external: (name) => !name.startsWith('.') && !path.isAbsolute(name),
-    logLevel: 'warn',
-    plugins: Object.entries(standIns).map(([id, text]) => ({
-      name: 'stand-in',
-      load: { filter: { id }, handler: () => text },
-    })),
-    output: { dir: path.dirname(file), format: 'esm', chunkFileNames: 'chunk-[name].js' },
-  });
   rmSync(`${file}.map`);
 }

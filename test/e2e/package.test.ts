@@ -144,14 +144,13 @@ it('locks every package of the AWS SDK to a release for Node.js 20, which only t
 });
 
 it('has the license of each library in the bundle of the AWS SDK', () => {
-  const bundle = read('dist/src/app/host/stores/aws-sdk.cjs');
-  const names = new Set(bundle.match(/(?<=\/\/ \S*node_modules\/)(@[^/]+\/)?[^/]+/g));
-  expect(names).toContain('@aws-sdk/nested-clients');
   const notices = read('dist/NOTICES.txt').split('\n==== ');
-  for (const name of names) {
-    const notice = notices.find((each) => each.startsWith(`${name} `));
-    expect(notice, name).toMatch(/Apache License|Permission/);
-  }
+  const sdk = notices.filter((each) => /^@(aws|aws-sdk|smithy)\//.test(each));
+  // The first is imported by Quorate, and the second only by the SDK, on first use.
+  expect(sdk.map((notice) => notice.split(' ')[0])).toEqual(
+    expect.arrayContaining(['@aws-sdk/credential-provider-node', '@aws-sdk/nested-clients']),
+  );
+  for (const notice of sdk) expect(notice).toMatch(/Apache License|Permission/);
 });
 
 it('has the text of each license that a data file names', () => {
@@ -174,9 +173,17 @@ it('has the text of each license that a data file names', () => {
   expect(missing, 'add the text to src/build/licenses and build-notices.mjs').toEqual([]);
 });
 
-it('has the database only once in its scripts, and gives only the node the native addon of msgpackr', () => {
+it('has the database twice: as modules, and in one script', () => {
+  const copies = files.filter(
+    (file) =>
+      /\.c?js$/.test(file) && /class QuorateSession\b|QuorateSession = class/.test(read(file)),
+  );
+  expect(copies.map((file) => path.extname(file)).sort()).toEqual(['.cjs', '.js']);
+  expect(copies).toContain('dist/src/testing/testing.cjs');
+});
+
+it('gives only the node the native addon of msgpackr', () => {
   const scripts = ['dist/src/testing/testing.cjs', 'dist/src/bin/node.cjs'].map(read);
-  expect(scripts.map((text) => text.includes('QuorateSession = class'))).toEqual([true, false]);
   expect(scripts.map((text) => text.includes('msgpackr-extract'))).toEqual([false, true]);
 });
 
