@@ -182,6 +182,15 @@ it('has the database twice: as modules, and in one script', () => {
   expect(copies).toContain('dist/src/testing/testing.cjs');
 });
 
+it('keeps the names of private methods, for stack traces and profiles', () => {
+  const file = 'cluster/gateway/reservations/read-tracker';
+  const names = new Set(fs.readFileSync(path.join(ROOT, `${file}.ts`), 'utf8').match(/#\w+\(/g));
+  expect(names.size).toBeGreaterThan(0);
+  for (const code of [read(`dist/${file}.js`), read('dist/src/testing/testing.cjs')]) {
+    expect([...names].filter((name) => !code.includes(name))).toEqual([]);
+  }
+});
+
 it('gives only the node the native addon of msgpackr', () => {
   const scripts = ['dist/src/testing/testing.cjs', 'dist/src/bin/node.cjs'].map(read);
   expect(scripts.map((text) => text.includes('msgpackr-extract'))).toEqual([false, true]);
