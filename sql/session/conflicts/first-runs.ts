@@ -38,6 +38,8 @@ interface Ended {
 
 interface Runner {
   hasRival: boolean;
+  /** True if the block has ended with writes, and has left the end of a site to its rival. */
+  hasWritten?: boolean;
 }
 
 type Unsent = Record<'begun' | 'ended', string[]>;
@@ -83,17 +85,29 @@ export class FirstRuns {
     return this.#runners.get(block)?.hasRival === true;
   }
 
-  /** Returns whether the runner is the first at the site. */
+  /** Returns whether other nodes must hear of the runner: it is the first at the site, or the first rival of that one. */
   #enter(site: string, runner: Runner): boolean {
     const first = this.#begun.get(site);
     const isFirst = first === undefined && this.#ended.get(site) === undefined;
+    const isFirstRival = first !== runner && first?.hasRival === false;
     if (isFirst) this.#begun.set(site, runner);
     else if (first !== runner) runner.hasRival = (first ?? runner).hasRival = true;
-    return isFirst;
+    return isFirst || isFirstRival;
   }
 
   noteEnd(site: string, isReadOnly: boolean): void {
     if (this.#record(site, isReadOnly)) this.#nextMessage().ended.push(site);
+  }
+
+  /**
+   * Keeps the site new until another block ends, if this writer was the first there and has a rival. Returns whether it
+   * did. The rival may be waiting for its trial, and a block that started without one would read beside it.
+   */
+  leaveEndToRival(site: string, block: object): boolean {
+    const first = this.#begun.get(site);
+    if (first?.hasRival !== true || first !== this.#runners.get(block)) return false;
+    first.hasWritten = true;
+    return true;
   }
 
   /** The message follows the one with what the execution has learned. */
@@ -126,9 +140,10 @@ export class FirstRuns {
   #record(site: string, isReadOnly: boolean): boolean {
     const known = this.#ended.get(site);
     if (known !== undefined && (!known.isReadOnly || isReadOnly)) return false;
+    const hasWriter = this.#begun.get(site)?.hasWritten === true;
     this.#begun.delete(site);
     this.#ended.set(site, {
-      isReadOnly,
+      isReadOnly: isReadOnly && !hasWriter,
       sinceMs: known?.sinceMs ?? Math.floor(this.#withoutOffset(this.#env.clock.wallMs())),
     });
     return true;

@@ -99,6 +99,8 @@ export class StatementAdvisor implements PlanAwareAdvisor {
   /** Whether the reads that must not wait may take reservations. */
   #reservesWithoutWait = true;
   #hasEffects = false;
+  /** The statement's block, if it has taken a trial. The session may have left it when the transaction ends. */
+  #trialBlock: object | undefined;
 
   constructor(
     ctx: AdvisedSession,
@@ -146,7 +148,9 @@ export class StatementAdvisor implements PlanAwareAdvisor {
       return undefined;
     if (!this.mayQueue(tableId) || this.adviceFor(tableId)?.mode === 'exclusive') return undefined;
     const advice = this.#adviceOf(tableId, 'trial', false);
-    if (advice !== undefined) shared.firstRuns.noteBegin(this.#siteOf(tableId), block);
+    if (advice === undefined) return undefined;
+    this.#trialBlock = block;
+    shared.firstRuns.noteBegin(this.#siteOf(tableId), block);
     return advice;
   }
 
@@ -256,8 +260,17 @@ export class StatementAdvisor implements PlanAwareAdvisor {
     if (outcome !== undefined && kv.contention.hasTable(tableId)) {
       kv.contention.noteReadEnd(this.#idInContext(), tableId, outcome);
     }
-    if (!this.#ownFingerprint().isLocking)
-      firstRuns.noteEnd(this.#siteOf(tableId), outcome === 'read only');
+    if (this.#ownFingerprint().isLocking) return;
+    if (outcome === 'written' && this.#leavesEndToRival(tableId)) return;
+    firstRuns.noteEnd(this.#siteOf(tableId), outcome === 'read only');
+  }
+
+  /** A scan of the block's own writes learns to reserve only after a wait, and the first block has not waited. */
+  #leavesEndToRival(tableId: number): boolean {
+    if (this.#trialBlock === undefined) return false;
+    const { kv, firstRuns } = this.#ctx.shared;
+    if (kv.contention.reservationOf(this.#idInContext(), tableId) === 'exclusive') return false;
+    return firstRuns.leaveEndToRival(this.#siteOf(tableId), this.#trialBlock);
   }
 
   #siteOf(tableId: number): string {
