@@ -105,11 +105,14 @@ import { FetchOperator } from '../exec/operators/fetch-operator.ts';
 import { type LargeSlot, slotsOf } from '../exec/tables/unfetched-values.ts';
 import { mayBeLarge } from '../rowcodec/row-value-read.ts';
 import { unreadColumns } from './unread-columns.ts';
+import { noteBuilt } from '../parser/statement-size.ts';
 
 /** The cost, for each table of a statement, above which planning takes a small part of the time. */
 const CUSTOM_PLAN_COST = 20_000;
 /** Exact values pay off in a scan of this many rows. The cost of many short lookups does not depend on them. */
 const CUSTOM_PLAN_ROWS = 10_000;
+/** The estimated memory of one node of an algebra tree, apart from what the operators keep too. */
+const REL_BYTES = 128;
 
 interface Planning extends PlanRequest {
   readonly uses: ValueUses;
@@ -290,7 +293,7 @@ function* planQuery(
     cursorKeys: cursorKeys(behind, query.columns.length),
     asksForNames: needsNames,
     changesSettings,
-    lockingRel: changes || locks ? rel : undefined,
+    lockingRel: changes || locks ? retained(rel) : undefined,
     columnUses: columnUsesOf(rel, ids, program !== undefined),
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitLocking: noWaitLockingOf(rel),
@@ -582,7 +585,7 @@ function* planChange(
     cursorKeys: [],
     asksForNames: needsNames,
     changesSettings,
-    lockingRel: rel,
+    lockingRel: retained(rel),
     columnUses: columnUsesOf(rel, [], program !== undefined && change.kind !== 'insert'),
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
     noWaitLocking: noWaitLockingOf(rel),
@@ -604,6 +607,12 @@ function* planChange(
     explain: (how) => explained(root, how, ineligibility && INELIGIBLE[ineligibility]),
     outline,
   };
+}
+
+/** Counts the memory of a tree that the plan keeps. Its expressions were counted when they were compiled. */
+function retained(rel: Rel): Rel {
+  noteBuilt(relsIn(rel).length * REL_BYTES);
+  return rel;
 }
 
 function historicalRelationsOf(

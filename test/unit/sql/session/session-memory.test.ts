@@ -87,6 +87,25 @@ it('evicts cached plans that exceed their part of the budget', async () => {
   expect(memory.cacheBytes).toBeLessThanOrEqual(MIB / 4);
 });
 
+it('charges a cached plan that locks rows for each node of its algebra tree', async () => {
+  const { memory, open } = nodeOf(64 * MIB);
+  const session = await open();
+  await linesOf(session, 'CREATE TABLE t (k int PRIMARY KEY)');
+  await linesOf(session, 'TABLE t');
+  const bytesOf = async (sql: string): Promise<number> => {
+    const before = memory.caches.statements.bytes;
+    for (let run = 0; run < 2; run++) await linesOf(session, sql);
+    return memory.caches.statements.bytes - before;
+  };
+  const bytesOfLocking = async (joins: number): Promise<number> => {
+    const tables = Array.from({ length: joins }, (_, i) => `, t t${i}`).join('');
+    const sql = `SELECT t.k FROM t${tables}`;
+    return (await bytesOf(`${sql} FOR UPDATE OF t`)) - (await bytesOf(sql));
+  };
+  await bytesOfLocking(0);
+  expect((await bytesOfLocking(6)) - (await bytesOfLocking(1))).toBeGreaterThan(1000);
+});
+
 const WIDE = `repeat('x', 50000) || g`;
 
 it.each([
