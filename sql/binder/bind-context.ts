@@ -46,6 +46,7 @@ import type { Scope, ScopeColumn } from './scope.ts';
 import type { Variables } from './variables.ts';
 import type { Collation } from '../types/text/collation.ts';
 import type { BuiltInObserver } from './built-in-observer.ts';
+import { noteBuilt } from '../parser/statement-size.ts';
 
 /** A bound query, as seen by the enclosing part of the statement. */
 export interface BoundQuery {
@@ -152,6 +153,8 @@ const INLINED_MAX = 1000;
 const INLINED_DEPTH_MAX = 8;
 /** Maximum number of FROM items in inlined bodies, after which functions with queries are called. */
 const INLINED_RELATIONS_MAX = 100;
+/** The estimated memory of a column. A plan keeps all columns of its tables and views, also the unused ones. */
+const COLUMN_BYTES = 96;
 
 const NO_NAMES: CatalogNames = {
   relation: () => undefined,
@@ -246,6 +249,7 @@ export class BindContext {
   }
 
   newColumn(name: string, type: SqlType): RelColumn {
+    noteBuilt(COLUMN_BYTES);
     return { id: this.newId(), name, type };
   }
 

@@ -106,6 +106,20 @@ it('charges a cached plan that locks rows for each node of its algebra tree', as
   expect((await bytesOfLocking(6)) - (await bytesOfLocking(1))).toBeGreaterThan(1000);
 });
 
+it('charges a cached plan for the unused columns of its table', async () => {
+  const { memory, open } = nodeOf(64 * MIB);
+  const session = await open();
+  const bytesWith = async (count: number): Promise<number> => {
+    const columns = Array.from({ length: count }, (_, i) => `c${i} int`).join();
+    await linesOf(session, `CREATE TABLE t${count} (${columns})`);
+    const before = memory.caches.statements.bytes;
+    await repeated(session, 2, () => `SELECT c0 FROM t${count}`);
+    return memory.caches.statements.bytes - before;
+  };
+  await bytesWith(1);
+  expect((await bytesWith(502)) - (await bytesWith(2))).toBeGreaterThan(500 * 80);
+});
+
 const WIDE = `repeat('x', 50000) || g`;
 
 it.each([
