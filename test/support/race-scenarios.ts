@@ -53,6 +53,7 @@ export const RACE_ROWS = `
   INSERT INTO parts VALUES (1, 0), (2, 0)`;
 
 const READ = 'SELECT n FROM counters WHERE id = 1';
+const STOCK = 'SELECT n FROM counters WHERE id = 3';
 const INCREMENT = 'UPDATE counters SET n = n + 1 WHERE id = 1';
 const COUNTED = 'SELECT n = 2 FROM counters WHERE id = 1';
 const ON_CALL = 'SELECT count(*) = 1 FROM doctors WHERE ward = 1 AND on_call';
@@ -91,7 +92,7 @@ const book: Client = async (sql) => {
 const withdraw =
   (condition = ''): Client =>
   async (sql) => {
-    const [{ n }] = await sql('SELECT n FROM counters WHERE id = 3');
+    const [{ n }] = await sql(STOCK);
     if (n >= 10) await sql(`UPDATE counters SET n = n - 10 WHERE id = 3${condition}`);
   };
 const runJob =
@@ -101,6 +102,25 @@ const runJob =
       `SELECT id FROM jobs WHERE state = 'new' ORDER BY id LIMIT 1${lock}`,
     );
     await sql(`UPDATE jobs SET state = 'done', runs = runs + 1 WHERE id = $1${condition}`, id);
+  };
+/** Takes `count` of the 10 items in stock, and runs `then` if there were enough. */
+const takeStock =
+  (count: number, then: Client): Client =>
+  async (sql, i) => {
+    const text = 'UPDATE counters SET n = n - $1 WHERE id = 3 AND n >= $1 RETURNING id';
+    if ((await sql(text, count)).length > 0) await then(sql, i);
+  };
+const buyAndCount =
+  (count: number): Client =>
+  async (sql, i) => {
+    const [{ n }] = await sql(READ);
+    await takeStock(count, () => sql('UPDATE counters SET n = $1 WHERE id = 1', n + 1))(sql, i);
+  };
+const buyOnce =
+  (count: number): Client =>
+  async (sql, i) => {
+    if ((await sql('SELECT FROM bookings WHERE room = 1')).length === 0)
+      await takeStock(count, only('INSERT INTO bookings VALUES (1, 1)'))(sql, i);
   };
 const only =
   (text: string): Client =>
@@ -152,7 +172,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
     [
       'a condition that still holds',
       async (sql) => {
-        const [{ n }] = await sql('SELECT n FROM counters WHERE id = 3');
+        const [{ n }] = await sql(STOCK);
         await sql('UPDATE counters SET n = $1 WHERE id = 3 AND n <> 0', n + 1);
       },
       'SELECT n = 12 FROM counters WHERE id = 3',
@@ -178,8 +198,22 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       },
       COUNTED,
     ],
+    ['write back after a conditional decrement', buyAndCount(1), COUNTED],
+    [
+      'write back after a checked decrement of the last items',
+      after(STOCK, buyAndCount(5)),
+      COUNTED,
+    ],
   ]),
   ...racy('write skew', [
+    [
+      'a total that is computed from its lines',
+      after(
+        'INSERT INTO bookings VALUES (1, 1)',
+        only('UPDATE counters SET n = (SELECT count(*) FROM bookings) WHERE id = 1'),
+      ),
+      COUNTED,
+    ],
     ['doctors on call', goOffCall(), ON_CALL],
     ['doctors who check their own row', goOffCall(' AND on_call'), ON_CALL],
     [
@@ -255,6 +289,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       },
       'SELECT count(*) = 3 FROM jobs',
     ],
+    ['one order per customer, after a read of the stock', after(STOCK, buyOnce(1)), ONE_BOOKING],
     ['a sign-up', signUp(), ONE_USER],
     ['FOR UPDATE of a missing row', signUp(' FOR UPDATE'), ONE_USER],
     ['a booking without a unique index', book, ONE_BOOKING],
@@ -325,6 +360,34 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       COUNTED,
     ],
     ['a read after an increment', after(INCREMENT, only(READ)), COUNTED],
+    [
+      'a checkout with enough stock for both',
+      after(STOCK, takeStock(1, only('INSERT INTO bookings VALUES (1, 1)'))),
+      'SELECT n = 8 FROM counters WHERE id = 3',
+    ],
+    [
+      'write back after a decrement that only one can make',
+      buyAndCount(10),
+      'SELECT n = 1 FROM counters WHERE id = 1',
+    ],
+    [
+      'one order per customer, of the last items, after a read of the stock',
+      after(STOCK, buyOnce(10)),
+      ONE_BOOKING,
+    ],
+    ['write back after the lock of a decrement', takeStock(1, addOne()), COUNTED],
+    [
+      'a check of xmin',
+      async (sql) => {
+        const [{ n, version }] = await sql(
+          'SELECT n, xmin::text AS version FROM counters WHERE id = 1',
+        );
+        const text = 'UPDATE counters SET n = $1 WHERE id = 1 AND xmin = $2 RETURNING id';
+        if ((await sql(text, n + 1, version)).length > 0)
+          await sql('INSERT INTO bookings VALUES (1, 1)');
+      },
+      'SELECT n = (SELECT count(*) FROM bookings) FROM counters WHERE id = 1',
+    ],
     ['a conditional decrement', withdraw(' AND n >= 10'), IN_CREDIT],
     [
       'an upsert',

@@ -66,7 +66,11 @@ function* splitSchedules(own: History, other: History): Iterable<Finding> {
     (write) =>
       other.reads.some((read) => misses(read, write, otherKeys)) && !isCompareAndSet(own, write),
   );
+  const checkedKeys = new Set(
+    own.writes.filter((write) => isCompareAndSet(own, write)).map(({ key }) => key),
+  );
   for (const missed of other.writes) {
+    if (checkedKeys.has(missed.key)) continue;
     const first = own.reads.find((read) => misses(read, missed, ownKeys));
     if (first === undefined) continue;
     const isLater = ({ at }: Write): boolean => at > first.step.at;
@@ -87,7 +91,7 @@ function* sameCode(own: History, late: History): Iterable<Finding> {
   if (own.commitTs === undefined || own.isBlock !== late.isBlock || isStoppedBy(own, late)) return;
   if (late.isCommitted && (late.snapshotTs ?? 0) < own.commitTs) return;
   const contested = own.writes.filter((write) => late.reads.some((read) => affects(read, write)));
-  if (contested.some((write) => isCompareAndSet(own, write))) return;
+  if (contested.some((write) => stopsCopy(own, write))) return;
   for (const [i, step] of own.steps.entries()) {
     const lateStep = late.steps[i];
     if (lateStep?.shape !== step.shape) return;
@@ -95,7 +99,10 @@ function* sameCode(own: History, late: History): Iterable<Finding> {
     if (firstExclusion(own.locks, lateLocks) < snapshotOf(own, step)) return;
     const lateReads = late.reads.filter((read) => read.step === lateStep);
     const seen = contested.filter(
-      (write) => write.at > step.at && lateReads.some((read) => misses(read, write)),
+      (write) =>
+        write.at > step.at &&
+        lateReads.some((read) => misses(read, write)) &&
+        !isCompareAndSet(own, write),
     );
     for (const read of own.reads.filter((each) => each.step === step)) {
       const write = seen.find((each) => misses(read, each));
@@ -122,8 +129,31 @@ function isStoppedBy(own: History, other: History): boolean {
   if (keepsSnapshot(own) && own.locks.some(isUpdated)) return true;
   return own.writes.some((write) => {
     const rival = rivals.get(write.key);
-    return rival !== undefined && (isRefused(own, write, rival) || isCompareAndSet(own, write));
+    if (rival === undefined || staysInBounds(own, write, rival)) return false;
+    return isRefused(own, write, rival) || isCompareAndSet(own, write);
   });
+}
+
+/** Returns whether the condition of a write would stop a second transaction that has read the same as `own`. */
+function stopsCopy(own: History, write: Write): boolean {
+  const { compared, rechecked } = write.step.facts;
+  if (changesAny(write, compared)) return isCompareAndSet(own, write);
+  return changesAny(write, rechecked) && !staysInBounds(own, write, write);
+}
+
+/** Returns whether a write with a condition such as `stock >= 1` still finds its row after `rival` has changed it. */
+function staysInBounds(own: History, write: Write, rival: Write): boolean {
+  const { step, table } = write;
+  if (keepsSnapshot(own) || [write, rival].some((each) => changesAny(each, step.facts.compared)))
+    return false;
+  return own.reads.some(
+    (read) =>
+      read.step === step &&
+      read.kind === 'target' &&
+      storageIdOf(read.table) === storageIdOf(table) &&
+      read.matcher() !== undefined &&
+      matches(read, rival, rival.after),
+  );
 }
 
 function keepsSnapshot({ isolation }: History): boolean {
@@ -154,7 +184,7 @@ function misses(read: Read, write: Write, ownKeys?: ReadonlySet<string>): boolea
 function affects(read: Read, write: Write): boolean {
   if (storageIdOf(read.table) !== storageIdOf(write.table)) return false;
   const [was, is] = [matches(read, write, write.before), matches(read, write, write.after)];
-  return was !== is || (was && changedColumns(write).some((name) => read.columns.has(name)));
+  return was !== is || (was && changesAny(write, read.columns));
 }
 
 function matches({ matcher }: Read, { key }: Write, value: Uint8Array | undefined): boolean {
@@ -197,19 +227,19 @@ function clashes(write: Write, rival: Write): boolean {
   if (isInsert(rival)) return isNewRow(write) && shareKey(write.step, rival.step);
   const { keys, facts } = write.step;
   const isSameRow = isDone(write) ? write.key === rival.key : keys.has(rival.key);
-  return isSameRow && changedColumns(rival).some((name) => facts.overwritten.has(name));
+  return isSameRow && changesAny(rival, facts.overwritten);
 }
 
 /** Returns whether PostgreSQL would let `write` notice that `rival` has changed its row, by a condition or an error. */
 function isRefused(own: History, write: Write, rival: Write): boolean {
   if (keepsSnapshot(own)) return !isInsert(rival);
-  return changedColumns(rival).some((name) => write.step.facts.rechecked.has(name));
+  return changesAny(rival, write.step.facts.rechecked);
 }
 
 /** Returns whether a write changes a row that a read has chosen, on condition that nothing else has changed it. */
 function isCompareAndSet({ reads }: History, write: Write): boolean {
   return (
-    changedColumns(write).some((name) => write.step.facts.rechecked.has(name)) &&
+    changesAny(write, write.step.facts.rechecked) &&
     reads.some((read) => read.kind === 'plain' && picksRow(read, write) && affects(read, write))
   );
 }
@@ -227,6 +257,10 @@ function firstExclusion(locks: readonly Lock[], others: readonly Lock[]): number
   const isExcluded = ({ name, strength }: Lock): boolean =>
     [...(byName.get(name) ?? [])].some((other) => excludes(strength, other));
   return locks.find(isExcluded)?.at ?? Infinity;
+}
+
+function changesAny(write: Write, columns: ReadonlySet<string>): boolean {
+  return changedColumns(write).some((name) => columns.has(name));
 }
 
 const changes = new WeakMap<Write, readonly string[]>();

@@ -19,6 +19,8 @@ export interface PlanFacts {
   readonly tested: Set<string>;
   /** Those tested columns whose concurrent change makes it skip the row, or decide again. */
   readonly rechecked: Set<string>;
+  /** Those rechecked columns that must have a particular value, unlike `n` in `SET n = n - 1 WHERE n >= 1`. */
+  readonly compared: Set<string>;
 }
 
 export function factsOf(rel: Rel | undefined): PlanFacts {
@@ -28,6 +30,7 @@ export function factsOf(rel: Rel | undefined): PlanFacts {
     overwritten: new Set(),
     tested: new Set(),
     rechecked: new Set(),
+    compared: new Set(),
   };
   const parts = rel === undefined ? [] : relsIn(rel);
   for (const part of parts) {
@@ -62,7 +65,8 @@ function addChange(facts: PlanFacts, change: Change): void {
   for (const condition of conditionsOf(change)) {
     for (const name of namesIn(condition)) {
       facts.tested.add(name);
-      if (computed.has(name) || !isLoose(condition)) facts.rechecked.add(name);
+      if (!isLoose(condition)) facts.compared.add(name);
+      if (computed.has(name) || facts.compared.has(name)) facts.rechecked.add(name);
     }
   }
 }
