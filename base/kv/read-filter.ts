@@ -22,6 +22,8 @@ export interface ReadFilter {
    * that matches fewer rows, but never one that matches more.
    */
   encode(): Uint8Array | undefined;
+  /** Estimates the memory of the values that its conditions compare with. */
+  valueBytes?(): number;
   /** Set if the read finds candidates for SKIP LOCKED. The transaction then records it there. */
   readonly candidates?: CandidateReads;
   /** True if the filter has conditions or a cutoff, and not only the used columns. */

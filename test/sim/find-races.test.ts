@@ -130,6 +130,25 @@ it('throws beyond its limits, which a transaction that runs alone does not count
   await expect(db.findRaces(() => beside(scans))).rejects.toThrow('more than 100000 statements');
 });
 
+it.each([
+  ['a condition', "SELECT FROM counters WHERE note = repeat('x', 1 << 17)"],
+  ['a statement', `DO $$ BEGIN PERFORM '${'x'.repeat(1 << 17)}' FROM rooms; END $$`],
+  ['rows', "INSERT INTO jobs SELECT i, repeat('x', 1000) FROM generate_series(3, 130) i"],
+])('throws if %s of 128 kB would exceed its memory limit', async (_, text) => {
+  const db = await base.fork();
+  const [session, other] = await Promise.all([db.connect(), db.connect()]);
+  const nearlyFull = "SELECT FROM counters WHERE note = repeat('x', (4 << 20) - 6000);".repeat(16);
+  const run = (last: string) => session.query(`BEGIN; ${nearlyFull} ${last}; ROLLBACK`);
+  const beside = (last: string) =>
+    other
+      .query('BEGIN; SELECT FROM rooms')
+      .then(() => run(last))
+      .finally(() => other.query('COMMIT'));
+  await expect(db.findRaces(() => beside(text))).rejects.toThrow('more than 64 MB');
+  expect(await db.findRaces(() => run(text).then(() => beside('')))).toEqual([]);
+  await db.close();
+});
+
 it('reports nothing for a reader that has not seen the write', async () => {
   const db = await base.fork();
   const reader = await db.connect();

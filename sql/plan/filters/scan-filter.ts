@@ -30,6 +30,7 @@ import { codecOf, keyColumnsOf } from '../../exec/tables/table-codec.ts';
 import { isPlainComparison, resolveBinary } from '../../functions/operators/operators.ts';
 import { TEXT_ARRAY } from '../../functions/text/text-lists.ts';
 import { keyKeepsValue } from '../../rowcodec/row-key.ts';
+import { rowBytes } from '../../types/datum-size.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { BOOL, TEXT } from '../../types/sql-type.ts';
@@ -194,6 +195,10 @@ class ScanFilter implements ReadFilter {
 
   get rejectsRows(): boolean {
     return !this.#template.isEmpty;
+  }
+
+  valueBytes(): number {
+    return rowBytes(this.#parameters);
   }
 
   forReservation(): ReservedRows | undefined {

@@ -8,7 +8,7 @@ import type { Finding } from './analysis.ts';
 import { findingsIn } from './analysis.ts';
 import type { Write } from './history.ts';
 import type { RaceRecorder, Recording } from './recorder.ts';
-import { EVENTS_MAX } from './recorder.ts';
+import { BYTES_MAX, EVENTS_MAX } from './recorder.ts';
 
 const STATEMENT_SHOWN_MAX = 500;
 const VALUE_SHOWN_MAX = 60;
@@ -36,7 +36,7 @@ export async function findRaces(recorder: RaceRecorder, work: () => unknown): Pr
   }
   if (!recording.isComplete) {
     throw new RangeError(
-      `the concurrent transactions have more than ${EVENTS_MAX} statements, scans and writes; load the data before findRaces`,
+      `the concurrent transactions have more than ${EVENTS_MAX} statements, scans and writes, or more than ${BYTES_MAX >> 20} MB of statements, keys and values; load the data before findRaces`,
     );
   }
   const races = new Map<string, Race>();

@@ -26,6 +26,10 @@ import { factsOf } from './plan-facts.ts';
 
 /** The most statements, scans and written rows, together, of all transactions that ran beside another. */
 export const EVENTS_MAX = 100_000;
+/** The most memory for the texts, keys and values of those transactions and of the open ones. */
+export const BYTES_MAX = 64 << 20;
+/** An estimate for the objects of a step, read, write or lock. */
+const ENTRY_BYTES = 100;
 /** Two of these modes do not exclude each other. */
 const WEAK_TABLE_LOCKS = new Set(['AccessShareLock', 'RowShareLock', 'RowExclusiveLock']);
 
@@ -35,6 +39,9 @@ interface Open {
   readonly history: History;
   hasOverlap: boolean;
   events: number;
+  bytes: number;
+  /** True once a limit has kept something out of the history. */
+  isTruncated: boolean;
   /** The advisory locks and table locks that the history has, each after its strength. */
   readonly held: Set<string>;
   /** The client's running statement, and its first step. */
@@ -62,6 +69,7 @@ export class RaceRecorder implements TransactionObserver {
   readonly #open = new Map<SessionContext, Open>();
   #ended: History[] = [];
   #events = 0;
+  #bytes = 0;
   #isComplete = true;
   readonly #facts = new WeakMap<Plan, PlanFacts>();
   readonly #scans = new WeakMap<object, KnownScan>();
@@ -69,7 +77,7 @@ export class RaceRecorder implements TransactionObserver {
 
   start(): void {
     this.isOn = this.#isComplete = true;
-    this.#events = 0;
+    this.#events = this.#bytes = 0;
   }
 
   /** Returns the transactions that have run beside another. Those that are still open count as aborted. */
@@ -95,11 +103,15 @@ export class RaceRecorder implements TransactionObserver {
       writes: [],
       locks: [],
     };
-    const { hasOverlap = false, events = 0 } = this.#open.get(ctx) ?? {};
+    const { hasOverlap = false, events = 0, bytes = 0 } = this.#open.get(ctx) ?? {};
+    // A retry discards the history of the previous attempt.
+    this.#bytes -= bytes;
     this.#open.set(ctx, {
       history,
       hasOverlap,
       events,
+      bytes: 0,
+      isTruncated: false,
       held: new Set(),
       statement: undefined,
       failed: undefined,
@@ -111,6 +123,7 @@ export class RaceRecorder implements TransactionObserver {
     const open = this.#open.get(ctx);
     if (open === undefined) return;
     this.#open.delete(ctx);
+    if (!open.hasOverlap || open.isTruncated) this.#bytes -= open.bytes;
     if (!open.hasOverlap) return;
     const { history } = open;
     history.endedAt = ++this.#ticks;
@@ -125,7 +138,7 @@ export class RaceRecorder implements TransactionObserver {
       );
     }
     this.#events += open.events;
-    if (this.#events > EVENTS_MAX) this.#isComplete = false;
+    if (this.#events > EVENTS_MAX || open.isTruncated) this.#isComplete = false;
     else if (history.steps.length > 0) this.#ended.push(history);
   }
 
@@ -136,6 +149,7 @@ export class RaceRecorder implements TransactionObserver {
     if (open === undefined || txn === undefined || ctx.recorder.isReplaying) return;
     if (ctx.block?.isReadOnly !== false || !hasRoom(open)) return;
     const step = this.#addStep(ctx, open, plan, execution, nested);
+    if (!this.#charge(open, step.text.length)) return;
     execution.onScan = (describe, frame) => this.#addRead(open, step, describe, frame);
     execution.txn = withOverrides(txn, this.#recordingCalls(ctx, open, step, txn));
   }
@@ -148,11 +162,14 @@ export class RaceRecorder implements TransactionObserver {
     nested: NestedText | undefined,
   ): Step {
     const { history, statement, failed } = open;
-    const text = (
-      nested?.text.slice(nested.parsed.start, nested.parsed.end) ??
-      ctx.statement?.text ??
-      ''
-    ).trim();
+    // A substring would keep the whole message or routine alive.
+    const text = structuredClone(
+      (
+        nested?.text.slice(nested.parsed.start, nested.parsed.end) ??
+        ctx.statement?.text ??
+        ''
+      ).trim(),
+    );
     const shape = ctx.shared.statementCounts.names.ofText(text).id;
     const facts = this.#facts.get(plan) ?? factsOf(plan.lockingRel);
     this.#facts.set(plan, facts);
@@ -167,7 +184,7 @@ export class RaceRecorder implements TransactionObserver {
     const hold = (name: string, strength: LockStrength): void => {
       if (open.held.has(strength + name)) return;
       open.held.add(strength + name);
-      this.#addLock(history, name, strength);
+      this.#addLock(open, name, strength);
     };
     for (const [name, strength] of ctx.advisory.held()) hold(ADVISORY + name, strength);
     for (const { tableId, mode } of ctx.block?.tableLocks ?? [])
@@ -185,6 +202,7 @@ export class RaceRecorder implements TransactionObserver {
     const kind = step.facts.lockedScans.get(scan.id) ?? 'plain';
     if (isTemporaryId(scan.table.id) || !hasRoom(open)) return;
     const filter = filters.ofRows(frame);
+    if (!this.#charge(open, filter?.valueBytes?.() ?? 0)) return;
     const matcher = lazy(() => ({ found: this.#matcherOf(filter) }));
     open.history.reads.push({
       step,
@@ -210,8 +228,19 @@ export class RaceRecorder implements TransactionObserver {
     return bytes && attempt(() => this.#decode(bytes, { stepsLeft: Infinity }));
   }
 
-  #addLock({ locks }: History, name: string, strength: LockStrength): void {
-    locks.push({ at: ++this.#ticks, name, strength });
+  #addLock(open: Open, name: string, strength: LockStrength): void {
+    if (this.#charge(open, name.length))
+      open.history.locks.push({ at: ++this.#ticks, name, strength });
+  }
+
+  /** Accounts for an entry of a history. Returns false if it does not fit. */
+  #charge(open: Open, dataBytes: number): boolean {
+    const bytes = ENTRY_BYTES + dataBytes;
+    open.isTruncated ||= this.#bytes + bytes > BYTES_MAX;
+    if (open.isTruncated) return false;
+    open.bytes += bytes;
+    this.#bytes += bytes;
+    return true;
   }
 
   /** Returns replacements for the calls that lock or write rows. */
@@ -229,13 +258,14 @@ export class RaceRecorder implements TransactionObserver {
       const table = tableOf(fence);
       if (table === undefined || fence === undefined || !hasRoom(open)) return;
       step.keys.add(key);
-      this.#addLock(history, key, after === undefined ? 'update' : 'no key update');
+      this.#addLock(open, key, after === undefined ? 'update' : 'no key update');
       if (!key.startsWith(codecOf(table).prefix)) return;
-      this.#addLock(history, `table ${table.id}`, 'share');
+      this.#addLock(open, `table ${table.id}`, 'share');
       // Unlike a read, `lookAhead` takes no reservation. It gives up in a very large transaction.
       const [before] =
         (await txn.lookAhead?.([{ key, table: fence }])) ?? (await txn.getMany([key], fence));
-      history.writes.push({ step, at: ++this.#ticks, table, key, before, after });
+      if (this.#charge(open, (before?.length ?? 0) + (after?.length ?? 0)))
+        history.writes.push({ step, at: ++this.#ticks, table, key, before, after });
     };
     return {
       putPacked: undefined,
@@ -247,13 +277,20 @@ export class RaceRecorder implements TransactionObserver {
           const rows = await txn.lock(keys, fence, options);
           // PostgreSQL locks no missing row. The locks of a change count when it writes.
           for (const { key, value } of isImplicit === true ? [] : rows)
-            if (value !== undefined || ignoresValues === true)
-              this.#addLock(history, key, strength);
+            if (value !== undefined || ignoresValues === true) this.#addLock(open, key, strength);
           return rows;
         } catch (error) {
           open.failed = step;
           const [table, [key]] = [tableOf(fence), keys];
-          if (isImplicit === true && table !== undefined && key !== undefined) {
+          if (
+            isImplicit === true &&
+            table !== undefined &&
+            key !== undefined &&
+            this.#charge(
+              open,
+              keys.reduce((sum, each) => sum + each.length, 0),
+            )
+          ) {
             for (const each of keys) step.keys.add(each);
             history.writes.push({
               step,
@@ -269,7 +306,7 @@ export class RaceRecorder implements TransactionObserver {
       },
       lockSkipLocked: async (keys, fence, options) => {
         const result = await txn.lockSkipLocked(keys, fence, options);
-        for (const i of result.taken) this.#addLock(history, keys[i] ?? '', options.strength);
+        for (const i of result.taken) this.#addLock(open, keys[i] ?? '', options.strength);
         return result;
       },
     };
@@ -277,7 +314,7 @@ export class RaceRecorder implements TransactionObserver {
 }
 
 function hasRoom(open: Open): boolean {
-  return ++open.events <= EVENTS_MAX;
+  return ++open.events <= EVENTS_MAX && !open.isTruncated;
 }
 
 function forgetFrom({ history, held }: Open, { at }: Step): void {
