@@ -14,7 +14,13 @@ beforeAll(async () => {
   setting = await Setting.start(1);
   client = await setting.world.settle(setting.connect(setting.others[0]));
   writer = await setting.world.settle(setting.connect(setting.leader));
-  await setting.all(client, ['create table t (id int primary key, n int)']);
+  await setting.all(client, [
+    'create table t (id int primary key, n int)',
+    'create table source (id int)',
+    'create materialized view stored as table source',
+    'create procedure check_source() language plpgsql as $$ begin assert exists (table source); end $$',
+    'prepare read_source as table source',
+  ]);
   await setting.all(writer, [`set lock_timeout = '100ms'`]);
   const delays = { delayMinMs: ONE_WAY_MS, delayMaxMs: ONE_WAY_MS };
   setting.cluster.net.faults = { lossRate: 0, duplicateRate: 0, ...delays };
@@ -46,12 +52,37 @@ it.each([
   'create table copied (id int); insert into copied select * from source',
   'do $$ begin create table copied (id int); insert into copied select * from source; end $$',
 ])('after an earlier change, "%s" sees the rows committed since', async (text) => {
-  await setting.all(writer, ['drop table if exists source', 'create table source (id int)']);
+  await setting.all(writer, ['delete from source']);
   await setting.all(client, ['begin', 'alter table t add a int']);
   await setting.all(writer, ['insert into source values (1)']);
   await setting.all(client, [text]);
   const [copied] = await setting.all(client, ['table copied', 'rollback']);
   expect([copied]).toEqual(await setting.all(writer, ['table source']));
+});
+
+it.each([
+  ['copy source to stdout', /COPY 1/u],
+  ['copy (table source) to stdout', /COPY 1/u],
+  ['declare c cursor for table source; move all in c', /MOVE 1/u],
+  ['explain analyze table source', /actual .*rows=1 /u],
+  ['execute read_source', /42/u],
+  ['call check_source()', /CALL/u],
+  ['create table filled as table source', /SELECT 1/u],
+  ['refresh materialized view stored; table stored', /42/u],
+  [
+    `do $$ declare c cursor for table source; n int; begin open c; fetch c into n; assert n = 42; end $$`,
+    /DO/u,
+  ],
+  [
+    `do $$ begin execute 'explain analyze insert into copied table source'; end $$; table copied`,
+    /42/u,
+  ],
+])('after a new table, "%s" sees the rows committed before it', async (text, expected) => {
+  await setting.all(writer, ['delete from source']);
+  await setting.all(client, ['begin', 'alter table t add a int']);
+  await setting.all(writer, ['insert into source values (42)']);
+  const [, output] = await setting.all(client, ['create table copied (id int)', text, 'rollback']);
+  expect(output).toMatch(expected);
 });
 
 it('locks the table again after ROLLBACK TO has released it, and only then', async () => {

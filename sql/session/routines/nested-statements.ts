@@ -28,7 +28,7 @@ import { nameRemover } from '../../binder/named-oids.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
 import { trackNested } from '../stats/nested-tracking.ts';
-import { tryNewerSnapshot, wantsNewerSnapshot } from '../run/newer-snapshot.ts';
+import { routineWantsNewerSnapshot, tryNewerSnapshot } from '../run/newer-snapshot.ts';
 import { programFrame } from '../../plan/frame.ts';
 import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
@@ -60,9 +60,7 @@ export function* runPlanned(
   statement: NestedStatement<Plan>,
   caller: Caller,
 ): Steps<NestedRows> {
-  const { block } = ctx;
-  if (block && (block.hasNewAdvisoryLock || block.hasSkippedAdvance) && wantsNewerSnapshot(ctx))
-    yield* tryNewerSnapshot(block);
+  if (routineWantsNewerSnapshot(ctx)) yield* tryNewerSnapshot(must(ctx.block));
   const first = yield* firstPlanOf(ctx, statement, false);
   const plan = first.classify ? yield* variantFor(ctx, statement, first) : first;
   const { inserts } = caller;
@@ -304,7 +302,7 @@ export function* runUtility(
   if (ctx.block !== undefined) ctx.block.routineAccessCount++;
   const { text, parsed, parameters } = statement;
   const { kind } = parsed.statement;
-  const { inRoutine, isReadOnly } = statementKind(kind);
+  const { inRoutine, isReadOnly, usesRows } = statementKind(kind);
   if (inRoutine === 'transaction control')
     throw notSupported('unsupported transaction command in a function');
   if (inRoutine === 'copy') throw notSupported('cannot COPY to/from client in a function');
@@ -321,6 +319,7 @@ export function* runUtility(
   }
   // The statement may alter sequences, so it must start with none in use.
   if (kind !== 'fetch' && ctx.sequences.isInUse) yield* ctx.sequences.end();
+  if (usesRows && routineWantsNewerSnapshot(ctx)) yield* tryNewerSnapshot(must(ctx.block));
   const sink = new CollectingSink(ctx);
   const job = {
     text,

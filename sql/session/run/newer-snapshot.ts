@@ -30,6 +30,13 @@ export function wantsNewerSnapshot({ block, settings }: BlockContext, usesRows =
   return !block.txn.hasUsedTables && !hasStableCatalog(block, settings);
 }
 
+/** Like `wantsNewerSnapshot`, for a routine's statement that uses rows. */
+export function routineWantsNewerSnapshot(ctx: BlockContext): boolean {
+  const { block } = ctx;
+  if (block === undefined) return false;
+  return (block.hasNewAdvisoryLock || block.hasSkippedAdvance) && canAdvance(block);
+}
+
 /**
  * A client such as pg_dump relies on its catalog queries agreeing with each other and with its data. A migration tool at
  * READ COMMITTED relies on the opposite: it takes a lock, and then looks for what the previous holder has created.

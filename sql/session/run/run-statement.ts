@@ -213,7 +213,7 @@ export class StatementLifecycle {
       const usesData = !traits.keepsBlockFresh && !traits.isAllowedInFailedBlock;
       if (usesData && traits.dataStatement === undefined && startsTurn(ctx, job, traits))
         yield* takeTurn(ctx, []);
-      if (usesData && wantsNewerSnapshot(ctx, traits.dataStatement !== undefined))
+      if (usesData && wantsNewerSnapshot(ctx, traits.usesRows))
         yield* tryNewerSnapshot(must(ctx.block));
       const source = this.#joinBlock(statement, traits, job, mode);
       if (ctx.reruns.clockReader !== undefined && !traits.keepsBlockFresh && ctx.reruns.isDue)

@@ -125,6 +125,7 @@ function define<S>(declared: Behavior<S> & Partial<StatementTraits>): StatementK
     keepsBlockFresh: all.keepsBlockFresh,
     replay: all.replay,
     dataStatement: all.dataStatement,
+    usesRows: all.usesRows || all.dataStatement !== undefined,
     isTracked: all.isTracked,
     inRoutine: all.inRoutine,
     isReadOnly: all.isReadOnly,
@@ -233,12 +234,14 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
   delete: CHANGE,
   merge: CHANGE,
   copy: define({
+    usesRows: true,
     inRoutine: 'copy',
     replay: 'repeated',
     run: ({ ctx, planned }, statement, job, mode) =>
       runCopy(ctx, planned, { job, statement, mode }),
   }),
   explain: define({
+    usesRows: true,
     isReadOnly: true,
     run: explain,
     describe: (runner, statement, prepared) => {
@@ -329,6 +332,7 @@ const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]
     describe: describeExecute,
   }),
   'declare cursor': define({
+    usesRows: true,
     isReadOnly: true,
     run: declareCursor,
     describe: (runner, { query }, prepared) => withParametersOf(runner, prepared, query),

@@ -18,6 +18,8 @@ export interface StatementTraits {
   readonly replay: 'repeated' | 'left out' | 'forbidden';
   /** The kind of data statement, whose reads may take reservations. A `query` can be stopped and run again. */
   readonly dataStatement: 'query' | 'with effects' | undefined;
+  /** True if it may read or write rows without first taking a table lock, which would advance the snapshot. */
+  readonly usesRows: boolean;
   /** False if the statement statistics leave it out. */
   readonly isTracked: boolean;
   /**
@@ -36,6 +38,7 @@ export const DEFAULT_TRAITS: StatementTraits = {
   keepsBlockFresh: false,
   replay: 'forbidden',
   dataStatement: undefined,
+  usesRows: false,
   isTracked: true,
   inRoutine: 'allowed',
   isReadOnly: false,
@@ -48,6 +51,7 @@ export const QUERY_TRAITS: StatementTraits = {
   keepsBlockFresh: false,
   replay: 'repeated',
   dataStatement: 'query',
+  usesRows: true,
   isTracked: true,
   inRoutine: 'allowed',
   isReadOnly: true,
