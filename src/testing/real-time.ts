@@ -3,7 +3,7 @@
  *
  * - Jest replaces the globals of its sandbox and `process.nextTick`, but not `node:timers`.
  * - vitest and Sinon also replace the functions of `node:timers`, and keep the originals on their clock.
- * - `node:test` replaces them too, and hides the originals.
+ * - `node:test` replaces them too, and hides the originals, except for `wait` on the prototype of `scheduler`.
  * - Bun stops every timer and every monotonic clock, even through functions that were captured earlier.
  *
  * None of them affects `scheduler.yield`, or the `Date` of a new context.
@@ -13,8 +13,9 @@ import { scheduler } from 'node:timers/promises';
 import vm from 'node:vm';
 
 type Timers = Pick<typeof timers, 'setTimeout' | 'clearTimeout'>;
+type Timeout = NodeJS.Timeout | SchedulerTimeout;
 
-/** Without real timers, the thread blocks for this long between two readings of the clock. */
+/** While Bun has stopped the timers, the thread blocks for this long between two readings of the clock. */
 const POLL_MS = 0.25;
 
 export const RealDate = vm.runInNewContext('Date') as DateConstructor;
@@ -41,18 +42,22 @@ export function yieldToEventLoop(): Promise<void> {
   return scheduler.yield();
 }
 
-/** A timer that fake timers do not affect. It keeps the process alive, unless `keepAlive(false)` is called. */
+/**
+ * A timer that fake timers do not affect. It keeps the process alive, unless `keepAlive(false)` is called. Under Bun's
+ * fake timers it polls, and always keeps the process alive.
+ */
 export class RealTimer {
   readonly #dueMs: number;
   readonly #task: () => void;
   /** Undefined while the timer polls. */
-  #timeout: NodeJS.Timeout | undefined;
+  #timeout: Timeout | undefined;
   #isOver = false;
 
   constructor(delayMs: number, task: () => void) {
     this.#dueMs = realMs() + delayMs;
     this.#task = task;
-    if (original === undefined || hasBunStopped()) void this.#poll();
+    if (hasBunStopped()) void this.#poll();
+    else if (original === undefined) this.#timeout = new SchedulerTimeout(this.#dueMs, task);
     else this.#timeout = (0, original.setTimeout)(task, delayMs);
   }
 
@@ -71,7 +76,8 @@ export class RealTimer {
   }
 
   #clear(): void {
-    if (original !== undefined) (0, original.clearTimeout)(this.#timeout);
+    if (this.#timeout instanceof SchedulerTimeout) this.#timeout.cancel();
+    else if (original !== undefined) (0, original.clearTimeout)(this.#timeout);
     this.#timeout = undefined;
   }
 
@@ -84,6 +90,53 @@ export class RealTimer {
       Atomics.wait(cell, 0, 0, POLL_MS);
     }
     this.#task();
+  }
+}
+
+/** A timeout made from `scheduler.wait`. A wait cannot change its `ref` option, so a new one replaces it. */
+class SchedulerTimeout {
+  readonly #dueMs: number;
+  readonly #task: () => void;
+  #hasRef = true;
+  /** Undefined once it has fired or was canceled. */
+  #waiting: AbortController | undefined;
+
+  constructor(dueMs: number, task: () => void) {
+    this.#dueMs = dueMs;
+    this.#task = task;
+    this.#wait();
+  }
+
+  ref(): void {
+    this.#setRef(true);
+  }
+
+  unref(): void {
+    this.#setRef(false);
+  }
+
+  cancel(): void {
+    this.#waiting?.abort();
+    this.#waiting = undefined;
+  }
+
+  #setRef(hasRef: boolean): void {
+    if (hasRef === this.#hasRef || this.#waiting === undefined) return;
+    this.#hasRef = hasRef;
+    this.cancel();
+    this.#wait();
+  }
+
+  #wait(): void {
+    const { signal } = (this.#waiting = new AbortController());
+    const prototype = Object.getPrototypeOf(scheduler) as typeof scheduler;
+    const options = { signal, ref: this.#hasRef };
+    const fire = (): void => {
+      if (signal.aborted) return;
+      this.#waiting = undefined;
+      this.#task();
+    };
+    prototype.wait.call(scheduler, Math.max(0, this.#dueMs - realMs()), options).then(fire, fire);
   }
 }
 
