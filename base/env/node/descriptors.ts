@@ -57,11 +57,11 @@ export class DescriptorBudget {
 
 /** The budget of this process. Node.js raises the soft limit to the hard limit when it starts. */
 export const descriptors: () => DescriptorBudget = lazy(
-  () => new DescriptorBudget(Math.min(readLimit() || UNLIMITED, UNLIMITED)),
+  () => new DescriptorBudget(Math.min(readOpenFilesLimit() || UNLIMITED, UNLIMITED)),
 );
 
 /** Returns NaN if there is no limit. */
-function readLimit(): number {
+export function readOpenFilesLimit(): number {
   if (!platform().hasOpenFilesLimit) return Number.NaN;
   try {
     return Number(

@@ -41,7 +41,7 @@ export interface Platform {
   readonly killsChildrenAtExit: boolean;
   /** The exit code that stands for SIGABRT on Windows (Node.js, src/util.h: `ABORT_NO_BACKTRACE`). */
   readonly abortExitCode: number | undefined;
-  /** The device that reads from the controlling terminal. */
+  /** The device that reads from the controlling terminal, or from the console on Windows (libuv, test/test-tty.c). */
   readonly terminalPath: string;
 }
 

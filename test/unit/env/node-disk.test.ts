@@ -3,7 +3,6 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
-import process from 'node:process';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { NodeDisk } from '../../../base/env/node/disk/node-disk.ts';
 import { LACKS } from '../../support/systems.ts';
@@ -63,29 +62,26 @@ describe('files', () => {
     await file.close();
   });
 
-  it.runIf(process.platform === 'linux')(
-    'finish a short write before they are closed',
-    async () => {
-      const disk = NodeDisk.inBackground(dir);
-      await (await disk.create('log-1', 8)).close();
-      const file = await disk.open('log-1');
-      const { write } = fs;
-      const oneByte = (
-        fd: number,
-        bytes: Buffer,
-        from: number,
-        _: number,
-        at: number,
-        done: () => void,
-      ) => write(fd, bytes, from, 1, at, done);
-      const spy = vi.spyOn(fs, 'write').mockImplementation(oneByte as typeof write);
-      await Promise.all([file.writeDurably(2, Buffer.from('short')), file.close()]);
-      expect(spy).toHaveBeenCalledTimes(5);
-      expect(fs.readFileSync(path.join(dir, 'log-1'), 'latin1')).toBe('\0\0short\0');
-    },
-  );
+  it.skipIf(LACKS.durableDsync)('finish a short write before they are closed', async () => {
+    const disk = NodeDisk.inBackground(dir);
+    await (await disk.create('log-1', 8)).close();
+    const file = await disk.open('log-1');
+    const { write } = fs;
+    const oneByte = (
+      fd: number,
+      bytes: Buffer,
+      from: number,
+      _: number,
+      at: number,
+      done: () => void,
+    ) => write(fd, bytes, from, 1, at, done);
+    const spy = vi.spyOn(fs, 'write').mockImplementation(oneByte as typeof write);
+    await Promise.all([file.writeDurably(2, Buffer.from('short')), file.close()]);
+    expect(spy).toHaveBeenCalledTimes(5);
+    expect(fs.readFileSync(path.join(dir, 'log-1'), 'latin1')).toBe('\0\0short\0');
+  });
 
-  it.runIf(process.platform === 'linux')('report the cause of a failed write', async () => {
+  it.skipIf(LACKS.fullDevice)('report the cause of a failed write', async () => {
     const disk = new NodeDisk(dir);
     fs.symlinkSync('/dev/full', path.join(dir, 'log-1'));
     const file = await disk.open('log-1');
@@ -97,7 +93,7 @@ describe('files', () => {
     await file.close();
   });
 
-  it.runIf(process.platform === 'linux')('are opened with O_DSYNC', async () => {
+  it.skipIf(LACKS.procFiles)('are opened with O_DSYNC', async () => {
     const disk = new NodeDisk(dir);
     await (await disk.create('log-1', 64)).close();
     const file = await disk.open('log-1');

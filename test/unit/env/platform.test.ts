@@ -6,7 +6,15 @@ import os from 'node:os';
 import path from 'node:path';
 import { performance } from 'node:perf_hooks';
 import process from 'node:process';
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { PassThrough } from 'node:stream';
+import tty from 'node:tty';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { startCluster } from '../../../bench/driver/cluster.ts';
+import { readOpenFilesLimit } from '../../../base/env/node/descriptors.ts';
+import { NodeMemory } from '../../../sql/exec/node-memory.ts';
+import type { OffloadedCall } from '../../../sql/functions/offloaded-call.ts';
+import { CallPool } from '../../../src/app/host/workers/call-pool.ts';
+import { promptForPassword } from '../../../src/bin/commands/connect/password-prompt.ts';
 import { SuspendDetector } from '../../../cluster/clock/suspend-detector.ts';
 import { killProcessTree } from '../../../base/env/node/child-signals.ts';
 import { diskSpaceOf, readDiskSpace } from '../../../base/env/node/disk/disk-space.ts';
@@ -15,7 +23,7 @@ import { renameNow } from '../../../base/env/node/disk/rename.ts';
 import { realClock } from '../../../base/env/node/node-clock.ts';
 import { passwordInFile } from '../../../src/app/client/password-file.ts';
 import { replaceFile } from '../../../src/app/host/directory/node-file.ts';
-import { imitate } from '../../support/systems.ts';
+import { LACKS, imitate } from '../../support/systems.ts';
 
 let dir = '';
 beforeEach(() => {
@@ -46,7 +54,39 @@ describe('a lease', () => {
     }
     expect(voidAt).toEqual([]);
   });
+
+  it.each(['linux', 'win32'] as const)('ends on %s if only the uptime jumps', (system) => {
+    imitate(system);
+    let nowMs = 0;
+    vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+    vi.spyOn(Date, 'now').mockImplementation(() => 1e12 + nowMs);
+    const uptime = vi.spyOn(os, 'uptime').mockImplementation(() => nowMs / 1000);
+    const detector = new SuspendDetector(realClock(), 50);
+    detector.sample();
+    nowMs += 100;
+    expect(detector.hasJumpedSince(0)).toBe(false);
+    nowMs += 100;
+    uptime.mockReturnValue(5);
+    expect(detector.hasJumpedSince(0)).toBe(true);
+  });
 });
+
+it.each(['darwin', 'win32'] as const)(
+  'a durable write on %s is followed by a sync',
+  async (system) => {
+    imitate(system);
+    const name = path.join(dir, 'log-1');
+    fs.writeFileSync(name, 'old');
+    const synced: string[] = [];
+    vi.spyOn(fs, 'fdatasyncSync').mockImplementation(() =>
+      synced.push(fs.readFileSync(name, 'utf8')),
+    );
+    const file = await new NodeDisk(dir, { next: () => true, note: () => undefined }).open('log-1');
+    await file.writeDurably(0, Buffer.from('new'));
+    expect(synced).toEqual(['new']);
+    await file.close();
+  },
+);
 
 describe('a rename over an open file', () => {
   const inUse = (): never => {
@@ -93,7 +133,7 @@ describe('the free space', () => {
     expect([diskSpaceOf(dir), await readDiskSpace(dir)]).toEqual([space, space]);
   });
 
-  it.runIf(process.platform === 'linux')('is right on virtiofs without `frsize`', () => {
+  it.skipIf(LACKS.gnuStat)('is right on virtiofs without `frsize`', () => {
     const { bsize } = fs.statfsSync(dir);
     report({ bsize: 1 << 20, frsize: undefined });
     expect(diskSpaceOf(dir).freeBytes).toBe(10 * bsize);
@@ -107,6 +147,72 @@ it('reads a password file on Windows, where every file seems open to all users',
   fs.chmodSync(file, 0o666);
   const login = { host: 'db', port: 1, database: 'd', user: 'u' };
   expect(passwordInFile(file, login, expect.unreachable)).toBe('secret');
+});
+
+it.each([
+  ['darwin', 256],
+  ['win32', Number.NaN],
+] as const)('the limit on open files on %s is %d', (system, limit) => {
+  imitate(system);
+  vi.spyOn(fs, 'readFileSync').mockImplementationOnce(() => expect.unreachable('no /proc'));
+  const report = system === 'win32' ? {} : { userLimits: { open_files: { soft: 256 } } };
+  const getReport = vi.spyOn(process.report, 'getReport').mockReturnValue(report);
+  expect(readOpenFilesLimit()).toBe(limit);
+  expect(getReport).toHaveBeenCalledTimes(system === 'win32' ? 0 : 1);
+});
+
+it.each([
+  ['darwin', '/dev/tty'],
+  ['win32', String.raw`\\.\CONIN$`],
+] as const)('asks for a password on %s at %s', async (system, device) => {
+  imitate(system);
+  const { isTTY } = process.stderr;
+  onTestFinished(() => void (process.stderr.isTTY = isTTY));
+  process.stderr.isTTY = true;
+  vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  const open = vi.spyOn(fs, 'openSync').mockReturnValueOnce(-1);
+  vi.spyOn(tty, 'ReadStream').mockImplementation(function () {
+    return new PassThrough().end('secret\r');
+  });
+  expect(await promptForPassword('Password: ')).toBe('secret');
+  expect(open).toHaveBeenCalledWith(device, 'r+');
+});
+
+/** Replaces a function that starts a process. The child exits at once with `code`. */
+function exitAtOnce(name: 'fork' | 'spawn', code: number) {
+  const start = vi.spyOn(childProcesses, name).mockImplementation(() => {
+    const child = Object.assign(new childProcesses.ChildProcess(), { send: vi.fn() });
+    queueMicrotask(() => child.emit('exit', code, null));
+    return child;
+  });
+  syncBuiltinESMExports();
+  return start;
+}
+
+it.each([
+  ['win32', '53200'],
+  ['linux', '58000'],
+] as const)('a call whose worker exits with 134 on %s fails with %s', async (system, sqlState) => {
+  imitate(system);
+  exitAtOnce('fork', 134);
+  const pool = new CallPool({ count: 1, heapBytes: 1 << 26 }, new NodeMemory(1 << 26), {
+    warn: vi.fn(),
+  });
+  const call = { target: { memoryFactor: 1 }, args: [] } as unknown as OffloadedCall;
+  expect(JSON.stringify(await pool.run(call, new AbortController().signal))).toContain(sqlState);
+});
+
+it.each([
+  ['win32', true],
+  ['linux', false],
+] as const)("on %s, a benchmark's supervisor is detached: %s", async (system, detached) => {
+  imitate(system);
+  const spawn = exitAtOnce('spawn', 1);
+  const ports = { 'sql-port': 0, 'http-port': 0, 'peer-port': 0 };
+  await expect(startCluster(ports, { nodes: 1, program: 'quorate.js' })).rejects.toThrow(
+    'did not start',
+  );
+  expect(spawn.mock.calls).toMatchObject([[process.execPath, expect.anything(), { detached }]]);
 });
 
 it('kills a process tree on Windows without a process group', () => {
