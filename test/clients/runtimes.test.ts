@@ -87,6 +87,7 @@ it('plain Node.js fails only the statements that must fail', () => {
     clocks: [{ agree: true }],
     values: [[{ day: '2000-01-02T00:00:00.000Z', bytes: { data: [1, 2] } }], true, true],
     driver: [{ count: '8' }],
+    races: [{ kind: 'lost update', table: 'counter' }],
   });
 });
 

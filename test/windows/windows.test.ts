@@ -65,6 +65,8 @@ it("npm start: transactions across ranges, the tutorial, the console's faults an
   const demo = new WindowsCommand('start', 'npm start');
   const output = (): string => `\n${demo.output}`;
   await until('the greeting', () => demo.output.includes('Ctrl-C'), output);
+  // The supervisor and three nodes. The checks that all processes exit rely on this list.
+  expect(nodeProcesses().length).toBeGreaterThanOrEqual(4);
   expect(await query(1, blocksOf('README.md', 'sql')[0] ?? '')).toMatchObject([
     { balance: 90 },
     { balance: 110 },

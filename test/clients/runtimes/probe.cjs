@@ -68,12 +68,18 @@ module.exports = async function probe({ createCluster, explore, DatabaseError })
     await client.query('SELECT count(*), pg_sleep(0.01) FROM files WHERE id < $1', [9])
   ).rows;
   await client.end();
-  await copy.close();
 
   const add = async (db) => {
     const [{ n }] = (await db.query('SELECT n FROM counter')).rows;
     await db.query('UPDATE counter SET n = $1', [n + 1]);
   };
+  await fork.query('CREATE TABLE counter AS SELECT 0 AS n');
+  const races = await fork.findRaces(() =>
+    Promise.all([fork.transaction(add), fork.transaction(add)]),
+  );
+  seen.races = races.map(({ kind, table }) => ({ kind, table }));
+  await copy.close();
+
   const scenario = {
     setup: (db) => db.query('CREATE TABLE counter AS SELECT 0 AS n'),
     clients: { a: add, b: add },

@@ -267,11 +267,15 @@ describe.each(['real', 'virtual'] as const)("the test's event loop, in %s time,"
     ['an insert', 'INSERT INTO t SELECT generate_series(1, 1e15::int8)'],
     ['a loop of inserts', loop('INSERT INTO t VALUES (1)')],
     ['a loop of dynamic statements', loop("EXECUTE 'SELECT 1'")],
-  ])('runs a timer during %s that never ends', async (_, text) => {
+  ])('keeps turning during %s that never ends', async (_, text) => {
     const db = await createCluster({ time, nodes: 1 });
     await db.query('CREATE TABLE t (n int8)');
-    const running = failure(db.query(text));
-    setTimeout(() => void db.close(), 20);
+    const session = await db.connect();
+    const running = failure(session.query(text));
+    const isActive = "SELECT FROM pg_stat_activity WHERE state = 'active' AND query = $1";
+    while ((await db.query(isActive, [text])).rowCount === 0);
+    for (let turns = 0; turns < 50; turns++) await new Promise(setImmediate);
+    await db.close();
     expect(await running).toEqual(new Error('the cluster is closed'));
   });
 
