@@ -7,6 +7,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { makeReplay } from '../../src/app/host/process/replay-process.ts';
 import { unpackReplay } from '../../src/app/console/packed-replay.ts';
 import { launchChromium, wantsChromium } from '../support/chromium.ts';
+import { quorate } from '../support/command-line.ts';
 import { Command } from '../support/command.ts';
 
 const MARKUP = '</script><!-- <img src=x> $& <b>';
@@ -97,6 +98,7 @@ describe('quorate sim', () => {
     [['--minutes', '1000', '--page', at('none/out.html')], /out\.html" cannot be written/],
     [['--break', 'all'], /unknown rule "all"; choose from: .*BACKUP-1, CLOCK-1/],
   ])('fails immediately with an explanation for arguments %j', async (args, words) => {
-    expect(await sim(...args)).toEqual({ code: 1, output: expect.stringMatching(words) });
+    const failure = { code: 1, stdout: '', stderr: expect.stringMatching(words) };
+    expect(await quorate('sim', ...args)).toMatchObject(failure);
   });
 });
