@@ -26,6 +26,12 @@ export interface BulkSizes {
   /** A memtable keeps this many overlapping parts in encoded form. A point read may search each of them. */
   readonly partLevels: number;
   /**
+   * A memtable's index has blocks of at most `memtableBlockKeys` keys. A section starts with `memtableSectionBlocks`
+   * blocks, and is divided when it has more than twice as many.
+   */
+  readonly memtableBlockKeys: number;
+  readonly memtableSectionBlocks: number;
+  /**
    * A staged part of a large transaction is stored as an extent if it has at least `extentBytesMin` bytes. An extent
    * consists of blocks of `blockBytes`.
    */
@@ -101,6 +107,8 @@ export const bulkSizes: BulkSizes = {
   sortedWrites: 128,
   turnWrites: 500,
   partLevels: 4,
+  memtableBlockKeys: 128,
+  memtableSectionBlocks: 64,
   extentBytesMin: 64 << 10,
   blockBytes: 4 << 10,
   replacedRowsMin: 500,

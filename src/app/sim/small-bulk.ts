@@ -26,6 +26,8 @@ export function drawSmallBulk(random: Random, seed: number): SmallBulk {
     writePageBytes: around(100),
     turnWrites: around(2),
     partLevels: 1 + (seed % 5),
+    memtableBlockKeys: 2 << (seed % 3),
+    memtableSectionBlocks: 1 + (seed % 2),
     extentBytesMin: around(50),
     blockBytes: around(60),
     replacedRowsMin: 1 + (seed % 3),

@@ -11,6 +11,7 @@
  * may be added.
  */
 import { must } from '../../../base/assert.ts';
+import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
@@ -18,13 +19,10 @@ import type { MemEntries } from './mem-entries.ts';
 import type { MemVersion } from './version-rows.ts';
 import { RowVersion } from './version-rows.ts';
 
-const BLOCK_MAX = 128;
-/** A section starts with this many blocks, and is divided again when it has more than twice as many. */
-const SECTION_BLOCKS = 64;
 /** Up to this many split blocks are replaced in place. After more splits, the list of blocks is rebuilt. */
 const FEW_SPLITS = 8;
-/** Number of buffered entries that are sorted together as one run. */
-const RUN = 2048;
+/** The buffered entries that are sorted together as one run would fill this many blocks. */
+const RUN_BLOCKS = 16;
 /**
  * The buffer is merged when it exceeds this fraction of the entries in blocks. This bounds the amortized copying per
  * entry, whatever the table size.
@@ -49,15 +47,18 @@ interface Section {
 
 export class EntryBlocks {
   readonly #entries: MemEntries;
+  readonly #blockMax = bulkSizes.memtableBlockKeys;
+  readonly #sectionBlocks = bulkSizes.memtableSectionBlocks;
+  readonly #runLength = RUN_BLOCKS * this.#blockMax;
   /** The blocks, in key order. No block is empty. */
   #blocks: Block[] = [];
   /** The block of each entry, by entry number. It is undefined while the entry is buffered. */
   readonly #blockOf: (Block | undefined)[] = [];
   /** Number of entries in blocks. */
   #placed = 0;
-  /** Buffered entries that are already sorted, in runs of `RUN`. */
+  /** Buffered entries that are already sorted, in full runs. */
   #runs: number[][] = [];
-  /** Buffered entries that are not sorted yet, in insertion order. There are fewer than `RUN`. */
+  /** Buffered entries that are not sorted yet, in insertion order. They do not fill a run. */
   #waiting: number[] = [];
 
   constructor(entries: MemEntries) {
@@ -68,10 +69,10 @@ export class EntryBlocks {
   add(entry: number): void {
     this.#blockOf.push(undefined);
     this.#waiting.push(entry);
-    if (this.#waiting.length < RUN) return;
+    if (this.#waiting.length < this.#runLength) return;
     this.#runs.push(this.#entries.sorted(this.#waiting));
     this.#waiting = [];
-    if (this.#runs.length * RUN > this.#placed * WAITING_SHARE) this.#mergeBuffered();
+    if (this.#runs.length * this.#runLength > this.#placed * WAITING_SHARE) this.#mergeBuffered();
   }
 
   /** Records that the entry's newest version is now at `ts`. */
@@ -191,12 +192,12 @@ export class EntryBlocks {
     const waiting =
       this.#runs.length === 0
         ? lastRun
-        : this.#entries.sorted(([] as number[]).concat(...this.#runs, lastRun), RUN);
+        : this.#entries.sorted(([] as number[]).concat(...this.#runs, lastRun), this.#runLength);
     this.#placed += waiting.length;
     this.#runs = [];
     this.#waiting = [];
     if (this.#blocks.length === 0) {
-      this.#setBlocks(this.#cut(waiting, BLOCK_MAX, { from: 0, to: 0, tsMax: 0 }));
+      this.#setBlocks(this.#cut(waiting, this.#blockMax, { from: 0, to: 0, tsMax: 0 }));
       return;
     }
     /** The replacements of blocks that had to be split, by block index. */
@@ -232,11 +233,13 @@ export class EntryBlocks {
     this.#divideIntoSections(0, blocks.length);
   }
 
-  /** Replaces a block with its pieces, which belong to its section. */
+  /** Replaces a block with its pieces, which join its section. */
   #replace(place: number, pieces: readonly Block[]): void {
     const blocks = this.#blocks;
     const { section } = must(blocks[place]);
     const added = pieces.length - 1;
+    // Another replacement may have divided the section that the block had when it was cut.
+    for (const piece of pieces) join(piece, section);
     blocks.splice(place, 1, ...pieces);
     section.to += added;
     for (
@@ -247,17 +250,14 @@ export class EntryBlocks {
       next.from += added;
       next.to += added;
     }
-    if (section.to - section.from > 2 * SECTION_BLOCKS)
+    if (section.to - section.from > 2 * this.#sectionBlocks)
       this.#divideIntoSections(section.from, section.to);
   }
 
   #divideIntoSections(start: number, end: number): void {
-    for (let from = start; from < end; from += SECTION_BLOCKS) {
-      const section = { from, to: Math.min(from + SECTION_BLOCKS, end), tsMax: 0 };
-      for (const block of this.#blocks.slice(from, section.to)) {
-        block.section = section;
-        if (block.tsMax > section.tsMax) section.tsMax = block.tsMax;
-      }
+    for (let from = start; from < end; from += this.#sectionBlocks) {
+      const section = { from, to: Math.min(from + this.#sectionBlocks, end), tsMax: 0 };
+      for (const block of this.#blocks.slice(from, section.to)) join(block, section);
     }
   }
 
@@ -288,12 +288,12 @@ export class EntryBlocks {
     const last = entries[entries.length - 1];
     const isAppend = last === undefined || this.#entries.keyOf(last) < this.#entries.keyOf(first);
     this.#entries.insertAll(entries, added);
-    if (entries.length > BLOCK_MAX) {
+    if (entries.length > this.#blockMax) {
       // When keys are appended in order, fill each block completely. An even split would leave them all half full.
-      const pieces = Math.ceil(entries.length / BLOCK_MAX);
+      const pieces = Math.ceil(entries.length / this.#blockMax);
       return this.#cut(
         entries,
-        isAppend ? BLOCK_MAX : Math.ceil(entries.length / pieces),
+        isAppend ? this.#blockMax : Math.ceil(entries.length / pieces),
         block.section,
       );
     }
@@ -330,6 +330,11 @@ export class EntryBlocks {
     }
     return to;
   }
+}
+
+function join(block: Block, section: Section): void {
+  block.section = section;
+  if (block.tsMax > section.tsMax) section.tsMax = block.tsMax;
 }
 
 function raise(block: Block, ts: number): void {

@@ -214,6 +214,8 @@ describe('dead spans (runs of deleted keys)', () => {
       deadRunKeys: fc.constantFrom(1, 1, 2, 2, 5, Infinity),
       replacedRowsMin: fc.constant(2),
       deadKeysMax: fc.constantFrom(7, 1000),
+      memtableBlockKeys: fc.constant(2),
+      memtableSectionBlocks: fc.constant(1),
     });
     await fc.assert(
       fc.asyncProperty(commands, sizes, fc.constantFrom(0, 1 << 20), (steps, small, cacheBytes) =>

@@ -401,7 +401,8 @@ async function packedRows(
 }
 
 describe('MvccStore against the model', () => {
-  aroundEach((test) => withBulkSizes({ replacedRowsMin: 1, partBytes: 12 }, test));
+  const index = { memtableBlockKeys: 2, memtableSectionBlocks: 1 };
+  aroundEach((test) => withBulkSizes({ replacedRowsMin: 1, partBytes: 12, ...index }, test));
 
   it('agrees on reads, scans and validation across checkpoints, crashes and replay', async () => {
     await fc.assert(

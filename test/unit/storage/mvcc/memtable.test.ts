@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { bulkSizes } from '../../../../base/bulk-sizes.ts';
 import { makeAttemptId, nodeId } from '../../../../base/ids.ts';
 import type { Key } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, isPoint, keyAfter, pointSpan } from '../../../../base/span.ts';
@@ -162,6 +163,20 @@ describe('Memtable', () => {
       expect(table.lastNewer(span, afterTs as Timestamp)).toBe(newer.at(-1));
     }
     expect(keysOf(table.cursorFrom(KEY_MIN))).toEqual(written.sort());
+  });
+
+  it('finds the keys of two blocks that split at once, if the second split divides their section', () => {
+    const table = new Memtable(TS_ZERO);
+    const { memtableBlockKeys, memtableSectionBlocks } = bulkSizes;
+    const keyIn = (block: number): Key => keyAfter(name(block * memtableBlockKeys));
+    // Ascending keys fill the blocks, and then the only section.
+    for (let i = 0; i < 2 * memtableSectionBlocks * memtableBlockKeys; i++) {
+      table.put(name(i), null, id(1), false);
+      table.cursorFrom(KEY_MIN);
+    }
+    const keys = [keyIn(5), keyIn(memtableSectionBlocks + 5)];
+    for (const key of keys) table.put(key, null, id(2), false);
+    expect([table.firstNewer(ALL, id(1).ts), table.lastNewer(ALL, id(1).ts)]).toEqual(keys);
   });
 
   it('keeps a newer part of the same rows packed, up to a limit', () => {
