@@ -33,7 +33,10 @@ const sizes = fc.record({
 
 function keysOf(cursor: TableCursor): Key[] {
   const keys: Key[] = [];
-  for (; cursor.key !== undefined; cursor.move()) keys.push(cursor.key);
+  while (cursor.key !== undefined) {
+    keys.push(cursor.key);
+    cursor.move();
+  }
   return keys;
 }
 
