@@ -1,10 +1,10 @@
 // Makes a fresh clone runnable: installs the locked packages and compiles, each only if its inputs have changed. It is
-// plain JavaScript because it runs before the compiler is installed. `npm start`, `npm test`, `npm run bench` and other
+// plain JavaScript because it runs before the compiler is installed. `npm start`, `npm test`, `npm pack` and other
 // scripts run it first.
 //
-// npm also runs it with `--compile` after installing a clone's dependencies and before packing. The hooks for that are
-// `preprepare` and `prepack`, because npm warns every user of a package that has a `prepare` script. `--cache` only
-// writes the bytecode caches, for an installation in which the program itself cannot write.
+// npm also runs it with `--compile` after installing a clone's dependencies. The hook for that is `preprepare`, because
+// npm warns every user of a package that has a `prepare` script. `--cache` only writes the bytecode caches, for an
+// installation in which the program itself cannot write.
 import { execSync, spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -12,6 +12,7 @@ import process from 'node:process';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const WARM_UP_MAX_MS = 120_000;
+const NO_COMPILER = 'the development packages are not installed (npm install --include=dev)';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 if (process.argv[2] === '--cache') {
@@ -32,10 +33,9 @@ if (!isInstalling && newest([path.join(root, 'package-lock.json')]) > newest([in
   run('npm install --no-save --no-audit --no-fund --loglevel=error');
 }
 
-if (isInstalling && !existsSync(path.join(modules, 'rolldown'))) {
-  print(
-    'skipped compiling: the development packages are not installed (npm install --include=dev)',
-  );
+const hasCompiler = existsSync(path.join(modules, 'rolldown'));
+if (isInstalling && !hasCompiler) {
+  print(`skipped compiling: ${NO_COMPILER}`);
   process.exit(0);
 }
 
@@ -62,6 +62,7 @@ const parts = [
 const sources = parts.map((dir) => path.join(root, dir));
 const configs = ['tsconfig.json', 'tsconfig.build.json', 'package.json', 'package-lock.json'];
 if (newest([...sources, ...configs.map((file) => path.join(root, file))]) > newest([stamp])) {
+  if (!hasCompiler) fail(`cannot compile: ${NO_COMPILER}`);
   print('compiling ...');
   const { buildAll } = await import('../build/build.mjs');
   await buildAll(root).catch((error) => fail(error.message));

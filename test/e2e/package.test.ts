@@ -2,7 +2,7 @@
  * Tests the output of `npm pack`. The package must contain only what users need, and must run with only its declared
  * dependencies.
  */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -97,6 +97,22 @@ it('has the compiled program, and neither tests nor sources', () => {
   ]) {
     expect(files).toContain(page + name);
   }
+});
+
+it('is not packed without its program, in a clone that cannot compile', () => {
+  const clone = path.join(dir, 'clone');
+  fs.cpSync(path.join(ROOT, 'src/bin/setup.mjs'), path.join(clone, 'src/bin/setup.mjs'));
+  const { version, scripts } = manifest;
+  const identity = { name: 'quorate', version };
+  fs.writeFileSync(path.join(clone, 'package.json'), JSON.stringify({ ...identity, scripts }));
+  fs.writeFileSync(path.join(clone, 'package-lock.json'), JSON.stringify(identity));
+  const { status, stderr } = spawnSync('npm', ['pack', '--offline'], {
+    cwd: clone,
+    encoding: 'utf8',
+  });
+  expect(stderr).toMatch(/installing packages[^]*cannot compile: the development packages/);
+  expect(status).toBe(1);
+  expect(fs.readdirSync(clone)).not.toContain(`quorate-${version}.tgz`);
 });
 
 it('contains the target of every relative link and image in its pages, and the deployment files', () => {
