@@ -2,7 +2,7 @@
  * Release versions. One number names a release, its stored format and its protocol between nodes. The manual lists the
  * releases. Raise it with the first change after a release that the previous one would misread or not understand.
  */
-export const RELEASE_VERSION = 7;
+export const RELEASE_VERSION = 8;
 
 /**
  * The name of this release, wherever the product reports it. The last number counts releases that change neither the

@@ -10,7 +10,12 @@ import { must } from '../../base/assert.ts';
 import { ROOT } from './project-root.ts';
 
 /** The commit of each release that tests run, by version. */
-const COMMITS: Readonly<Record<number, string>> = { 4: '5eff1fb8', 5: 'de3ea9ad0', 6: 'f4040381f' };
+const COMMITS: Readonly<Record<number, string>> = {
+  4: '5eff1fb8',
+  5: 'de3ea9ad0',
+  6: 'f4040381f',
+  7: 'b5bc0b4b7',
+};
 
 export function commitOfRelease(version: number): string {
   return must(COMMITS[version], `the commit of release ${version} is not listed`);

@@ -46,10 +46,15 @@ const RELEASE_7: Release = {
   syntax: { 'options.isOrdered': 'the sequence option ORDER or NO ORDER' },
 };
 
+const RELEASE_8: Release = {};
+
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {
   const all = new Map<Registry, Map<string, Addition>>();
-  for (const [since, release] of [[7, RELEASE_7]] as const) {
+  for (const [since, release] of [
+    [7, RELEASE_7],
+    [8, RELEASE_8],
+  ] as const) {
     for (const [registry, listed] of Object.entries(release) as [Registry, Names | Fields][]) {
       const byName = all.get(registry) ?? new Map<string, Addition>();
       const entries =
