@@ -93,7 +93,6 @@ export const MESSAGES = {
   }),
   readBatch: call<ReadBatch, readonly RangeReply[]>({
     name: 'range.reads',
-    since: 7,
     timeoutMs: 1000,
     request: READ_BATCH,
     reply: BATCH_REPLIES,
@@ -137,7 +136,6 @@ export const MESSAGES = {
   }),
   clockCrowded: cast<number>({
     name: 'clock.crowded',
-    since: 7,
     isUnanswered: true,
     urgency: 'idle',
     route: 'acceptor or delegate to node',
@@ -146,7 +144,6 @@ export const MESSAGES = {
   clockDelegate: cast<RoundRequest>({
     name: 'clock.delegate',
     urgency: 'urgent',
-    since: 7,
     request: ROUND_CODEC,
     route: 'node to delegate',
     purpose: 'Have a round of the quorum clock run together with those of other nodes.',
@@ -154,7 +151,6 @@ export const MESSAGES = {
   clockDelegated: cast<RoundAnswer>({
     name: 'clock.delegated',
     urgency: 'urgent',
-    since: 7,
     isUnanswered: true,
     request: ROUND_CODEC,
     route: 'delegate to node',
@@ -244,7 +240,6 @@ export const MESSAGES = {
   }),
   deadlockIdle: call<readonly TxnId[], readonly HolderState[]>({
     name: 'deadlock.idle',
-    since: 7,
     timeoutMs: 1000,
     route: 'between gateways',
     purpose: 'Ask how long the sessions of blocking transactions have been idle.',
@@ -261,7 +256,6 @@ export const MESSAGES = {
   }),
   lockSession: call<TxnId, number | null>({
     name: 'lock.session',
-    since: 7,
     timeoutMs: 1000,
     route: 'leader to gateway',
     purpose: 'Ask for the session of a transaction that blocks a traced one.',
@@ -292,34 +286,29 @@ export const MESSAGES = {
   }),
   holdAnnounce: call<LockAnnouncement, WitnessReply | null>({
     name: 'hold.announce',
-    since: 7,
     timeoutMs: 1000,
     route: 'node to acceptors',
     purpose: 'Announce an advisory lock, and learn which nodes may have a conflicting one.',
   }),
   holdWithdraw: cast<LockWithdrawal>({
     name: 'hold.withdraw',
-    since: 7,
     route: 'node to acceptors',
     purpose: 'Withdraw the announcement of an advisory lock.',
   }),
   holdRenew: call<AnnouncementList, string>({
     name: 'hold.renew',
-    since: 7,
     timeoutMs: 1000,
     route: 'node to acceptors',
     purpose: 'Repeat all announcements of advisory locks.',
   }),
   holdRivals: call<LockAnnouncement, readonly TxnId[] | null>({
     name: 'hold.rivals',
-    since: 7,
     timeoutMs: 1000,
     route: 'between gateways',
     purpose: 'Ask for the advisory locks that conflict with a new one.',
   }),
   holdList: call<TxnId, readonly AnnouncedLock[]>({
     name: 'hold.list',
-    since: 7,
     timeoutMs: 1000,
     route: 'between gateways',
     purpose: 'List the announced advisory locks of a node.',
@@ -469,7 +458,6 @@ export const MESSAGES = {
 
   diskHung: cast<null>({
     name: 'disk.hung',
-    since: 7,
     isUnanswered: true,
     route: 'node to all',
     purpose:
@@ -501,7 +489,6 @@ export const MESSAGES = {
   }),
   spaceCheck: call<null, readonly LargeValueFault[]>({
     name: 'space.check',
-    since: 7,
     timeoutMs: 3_600_000,
     route: 'node to all',
     purpose: 'Look for missing and orphaned large values.',

@@ -52,7 +52,6 @@ import { KEY_MIN } from '../../base/span.ts';
 import { leaderWait } from '../leader/leader-waits.ts';
 import { dropLocksFrom } from '../leader/locks/lock-import.ts';
 import { hasPatches, withPatches, withoutPatches } from './row-patches.ts';
-import { SINCE } from '../../base/version.ts';
 
 /** The part of the Raft node's interface that a replica uses. */
 export interface RaftHandle {
@@ -299,9 +298,7 @@ export class Replica {
   ): boolean {
     assert(!leader.isClosed && leader === this.#leaderState, 'only the current leader can propose');
     this.#proposeDelayed(leader);
-    const mayPatch =
-      (command.kind === 'commit' || command.kind === 'prepare') &&
-      this.host.version.current >= SINCE.rowPatches;
+    const mayPatch = command.kind === 'commit' || command.kind === 'prepare';
     const logged = mayPatch ? withPatches(command, this.host.mvcc, leader.pending) : command;
     const accepted = this.raft.propose(encodeCommand(logged));
     if (accepted === undefined) return false;

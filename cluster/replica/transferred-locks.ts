@@ -3,7 +3,7 @@
  * locks keep the epoch names under which they were granted, and waiters keep their positions in the lock queues.
  *
  * The first part of the encoding lists the holders, each with one epoch name. Transactions with span locks appear only
- * in a later part. Firm reservations come last, and exist only from cluster version 7 on.
+ * in a later part. Firm reservations come last.
  */
 import { must } from '../../base/assert.ts';
 import { ByteDecodeError, type ByteReader, type ByteWriter } from '../../base/bytes.ts';

@@ -16,7 +16,6 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import { type Steps, run, wait } from '../../base/steps.ts';
-import { SINCE } from '../../base/version.ts';
 import type { Notification } from './queue-rows.ts';
 import {
   LOCK,
@@ -112,11 +111,7 @@ export class NotificationQueue {
   /** The append can stand for a transaction that has nothing else to commit or to validate. */
   #mayAppendAtLeader(txn: SessionTxn, { notifications }: Sending): boolean {
     if (txn.hasWrites || txn.snapshotTs !== undefined || txn.lockCount > 0) return false;
-    return (
-      notifications.length <= PROGRAM_ENTRIES_MAX &&
-      this.#kv.shortcuts['notify-at-leader'] &&
-      this.#kv.clusterVersion() >= SINCE.notifyPrograms
-    );
+    return notifications.length <= PROGRAM_ENTRIES_MAX && this.#kv.shortcuts['notify-at-leader'];
   }
 
   /** Other senders block until `txn` has committed. */

@@ -7,7 +7,6 @@ import type { SessionTxn } from '../../base/kv/kv-txn.ts';
 import { type MaybePromise, thenMaybe } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { prefixSpan } from '../../base/span.ts';
-import { SINCE } from '../../base/version.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import { POSITIONS } from './queue-rows.ts';
 
@@ -37,8 +36,7 @@ export class ReaderCheck {
     const { clock } = this.#env;
     const now = { ms: clock.monotonicMs(), bootMs: clock.bootMs?.() ?? clock.wallMs() };
     const ageMs = Math.max(now.ms - this.#noneSince.ms, now.bootMs - this.#noneSince.bootMs);
-    if (ageMs < NO_READER_LEASE_MS && this.#kv.clusterVersion() >= SINCE.noReaderLeases)
-      return true;
+    if (ageMs < NO_READER_LEASE_MS) return true;
     const reading = this.#kv.latestScan(POSITIONS_SPAN, undefined, { limit: 1 }, signal);
     return thenMaybe(reading, ({ rows, isComplete }) => {
       const areNone = this.#note(isComplete && rows.length === 0);

@@ -10,7 +10,6 @@ import type { NodeId } from '../../base/ids.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { LruCache } from '../../base/lru-cache.ts';
 import type { Key } from '../../base/span.ts';
-import { SINCE } from '../../base/version.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 
 /** The leader is busy when it has had this many requests within `WINDOW_MS`, from at least `BUSY_NODES` other nodes. */
@@ -92,8 +91,7 @@ export class KeeperAppointments {
   /** Without leases, a keeper would have to read from this node for each request. */
   #canAppoint(key: Key): boolean {
     const kv = this.#kv;
-    if (!kv.shortcuts['sequence-keepers'] || kv.clusterVersion() < SINCE.sequenceKeepers)
-      return false;
+    if (!kv.shortcuts['sequence-keepers']) return false;
     const trial = kv.leaseKeys([key], () => undefined);
     trial?.release();
     return trial !== undefined;

@@ -14,7 +14,6 @@ import type { KvClient, NodeInfo } from '../../base/kv/kv-client.ts';
 import { LruCache } from '../../base/lru-cache.ts';
 import type { Key } from '../../base/span.ts';
 import { unixMsOf } from '../../base/timestamp.ts';
-import { SINCE } from '../../base/version.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import type { NumbersQuestion } from './sequence-questions.ts';
 
@@ -58,8 +57,7 @@ export class SequenceCrowds {
   measure(key: Key, { user, weight = 1 }: NumbersQuestion): number | undefined {
     const kv = this.#kv;
     if (user === undefined || this.#nodes().length < bulkSizes.crowdMembersMin) return undefined;
-    if (!kv.shortcuts['sequence-keepers'] || kv.clusterVersion() < SINCE.sequenceKeepers)
-      return undefined;
+    if (!kv.shortcuts['sequence-keepers']) return undefined;
     let meter = this.#meters.get(key);
     if (meter === undefined)
       this.#meters.set(key, (meter = new CrowdMeter(() => this.#nodes().length)));

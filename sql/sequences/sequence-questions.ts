@@ -102,7 +102,6 @@ export const SEQUENCE_QUESTIONS = {
   }),
   delegatedNumbers: question<NumbersQuestion, NumbersAnswer>({
     kind: 'delegated numbers',
-    since: 7,
     // The usual short timeout applies, although it leaves a gap. Otherwise any stalled node would stop its whole group.
     isUrgent: true,
     purpose: 'Get sequence values through a node that combines the requests of its group.',
@@ -125,12 +124,10 @@ export const SEQUENCE_QUESTIONS = {
   }),
   lease: question<LeaseQuestion, readonly LeaseAnswer[]>({
     kind: 'lease sequences',
-    since: 7,
     purpose: 'Get or renew the promise that sequences are not set or altered for a short time.',
   }),
   revoke: question<{ readonly key: Key }, true>({
     kind: 'revoke sequence',
-    since: 7,
     purpose: 'End the lease of a sequence, because a write waits for it.',
   }),
 };

@@ -60,23 +60,19 @@ export const QUESTIONS = {
   }),
   failedBlock: question<FailedBlock, true>({
     kind: 'failed block',
-    since: 7,
     timeoutMs: 100,
     purpose: 'Announce a failed block, which its client may repeat on any node.',
   }),
   repeatedBlock: question<TakenTicket, true>({
     kind: 'repeated block',
-    since: 7,
     purpose: 'Announce that a failed block is being repeated.',
   }),
   conflictTally: question<{ readonly tableId: number }, Tally>({
     kind: 'conflict tally',
-    since: 7,
     purpose: 'Report how many recent transactions of a table have conflicted.',
   }),
   hotRows: question<{ readonly reports: readonly HotReport[] }, true>({
     kind: 'hot rows',
-    since: 7,
     purpose: 'Share the rows whose transactions have formed cycles.',
   }),
 };

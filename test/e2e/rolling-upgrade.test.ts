@@ -260,11 +260,7 @@ it(
     for (const id of [2, 3]) expect(await finalizeAt(id)).toMatchObject({ code: 0, stderr: '' });
     await untilClusterVersion(running, RELEASE_VERSION);
     await bank.progress(10, ...NODES);
-    const valuesRead = async (): Promise<unknown> =>
-      (await running.status(1))?.counters['largeValuesRead'];
-    expect(await valuesRead()).toBe(0);
     await editsDocuments(running, 1);
-    expect(await valuesRead()).toBeGreaterThan(0);
     await bank.stop();
     await refusesOldProgram(running, previous);
     await editsDocuments(running, 3);
@@ -309,19 +305,19 @@ describe.runIf(IS_FULL_SIZE)('a cluster', { timeout: 400_000 }, () => {
     await usesSchemaOfVersion4(running);
   });
 
-  it('of version 5 is upgraded through version 6, even if that step is not finalized', async ({
+  it('of version 6 is upgraded through version 7, even if that step is not finalized', async ({
     skip,
   }) => {
-    const previous = await releasedProgram(commitOfRelease(6));
-    const { running, bank } = await startWithBank(5, skip);
+    const previous = await releasedProgram(commitOfRelease(7));
+    const { running, bank } = await startWithBank(6, skip);
     for (const id of NODES) {
       await running.kill(id, 'SIGTERM');
       if (id === 3)
-        expect(await running.status(1)).toMatchObject({ version: 6, clusterVersion: 5 });
+        expect(await running.status(1)).toMatchObject({ version: 7, clusterVersion: 6 });
       running.startNode(id, id === 3 ? MAIN : previous, HOLD);
       await bank.progress(5, ...NODES);
     }
-    await untilClusterVersion(running, 6);
+    await untilClusterVersion(running, 7);
     await running.kill(3);
     running.startNode(3, previous);
     await bank.progress(5, ...NODES);

@@ -7,7 +7,7 @@ import { must } from '../../base/assert.ts';
 import type { KvAdvisoryLock } from '../../base/kv/kv-advisory-lock.ts';
 import { ADVISORY_LOCKS_SPAN } from '../../base/kv/keyspace.ts';
 import { KvError, ignoreKvError } from '../../base/kv/kv-errors.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
+import { AdvisoryLockAnnouncer } from '../../cluster/gateway/locks/advisory-lock-announcer.ts';
 import { WITNESSED_MAX } from '../../cluster/gateway/locks/announced-locks.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { Setting } from './setting.ts';
@@ -253,23 +253,20 @@ describe('an announced lock', () => {
   it.each([
     [undefined, false],
     ['ADVISORY-2', true],
-  ] as const)(
-    'and a record exclude each other in an upgrade (broken: %s)',
-    async (rule, isTaken) => {
-      const setting = await Setting.start(9);
-      const { world, cluster, others } = setting;
-      const [behind, ahead] = others;
-      const { version, transport } = must(cluster.at(behind).node);
-      vi.spyOn(version, 'current', 'get').mockReturnValue(RELEASE_VERSION - 1);
-      const calls = vi.spyOn(transport, 'call');
-      await world.settle(holder(setting, behind).hold.acquire('update', NOW));
-      expect(calls.mock.calls.map(([, { name }]) => name)).not.toContain('hold.announce');
-      await world.settle(holder(setting, ahead, OTHER).hold.acquire('update', NOW));
-      loseLockTable(setting);
-      expect(await withBroken(rule, () => isFree(setting, ahead))).toBe(isTaken);
-      expect(await isFree(setting, behind, OTHER)).toBe(false);
-    },
-  );
+  ] as const)('and a record exclude each other (broken: %s)', async (rule, isTaken) => {
+    const setting = await Setting.start(9);
+    const { world, cluster, others } = setting;
+    const [behind, ahead] = others;
+    const { transport } = must(cluster.at(behind).node);
+    vi.spyOn(AdvisoryLockAnnouncer.prototype, 'isPreferred', 'get').mockReturnValueOnce(false);
+    const calls = vi.spyOn(transport, 'call');
+    await world.settle(holder(setting, behind).hold.acquire('update', NOW));
+    expect(calls.mock.calls.map(([, { name }]) => name)).not.toContain('hold.announce');
+    await world.settle(holder(setting, ahead, OTHER).hold.acquire('update', NOW));
+    loseLockTable(setting);
+    expect(await withBroken(rule, () => isFree(setting, ahead))).toBe(isTaken);
+    expect(await isFree(setting, behind, OTHER)).toBe(false);
+  });
 
   it('outlasts a change of the acceptors', async () => {
     const setting = await Setting.start(10, {}, 1);

@@ -18,7 +18,7 @@ import { IS_FULL_SIZE } from '../support/property-runs.ts';
 
 const idsTo = (count: number) => Array.from({ length: count }, (_, i) => nodeId(i + 1));
 
-async function start(size: number, { seed = 1, isOn = true, version = RELEASE_VERSION } = {}) {
+async function start(size: number, { seed = 1, isOn = true } = {}) {
   const world = new SimWorld(seed);
   const net = new SimSwitch(world);
   net.faults = { ...CALM_LINKS, delayMinMs: 0.5, delayMaxMs: 0.5 };
@@ -32,7 +32,7 @@ async function start(size: number, { seed = 1, isOn = true, version = RELEASE_VE
     const transport = new Transport(env, net.network(self), {
       self,
       peers: () => peers,
-      versionOf: () => version,
+      versionOf: () => RELEASE_VERSION,
       readHlc: () => hlc.read(),
       onStamp: (_from, ts) => hlc.forward(ts),
     });
@@ -50,7 +50,6 @@ async function start(size: number, { seed = 1, isOn = true, version = RELEASE_VE
         current: { acceptors: firstAcceptors(idsTo(3)) },
       },
       ownMembership: { isVotingMember: true, accepts: () => true },
-      version: { current: version },
       majority: { isPartitioned: false },
       leadsEverything: () => false,
       nodeInfo: (node) => ({ nodeId: node, isUp: true, locality: undefined }),
@@ -107,13 +106,6 @@ it('a lone client takes one round trip, also soon after a crowd', async () => {
     expect(world.nowMs - fromMs).toBeLessThan(1.1);
   }
   expect(sent.has('clock.delegate')).toBe(false);
-});
-
-it('no round is delegated before an upgrade is finalized', async () => {
-  const { world, sent, repeat } = await start(16, { version: 6 });
-  repeat(({ clock }) => clock.gather());
-  await world.run(100);
-  expect([...sent.keys()].sort()).toEqual(['clock.answer', 'clock.round']);
 });
 
 it.each([1, 2, 3, 4, 9, 16])(

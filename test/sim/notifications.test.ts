@@ -6,7 +6,6 @@ import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
 import { Setting } from './setting.ts';
 import type { Client } from './setting.ts';
 
@@ -215,16 +214,4 @@ describe('the first listener', () => {
       }
     },
   );
-
-  it('may run the previous release, which neither outwaits a lease nor appends for others', async () => {
-    const { setting, world, listener, sender } = await start(9);
-    const kv = must(setting.cluster.kv(setting.others[0]));
-    vi.spyOn(kv, 'clusterVersion').mockReturnValue(RELEASE_VERSION - 1);
-    const programs = vi.spyOn(kv, 'runAtLeader');
-    await setting.all(sender, ["NOTIFY a, 'early'"]);
-    await withBroken('NOTIFY-1', () => setting.all(listener, ['LISTEN a']));
-    await setting.all(sender, ["NOTIFY a, 'late'"]);
-    await world.run(100);
-    expect([heard(listener), programs.mock.calls.length]).toEqual([['a late'], 0]);
-  });
 });

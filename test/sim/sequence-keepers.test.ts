@@ -1,8 +1,7 @@
 /** Busy sequences move from the catalog's leader to keepers, and no client can tell from the values (TXN-51). */
-import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';
-import { SINCE } from '../../base/version.ts';
 import { SequenceCluster, numbersFrom } from './sequence-cluster.ts';
 
 describe('busy sequences on five nodes', () => {
@@ -52,13 +51,6 @@ describe('busy sequences on five nodes', () => {
     await nodes.at.world.run(35_000);
     expect([await serverOf('a'), await nodes.next(lone, 'a')]).toEqual([[nodes.at.leader], '253']);
     expect(await nodes.receivers('lease sequences', () => nodes.at.world.run(1000))).toEqual([]);
-  });
-
-  it('stay at the leader until an upgrade is finalized', async () => {
-    const kv = must(nodes.at.cluster.kv(nodes.at.leader));
-    const spy = vi.spyOn(kv, 'clusterVersion').mockReturnValue(SINCE.sequenceKeepers - 1);
-    expect(await nodes.createBusy('mixed')).toBe(nodes.at.leader);
-    spy.mockRestore();
   });
 
   it('leave no gap when their keeper shuts down', async () => {

@@ -1,6 +1,5 @@
 /** Each node serves a sequence with NO ORDER from a stock of its own. */
-import { beforeAll, expect, it, vi } from 'vitest';
-import { must } from '../../base/assert.ts';
+import { beforeAll, expect, it } from 'vitest';
 import { SequenceCluster, numbersFrom } from './sequence-cluster.ts';
 
 let nodes: SequenceCluster;
@@ -53,20 +52,6 @@ it('is copied with its database, and continues after all stocks', async () => {
   const copy = await at.world.settle(at.connect(1, 'copy', 'u', 12));
   const text = "SELECT nextval('s'), reloptions FROM pg_class WHERE relname = 's'";
   expect(await at.all(copy, [text])).toEqual(['SELECT 1 65 {order=false}']);
-});
-
-it('cannot be stored until an upgrade is finalized', async () => {
-  const spy = vi.spyOn(must(nodes.at.cluster.kv(1)), 'clusterVersion').mockReturnValue(6);
-  const responses: string[] = [];
-  for (const text of [
-    'CREATE SEQUENCE early ORDER',
-    'ALTER SEQUENCE early NO ORDER',
-    'CREATE TABLE e (id int GENERATED ALWAYS AS IDENTITY (NO ORDER))',
-    'CREATE PROCEDURE p() LANGUAGE plpgsql AS $$ BEGIN ALTER SEQUENCE early ORDER; END $$',
-  ])
-    responses.push(await nodes.run(1, text));
-  spy.mockRestore();
-  expect(responses).toEqual(['CREATE SEQUENCE', '0A000', '0A000', '0A000']);
 });
 
 it('follows setval without leases too', async () => {

@@ -22,7 +22,6 @@ import { BlockedCommit } from '../../../base/kv/kv-errors.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { type Timestamp, addMs } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import { tryPredicateReads } from '../reads/revalidation.ts';
 import type { TableLocks } from '../locks/table-locks.ts';
 import { attemptCommit } from './attempt.ts';
@@ -40,7 +39,7 @@ type Txn = {
   readonly reruns: Pick<Protection, 'sender'>;
   readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
   mayBackdate(): boolean;
-} & TxnContext<'ids' | 'hlc' | 'version'> &
+} & TxnContext<'ids' | 'hlc'> &
   AttemptingTxn &
   RevalidatingTxn;
 
@@ -114,10 +113,9 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
 
 /** The blocker is committing, so its own waits for this transaction are brief, and no cycle can last. */
 async function waitForBlocker(txn: Txn, refusal: Refusal, repeats: number): Promise<void> {
-  const { env, router, version } = txn.services;
+  const { env, router } = txn.services;
   const { range, blockedBy } = refusal;
-  const mayAsk =
-    range !== undefined && blockedBy !== undefined && version.current >= SINCE.commitWaits;
+  const mayAsk = range !== undefined && blockedBy !== undefined;
   // A small blocker is usually gone by the time that the refused attempt has been removed.
   if (!mayAsk || (repeats === 0 && !txn.footprint.writes.isLarge))
     await sessionWait(txn.cancellation, 'retry wait', env.scheduler.sleep(repeats));

@@ -13,7 +13,6 @@ import { txnNode } from '../../../base/ids.ts';
 import type { AdvisoryLockStrength, HeldAdvisoryLock } from '../../../base/kv/kv-advisory-lock.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
-import { SINCE } from '../../../base/version.ts';
 import { allAcceptors, isQuorum } from '../../clock/acceptors.ts';
 import type {
   AnnouncedLock,
@@ -30,15 +29,7 @@ import { AnnouncedLocks, WITNESSED_MAX } from './announced-locks.ts';
 
 type Services = Pick<
   TxnServices,
-  | 'self'
-  | 'env'
-  | 'ids'
-  | 'clock'
-  | 'transport'
-  | 'peers'
-  | 'version'
-  | 'shortcuts'
-  | 'advisoryLocks'
+  'self' | 'env' | 'ids' | 'clock' | 'transport' | 'peers' | 'shortcuts' | 'advisoryLocks'
 >;
 
 const RENEW_MS = 1000;
@@ -91,8 +82,7 @@ export class AdvisoryLockAnnouncer {
 
   /** Whether this node announces its locks even if no other node does. */
   get isPreferred(): boolean {
-    const { shortcuts, version } = this.#services;
-    return shortcuts['announced-locks'] && version.current >= SINCE.announcedLocks;
+    return this.#services.shortcuts['announced-locks'];
   }
 
   get isRegistered(): boolean {

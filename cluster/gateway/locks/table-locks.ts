@@ -22,7 +22,6 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
 import type { Footprint } from '../footprint.ts';
@@ -31,7 +30,7 @@ import { PARALLEL_RANGES_MAX, atKey, byRange, placeSpan } from '../routing/by-ra
 import type { TxnContext } from '../txn.ts';
 import type { TxnLocks } from './txn-locks.ts';
 
-type Txn = TxnContext<'env' | 'router' | 'parentLocks' | 'contention' | 'version'> & {
+type Txn = TxnContext<'env' | 'router' | 'parentLocks' | 'contention'> & {
   readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned'>;
   readonly footprint: Pick<Footprint, 'reads' | 'grants' | 'fences' | 'mark'>;
   movedError(changedKey: Key): Error;
@@ -119,13 +118,9 @@ export class TableLocks {
 
   /** Implements `LockOptions.isIdleTimeout`. */
   async #waitUnlessIdle(tableId: number, options: LockOptions): Promise<LockedFence> {
-    const { env, version } = this.#txn.services;
+    const { env } = this.#txn.services;
     const idleness = this.#txn.options.group?.idleness;
-    if (
-      options.isIdleTimeout !== true ||
-      idleness === undefined ||
-      version.current < SINCE.idleHolders
-    )
+    if (options.isIdleTimeout !== true || idleness === undefined)
       return this.#waitForAll(tableId, options);
     const giveUp = (this.#giveUp = new Cancellation());
     const sinceMs = env.clock.monotonicMs();

@@ -24,7 +24,7 @@ import type { TxnContext } from '../txn.ts';
 import { HolderReports } from './holder-reports.ts';
 
 export type ClaimingTxn = LockOwner &
-  TxnContext<'self' | 'env' | 'router' | 'version' | 'deadlocks'> & {
+  TxnContext<'self' | 'env' | 'router' | 'deadlocks'> & {
     readonly footprint: { readonly grants: Grants };
     waitCount: number;
   };

@@ -7,7 +7,6 @@
  */
 import type { Env, Timer } from '../../../base/env/env.ts';
 import type { IdleListener, Idleness } from '../../../base/idleness.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { Grants } from '../locks/grants.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -22,7 +21,6 @@ const REPORT_MIN_MS = 50;
 interface ReportPorts {
   readonly env: Env;
   readonly router: RangeRouter;
-  readonly version: { readonly current: number };
 }
 
 export class HolderReports implements IdleListener {
@@ -100,10 +98,10 @@ export class HolderReports implements IdleListener {
   }
 
   #reportIdle(idleMs: number): void {
-    const { env, router, version } = this.#ports;
+    const { env, router } = this.#ports;
     const now = env.clock.monotonicMs();
     // After a cycle, the deadlock detector asks every few milliseconds.
-    if (version.current < SINCE.idleHolders || now - this.#idleReportMs < REPORT_MIN_MS) return;
+    if (now - this.#idleReportMs < REPORT_MIN_MS) return;
     this.#idleReportMs = now;
     for (const rangeId of this.#ranges.keys()) {
       this.#ranges.set(rangeId, -Infinity);
@@ -143,8 +141,8 @@ export class HolderReports implements IdleListener {
 
   /** A leader that has only locks of the transaction would otherwise count its idle time from each reader's arrival. */
   #adoptLockRanges(): void {
-    const { router, version } = this.#ports;
-    if (version.current < SINCE.idleHolders || this.#ranges.size === 0) return;
+    const { router } = this.#ports;
+    if (this.#ranges.size === 0) return;
     const idleMs = Math.floor(this.#idleness?.ms ?? 0);
     for (const rangeId of this.#grants.rangeIds) {
       if (this.#ranges.has(rangeId)) continue;

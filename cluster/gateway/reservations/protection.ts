@@ -25,7 +25,6 @@ import type { Key, Span } from '../../../base/span.ts';
 import { isExistenceCheck, isPoint, pointSpan } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, maxTimestamp } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { FirmClaim } from '../../protocol/reservations.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 import type { ReadSet } from '../reads/read-set.ts';
@@ -45,7 +44,7 @@ const THIRD_RUNS_SUFFIX = '\x00\x01';
 const FILTERED_RUN_MAX_MS = 5000;
 
 type ProtectedTxn = ClaimingTxn &
-  TxnContext<'version' | 'contention' | 'hlc' | 'writeRoom' | 'shortcuts'> & {
+  TxnContext<'contention' | 'hlc' | 'writeRoom' | 'shortcuts'> & {
     readonly footprint: {
       readonly reads: Pick<ReadSet, 'spans' | 'count'>;
       readonly writes: { readonly isLarge: boolean };
@@ -166,9 +165,9 @@ export class Protection implements TxnReruns {
   }
 
   get #isOff(): boolean {
-    const { version, contention } = this.#txn.services;
+    const { contention } = this.#txn.services;
     const isOff = contention.isOff('reruns') || contention.isOff('admission');
-    return version.current < SINCE.firmReservations || isOff || isBroken('TXN-43');
+    return isOff || isBroken('TXN-43');
   }
 
   protectOnlyRun(session: RerunSession, readsOtherRows: boolean): Promise<boolean> | undefined {

@@ -12,7 +12,6 @@ import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { pointSpan, spanCovers, KEY_MIN } from '../../../base/span.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
@@ -41,7 +40,7 @@ import type { AccessExecutor } from '../access/access-executor.ts';
 import { routed } from '../../protocol/range-codec.ts';
 
 type Txn = QueueingTxn &
-  TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'version' | 'shortcuts'> & {
+  TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'shortcuts'> & {
     readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
     readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
     readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
@@ -370,10 +369,7 @@ export class TxnReservations {
     const { mode, timeoutMs, isNoWait } = advice;
     this.#requestCount++;
     this.#reports.noteRequest(range.rangeId, timeoutMs);
-    const mayRefuse =
-      hasSnapshot &&
-      this.#services.version.current >= SINCE.refusedOverlaps &&
-      this.hotQueue.avoidsOverlap(read, advice);
+    const mayRefuse = hasSnapshot && this.hotQueue.avoidsOverlap(read, advice);
     const ifTaken = mayRefuse ? 'refuse' : isNoWait ? 'share' : 'wait';
     return { txnId, mode, timeoutMs, isWholeTable: false, ifTaken, hasSnapshot, filter };
   }

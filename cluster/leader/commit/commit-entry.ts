@@ -22,7 +22,6 @@ import { refused } from '../replies.ts';
 import { assert } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { isLargeRow } from '../../../base/kv/value-references.ts';
-import { SINCE } from '../../../base/version.ts';
 
 /**
  * Assigns the timestamp and proposes the entry. `writes` are all unstaged writes in ascending key order, including
@@ -74,7 +73,7 @@ export function proposeCommit(
     recentReads.noteKeys(job.programReads ?? [], ts);
   }
   const { anchor, span, participants } = commit;
-  const rowBytesMax = rowBytesMaxFor(replica, writes, stagedParts);
+  const rowBytesMax = rowBytesMaxFor(writes, stagedParts);
   const command: Command = onePhase
     ? { kind: 'commit', ts, attemptId, writes, stagedParts, participants, rowBytesMax }
     : {
@@ -121,13 +120,8 @@ export function proposeCommit(
   });
 }
 
-function rowBytesMaxFor(
-  { host }: Replica,
-  writes: readonly Write[],
-  stagedParts: number,
-): number | undefined {
+function rowBytesMaxFor(writes: readonly Write[], stagedParts: number): number | undefined {
   const { rowBytesMax } = bulkSizes;
-  if (host.version.current < SINCE.largeValues) return undefined;
   for (const { value } of writes)
     if (value !== null && isLargeRow(value, 0, value.length, rowBytesMax)) return rowBytesMax;
   return stagedParts > 0 ? rowBytesMax : undefined;

@@ -5,7 +5,6 @@
  */
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import { isOnlyParticipant } from '../../protocol/requests.ts';
 import type { CommitJob, CommitWait, CommitKeys } from './commit-job.ts';
@@ -98,9 +97,8 @@ export function waitOrRefuse(
  * A large commit blocks the whole spans of its staged parts, and may do so for longer than a vote can wait. The gateway
  * of a small commit waits for it instead. Another large one would have to stage its writes again.
  */
-function isBehindLarge({ replica, commit }: CommitJob, holder: PendingCommit): boolean {
-  if (holder.spans.length === 0 || commit.stagedParts > 0) return false;
-  return replica.host.version.current >= SINCE.commitWaits;
+function isBehindLarge({ commit }: CommitJob, holder: PendingCommit): boolean {
+  return holder.spans.length > 0 && commit.stagedParts === 0;
 }
 
 /** Names the prepare record behind a refusal. It may be left from the same client's previous transaction. */

@@ -10,7 +10,7 @@ interface AddedValue extends Addition {
   readonly matches: (value: Value) => boolean;
 }
 
-/** Release 7 has added none. */
+/** Release 8 has added none. */
 export const ADDED_VALUES: AddedValue[] = [];
 
 export type ValueFinder = (value: Datum) => Addition | undefined;

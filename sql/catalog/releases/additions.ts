@@ -34,27 +34,12 @@ interface Release {
 
 export type Registry = keyof Release;
 
-const RELEASE_7: Release = {
-  function:
-    'pg_stat_get_database_counts pg_stat_get_table_counts pg_ls_waldir pg_last_xact_replay_timestamp mxid_age ' +
-    'quorate_check_large_values',
-  field: {
-    'indexes.hasIntervalKeys': 'an index for overlapping ranges',
-    'primary.hasIntervalKeys': 'an index for overlapping ranges',
-    'sequence.isUnordered': 'a sequence with NO ORDER',
-  },
-  syntax: { 'options.isOrdered': 'the sequence option ORDER or NO ORDER' },
-};
-
 const RELEASE_8: Release = {};
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {
   const all = new Map<Registry, Map<string, Addition>>();
-  for (const [since, release] of [
-    [7, RELEASE_7],
-    [8, RELEASE_8],
-  ] as const) {
+  for (const [since, release] of [[8, RELEASE_8]] as const) {
     for (const [registry, listed] of Object.entries(release) as [Registry, Names | Fields][]) {
       const byName = all.get(registry) ?? new Map<string, Addition>();
       const entries =

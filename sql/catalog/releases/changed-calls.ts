@@ -17,5 +17,5 @@ export interface ChangedCall extends Finding {
   readonly inCollation?: (collation: Collation) => boolean;
 }
 
-/** Release 7 has changed none. */
+/** Release 8 has changed none. */
 export const CHANGED_CALLS: ChangedCall[] = [];

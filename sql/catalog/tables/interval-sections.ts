@@ -2,7 +2,6 @@
  * The sections of an index with interval keys (sql/exec/indexes/interval-keys.ts). An index on `(room, during)` has two:
  * one is searched by `during` alone, and the other by `room` and `during`.
  */
-import { SINCE } from '../../../base/version.ts';
 import { hasExtents } from '../../types/ranges/extents.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { IndexDescriptor, TableDescriptor } from '../descriptors.ts';
@@ -25,10 +24,8 @@ const RANGE_COLUMNS_MAX = 2;
 export function intervalKeysFlag(
   table: TableDescriptor,
   { method, isInverted, columns }: Pick<IndexDescriptor, 'method' | 'isInverted' | 'columns'>,
-  clusterVersion: number,
 ): true | undefined {
   if (method === undefined || method === 'hash' || isInverted) return undefined;
-  if (clusterVersion < SINCE.intervalKeys) return undefined;
   return columns.some((column) => hasExtents(indexedType(table, column))) || undefined;
 }
 

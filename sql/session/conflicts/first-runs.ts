@@ -11,7 +11,6 @@
  */
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import { QUESTIONS } from '../questions.ts';
 
@@ -66,8 +65,7 @@ export class FirstRuns {
     if (ended?.isReadOnly === true) return false;
     const isTried = ended !== undefined && ended.sinceMs <= this.#withoutOffset(blockStartMs);
     if (isTried && !this.#kv.contention.isFirstBurst(tableId)) return false;
-    if (this.#kv.contention.isOff('first-run')) return false;
-    return this.#kv.clusterVersion() >= SINCE.trialReservations;
+    return !this.#kv.contention.isOff('first-run');
   }
 
   isReadOnly(site: string): boolean {

@@ -4,14 +4,12 @@ import type { Env } from '../../../base/env/env.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import type { NodeInfo } from '../../../base/kv/kv-client.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
-import { SINCE } from '../../../base/version.ts';
 import type { ClockCeiling } from '../../../cluster/clock/clock-ceiling.ts';
 import type { Hlc } from '../../../cluster/clock/hlc.ts';
 import type { ClockPeers } from '../../../cluster/clock/quorum-clock.ts';
 import { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
 import { RelayedGathers } from '../../../cluster/clock/relayed-gathers.ts';
 import { RoundDelegates } from '../../../cluster/clock/round-delegates.ts';
-import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import type { MembershipRecord } from '../../../cluster/membership/membership-record.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import type { MajorityMonitor } from '../../../cluster/transport/majority-monitor.ts';
@@ -31,7 +29,6 @@ interface ClockParts {
     onChange(listener: () => void): void;
   };
   readonly ownMembership: Pick<Membership, 'isVotingMember' | 'accepts'>;
-  readonly version: Pick<ClusterVersion, 'current'>;
   readonly majority: Pick<MajorityMonitor, 'isPartitioned'>;
   readonly leadsEverything: () => boolean;
   readonly nodeInfo: (node: NodeId) => NodeInfo;
@@ -62,8 +59,7 @@ export function makeClock(parts: ClockParts): [QuorumClock, RelayedGathers] {
     ...common,
     peers: () => membership.peers,
     nodeInfo: parts.nodeInfo,
-    isEnabled: () =>
-      shortcuts['delegated-rounds'] && parts.version.current >= SINCE.delegatedRounds,
+    isEnabled: () => shortcuts['delegated-rounds'],
   });
   const connect = (): void => {
     const isLarge = membership.peers.length + 1 >= bulkSizes.crowdMembersMin;

@@ -217,7 +217,6 @@ export abstract class KvNode {
       shortcuts,
       membership: this.membership,
       ownMembership: this.ownMembership,
-      version: this.version,
       majority: this.#majority,
       leadsEverything: () => this.store.leadsEverything(),
       nodeInfo: (node) => this.#nodeInfo(node),

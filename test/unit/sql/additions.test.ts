@@ -29,10 +29,6 @@ import { ROOT } from '../../support/project-root.ts';
 const HARMLESS = [
   // Every release accepts any setting with a dot in its name.
   /^setting .*\./,
-  // A release ignores the statistics that it does not know.
-  /^field (statistics\.expressions|(columns|expressions)\.(quantiles|elements|extents))$/,
-  /^field expressions\.(nullFraction|distinct|common|bounds|correlation)$/,
-  /^field (elements\.(common|otherFraction)|extents\.(low|high)|(low|high)\.(bounds|finite|infinite))$/,
 ];
 
 const builtIns = lazy(() =>

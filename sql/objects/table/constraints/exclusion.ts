@@ -47,7 +47,7 @@ export function* exclusionIndexOf(
     ...(yield* indexConditionOf(editor, table, where)),
     timing: timingOf(constraint),
     ...indexOptionsOf(table, constraint),
-    ...methodParts(editor, table, columns, method, storage),
+    ...methodParts(table, columns, method, storage),
   };
 }
 

@@ -54,7 +54,7 @@ export function* createIndex(editor: SchemaEditor, statement: CreateIndex): Step
     lacksParts:
       (statement.only && isPartitioned(table) && childIdsOf(table).length > 0) || undefined,
     ...indexOptionsOf(table, statement),
-    ...methodParts(editor, table, columns, method, statement.storage),
+    ...methodParts(table, columns, method, statement.storage),
     ...(isBuilding ? { isBuilding } : {}),
   });
   yield* requireExecuteOnIndex(editor, table, index);

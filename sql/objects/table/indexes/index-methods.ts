@@ -95,7 +95,6 @@ export function* operatorClassOf(
 }
 
 export function methodParts(
-  { ports }: SchemaEditor,
   table: TableDescriptor,
   columns: readonly IndexColumn[],
   method: IndexMethod,
@@ -104,11 +103,7 @@ export function methodParts(
   if (method === 'btree') return { parameters: parameterTexts(parameters) };
   const hasKeys = columns.some((each) => classOfColumn(table, { method }, each).keys !== 'value');
   const isInverted = method === 'gin' || hasKeys ? true : undefined;
-  const hasIntervalKeys = intervalKeysFlag(
-    table,
-    { method, isInverted, columns },
-    ports.clusterVersion(),
-  );
+  const hasIntervalKeys = intervalKeysFlag(table, { method, isInverted, columns });
   return { method, isInverted, hasIntervalKeys, parameters: parameterTexts(parameters) };
 }
 

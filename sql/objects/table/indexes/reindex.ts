@@ -102,7 +102,7 @@ export function* rebuildIndexes(
   const builder = TableBuilder.change(table);
   const renewed: IndexDescriptor[] = [];
   for (const before of old) {
-    const hasIntervalKeys = intervalKeysFlag(table, before, editor.ports.clusterVersion());
+    const hasIntervalKeys = intervalKeysFlag(table, before);
     const index = { ...before, isBuilding: undefined, hasIntervalKeys };
     const training = isVectorIndex(index) ? yield* trainingOf(editor, table, index) : undefined;
     renewed.push(

@@ -1,10 +1,9 @@
 /** Checks searches of range columns through interval keys against full scans. */
 import { beforeAll, expect, it, vi } from 'vitest';
-import { SINCE } from '../../../../base/version.ts';
+import { SchemaEditor } from '../../../../sql/ddl/schema-editor.ts';
 import { withoutRewrites } from '../../../../sql/optimize/rewrites.ts';
 import type { Session } from '../../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../../src/app/sim/collecting-sink.ts';
-import { LocalKv } from '../../../support/local-kv.ts';
 import { makeHarness } from '../../../support/sql-harness.ts';
 
 let session: Session;
@@ -65,13 +64,20 @@ it('enforces an exclusion constraint whose conflicting rows are not neighbors', 
   await ask('INSERT INTO stay VALUES (1, 500, 501, 2)');
 });
 
-it('adds interval keys to an older index by REINDEX, once every node can maintain them', async () => {
-  const version = vi
-    .spyOn(LocalKv.prototype, 'clusterVersion')
-    .mockReturnValue(SINCE.intervalKeys - 1);
+it('adds interval keys to an older index by REINDEX', async () => {
+  // Releases before 7 did not set the flag.
+  const write = Reflect.get(SchemaEditor.prototype, 'write');
+  const flag = vi.spyOn(SchemaEditor.prototype, 'write').mockImplementation(function (
+    this: SchemaEditor,
+    given,
+  ) {
+    if (given.kind !== 'table') return write.call(this, given);
+    const indexes = given.indexes.map((index) => ({ ...index, hasIntervalKeys: undefined }));
+    return write.call(this, { ...given, indexes });
+  });
   await ask(`CREATE TABLE term (r int4range); CREATE INDEX ON term USING gist (r);
-    INSERT INTO term VALUES ('[1,9)'); REINDEX TABLE term`);
-  version.mockRestore();
+    INSERT INTO term VALUES ('[1,9)')`);
+  flag.mockRestore();
   const query = 'SELECT r FROM term WHERE r @> 5';
   expect(await ask(`EXPLAIN ${query}`)).not.toContain('Index Cond');
   await ask('REINDEX TABLE term');
