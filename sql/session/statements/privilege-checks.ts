@@ -67,21 +67,24 @@ export function mayReadAllRows(ctx: PrivilegeContext, table: TableDescriptor): b
 }
 
 /**
- * Checks the privilege for LOCK TABLE. ACCESS SHARE requires SELECT, and every stronger mode requires a privilege that
- * modifies the table.
+ * Checks a role's privilege for LOCK TABLE. ACCESS SHARE requires SELECT, and every stronger mode requires a privilege
+ * that modifies the relation.
  */
 export function requireLockPrivilege(
   ctx: PrivilegeContext,
-  table: TableDescriptor,
+  relation: RelationDescriptor,
   mode: string,
+  roleOid: number | undefined,
 ): void {
-  const privileges = nonSuperuserPrivileges(ctx);
-  if (privileges === undefined) return;
+  if (roleOid === undefined) return;
+  const isUser = roleOid === ctx.settings.config.user.oid;
+  const privileges = isUser ? nonSuperuserPrivileges(ctx) : privilegesOfRole(ctx.roles, roleOid);
+  if (privileges === undefined || privileges.isSuperuser) return;
   const changing = mode === 'row exclusive' ? 'awdD' : 'wdD';
   const enough = mode === 'access share' ? 'r' : changing;
-  const has = relationPrivileges(privileges, table);
+  const has = relationPrivileges(privileges, relation);
   if (!Array.from(enough).some((letter) => has.includes(letter))) {
-    throw permissionDenied('table', table.name);
+    throw permissionDenied(relation.kind, relation.name);
   }
 }
 

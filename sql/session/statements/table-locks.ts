@@ -2,6 +2,8 @@
  * LOCK TABLE. A table is locked through its schema fence, on which every writer holds a shared lock. Any two modes that
  * conflict in PostgreSQL also conflict here, and so do a few others. Plain reads never wait for a table lock: they see
  * the table as it was before.
+ *
+ * A view is locked in the same way, which keeps its definition from changing. Its tables and views are locked next.
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -10,13 +12,14 @@ import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
-import { SqlError } from '../../errors/sql-error.ts';
+import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LockTable } from '../../parser/ast/ast-statement.ts';
 import { lockOptions } from '../run/execution.ts';
 import { requireLockPrivilege } from './privilege-checks.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
-import { findTable } from '../catalog/table-lookup.ts';
+import { findLockTarget, type LockTarget, targetsIn } from './lock-targets.ts';
+import { hasOption } from '../../catalog/tables/view-options.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { childIdsOf, isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
@@ -24,7 +27,7 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { guardTableDump } from '../catalog/dump-guards.ts';
 import { takeTurn, type TurnContext } from '../conflicts/table-modes.ts';
-import type { Descriptor } from '../../catalog/descriptors.ts';
+import type { Descriptor, ViewDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import { noRowKey } from '../../exec/tables/partition-routes.ts';
 
@@ -40,44 +43,87 @@ const STRENGTHS: Readonly<Record<string, LockStrength>> = {
   'access exclusive': 'update',
 };
 
+type LockContext = CatalogContext & TurnContext;
+
+/** One run of the statement. */
+interface Locking {
+  readonly ctx: LockContext;
+  readonly block: TransactionBlock;
+  readonly mode: string;
+  readonly how: LockOptions;
+  /** The ids of the views whose relations have been visited. */
+  readonly viewIds: Set<number>;
+}
+
 export function* lockTables(
-  ctx: CatalogContext & TurnContext & Pick<SessionContext, 'reruns' | 'routines'>,
-  statement: LockTable,
+  ctx: LockContext & Pick<SessionContext, 'reruns' | 'routines'>,
+  { tables, mode, nowait }: LockTable,
 ): Steps<string> {
   const block = requireTransactionBlock(ctx, 'LOCK TABLE');
-  const strength = STRENGTHS[statement.mode];
+  const strength = STRENGTHS[mode];
   if (strength === undefined) {
-    throw new SqlError(SQLSTATE.SYNTAX_ERROR, `unrecognized lock mode ${statement.mode}`);
+    throw new SqlError(SQLSTATE.SYNTAX_ERROR, `unrecognized lock mode ${mode}`);
   }
-  if (statement.nowait) yield* wait(ctx.reruns.unlocking);
-  const how = {
-    ...lockOptions(ctx),
-    strength,
-    wait: statement.nowait ? 'nowait' : 'block',
-  } as const;
-  for (const name of statement.tables) {
-    const table = yield* findTable(ctx, name);
-    requireLockPrivilege(ctx, table, statement.mode);
-    if (isSystemRelation(table)) continue;
-    guardTableDump(ctx.settings, table);
-    if (how.wait === 'block') yield* takeTurn(ctx, [table]);
-    try {
-      // The set grows during the loop, as child tables are found.
-      const ids = new Set([table.id]);
-      for (const tableId of ids) {
-        for (const id of yield* lockOne(ctx, block, tableId, how, name.only === true)) ids.add(id);
-        block.tableLocks = [...block.tableLocks, { tableId, mode: lockModeName(statement.mode) }];
-      }
-    } catch (error) {
-      if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
-      throw new SqlError(
-        SQLSTATE.LOCK_NOT_AVAILABLE,
-        `could not obtain lock on relation "${table.name}"`,
-        { cause: error },
-      );
-    }
+  if (nowait) yield* wait(ctx.reruns.unlocking);
+  const how = { ...lockOptions(ctx), strength, wait: nowait ? 'nowait' : 'block' } as const;
+  const locking: Locking = { ctx, block, mode, how, viewIds: new Set() };
+  for (const name of tables) {
+    const target = yield* findLockTarget(ctx, name);
+    yield* lockTarget(locking, target, ctx.settings.config.user.oid);
   }
   return 'LOCK TABLE';
+}
+
+/** `roleOid` is the role that needs the privilege. It is undefined inside a view of the first superuser. */
+function* lockTarget(
+  locking: Locking,
+  { relation, isOnly }: LockTarget,
+  roleOid: number | undefined,
+): Steps<void> {
+  const { ctx, block, mode, how } = locking;
+  requireLockPrivilege(ctx, relation, mode, roleOid);
+  if (isSystemRelation(relation)) return;
+  if (relation.kind === 'view') {
+    yield* lockView(locking, relation);
+    return;
+  }
+  guardTableDump(ctx.settings, relation);
+  if (how.wait === 'block') yield* takeTurn(ctx, [relation]);
+  // The set grows during the loop, as child tables are found.
+  const ids = new Set([relation.id]);
+  for (const id of ids) {
+    const children = yield* recorded(locking, id, lockOne(ctx, block, id, how, isOnly));
+    for (const child of children) ids.add(child);
+  }
+}
+
+function* lockView(locking: Locking, known: ViewDescriptor): Steps<void> {
+  const { ctx, block, how, viewIds } = locking;
+  const { txn, catalog } = block;
+  if (viewIds.has(known.id)) return;
+  viewIds.add(known.id);
+  yield* recorded(locking, known.id, wait(txn.lockTable(known.id, how)));
+  // The view may have been replaced during the wait, and the node's cache may not know that yet.
+  const isOwn = catalog.hasChanged || isTemporary(known);
+  const view = yield* isOwn ? catalog.byId(known.id) : catalog.newest.readById(known.id);
+  if (view?.kind !== 'view') throw undefinedTable(known.name);
+  const roleOid = hasOption(view, 'security_invoker') ? ctx.settings.config.user.oid : view.owner;
+  for (const target of yield* targetsIn(catalog, view)) yield* lockTarget(locking, target, roleOid);
+}
+
+/** Runs the steps that lock a relation. Lists the lock for `pg_locks`, or names the relation if NOWAIT has failed. */
+function* recorded<T>({ block, mode }: Locking, tableId: number, steps: Steps<T>): Steps<T> {
+  try {
+    const result = yield* steps;
+    block.tableLocks = [...block.tableLocks, { tableId, mode: lockModeName(mode) }];
+    return result;
+  } catch (error) {
+    if (!(error instanceof KvError) || error.code !== 'lock_not_available') throw error;
+    const name = (yield* block.catalog.byId(tableId))?.name;
+    throw new SqlError(SQLSTATE.LOCK_NOT_AVAILABLE, `could not obtain lock on relation "${name}"`, {
+      cause: error,
+    });
+  }
 }
 
 /** Locks one table, and returns the children that must be locked after it. */
