@@ -30,7 +30,7 @@ const SHORT_KIND = 5;
 const LONG_KIND = 6;
 const FIXED_BYTES: readonly number[] = [0, 1, 2, 4, 8, 0, 0, 16];
 
-/** A reference. It also stands for its value in the decoded rows of a statement that has not fetched the value. */
+/** A reference to a large value. */
 export class LargeValue {
   readonly key: Key;
   readonly columnId: number;
@@ -50,15 +50,6 @@ export class LargeValue {
 
   isSame(other: LargeValue): boolean {
     return this.ts === other.ts && this.columnId === other.columnId && this.key === other.key;
-  }
-
-  /** Code that takes a reference for its value must fail, instead of computing a wrong result. */
-  get length(): never {
-    throw new InvariantViolation('a large value was used without being fetched');
-  }
-
-  [Symbol.toPrimitive](): never {
-    return this.length;
   }
 }
 

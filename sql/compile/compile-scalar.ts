@@ -51,6 +51,8 @@ import type {
   UnaryImpl,
 } from '../functions/function-types.ts';
 import { quantified } from '../functions/operators/quantified.ts';
+import { UnfetchedValue, fetched } from '../types/unfetched-value.ts';
+import { referenceOperandOf } from '../algebra/content-uses.ts';
 
 /**
  * The estimated memory that a plan keeps for each expression node: the bound node, its closure and its EXPLAIN text.
@@ -147,8 +149,11 @@ function compileKind(scalar: Scalar, env: CompileEnv): Compiled {
       return compileBinary(scalar, env);
     case 'chain':
       return compileChain(scalar, env);
-    case 'call':
-      return compileCall(scalar, env);
+    case 'call': {
+      const measured = referenceOperandOf(scalar);
+      const call = compileCall(scalar, env);
+      return measured === undefined ? call : orStoredSize(compileCopy(measured, env), call);
+    }
     case 'and':
     case 'or':
       return compileLogical(scalar, env);
@@ -160,7 +165,8 @@ function compileKind(scalar: Scalar, env: CompileEnv): Compiled {
       };
     }
     case 'is null': {
-      const operand = compilePart(scalar.operand, env);
+      const column = referenceOperandOf(scalar);
+      const operand = column ? compileCopy(column, env) : compilePart(scalar.operand, env);
       const { negated } = scalar;
       return (row, frame) => (operand(row, frame) === null) !== negated;
     }
@@ -226,7 +232,23 @@ function compileChoice(
   }
 }
 
-export function compileColumn(column: ColumnScalar, env: CompileEnv): Compiled {
+/** Every expression reads its columns here, so no operator or function gets an unfetched large value. */
+function compileColumn(column: ColumnScalar, env: CompileEnv): Compiled {
+  const slot = env.slotOf(column.id);
+  if (slot !== undefined) return (row) => fetched(row[slot] ?? null);
+  const outer = env.outerSlotOf(column);
+  return (_row, frame) => fetched(frame.outer[outer] ?? null);
+}
+
+function orStoredSize(copy: Compiled, byteLength: Compiled): Compiled {
+  return (row, frame) => {
+    const datum = copy(row, frame);
+    return datum instanceof UnfetchedValue ? datum.reference.size : byteLength(row, frame);
+  };
+}
+
+/** Reads a column for a caller that only passes the datum on, or tests it for NULL. It may be an `UnfetchedValue`. */
+export function compileCopy(column: ColumnScalar, env: CompileEnv): Compiled {
   const slot = env.slotOf(column.id);
   if (slot !== undefined) return (row) => row[slot] ?? null;
   const outer = env.outerSlotOf(column);

@@ -6,19 +6,23 @@ import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { Row } from '../types/datum.ts';
 import { checkerOf } from './row-expressions.ts';
+import { isIdentical } from '../types/identity.ts';
+import { fetched } from '../types/unfetched-value.ts';
 
 interface RowCheck {
   readonly name: string;
-  /** Throws if the column's value violates its domain. */
-  readonly holds: (row: Row) => true;
+  /** Throws if the column's value violates its domain. As in PostgreSQL, a value that an update keeps is not checked. */
+  readonly holds: (row: Row, before?: Row) => true;
 }
 
 export function domainChecksOf({ columns }: TableDescriptor, ctx: EvalContext): RowCheck[] {
   return columns.flatMap(({ name, type }, ordinal) => {
     const check = checkerOf(type);
     if (check === undefined) return [];
-    const holds = (row: Row): true => {
-      check.run(row[ordinal] ?? null, ctx);
+    const holds = (row: Row, before?: Row): true => {
+      const datum = row[ordinal] ?? null;
+      if (before === undefined || !isIdentical(before[ordinal] ?? null, datum))
+        check.run(fetched(datum), ctx);
       return true;
     };
     return [{ name, holds }];

@@ -11,7 +11,8 @@ import type { Row, Datum } from '../types/datum.ts';
 import { displayName } from '../types/type-registry.ts';
 import type { BoundOverRow, SqlSource } from './row-expressions.ts';
 import { bindOverRow, ordinalsUsedBy, storedValue } from './row-expressions.ts';
-import { LargeValue } from '../../base/kv/value-references.ts';
+import { areIdenticalAt, keepsUnfetched } from '../types/identity.ts';
+import { UnfetchedValue } from '../types/unfetched-value.ts';
 
 /** Binds a generation expression and coerces it to the column's type. */
 export function bindGenerated(
@@ -41,24 +42,29 @@ export function bindGenerated(
  * Returns a function that copies a row, computes its stored generated columns, and clears the virtual ones, which a
  * trigger may have set. Returns undefined if the table has no generated columns.
  *
- * A column keeps its value if it or one of its inputs is an unfetched large value. None of them has changed then.
+ * `before` is the row that an update replaces. A column keeps its old value if its inputs are unchanged, and computing it
+ * would fetch or rewrite a large value.
  */
-export function generatorOf(table: TableDescriptor): ((row: Row) => Row) | undefined {
+export function generatorOf(table: TableDescriptor): ((row: Row, before?: Row) => Row) | undefined {
   const generated = table.columns.flatMap((column, ordinal) => {
     if (column.generatedSql === undefined) return [];
     if (column.isVirtual) return { ordinal, value: () => null };
-    const [compute, group] = [
-      generatedValue(table, column),
-      [ordinal, ...inputsOfGenerated(table, column)],
-    ];
-    const value = (row: Row): Datum =>
-      group.some((i) => row[i] instanceof LargeValue) ? (row[ordinal] ?? null) : compute(row);
+    const [compute, inputs] = [generatedValue(table, column), inputsOfGenerated(table, column)];
+    const value = (row: Row, before: Row | undefined): Datum => {
+      if (before === undefined) return compute(row);
+      const old = before[ordinal] ?? null;
+      const isKept =
+        old instanceof UnfetchedValue
+          ? areIdenticalAt(inputs, before, row)
+          : keepsUnfetched(inputs, before, row);
+      return isKept ? old : compute(row);
+    };
     return { ordinal, value };
   });
   if (generated.length === 0) return undefined;
-  return (row) => {
+  return (row, before) => {
     const completed = row.slice();
-    for (const { ordinal, value } of generated) completed[ordinal] = value(row);
+    for (const { ordinal, value } of generated) completed[ordinal] = value(row, before);
     return completed;
   };
 }

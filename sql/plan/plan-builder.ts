@@ -112,6 +112,7 @@ import { canBatch } from './lookups/batch.ts';
 import { filterLookUps, lookUpPage, projectLookUps } from './lookups/row-look-ups.ts';
 import { preparing, subqueriesOf } from './lookups/subquery-look-ups.ts';
 import { type IsUnread, READS_ALL } from './unread-columns.ts';
+import { compileCopy } from '../compile/compile-scalar.ts';
 
 /** The columns, order and row count that a parent node requires of a relation. */
 export interface Needs {
@@ -524,7 +525,9 @@ export class PlanBuilder {
     if (isSame) return { ...input, ...facts };
     const exprs = items.map((item) => item.expr);
     const offloads = mayOffload(exprs);
-    const compiled = items.map((item) => env.compileOffloading(item.expr, offloads));
+    const compiled = items.map(({ expr }) =>
+      expr.kind === 'column' ? compileCopy(expr, env) : env.compileOffloading(expr, offloads),
+    );
     const waits = items.some((item) => mayWait(item.expr));
     const correlated = compiled.filter(
       (_, i) => waits && hasCorrelatedSubquery(must(items[i]).expr),

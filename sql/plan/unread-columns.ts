@@ -5,7 +5,7 @@
  */
 import type { Change } from '../algebra/change.ts';
 import { stepsOfChange } from '../algebra/change-parts.ts';
-import { addContentUses } from '../algebra/content-uses.ts';
+import { addContentUses, countedColumnOf } from '../algebra/content-uses.ts';
 import type { Rel, RelColumn } from '../algebra/rel.ts';
 import { outputColumns } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
@@ -14,6 +14,7 @@ import { membersOf } from '../catalog/partitions/inheritance-tree.ts';
 import { isTableOfView } from '../catalog/tables/triggered-views.ts';
 import { neededByDelete, neededByUpdate } from '../exec/tables/needed-values.ts';
 import { isRewriteOn } from '../optimize/rewrites.ts';
+import { unreachable } from '../../base/assert.ts';
 
 /** Tells whether a scan may leave the large values of a column unfetched. */
 export type IsUnread = (id: ColumnId) => boolean;
@@ -52,11 +53,9 @@ export function unreadColumns(rel: Rel, outputs: readonly ColumnId[]): IsUnread 
 function evaluatedBy(rel: Rel): readonly Scalar[] {
   if (rel.kind === 'project') return scalarsOf(rel).filter(({ kind }) => kind !== 'column');
   if (rel.kind !== 'aggregate') return scalarsOf(rel);
-  const calls = rel.calls.flatMap((call) => {
-    const { aggregate, args, isDistinct } = call;
-    const isCount = aggregate.name === 'count' && !isDistinct;
-    return scalarsOfCall(isCount && args[0]?.kind === 'column' ? { ...call, args: [] } : call);
-  });
+  const calls = rel.calls.flatMap((call) =>
+    scalarsOfCall(countedColumnOf(call) === undefined ? call : { ...call, args: [] }),
+  );
   return [...rel.groupBy.map(({ expr }) => expr), ...calls];
 }
 
@@ -71,8 +70,24 @@ function comparedBy(rel: Rel): readonly Rel[] {
       return rel.queries.map((query) => query.rel);
     case 'distinct':
       return rel.on === undefined ? [rel.input] : [];
-    default:
+    case 'scan':
+    case 'values':
+    case 'function':
+    case 'project set':
+    case 'filter':
+    case 'project':
+    case 'join':
+    case 'aggregate':
+    case 'window':
+    case 'sort':
+    case 'limit':
+    case 'lock':
+    case 'shared':
+    case 'working':
+    case 'change':
       return [];
+    default:
+      return unreachable(rel);
   }
 }
 

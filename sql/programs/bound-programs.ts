@@ -28,7 +28,7 @@ import { applyInsert, encodeInsert, fitsOneRequest } from './row-effects.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';
 import type { RowWrite } from '../exec/scan-tally.ts';
 import { type LargeValueReader, wantedOf, wholeValues } from '../../base/kv/whole-rows.ts';
-import { NeedsLargeValues } from '../exec/tables/unfetched-values.ts';
+import { NeedsLargeValues } from '../types/unfetched-value.ts';
 
 export interface LeaderWrite extends BoundProgram {
   /** Returns the RETURNING row of the run that has committed. */

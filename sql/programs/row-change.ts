@@ -52,14 +52,13 @@ import { referencedRow, unusedKey } from '../exec/constraints/presumed-constrain
 import type { RowWrite } from '../exec/scan-tally.ts';
 import { contentUsesOf } from '../algebra/content-uses.ts';
 import {
-  changedOrdinals,
   keepsLongValue,
   mayRepeatLargeValue,
   neededByDelete,
   neededByUpdate,
   writeKeepingValues,
 } from '../exec/tables/needed-values.ts';
-import { NeedsLargeValues, hasUnfetched, isUnfetchedAt } from '../exec/tables/unfetched-values.ts';
+import { NeedsLargeValues } from '../types/unfetched-value.ts';
 
 /**
  * A change of at most one row of a table, as data. The column ids in its expressions are slots: the table's columns,
@@ -317,7 +316,9 @@ export class CompiledChange {
         return { ...decision, writes: decision.writes.with(0, kept) };
       } catch (error) {
         if (!(error instanceof NeedsLargeValues)) throw error;
-        needed = [...needed, ...error.ordinals];
+        const missing = error.references.map(({ columnId }) => ordinalOf(this.table, columnId));
+        if (missing.every((ordinal) => needed.includes(ordinal))) throw error;
+        needed = [...needed, ...missing];
         value = must(
           (yield* wait(this.#rereading(txn, args).getMany([key], codec.fenceFor(needed))))[0],
         );
@@ -340,10 +341,10 @@ export class CompiledChange {
   }
 
   /** Completes a row with its generated columns, and checks its constraints. */
-  checked(given: Row, command: keyof RowShapes, frame: ScalarFrame): Row {
-    const row = this.codec.withGenerated(given);
+  checked(given: Row, command: keyof RowShapes, frame: ScalarFrame, before?: Row): Row {
+    const row = this.codec.withGenerated(given, before);
     const checks = compiledChecks(this.#checks, frame);
-    checkRow(this.table, row, checks, frame.ctx, this.#shapes?.[command]);
+    checkRow(this.table, row, checks, frame.ctx, this.#shapes?.[command], before);
     return row;
   }
 
@@ -355,7 +356,7 @@ export class CompiledChange {
   }
 
   /** Computes what the change does to a stored row. Only offloaded calls and triggers can make it wait. Throws
-   * `NeedsLargeValues` if a trigger or an error message needs a value that `fence` does not fetch. */
+   * `NeedsLargeValues` if anything uses a value that `fence` does not fetch. */
   changed(
     stored: KvRow,
     revision: Datum,
@@ -400,7 +401,7 @@ export class CompiledChange {
     const { before, args } = found;
     const firing = { table: this.table, event: 'update', old: before, new: given } as const;
     const approved = yield* fireInOrder(must(args.triggers), this.triggers, firing);
-    const after = approved && this.#completed(before, approved);
+    const after = approved && this.codec.withGenerated(approved, before);
     const isKept = (i: number): boolean => isIdentical(before[i] ?? null, after?.[i] ?? null);
     if (after !== undefined && this.#fixed.every(isKept)) {
       if (this.#indexed.every(isKept)) return this.#updated(found, after, this.assignedIndexes);
@@ -410,22 +411,12 @@ export class CompiledChange {
     return undefined;
   }
 
-  /** A trigger may have changed a column whose constraints or indexes need further large values. */
-  #completed(before: Row, approved: Row): Row {
-    if (!hasUnfetched(before) && !hasUnfetched(approved)) return this.codec.withGenerated(approved);
-    const after = approved.slice();
-    const needed = neededByUpdate(this.table, changedOrdinals(this.table, before, after));
-    if (isUnfetchedAt(needed, before) || isUnfetchedAt(needed, after))
-      throw new NeedsLargeValues(needed);
-    return this.codec.withGenerated(after);
-  }
-
   #updated(
     { key, before, revision, args }: FoundRow,
     given: Row,
     indexes: readonly IndexCodec[],
   ): Decision {
-    const after = this.checked(given, 'update', args.frame);
+    const after = this.checked(given, 'update', args.frame, before);
     const { unused, writes } = updateWrites(this.codec, key, before, after, indexes);
     const present: Reference[] = [];
     const links =

@@ -19,7 +19,7 @@
  *   and each element.
  *
  * A row whose large values are stored outside it has a header before it (base/kv/value-references.ts). Their columns decode
- * to `LargeValue`s.
+ * to `UnfetchedValue`s.
  *
  * A malformed row throws `ByteDecodeError`. Unknown column ids are skipped. All encoders share one scratch buffer, so
  * they are synchronous and return copies.
@@ -33,14 +33,15 @@ import { payloadEnd, payloadReaderFor } from './row-value-read.ts';
 import type { PayloadReader } from './row-value-read.ts';
 import { RowScratch, payloadWriterFor } from './row-value-write.ts';
 import {
-  LargeValue,
+  type LargeValue,
   WITH_REFERENCES,
   hasReferenceFor,
   innerRowAt,
   referencesAt,
 } from '../../base/kv/value-references.ts';
 import { type Key, KEY_MIN } from '../../base/span.ts';
-import { asDatum } from '../types/datum.ts';
+import { unfetchedDatum } from '../types/datum.ts';
+import { UnfetchedValue, fetched } from '../types/unfetched-value.ts';
 
 export interface ValueColumn {
   /** Column id, starting at 1. Ids are never reused within a table. */
@@ -57,7 +58,7 @@ export interface RowEncoder {
 }
 /**
  * Decodes a row value into `out[slots[i]]` for each column with a non-negative slot. Other columns are skipped without
- * decoding. The row occupies `bytes[start, end)`, by default all of `bytes`. Its `LargeValue`s get `key`.
+ * decoding. The row occupies `bytes[start, end)`, by default all of `bytes`. Its `UnfetchedValue`s get `key`.
  */
 export type RowDecoder = (
   bytes: Uint8Array,
@@ -92,7 +93,7 @@ export function compileRowEncoder(
         if (!isNullWritten) continue;
         scratch.tag(id - previous, 0);
       } else {
-        write(scratch, id - previous, datum);
+        write(scratch, id - previous, fetched(datum));
       }
       previous = id;
     }
@@ -150,7 +151,7 @@ function decodeWithReferences(
   for (const { id, slot } of steps) {
     if (!hasReferenceFor(bytes, start, id)) continue;
     references ??= referencesAt(key, bytes, start);
-    out[slot] = asDatum(must(references.find(({ columnId }) => columnId === id)));
+    out[slot] = unfetchedDatum(must(references.find(({ columnId }) => columnId === id)));
   }
 }
 
@@ -173,7 +174,7 @@ export function compileRawDecoder(ids: readonly number[]): (value: Uint8Array) =
     }
     decodeWithReferences(bytes, { start: 0, end: bytes.length, key: KEY_MIN }, steps, out);
     // Within one row and column, the timestamp identifies a large value.
-    return out.map((datum) => (datum instanceof LargeValue ? datum.ts : datum));
+    return out.map((datum) => (datum instanceof UnfetchedValue ? datum.reference.ts : datum));
   };
 }
 

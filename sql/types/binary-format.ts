@@ -20,6 +20,7 @@ import { boundTypeOf, elementOf, fieldsOf } from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
 import { UTF8 } from './text/encoding.ts';
 import type { TextEncoding } from './text/encoding.ts';
+import { fetched } from './unfetched-value.ts';
 
 /** Decodes a binary value, given without its length word. Strings use `encoding`. */
 export function decodeBinary(type: SqlType, value: Uint8Array, encoding = UTF8): Datum {
@@ -42,7 +43,7 @@ export function encodeBinary(
   writer: ByteWriter,
   encoding = UTF8,
 ): void {
-  binaryFormatOf(type).send(datum, writer, encoding.encode, type);
+  binaryFormatOf(type).send(fetched(datum), writer, encoding.encode, type);
 }
 
 /** Returns `encodeBinary` specialized for one type. */
@@ -50,7 +51,7 @@ export function binaryEncoderFor(
   type: SqlType,
 ): (datum: Datum, writer: ByteWriter, encoding: TextEncoding) => void {
   const { send } = binaryFormatOf(type);
-  return (datum, writer, encoding) => send(datum, writer, encoding.encode, type);
+  return (datum, writer, encoding) => send(fetched(datum), writer, encoding.encode, type);
 }
 
 function receiveWith(

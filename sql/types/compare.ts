@@ -33,6 +33,7 @@ import { byVariant, isSameShape, shapeOf, unmixed } from './records/mixed-record
 import type { Collation } from './text/collation.ts';
 import { noteBytes, noteSteps } from '../../base/work-budget.ts';
 import { datumBytes } from './datum-size.ts';
+import { fetched } from './unfetched-value.ts';
 
 export { compareText };
 
@@ -54,7 +55,7 @@ const PRIMITIVE: Order<GroupKey> = {
   groupKey: (datum) => datum,
   abbreviate: Number,
 };
-const ASCII: Order<string> = { ...PRIMITIVE, abbreviate: abbreviateText };
+const ASCII: Order<string> = { ...PRIMITIVE, groupKey: fetched, abbreviate: abbreviateText };
 const FLOAT: Order<number> = {
   compare: compareFloats,
   groupKey: (value) => value + 0,

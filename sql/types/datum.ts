@@ -29,6 +29,7 @@
  */
 import type { Decimal } from './numeric/decimal.ts';
 import type { LargeValue } from '../../base/kv/value-references.ts';
+import { UnfetchedValue } from './unfetched-value.ts';
 
 export interface Interval {
   readonly months: number;
@@ -78,9 +79,9 @@ export type Value =
 export type Datum = Value | null;
 export type Row = readonly Datum[];
 
-/** A `LargeValue` is a datum only where unread-columns.ts allows it, so the types of functions leave it out. */
-export function asDatum(value: LargeValue): Datum {
-  return value as unknown as Datum;
+/** Returns the datum that stands for a large value in a decoded row. `Datum` omits it, because no function gets it. */
+export function unfetchedDatum(reference: LargeValue): Datum {
+  return new UnfetchedValue(reference) as unknown as Datum;
 }
 
 /** The extreme int64 values represent `infinity` and `-infinity`, as in PostgreSQL's binary format. */

@@ -8,15 +8,19 @@
  */
 import { asBuffer } from '../../base/bytes.ts';
 import type { Datum, Row } from './datum.ts';
-import { LargeValue } from '../../base/kv/value-references.ts';
+import { UnfetchedValue } from './unfetched-value.ts';
 
-/** Returns whether no expression can distinguish two datums. Both must have the same type. */
+/**
+ * Returns whether no expression can distinguish two datums. Both must have the same type. An unfetched value is
+ * identical only to another reference to the same stored value.
+ */
 export function isIdentical(a: Datum, b: Datum): boolean {
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) {
     return Object.is(a, b);
   }
   if (a === b) return true;
-  if (a instanceof LargeValue) return b instanceof LargeValue && a.isSame(b);
+  if (a instanceof UnfetchedValue)
+    return b instanceof UnfetchedValue && a.reference.isSame(b.reference);
   if (a instanceof Uint8Array) return b instanceof Uint8Array && Buffer.compare(a, b) === 0;
   if ('elements' in a) {
     return (
@@ -39,6 +43,21 @@ export function areIdentical(a: Row, b: Row): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) if (!isIdentical(a[i] ?? null, b[i] ?? null)) return false;
   return true;
+}
+
+export function areIdenticalAt(ordinals: readonly number[], a: Row, b: Row): boolean {
+  for (const i of ordinals) if (!isIdentical(a[i] ?? null, b[i] ?? null)) return false;
+  return true;
+}
+
+/**
+ * Whether an update keeps the columns `ordinals` as they are, and one of them is unfetched. What depends only on them
+ * is then still valid, and computing it again is not worth a fetch.
+ */
+export function keepsUnfetched(ordinals: readonly number[], before: Row, after: Row): boolean {
+  let isUnfetched = false;
+  for (const i of ordinals) isUnfetched ||= before[i] instanceof UnfetchedValue;
+  return isUnfetched && areIdenticalAt(ordinals, before, after);
 }
 
 export type IdentityKey = string | number | bigint | boolean | null;
@@ -64,7 +83,10 @@ function listKey(values: Row): string {
 
 function valueKey(value: NonNullable<Datum>): string {
   if (typeof value !== 'object') return Object.is(value, -0) ? '-0' : String(value);
-  if (value instanceof LargeValue) return `\0${value.columnId} ${value.ts} ${value.key}`;
+  if (value instanceof UnfetchedValue) {
+    const { columnId, ts, key } = value.reference;
+    return `\0${columnId} ${ts} ${key}`;
+  }
   if (value instanceof Uint8Array) {
     return asBuffer(value).toString('latin1');
   }

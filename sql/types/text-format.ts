@@ -16,6 +16,7 @@ import { decodeRecord, encodeRecord } from './records/record-text.ts';
 import { boundTypeOf, elementOf, fieldsOf, isScalarType } from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
 import { delimiterOf } from './type-registry.ts';
+import { fetched } from './unfetched-value.ts';
 
 /** Heap bytes to reserve per character of input that may be parsed into many elements. */
 const PARSING_BYTES = 24;
@@ -50,13 +51,13 @@ export function textDecoderFor(
 
 /** Returns the text form of a non-null datum. */
 export function encodeText(type: SqlType, datum: Datum, ctx: FormatContext): string {
-  return textFormatOf(type).print(datum, ctx, type);
+  return textFormatOf(type).print(fetched(datum), ctx, type);
 }
 
 /** Returns `encodeText` specialized for one type. */
 export function textEncoderFor(type: SqlType): (datum: Datum, ctx: FormatContext) => string {
   const { print } = textFormatOf(type);
-  return (datum, ctx) => print(datum, ctx, type);
+  return (datum, ctx) => print(fetched(datum), ctx, type);
 }
 
 /** Returns whether both formats of a value are the datum itself, which is a string. */

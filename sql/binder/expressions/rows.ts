@@ -22,6 +22,7 @@ import type { ScopeTable } from '../scope.ts';
 import { startOf } from '../start-of.ts';
 import { rowVariable } from '../variables.ts';
 import { unmixed } from '../../types/records/mixed-records.ts';
+import { fetched } from '../../types/unfetched-value.ts';
 
 const ROW_IF_PRESENT = 'row if there';
 
@@ -157,7 +158,8 @@ export function fieldAt(row: Scalar, at: number): Scalar {
   // Return the column itself, so that GROUP BY and index selection can recognize it.
   if (given?.kind === 'column') return given;
   return callOf(`field ${at}`, type, [row], ([value]) => {
-    return (value as ArrayValue).elements[at] ?? null;
+    // The rows of a trigger have only the large values that it mentions (trigger-fields.ts).
+    return fetched((value as ArrayValue).elements[at] ?? null);
   });
 }
 

@@ -16,7 +16,7 @@ import type { FormatContext } from '../../types/format-context.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { IndexCodec } from '../tables/table-codec.ts';
-import { NeedsLargeValues, hasUnfetched } from '../tables/unfetched-values.ts';
+import { requireFetched } from '../../types/unfetched-value.ts';
 
 /** PostgreSQL truncates each value of a failing row to this length. */
 const VALUE_LENGTH_MAX = 64;
@@ -53,7 +53,7 @@ export function rowDetail(
 ): string | undefined {
   const { userPrivileges } = ctx;
   if (isSubjectToPolicies(named, userPrivileges)) return undefined;
-  if (hasUnfetched(row)) throw new NeedsLargeValues(row.keys());
+  requireFetched(row);
   const isWhole = mayReadTable(named, ctx);
   const columns = named.columns.filter(({ name, isHidden }) => {
     return !isHidden && (supplied.includes(name) || mayReadColumns(named, [name], ctx));

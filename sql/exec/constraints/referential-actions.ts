@@ -310,7 +310,7 @@ export class ReferentialActionHandler implements EventHandler {
           writer,
           key as Key,
           row,
-          writer.completed(link.redirected(row, referenced, ctx)),
+          writer.completed(link.redirected(row, referenced, ctx), row),
         );
       },
     });

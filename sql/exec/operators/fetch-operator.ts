@@ -3,7 +3,8 @@ import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { Batch, Operator } from '../operator.ts';
 import type { LargeSlot } from '../tables/unfetched-values.ts';
-import { LateRows, hasUnfetched } from '../tables/unfetched-values.ts';
+import { LateRows } from '../tables/unfetched-values.ts';
+import { hasUnfetched } from '../../types/unfetched-value.ts';
 
 export class FetchOperator implements Operator {
   readonly #input: Operator;

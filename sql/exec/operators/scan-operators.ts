@@ -30,6 +30,7 @@ import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { PackedRows } from '../../../base/packed-rows.ts';
 import { mayHaveReferences } from '../../../base/kv/whole-rows.ts';
 import { type LargeSlot, LateRows } from '../tables/unfetched-values.ts';
+import { type RuntimeFilter, adaptiveFilter } from '../vectors/row-tests.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
 export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan' | 'prefetcher'> {
@@ -81,8 +82,10 @@ export interface ScanInput {
   readonly predicate: Predicate | undefined;
   /** Returns false for an entry of a secondary index whose row cannot pass `predicate`. */
   readonly entryFilter?: ((entry: KvRow) => boolean) | undefined;
-  /** Vectorized form of `predicate` for packed rows: filters that are applied to a selection in order. */
-  readonly conditions?: (() => readonly Narrow[]) | undefined;
+  /** Vectorized form of `predicate` for packed rows: filters that are applied in order. One of them is `sieve`. */
+  readonly conditions?: ((sieve: Narrow | undefined) => readonly Narrow[]) | undefined;
+  /** The runtime filter of the consumer. */
+  readonly sieve?: RuntimeFilter | undefined;
   readonly length?: ScanLength;
   /** Tells commit validation which of the rows and columns that are read matter. */
   readonly filter?: ReadFilter | undefined;
@@ -536,6 +539,21 @@ export class ScanOperator implements Operator {
     return this.#orRowByRow(all, to, (at) => show(at, at + 1));
   }
 
+  /**
+   * `late` is derived from the scan's own conditions, so only they may see a row that waits for its large values. The
+   * consumer's filter is optional, and skips such rows if it reads one of the columns that are fetched late.
+   */
+  #sieve(): Narrow | undefined {
+    const { sieve } = this.#input;
+    if (sieve === undefined) return undefined;
+    const narrow = adaptiveFilter(sieve);
+    if (this.#spec.late?.slots.some(({ slot }) => sieve.slots.includes(slot)) !== true)
+      return narrow;
+    return (selection) => {
+      if (!selection.mayHaveReferences) narrow(selection);
+    };
+  }
+
   /** Visits the packed rows that pass the filter. All rows are decoded into the same array. */
   #visitInParts(part: PackedPart, visit: Visit, first?: Narrow): Steps<void> {
     const { columns, read, withKey } = this.#spec;
@@ -555,7 +573,7 @@ export class ScanOperator implements Operator {
     }
     this.#selecting ??= {
       selection: new Selection(columns, withKey),
-      conditions: conditions?.() ?? [],
+      conditions: conditions?.(this.#sieve()) ?? [],
     };
     const { selection, conditions: own } = this.#selecting;
     columns.enter(part, this.#mayOmitRows);

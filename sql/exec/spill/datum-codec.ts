@@ -6,7 +6,7 @@
 import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { ByteDecodeError } from '../../../base/bytes.ts';
 import type { ArrayValue, Datum, Interval, Row } from '../../types/datum.ts';
-import { NamedOid, asDatum } from '../../types/datum.ts';
+import { NamedOid, unfetchedDatum } from '../../types/datum.ts';
 import type { Decimal } from '../../types/numeric/decimal.ts';
 import {
   DECIMAL_INFINITY,
@@ -14,8 +14,8 @@ import {
   DECIMAL_NAN,
   makeDecimal,
 } from '../../types/numeric/decimal.ts';
-import { LargeValue } from '../../../base/kv/value-references.ts';
 import { readLargeValue, writeLargeValue } from '../../../base/kv/field-codec.ts';
+import { UnfetchedValue } from '../../types/unfetched-value.ts';
 
 const TAG = {
   null: 0,
@@ -96,9 +96,9 @@ function writeObject(out: ByteWriter, datum: ObjectDatum): void {
     out.u8(TAG.namedOid);
     out.varint(datum.oid);
     out.text(datum.name);
-  } else if (datum instanceof LargeValue) {
+  } else if (datum instanceof UnfetchedValue) {
     out.u8(TAG.largeValue);
-    writeLargeValue(out, datum);
+    writeLargeValue(out, datum.reference);
   } else if ('elements' in datum) {
     out.u8(TAG.array);
     for (const part of [datum.lengths, datum.lowerBounds, datum.elements]) writeRow(out, part);
@@ -153,7 +153,7 @@ function readDatum(from: ByteReader): Datum {
     case TAG.array:
       return readArray(from);
     case TAG.largeValue:
-      return asDatum(readLargeValue(from));
+      return unfetchedDatum(readLargeValue(from));
     case TAG.namedOid: {
       const oid = from.varint();
       return new NamedOid(oid, from.text());

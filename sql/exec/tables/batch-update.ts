@@ -18,7 +18,8 @@ import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { isLargeRow } from '../../../base/kv/value-references.ts';
 import { type PackedPart, type PackedValues, packRows } from '../../../base/packed-rows.ts';
 import { keepingLargeValues, mayRepeatLargeValue, writeKeepingValues } from './needed-values.ts';
-import { hasUnfetched } from './unfetched-values.ts';
+import { hasUnfetched } from '../../types/unfetched-value.ts';
+import { fetchingOnDemand } from './unfetched-values.ts';
 
 export interface RowUpdate {
   /** The primary key before the update. */
@@ -29,7 +30,7 @@ export interface RowUpdate {
 
 export interface BatchUpdatePorts {
   readonly codec: TableCodec;
-  readonly txn: Pick<KvTxn, 'getMany'>;
+  readonly txn: Pick<KvTxn, 'getMany' | 'largeValues'>;
   readonly readNewKeys: (keys: readonly Key[]) => Steps<readonly (Uint8Array | undefined)[]>;
   readonly writes: RowWrites;
   readonly yielder: Yielder;
@@ -44,10 +45,19 @@ export function* updateBatch(ports: BatchUpdatePorts, updates: readonly RowUpdat
   const isPacked = yield* tryPutRows(ports, updates);
   let pending: Pending[] = [];
   let count = 0;
-  for (const update of updates) {
-    const writes = isPacked
+  const { columns } = codec.table;
+  const writesOf = (update: RowUpdate): UpdateWrites | undefined =>
+    isPacked
       ? changedEntries(codec, update)
       : updateWrites(codec, update.key, update.before, update.after);
+  for (const update of updates) {
+    const { before, after } = update;
+    const writes =
+      hasUnfetched(before) || hasUnfetched(after)
+        ? yield* fetchingOnDemand({ txn: ports.txn, columns, rows: [before, after] }, () =>
+            writesOf(update),
+          )
+        : writesOf(update);
     if (writes === undefined) continue;
     const [first] = writes.writes;
     if (first?.key === update.key && mayRepeatLargeValue(first.value))

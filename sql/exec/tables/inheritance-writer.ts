@@ -64,6 +64,8 @@ import type { ChangeScope } from '../triggers/statement-triggers.ts';
 import { isStatementError } from '../triggers/trigger-host.ts';
 import { uniqueKeysOf } from './row-entries.ts';
 import { UpcomingKeys } from './upcoming-keys.ts';
+import { fetchInto, fetchingOnDemand, slotsOf } from './unfetched-values.ts';
+import { hasUnfetched } from '../../types/unfetched-value.ts';
 
 /** A batch for at most this many partitions is checked in one after another, without prefetching. */
 const FEW_PARTITIONS = 2;
@@ -169,9 +171,12 @@ export class InheritanceWriter implements RowWriter {
       : given;
     if (approved === undefined) return undefined;
     if (writer.approver && member.ordinals.includes(-1)) this.#approved.set(key, approved);
-    const own = hasLocalGeneratedColumn(this.table, member) ? writer.completed(approved) : approved;
+    const own = hasLocalGeneratedColumn(this.table, member)
+      ? yield* this.#completedIn(from, approved)
+      : approved;
     const made = withHidden(this.table, rowOfRoot(this.table, member, own), after);
-    if (this.#stays(member, made) || this.#proposed !== undefined) return made;
+    if ((yield* this.#stays(member, made)) || this.#proposed !== undefined) return made;
+    yield* this.#fetchMoved(from, made);
     // A row that changes partition also fires DELETE and INSERT triggers. If only the insert is skipped, the row is
     // lost.
     requireNotRefused(member.table, 'update');
@@ -192,8 +197,27 @@ export class InheritanceWriter implements RowWriter {
     return undefined;
   }
 
-  #stays(member: Member, row: Row): boolean {
-    return !isPartitioned(this.table) || leafFor(this.#tree, row) === member;
+  #stays(member: Member, row: Row): Steps<boolean> {
+    if (!isPartitioned(this.table)) return wait(true);
+    return this.#computed(this.table, [row], () => leafFor(this.#tree, row) === member);
+  }
+
+  /** Computes the generated columns of a member's updated row. */
+  #completedIn({ writer, row }: Routed, given: Row): Steps<Row> {
+    return this.#computed(writer.table, [row, given], () => writer.completed(given, row));
+  }
+
+  #computed<T>({ columns }: TableDescriptor, rows: readonly Row[], compute: () => T): Steps<T> {
+    return rows.some(hasUnfetched)
+      ? fetchingOnDemand({ txn: this.#ports.txn, columns, rows }, compute)
+      : wait(compute());
+  }
+
+  /** A large value cannot follow its row to another table. */
+  *#fetchMoved({ writer, row }: Routed, after: Row): Steps<void> {
+    const { txn } = this.#ports;
+    if (hasUnfetched(row)) yield* fetchInto(txn, [row], slotsOf(writer.table.columns));
+    if (hasUnfetched(after)) yield* fetchInto(txn, [after], slotsOf(this.table.columns));
   }
 
   *#approveRemoval(key: Key, before: Row): Steps<boolean> {
@@ -201,8 +225,8 @@ export class InheritanceWriter implements RowWriter {
     return writer.approver === undefined || (yield* writer.approver.remove(key, row));
   }
 
-  completed(row: Row): Row {
-    return codecOf(this.table).withGenerated(row);
+  completed(row: Row, before?: Row): Row {
+    return codecOf(this.table).withGenerated(row, before);
   }
 
   codecAt(key: Key): TableCodec {
@@ -382,15 +406,19 @@ export class InheritanceWriter implements RowWriter {
   *update(key: Key, before: Row, after: Row, upcoming?: LockOptions['upcoming']): Steps<void> {
     const from = this.#erased.get(key) ?? (yield* this.#stored(key, before));
     const { member, writer, row } = from;
-    const isStaying = !this.#erased.has(key) && this.#stays(member, after);
+    const isStaying = !this.#erased.has(key) && (yield* this.#stays(member, after));
     const own = this.#approved.get(key) ?? row;
     this.#approved.delete(key);
     if (isStaying) {
-      const stored = writer.completed(changed(member, own, after));
+      const stored = yield* this.#completedIn(from, changed(member, own, after));
       this.#written = [{ writer, row: stored }];
       yield* writer.update(key, row, stored, upcoming);
     } else yield* this.#move(key, from, after, upcoming);
-    if (this.#ports.checks.length > 0) yield* evaluating(() => this.checkRow(after, 'update'));
+    const { txn, checks } = this.#ports;
+    if (checks.length > 0) {
+      const owned = { txn, columns: this.table.columns, rows: [after] };
+      yield* fetchingOnDemand(owned, () => this.checkRow(after, 'update'));
+    }
     this.#ports.count(member.table.id, isStaying ? 'update' : 'delete', 1);
   }
 
@@ -401,6 +429,7 @@ export class InheritanceWriter implements RowWriter {
       });
     }
     requireNotRefused(from.member.table, 'update');
+    yield* this.#fetchMoved(from, after);
     const { writer, row } = yield* this.#routed(after, 'update');
     if (!this.#erased.delete(key)) yield* wait(from.writer.erase(key, from.row));
     from.writer.reportRemoved(from.row, { table: writer.table, row });

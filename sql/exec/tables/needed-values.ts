@@ -1,15 +1,11 @@
 /**
  * Which large values the rules of a table need when a row is written: its keys, constraints, generated columns and
- * indexes. An update keeps the references to all others, without reading or logging the values.
+ * indexes. A read fetches them with the row, which saves the writer a round trip for each. An update keeps the references
+ * to all others, without reading or logging the values.
  */
 import { must } from '../../../base/assert.ts';
 import type { KvTxn, KvWrite, TableFence } from '../../../base/kv/kv-txn.ts';
-import {
-  LargeValue,
-  isLargeRow,
-  mayBeLargeValue,
-  referencesOf,
-} from '../../../base/kv/value-references.ts';
+import { isLargeRow, mayBeLargeValue, referencesOf } from '../../../base/kv/value-references.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -18,12 +14,13 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { inputsOfGenerated } from '../../compile/generated-values.ts';
 import { checksOf } from '../../compile/table-checks.ts';
-import type { Datum, Row } from '../../types/datum.ts';
+import type { Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';
 import { partitionKeyOrdinals } from './partition-routes.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf, ordinalOf } from './table-codec.ts';
-import { asDatum } from '../../types/datum.ts';
+import { unfetchedDatum } from '../../types/datum.ts';
+import { UnfetchedValue } from '../../types/unfetched-value.ts';
 
 interface Rules {
   /** The columns that every write of a row may need. */
@@ -98,17 +95,6 @@ export function neededByDelete(table: TableDescriptor): Set<number> {
   return new Set([...rulesOf(table).always, ...codecOf(table).indexes.flatMap((i) => i.ordinals)]);
 }
 
-/**
- * Returns the columns in which two versions of a row differ, apart from generated ones. BEFORE triggers see those as
- * NULL, so it first restores them in `after`.
- */
-export function changedOrdinals({ columns }: TableDescriptor, before: Row, after: Row): number[] {
-  return columns.flatMap(({ generatedSql }, i) => {
-    if (generatedSql !== undefined) (after as Datum[])[i] = before[i] ?? null;
-    return isIdentical(before[i] ?? null, after[i] ?? null) ? [] : i;
-  });
-}
-
 /** Whether an encoded row may have a large value that is already stored, because the statement has fetched it. */
 export function mayRepeatLargeValue(value: Uint8Array | null | undefined): boolean {
   return !!value && isLargeRow(value, 0, value.length, bulkSizes.rowBytesMax);
@@ -139,8 +125,8 @@ export function* keepingLargeValues(
       const datum = after[i] ?? null;
       const reference = references.find(({ columnId }) => columnId === id);
       const isKept = reference !== undefined && isIdentical(before[i] ?? null, datum);
-      return isKept && datum !== null && !(datum instanceof LargeValue)
-        ? asDatum(reference)
+      return isKept && datum !== null && !(datum instanceof UnfetchedValue)
+        ? unfetchedDatum(reference)
         : datum;
     });
   });
@@ -156,7 +142,7 @@ export function keepsLongValue(
 ): boolean {
   for (const ordinal of ordinals) {
     const datum = after[ordinal] ?? null;
-    if (datum === null || datum instanceof LargeValue) continue;
+    if (datum === null || datum instanceof UnfetchedValue) continue;
     const isLong =
       typeof datum === 'string'
         ? mayBeLargeValue(Buffer.byteLength(datum), bulkSizes.rowBytesMax)

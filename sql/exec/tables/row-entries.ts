@@ -16,7 +16,7 @@ import {
   viewViolation,
 } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';
-import { isIdentical } from '../../types/identity.ts';
+import { areIdenticalAt, keepsUnfetched } from '../../types/identity.ts';
 import type { DetailContext, RowShape } from '../constraints/constraint-details.ts';
 import { keyDetail, rowDetail } from '../constraints/constraint-details.ts';
 import { piecesIn } from '../indexes/entry-values.ts';
@@ -28,13 +28,13 @@ import { codecOf } from './table-codec.ts';
 import { storableRowCheck } from './storable-rows.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import { appended } from '../../../base/short-list.ts';
-import { isUnfetchedAt } from './unfetched-values.ts';
 
 export interface CompiledCheck {
   readonly name: string;
   /** Whether this is the WITH CHECK OPTION condition of a view. Unlike a CHECK constraint, it fails on NULL. */
   readonly isOfView?: boolean | undefined;
-  readonly holds: (row: Row) => boolean;
+  /** `before` is the row that an update replaces. */
+  readonly holds: (row: Row, before?: Row) => boolean;
 }
 
 /** A put, or a deletion if the value is null. */
@@ -65,20 +65,25 @@ export function compiledChecks(
 ): readonly CompiledCheck[] {
   return checks.length === 0
     ? NO_CHECKS
-    : checks.map(({ name, condition, ordinals = [], isOfView = false }): CompiledCheck => {
-        // A check has unfetched values only if none of its columns has changed (needed-values.ts).
-        const holds = isOfView
-          ? (row: Row): boolean => condition(row, frame) === true
-          : (row: Row): boolean => isUnfetchedAt(ordinals, row) || condition(row, frame) !== false;
-        return { name, isOfView, holds };
-      });
+    : checks.map(
+        ({ name, condition, ordinals = [], isSettled, isOfView = false }): CompiledCheck => {
+          const holds = isOfView
+            ? (row: Row): boolean => condition(row, frame) === true
+            : (row: Row, before?: Row): boolean =>
+                (isSettled === true &&
+                  before !== undefined &&
+                  keepsUnfetched(ordinals, before, row)) ||
+                condition(row, frame) !== false;
+          return { name, isOfView, holds };
+        },
+      );
 }
 
 export type WriteContext = DetailContext & Pick<EvalContext, 'clusterVersion'>;
 
 /**
  * Checks NOT NULL, CHECK and partition constraints, and that all nodes can read the row. If a check may call a routine,
- * call it within `evaluating`.
+ * call it within `evaluating`. `before` is the row that an update replaces.
  */
 export function checkRow(
   table: TableDescriptor,
@@ -86,6 +91,7 @@ export function checkRow(
   checks: readonly CompiledCheck[],
   format: WriteContext,
   shape: RowShape | undefined,
+  before?: Row,
 ): void {
   const { columns } = table;
   for (let i = 0; i < columns.length; i++) {
@@ -95,7 +101,7 @@ export function checkRow(
     throw notNullViolation(table, column.name, rowDetail(table, row, format, shape));
   }
   for (const check of checks) {
-    if (check.holds(row)) continue;
+    if (check.holds(row, before)) continue;
     const detail = rowDetail(table, row, format, shape);
     throw check.isOfView === true
       ? viewViolation(check.name, detail)
@@ -208,7 +214,7 @@ export function updateWrites(
   indexes = codec.indexes,
 ): UpdateWrites {
   const oldPieces = codec.piecesOfKey(key);
-  const newPieces = areSameAt(codec.primaryOrdinals, before, after)
+  const newPieces = areIdenticalAt(codec.primaryOrdinals, before, after)
     ? oldPieces
     : codec.primaryPieces(after);
   const isMoved = oldPieces !== newPieces;
@@ -231,7 +237,7 @@ export function addIndexWrites(
   newPieces: string,
 ): void {
   const isMoved = oldPieces !== newPieces;
-  if (!isMoved && areSameAt(index.ordinals, before, after)) return;
+  if (!isMoved && areIdenticalAt(index.ordinals, before, after)) return;
   if (index.hasManyEntries) {
     const gone = new Set(index.entries(before, oldPieces).map((entry) => entry.key));
     for (const entry of index.entries(after, newPieces)) {
@@ -260,16 +266,11 @@ export function addIndexWrites(
 /** Whether an update changes no column that a foreign key could reference. */
 export function keepsUniqueColumns(codec: TableCodec, before: Row, after: Row): boolean {
   return (
-    areSameAt(codec.primaryOrdinals, before, after) &&
+    areIdenticalAt(codec.primaryOrdinals, before, after) &&
     codec.indexes.every(
-      ({ index, ordinals }) => !index.isUnique || areSameAt(ordinals, before, after),
+      ({ index, ordinals }) => !index.isUnique || areIdenticalAt(ordinals, before, after),
     )
   );
-}
-
-function areSameAt(ordinals: readonly number[], before: Row, after: Row): boolean {
-  for (const i of ordinals) if (!isIdentical(before[i] ?? null, after[i] ?? null)) return false;
-  return true;
 }
 
 /** Applies the writes in order, from the index `from` on. */

@@ -47,10 +47,15 @@ import { VectorLists } from '../nearest/vector-lists.ts';
 import { keyTypeOf } from '../../catalog/tables/key-collations.ts';
 import { intervalSectionsOf } from '../../catalog/tables/interval-sections.ts';
 import { IntervalKeys } from '../indexes/interval-keys.ts';
-import { assert } from '../../../base/assert.ts';
-import { LargeValue, WITH_REFERENCES, withReferences } from '../../../base/kv/value-references.ts';
+import { WITH_REFERENCES, withReferences } from '../../../base/kv/value-references.ts';
 import { mayBeLarge } from '../../rowcodec/row-value-read.ts';
-import { hasUnfetched } from './unfetched-values.ts';
+import {
+  NeedsLargeValues,
+  UnfetchedValue,
+  fetched,
+  hasUnfetched,
+  referencesIn,
+} from '../../types/unfetched-value.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -110,7 +115,7 @@ export class TableCodec {
   readonly #readers = new Map<string, RowReader>();
   readonly #readAll: RowReader;
   readonly #virtualValues: (((row: Row) => Datum) | undefined)[] = [];
-  #generator: { readonly generate: ((row: Row) => Row) | undefined } | undefined;
+  #generator: { readonly generate: ReturnType<typeof generatorOf> } | undefined;
 
   constructor(table: TableDescriptor) {
     this.table = table;
@@ -141,9 +146,9 @@ export class TableCodec {
   }
 
   /** Returns the row with its generated columns computed, or `row` itself if the table has none. */
-  withGenerated(row: Row): Row {
+  withGenerated(row: Row, before?: Row): Row {
     const { generate } = (this.#generator ??= { generate: generatorOf(this.table) });
-    return generate === undefined ? row : generate(row);
+    return generate === undefined ? row : generate(row, before);
   }
 
   /** Computes a virtual generated column, for which the row itself holds NULL. */
@@ -215,12 +220,13 @@ export class TableCodec {
   /** Like `encodeValue`, for a row that may have references to the large values that are stored under `key`. */
   encodeUpdated(key: Key, row: Row): Uint8Array {
     if (!hasUnfetched(row)) return this.encodeValue(row);
-    const references = (row as readonly unknown[]).filter((datum) => datum instanceof LargeValue);
-    const isOwn = (datum: Datum, i: number): boolean =>
-      !(datum instanceof LargeValue) ||
-      (datum.key === key && datum.columnId === columnAt(this.table, i).id);
-    assert(row.every(isOwn), 'a large value was moved without being fetched');
-    const inner = row.map((datum) => (datum instanceof LargeValue ? null : datum));
+    const references = referencesIn(row);
+    const isForeign = (datum: Datum, i: number): boolean =>
+      datum instanceof UnfetchedValue &&
+      (datum.reference.key !== key || datum.reference.columnId !== columnAt(this.table, i).id);
+    // A large value cannot follow its row to another key.
+    if (row.some(isForeign)) throw new NeedsLargeValues(referencesIn(row.filter(isForeign)));
+    const inner = row.map((datum) => (datum instanceof UnfetchedValue ? null : datum));
     return withReferences(this.encodeValue(inner), references);
   }
 
@@ -435,7 +441,7 @@ export class IndexCodec {
   /** Returns the values of the index columns for a row. */
   values(row: Row): readonly Datum[] {
     const key = this.#keyOf === undefined ? row : this.#keyOf(row);
-    return this.#places.map((place) => key[place] ?? null);
+    return this.#places.map((place) => fetched(key[place] ?? null));
   }
 
   /**

@@ -5,6 +5,9 @@
  * Uniqueness is enforced by reading: a new key is read first, and its absence joins the read set. A check sees the
  * transaction's own earlier writes, so the rows of one statement are checked in input order, as in PostgreSQL.
  *
+ * The rows of an update or a deletion may have unfetched large values. The writer fetches whatever it or its watcher
+ * needs, so a caller's choice of columns affects only the number of round trips.
+ *
  * New keys are locked, so that a statement waits for a competing transaction instead of aborting with a serialization
  * conflict. A bulk write does that only if a savepoint could catch the duplicate. Otherwise a bulk insert in a
  * transaction block locks one row, which makes schema changes wait until the transaction commits.
@@ -31,9 +34,9 @@ import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
-import { EvaluationWait, evaluating, evaluatingEach, suspend } from '../evaluation-wait.ts';
+import { EvaluationWait, evaluatingEach } from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
-import type { CompiledCheck, RowConflict, WriteContext } from './row-entries.ts';
+import type { CompiledCheck, RowConflict, UpdateWrites, WriteContext } from './row-entries.ts';
 import {
   applyWrites,
   checkRow,
@@ -50,8 +53,14 @@ import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
 import { Yielder } from '../operator.ts';
 import { lowerBound } from '../../../base/collections/sorted-map.ts';
 import { sortStrings } from '../../../base/collections/merge-sort.ts';
-import { mayRepeatLargeValue, neededByDelete, writeKeepingValues } from './needed-values.ts';
-import { NeedsLargeValues, fetchInto, hasUnfetched, slotsOf } from './unfetched-values.ts';
+import {
+  mayRepeatLargeValue,
+  neededByDelete,
+  neededByUpdate,
+  writeKeepingValues,
+} from './needed-values.ts';
+import { fetchInto, fetchingOnDemand, slotsOf } from './unfetched-values.ts';
+import { hasUnfetched } from '../../types/unfetched-value.ts';
 
 /** The referenced rows of a larger batch are read with one request for each foreign key. */
 const PREFETCHED_ROWS_MAX = 32;
@@ -104,6 +113,8 @@ export interface UpdatedKeys {
 /** Is notified of every row that a `TableWriter` writes, in order to queue triggers and constraint checks. */
 export interface RowWatcher {
   readonly approver?: RowApprover | undefined;
+  /** Whether it copies whole rows into transition tables. Otherwise it reads only the columns of constraints. */
+  readonly keepsRows: boolean;
   /** Returns the keys that the foreign key checks of new rows will look up. */
   referencedKeys?(rows: readonly Row[]): readonly FencedKey[];
   /** Reports an inserted row and its primary key. */
@@ -197,8 +208,8 @@ export class TableWriter {
   /**
    * Computes the generated columns. This is the last change to a row before policies, constraints and RETURNING see it.
    */
-  completed(row: Row): Row {
-    return this.codec.withGenerated(row);
+  completed(row: Row, before?: Row): Row {
+    return this.codec.withGenerated(row, before);
   }
 
   /** Predicts where a row would be stored, without any side effect. Returns undefined if that is not known. */
@@ -231,24 +242,10 @@ export class TableWriter {
     return this.codec.readRow(stored);
   }
 
-  /**
-   * Checks NOT NULL, CHECK and partition constraints. If a check may call a routine, or the row has unfetched values,
-   * this must run within `evaluating`.
-   */
-  checkRow(row: Row, command: keyof RowShapes = 'insert'): void {
+  /** Checks NOT NULL, CHECK and partition constraints. If a check may call a routine, run it within `evaluating`. */
+  checkRow(row: Row, command: keyof RowShapes = 'insert', before?: Row): void {
     const { checks, format, shapes } = this.#ports;
-    try {
-      checkRow(this.table, row, checks, format, shapes?.[command]);
-    } catch (error) {
-      if (!(error instanceof NeedsLargeValues)) throw error;
-      suspend(() => this.#reportViolation(row, command));
-    }
-  }
-
-  /** The error shows the beginning of every value. */
-  *#reportViolation(row: Row, command: keyof RowShapes): Steps<void> {
-    yield* fetchInto(this.#ports.txn, [row], slotsOf(this.table.columns));
-    yield* evaluating(() => this.checkRow(row, command));
+    checkRow(this.table, row, checks, format, shapes?.[command], before);
   }
 
   /**
@@ -425,12 +422,15 @@ export class TableWriter {
   /** Updates the row whose current key is `key`. The caller must have locked it. */
   *update(key: Key, before: Row, after: Row, upcoming?: LockOptions['upcoming']): Steps<void> {
     requireNotRefused(this.table, 'update');
-    if (this.#ports.checks.length === 0 && !hasUnfetched(after)) this.checkRow(after, 'update');
-    else yield* evaluating(() => this.checkRow(after, 'update'));
-    const { txn, watcher } = this.#ports;
+    const { txn, watcher, checks } = this.#ports;
     const { codec } = this;
+    const { unused, writes } =
+      checks.length === 0 && !hasUnfetched(before) && !hasUnfetched(after)
+        ? this.#checkedWrites(key, before, after)
+        : yield* fetchingOnDemand({ txn, columns: this.table.columns, rows: [before, after] }, () =>
+            this.#checkedWrites(key, before, after),
+          );
     const wasWritten = watcher !== undefined && txn.wrote(key);
-    const { unused, writes } = updateWrites(codec, key, before, after);
     if (writes[0]?.key === key && mayRepeatLargeValue(writes[0].value))
       writes[0] = yield* writeKeepingValues(txn, codec, { key, before, after });
     if (unused.length > 0) {
@@ -442,8 +442,22 @@ export class TableWriter {
     const newKey = must(writes[0]).key;
     this.#ports.written?.add(key).add(newKey);
     if (watcher === undefined) return;
+    if (hasUnfetched(before) || hasUnfetched(after))
+      yield* this.#fetch([before, after], neededByUpdate(this.table, []));
     watcher.updated(before, after, { after: newKey, wasWritten });
     yield* wait(watcher.afterWrite());
+  }
+
+  #checkedWrites(key: Key, before: Row, after: Row): UpdateWrites {
+    this.checkRow(after, 'update', before);
+    return updateWrites(this.codec, key, before, after);
+  }
+
+  /** Fetches values in advance for the watcher, whose calls cannot be repeated. */
+  #fetch(rows: readonly Row[], ordinals: Iterable<number>): Steps<void> {
+    const { txn, watcher } = this.#ports;
+    const slots = slotsOf(this.table.columns, watcher?.keepsRows === true ? undefined : ordinals);
+    return fetchInto(txn, rows, slots);
   }
 
   /** Like `update` for each row, for a writer without a watcher. The caller has run `checkRow`. */
@@ -459,27 +473,23 @@ export class TableWriter {
   /** Deletes the row with this key. The caller must have locked it. */
   remove(key: Key, before: Row): MaybePromise<void> {
     requireNotRefused(this.table, 'delete');
+    if (!hasUnfetched(before)) return this.#remove(key, before);
+    const fetching = run(this.#fetch([before], neededByDelete(this.table)));
+    return thenMaybe(fetching, () => this.#remove(key, before));
+  }
+
+  #remove(key: Key, before: Row): MaybePromise<void> {
     this.reportRemoved(before);
     return this.#thenAfterWrite(this.erase(key, before));
   }
 
-  /** The part of `remove` that queues events. */
+  /** The part of `remove` that queues events. The row must be whole. */
   reportRemoved(before: Row, moved?: MovedRow): void {
     this.#ports.watcher?.removed(before, moved);
   }
 
-  /** The part of `remove` that deletes the row and its index entries. */
+  /** The part of `remove` that deletes the row and its index entries. The row must be whole. */
   erase(key: Key, before: Row): MaybePromise<void> {
-    if (hasUnfetched(before)) {
-      const slots = slotsOf(this.table.columns, neededByDelete(this.table));
-      return thenMaybe(run(fetchInto(this.#ports.txn, [before], slots)), () =>
-        this.#erase(key, before),
-      );
-    }
-    return this.#erase(key, before);
-  }
-
-  #erase(key: Key, before: Row): MaybePromise<void> {
     this.#ports.written?.add(key);
     return applyWrites(
       this.#writes,

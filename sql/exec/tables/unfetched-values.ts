@@ -1,10 +1,10 @@
 /**
- * Rows in which a `LargeValue` stands for a value that the statement has not fetched. Such a datum may be copied,
- * spilled, tested for NULL, measured, and written back into its own row. Anything else needs `fetchInto` first.
+ * Fetches the large values that rows have as `UnfetchedValue`s: in advance for known columns, or on demand for whatever
+ * a computation turns out to use.
  */
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
-import { LargeValue } from '../../../base/kv/value-references.ts';
+import type { LargeValue } from '../../../base/kv/value-references.ts';
 import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
 import { FETCHED_BYTES } from '../../../base/kv/whole-rows.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -12,33 +12,13 @@ import { wait } from '../../../base/steps.ts';
 import { contentReaderFor } from '../../rowcodec/row-value-read.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { NeedsLargeValues, UnfetchedValue } from '../../types/unfetched-value.ts';
+import { evaluating, suspend } from '../evaluation-wait.ts';
 
-/** A position in a row that may have a `LargeValue`. */
+/** A position in a row that may have an `UnfetchedValue`. */
 export interface LargeSlot {
   readonly slot: number;
   readonly type: SqlType;
-}
-
-/** Thrown by synchronous code that needs a large value after all. Its caller fetches the values and tries again. */
-export class NeedsLargeValues extends Error {
-  override readonly name = 'NeedsLargeValues';
-  /** The columns of the table that it needs. */
-  readonly ordinals: readonly number[];
-
-  constructor(ordinals: Iterable<number>) {
-    super('a large value has not been fetched');
-    this.ordinals = [...ordinals];
-  }
-}
-
-export function hasUnfetched(row: Row | undefined): boolean {
-  if (row !== undefined) for (const datum of row) if (datum instanceof LargeValue) return true;
-  return false;
-}
-
-export function isUnfetchedAt(ordinals: Iterable<number>, row: Row): boolean {
-  for (const ordinal of ordinals) if (row[ordinal] instanceof LargeValue) return true;
-  return false;
 }
 
 export function slotsOf(
@@ -48,7 +28,7 @@ export function slotsOf(
   return Array.from(ordinals, (slot) => ({ slot, type: must(columns[slot]).type }));
 }
 
-/** Replaces the `LargeValue`s at these slots by their values, in place. The rows still mean the same. */
+/** Replaces the `UnfetchedValue`s at these slots by their values, in place. The rows still mean the same. */
 export function* fetchInto(
   reader: Partial<LargeValueReader>,
   rows: readonly Row[],
@@ -58,19 +38,50 @@ export function* fetchInto(
   for (const row of rows) {
     for (const { slot, type } of slots) {
       const datum: unknown = row[slot];
-      if (datum instanceof LargeValue) types.set(datum, type);
+      if (datum instanceof UnfetchedValue) types.set(datum.reference, type);
     }
   }
   if (types.size === 0) return;
   const contents = yield* wait(must(reader.largeValues?.([...types.keys()])));
-  const datums = new Map<unknown, Datum>();
+  const datums = new Map<LargeValue, Datum>();
   for (const [reference, type] of types) {
     const content = asBuffer(must(contents[datums.size]));
     datums.set(reference, contentReaderFor(type)(content, reference.kind));
   }
   for (const row of rows as readonly Datum[][]) {
-    for (const { slot } of slots)
-      if (row[slot] instanceof LargeValue) row[slot] = datums.get(row[slot]) ?? null;
+    for (const { slot } of slots) {
+      const datum = row[slot];
+      if (datum instanceof UnfetchedValue) row[slot] = must(datums.get(datum.reference));
+    }
+  }
+}
+
+/** Rows of one layout that may have unfetched values, and the transaction that can fetch them. */
+export interface OwnedRows {
+  readonly txn: Partial<LargeValueReader>;
+  readonly columns: readonly { readonly type: SqlType }[];
+  readonly rows: readonly Row[];
+}
+
+/**
+ * Runs `compute`, and again after fetching each large value of the rows that it turns out to use. So the caller need not
+ * know which columns a constraint, an index or an error message reads. `compute` must not change any state.
+ */
+export function fetchingOnDemand<T>(owned: OwnedRows, compute: () => T): Steps<T> {
+  return evaluating(() => computedOrFetching(owned, compute));
+}
+
+/** Like `fetchingOnDemand`, for a caller that already runs within `evaluating`. */
+export function computedOrFetching<T>({ txn, columns, rows }: OwnedRows, compute: () => T): T {
+  try {
+    return compute();
+  } catch (error) {
+    if (!(error instanceof NeedsLargeValues)) throw error;
+    const isNeeded = (datum: unknown): boolean =>
+      datum instanceof UnfetchedValue && error.references.some((r) => r.isSame(datum.reference));
+    const slots = slotsOf(columns).filter(({ slot }) => rows.some((row) => isNeeded(row[slot])));
+    if (slots.length === 0) throw error;
+    return suspend(() => fetchInto(txn, rows, slots));
   }
 }
 
@@ -103,7 +114,7 @@ export class LateRows {
       taken.push(row);
       for (const { slot } of this.#slots) {
         const datum: unknown = row[slot];
-        if (datum instanceof LargeValue) bytes += datum.size;
+        if (datum instanceof UnfetchedValue) bytes += datum.reference.size;
       }
     }
     if (this.isEmpty) [this.#rows, this.#next] = [[], 0];

@@ -15,10 +15,9 @@ import type { Row } from '../../types/datum.ts';
 import { codecOf } from '../tables/table-codec.ts';
 import type { RowWriter } from '../tables/table-writer.ts';
 import type { TriggerHost } from './trigger-host.ts';
-import { ordinalsIn } from '../../catalog/partitions/inheritance-tree.ts';
 import { isIdentical } from '../../types/identity.ts';
-import { changedOrdinals, neededByUpdate } from '../tables/needed-values.ts';
-import { fetchInto, hasUnfetched, slotsOf } from '../tables/unfetched-values.ts';
+import { fetchInto, fetchingOnDemand, slotsOf } from '../tables/unfetched-values.ts';
+import { hasUnfetched } from '../../types/unfetched-value.ts';
 
 type Verb = 'updated' | 'deleted';
 
@@ -56,23 +55,11 @@ export class RowChanger {
     return this.hasHooks ? this.#approved(read, given) : this.#completed(read, given);
   }
 
-  #completed(read: RowAsRead, given: Row): Steps<Row> {
-    return hasUnfetched(read.row) || hasUnfetched(given)
-      ? this.#withNeededValues(read, given)
-      : wait(this.#writer.completed(given));
-  }
-
-  /** Fetches the large values that the table's rules need for this update. A trigger may have changed any column. */
-  *#withNeededValues({ key, row }: RowAsRead, given: Row): Steps<Row> {
-    const { table } = this.#writer;
-    const own = this.#writer.codecAt(key).table;
-    const after = given.slice();
-    const ordinals = ordinalsIn(own, table);
-    const changed = changedOrdinals(table, row, after).map((i) => ordinals[i] ?? -1);
-    const needed = neededByUpdate(own, changed);
-    const slots = slotsOf(table.columns).filter(({ slot }) => needed.has(ordinals[slot] ?? -1));
-    yield* fetchInto(this.#txn, [row, after], slots);
-    return this.#writer.completed(after);
+  #completed({ row }: RowAsRead, given: Row): Steps<Row> {
+    const writer = this.#writer;
+    if (!hasUnfetched(row) && !hasUnfetched(given)) return wait(writer.completed(given));
+    const owned = { txn: this.#txn, columns: writer.table.columns, rows: [row, given] };
+    return fetchingOnDemand(owned, () => writer.completed(given, row));
   }
 
   *#approved(read: RowAsRead, given: Row): Steps<Row | undefined> {

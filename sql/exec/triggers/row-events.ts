@@ -73,6 +73,10 @@ export class RowEvents implements RowWatcher {
       : [...listeners, ...this.#triggerListeners()].sort(byName);
   }
 
+  get keepsRows(): boolean {
+    return this.#scope.hasTransitions;
+  }
+
   referencedKeys(rows: readonly Row[]): readonly FencedKey[] {
     const keys: FencedKey[] = [];
     for (const row of rows) {

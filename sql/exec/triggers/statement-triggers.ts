@@ -22,6 +22,7 @@ import type { EventHandler, EventQueue } from './event-queue.ts';
 import { TransitionTable } from './transition-table.ts';
 import type { Transition } from './trigger-host.ts';
 import { ROW_WRITES } from '../scan-tally.ts';
+import { requireFetched } from '../../types/unfetched-value.ts';
 
 /** Describes one data-modifying operation: its target table and the kinds of events that it may cause. */
 export interface TableChange {
@@ -207,10 +208,15 @@ export class ChangeScope {
     return this.#joined[event]?.number ?? -1;
   }
 
+  get hasTransitions(): boolean {
+    return Object.values(this.#joined).some(({ transition }) => transition !== undefined);
+  }
+
   /** Adds a row of `table` to a transition table, converted to the column layout of the statement's target table. */
   capture(table: TableDescriptor, event: TriggerEvent, side: keyof Transition, row: Row): void {
     const transition = this.#joined[event]?.transition;
     if (transition === undefined) return;
+    requireFetched(row);
     const { table: root, tree } = this.change;
     const member = tree && membersById(tree).get(table.id);
     transition[side].add(recordOf(root, member ? rowOfRoot(root, member, row) : row));

@@ -6,9 +6,9 @@
 import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import type { Row } from '../../types/datum.ts';
 import type { LargeSlot } from '../tables/unfetched-values.ts';
-import { hasUnfetched, slotsOf } from '../tables/unfetched-values.ts';
+import { slotsOf } from '../tables/unfetched-values.ts';
 import type { Firing } from './trigger-host.ts';
-import { LargeValue } from '../../../base/kv/value-references.ts';
+import { UnfetchedValue, hasUnfetched, requireFetched } from '../../types/unfetched-value.ts';
 
 const RETURNED = /\breturn\s+(?:new|old|coalesce\s*\(\s*(?:new|old)\s*,\s*(?:new|old)\s*\))\s*;/gi;
 const FIELD = /\b(?:new|old)\s*\.\s*(?:"([^"]+)"|(\w+))(?![\w$"\u0080-\uffff])/gi;
@@ -52,7 +52,14 @@ export function slotsUsedBy(text: Text | undefined, firing: Firing): LargeSlot[]
   );
   const rows = rowsOfFiring(firing);
   const slots = slotsOf(columns, isWhole ? undefined : ordinals).filter(({ slot }) =>
-    rows.some((row) => row[slot] instanceof LargeValue),
+    rows.some((row) => row[slot] instanceof UnfetchedValue),
   );
   return slots.length === 0 ? undefined : slots;
+}
+
+/** Throws `NeedsLargeValues` for the values of `slotsUsedBy`, in a row program, which then reads its row again. */
+export function requireFetchedFor(text: Text | undefined, firing: Firing): void {
+  const slots = slotsUsedBy(text, firing);
+  if (slots !== undefined)
+    requireFetched(rowsOfFiring(firing).flatMap((row) => slots.map(({ slot }) => row[slot])));
 }

@@ -17,7 +17,7 @@ import { codecOf } from '../tables/table-codec.ts';
 import { formOf } from '../../functions/math/exact-floats.ts';
 import { isPlainText } from './texts.ts';
 import { Vector } from './vector.ts';
-import { hasUnfetched } from '../tables/unfetched-values.ts';
+import { hasUnfetched } from '../../types/unfetched-value.ts';
 
 /** A column is decoded once scans need as many of its values as this fraction of the page's rows. */
 const WORTH_DECODING = 1 / 4;

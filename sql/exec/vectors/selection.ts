@@ -55,6 +55,11 @@ export class Selection {
     for (let i = 0; i < this.count; i++) this.places[i] = from + i;
   }
 
+  /** Whether a row of the page has a large value that the read has not fetched. */
+  get mayHaveReferences(): boolean {
+    return must(this.#part).rows.hasReferences;
+  }
+
   /** Whether these rows have taken so much work that the scan should get a chance to yield. */
   get isOverdue(): boolean {
     return stepsDone() >= this.#endSteps;

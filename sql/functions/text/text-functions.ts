@@ -31,7 +31,6 @@ import type { ReadContext } from '../../types/format-context.ts';
 import { must } from '../../../base/assert.ts';
 import { findText, splitText } from '../../types/text/find-text.ts';
 import { simplyCapitalized } from './letter-case.ts';
-import { LargeValue } from '../../../base/kv/value-references.ts';
 
 /**
  * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.
@@ -574,7 +573,6 @@ export const TEXT_FUNCTIONS: readonly FunctionEntry[] = [
   ...VARIADIC,
 ];
 
-/** A large value need not have been fetched for this (unread-columns.ts). */
-function byteLength(value: string | Uint8Array | LargeValue): number {
-  return value instanceof LargeValue ? value.size : Buffer.byteLength(value);
+function byteLength(value: string | Uint8Array): number {
+  return Buffer.byteLength(value);
 }

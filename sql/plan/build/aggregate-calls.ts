@@ -18,6 +18,8 @@ import type { Row } from '../../types/datum.ts';
 import { INT4, isIntegerType } from '../../types/sql-type.ts';
 import { compileSortKeys } from './sort-keys.ts';
 import { withCollationAs } from '../../algebra/collated.ts';
+import { compileCopy } from '../../compile/compile-scalar.ts';
+import { countedColumnOf } from '../../algebra/content-uses.ts';
 
 type Call = Omit<AggregateCallRel, 'column'>;
 
@@ -33,7 +35,8 @@ export function compileCall(
   const { aggregate } = call;
   const { ofSorted, finish } = aggregate;
   const direct = compileDirect(call, ofGroup);
-  const args = call.args.map((arg) => env.compile(arg));
+  const counted = countedColumnOf(call);
+  const args = counted ? [compileCopy(counted, env)] : call.args.map((arg) => env.compile(arg));
   const numbers = numbersOf(call, env);
   const decimalSlot = numbers && decimalSlotOf(call, env);
   const filter = call.filter && env.compile(call.filter);

@@ -22,7 +22,7 @@ import {
 import type { BinaryOperator } from '../../functions/function-types.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { CompileEnv } from '../../compile/compile-scalar.ts';
-import { compileColumn, compileScalar } from '../../compile/compile-scalar.ts';
+import { compileCopy, compileScalar } from '../../compile/compile-scalar.ts';
 import { keyType, matchKeyFor } from './equi-keys.ts';
 import type { Frame } from '../frame.ts';
 import { subqueryFrame } from '../frame.ts';
@@ -99,7 +99,7 @@ export function subplanFrames(
   { outer }: Subplan,
   env: CompileEnv,
 ): (row: Row, frame: Frame) => Frame {
-  const columns = outer.columns.map((column) => compileColumn(column, env));
+  const columns = outer.columns.map((column) => compileCopy(column, env));
   return (row, frame) => {
     const values = columns.length === 0 ? NO_ROW : columns.map((column) => column(row, frame));
     return subqueryFrame(frame, values);

@@ -28,6 +28,7 @@ import type { RowUpdate } from '../../exec/tables/batch-update.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import { TableWriter } from '../../exec/tables/table-writer.ts';
+import type { Row } from '../../types/datum.ts';
 import type { Frame } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { Changed, TargetSlots } from './change-rows.ts';
@@ -37,6 +38,8 @@ import { Returned, assigned, columnsOf, replaced, targetRows } from './change-ro
 import { deleteRows } from './delete-rows.ts';
 import { updateRows } from './update-rows.ts';
 import { withOutcome } from './row-outcome.ts';
+import { computedOrFetching } from '../../exec/tables/unfetched-values.ts';
+import { txnOf } from '../frame.ts';
 
 /** A `dense` change is streamed, and changes every row of one span. */
 export type Batching = 'none' | 'batched' | 'streamed' | 'dense';
@@ -172,11 +175,21 @@ class BatchUpdater {
     const { target, set } = this.#work;
     const writer = this.#writer;
     this.#meter.reset();
+    const [txn, { columns }] = [txnOf(this.#frame), writer.table];
+    /** The old and the assigned row. They outlive a wait, which fetches values into them. */
+    let rows: readonly [Row, Row] | undefined;
+    const checked = (): Row => {
+      const [before, given] = must(rows);
+      const after = writer.completed(given, before);
+      writer.checkRow(after, 'update', before);
+      return after;
+    };
     return evaluatingWhile(() => {
       const row = must(batch[from + updates.length]);
-      const before = columnsOf(row, target);
-      const after = writer.completed(assigned(before, set, row, this.#frame));
-      writer.checkRow(after, 'update');
+      const before = rows?.[0] ?? columnsOf(row, target);
+      rows ??= [before, assigned(before, set, row, this.#frame)];
+      const after = computedOrFetching({ txn, columns, rows }, checked);
+      rows = undefined;
       updates.push({ key: row[target.key] as Key, before, after: this.#meter.add(after) });
       return from + updates.length < batch.length && !this.#meter.isFull;
     }, this.#yielder);

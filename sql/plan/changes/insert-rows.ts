@@ -46,12 +46,8 @@ import {
   readsPreStatementState,
   transactionOf,
 } from './change-rows.ts';
-import {
-  type LargeSlot,
-  fetchInto,
-  hasUnfetched,
-  isUnfetchedAt,
-} from '../../exec/tables/unfetched-values.ts';
+import { type LargeSlot, fetchInto } from '../../exec/tables/unfetched-values.ts';
+import { hasUnfetched } from '../../types/unfetched-value.ts';
 
 export interface InsertWork {
   /** The value of each column. Undefined for the hidden row id, which is generated. */
@@ -351,8 +347,6 @@ class Inserter {
     );
     const value = found && (found.value ?? (yield* wait(reads.get(found.key, codec.keyFence))));
     const before = found && value && this.#writer.rowOf({ key: found.key, value });
-    if (before && isUnfetchedAt(update?.fetched.map(({ slot }) => slot) ?? [], before))
-      return undefined;
     return yield* evaluating(() => {
       if (before === undefined || update === undefined) return this.#guessReturned(row, copy);
       const both = [...before, ...row];

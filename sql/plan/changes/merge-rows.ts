@@ -198,7 +198,7 @@ class Merger {
   #guessClaim({ row, rule: { step } }: Chosen, copy: Frame): Claim | undefined {
     if (step.kind !== 'update' || !step.isMoving) return undefined;
     const before = columnsOf(row, this.#work.target);
-    const after = this.#writer.completed(guessAssigned(before, step.set, row, copy));
+    const after = this.#writer.completed(guessAssigned(before, step.set, row, copy), before);
     return claimOfUpdate(this.#writer, must(this.#keyOf(row)), before, after);
   }
 

@@ -13,7 +13,7 @@ import { evaluating } from '../../exec/evaluation-wait.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowShape } from '../../exec/constraints/constraint-details.ts';
 import { rowDetail } from '../../exec/constraints/constraint-details.ts';
-import { fetchInto, hasUnfetched, slotsOf } from '../../exec/tables/unfetched-values.ts';
+import { fetchingOnDemand } from '../../exec/tables/unfetched-values.ts';
 
 export interface CompiledPolicy {
   readonly check: PolicyCheck;
@@ -47,8 +47,9 @@ export function* enforcePolicies(
     if (yield* evaluating(() => condition(row, frame) === true)) continue;
     if (check.isOfView !== true) throw policyViolation(check);
     if (check.subject === 'row in conflict') throw notVisible(check.table);
-    if (hasUnfetched(row)) yield* fetchInto(txnOf(frame), [row], slotsOf(shape.table.columns));
-    throw viewViolation(check.table, rowDetail(shape.table, row, frame.ctx, shape));
+    const owned = { txn: txnOf(frame), columns: shape.table.columns, rows: [row] };
+    const detail = (): string | undefined => rowDetail(shape.table, row, frame.ctx, shape);
+    throw viewViolation(check.table, yield* fetchingOnDemand(owned, detail));
   }
 }
 

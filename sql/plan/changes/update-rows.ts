@@ -112,7 +112,7 @@ function assignedKeys(
       const row = rows.peek(at);
       if (row === undefined) return undefined;
       const before = columnsOf(row, target);
-      const after = writer.completed(guessAssigned(before, set, row, copy));
+      const after = writer.completed(guessAssigned(before, set, row, copy), before);
       return claimOfUpdate(writer, row[target.key] as Key, before, after);
     },
   });

@@ -34,12 +34,11 @@ import { jsonReplacer } from '../../compile/scalar-codec.ts';
 import { FRAGMENT_FORMAT } from '../fragments/fragment-codec.ts';
 import { compileSortKeys } from '../build/sort-keys.ts';
 import { COPIED_BYTES_PER_STEP, checkedBytes, compared, meteredReviver } from './filter-work.ts';
-import { hasUnfetched } from '../../exec/tables/unfetched-values.ts';
 import type { ValueReader } from '../../../base/kv/read-filter.ts';
-import { LargeValue } from '../../../base/kv/value-references.ts';
 import { lazy } from '../../../base/lazy.ts';
 import { contentUsesOf } from '../../algebra/content-uses.ts';
 import { contentReaderFor } from '../../rowcodec/row-value-read.ts';
+import { UnfetchedValue, hasUnfetched } from '../../types/unfetched-value.ts';
 
 const FORMAT = 1;
 const READ_FILTER_BYTES_MAX = 16 << 10;
@@ -176,14 +175,15 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
       const isWhole = !hasUnfetched(row);
       for (const { slot, type } of isWhole ? [] : valueColumns) {
         const datum: unknown = row[slot];
-        if (!(datum instanceof LargeValue) || !compares().has(slot)) continue;
-        spend(datum.size / COPIED_BYTES_PER_STEP);
-        const content = read?.(datum);
+        if (!(datum instanceof UnfetchedValue) || !compares().has(slot)) continue;
+        const { reference } = datum;
+        spend(reference.size / COPIED_BYTES_PER_STEP);
+        const content = read?.(reference);
         if (content === undefined) return undefined;
-        row[slot] = contentReaderFor(type)(asBuffer(content), datum.kind);
+        row[slot] = contentReaderFor(type)(asBuffer(content), reference.kind);
       }
       for (const datum of row)
-        if (isWhole || !(datum instanceof LargeValue))
+        if (isWhole || !(datum instanceof UnfetchedValue))
           spend(checkedBytes(datum) / COPIED_BYTES_PER_STEP);
       for (const condition of conditions) if (condition(row, frame) !== true) return false;
       return keys.length === 0 || isWithinCutoff(row);

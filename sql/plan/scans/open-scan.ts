@@ -89,7 +89,8 @@ export function openScan(
       site,
       countReads,
       filter: indexFilter ?? own,
-      conditions: conditions && (() => conditions(frame, sieve)),
+      conditions: conditions?.bind(undefined, frame),
+      sieve,
     };
     operator =
       whole === undefined || (expectedRows !== undefined && expectedRows <= MANY_ROWS)

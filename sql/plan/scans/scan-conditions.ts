@@ -13,15 +13,14 @@ import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
 import { predicateIn } from '../../compile/row-env.ts';
-import type { RuntimeFilter } from '../../exec/vectors/row-tests.ts';
-import { narrowingBy, adaptiveFilter } from '../../exec/vectors/row-tests.ts';
+import { narrowingBy } from '../../exec/vectors/row-tests.ts';
 import type { Narrow } from '../../exec/vectors/selection.ts';
 
 /**
  * Returns the filters for one execution, in evaluation order. `sieve` is the runtime filter of the operator that
  * consumes the rows.
  */
-export type ScanConditions = (frame: Frame, sieve: RuntimeFilter | undefined) => readonly Narrow[];
+export type ScanConditions = (frame: Frame, sieve: Narrow | undefined) => readonly Narrow[];
 
 interface Condition {
   readonly slots: readonly number[];
@@ -42,7 +41,7 @@ export function scanConditions(conjuncts: readonly Scalar[], env: RowEnv): ScanC
   return (frame, sieve) => {
     const conditions = (compiled ??= conjuncts.map((conjunct) => conditionOf(conjunct, env)));
     return PHASES.flatMap((turn) => {
-      if (turn === 'sieve') return sieve === undefined ? [] : [adaptiveFilter(sieve)];
+      if (turn === 'sieve') return sieve === undefined ? [] : [sieve];
       return conditions.filter((each) => each.turn === turn).map((each) => narrowIn(each, frame));
     });
   };

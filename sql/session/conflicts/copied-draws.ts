@@ -14,7 +14,7 @@ import { UNIX_EPOCH_DAYS, daysFromCivil } from '../../types/datetime/calendar.ts
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import { textEncoderFor } from '../../types/text-format.ts';
 import type { SequenceDraws } from './draws.ts';
-import { LargeValue } from '../../../base/kv/value-references.ts';
+import { UnfetchedValue } from '../../types/unfetched-value.ts';
 
 /** Limit on the rows that are examined for one column. */
 const EXAMINED_BYTES_MAX = 256 << 10;
@@ -49,7 +49,7 @@ export function* writtenTexts(
         if (bytesLeft <= 0) return undefined;
         const datum = value && (read({ key, value })[ordinal] ?? null);
         // An unfetched value was stored by an earlier transaction.
-        if (datum !== null && !(datum instanceof LargeValue))
+        if (datum !== null && !(datum instanceof UnfetchedValue))
           texts.push(print(datum, DEFAULT_FORMAT));
         if (column.type.name === 'bytea' && datum instanceof Uint8Array)
           texts.push(Buffer.from(datum).toString('latin1'));

@@ -38,8 +38,7 @@ import type { SessionContext } from '../state/session-context.ts';
 import { withNames } from './binding.ts';
 import { SessionState } from '../state/session-state.ts';
 import { noSession } from '../../compile/fold-context.ts';
-import { type LargeSlot, NeedsLargeValues } from '../../exec/tables/unfetched-values.ts';
-import { slotsUsedBy } from '../../exec/triggers/trigger-fields.ts';
+import { requireFetchedFor } from '../../exec/triggers/trigger-fields.ts';
 
 /** A row program does not yield, so each of its triggers may run only this many instructions. */
 const INSTRUCTIONS_MAX = 500;
@@ -96,19 +95,19 @@ class ProgramTriggers implements RowTriggerHost, RoutineHost {
   *evaluateWhen(trigger: TriggerDescriptor, firing: Firing): Steps<boolean> {
     const condition = yield* CONDITIONS.bind(this.#ctx, firing.table, trigger);
     if (!isBuiltIn(condition)) noSession();
-    requireFetched(slotsUsedBy(trigger.when, firing));
+    requireFetchedFor(trigger.when, firing);
     return yield* evaluateCondition(condition.value, firing, this.evalContext);
   }
 
   *fire(trigger: TriggerDescriptor, firing: Firing): Steps<Row | undefined> {
     if (typeof trigger.routine === 'string') {
-      requireFetched(slotsUsedBy(undefined, firing));
+      requireFetchedFor(undefined, firing);
       const builtIn = must(TRIGGER_FUNCTIONS.get(trigger.routine));
       return yield* evaluating(() => builtIn.run({ ...firing, trigger }, this.evalContext));
     }
     const routine = yield* this.#routine(trigger.routine, trigger.routineVersion);
     if (routine.settings.length > 0) noSession();
-    requireFetched(slotsUsedBy(routine, firing));
+    requireFetchedFor(routine, firing);
     const activation = triggerActivation(this, routine, trigger, firing);
     yield* activation.run();
     return returnedRow(activation, firing);
@@ -171,8 +170,4 @@ class ProgramTriggers implements RowTriggerHost, RoutineHost {
   readonly cursorName = noSession;
   readonly closeCursor = noSession;
   readonly callStack = noSession;
-}
-
-function requireFetched(unfetched: readonly LargeSlot[] | undefined): void {
-  if (unfetched !== undefined) throw new NeedsLargeValues(unfetched.map(({ slot }) => slot));
 }

@@ -17,6 +17,9 @@ import { defaultSqlOf } from '../../catalog/types/embedded-types.ts';
 import { domainChecksOf } from '../../compile/domain-checks.ts';
 import type { CatalogContext, SessionWith } from '../state/session-context.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
+import { compiledChecks } from '../../exec/tables/row-entries.ts';
+import { checksOf } from '../../compile/table-checks.ts';
+import { frameOf } from '../../compile/frame.ts';
 
 export function relatedTables(
   ctx: CatalogContext &
@@ -51,12 +54,7 @@ export function relatedTables(
     referrerFilter,
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),
-      ...table.checks
-        .filter(({ isNotEnforced }) => !isNotEnforced)
-        .map((check) => ({
-          name: check.name,
-          holds: planner.check(table, check, evalContext),
-        })),
+      ...compiledChecks(checksOf(table), frameOf(evalContext)),
     ],
     defaultOf(column: ColumnDescriptor, evalContext: EvalContext): Datum {
       const sql = defaultSqlOf(column);

@@ -1,5 +1,4 @@
 /** Implements `Cluster.findRaces`: records what a function's transactions do, and describes the races among them. */
-import { hasUnfetched } from '../../../sql/exec/tables/unfetched-values.ts';
 import { shortenStatement } from '../../../base/shorten-statement.ts';
 import { codecOf } from '../../../sql/exec/tables/table-codec.ts';
 import { encodeText } from '../../../sql/types/text-format.ts';
@@ -9,6 +8,7 @@ import { findingsIn } from './analysis.ts';
 import type { Write } from './history.ts';
 import type { RaceRecorder, Recording } from './recorder.ts';
 import { BYTES_MAX, EVENTS_MAX } from './recorder.ts';
+import { hasUnfetched } from '../../../sql/types/unfetched-value.ts';
 
 const STATEMENT_SHOWN_MAX = 500;
 const VALUE_SHOWN_MAX = 60;
