@@ -67,7 +67,7 @@ export function* runCall(
   const compiled = args.map((arg) => compileIn(arg, []));
   // The arguments may draw values before the routine starts (TXN-42).
   if (ctx.block?.txn.hasDeferred === true) yield* endDeferral(ctx);
-  const result = yield* perform(ctx, call, mode, () => {
+  const result = yield* perform(ctx, call, job, mode, () => {
     const frame = frameOf(new SessionEvalContext(ctx), bound.parameters);
     return evaluating(() => compiled.map((arg) => arg(NO_ROW, frame)));
   });
@@ -89,13 +89,14 @@ export function* runDo(ctx: SessionContext, job: Job, statement: Do, mode: RunMo
   } catch (error) {
     throw placedInBody(error, job.text, statement.body);
   }
-  yield* perform(ctx, call, mode, () => wait([]));
+  yield* perform(ctx, call, job, mode, () => wait([]));
   return 'DO';
 }
 
 function* perform(
   ctx: SessionContext,
   call: RoutineCall,
+  { portal }: Job,
   { isAlone }: RunMode,
   args: () => Steps<readonly Datum[]>,
 ): Steps<Datum> {
@@ -103,7 +104,8 @@ function* perform(
   // After a replay, the statement runs again in the block that it has begun.
   const isRerun =
     block?.isExplicit === false && block.log?.statements.length === 0 && block.log.replays > 0;
-  const mayCommit = isAlone && (block === undefined || isRerun);
+  // In the extended protocol, the Sync that would show the statement to be alone may not have arrived yet.
+  const mayCommit = (isAlone || portal !== undefined) && (block === undefined || isRerun);
   ctx.ensureBlock();
   if (!ctx.routines.isRunning) ctx.sequences.begin(sequenceNames(ctx));
   ctx.advisory.beginStatement();

@@ -54,3 +54,33 @@ it('restores the savepoints of earlier messages for every retry', async () => {
   await session.simpleQuery('INSERT INTO t VALUES (1); RELEASE s; COMMIT', sink);
   expect(sink.results.map(({ tag }) => tag)).toEqual(['INSERT 0 1', 'RELEASE', 'COMMIT']);
 });
+
+it.each(['CALL two_steps()', 'DO $$ BEGIN CALL two_steps(); END $$'])(
+  'lets %s commit before its Sync has arrived, and never repeats that commit',
+  async (text) => {
+    const harness = makeHarness();
+    const session = await harness.open();
+    const sink = new CollectingSink(() => session.format());
+    await session.simpleQuery(
+      `CREATE TABLE t (n int); CREATE PROCEDURE two_steps() LANGUAGE plpgsql AS $$ BEGIN
+        INSERT INTO t VALUES (1); COMMIT; INSERT INTO t VALUES (2);
+      END $$`,
+      sink,
+    );
+    const executeAhead = async (sql: string): Promise<void> => {
+      await session.parse('', sql, []);
+      session.bind('', '', []);
+      await session.execute('', 0, false, sink);
+    };
+    await executeAhead(text);
+    await session.sync();
+    // This conflict meets the routine's last transaction, which the Sync commits.
+    await executeAhead(text);
+    await executeAhead('INSERT INTO t SELECT count(*) FROM t');
+    await (await harness.open()).simpleQuery('INSERT INTO t VALUES (3)', sink);
+    await expect(async () => session.sync()).rejects.toMatchObject({ sqlState: '40001' });
+    sink.results.length = 0;
+    await session.simpleQuery('SELECT n FROM t ORDER BY n', sink);
+    expect(sink.results[0]?.rows.join()).toBe('1,1,2,3');
+  },
+);
