@@ -620,9 +620,10 @@ export interface SessionTxn extends KvTxn {
   tableUses(): readonly TableUse[];
   /**
    * Returns a stable view for reading, which does not see the writes that the transaction makes after this call. It
-   * must see those of deferred statements, so they run first (TXN-34).
+   * must see those of deferred statements, so they run first (TXN-34). With `tables`, the view is valid only for
+   * those, and the statements of other tables stay deferred.
    */
-  view(): MaybePromise<KvReads>;
+  view(tables?: readonly TableFence[]): MaybePromise<KvReads>;
   /** With `isBulk`, the rows stay packed and are stored as an extent even if the transaction is still small. */
   putPacked(part: PackedPart, table: TableFence | undefined, isBulk?: boolean): MaybePromise<void>;
   /**

@@ -283,8 +283,10 @@ export abstract class ReadingTxn {
     };
   }
 
-  view(): MaybePromise<KvReads> {
-    return thenMaybe(this.flush('any'), (): KvReads => {
+  view(tables?: readonly TableFence[]): MaybePromise<KvReads> {
+    const due = tables?.find((table) => this.footprint.deferred.needsFlush(table));
+    if (due !== undefined) return thenMaybe(this.flush(due), () => this.view(tables));
+    return thenMaybe(tables === undefined ? this.flush('any') : undefined, (): KvReads => {
       let { writes } = this.footprint;
       const { seq } = writes;
       // The write buffer is copied only once there are later writes.

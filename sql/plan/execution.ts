@@ -39,8 +39,13 @@ export interface Execution extends SpeculativePorts {
   txn: KvTxn | undefined;
   /** Called whenever a scan of current rows is opened. `describe` is the same function for each execution. */
   onScan?: ((describe: () => FilteredScan, frame: Frame) => void) | undefined;
-  /** The source of the statement's table reads. If absent, reads see the transaction's current state. */
+  /** The view that scans read (statement-view.ts). If absent, they see the transaction's current state. */
   reads?: KvReads | undefined;
+  /**
+   * True if other code may write rows or change settings while the plan is open: a routine, a trigger, `set_config`,
+   * or a later statement. `reads` is then set, and is valid for all tables.
+   */
+  isInterleaved?: boolean;
   /** Whether scans run at the leaders of their ranges (see fragments/distribute-scan.ts). The default is 'never'. */
   readonly spreading?: DistributionMode;
   /** Set in a rerun of an ordinary role. Its filters then say whether they have only exposed rows (exposure.ts). */
@@ -81,4 +86,9 @@ export interface Execution extends SpeculativePorts {
   /** Buffers the inserted rows to write them later. Set only for a plan with `isBareInsert`. */
   hold?: ((writer: RowWriter, rows: readonly Row[]) => void) | undefined;
   readonly related: RelatedTables;
+}
+
+/** Returns the view that the statement's non-volatile routines read, if it may run any. */
+export function routineReadsOf({ isInterleaved, reads }: Execution): KvReads | undefined {
+  return isInterleaved === true ? reads : undefined;
 }

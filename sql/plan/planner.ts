@@ -58,6 +58,7 @@ import type { Frame } from './frame.ts';
 import { rootFrame } from './frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import { evaluateIn } from '../compile/row-env.ts';
+import { locksBesideWrites, viewedTablesOf } from './statement-view.ts';
 import { PlanOutline, explained } from './explain/explained.ts';
 import { PlanBuilder } from './plan-builder.ts';
 import { commandTagPrefix } from './programs/change-program.ts';
@@ -275,6 +276,7 @@ function* planQuery(
     isReadOnly: !changes && !locks && !someInRel(rel, writesState),
     parents: parentsIn(secured),
     hasChangesWithin: changes,
+    viewedTables: viewedTablesOf(rel),
     isBareInsert: false,
     mayPresume: false,
     calls: ctx.routineCalls,
@@ -525,7 +527,8 @@ function* planChange(
   const table = tableOf(change);
   const isAlone = relsIn(rel).filter((part) => part.kind === 'change').length === 1;
   const changes = !isAlone || change.kind === 'merge';
-  builder.found.hasChangesWithin = changes;
+  const tracksWrites = changes || locksBesideWrites(change);
+  builder.found.hasChangesWithin = tracksWrites;
   builder.found.isUnread = unreadColumns(rel, []);
   const node = buildChange(builder, change);
   yield STAGE_ROWS;
@@ -571,6 +574,7 @@ function* planChange(
     isReadOnly: false,
     parents: parentsIn(whole),
     hasChangesWithin: changes,
+    viewedTables: viewedTablesOf(rel),
     isLatestRead: false,
     isBareInsert,
     mayPresume:
@@ -602,7 +606,7 @@ function* planChange(
     choosePartition: partitionChoiceOf(ctx, rel),
     open: (execution) =>
       checkingViews(ctx, execution, () =>
-        openChange(node, change, execution, changes ? shared.values() : undefined),
+        openChange(node, change, execution, tracksWrites ? shared.values() : undefined),
       ),
     explain: (how) => explained(root, how, ineligibility && INELIGIBLE[ineligibility]),
     outline,

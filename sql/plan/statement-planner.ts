@@ -104,8 +104,10 @@ export interface Plan {
   readonly parents: readonly number[];
   /** True if the statement changes or locks only rows of temporary tables. */
   readonly changesOnlyTemporary: boolean;
-  /** True for MERGE and for data-modifying CTEs. Tables must then be read as they were when the statement began. */
+  /** True for MERGE and for data-modifying CTEs. */
   readonly hasChangesWithin: boolean;
+  /** The tables that the statement must read through a view that hides its own writes (statement-view.ts). */
+  readonly viewedTables: readonly TableFence[];
   /** True for an INSERT into one table that reads no table, returns no rows and needs no follow-up work. */
   readonly isBareInsert: boolean;
   /** True if the operators may presume their checks when the statement is a whole transaction (TXN-34). */

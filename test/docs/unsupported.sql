@@ -218,9 +218,6 @@ UPDATE w SET n = 1;
 -- `ctid` in `ON CONFLICT DO UPDATE`
 INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET s = t.ctid::text;
 
--- `RETURNING ctid` with a subquery, on a table with partitions or children
-UPDATE p SET n = 1 RETURNING ctid, (SELECT max(n) FROM t);
-
 -- # Tables, indexes and statistics
 
 -- `CREATE STATISTICS` on an expression

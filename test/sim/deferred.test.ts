@@ -84,6 +84,15 @@ describe('a deferred update of a contended row', () => {
     expect(await at.all(here, ['SELECT v FROM t ORDER BY k'])).toEqual(['SELECT 3 30 0 6']);
   });
 
+  it('stays deferred while a change reads other tables', async () => {
+    const { at, clients } = await start(2);
+    const [, one] = clients;
+    await at.all(one, ['CREATE TABLE u (n int)']);
+    const copy = 'INSERT INTO u SELECT count(*) FROM u';
+    const counted = await at.counted(at.others[0], () => at.all(one, ['BEGIN', add(1, 5), copy]));
+    expect(counted).toMatchObject({ changesDeferred: 1, rangeLocksLocal: 0, rangeLocksRemote: 0 });
+  });
+
   it.each([
     ['a change of a setting', ["SELECT set_config('app.v', v::text, true) FROM t WHERE k = 1"]],
     ['a WITH query that writes', [`WITH w AS (INSERT INTO u VALUES (1)) ${read(1)}`]],
@@ -95,6 +104,7 @@ describe('a deferred update of a contended row', () => {
         'TABLE u',
       ],
     ],
+    ['the subquery of a change', [`INSERT INTO u VALUES (1) RETURNING (${read(1)})`]],
     ['a cursor', [`DECLARE c CURSOR FOR ${read(1)}`, add(1, 1), 'FETCH c']],
     ['a locking cursor', [`DECLARE c CURSOR FOR ${read(1)} FOR UPDATE`, 'FETCH c']],
   ])('is visible to %s', async (_, texts) => {

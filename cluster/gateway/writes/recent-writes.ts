@@ -44,7 +44,10 @@ interface Backlog {
 export class RecentWrites {
   count = 0;
   sizeBytes = 0;
+  #seqMin = Infinity;
   #seqMax = 0;
+  /** Reads skip the versions above this number. It is finite only in a result of `viewAt`. */
+  #seqVisible = Infinity;
   #sorted = new SortedMap<Version>();
   #backlogs: Map<Key | undefined, Backlog> | undefined;
 
@@ -69,7 +72,7 @@ export class RecentWrites {
       if (key > backlog.last) return undefined;
       this.#merge(backlog);
     }
-    return this.#sorted.get(key)?.value;
+    return versionAt(this.#sorted.get(key), this.#seqVisible)?.value;
   }
 
   touches({ start, end }: Span): boolean {
@@ -93,17 +96,25 @@ export class RecentWrites {
     if (!this.touches(span)) return undefined;
     const leaves = this.#sorted.state();
     const position = positionOf(leaves, span.start);
-    const current = (): Version | undefined => leaves[position.leaf]?.values[position.index];
+    let version: Version | undefined;
+    const settle = (): Key | undefined => {
+      for (;;) {
+        const newest = leaves[position.leaf]?.values[position.index];
+        if (newest === undefined || newest.key >= span.end) return undefined;
+        version = versionAt(newest, this.#seqVisible);
+        if (version !== undefined) return version.key;
+        moveNext(leaves, position);
+      }
+    };
     const source = {
-      key: current()?.key,
-      value: () => current()?.value ?? null,
+      key: settle(),
+      value: () => version?.value ?? null,
       advance: () => {
         moveNext(leaves, position);
-        const key = current()?.key;
-        source.key = key !== undefined && key < span.end ? key : undefined;
+        source.key = settle();
       },
     };
-    return source;
+    return source.key === undefined ? undefined : source;
   }
 
   /** Returns the newest version of every key. */
@@ -113,24 +124,42 @@ export class RecentWrites {
     return this.#sorted.state();
   }
 
-  /** Returns a copy without the writes above sequence number `seq`. */
-  upTo(seq: number): RecentWrites {
-    // The other backlogs have nothing to copy.
+  /**
+   * Returns the writes up to sequence number `seq`, for `get` and `sourceIn` only. It shares the map instead of copying
+   * it, because each statement of a long transaction may take a view.
+   */
+  viewAt(seq: number): RecentWrites {
+    const view = this.#seqMin > seq ? new RecentWrites() : this.#sharedUpTo(seq);
+    view.#seqVisible = seq;
+    return view;
+  }
+
+  /** Returns a copy that has at least the writes up to `seq`. */
+  #sharedUpTo(seq: number): RecentWrites {
+    this.#mergeUpTo(seq);
+    const copy = new RecentWrites();
+    copy.#sorted = SortedMap.from(this.#sorted.state());
+    copy.#seqMin = this.#seqMin;
+    copy.#seqMax = this.#seqMax;
+    copy.count = this.count;
+    copy.sizeBytes = this.sizeBytes;
+    return copy;
+  }
+
+  #mergeUpTo(seq: number): void {
     for (const backlog of this.#backlogs?.values() ?? [])
       if ((backlog.writes[0]?.seq ?? Infinity) <= seq) this.#merge(backlog);
+  }
+
+  /** Returns a copy without the writes above sequence number `seq`. */
+  upTo(seq: number): RecentWrites {
+    if (this.#seqMax <= seq) return this.#sharedUpTo(seq);
+    this.#mergeUpTo(seq);
     const copy = new RecentWrites();
-    if (this.#seqMax <= seq) {
-      copy.#sorted = SortedMap.from(this.#sorted.state());
-      copy.#seqMax = this.#seqMax;
-      copy.count = this.count;
-      copy.sizeBytes = this.sizeBytes;
-      return copy;
-    }
     const kept: Version[] = [];
     for (const { values } of this.#sorted.state()) {
       for (const newest of values) {
-        let version: Version | undefined = newest;
-        while (version !== undefined && version.seq > seq) version = version.older;
+        let version = versionAt(newest, seq);
         if (version !== undefined) kept.push(version);
         for (; version !== undefined; version = version.older) copy.#charge(version);
       }
@@ -140,6 +169,7 @@ export class RecentWrites {
   }
 
   #charge({ key, value, seq }: Version): void {
+    if (seq < this.#seqMin) this.#seqMin = seq;
     if (seq > this.#seqMax) this.#seqMax = seq;
     this.count++;
     this.sizeBytes += key.length + (value?.length ?? 0) + WRITE_OVERHEAD_BYTES;
@@ -164,6 +194,12 @@ export class RecentWrites {
     backlog.writes = [];
     backlog.isSorted = true;
   }
+}
+
+function versionAt(newest: Version | undefined, seq: number): Version | undefined {
+  let version = newest;
+  while (version !== undefined && version.seq > seq) version = version.older;
+  return version;
 }
 
 function link(version: Version, older: Version): void {

@@ -61,6 +61,11 @@ export class WriteBuffer {
    */
   #packedKeys: KeyFilter | undefined;
   #seq = 0;
+  /**
+   * True from a copy that closed the tails until the next freeze. Single writes start no tail meanwhile. A loop of
+   * statements that each take a copy would otherwise leave one tiny run for each.
+   */
+  #wereTailsCut = false;
 
   constructor(room: SpillOptions) {
     this.#spill = room;
@@ -105,7 +110,7 @@ export class WriteBuffer {
 
   set(key: Key, value: Uint8Array | null): void {
     const seq = ++this.#seq;
-    if (this.isLarge && this.#tryAppend(key, value, seq)) return;
+    if (this.isLarge && !this.#wereTailsCut && this.#tryAppend(key, value, seq)) return;
     this.#recent.add(key, value, seq);
     if (this.#recent.sizeBytes > bulkSizes.runBytes) this.#freeze();
   }
@@ -182,12 +187,9 @@ export class WriteBuffer {
 
   /** Drops every write with a sequence number above `seq`. */
   rollbackTo(seq: number): void {
-    if (seq !== this.#seq) this.#keepUpTo(seq);
-  }
-
-  #keepUpTo(seq: number): void {
+    if (seq === this.#seq) return;
     this.#recent = this.#recent.upTo(seq);
-    this.#runs = this.#runs.map((run) => run.upTo(seq)).filter((run) => !run.isEmpty);
+    this.#runs = runsUpTo(this.#runs, seq);
     this.#runBytes = this.#runs.reduce((sum, run) => sum + run.sizeBytes, 0);
     this.#tails = this.#tails
       .map(({ prefix, run }) => ({
@@ -200,12 +202,12 @@ export class WriteBuffer {
 
   /** Returns a copy, for reading only, with the writes up to sequence number `seq`. */
   upTo(seq: number): WriteBuffer {
+    this.#wereTailsCut ||= this.#tails.length > 0;
     this.#closeTails();
     const copy = new WriteBuffer(this.#spill);
-    copy.#recent = this.#recent;
-    copy.#runs = [...this.#runs];
+    copy.#recent = this.#recent.viewAt(seq);
+    copy.#runs = runsUpTo(this.#runs, seq);
     copy.#packedKeys = this.#packedKeys;
-    copy.#keepUpTo(seq);
     copy.#seq = seq;
     return copy;
   }
@@ -306,6 +308,7 @@ export class WriteBuffer {
     }
     this.#addRun(run);
     this.#recent = new RecentWrites();
+    this.#wereTailsCut = false;
   }
 
   #notePacked(hash: number): void {
@@ -323,6 +326,10 @@ export class WriteBuffer {
     this.#runs.push(run);
     this.#runBytes += run.sizeBytes;
   }
+}
+
+function runsUpTo(runs: readonly WriteRun[], seq: number): WriteRun[] {
+  return runs.map((run) => run.upTo(seq)).filter((run) => !run.isEmpty);
 }
 
 /** Keeps every version, oldest first, so that a rollback can restore the previous one. */

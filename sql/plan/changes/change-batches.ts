@@ -106,8 +106,9 @@ export function* runDelete(run: Run, work: DeleteWork): Steps<Changed> {
 
 /** Returns the writer if the change may be batched in this execution. */
 function plainWriterOf({ batching, writer, frame }: Run): TableWriter | undefined {
-  const { together, reads } = frame.execution;
-  if (batching === 'none' || (together ?? reads ?? frame.reader) !== undefined) return undefined;
+  const { together, isInterleaved } = frame.execution;
+  if (batching === 'none' || isInterleaved || (together ?? frame.reader) !== undefined)
+    return undefined;
   return writer instanceof TableWriter && !writer.isWatched ? writer : undefined;
 }
 

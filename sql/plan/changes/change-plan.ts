@@ -14,7 +14,7 @@ import type {
 } from '../../algebra/change.ts';
 import type { ChangeRel, Rel, ScanRel } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
-import { columnsIn, hasSubquery, relsIn } from '../../algebra/walk.ts';
+import { columnsIn, hasSubquery, mayBeObserved, relsIn } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import type { Operator } from '../../exec/operator.ts';
@@ -56,8 +56,7 @@ import { checksOf, type TableCheck } from '../../compile/table-checks.ts';
 import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { usesCtid } from '../../binder/ctid-column.ts';
-import { type Member, membersOf, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
-import { notSupported } from '../../errors/sql-error.ts';
+import { membersOf, tablesOf } from '../../catalog/partitions/inheritance-tree.ts';
 import {
   type TableChange,
   concernsTriggers,
@@ -129,8 +128,8 @@ function buildWrites(builder: PlanBuilder, change: Change, named: TableChange): 
   const isWatched = isLinked || concernsTriggers(named);
   const run: ChangeNode['run'] = (frame) => {
     // Triggers that do not fire still order the change among the statement's routines and other changes.
-    const { together, reads } = frame.execution;
-    return isWatched || (table.triggers !== undefined && (together ?? reads) !== undefined)
+    const { together, isInterleaved } = frame.execution;
+    return isWatched || (table.triggers !== undefined && (together !== undefined || isInterleaved))
       ? runWatched(frame)
       : write(frame, writerFor(table, rules, frame, undefined));
   };
@@ -228,14 +227,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
     hasSubqueries: scalarsOfChange(change).some(hasSubquery),
     flushesEachBatch: change.onConflict !== undefined && !isPlainSource(change),
     mayBatchUpserts: mayBatchUpserts(change),
-    isSelfReading:
-      change.policyChecks.some(({ condition }) => hasSubquery(condition)) ||
-      relsIn(change.source).some((rel) => rel.kind === 'scan' && mayShareRows(rel.table, table)),
-    // With ON CONFLICT, the resulting row is known only when it is written, so RETURNING cannot be evaluated early.
-    isReading:
-      change.onConflict === undefined && returning?.some(({ expr }) => hasSubquery(expr)) === true,
   };
-  requireKeyKnown(change.tree, work);
   // An inserted row can only reference other rows. A row that ON CONFLICT updates may also be referenced by others.
   const isLinked = work.conflict === undefined ? checksNewRows(table) : checksKeys(table);
   return {
@@ -245,18 +237,6 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
     isLinked,
     write: (frame, writer) => insertRows(source.open(frame), work, writer, frame),
   };
-}
-
-/** Subqueries make RETURNING run before the row is written, when its key in a partition or child table is unknown. */
-function requireKeyKnown(tree: Member | undefined, work: InsertWork | UpdateWork): void {
-  if (tree === undefined || !work.returnsCtid || !work.isReading) return;
-  throw notSupported(
-    'RETURNING ctid together with a subquery is not supported on a table with partitions or children',
-  );
-}
-
-function mayShareRows(a: TableDescriptor, b: TableDescriptor): boolean {
-  return a.id === b.id || (a.family !== undefined && b.family !== undefined);
 }
 
 function compileConflict(
@@ -295,23 +275,27 @@ function buildUpdate(builder: PlanBuilder, change: UpdateChange): ChangeParts {
   const needed = new Set(scan.columns.map((column) => column.id));
   for (const { expr } of change.set) columnsIn(expr, needed);
   const { source, env, target } = locatedSource(builder, change, needed);
+  const set = compileSet(change.set, env);
   const work: UpdateWork = {
     target,
-    set: compileSet(change.set, env),
+    set,
+    keysBySubquery: set.filter((_, i) => {
+      const assignment = must(change.set[i]);
+      const { expr } = assignment;
+      return (
+        hasSubquery(expr) && !mayBeObserved(expr) && assignsIndexedColumn(scan.table, [assignment])
+      );
+    }),
     policies: compilePolicies(
       change.policyChecks,
       builder.env(scan.columns.map((column) => column.id)),
       rowShapesOf(change).update,
     ),
-    isReading: [
-      ...[...change.set, ...(returning ?? [])].map(({ expr }) => expr),
-      ...change.policyChecks.map(({ condition }) => condition),
-    ].some(hasSubquery),
+    hasSubqueries: scalarsOfChange(change).some(hasSubquery),
     returning: compileReturning(builder, change, source.columns),
     oldSlots: oldSlotsIn(change, source.columns),
     returnsCtid: returning?.some(({ expr }) => usesCtid(expr, scan)) === true,
   };
-  requireKeyKnown(scan.tree, work);
   const { table } = scan;
   // Referenced columns always have a unique index, so an update that changes them also sets `isMoving`.
   const isMoving = assignsIndexedColumn(table, change.set);
@@ -349,7 +333,7 @@ function buildDelete(builder: PlanBuilder, change: DeleteChange): ChangeParts {
   const { source, env, target } = locatedSource(builder, change, needed);
   const work: DeleteWork = {
     target,
-    isReading: returning?.some(({ expr }) => hasSubquery(expr)) === true,
+    hasSubqueries: returning?.some(({ expr }) => hasSubquery(expr)) === true,
     returning: returning && env.compileAllOffloading(returning.map(({ expr }) => expr)),
   };
   const batching = batchingOf(change, source);

@@ -1,10 +1,10 @@
 /**
  * The parts that insert-rows.ts, update-rows.ts, delete-rows.ts and merge-rows.ts share: target rows and RETURNING.
  *
- * Wherever the source could see the statement's own writes, it is read to the end before anything is written, so no row
- * is visited twice (the Halloween problem). RETURNING rows are buffered until the change is complete. If a statement
- * has several changes, all of them read the state from before the statement. A row that one change has written is
- * skipped by the others.
+ * UPDATE and DELETE read their target rows before they write any, so no row is visited twice (the Halloween problem).
+ * All other reads go through the statement's view (statement-view.ts), so the loops here write each row as it comes.
+ * RETURNING rows are buffered until the change is complete. If a statement has several changes, a row that one has
+ * written is skipped by the others.
  */
 import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
@@ -131,11 +131,6 @@ export function* targetRows(
     keys?.close();
   }
   return rows;
-}
-
-/** Checks whether the statement's reads already see the state from before the statement, regardless of its writes. */
-export function readsPreStatementState({ execution }: Frame): boolean {
-  return execution.together !== undefined || execution.reads !== undefined;
 }
 
 export function changerOf(writer: RowWriter, frame: Frame): RowChanger {

@@ -12,6 +12,7 @@ import { outputIds } from '../../algebra/rel.ts';
 import { columnsIn, hasSubquery } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { routineReadsOf } from '../execution.ts';
 import type { Frame } from '../frame.ts';
 import { txnOf } from '../frame.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
@@ -94,7 +95,7 @@ export function referentialWork(frame: Frame): ReferentialWork {
       ctx,
       tables,
       txn: txnOf(frame),
-      reads: execution.reads,
+      reads: routineReadsOf(execution),
       hasSeveralChanges: together !== undefined,
       newRowId: () => execution.kv.uniqueInt(),
       pause: () => execution.pause(),

@@ -9,12 +9,12 @@ import type { Frame } from '../frame.ts';
 import type { RowStore } from '../../exec/spill/row-store.ts';
 import { NO_RUNAHEAD, subqueriesAhead } from './later-rows.ts';
 import type { Changed, TargetSlots } from './change-rows.ts';
-import { Returned, changerOf, columnsOf, readsPreStatementState } from './change-rows.ts';
+import { Returned, changerOf, columnsOf } from './change-rows.ts';
 
 export interface DeleteWork {
   readonly target: TargetSlots;
-  /** True if RETURNING has subqueries, which must see the tables as they were before the statement. */
-  readonly isReading: boolean;
+  /** True if RETURNING has a subquery. */
+  readonly hasSubqueries: boolean;
   readonly returning: readonly Compiled[] | undefined;
 }
 
@@ -29,14 +29,9 @@ export function* deleteRows(
   const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   const { together } = frame.execution;
-  const isReturned = work.isReading && !readsPreStatementState(frame);
-  const ahead = work.isReading
+  const ahead = work.hasSubqueries
     ? subqueriesAhead(frame, rows, (row, copy) => returned.guess(row, copy))
     : NO_RUNAHEAD;
-  for (let i = 0; i < (isReturned ? rows.count : 0); i++) {
-    yield* ahead.during(returned.add(yield* rows.get(i)), i);
-    yield* yielder.after(1);
-  }
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = rows.peek(i) ?? (yield* rows.get(i));
@@ -51,7 +46,7 @@ export function* deleteRows(
     count++;
     const removing = writer.remove(key, before);
     if (removing !== undefined) yield* wait(removing);
-    if (!isReturned && returned.isWanted) yield* ahead.during(returned.add(row), i);
+    if (returned.isWanted) yield* ahead.during(returned.add(row), i);
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
     yield* yielder.after(1);
   }

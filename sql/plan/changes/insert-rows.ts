@@ -14,11 +14,11 @@ import type { RowConflict } from '../../exec/tables/row-entries.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import type { Compiled } from '../../compile/frame.ts';
+import { routineReadsOf } from '../execution.ts';
 import type { Frame } from '../frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
 import { enforcePolicies } from './policy-checks.ts';
 import { readRevision } from '../row-revision.ts';
-import type { RowStore } from '../../exec/spill/row-store.ts';
 import { RowKeySet } from '../../exec/spill/row-key-set.ts';
 import { RowChanger } from '../../exec/triggers/row-changer.ts';
 import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
@@ -39,13 +39,7 @@ import {
   subqueriesAhead,
 } from './later-rows.ts';
 import type { Changed } from './change-rows.ts';
-import {
-  Returned,
-  assigned,
-  createRowBuffer,
-  readsPreStatementState,
-  transactionOf,
-} from './change-rows.ts';
+import { Returned, assigned, transactionOf } from './change-rows.ts';
 import { type LargeSlot, fetchInto } from '../../exec/tables/unfetched-values.ts';
 import { hasUnfetched } from '../../types/unfetched-value.ts';
 
@@ -60,16 +54,12 @@ export interface InsertWork {
   readonly oldSlots: OldSlots;
   /** True if RETURNING uses `ctid`. It then sees the row followed by its key. */
   readonly returnsCtid: boolean;
-  /** True if the source or a policy may read the target table. All rows are then computed before any is written. */
-  readonly isSelfReading: boolean;
   /** True if the expressions allow computing several rows before their conflicts are resolved. */
   readonly mayBatchUpserts: boolean;
   /** True if the rows must be written before the source is asked for more. */
   readonly flushesEachBatch: boolean;
   /** True if an expression outside the source has a subquery. */
   readonly hasSubqueries: boolean;
-  /** True if RETURNING has subqueries, which must see the tables as they were before the statement. */
-  readonly isReading: boolean;
 }
 
 export interface ConflictWork {
@@ -115,14 +105,11 @@ function* insertAll(
 ): Steps<Changed> {
   const { execution } = frame;
   const yielder = new Yielder(execution, ROWS_PER_WRITE);
-  const isReading = work.isReading && !readsPreStatementState(frame);
-  const isHeld = isReading || (work.isSelfReading && !readsPreStatementState(frame));
-  const held = isHeld ? createRowBuffer('INSERT', frame) : undefined;
   let batches = 0;
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       const isTrickling = batches++ > 0 && batch.length === 1;
-      if (!isHeld && batch.length >= bulkSizes.batchedInserts && !isTrickling && inserter.isPlain) {
+      if (batch.length >= bulkSizes.batchedInserts && !isTrickling && inserter.isPlain) {
         yield* inserter.addAll(batch, yielder);
         continue;
       }
@@ -131,8 +118,7 @@ function* insertAll(
         const left = isTrickling ? undefined : batch.length - i;
         const row = yield* ahead.during(inserter.rowOf(must(batch[i]), left), i);
         if (row === undefined) continue;
-        if (held === undefined) yield* inserter.add(row);
-        else held.add(row);
+        yield* inserter.add(row);
         if (inserter.returned.suspendsPerRow) {
           yield* inserter.flush();
           yield* inserter.returned.suspendForReader();
@@ -143,13 +129,6 @@ function* insertAll(
       // Reading the source may run another change of the statement, which must find these rows written.
       const mayRunChange = work.conflict !== undefined && execution.together !== undefined;
       if (mayRunChange || work.flushesEachBatch) yield* inserter.flush();
-    }
-    if (held !== undefined) {
-      if (isReading) yield* inserter.returnEarly(held, yielder);
-      for (let i = 0; i < held.count; i++) {
-        yield* inserter.add(yield* held.get(i));
-        yield* yielder.after(1);
-      }
     }
     yield* inserter.flush();
   } finally {
@@ -259,16 +238,12 @@ class Inserter {
     if (hold !== undefined && !isFull && this.#count === 0) hold(this.#writer, rows);
     else yield* this.#writer.insert(rows, isAlone);
     this.#count += rows.length;
-    const { returning, isReading } = this.#work;
-    const isReturned = isReading && !readsPreStatementState(this.#frame);
-    if (returning === undefined || isReturned) return;
-    const ahead = isReading ? this.#returningAhead(rows) : NO_RUNAHEAD;
+    if (!this.returned.isWanted) return;
+    const ahead = this.#work.hasSubqueries
+      ? subqueriesAhead(this.#frame, rows, (row, copy) => this.#guessReturned(row, copy))
+      : NO_RUNAHEAD;
     for (let i = 0; i < rows.length; i++) yield* ahead.during(this.#return(must(rows[i]), i), i);
     ahead.close();
-  }
-
-  #returningAhead(rows: RowStore | readonly Row[]): RowRunahead {
-    return subqueriesAhead(this.#frame, rows, (row, copy) => this.#guessReturned(row, copy));
   }
 
   #guessReturned(row: Row, copy: Frame, old?: Row): Row {
@@ -282,16 +257,6 @@ class Inserter {
     const { returnsCtid, oldSlots } = this.#work;
     const seen = returnsCtid ? [...row, this.#writer.writtenKey(row, index)] : row;
     return this.returned.add(withOutcome(oldSlots, old ? 'UPDATE' : 'INSERT', old, seen));
-  }
-
-  /** Evaluates RETURNING for rows that have not been written yet. */
-  *returnEarly(rows: RowStore, yielder: Yielder): Steps<void> {
-    const ahead = this.#returningAhead(rows);
-    for (let i = 0; i < rows.count; i++) {
-      yield* ahead.during(this.#return(yield* rows.get(i)), i);
-      yield* yielder.after(1);
-    }
-    ahead.close();
   }
 
   close(): void {
@@ -431,7 +396,7 @@ class Inserter {
    * see.
    */
   *#isWrittenByRoutine(key: Key, value: Uint8Array): Steps<boolean> {
-    const { reads } = this.#frame.execution;
+    const reads = routineReadsOf(this.#frame.execution);
     if (reads === undefined || !this.#txn.wrote(key)) return false;
     const seen = yield* wait(reads.get(key, this.#writer.codecAt(key).keyFence));
     return seen === undefined || Buffer.compare(seen, value) !== 0;

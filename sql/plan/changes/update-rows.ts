@@ -4,7 +4,6 @@ import type { Steps } from '../../../base/steps.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
-import type { Row } from '../../types/datum.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
@@ -16,6 +15,7 @@ import type { NewKeys, RowRunahead, SetWork } from './later-rows.ts';
 import {
   NO_RUNAHEAD,
   guessAssigned,
+  guessValues,
   newKeysOf,
   passesPolicies,
   subqueriesAhead,
@@ -27,15 +27,16 @@ import {
   changerOf,
   columnsOf,
   createRowBuffer,
-  readsPreStatementState,
   replaced,
 } from './change-rows.ts';
 
 export interface UpdateWork {
   readonly target: TargetSlots;
   readonly policies: readonly CompiledPolicy[];
-  /** True if the expressions have subqueries, which must see the tables as they were before the statement. */
-  readonly isReading: boolean;
+  /** True if an expression outside the source has a subquery. */
+  readonly hasSubqueries: boolean;
+  /** The assignments that compute an indexed column by a subquery, and that have no side effects. */
+  readonly keysBySubquery: readonly SetWork[];
   readonly set: readonly SetWork[];
   /** RETURNING expressions. They see the source row with the new values in place of the old ones. */
   readonly returning: readonly Compiled[] | undefined;
@@ -45,24 +46,21 @@ export interface UpdateWork {
 }
 
 export function* updateRows(
-  rows: RowStore,
-  work: UpdateWork,
+  found: RowStore,
+  planned: UpdateWork,
   writer: RowWriter,
   frame: Frame,
 ): Steps<Changed> {
+  const { together, isInterleaved } = frame.execution;
+  const mayComputeKeys =
+    planned.keysBySubquery.length > 0 && found.count > 1 && !isInterleaved && !together;
+  const [rows, work] = mayComputeKeys ? yield* withKeys(found, planned, frame) : [found, planned];
   const { target } = work;
   const changer = changerOf(writer, frame);
   const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
-  /** Postponed writes. Each entry holds the old row, the new row and the key. */
-  const held =
-    work.isReading && !readsPreStatementState(frame) ? createRowBuffer('UPDATE', frame) : undefined;
-  const { together } = frame.execution;
-  const newKeys =
-    rows.count > 1 && held === undefined
-      ? yield* assignedKeys(rows, work, writer, frame)
-      : undefined;
-  const ahead = work.isReading ? updatesAhead(rows, work, returned, frame) : NO_RUNAHEAD;
+  const newKeys = rows.count > 1 ? yield* assignedKeys(rows, work, writer, frame) : undefined;
+  const ahead = work.hasSubqueries ? updatesAhead(rows, work, returned, frame) : NO_RUNAHEAD;
   let count = 0;
   for (let i = 0; i < rows.count; i++) {
     const row = rows.peek(i) ?? (yield* rows.get(i));
@@ -81,8 +79,7 @@ export function* updateRows(
       yield* ahead.during(enforcePolicies(work.policies, after, frame), i);
       yield* changer.confirm(read, 'updated');
     }
-    if (held !== undefined) held.add([...before, ...after, key]);
-    else yield* writer.update(key, before, after, newKeys?.locks);
+    yield* writer.update(key, before, after, newKeys?.locks);
     if (work.returning !== undefined) {
       const seen = replaced(row, target, after);
       if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);
@@ -92,11 +89,34 @@ export function* updateRows(
     yield* yielder.after(1);
   }
   ahead.close();
-  if (held !== undefined) yield* writeHeld(held, target.columns.length, writer, frame);
-  // Release the buffers now, because cascades and triggers run next and need the memory.
+  // Release the buffer now, because cascades and triggers run next and need the memory.
   rows.close();
-  held?.close();
   return { count, rows: returned.rows };
+}
+
+/**
+ * Appends the values of `keysBySubquery` to the rows, and returns the work that reads them from there. `assignedKeys`
+ * cannot run a subquery, so each new key would otherwise cost a round trip.
+ */
+function* withKeys(rows: RowStore, work: UpdateWork, frame: Frame): Steps<[RowStore, UpdateWork]> {
+  const values = work.keysBySubquery.map(({ value }) => value);
+  const extended = createRowBuffer('UPDATE', frame);
+  const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
+  const ahead = subqueriesAhead(frame, rows, (row, copy) => guessValues(values, row, copy));
+  for (let i = 0; i < rows.count; i++) {
+    const row = rows.peek(i) ?? (yield* rows.get(i));
+    const computing = evaluating(() => values.map((value) => value(row, frame)));
+    extended.add([...row, ...(yield* ahead.during(computing, i))]);
+    yield* yielder.after(1);
+  }
+  ahead.close();
+  rows.close();
+  const set = work.set.map((each): SetWork => {
+    const at = work.keysBySubquery.indexOf(each);
+    const value: Compiled = (row) => row.at(at - values.length) ?? null;
+    return at < 0 ? each : { ordinal: each.ordinal, value, hasSubquery: false };
+  });
+  return [extended, { ...work, set }];
 }
 
 function assignedKeys(
@@ -129,27 +149,4 @@ function updatesAhead(
     if (passesPolicies(policies, after, copy))
       returned.guess(withOutcome(oldSlots, 'UPDATE', row, replaced(row, target, after)), copy);
   });
-}
-
-function* writeHeld(held: RowStore, width: number, writer: RowWriter, frame: Frame): Steps<void> {
-  const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
-  const partsOf = (row: Row): [Key, Row, Row] => [
-    row.at(-1) as Key,
-    row.slice(0, width),
-    row.slice(width, -1),
-  ];
-  const newKeys = yield* newKeysOf(writer, frame, {
-    rowCount: held.count,
-    hasPolicies: false,
-    claimAt: (at) => {
-      const row = held.peek(at);
-      return row && claimOfUpdate(writer, ...partsOf(row));
-    },
-  });
-  for (let i = 0; i < held.count; i++) {
-    const row = yield* held.get(i);
-    if (newKeys !== undefined) yield* newKeys.before(i);
-    yield* writer.update(...partsOf(row), newKeys?.locks);
-    yield* yielder.after(1);
-  }
 }

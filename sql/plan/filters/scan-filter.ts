@@ -95,10 +95,10 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
   };
   let templates: Map<string, Template> | undefined;
   const ofRows = (frame: Frame): ReadFilter | undefined => {
-    const { txn, reads, exposedTo } = frame.execution;
+    const { txn, isInterleaved, exposedTo } = frame.execution;
     if (txn === undefined) return undefined;
-    // A scan through a view of the transaction can outlast a change of settings, and so of stable functions.
-    const allowsStable = reads === undefined;
+    // The scan could outlast a change of settings, and so of stable functions.
+    const allowsStable = isInterleaved !== true;
     const joins = frame.joinValues ?? NO_JOINS;
     let key = allowsStable ? 'stable' : 'immutable';
     for (const { narrowing } of joins) key += ` ${narrowing.id}`;

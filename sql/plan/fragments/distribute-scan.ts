@@ -62,10 +62,10 @@ export function planDistributedScan(scan: DistributableScan): OpenDistributedSca
   const whole = codecOf(table).span;
   return (frame, pushed) => {
     const { execution } = frame;
-    const { txn, reads, spreading } = execution;
+    const { txn, reads, isInterleaved, spreading } = execution;
     const isWorthIt = readRows >= Math.max(READ_ROWS_MIN, pushed.rows * READ_FOR_EACH_MIN);
     const isWanted = spreading === 'always' || (spreading === 'where it pays' && isWorthIt);
-    if (!isWanted || reads !== undefined || txn?.atLeaders?.maySpread(whole) !== true)
+    if (!isWanted || isInterleaved === true || txn?.atLeaders?.maySpread(whole) !== true)
       return undefined;
     const { atLeaders } = txn;
     const program = programOf(scan, pushed, frame);
@@ -83,7 +83,11 @@ export function planDistributedScan(scan: DistributableScan): OpenDistributedSca
         return atLeaders.scan(spans, fence, bytes, scan.filters.ofRows(frame));
       },
       open: (span: Span) =>
-        openFragment(program.fragment, { table, fence, source: txn, span, site, countReads }, own),
+        openFragment(
+          program.fragment,
+          { table, fence, source: reads ?? txn, span, site, countReads },
+          own,
+        ),
     };
     return new GatherOperator(parts, execution);
   };

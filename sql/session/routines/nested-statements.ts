@@ -172,6 +172,7 @@ function* asProgram(
     // Only the transaction has the revisions.
     if (reads !== undefined && program.readsRevision) return undefined;
     frame.execution.reads = reads;
+    frame.execution.isInterleaved = reads !== undefined;
     const reading = program.run(frame);
     const row = reading instanceof Promise ? yield* wait(reading) : reading;
     return new FewRows(columns, row === undefined ? [] : [row], undefined);

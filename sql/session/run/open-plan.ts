@@ -6,7 +6,8 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
-import type { Execution } from '../../plan/execution.ts';
+import { type Execution, routineReadsOf } from '../../plan/execution.ts';
+import { mayInterleave, viewFor } from '../../plan/statement-view.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionContext } from '../state/session-context.ts';
@@ -121,14 +122,10 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   execution.hold = opening.hold;
   execution.exposedTo = ctx.reruns.exposedTo;
   execution.needsExactReads = block?.isReadOnly === false && block.txn.needsExactReads;
-  const isWrittenBeside =
-    plan.hasChangesWithin ||
-    plan.calls === 'volatile' ||
-    (plan.isReadOnly ? isSuspending : plan.calls === 'stable');
-  // The read filter of a scan through a view does not depend on settings (TXN-20).
-  const needsView = isWrittenBeside || plan.changesSettings;
-  execution.reads = evalContext.reads =
-    reads ?? (needsView ? yield* wait(ctx.block?.txn.view()) : undefined);
+  execution.isInterleaved = reads !== undefined || mayInterleave(plan, isSuspending);
+  const view = reads ?? viewFor(plan, execution, ctx.block?.txn);
+  execution.reads = view instanceof Promise ? yield* wait(view) : view;
+  evalContext.reads = routineReadsOf(execution);
   if (plan.calls === 'stable' && plan.isReadOnly && !plan.changesSettings && past === undefined)
     evalContext.reusesCalls = isRewriteOn('reuse policy calls');
   const memory = ctx.keptMemory.forStatement();

@@ -144,8 +144,8 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.prefetcher?.();
   }
 
-  view(): MaybePromise<KvReads> {
-    return thenMaybe(this.#txn.view(), (reads) => this.#viewOver(reads));
+  view(tables?: readonly TableFence[]): MaybePromise<KvReads> {
+    return thenMaybe(this.#txn.view(tables), (reads) => this.#viewOver(reads));
   }
 
   #viewOver(reads: KvReads): KvReads {

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { WriteRun } from '../../../../cluster/gateway/writes/write-run.ts';
 import { WriteBuffer } from '../../../../cluster/gateway/writes/write-buffer.ts';
 import type { Key } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
@@ -74,6 +75,20 @@ describe('WriteBuffer', () => {
       }),
       { numRuns: 40 },
     );
+  });
+
+  it('does not fragment when each write is followed by a copy', () => {
+    const buffer = new WriteBuffer(IN_MEMORY);
+    for (let i = 0; i < 40; i++) buffer.set(name(i), Buffer.alloc(LARGE));
+    const append = vi.spyOn(WriteRun.prototype, 'append');
+    for (let i = 40; i < 90; i++) {
+      buffer.set(name(i), Buffer.alloc(1));
+      const copy = buffer.upTo(buffer.seq - 1);
+      expect([copy.get(name(i)), copy.get(name(i - 1))]).toEqual([undefined, expect.any(Buffer)]);
+    }
+    const runs = new Set(append.mock.contexts);
+    append.mockRestore();
+    expect(runs.size).toBeLessThan(10);
   });
 
   it('can still be read as of a mark while later rows are appended', () => {
