@@ -182,8 +182,6 @@ export interface FencedKey {
 export interface TxnStatement {
   /** A statement without an advisor takes no reservations. */
   readonly advisor?: ReadAdvisor | undefined;
-  /** True once it fills a new table or a materialized view, whose sources may need no validation (TXN-48). */
-  readonly isCopy?: boolean;
   /**
    * Returns the locks that the client's next statements will request, in order. It may be set only while a statement
    * runs that makes a single lock request.
@@ -549,6 +547,19 @@ export interface StateBeforeReplay {
   undo(): void;
 }
 
+/** Exempts the sources of copies from validation (TXN-48). */
+export interface KvSources {
+  /** While this is on, a table's first use makes it a *past table*, whose reads take no reservations. Any use at another time ends that. */
+  readPast(isOn: boolean): void;
+  /** Drops the reads of the past tables, except those in which the transaction has written or locked. */
+  forgetPast(): void;
+  /**
+   * Drops the reads of all older tables, if the transaction has written and locked only the catalog and these new
+   * relations. It must then commit or roll back without using a table again.
+   */
+  forgetAll(newIds: ReadonlySet<number>): void;
+}
+
 /** A transaction that belongs to a client session, which may fetch one query's rows across several statements. */
 export interface SessionTxn extends KvTxn {
   /** Identifies the transaction in lock queues (see `LockParty`). */
@@ -611,6 +622,8 @@ export interface SessionTxn extends KvTxn {
   findChangedRead(selection: ReadSelection, ts: Timestamp): Promise<ReadConflict | undefined>;
   /** The `lockCount` that a mark taken now would have. */
   readonly lockCount: number;
+  /** The time of day at which the snapshot was taken or last moved, as by `KvClient.timeOfDay`. */
+  readonly snapshotMs: number;
   /** How often the transaction has waited for others before it could read or lock. */
   readonly waitCount: number;
   /** True while a deferred statement has not run. `view` runs them. */
@@ -634,12 +647,8 @@ export interface SessionTxn extends KvTxn {
   assumeEmpty?(span: Span, otherwise: () => Promise<void>): Promise<boolean>;
   /** Adds a span to the read set without reading it. The transaction must have its snapshot. */
   dependOn(span: Span): void;
-  /**
-   * Drops the reads of the tables that only copying statements have used, apart from the targets. It does nothing unless
-   * the transaction has written only the targets and the catalog, and has locked no other table (TXN-48).
-   * The transaction must then commit or roll back without using a table again.
-   */
-  forgetSourceReads?(targetIds: ReadonlySet<number>): void;
+  /** Absent in implementations that have no cluster behind them. */
+  readonly sources?: KvSources | undefined;
   /**
    * Buffers packed rows like `putPacked`, in a transaction begun with `asOf`. The parts must be non-empty and in key
    * order.

@@ -126,6 +126,7 @@ export const RULES = [
   'TXN-48 order',
   'TXN-49',
   'TXN-50',
+  'TXN-52',
   'TXN-44',
   'TXN-47',
   'XID-1',

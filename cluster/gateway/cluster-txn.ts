@@ -40,7 +40,7 @@ import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors
 import { Backdating, isTableScan } from './commit/backdating.ts';
 import { EmptySpan } from './commit/empty-span.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
-import { forgetSourceReads } from './commit/source-reads.ts';
+import { SourceReads } from './commit/source-reads.ts';
 import { commitWrites } from './commit/commit.ts';
 import type { TxnEnd } from './txn.ts';
 import { Footprint } from './footprint.ts';
@@ -468,8 +468,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     return isEmpty;
   }
 
-  forgetSourceReads(targetIds: ReadonlySet<number>): void {
-    forgetSourceReads(this.footprint, targetIds);
+  get sources(): SourceReads {
+    return new SourceReads(this.footprint);
   }
 
   forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {

@@ -35,7 +35,13 @@ type Txn = TxnContext<'census' | 'shortcuts' | 'writeRoom'> &
     readonly snapshot: {
       isHeld: boolean;
       guards: readonly Key[] | undefined;
-      replace(ts: Timestamp, isHeld: boolean, guards: readonly Key[] | undefined): void;
+      readonly wallMs: number;
+      replace(
+        ts: Timestamp,
+        isHeld: boolean,
+        guards: readonly Key[] | undefined,
+        wallMs?: number,
+      ): void;
     };
   };
 
@@ -127,7 +133,7 @@ export class Footprint {
   beginReplay(to: Timestamp): StateBeforeReplay {
     const { services, snapshot } = this.#txn;
     const { reads, writes, fences, deferred, firstPut, lastMark } = this;
-    const { ts, isHeld, guards } = snapshot;
+    const { ts, isHeld, guards, wallMs } = snapshot;
     this.reads = new ReadSet(false, services.writeRoom.shared);
     this.writes = new WriteBuffer(services.writeRoom);
     this.fences = new TxnFences();
@@ -146,7 +152,7 @@ export class Footprint {
         Object.assign(this, { reads, writes, fences, deferred, firstPut });
         this.assumptions[0] = deferred;
         this.lastMark = { ...lastMark, holdsSnapshot: isHeld, guards };
-        snapshot.replace(must(ts), isHeld, guards);
+        snapshot.replace(must(ts), isHeld, guards, wallMs);
       },
     };
   }

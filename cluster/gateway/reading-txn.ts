@@ -106,6 +106,10 @@ export abstract class ReadingTxn {
     return this.snapshot.ts;
   }
 
+  get snapshotMs(): number {
+    return this.services.hlc.raise(this.snapshot.wallMs);
+  }
+
   takeSnapshot(): MaybePromise<Timestamp> {
     return this.snapshot.read();
   }

@@ -174,11 +174,14 @@ export class SchemaEditor extends SchemaNames implements ObjectSource {
     return id;
   }
 
-  /** TXN-48: a copy can lock its targets although its sources have changed since its snapshot. */
+  /** TXN-48: a copy can lock its targets although its sources have changed. Any other lock may need a newer snapshot. */
   #lockOn({ id }: Descriptor, isNew = false): LockOptions {
-    const { catalog, copy, lock } = this.ports;
-    const isTarget = copy && (isNew || catalog.hasCreated(id) || copy.refreshedIds.has(id));
-    return isTarget === true ? { ...lock, mayKeepSnapshot: true } : lock;
+    const { catalog, copies, lock, txn } = this.ports;
+    if (copies === undefined) return lock;
+    if (isNew || catalog.hasCreated(id) || copies.targetIds.has(id))
+      return { ...lock, mayKeepSnapshot: true };
+    copies.releaseSnapshot(txn);
+    return lock;
   }
 
   /** Locks the table against other writers until the transaction ends. Readers are not blocked. */

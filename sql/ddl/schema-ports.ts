@@ -68,8 +68,10 @@ export interface SchemaPorts {
   readonly createsMany?: boolean;
   /** True if the statement goes on to fill its new table from a query. The table's lock must then advance the snapshot. */
   readonly fillsLater?: boolean;
-  /** Set if the transaction may be a copy (TXN-48). A refresh adds its view. */
-  readonly copy?: { readonly refreshedIds: Set<number> } | undefined;
+  /** Set if the transaction has a copy (TXN-48). A refresh adds its view. */
+  readonly copies?:
+    | { readonly targetIds: Set<number>; releaseSnapshot(txn: SessionTxn): void }
+    | undefined;
   /** Set while an extension's script runs. The objects that the script creates become members of the extension. */
   readonly extensionOid?: number | undefined;
   /**

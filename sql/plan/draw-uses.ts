@@ -9,6 +9,7 @@ import { indexPrefix } from '../../base/kv/keyspace.ts';
 import type { Key } from '../../base/span.ts';
 import { tablesOf } from '../catalog/partitions/inheritance-tree.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import { tableOf } from './changes/change-plan.ts';
 
 export interface DrawUses {
   /** True if it may draw a value that earlier locks keep in order. `now()` precedes all locks, so it does not count. */
@@ -21,6 +22,8 @@ export interface DrawUses {
   readonly isPure: boolean;
   /** True if it only inspects the server or signals sessions, so that it needs no turn. */
   readonly isMonitoring: boolean;
+  /** The tables whose rows it changes or locks. */
+  readonly targets: readonly TableDescriptor[];
   /** The scanned tables by storage id. If it locks every row that it takes from one, the value is the prefix of its rows. */
   readonly scans: ReadonlyMap<number, Key | undefined>;
 }
@@ -45,8 +48,14 @@ export function drawUsesOf(rel: Rel, tables: readonly TableDescriptor[], calls: 
     handlesTimes: readsOtherRows && someInRel(rel, (each) => someScalar(each, isComputedTime)),
     isPure: !isChange && !runsRoutines && !isVolatileRel(rel),
     isMonitoring: tables.length === 0 && !runsRoutines && isMonitoring(rel, parts),
+    targets: parts.flatMap(targetsOf),
     scans: scansOf(parts),
   };
+}
+
+function targetsOf(part: Rel): readonly TableDescriptor[] {
+  if (part.kind === 'lock') return part.targets.map(({ table }) => table);
+  return part.kind === 'change' ? [tableOf(part.change)] : [];
 }
 
 const SERVER_FUNCTIONS = /^(pg_(?!sleep)|quorate_|version$)/;

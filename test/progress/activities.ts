@@ -301,11 +301,12 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
   ),
   copy: occasional((dice) => {
     const text = `CREATE TABLE copy${dice.fresh()} AS SELECT id, balance, score FROM account WHERE id >= ${dice.pick(WORK, '0')}`;
-    return { ...single('copy', [], text), scans: 'account', isCopy: true };
+    return { ...single('copy', [], text), scans: 'account', reservesFromRun: 2 };
   }),
   refresh: occasional((dice) => {
-    const text = `REFRESH MATERIALIZED VIEW ${dice.pick('', 'CONCURRENTLY ')}standing`;
-    return { ...single('refresh', [], text), scans: 'account', isCopy: true, workMs: WORK_MS };
+    const how = dice.pick('', 'CONCURRENTLY ');
+    const refresh = single('refresh', [], `REFRESH MATERIALIZED VIEW ${how}standing`);
+    return { ...refresh, scans: 'account', reservesFromRun: how === '' ? 1 : 2, workMs: WORK_MS };
   }),
   migration: occasional((dice) => {
     const column = `c${dice.fresh()}`;

@@ -21,7 +21,8 @@ export interface Transaction {
   readonly uses: readonly Resource[];
   /** A table that it reads whole, although it depends only on what it `uses`. */
   readonly scans?: Table;
-  readonly isCopy?: boolean;
+  /** For a copy, the first run in which it reserves its sources. */
+  readonly reservesFromRun?: number;
   /** Whether it counts as large under the bulk sizes of the run. */
   readonly isLarge?: boolean;
   readonly locksTable?: boolean;

@@ -350,10 +350,10 @@ function mayWaitFor(
   return usedBy(waiter).some((a) => usedBy(holder).some((b) => isShared(a, b)));
 }
 
-/** A large rerun reserves all rows that it scans, and so does any run after the third. */
+/** A copy or a large rerun reserves all rows that it scans, and so does any run after the third. */
 function reservesSpans(attempt: Attempt, runs: number): boolean {
-  const { isCopy = false, isLarge = false } = attempt.transaction;
-  return !isCopy && runs > (isLarge ? 1 : RUNS_MAX);
+  const { reservesFromRun, isLarge = false } = attempt.transaction;
+  return runs >= (reservesFromRun ?? (isLarge ? 2 : RUNS_MAX + 1));
 }
 
 function usesAccounts({ transaction: { uses, scans } }: Attempt): boolean {

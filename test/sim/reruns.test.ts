@@ -413,10 +413,10 @@ describe('a block that its client repeats', () => {
     });
   });
 
-  it('does not reserve the source of a copy because the failed block has read it', async () => {
+  it('does not keep other work of its session from reading the past', async () => {
     const stage = await start();
-    const [actor, writer] = [await failed(stage, 2), await stage.connect(2)];
-    await actor.run('BEGIN', 'CREATE TABLE copied AS TABLE t');
+    const [actor, writer] = [await failed(stage, 1), await stage.connect(2)];
+    await actor.run('SET historical_copies = on', 'BEGIN', 'CREATE TABLE copied AS TABLE t');
     expect(await isBlocked(stage, writer.send(increment(1)))).toBe(false);
   });
 

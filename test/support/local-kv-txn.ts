@@ -91,6 +91,9 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.group = options.group ?? cancellationOf(options.signal).group;
   }
 
+  /** The timestamps of this store are never ahead of the time of day. */
+  readonly snapshotMs = Infinity;
+
   get snapshotTs(): Timestamp | undefined {
     return this.#readTs;
   }

@@ -1,22 +1,47 @@
-/** Takes the sources of a copy out of its read set, if the footprint shows that it is nothing but a copy (TXN-48). */
+/** Takes the sources of copies out of a transaction's read set, as far as its footprint allows (TXN-48). */
 import { CATALOG_SPAN, FIRST_USER_ID, tableSpan } from '../../../base/kv/keyspace.ts';
+import type { KvSources } from '../../../base/kv/kv-txn.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { Footprint } from '../footprint.ts';
 
-type Parts = Pick<Footprint, 'deferred' | 'grants' | 'reads' | 'writes'>;
+type Parts = Pick<Footprint, 'deferred' | 'grants' | 'keysWrittenIn' | 'reads' | 'writes'>;
 
-/** See `SessionTxn.forgetSourceReads`. */
-export function forgetSourceReads(footprint: Parts, targetIds: ReadonlySet<number>): void {
-  const { reads, grants } = footprint;
-  if (!writesOnly(footprint, targetIds) && !isBroken('TXN-48')) return;
-  // A fencing check (COORD-3) and a lock (TXN-6) must hold at the commit, and only a participant verifies them.
-  if (reads.hasKeptChecks || reads.skippingScans !== undefined) return;
-  const otherIds = reads.tables.filter((id) => id >= FIRST_USER_ID && !targetIds.has(id));
-  const isLocked = (id: number): boolean => grants.of(tableSpan(id)).length > 0;
-  if (otherIds.some(isLocked) && !isBroken('TXN-48')) return;
-  // The client may have acted on what any other statement has read.
-  reads.dropTables(new Set(otherIds.filter((id) => reads.copiedTables?.has(id) === true)));
+export class SourceReads implements KvSources {
+  readonly #footprint: Parts;
+
+  constructor(footprint: Parts) {
+    this.#footprint = footprint;
+  }
+
+  readPast(isOn: boolean): void {
+    this.#footprint.reads.isReadingPast = isOn;
+  }
+
+  forgetPast(): void {
+    const { reads } = this.#footprint;
+    const ids = [...(reads.pastTables ?? [])];
+    reads.pastTables = undefined;
+    // A function of the query may have written a table, and must not lose an update there.
+    reads.dropTables(new Set(ids.filter((id) => this.#isOnlyRead(id))));
+  }
+
+  forgetAll(newIds: ReadonlySet<number>): void {
+    const { reads } = this.#footprint;
+    const olderIds = reads.tables.filter((id) => id >= FIRST_USER_ID && !newIds.has(id));
+    const isAtSnapshot =
+      writesOnly(this.#footprint, newIds) && olderIds.every((id) => this.#isOnlyRead(id));
+    // A fencing check (COORD-3) must hold at the commit, and only a participant verifies it.
+    if (reads.hasKeptChecks || reads.skippingScans !== undefined) return;
+    if (isAtSnapshot || isBroken('TXN-48')) reads.dropTables(new Set(olderIds));
+  }
+
+  /** A lock must hold at the commit too (TXN-6). */
+  #isOnlyRead(tableId: number): boolean {
+    const span = tableSpan(tableId);
+    const [written] = this.#footprint.keysWrittenIn(span);
+    return written === undefined && this.#footprint.grants.of(span).length === 0;
+  }
 }
 
 /** Returns whether all writes lie in the catalog and in these tables. */

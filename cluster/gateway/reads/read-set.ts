@@ -83,7 +83,7 @@ interface SkippingScan {
 }
 
 export class ReadSet {
-  #statement: { readonly isCopy?: boolean } | undefined;
+  #statement: object | undefined;
   #spans: Read[] = [];
   /**
    * The latest reads, which are not in `#spans` yet. A query that is a whole transaction seldom uses its read set, and
@@ -110,8 +110,10 @@ export class ReadSet {
   #count = 0;
   #mergedAt = 0;
   #tables: number[] = [];
-  /** The tables that only copying statements have used (TXN-48). */
-  copiedTables: Set<number> | undefined;
+  /** True during a copy that reads the past (TXN-48). */
+  isReadingPast = false;
+  /** The tables that only such copies have used. */
+  pastTables: Set<number> | undefined;
   /** The last read before the latest mark. It must not grow, or later reads would count as older than the mark. */
   #marked: Read | undefined;
   #skipping: Map<CandidateReads, SkippingScan> | undefined;
@@ -166,8 +168,8 @@ export class ReadSet {
   addTable(tableId: number): void {
     const isNew = !this.#tables.includes(tableId);
     if (isNew) this.#tables = appended(this.#tables, tableId);
-    if (this.#statement?.isCopy !== true) this.copiedTables?.delete(tableId);
-    else if (isNew) (this.copiedTables ??= new Set()).add(tableId);
+    if (!this.isReadingPast) this.pastTables?.delete(tableId);
+    else if (isNew) (this.pastTables ??= new Set()).add(tableId);
   }
 
   /** Adds a point read. A key that is read with several filters has a read for each. */
@@ -398,16 +400,22 @@ export class ReadSet {
     }
   }
 
-  /** Drops the reads of these tables, apart from existence checks. Like a merge, it makes earlier marks ineffective. */
+  /**
+   * Drops the reads of these tables, apart from existence checks. Like a merge, it makes the marks before the last of
+   * them ineffective.
+   */
   dropTables(tableIds: ReadonlySet<number>): void {
+    if (tableIds.size === 0) return;
     this.#addBuffered();
-    this.#spans = this.#spans.filter((read) => {
+    const isDropped = (read: Read): boolean => {
       const id = tableIdOf(read.start) ?? 0;
-      return !tableIds.has(id) || isExistenceCheck(read) || !spanCovers(tableSpan(id), read);
-    });
+      return tableIds.has(id) && !isExistenceCheck(read) && spanCovers(tableSpan(id), read);
+    };
+    const laterCount = this.#spans.length - 1 - this.#spans.findLastIndex(isDropped);
+    this.#mergedAt = Math.max(this.#mergedAt, this.#count - laterCount);
+    this.#spans = this.#spans.filter((read) => !isDropped(read));
     this.#tables = this.#tables.filter((id) => !tableIds.has(id));
     this.#points?.clear();
-    this.#mergedAt = this.#count;
   }
 
   /** Returns the predicate reads that may avoid a conflict at `key`. */

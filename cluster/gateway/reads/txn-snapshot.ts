@@ -37,6 +37,8 @@ export class TxnSnapshot {
   isHeld = false;
   /** See `SessionTxn.guardSnapshot`. */
   guards: readonly Key[] | undefined;
+  /** The wall clock when the gateway learned the snapshot's timestamp (TXN-52). */
+  wallMs = 0;
   readonly #txn: Txn;
   #ts: Timestamp | undefined;
   #registration: SnapshotRegistration | undefined;
@@ -60,7 +62,8 @@ export class TxnSnapshot {
   }
 
   /** Garbage collection stays held back at the first timestamp. */
-  #set(ts: Timestamp): Timestamp {
+  #set(ts: Timestamp, wallMs = this.#txn.services.env.clock.wallMs()): Timestamp {
+    this.wallMs = wallMs;
     if (this.#ts === undefined) this.#registration?.move(ts);
     return (this.#ts = ts);
   }
@@ -103,21 +106,27 @@ export class TxnSnapshot {
     if (this.isHeld) return { key: undefined };
     const from = must(this.#ts);
     assert(to >= from, 'a snapshot cannot move backwards');
+    const wallMs = this.#txn.services.env.clock.wallMs();
     const guarded = this.guards && revalidate(this.#txn, this.guards.map(pointSpan), from, to);
     const checked = isValidated
       ? guarded
       : thenMaybe(guarded, (change) => change ?? revalidateReads(this.#txn, from, to));
     return thenMaybe(checked, (change) => {
       assert(this.#ts === from, 'the snapshot moved while its reads were validated');
-      if (change === undefined) this.#set(to);
+      if (change === undefined) this.#set(to, wallMs);
       return change;
     });
   }
 
   /** Only a replay may call this, because it replaces the reads too. */
-  replace(ts: Timestamp, isHeld: boolean, guards: readonly Key[] | undefined): void {
+  replace(
+    ts: Timestamp,
+    isHeld: boolean,
+    guards: readonly Key[] | undefined,
+    wallMs?: number,
+  ): void {
     this.guards = guards;
-    this.#set(ts);
+    this.#set(ts, wallMs);
     this.isHeld = isHeld;
   }
 

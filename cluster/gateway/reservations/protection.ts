@@ -46,7 +46,7 @@ const FILTERED_RUN_MAX_MS = 5000;
 type ProtectedTxn = ClaimingTxn &
   TxnContext<'contention' | 'hlc' | 'writeRoom' | 'shortcuts'> & {
     readonly footprint: {
-      readonly reads: Pick<ReadSet, 'spans' | 'count'>;
+      readonly reads: Pick<ReadSet, 'spans' | 'count' | 'pastTables'>;
       readonly writes: { readonly isLarge: boolean };
       readonly presumed: object | undefined;
       readonly fences: Pick<TxnFences, 'planned'>;
@@ -71,6 +71,8 @@ interface ProtectedRun extends ClaimingRun {
   /** False if another run can follow this one without breaking the promise. */
   readonly isLast: boolean;
   readonly claims: FirmClaims;
+  /** A copy has no failed reads to reserve ahead. Each of its scans lets the open writers finish first instead. */
+  readonly isCopy?: boolean;
   /** True while an only run has just looked up the rows that it changes. Their locks are then enough. */
   isByKey?: boolean;
   /** True while the reads of the failed run are left to be reserved with the first read. */
@@ -196,13 +198,25 @@ export class Protection implements TxnReruns {
     );
   }
 
+  protectCopy(session: RerunSession): Promise<boolean> | undefined {
+    if (this.#isOff) return undefined;
+    const { failed: earlier, rerun = 'second' } = this.#run ?? {};
+    const { writtenIds } = this.failed();
+    const failed = { reads: [], isLarge: false, ...earlier, writtenIds };
+    const claims = this.#newClaims(false);
+    this.#run = { failed, rerun, session, claims, isLast: true, isCopy: true };
+    const wanted = claims.add(compacted(this.#ownReads()), this.#ruleOf);
+    return this.sender.sendAhead([wanted], this.#run, this.#txn.snapshot.ts ?? TS_MAX);
+  }
+
   async protect(failed: FailedRuns, wanted: Rerun, session: RerunSession): Promise<void> {
     if (this.#isOff) return;
     const rerun = this.#run?.rerun === 'third' ? 'third' : wanted;
     if (rerun === 'third') reached('rerun: a third run was protected');
     const isLast = rerun === 'third' || this.#run?.isLast === true;
     // The claims of the failed run are requested again, because one may have been lost.
-    this.#run = { failed, rerun, session, isLast, claims: this.#newClaims(false) };
+    const isCopy = this.#run?.isCopy === true;
+    this.#run = { failed, rerun, session, isLast, isCopy, claims: this.#newClaims(false) };
     // A run that presumes its checks begins with a read, whose round trip the claims can share. But a wait must precede
     // the time that the statement uses (TXN-41).
     this.#run.isPostponed =
@@ -252,6 +266,7 @@ export class Protection implements TxnReruns {
 
   readonly #ruleOf = (tableId: number): ClaimRule | undefined => {
     const { failed, rerun, session } = must(this.#run);
+    if (this.#txn.footprint.reads.pastTables?.has(tableId) === true) return undefined;
     const right = session.rightOf(tableId);
     const isStrict = rerun === 'third';
     const mayFilter =
@@ -357,7 +372,7 @@ export class Protection implements TxnReruns {
     const isFirst = snapshot.ts === undefined;
     const readTs = snapshot.ts ?? services.hlc.read();
     const [isChanged] = await allEnded([
-      isAhead
+      isAhead || run.isCopy === true
         ? this.sender.sendAhead([claims], run, readTs)
         : this.sender.send(claims, run, readTs),
       new Promise((resolve) => resolve(fetch?.())),

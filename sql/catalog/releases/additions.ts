@@ -34,7 +34,9 @@ interface Release {
 
 export type Registry = keyof Release;
 
-const RELEASE_8: Release = {};
+const RELEASE_8: Release = {
+  setting: 'historical_copies',
+};
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {

@@ -90,7 +90,7 @@ function* beginRefresh(
       : wrongKind(`"${name.name}" is not a table or materialized view`);
   }
   yield* editor.requireOwner(view);
-  editor.ports.copy?.refreshedIds.add(view.id);
+  editor.ports.copies?.targetIds.add(view.id);
   yield* editor.ports.takeTurn([view]);
   if (isConcurrent) {
     checkConcurrentRefresh(view, materialized.isPopulated, withData);

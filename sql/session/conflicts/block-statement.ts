@@ -45,7 +45,6 @@ export class BlockStatement {
   readonly user: CurrentUser;
   /** Decides which of the statement's reads take reservations. Undefined if none does. */
   advisor: PlanAwareAdvisor | undefined;
-  isCopy = false;
   /** Its small parameters, if it can identify its block (repetitions.ts). */
   values: readonly Datum[] | undefined;
   upcomingLocks: TxnStatement['upcomingLocks'];

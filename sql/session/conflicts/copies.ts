@@ -1,55 +1,157 @@
 /**
- * Recognizes a *copy* (TXN-48): a transaction that fills tables from queries, and changes only its *targets*. Those are
- * the relations that it has created and the materialized views that it has refreshed. Its *sources* are the other
- * tables that only those queries use. It reads them at one snapshot, without reservations and without validation.
+ * A *copy* is a statement that fills a new table, a temporary table or a materialized view from a query. The older
+ * tables that the query reads are its *sources*. A copy is too long to risk a conflict, so its transaction reserves its
+ * reads from the first run on (TXN-43), and the commit validates them.
  *
- * Only the commit knows whether a transaction is a copy, so the sources stay in the read set until then.
+ * The sources need neither in two cases (TXN-48):
+ *
+ * - The transaction changes only its new relations, so it is ordered at its snapshot. Only a statement that is a whole
+ *   transaction can know that in advance. Any other finds out at its commit.
+ * - The copy *reads the past*, which is outside the guarantee: see `readsPast`.
  */
+import { must } from '../../../base/assert.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
 import { type TableDescriptor, storageIdOf } from '../../catalog/descriptors.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
+import { canAdvance, hasStableCatalog } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { CopyState } from './copy-state.ts';
 
-type CopyContext = SessionWith<'block' | 'routines' | 'settings' | 'statement'>;
+type CopyContext = SessionWith<'block' | 'reruns' | 'routines' | 'settings' | 'statement'>;
 
-const TARGET_KINDS: ReadonlySet<string> = new Set(['table', 'sequence', 'view']);
+/** A copy of the kind `mixed` also changes or locks rows of older tables. */
+export type CopyKind = 'new table' | 'refresh' | 'concurrent refresh' | 'mixed';
 
-/** Called before a statement fills a new table or a materialized view. */
-export function beginCopy({ block, routines, settings, statement }: CopyContext): void {
-  if (block === undefined || !settings.config.backdatesCommits) return;
-  const isFirstStatement = block.isFresh && !routines.isRunning;
-  if (settings.config.chosenIsolation === 'serializable' && !isFirstStatement) return;
-  block.copy ??= { refreshedIds: new Set() };
-  if (statement === undefined) return;
-  statement.isCopy = true;
-  statement.advisor?.exempt();
+const NEW_KINDS: ReadonlySet<string> = new Set(['table', 'sequence', 'view']);
+
+/** Call this before the schema change that precedes a copy. */
+export function copiesOf(block: TransactionBlock): CopyState {
+  return (block.copies ??= new CopyState());
 }
 
-/** Called for a plan that writes and also reads other rows, such as that of INSERT ... SELECT. */
-export function noteFill(ctx: CopyContext, plan: Plan): void {
-  const isNew = (table: TableDescriptor): boolean =>
-    isTemporary(table)
-      ? plan.changesOnlyTemporary
-      : ctx.block?.catalog.hasCreated(table.id) === true;
-  if (plan.tables.some(isNew)) beginCopy(ctx);
+function isNewIn({ catalog }: TransactionBlock, table: TableDescriptor): boolean {
+  return isTemporary(table) || catalog.hasCreated(table.id);
+}
+
+/** Called before a plan runs in a transaction that has a copy. */
+export function notePlanAfterCopy(block: TransactionBlock, { drawUses }: Plan): void {
+  if (!drawUses.targets.every((table) => isNewIn(block, table)))
+    block.copies?.releaseSnapshot(block.txn);
+}
+
+/** Returns undefined unless the plan fills a new or temporary table from older ones, as `INSERT ... SELECT` can. */
+export function copyKindOf({ block }: SessionWith<'block'>, plan: Plan): CopyKind | undefined {
+  const { readsOtherRows, targets } = plan.drawUses;
+  if (block === undefined || (!readsOtherRows && block.copies === undefined)) return undefined;
+  const isNew = (table: TableDescriptor): boolean => isNewIn(block, table);
+  const isFilled = (table: TableDescriptor): boolean =>
+    readsOtherRows ? isNew(table) : block.copies?.targetIds.has(table.id) === true;
+  const mayHaveSources = plan.calls !== 'nothing' || !plan.tables.every(isNew);
+  if (!mayHaveSources || !targets.some(isFilled)) return undefined;
+  return targets.every(isNew) ? 'new table' : 'mixed';
+}
+
+/**
+ * Runs the query of a copy, and writes its rows. The caller must restart it after `snapshot_moved`, before which
+ * `discard` releases its result.
+ */
+export function* asCopy<T>(
+  ctx: CopyContext,
+  kind: CopyKind,
+  fill: Steps<T>,
+  discard?: (result: T) => void,
+): Steps<T> {
+  const { reruns, routines, settings } = ctx;
+  const block = must(ctx.block);
+  const copies = copiesOf(block);
+  // A routine that such a query calls reads the past too.
+  if (copies.isReadingPast) return yield* fill;
+  if (!routines.isRunning) ctx.statement?.advisor?.exempt();
+  const isAlone = reruns.isAlone && !block.isExplicit && block.isFresh && !routines.isRunning;
+  const isPast = readsPast(ctx, kind);
+  const isAtSnapshot = kind === 'new table' && settings.config.backdatesCommits && !reruns.isRerun;
+  copies.isUnreserved = isAlone && (isPast || isAtSnapshot);
+  const reserves = !copies.isUnreserved && !block.isReadOnly;
+  if (isPast) {
+    if (reserves) yield* reserveReads(ctx, block);
+    return yield* inThePast(ctx, block, fill);
+  }
+  if (!reserves) return yield* fill;
+
+  copies.releaseSnapshot(block.txn);
+  const isOutdated = yield* reserveReads(ctx, block);
+  // A statement that is alone can still be retried at its commit. Any other can restart, if its snapshot can move.
+  const mayRestart = !isAlone && !isOutdated && copies.pastSources === undefined;
+  const { waitCount } = block.txn;
+  const result = yield* fill;
+  try {
+    // A wait may have been part of a cycle, which costs the copy its reservations.
+    if (mayRestart && block.txn.waitCount > waitCount && (yield* reserveReads(ctx, block)))
+      throw new KvError('snapshot_moved', 'another transaction changed the sources of a copy');
+  } catch (error) {
+    discard?.(result);
+    throw error;
+  }
+  return result;
+}
+
+/** A rerun reserves its sources, because their changes may be what has kept its snapshot from moving. */
+function readsPast({ reruns, settings: { config } }: CopyContext, kind: CopyKind): boolean {
+  if (reruns.isRerun || kind === 'mixed') return false;
+  if (config.hasHistoricalCopies) return true;
+  const isRelaxed = config.backdatesCommits && config.chosenIsolation !== 'serializable';
+  return isRelaxed && kind === 'concurrent refresh';
+}
+
+function* inThePast<T>(
+  { settings }: CopyContext,
+  block: TransactionBlock,
+  fill: Steps<T>,
+): Steps<T> {
+  const copies = copiesOf(block);
+  copies.pastSources = hasStableCatalog(block, settings) ? 'until the commit' : 'until needed';
+  block.txn.sources?.readPast((copies.isReadingPast = true));
+  try {
+    return yield* fill;
+  } finally {
+    block.txn.sources?.readPast((copies.isReadingPast = false));
+  }
+}
+
+/** Reserves the transaction's earlier reads and all later ones. Returns true if an earlier read has changed. */
+export function* reserveReads(
+  { reruns }: Pick<CopyContext, 'reruns'>,
+  block: TransactionBlock,
+): Steps<boolean> {
+  copiesOf(block).isUnreserved = false;
+  const mayHaveChanged = yield* wait(reruns.protectCopy());
+  if (mayHaveChanged !== true || !canAdvance(block)) return false;
+  // A snapshot that a result describes cannot advance, although no key has changed.
+  return (yield* wait(block.txn.tryAdvance()))?.key !== undefined;
 }
 
 /** Called before the commit, after the last statement and trigger. */
 export function forgetSources(
-  { notifications }: SessionWith<'notifications'>,
-  { copy, catalog, drawOrder, txn }: TransactionBlock,
+  { notifications, settings }: SessionWith<'notifications' | 'settings'>,
+  { catalog, drawOrder, txn, isBehindAdvisoryLock }: TransactionBlock,
 ): void {
+  // The transaction must follow the previous holder of its lock.
+  if (isBehindAdvisoryLock) return;
+  txn.sources?.forgetPast();
+  if (!settings.config.backdatesCommits) return;
   // These three become writes later in the commit.
   if (notifications.count > 0 || drawOrder.hasId || catalog.roleDependencies.hasPendingEdits)
     return;
   const { changes, writes } = catalog.mark();
-  const targetIds = new Set(copy?.refreshedIds);
+  const newIds = new Set<number>();
   for (const each of changes) {
-    if (each.version === 1 && TARGET_KINDS.has(each.kind)) targetIds.add(each.id);
-    if (targetIds.has(each.id)) targetIds.add(storageIdOf(each));
+    if (each.version === 1 && NEW_KINDS.has(each.kind)) newIds.add(each.id);
+    if (newIds.has(each.id)) newIds.add(storageIdOf(each));
   }
   for (let write = writes; write !== undefined; write = write.previous)
-    if (write.id === undefined || !targetIds.has(write.id)) return;
-  txn.forgetSourceReads?.(targetIds);
+    if (write.id === undefined || !newIds.has(write.id)) return;
+  txn.sources?.forgetAll(newIds);
 }

@@ -36,6 +36,8 @@ interface CheckedBlock {
   readonly versions: { hasHighestId(ts: Timestamp): Promise<boolean> } | undefined;
 }
 
+type Snapshot = Pick<SessionTxn, 'snapshotTs' | 'snapshotMs'>;
+
 const EVERY_READ: ReadSelection = { includes: () => true };
 
 export class DrawOrder {
@@ -63,25 +65,27 @@ export class DrawOrder {
   }
 
   /**
-   * Returns `now()`. Its first use fixes it at the start of the transaction, or at the snapshot if an earlier statement
-   * has taken one since. `statement` is the arrival of the running statement.
+   * Returns `now()`. Its first use fixes it at the start of the transaction, or at the time of `snapshot` if that is
+   * later. So it is never later than the snapshot (TXN-52). `statement` is the arrival of the running statement.
    */
-  now(snapshotTs: Timestamp | undefined, statement: Moment): bigint {
+  now(snapshot: Snapshot | undefined, statement: Moment): bigint {
     this.timeUses++;
-    if (this.draws.nowTs === TS_MAX) this.#fixNow(snapshotTs, statement);
+    if (this.draws.nowTs === TS_MAX) this.#fixNow(snapshot, statement);
     const { start } = this.draws;
     if (this.#now?.start !== start) this.#now = { start, micros: microsOf(start.ms) };
     return this.#now.micros;
   }
 
-  #fixNow(snapshotTs: Timestamp | undefined, statement: Moment): void {
+  #fixNow(snapshot: Snapshot | undefined, statement: Moment): void {
     const { clockTs, sequences, firstTs, idTs } = this.draws;
     let { start } = this.draws;
-    if (snapshotTs !== undefined && snapshotTs > start.ts && snapshotTs <= statement.ts) {
-      // A commit's timestamp has only the millisecond of its clock readings, so round up.
+    const ts = snapshot?.snapshotTs;
+    if (snapshot !== undefined && ts !== undefined && ts > start.ts) {
+      // A commit's timestamp has only the millisecond of its clock readings, so round up. After a restart or a leader
+      // change, timestamps can be seconds ahead of the time of day.
       const { dateOffsetMs } = statement;
-      const ms = Math.min(Math.floor(unixMsOf(snapshotTs)) + 1 + dateOffsetMs, statement.ms);
-      start = { ms: Math.max(ms, start.ms), ts: snapshotTs, dateOffsetMs };
+      const ms = Math.min(Math.floor(unixMsOf(ts)) + 1, snapshot.snapshotMs) + dateOffsetMs;
+      start = { ms: isBroken('TXN-52') ? statement.ms : Math.max(ms, start.ms), ts, dateOffsetMs };
     }
     const nowTs = start.ts;
     this.draws = { start, nowTs, clockTs, sequences, firstTs: minTimestamp(firstTs, nowTs), idTs };
@@ -113,8 +117,12 @@ export class DrawOrder {
     this.noteId(TS_MAX);
   }
 
-  /** Forgets the sequence numbers and clock readings. `start` is the new `now()`. */
-  forgetValues(start: Moment): void {
+  /**
+   * Forgets the sequence numbers and clock readings. The transaction counts as begun at `present` only if it has no
+   * snapshot yet (TXN-52).
+   */
+  forgetValues(present: Moment, { snapshotTs }: Pick<SessionTxn, 'snapshotTs'>): void {
+    const start = snapshotTs === undefined ? present : this.draws.start;
     this.draws = { ...noDraws(start), idTs: this.draws.idTs };
   }
 

@@ -5,7 +5,7 @@ import type { Moment } from '../state/message-time.ts';
 
 /** When the transaction first drew from each source. `TS_MAX` means never. */
 export interface Draws {
-  /** The value of `now()`. It may still advance until it is first used. */
+  /** The value of `now()` once that is used. Until then, a moment before the snapshot was taken. */
   readonly start: Moment;
   readonly nowTs: Timestamp;
   readonly clockTs: Timestamp;

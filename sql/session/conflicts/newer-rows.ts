@@ -5,6 +5,8 @@
  * PostgreSQL reads a statement's rows as of its start, except for those that it locks. Here a statement can see newer
  * ones: in a restart, in a replay, or because a wait has moved the snapshot. Each of those ends with a check of its reads.
  */
+import { must } from '../../../base/assert.ts';
+import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { AttributedRead, ReadSelection } from '../../../base/kv/selected-reads.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
@@ -18,7 +20,6 @@ import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { LoggedStatement } from './block-log.ts';
 import { BlockStatement, type Horizon } from './block-statement.ts';
 import { OutdatedDraws } from './draw-order.ts';
-import { noDraws } from './draws.ts';
 import { hasPrefix } from '../../../base/span.ts';
 
 export function horizonOf({ snapshotTs = TS_ZERO, lockCount }: SessionTxn): Horizon {
@@ -37,13 +38,7 @@ export function ownsDraws({
 /** After a wait at a statement's start, `now()` must not be older than the rows of the awaited writers (TXN-27). */
 export function renewTime(ctx: SessionWith<'recorder' | 'time'>, block: TransactionBlock): void {
   if (!block.drawOrder.hasDrawn && !ctx.recorder.isReplaying)
-    block.drawOrder.draws = noDraws(ctx.time.renew());
-}
-
-/** After a wait, moves an unused `now()` past the rows that the wait has revealed. The same message may use it later. */
-export function postponeNow({ block, time }: SessionWith<'block' | 'time'>): void {
-  if (block?.drawOrder.hasTime === false)
-    block.drawOrder.draws = { ...block.drawOrder.draws, start: time.renew() };
+    block.drawOrder.forgetValues(ctx.time.renew(), block.txn);
 }
 
 /** Throws `OutdatedDraws` if the running statement has read rows beyond the horizon that are newer than a drawn value. */
@@ -60,14 +55,12 @@ export function* checkStatement(
  * time, returns the horizon for that query.
  */
 export function* horizonAfter(
-  ctx: SessionWith<'block' | 'time' | 'shared.kv'>,
+  ctx: SessionWith<'block' | 'shared.kv'>,
   change: Steps<unknown>,
 ): Steps<Horizon | undefined> {
   const [ts, waitCount] = [ctx.shared.kv.now(), ctx.block?.txn.waitCount ?? 0];
   yield* change;
   const { block } = ctx;
-  // The change has moved the snapshot, and an older `now()` would make the query run again.
-  postponeNow(ctx);
   if (block === undefined || block.txn.waitCount === waitCount) return undefined;
   return block.drawOrder.hasTime ? { ts, lockCount: block.txn.lockCount } : undefined;
 }
@@ -80,6 +73,32 @@ export function* checkFill(
 ): Steps<void> {
   const isExempt = (id: number): boolean => id < FIRST_OBJECT_ID || id === storageIdOf(table);
   if (block !== undefined) yield* check(block, ts, new Map([[statement, lockCount]]), isExempt);
+}
+
+/**
+ * Runs the query of a refresh. Its reservations can move the snapshot at any row, so the check must follow the last one.
+ * With `mayRenew`, a failed check restarts the query with a new time.
+ */
+export function* checkingFill<T>(
+  ctx: SessionWith<'block' | 'effects' | 'statement' | 'shared.kv'>,
+  fill: Steps<T>,
+  view: TableDescriptor,
+  mayRenew: boolean,
+): Steps<T> {
+  const { txn, drawOrder } = must(ctx.block);
+  const { timeUses } = drawOrder;
+  const [ts, waitCount, effects] = [ctx.shared.kv.now(), txn.waitCount, ctx.effects.mark()];
+  const result = yield* fill;
+  const renews = mayRenew && ctx.effects.canRewind(effects, 'restart');
+  if (drawOrder.timeUses === timeUses || (!renews && txn.waitCount === waitCount)) return result;
+  try {
+    yield* checkFill(ctx, { ts: renews ? TS_ZERO : ts, lockCount: txn.lockCount }, view);
+  } catch (error) {
+    throw renews && error instanceof OutdatedDraws
+      ? new KvError('snapshot_moved', error.message)
+      : error;
+  }
+  return result;
 }
 
 /**

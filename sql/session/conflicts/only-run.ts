@@ -55,8 +55,8 @@ function* protect(
   block.isOnlyRun = readsOtherRows;
   const mayHaveChanged = yield* wait(txn.reruns?.protectOnlyRun(session, readsOtherRows));
   if (mayHaveChanged !== true || !effects.allowsRetry || !canAdvance(block)) return;
-  // A copy needs no valid sources, and its reservations have left them out.
-  const conflict = block.copy === undefined ? yield* wait(txn.tryAdvance()) : undefined;
+  // The sources of a copy may not have to be valid (TXN-48).
+  const conflict = block.copies === undefined ? yield* wait(txn.tryAdvance()) : undefined;
   // A snapshot that a result describes cannot advance, although no key has changed.
   if (conflict?.key !== undefined) throw conflict;
 }

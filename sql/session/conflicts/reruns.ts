@@ -69,8 +69,8 @@ export class Reruns implements RerunSession {
   #wasImplicit = false;
   /** Whether the client's current message is one statement that would end an implicit transaction. */
   #isAlone = false;
-  /** The tables of the failed reads that the open transaction has reserved. */
-  #reservedIds: ReadonlySet<number | undefined> | undefined;
+  /** Whether the open transaction is protected as a rerun or a copy. */
+  #isProtected = false;
 
   constructor(ctx: RerunContext) {
     this.#ctx = ctx;
@@ -87,8 +87,6 @@ export class Reruns implements RerunSession {
 
   rightOf(tableId: number): ReturnType<RerunSession['rightOf']> {
     const { statement } = this.#ctx;
-    // The sources of a copy are among the failed reads only if its commit had to validate them (TXN-48).
-    if (statement?.isCopy === true && this.#reservedIds?.has(tableId) !== true) return undefined;
     const mayWait = statement?.noWaitTableIds?.has(tableId) !== true;
     return mayWait && this.reservationTimeoutMs > 0
       ? reservationRightOf(this.#ctx, tableId, true)
@@ -96,7 +94,7 @@ export class Reruns implements RerunSession {
   }
 
   get exposedTo(): Execution['exposedTo'] {
-    const role = this.#reservedIds && this.#ctx.clientPrivileges?.oid;
+    const role = this.#isProtected ? this.#ctx.clientPrivileges?.oid : undefined;
     if (role === undefined) return undefined;
     return { role, isInDefiner: this.#ctx.settings.config.user.oid !== role };
   }
@@ -114,6 +112,16 @@ export class Reruns implements RerunSession {
   get isDue(): boolean {
     if (this.#retried !== undefined || this.#recognized !== undefined) return true;
     return this.#last !== undefined && this.#mayRepeat;
+  }
+
+  /** Whether the open transaction repeats a failed one. */
+  get isRerun(): boolean {
+    if (this.#runs + this.#tries > 0 || this.#recognized !== undefined) return true;
+    return this.isDue && this.#last?.beginning === this.#repetitions.beginning;
+  }
+
+  get isAlone(): boolean {
+    return this.#isAlone;
   }
 
   /** A presumed check is not reserved, so only a first run or a small second one may risk it. */
@@ -187,8 +195,14 @@ export class Reruns implements RerunSession {
   }
 
   #reserve(failed: FailedRuns, failures: number): Promise<void> | undefined {
-    this.#reservedIds = tablesRead(failed);
+    this.#isProtected = true;
     return this.#ctx.block?.txn.reruns?.protect(failed, failures > 1 ? 'third' : 'second', this);
+  }
+
+  /** See `TxnReruns.protectCopy`. */
+  protectCopy(): Promise<boolean> | undefined {
+    this.#isProtected = true;
+    return this.#ctx.block?.txn.reruns?.protectCopy(this);
   }
 
   /** Call this before the failed transaction is rolled back. */
@@ -265,7 +279,7 @@ export class Reruns implements RerunSession {
 
   /** Records the end of a transaction for which the node makes no retry. */
   noteEnd(): void {
-    this.#reservedIds = undefined;
+    this.#isProtected = false;
     if (this.#refused === undefined) this.#endTry();
   }
 

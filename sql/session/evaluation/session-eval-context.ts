@@ -106,6 +106,8 @@ export class SessionEvalContext implements EvalContext {
   #statement!: Moment;
   /** The statement's transaction block, or else the start of its transaction, if a message has fixed it. */
   #transaction: TransactionBlock | Moment | undefined;
+  /** True if the snapshot is older than the statement, whose first use of `now()` then gets the snapshot's time. */
+  #followsSnapshot = false;
   /** The value of `now()`, once the statement has used it. */
   #nowMicros: bigint | undefined;
   #hasSlept = false;
@@ -151,6 +153,7 @@ export class SessionEvalContext implements EvalContext {
     this.#userOid = user.isSuperuser ? undefined : user.oid;
     this.#statement = time.statement;
     this.#transaction = block ?? time.fixedTransaction;
+    this.#followsSnapshot = block?.txn.snapshotTs !== undefined;
     this.#nowMicros = undefined;
     this.#hasSlept = false;
     this.#schemas = undefined;
@@ -169,7 +172,7 @@ export class SessionEvalContext implements EvalContext {
   get statementMicros(): bigint {
     const [now, arrival] = [this.#fixNow(), microsOf(this.#statement.ms)];
     this.#ctx.recorder.noteOrdered(true);
-    // A wait inside the statement may have postponed `now()`.
+    // `now()` can be the time of a snapshot that has moved since the message arrived.
     return arrival > now ? arrival : now;
   }
 
@@ -193,10 +196,8 @@ export class SessionEvalContext implements EvalContext {
     const transaction = (this.#transaction ??= this.#ctx.time.transaction);
     if ('ms' in transaction) return (this.#nowMicros = microsOf(transaction.ms));
     this.#ctx.recorder.noteOrdered();
-    return (this.#nowMicros = transaction.drawOrder.now(
-      transaction.txn.snapshotTs,
-      this.#statement,
-    ));
+    const snapshot = this.#followsSnapshot ? transaction.txn : undefined;
+    return (this.#nowMicros = transaction.drawOrder.now(snapshot, this.#statement));
   }
 
   followerReadMicros(): bigint {

@@ -138,9 +138,15 @@ function* attempt(
   const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
   if (isChange && !how.isVolatile) throw notVolatile(plan.command);
   const needsTurn = applyModes(ctx, plan);
-  // Only the operators protect a rerun (TXN-43), and check a time that is older than the turn (TXN-41).
+  // Only the operators protect a rerun or a copy (TXN-43), and check a time that is older than the turn (TXN-41).
   const hasOlderTime = needsTurn && !ctx.turn.isWanted && ctx.block?.drawOrder.hasTime === true;
-  if (hasOlderTime || ctx.reruns.isDue || ctx.reruns.exposedTo?.isInDefiner === true)
+  const endsExemption = isChange && ctx.block?.copies?.needsChanges === true;
+  if (
+    hasOlderTime ||
+    endsExemption ||
+    ctx.reruns.isDue ||
+    ctx.reruns.exposedTo?.isInDefiner === true
+  )
     return yield* byOperators(ctx, plan, statement, how);
   if (needsTurn) yield* takePlanTurn(ctx, plan);
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));

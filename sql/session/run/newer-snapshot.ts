@@ -56,10 +56,13 @@ export function canAdvance(block: TransactionBlock): boolean {
 
 /** Returns the conflict that keeps the snapshot where it is, if there is one. */
 export function* tryNewerSnapshot(block: TransactionBlock): Steps<KvError | undefined> {
+  if (block.hasNewAdvisoryLock) block.copies?.releaseSnapshot(block.txn);
   block.hasNewAdvisoryLock = block.hasSkippedAdvance = false;
   const conflict = yield* wait(block.txn.tryAdvance());
-  if (conflict === undefined) block.catalog.useNewest();
-  return conflict;
+  if (conflict !== undefined) return conflict;
+  block.isBehindAdvisoryLock = false;
+  block.catalog.useNewest();
+  return undefined;
 }
 
 /** Returns whether a name may have failed to resolve only because its object is newer than the block's snapshot. */

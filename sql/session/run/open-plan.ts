@@ -25,9 +25,9 @@ import { endDeferral } from '../conflicts/end-deferral.ts';
 import { must } from '../../../base/assert.ts';
 import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
 import type { Horizon } from '../conflicts/block-statement.ts';
-import { checkFailure, checkStatement, postponeNow } from '../conflicts/newer-rows.ts';
+import { checkFailure, checkStatement } from '../conflicts/newer-rows.ts';
 import type { EffectCounts } from '../state/effects.ts';
-import { noteFill } from '../conflicts/copies.ts';
+import { asCopy, copyKindOf, notePlanAfterCopy, reserveReads } from '../conflicts/copies.ts';
 import { protectRerun } from '../conflicts/protect-rerun.ts';
 import { protectAfterEffect } from '../conflicts/only-run.ts';
 
@@ -53,7 +53,9 @@ export function openPlan(
   opening: Opening,
 ): Steps<RowStream | undefined> {
   noteOpening(ctx, plan, opening.isSuspending);
-  const opened = open(ctx, plan, opening);
+  let opened = open(ctx, plan, opening);
+  const copyKind = copyKindOf(ctx, plan);
+  if (copyKind !== undefined) opened = asCopy(ctx, copyKind, opened, (rows) => rows?.close());
   // Even a write that calls no routine may reach a table with triggers through a foreign key.
   if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
   return ctx.routines.around(plan.isReadOnly ? [] : plan.tables, opened);
@@ -63,7 +65,7 @@ export function openPlan(
 export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = false): void {
   if (plan.noWaitLocking !== undefined) ctx.statement?.advisor?.exempt(plan.noWaitLocking);
   if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
-  if (plan.drawUses.readsOtherRows) noteFill(ctx, plan);
+  if (ctx.block?.copies !== undefined) notePlanAfterCopy(ctx.block, plan);
   // A cursor goes on reading during later statements, and a routine's query may be a cursor.
   const isOwn = !isSuspending && !ctx.routines.isRunning;
   const running = ctx.recorder.replayed?.statement ?? ctx.statement;
@@ -100,6 +102,9 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const needsTurn = applyModes(ctx, plan);
   const isChange = block !== undefined && !plan.isReadOnly && !plan.changesOnlyTemporary;
   if (isChange) block.hasOpenedChange = true;
+  // A copy whose function writes cannot be ordered at its snapshot.
+  if (isChange && block.copies?.isUnreserved === true && ctx.routines.isRunning)
+    yield* reserveReads(ctx, block);
   const followsEffect = isChange && block.isFresh && !ctx.effects.allowsRetry;
   const waitedFrom =
     needsTurn || followsEffect || ctx.reruns.isDue
@@ -138,7 +143,6 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     const opened = new RowStream(running, memory, new Yielder(ctx));
     // Fetch the first batch before the columns are sent, so that errors that restart the statement surface here.
     yield* opened.prefetch();
-    if (block?.txn.waitCount !== before?.waitCount) postponeNow(ctx);
     const horizon = before && timeHorizon(ctx, plan, opening, before);
     const checksOrder =
       opening.ownsDraws === true && block?.drawOrder.mayBeOutdated(block.txn) === true;
@@ -165,7 +169,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
 }
 
 /**
- * Waits for the plan's turn, and for firm reservations. Neither can postpone a `now()` that has been used, as in
+ * Waits for the plan's turn, and for firm reservations. Neither can renew a `now()` that has been used, as in
  * the arguments of EXECUTE. This then returns the node's clock before the wait, for the check of the reads (TXN-41).
  */
 function* waitToBegin(
@@ -179,7 +183,6 @@ function* waitToBegin(
   if (needsTurn) yield* takePlanTurn(ctx, plan);
   if (ctx.reruns.isDue) yield* protectRerun(ctx);
   if (followsEffect) yield* protectAfterEffect(ctx, plan);
-  if (block?.txn.waitCount !== waitCount) postponeNow(ctx);
   if (block?.drawOrder.hasTime !== true) return undefined;
   // A turn must not fail its transaction, so it counts only while a retry, which keeps the turn, is possible.
   const isAfterTurn = needsTurn && block.isFresh && effects.allowsRetry;

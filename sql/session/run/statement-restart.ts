@@ -21,14 +21,7 @@ import { cancellationOf } from '../../../base/cancellation.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
 import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
-import { noDraws } from '../conflicts/draws.ts';
-import {
-  checkFailure,
-  checkStatement,
-  horizonOf,
-  ownsDraws,
-  postponeNow,
-} from '../conflicts/newer-rows.ts';
+import { checkFailure, checkStatement, horizonOf, ownsDraws } from '../conflicts/newer-rows.ts';
 
 const RESTARTS_MAX = 20;
 
@@ -99,8 +92,10 @@ export function* restarting<T>(
       const error = isChecked ? yield* checkFailure(ctx, horizon, failure) : failure;
       if (ctx.block?.txn.snapshotTs !== undefined) horizon ??= horizonOf(ctx.block.txn);
       yield* wait(restartOrThrow(ctx, point, error, data?.isWriting));
-      if (renews && ctx.block !== undefined) ctx.block.drawOrder.draws = noDraws(ctx.time.renew());
-      else postponeNow(ctx);
+      if (renews && ctx.block !== undefined) {
+        ctx.block.drawOrder.forgetValues(ctx.time.renew(), ctx.block.txn);
+        ctx.block.drawOrder.forgetId();
+      }
     }
   }
 }

@@ -82,6 +82,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('transaction_timeout'),
   milliseconds('lock_timeout'),
   bool('backdate_commits', 'on'),
+  bool('historical_copies', 'off'),
   enumerated(CONCURRENCY_MODE, 'auto', MODE_VALUES),
   bool('read_reservations', 'on'),
   milliseconds('reservation_timeout', '1s'),

@@ -5,7 +5,7 @@
 export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   application_name: 'Name of the client application, as shown in pg_stat_activity.',
   backdate_commits:
-    'Whether a copy, a refresh or a transaction block with a locking scan may be ordered before a concurrent write to what it read, instead of aborting.',
+    'Whether a copy into a new table, a concurrent refresh or a transaction block with a locking scan may be ordered before a concurrent write to what it read, instead of aborting.',
   bytea_output: 'Text format of bytea values: hex or escape.',
   check_function_bodies: 'Whether CREATE FUNCTION and CREATE PROCEDURE validate the body.',
   client_connection_check_interval:
@@ -21,6 +21,8 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   extra_float_digits:
     'Output precision of floating-point values. A positive value selects the shortest exact form. Other values round the output.',
   force_parallel_mode: 'Whether to use parallel scans even for small tables.',
+  historical_copies:
+    'Whether copies and refreshes read their sources in the past, so that writers do not wait for them. Their results can then lack concurrent writes.',
   idle_in_transaction_session_timeout:
     'Terminates a session that is idle in a transaction for this long. 0 disables the timeout.',
   idle_session_timeout:

@@ -90,6 +90,7 @@ export interface SessionConfig {
   readonly isDefaultReadOnly: boolean;
   readonly isReplayOn: boolean;
   readonly backdatesCommits: boolean;
+  readonly hasHistoricalCopies: boolean;
   readonly isTracing: boolean;
   /** The isolation level that the client or its defaults have asked for, if any. */
   readonly chosenIsolation: string | undefined;
@@ -588,6 +589,7 @@ export class Settings {
       minMessageLevel: this.show('client_min_messages'),
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
       rowPrograms: this.show('row_programs') as SessionConfig['rowPrograms'],
+      hasHistoricalCopies: this.show('historical_copies') === 'on',
       backdatesCommits: this.show('backdate_commits') === 'on',
       chosenIsolation: this.#chosenIsolation(),
       isTracing: this.show('transaction_trace') === 'on',

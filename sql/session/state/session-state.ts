@@ -415,7 +415,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       {
         txn,
         catalog,
-        start: insteadOf?.drawOrder.draws.start ?? this.time.transaction,
+        start: (insteadOf ?? within)?.drawOrder.draws.start ?? this.time.transaction,
         within,
         advisory: this.advisory,
         portals: this.portals,

@@ -15,7 +15,7 @@ import { executedJob } from './sql-prepared.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { createTableOf } from '../../objects/table/table-of-query.ts';
 import { runSchemaChange } from './schema-changes.ts';
-import { beginCopy } from '../conflicts/copies.ts';
+import { copiesOf } from '../conflicts/copies.ts';
 
 export function* createTableAs(
   runner: Runner,
@@ -34,8 +34,7 @@ export function* createTableAs(
     statement.isSelectInto ? 'SELECT INTO' : 'CREATE TABLE AS',
   );
   let tag = 'CREATE TABLE AS';
-  ctx.ensureBlock();
-  beginCopy(ctx);
+  const { targetIds } = copiesOf(ctx.ensureBlock());
   const change = runSchemaChange(ctx, job, mode, {
     tag,
     allowsParameters: true,
@@ -46,6 +45,7 @@ export function* createTableAs(
   const horizon = yield* horizonAfter(ctx, change);
   const table = created.at(-1);
   if (table !== undefined && statement.withData) {
+    targetIds.add(table.id);
     tag = yield* planned.runPart(job, insertInto(table, query), mode);
     if (horizon !== undefined) yield* checkFill(ctx, horizon, table);
   }

@@ -23,11 +23,11 @@ import { nameRemover } from '../../binder/named-oids.ts';
 import type { Row } from '../../types/datum.ts';
 import type { RowStream } from '../run/row-stream.ts';
 import { materialize } from '../../objects/view/materialized-views.ts';
-import { checkFill, horizonAfter } from '../conflicts/newer-rows.ts';
+import { checkFill, checkingFill, horizonAfter, ownsDraws } from '../conflicts/newer-rows.ts';
 import { DdlEvents } from './ddl-events.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import type { Runner } from './runner.ts';
-import { beginCopy } from '../conflicts/copies.ts';
+import { type CopyKind, asCopy, copiesOf } from '../conflicts/copies.ts';
 
 export function* runMaterialized(
   { ctx, planned }: Runner,
@@ -40,8 +40,7 @@ export function* runMaterialized(
   const onReady = (view: TableDescriptor): void => void ready.push(view);
   const tag = isRefresh ? 'REFRESH MATERIALIZED VIEW' : 'CREATE MATERIALIZED VIEW';
   const events = new DdlEvents(ctx, statement, tag);
-  ctx.ensureBlock();
-  beginCopy(ctx);
+  copiesOf(ctx.ensureBlock());
   const change = runSchemaChange(ctx, job, mode, {
     tag,
     events,
@@ -51,14 +50,24 @@ export function* runMaterialized(
   const horizon = yield* horizonAfter(ctx, change);
   const timeUses = ctx.block?.drawOrder.timeUses;
   const view = ready.at(-1);
-  const write = isRefresh && statement.isConcurrent ? changeRows : fillRows;
-  const count =
-    view && (yield* writeAsOwner(ctx, view, () => writeRows(ctx, planned, { view, mode, write })));
+  const kind = kindOf(statement);
+  const write = kind === 'concurrent refresh' ? changeRows : fillRows;
+  const mayRenew = ownsDraws(ctx);
+  const fill = (target: TableDescriptor): Steps<number> => {
+    const writing = writeRows(ctx, planned, { view: target, mode, write });
+    return asCopy(ctx, kind, checkingFill(ctx, writing, target, mayRenew));
+  };
+  const count = view && (yield* writeAsOwner(ctx, view, () => fill(view)));
   // A stored query can get the transaction's time only from the clock.
   if (horizon && view && (!isRefresh || ctx.block?.drawOrder.timeUses !== timeUses))
     yield* checkFill(ctx, horizon, view);
   yield* events.end();
   return isRefresh || count === undefined ? tag : `SELECT ${count}`;
+}
+
+function kindOf(statement: CreateTableAs | Refresh): CopyKind {
+  if (statement.kind !== 'refresh') return 'new table';
+  return statement.isConcurrent ? 'concurrent refresh' : 'refresh';
 }
 
 function* writeAsOwner(

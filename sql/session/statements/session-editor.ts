@@ -105,7 +105,7 @@ export function makeEditor(
     rows: rowsOf(Object.assign(execPorts(ctx), rowPorts)),
     expressions: planner.schemaExpressions(job.text, evalContext),
     objectIds: ctx.shared.objectIds.forSession(ctx.signal),
-    copy: block.copy,
+    copies: block.copies,
     fillsLater,
     journal,
     repeatedIds,

@@ -283,7 +283,7 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (block.drawOrder.mayBeOutdated(block.txn)) yield* block.drawOrder.check(block);
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
-    if (block.copy !== undefined) forgetSources(ctx, block);
+    if (block.copies !== undefined) forgetSources(ctx, block);
     const roles = block.catalog.hasChanged ? block.catalog.roleDependencies : undefined;
     if (roles?.hasPendingEdits === true) yield* writeRoleEdits(ctx, block);
     if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));

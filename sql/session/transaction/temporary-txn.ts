@@ -355,6 +355,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.snapshotTs;
   }
 
+  get snapshotMs(): number {
+    return this.#txn.snapshotMs;
+  }
+
   get readCount(): number {
     return this.#txn.readCount;
   }
@@ -399,8 +403,8 @@ export class TemporaryTxn implements SessionTxn {
     this.#txn.dependOn(span);
   }
 
-  forgetSourceReads(targetIds: ReadonlySet<number>): void {
-    this.#txn.forgetSourceReads?.(targetIds);
+  get sources(): SessionTxn['sources'] {
+    return this.#txn.sources;
   }
 
   forgetReads(mark: Pick<KvMark, 'readCount'>, within?: Span): void {

@@ -36,6 +36,7 @@ import type { SessionMemory } from '../state/session-memory.ts';
 import { bytesSince } from '../settings/settings.ts';
 import type { BlockMark, BlockStart, SavepointRecord } from './block-marks.ts';
 import type { OpenObjects } from '../large-objects/open-objects.ts';
+import type { CopyState } from '../conflicts/copy-state.ts';
 import { DrawOrder } from '../conflicts/draw-order.ts';
 import type { Moment } from '../state/message-time.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
@@ -64,6 +65,8 @@ export class TransactionBlock {
   readonly drawOrder: DrawOrder;
   /** True if the block has acquired an advisory lock since it last tried to advance its snapshot. */
   hasNewAdvisoryLock = false;
+  /** True until such an advance succeeds. The snapshot may lack what the lock's previous holder has committed. */
+  isBehindAdvisoryLock = false;
   /** True if it has since created an object without a table lock. Its next query advances the snapshot instead. */
   hasSkippedAdvance = false;
   /** The number of statements of routines that have used a table, or were neither queries nor row changes. */
@@ -77,8 +80,8 @@ export class TransactionBlock {
   readonly catalog: TxnCatalog;
   /** Changed rows per table, including changes that were rolled back to a savepoint. */
   changes: TransactionChanges;
-  /** Set once the block fills a new table or a materialized view (conflicts/copies.ts). */
-  copy: { readonly refreshedIds: Set<number> } | undefined;
+  /** Set once the block fills a new table or a materialized view. */
+  copies: CopyState | undefined;
   /** True once a plan that writes or locks rows of the cluster has started. */
   hasOpenedChange = false;
   /** True once conflicts/only-run.ts has asked to protect all reads. */
