@@ -120,10 +120,10 @@ export interface BoundOverRow {
   readonly target: Target;
 }
 
-/** Returns the positions of the table's columns that an expression uses. */
-export function ordinalsUsedBy({ scalar, target }: BoundOverRow): number[] {
-  const used = columnsIn(scalar);
-  return target.scan.columns.flatMap(({ id }, ordinal) => (used.has(id) ? ordinal : []));
+/** Returns the positions of the columns that `compileRow` reads. For a virtual column, those are its inputs. */
+export function ordinalsUsedBy(bound: BoundOverRow): number[] {
+  const used = columnsIn(overStoredColumns(bound));
+  return bound.target.scan.columns.flatMap(({ id }, ordinal) => (used.has(id) ? ordinal : []));
 }
 
 /** Binds a boolean expression over a table's row. */
@@ -243,10 +243,15 @@ function envFor(scalar: Scalar, columns: readonly number[]): RowEnv {
   });
 }
 
-export function compileRow({ scalar, target }: Omit<BoundOverRow, 'ctx'>): Compiled {
+export function compileRow(bound: Omit<BoundOverRow, 'ctx'>): Compiled {
+  const ids = bound.target.scan.columns.map(({ id }) => id);
+  return compileIn(overStoredColumns(bound), ids);
+}
+
+function overStoredColumns({ scalar, target }: Omit<BoundOverRow, 'ctx'>): Scalar {
   const { table, columns } = target.scan;
   const ids = columns.map(({ id }) => id);
-  return compileIn(withColumnValues(scalar, virtualValues(table, ids)), ids);
+  return withColumnValues(scalar, virtualValues(table, ids));
 }
 
 /** Returns the expression of each virtual column, by column id. `ids` identify the table's columns, by ordinal. */

@@ -72,6 +72,27 @@ describe('a deferred update of a contended row', () => {
     expect(await at.all(one, ['SELECT at FROM s'])).toEqual([output[3]]);
   });
 
+  it('checks a constraint that reads a large value which the row has gained since', async () => {
+    const { at, clients } = await start(1);
+    const [here, one] = clients;
+    await at.all(here, [
+      "ALTER TABLE t ADD doc text DEFAULT '', ADD CHECK (v < 10 OR doc NOT LIKE 'closed%')",
+    ]);
+    for (const [k, word, outcome] of [
+      [1, 'open', 'COMMIT'],
+      [2, 'closed', '40001'],
+    ] as const) {
+      await at.all(one, [add(k, 1), add(k, 1)]);
+      await at.world.run(200);
+      const counted = await at.counted(at.others[0], () => at.all(one, ['BEGIN', add(k, 10)]));
+      expect(counted).toMatchObject({ changesDeferred: 1 });
+      await at.all(here, [`UPDATE t SET doc = repeat('${word}', 1000) WHERE k = ${k}`]);
+      expect(await at.all(one, ['COMMIT'])).toEqual([outcome]);
+    }
+    const stored = 'SELECT v, length(doc) FROM t WHERE k < 3 ORDER BY k';
+    expect(await at.all(here, [stored])).toEqual(['SELECT 2 12 4000 2 6000']);
+  });
+
   it('is visible to later statements in its transaction', async () => {
     const { at, clients } = await start(2);
     for (const client of clients) {

@@ -18,10 +18,28 @@ it.each([
   ),
 );
 
+it('validates a constraint on a virtual column of a large value, online and in a transaction', async () => {
+  const setting = await Setting.start(1);
+  const client = await setting.world.settle(setting.connect(setting.others[0]));
+  const texts = [
+    `CREATE TABLE doc (id int PRIMARY KEY, body text, size int GENERATED ALWAYS AS (length(body)) VIRTUAL);
+     INSERT INTO doc SELECT i, repeat('x', 3000 * i) FROM generate_series(1, 3) i`,
+    'ALTER TABLE doc ADD CHECK (size < 9000)',
+    'ALTER TABLE doc ADD CHECK (size <= 9000), ALTER size SET NOT NULL',
+    "ALTER TABLE doc ALTER id TYPE bigint, ADD CHECK (body LIKE 'x%')",
+    'DROP TABLE doc',
+  ];
+  for (const onlineRowsMin of [1, 100]) {
+    const answers = await withBulkSizes({ onlineRowsMin }, () => setting.all(client, texts));
+    expect(answers.slice(1)).toEqual(['23514', 'ALTER TABLE', 'ALTER TABLE', 'DROP TABLE']);
+  }
+});
+
 /** Each makes a distinct value from the text `s`, which has digits. A long text gives a large value. */
 const VALUES = {
   text: 's',
   citext: 's',
+  hstore: "hstore('k', s)",
   bytea: 's::bytea',
   numeric: 's::numeric',
   jsonb: 'jsonb_build_array(s)',
@@ -40,7 +58,7 @@ describe('a long scan that fetches large values late', () => {
   beforeAll(async () => {
     setting = await Setting.start(1);
     client = await setting.world.settle(setting.connect(setting.leader));
-    await answer('CREATE EXTENSION citext');
+    await answer('CREATE EXTENSION citext; CREATE EXTENSION hstore');
   });
 
   /** The rows 1200, 1201 and 2000 have large values. 1200 is not `live`, and 2000 has no match. */

@@ -71,6 +71,28 @@ describe('a subscription', () => {
     },
   );
 
+  it('applies changes to rows whose large values have constraints, indexes and triggers', async () => {
+    const { source, target, until } = await start(1);
+    await source(
+      `ALTER TABLE t ADD n int DEFAULT 0, ADD doc text; UPDATE t SET doc = repeat('d', 3000)`,
+    );
+    await target(`ALTER TABLE t ADD n int, ADD doc text, ADD own text DEFAULT repeat('o', 3000),
+        ADD size int GENERATED ALWAYS AS (n + length(own)) STORED, ADD CHECK (n < length(doc));
+      CREATE INDEX ON t (n, left(own, 1));
+      CREATE FUNCTION mark() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.own := OLD.own || left(NEW.doc, 1); RETURN NEW; END $$;
+      CREATE TRIGGER mark BEFORE UPDATE ON t FOR EACH ROW WHEN (NEW.n > 5) EXECUTE FUNCTION mark();
+      ALTER TABLE t ENABLE ALWAYS TRIGGER mark`);
+    await target(creation());
+    const rows = 'SELECT id, length(doc), right(own, 2), size FROM t';
+    await until(rows, '1 3000 oo 3000');
+    await source('UPDATE t SET n = 5');
+    await until(rows, '1 3000 oo 3005');
+    await source('UPDATE t SET n = 6');
+    await until(rows, '1 3000 od 3007');
+    await source('DELETE FROM t');
+    await until('SELECT count(*) FROM t WHERE n = 6', '0');
+  });
+
   it('moves to another node after a crash, a drain and a restart of all nodes', async () => {
     const { world, cluster, startScheduler, source, target, until, state } = await start(3);
     await target(creation());

@@ -30,7 +30,6 @@ import type { Copy, CopyPorts, Fill, FillPlace } from './copy-ports.ts';
 import { RowPipeline } from './row-pipeline.ts';
 import type { RowStep, TableWork } from './row-work.ts';
 import { storableRowCheck } from '../tables/storable-rows.ts';
-import { neededByUpdate } from '../tables/needed-values.ts';
 
 export interface CopyTarget {
   /** The table as it will be published. Its primary index is that of the source, unless the rows are rewritten. */
@@ -373,7 +372,6 @@ function withValues(keys: readonly Key[], values: readonly (Uint8Array | undefin
 
 function columnsNeededBy(step: RowStep): number[] {
   const { table } = step;
-  const ordinals =
-    step.kind === 'check' ? [...step.ordinals, ...neededByUpdate(table, [])] : table.columns.keys();
+  const ordinals = step.kind === 'check' ? step.ordinals : table.columns.keys();
   return Array.from(ordinals, (ordinal) => must(table.columns[ordinal]).id);
 }

@@ -55,7 +55,6 @@ import { train } from '../nearest/training.ts';
 import type { StatementMemory } from '../node-memory.ts';
 import { storableRowCheck } from './storable-rows.ts';
 import { checkOf } from '../../compile/table-checks.ts';
-import { neededByUpdate } from './needed-values.ts';
 
 export interface RewritePorts extends ExecPorts {
   readonly kv: KvClient;
@@ -270,7 +269,7 @@ export class TableRewrite implements SchemaRows {
     ordinals: Iterable<number> = table.columns.keys(),
   ): Steps<void> {
     const codec = codecOf(table);
-    const fence = codec.fenceFor([...ordinals, ...neededByUpdate(table, [])]);
+    const fence = codec.fenceFor(ordinals);
     yield* this.#eachBatch(table, fence, (rows) =>
       evaluatingEach(rows, (row) => verify(codec.readRow(row)), new Yielder(this.ports)),
     );
