@@ -45,9 +45,6 @@ export interface TxnReruns {
    * reserved only from the first scan on. Resolves to true if an earlier read may have changed.
    */
   protectOnlyRun(session: RerunSession, readsOtherRows: boolean): Promise<boolean> | undefined;
-  /**
-   * Reserves the transaction's reads so far, also those that it has reserved before, and from now on every further read.
-   * Resolves like `protectOnlyRun`.
-   */
-  protectCopy(session: RerunSession): Promise<boolean> | undefined;
+  /** Reserves the transaction's reads so far, and from now on every further read, as widely as validation checks them. */
+  protectCopy(session: RerunSession): Promise<unknown> | undefined;
 }

@@ -177,6 +177,26 @@ it('a copy in a block finishes beside writers that use its sources in the opposi
     }
 });
 
+it('a copy reserves all rows that a join can add to the filter of a scan', async () => {
+  const stage = await start();
+  await stage.sql(
+    1,
+    `INSERT INTO t SELECT g, 0, 'x' FROM generate_series(1000, 4000) g`,
+    'INSERT INTO log VALUES (1)',
+    'ANALYZE',
+    // The planner expects one lookup, and the executor switches to a scan after many.
+    'INSERT INTO log SELECT generate_series(1000, 4000)',
+  );
+  const copy = 'CREATE TABLE c AS SELECT t.* FROM log JOIN t ON log.n = t.id';
+  for (const id of [1001, 3999]) {
+    const client = await stage.connect(3, 'BEGIN', copy, 'DROP TABLE c', `NOTIFY copied_${id}`);
+    const writing = (await stage.connect(2)).send(increment(id));
+    await stage.untilBlocked();
+    expect(await client.run('COMMIT')).toBe('COMMIT');
+    await stage.world.settle(writing);
+  }
+});
+
 it.each([
   ['BEGIN', ''],
   [SERIALIZABLE, ''],

@@ -71,7 +71,7 @@ interface ProtectedRun extends ClaimingRun {
   /** False if another run can follow this one without breaking the promise. */
   readonly isLast: boolean;
   readonly claims: FirmClaims;
-  /** A copy has no failed reads to reserve ahead. Each of its scans lets the open writers finish first instead. */
+  /** True from the transaction's first copy on (TXN-48). Its claims then cover all that validation checks. */
   readonly isCopy?: boolean;
   /** True while an only run has just looked up the rows that it changes. Their locks are then enough. */
   isByKey?: boolean;
@@ -198,15 +198,15 @@ export class Protection implements TxnReruns {
     );
   }
 
-  protectCopy(session: RerunSession): Promise<boolean> | undefined {
-    if (this.#isOff) return undefined;
+  protectCopy(session: RerunSession): Promise<unknown> | undefined {
+    if (this.#isOff || this.#run?.isCopy === true) return undefined;
     const { failed: earlier, rerun = 'second' } = this.#run ?? {};
     const { writtenIds } = this.failed();
     const failed = { reads: [], isLarge: false, ...earlier, writtenIds };
     const claims = this.#newClaims(false);
     this.#run = { failed, rerun, session, claims, isLast: true, isCopy: true };
     const wanted = claims.add(compacted(this.#ownReads()), this.#ruleOf);
-    return this.sender.sendAhead([wanted], this.#run, this.#txn.snapshot.ts ?? TS_MAX);
+    return this.sender.send(wanted, this.#run, TS_MAX);
   }
 
   async protect(failed: FailedRuns, wanted: Rerun, session: RerunSession): Promise<void> {
@@ -265,12 +265,12 @@ export class Protection implements TxnReruns {
   }
 
   readonly #ruleOf = (tableId: number): ClaimRule | undefined => {
-    const { failed, rerun, session } = must(this.#run);
+    const { failed, rerun, session, isCopy } = must(this.#run);
     if (this.#txn.footprint.reads.pastTables?.has(tableId) === true) return undefined;
     const right = session.rightOf(tableId);
-    const isStrict = rerun === 'third';
+    const isStrict = rerun === 'third' || isCopy === true;
     const mayFilter =
-      !isStrict || (failed.allowsFilters === true && right?.policyRole === undefined);
+      rerun !== 'third' || (failed.allowsFilters === true && right?.policyRole === undefined);
     return (
       right && {
         mode: failed.writtenIds.includes(tableId) ? 'exclusive' : 'shared',
@@ -372,7 +372,7 @@ export class Protection implements TxnReruns {
     const isFirst = snapshot.ts === undefined;
     const readTs = snapshot.ts ?? services.hlc.read();
     const [isChanged] = await allEnded([
-      isAhead || run.isCopy === true
+      isAhead
         ? this.sender.sendAhead([claims], run, readTs)
         : this.sender.send(claims, run, readTs),
       new Promise((resolve) => resolve(fetch?.())),

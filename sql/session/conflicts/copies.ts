@@ -10,12 +10,11 @@
  * - The copy *reads the past*, which is outside the guarantee: see `readsPast`.
  */
 import { must } from '../../../base/assert.ts';
-import { KvError } from '../../../base/kv/kv-errors.ts';
 import { type Steps, wait } from '../../../base/steps.ts';
 import { type TableDescriptor, storageIdOf } from '../../catalog/descriptors.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import { canAdvance, hasStableCatalog } from '../run/newer-snapshot.ts';
+import { hasStableCatalog } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { CopyState } from './copy-state.ts';
@@ -54,16 +53,8 @@ export function copyKindOf({ block }: SessionWith<'block'>, plan: Plan): CopyKin
   return targets.every(isNew) ? 'new table' : 'mixed';
 }
 
-/**
- * Runs the query of a copy, and writes its rows. The caller must restart it after `snapshot_moved`, before which
- * `discard` releases its result.
- */
-export function* asCopy<T>(
-  ctx: CopyContext,
-  kind: CopyKind,
-  fill: Steps<T>,
-  discard?: (result: T) => void,
-): Steps<T> {
+/** Runs the query of a copy, and writes its rows. */
+export function* asCopy<T>(ctx: CopyContext, kind: CopyKind, fill: Steps<T>): Steps<T> {
   const { reruns, routines, settings } = ctx;
   const block = must(ctx.block);
   const copies = copiesOf(block);
@@ -74,28 +65,9 @@ export function* asCopy<T>(
   const isPast = readsPast(ctx, kind);
   const isAtSnapshot = kind === 'new table' && settings.config.backdatesCommits && !reruns.isRerun;
   copies.isUnreserved = isAlone && (isPast || isAtSnapshot);
-  const reserves = !copies.isUnreserved && !block.isReadOnly;
-  if (isPast) {
-    if (reserves) yield* reserveReads(ctx, block);
-    return yield* inThePast(ctx, block, fill);
-  }
-  if (!reserves) return yield* fill;
-
-  copies.releaseSnapshot(block.txn);
-  const isOutdated = yield* reserveReads(ctx, block);
-  // A statement that is alone can still be retried at its commit. Any other can restart, if its snapshot can move.
-  const mayRestart = !isAlone && !isOutdated && copies.pastSources === undefined;
-  const { waitCount } = block.txn;
-  const result = yield* fill;
-  try {
-    // A wait may have been part of a cycle, which costs the copy its reservations.
-    if (mayRestart && block.txn.waitCount > waitCount && (yield* reserveReads(ctx, block)))
-      throw new KvError('snapshot_moved', 'another transaction changed the sources of a copy');
-  } catch (error) {
-    discard?.(result);
-    throw error;
-  }
-  return result;
+  if (!isPast) copies.releaseSnapshot(block.txn);
+  if (!copies.isUnreserved && !block.isReadOnly) yield* reserveReads(ctx, block);
+  return yield* isPast ? inThePast(ctx, block, fill) : fill;
 }
 
 /** A rerun reserves its sources, because their changes may be what has kept its snapshot from moving. */
@@ -121,16 +93,13 @@ function* inThePast<T>(
   }
 }
 
-/** Reserves the transaction's earlier reads and all later ones. Returns true if an earlier read has changed. */
+/** Reserves the transaction's earlier reads and all later ones. */
 export function* reserveReads(
   { reruns }: Pick<CopyContext, 'reruns'>,
   block: TransactionBlock,
-): Steps<boolean> {
+): Steps<void> {
   copiesOf(block).isUnreserved = false;
-  const mayHaveChanged = yield* wait(reruns.protectCopy());
-  if (mayHaveChanged !== true || !canAdvance(block)) return false;
-  // A snapshot that a result describes cannot advance, although no key has changed.
-  return (yield* wait(block.txn.tryAdvance()))?.key !== undefined;
+  yield* wait(reruns.protectCopy());
 }
 
 /** Called before the commit, after the last statement and trigger. */

@@ -200,7 +200,7 @@ export class Reruns implements RerunSession {
   }
 
   /** See `TxnReruns.protectCopy`. */
-  protectCopy(): Promise<boolean> | undefined {
+  protectCopy(): Promise<unknown> | undefined {
     this.#isProtected = true;
     return this.#ctx.block?.txn.reruns?.protectCopy(this);
   }

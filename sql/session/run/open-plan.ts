@@ -55,7 +55,7 @@ export function openPlan(
   noteOpening(ctx, plan, opening.isSuspending);
   let opened = open(ctx, plan, opening);
   const copyKind = copyKindOf(ctx, plan);
-  if (copyKind !== undefined) opened = asCopy(ctx, copyKind, opened, (rows) => rows?.close());
+  if (copyKind !== undefined) opened = asCopy(ctx, copyKind, opened);
   // Even a write that calls no routine may reach a table with triggers through a foreign key.
   if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
   return ctx.routines.around(plan.isReadOnly ? [] : plan.tables, opened);
