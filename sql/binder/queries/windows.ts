@@ -51,7 +51,7 @@ import { withCollationOf, sortedBy } from '../expressions/collations.ts';
 /** The clause name for a window's PARTITION BY and ORDER BY expressions. */
 export const WINDOW_DEFINITION = 'window definitions';
 
-/** An unbound window definition and its calls. Identical unnamed definitions share one entry. */
+/** An unbound window definition and its calls. The first of identical unnamed definitions has all their calls. */
 interface UnboundWindow {
   readonly name: string | undefined;
   readonly spec: WindowSpec;
@@ -122,13 +122,12 @@ export class WindowCollector implements WindowCalls {
       return found ?? missingWindow(ctx, over.name, over.position);
     }
     const key = textOf(over);
-    let written = this.#unnamed.get(key);
-    if (written === undefined) {
-      written = { name: undefined, spec: over, calls: [] };
-      this.#written.push(written);
-      this.#unnamed.set(key, written);
-    }
-    return written;
+    // A repeated definition gets no calls, but is still bound, so that a stored query records what its names refer to.
+    const written: UnboundWindow = { name: undefined, spec: over, calls: [] };
+    this.#written.push(written);
+    const first = this.#unnamed.get(key);
+    if (first === undefined) this.#unnamed.set(key, written);
+    return first ?? written;
   }
 
   /** Binds the window definitions. Windows without calls are checked and then dropped. */
