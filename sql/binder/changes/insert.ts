@@ -100,8 +100,10 @@ export function* bindInsert(
     keyColumn: target.scan.keyColumn,
     onConflict,
     outcome: returning?.outcome,
-    viewChecks: writersChecks(target),
-    policyChecks: planChecks(target),
+    // The writer would also check a proposed row that ON CONFLICT then discards.
+    viewChecks: onConflict === undefined ? writersChecks(target) : [],
+    policyChecks:
+      onConflict === undefined ? planChecks(target) : checksOfViews(target.checks, 'new row'),
     source: withQueries(statement.with, outer, rel),
     returning: returningWritten(returning?.items, target.scan),
   };
@@ -374,7 +376,7 @@ function bindConflict(
     clause.where && withNullRevision(binder.condition(clause.where, 'WHERE'), excluded.scan);
   const policyChecks = [
     ...checksOfViews(target.conditions, 'row in conflict'),
-    ...planChecks(target),
+    ...checksOfViews(target.checks, 'new row'),
   ];
   const own = [...set.map(({ expr }) => expr), ...(where === undefined ? [] : [where])];
   const checked = policyChecks.map(({ condition }) => condition);

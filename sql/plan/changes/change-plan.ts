@@ -210,6 +210,9 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
   const rowEnv = builder.env(change.columns.map((column) => column.id));
   const returnsCtid = returning?.some(({ expr }) => usesCtid(expr, change)) === true;
   const returned = [...change.columns, ...(returnsCtid ? [change.keyColumn] : [])];
+  const ofProposed = change.policyChecks.filter(
+    ({ isOfView }) => change.onConflict === undefined || isOfView !== true,
+  );
   const work: InsertWork = {
     values: change.values.map((value) => (value === undefined ? undefined : env.compile(value))),
     conflict:
@@ -223,7 +226,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
     ),
     oldSlots: change.outcome?.old.map((_, slot) => slot),
     returnsCtid,
-    policies: compilePolicies(change.policyChecks, rowEnv, rowShapesOf(change).insert),
+    policies: compilePolicies(ofProposed, rowEnv, rowShapesOf(change).insert),
     hasSubqueries: scalarsOfChange(change).some(hasSubquery),
     flushesEachBatch: change.onConflict !== undefined && !isPlainSource(change),
     mayBatchUpserts: mayBatchUpserts(change),
@@ -244,16 +247,19 @@ function compileConflict(
   change: InsertChange,
   { arbiters, update, looksFirst = false }: ConflictRule,
 ): ConflictWork {
-  if (update === undefined) return { arbiters, looksFirst, update: undefined };
+  const rowEnv = builder.env(change.columns.map((column) => column.id));
+  const ofViews = change.policyChecks.filter(({ isOfView }) => isOfView === true);
+  const ofInserted = compilePolicies(ofViews, rowEnv, rowShapesOf(change).insert);
+  if (update === undefined) return { arbiters, looksFirst, ofInserted, update: undefined };
   const columns = [...change.columns, ...update.excluded].map((column) => column.id);
   if (update.revision !== undefined) columns.push(update.revision.id);
   const env = builder.env(columns);
-  const rowEnv = builder.env(change.columns.map((column) => column.id));
   const policiesWhere = (isSelected: (check: PolicyCheck) => boolean): CompiledPolicy[] =>
     compilePolicies(update.policyChecks.filter(isSelected), rowEnv, rowShapesOf(change).update);
   return {
     arbiters,
     looksFirst,
+    ofInserted,
     update: {
       fetched: slotsOf(change.columns).filter(
         ({ slot, type }) =>
@@ -264,7 +270,10 @@ function compileConflict(
       set: compileSet(update.set, env),
       where: update.where === undefined ? undefined : env.compile(update.where),
       ofOld: policiesWhere(({ subject }) => subject !== 'new row'),
-      ofNew: policiesWhere(({ subject }) => subject === 'new row'),
+      ofNew: policiesWhere(({ subject, isOfView }) => subject === 'new row' && isOfView !== true),
+      ofWritten: policiesWhere(
+        ({ subject, isOfView }) => subject === 'new row' && isOfView === true,
+      ),
     },
   };
 }

@@ -66,6 +66,8 @@ export interface ConflictWork {
   readonly arbiters: ReadonlySet<number> | undefined;
   /** True for DO NOTHING if the user may not read all rows. The keys are then locked only if they seem to be free. */
   readonly looksFirst: boolean;
+  /** The check options of views. Unlike a policy, they apply to a proposed row only if it is inserted. */
+  readonly ofInserted: readonly CompiledPolicy[];
   /**
    * The DO UPDATE action, or undefined for DO NOTHING. Its expressions see the existing row followed by the proposed
    * row.
@@ -82,6 +84,8 @@ export interface ConflictWork {
         /** Row security policies for the existing row and for the updated row. */
         readonly ofOld: readonly CompiledPolicy[];
         readonly ofNew: readonly CompiledPolicy[];
+        /** The check options of views, which come after the table's constraints. */
+        readonly ofWritten: readonly CompiledPolicy[];
       }
     | undefined;
 }
@@ -333,6 +337,8 @@ class Inserter {
       return;
     const found = yield* writer.conflictOf(row, conflict.arbiters, true, upcoming);
     if (found === undefined) {
+      if (conflict.ofInserted.length > 0)
+        yield* enforcePolicies(conflict.ofInserted, row, this.#frame);
       yield* wait(writer.insertChecked(row));
       this.#touched.add(writer.keyOf(row));
       this.#count++;
@@ -385,6 +391,7 @@ class Inserter {
     yield* enforcePolicies(update.ofNew, after, frame);
     yield* changer.confirm({ key, row: before }, 'updated');
     yield* this.#writer.update(key, before, after);
+    if (update.ofWritten.length > 0) yield* enforcePolicies(update.ofWritten, after, frame);
     this.#touched.add(this.#writer.keyOf(after));
     this.#count++;
     this.#updated++;
