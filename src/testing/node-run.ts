@@ -15,6 +15,7 @@ import type { MemoryStores } from '../app/sim/memory-stores.ts';
 import { MemoryScratch } from '../app/sim/memory-scratch.ts';
 import { NO_USAGE, silentLogger, sleepWith } from '../app/sim/world.ts';
 import type { MembershipRecord } from '../../cluster/membership/membership-record.ts';
+import { NodeMemory } from '../../sql/exec/node-memory.ts';
 import type { SessionEnv } from '../../sql/exec/session-env.ts';
 import { FIRST_DATABASE_NAMES } from '../../sql/functions/system/databases.ts';
 import { Planner } from '../../sql/plan/planner.ts';
@@ -185,6 +186,7 @@ export class NodeRun {
           isReady,
           backups,
           scratch,
+          memory: new NodeMemory(SETTINGS.statementsBytes),
           observer: this.#environment.observer,
         })),
       aloneSinceMs,

@@ -97,6 +97,15 @@ describe('statements', () => {
   });
 });
 
+describe('memory', () => {
+  it('lets data that cannot spill exceed work_mem, as on a real node', async () => {
+    const db = await base.fork();
+    await db.query("SET work_mem = '64kB'");
+    const text = "SELECT length(string_agg(repeat('x', 100), '')) FROM generate_series(1, 5000)";
+    expect(await one(db, text)).toBe(500_000);
+  });
+});
+
 describe('concurrent statements', () => {
   it('start in the order in which they were sent, however long each of them takes', async () => {
     const db = await createCluster({ nodes: 1 });
