@@ -12,6 +12,7 @@ export const RULES = [
   'ADVISORY-1',
   'ADVISORY-1 early',
   'ADVISORY-2',
+  'ADVISORY-3',
   'BACKUP-1',
   'CLOCK-1',
   'CLOCK-2',

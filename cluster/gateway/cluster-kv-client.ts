@@ -38,6 +38,7 @@ import type { ScanRequest, Unrouted } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockAnnouncer } from './locks/advisory-lock-announcer.ts';
+import { AdvisoryLockRestorer } from './locks/advisory-lock-restorer.ts';
 import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';
 import type { FeedStatus } from '../../base/kv/feed-status.ts';
@@ -103,6 +104,7 @@ export class ClusterKvClient implements KvClient {
   readonly #services: TxnServices;
   readonly #records = new AdvisoryLockRecords(this);
   readonly #announcer: AdvisoryLockAnnouncer;
+  readonly #restorer: AdvisoryLockRestorer;
   readonly #whole: () => WholeCluster;
   /** The open feeds that have a purpose. */
   readonly #feeds = new Map<FeedReader, string>();
@@ -119,6 +121,7 @@ export class ClusterKvClient implements KvClient {
     this.peers = services.questions;
     this.#services = services;
     this.#announcer = new AdvisoryLockAnnouncer(services, this.#records);
+    this.#restorer = new AdvisoryLockRestorer(services.env.scheduler);
     this.#uniqueInts = new UniqueInts(services.self, services.hlc, services.env.scheduler);
     services.transport.register(MESSAGES.wake, () => {
       for (const listener of this.#wakeListeners) listener();
@@ -365,7 +368,24 @@ export class ClusterKvClient implements KvClient {
   /* ---------- advisory locks ---------- */
 
   advisoryLock(name: string, options: AdvisoryLockOptions): KvAdvisoryLock {
-    return new ClusterAdvisoryLock(this.#services, this.#records, this.#announcer, name, options);
+    return new ClusterAdvisoryLock(
+      this.#services,
+      this.#records,
+      this.#announcer,
+      this.#restorer,
+      name,
+      options,
+    );
+  }
+
+  /** Call it when the node stops, after its sessions have been told to end. */
+  stopAdvisoryLocks(): Promise<void> {
+    return this.#announcer.stop();
+  }
+
+  /** Call it once the node answers no more messages. */
+  saveWitnessedLocks(): Promise<void> {
+    return this.#announcer.witness.save();
   }
 
   checkAdvisoryLocks(): void {

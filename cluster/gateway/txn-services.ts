@@ -26,6 +26,7 @@ import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Shortcuts } from '../../base/shortcuts.ts';
 import type { ReadLeases } from './reads/read-leases.ts';
 import type { ParentLocks } from './locks/parent-locks.ts';
+import type { WitnessStorage } from './locks/witness-storage.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { IdSource } from './id-source.ts';
@@ -60,6 +61,7 @@ export interface TxnServices {
   readonly ids: IdSource;
   readonly schemaInvalidations: SchemaInvalidations;
   /** The cluster version. */
+  readonly witnessStorage: WitnessStorage;
   readonly version: { readonly current: number };
   readonly questions: PeerQuestions;
   readonly leaderScans: LeaderScans;

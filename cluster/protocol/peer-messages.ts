@@ -307,6 +307,14 @@ export const MESSAGES = {
     route: 'between gateways',
     purpose: 'Ask for the advisory locks that conflict with a new one.',
   }),
+  holdStopping: call<null, null>({
+    name: 'hold.stopping',
+    since: 8,
+    timeoutMs: 1000,
+    route: 'node to all',
+    purpose:
+      'Ask the nodes without advisory locks to end their registrations, before an acceptor stops.',
+  }),
   holdList: call<TxnId, readonly AnnouncedLock[]>({
     name: 'hold.list',
     timeoutMs: 1000,

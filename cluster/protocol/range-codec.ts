@@ -160,6 +160,8 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     inSpans: BOOL,
     isAhead: BOOL,
     skipsValues: BOOL,
+    // `REQUEST_BODY` encodes it.
+    isRestoring: { write: () => undefined, read: () => undefined },
   },
   tryLock: { ...OF_TXN, locks: ROW_LOCKS, isAwaited: BOOL },
   revalidate: { ...ROUTE, spans: READS, fromTs: TS, toTs: TS, looksBack: BOOL },
@@ -223,17 +225,23 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   largeValues: { ...ROUTE, references: list(LARGE_VALUE) },
 });
 
-/** A request as a whole message. The `largeColumns` of a read's fence follow it, where version 6 ignores them. */
+/**
+ * A request as a whole message. It is followed by the `largeColumns` of a read's fence or, where version 7 ignores it,
+ * by `isRestoring`.
+ */
 export const REQUEST_BODY: BodyCodec<RangeRequest> = {
   write(out, request) {
     REQUEST.write(out, request);
     const ids = fenceOfRead(request)?.largeColumns;
     if (ids !== undefined) writeNumbers(out, ids);
+    else if (request.kind === 'lock' && request.isRestoring === true) BOOL.write(out, true);
   },
   read(reader) {
     const request = REQUEST.read(reader);
-    const fence = reader.remaining > 0 ? fenceOfRead(request) : undefined;
+    if (reader.remaining === 0) return request;
+    const fence = fenceOfRead(request);
     if (fence !== undefined) Object.assign(fence, { largeColumns: readNumbers(reader) });
+    else if (request.kind === 'lock') Object.assign(request, { isRestoring: BOOL.read(reader) });
     return request;
   },
 };

@@ -147,6 +147,11 @@ export interface LockRequest extends Routed {
    * from its `newestTs`.
    */
   readonly skipsValues?: boolean | undefined;
+  /**
+   * True if the transaction already owns these advisory locks, so that it passes their queues and holders (ADVISORY-3).
+   * It has no `fences`. A leader of version 7 sees an ordinary `nowait` request.
+   */
+  readonly isRestoring?: boolean | undefined;
 }
 
 export interface RowLock {

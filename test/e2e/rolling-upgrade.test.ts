@@ -59,6 +59,22 @@ async function breaksDeadlock(cluster: ProcessCluster): Promise<void> {
   for (const client of clients) client.close();
 }
 
+/** Checks that an advisory lock of either release excludes the clients of the other. */
+async function excludesOthers(cluster: ProcessCluster): Promise<void> {
+  const [newer, older] = [await cluster.connect(1), await cluster.connect(2)];
+  for (const [holder, other] of [
+    [newer, older],
+    [older, newer],
+  ] as const) {
+    // A lock that is held for a second is restored at the leader.
+    await holder.query('SELECT pg_advisory_lock(1), pg_sleep(1.2)');
+    const [tried] = await other.query('SELECT pg_try_advisory_lock_shared(1)');
+    expect(tried?.rows).toEqual([['f']]);
+    await holder.query('SELECT pg_advisory_unlock(1)');
+  }
+  for (const client of [newer, older]) client.close();
+}
+
 async function untilClusterVersion(cluster: ProcessCluster, version: number): Promise<void> {
   for (const id of NODES) {
     await cluster.until(
@@ -230,6 +246,7 @@ it(
     await restart(1, MAIN);
     await alternatesWrites(running);
     await breaksDeadlock(running);
+    await excludesOthers(running);
     await alternatesSchemaChanges(running, 'beside_previous');
     // Only the older nodes have prevented automatic finalization so far.
     expect(await running.status(1)).toMatchObject({ clusterVersion: PREVIOUS_VERSION });

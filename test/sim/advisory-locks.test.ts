@@ -138,6 +138,7 @@ describe("a session's advisory lock", () => {
     await world.settle(first.hold.acquire('update', NOW));
     cluster.crash(leader);
     await world.run(5000);
+    loseLockTable(setting);
     // A third session finds the first session's lock record. Delay its request that asks whether that session is still
     // alive.
     const { transport } = must(cluster.at(others[1]).node);
@@ -206,6 +207,130 @@ async function isFree(setting: Setting, node: number, name = NAME): Promise<bool
   await setting.world.settle(hold.release());
   return code === undefined;
 }
+
+describe('restarts', () => {
+  it('of the other nodes do not end a holder whose node was once presumed dead', async () => {
+    const setting = await Setting.start(16);
+    const { world, cluster, leader, others } = setting;
+    await world.settle(holder(setting, others[0]).hold.acquire('update', NOW));
+    cluster.net.isolate(cluster.at(others[0]).id);
+    await world.run(10_000);
+    expect(await isFree(setting, leader)).toBe(true);
+    cluster.net.heal();
+    await world.run(2000);
+    const healthy = holder(setting, others[0], OTHER);
+    await world.settle(healthy.hold.acquire('update', NOW));
+    for (const node of [leader, others[1]]) {
+      await world.run(2500);
+      cluster.crash(node);
+      await cluster.boot(node);
+    }
+    await world.run(3000);
+    expect(healthy.lostMs).toBeUndefined();
+  });
+
+  it('of the other nodes do not hide that a suspended node was presumed dead again', async () => {
+    const setting = await Setting.start(17);
+    const { world, cluster, leader, others } = setting;
+    const machine = cluster.at(others[0]);
+    for (const restarted of [[], [leader, others[1]]]) {
+      const asleep = holder(setting, others[0]);
+      await world.settle(asleep.hold.acquire('update', WAIT));
+      await world.run(1500);
+      machine.process?.pause();
+      machine.clock.suspend();
+      for (const node of restarted) cluster.crash(node);
+      for (const node of restarted) await cluster.boot(node);
+      await world.run(12_000);
+      expect(await isFree(setting, leader)).toBe(true);
+      machine.clock.wake();
+      machine.process?.resume();
+      await world.run(2500);
+      expect(asleep.lostMs).toBeDefined();
+      await world.settle(asleep.hold.release());
+    }
+  });
+});
+
+describe('a clean stop', () => {
+  async function startAgain(setting: Setting, nodes: readonly number[]): Promise<void> {
+    const { cluster, world } = setting;
+    for (const node of nodes) await cluster.boot(node);
+    const isReady = (): boolean => nodes.every((node) => cluster.at(node).node?.isReady === true);
+    expect(await world.run(4000, isReady)).toBe(true);
+  }
+
+  it.each([
+    { order: [1, 2, 3], started: [2, 3] },
+    { order: [2, 1, 3], started: [2, 3] },
+    { order: [2, 3, 1], started: [2, 3] },
+    { order: [5, 4, 3, 2, 1], started: [3, 4, 5] },
+    { order: [1, 2, 3, 4, 5], started: [1, 2, 3] },
+  ])('of $order leaves free locks available to $started', async ({ order, started }) => {
+    const setting = await Setting.start(18, {}, order.length);
+    for (const node of order) await isFree(setting, node);
+    // The last node keeps its registration, because it still has a lock when the majority stops.
+    await setting.world.settle(
+      holder(setting, must(order.at(-1)), OTHER).hold.acquire('share', NOW),
+    );
+    await setting.world.run(1100);
+    for (const node of order) await setting.cluster.stop(node);
+    await startAgain(setting, started);
+    // These processes take no lock, and pass on what the earlier ones knew.
+    for (const node of started) await setting.cluster.stop(node);
+    await startAgain(setting, started);
+    for (const node of started) expect(await isFree(setting, node)).toBe(true);
+  });
+
+  it.each([[[1, 2]], [[2, 1]]])(
+    'of %j frees a lock that node 3 has seen before its stop',
+    async (order) => {
+      const setting = await Setting.start(19);
+      const { world, cluster } = setting;
+      const { hold } = holder(setting, 1);
+      await world.settle(hold.acquire('update', NOW));
+      await world.run(100);
+      await cluster.stop(3);
+      void hold.release();
+      await world.run(1);
+      for (const node of order) await cluster.stop(node);
+      await startAgain(setting, [2, 3]);
+      expect(await isFree(setting, 3)).toBe(true);
+    },
+  );
+
+  it('of a node that has never seen a lock blocks none later', async () => {
+    const setting = await Setting.start(20);
+    await setting.cluster.stop(3);
+    await setting.world.settle(holder(setting, 1, OTHER).hold.acquire('update', NOW));
+    await setting.world.run(100);
+    for (const node of [2, 1]) await setting.cluster.stop(node);
+    await startAgain(setting, [2, 3]);
+    expect(await isFree(setting, 3)).toBe(true);
+  });
+
+  it.each([false, true])('keeps a held lock exclusive (then a crash: %s)', async (hasCrash) => {
+    const setting = await Setting.start(21);
+    const { world, cluster } = setting;
+    const acquire = (): Promise<void> =>
+      world.settle(holder(setting, 1).hold.acquire('update', NOW));
+    await (hasCrash
+      ? world.settle(holder(setting, 1, '\x01a third!').hold.acquire('share', NOW))
+      : acquire());
+    await world.run(100);
+    if (!hasCrash) cluster.net.isolate(cluster.at(1).id);
+    for (const node of [2, 3]) await cluster.stop(node);
+    if (hasCrash) {
+      // What the nodes have saved lacks this lock.
+      await startAgain(setting, [2, 3]);
+      await acquire();
+      cluster.net.isolate(cluster.at(1).id);
+      for (const node of [2, 3]) cluster.crash(node);
+    }
+    await startAgain(setting, [2, 3]);
+    expect([await isFree(setting, 2), await isFree(setting, 2, OTHER)]).toEqual([false, !hasCrash]);
+  });
+});
 
 describe('an announced lock', () => {
   it.each([

@@ -25,6 +25,7 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   'ADVISORY-1': 'advisory-locks.test.ts',
   'ADVISORY-1 early': 'advisory-locks.test.ts',
   'ADVISORY-2': 'advisory-locks.test.ts',
+  'ADVISORY-3': 'advisory-deadlocks.test.ts',
   'CLOCK-3': 'moves.test.ts',
   'CLOCK-6 overlap': 'commit-shortcuts.test.ts',
   'CLOCK-6': 'commit-shortcuts.test.ts',

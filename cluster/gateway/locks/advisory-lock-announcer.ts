@@ -5,7 +5,8 @@
  *
  * Before its first announcement, a node stores a *registration*. That durable record tells a witness without memory
  * which nodes to suspect. It also makes every later lock on any node announce itself (ADVISORY-2). The registration
- * shares the lease of the node's locks (advisory-lock-monitor.ts), and ends when the node has needed none for a while.
+ * shares the lease of the node's locks (advisory-lock-monitor.ts), and ends when the node stops, or has needed none for
+ * a while.
  */
 import { must } from '../../../base/assert.ts';
 import type { NodeId, TxnId } from '../../../base/ids.ts';
@@ -29,7 +30,15 @@ import { AnnouncedLocks, WITNESSED_MAX } from './announced-locks.ts';
 
 type Services = Pick<
   TxnServices,
-  'self' | 'env' | 'ids' | 'clock' | 'transport' | 'peers' | 'shortcuts' | 'advisoryLocks'
+  | 'self'
+  | 'env'
+  | 'ids'
+  | 'clock'
+  | 'transport'
+  | 'peers'
+  | 'shortcuts'
+  | 'advisoryLocks'
+  | 'witnessStorage'
 >;
 
 const RENEW_MS = 1000;
@@ -37,6 +46,9 @@ const RENEW_MS = 1000;
 const REGISTRATION_IDLE_MS = 60_000;
 /** While a node is down, the registrations of dead nodes are removed at every such renewal. */
 const SWEEP_RENEWALS = 10;
+/** How long a stopping node waits for its sessions' releases and for the registrations' range. */
+const STOP_MS = 1000;
+const STOP_POLL_MS = 5;
 const ROUND_RETRY_MS = 50;
 /** How long a waiter stays announced. If its node fails meanwhile, the lock is taken until that node is presumed dead. */
 const EARLY_MS = 100;
@@ -66,7 +78,7 @@ export interface Announcement extends AnnouncedLock {
 export class AdvisoryLockAnnouncer {
   readonly #services: Services;
   readonly #records: AdvisoryLockRecords;
-  readonly #witness: AdvisoryLockWitness;
+  readonly witness: AdvisoryLockWitness;
   #registration: Registration | undefined;
   #registering: Promise<void> | undefined;
   /** The ended registrations whose records are being removed. */
@@ -75,9 +87,10 @@ export class AdvisoryLockAnnouncer {
   constructor(services: Services, records: AdvisoryLockRecords) {
     this.#services = services;
     this.#records = records;
-    this.#witness = new AdvisoryLockWitness(services, records);
+    this.witness = new AdvisoryLockWitness(services, records);
     services.transport.register(MESSAGES.holdRivals, (body) => this.#rivalsHere(body));
     services.transport.register(MESSAGES.holdList, (id) => this.#locksKnownHere(id));
+    services.transport.register(MESSAGES.holdStopping, () => this.#endIfUnused().then(() => null));
   }
 
   /** Whether this node announces its locks even if no other node does. */
@@ -162,7 +175,7 @@ export class AdvisoryLockAnnouncer {
   }
 
   #locksKnownHere(id: TxnId): readonly AnnouncedLock[] {
-    if (txnNode(id) !== this.#services.self) return this.#witness.locksOf(id);
+    if (txnNode(id) !== this.#services.self) return this.witness.locksOf(id);
     const all = this.#registration?.id === id ? this.#registration.locks.all() : [];
     return all.filter(({ state }) => state === 'held').map(plain);
   }
@@ -232,13 +245,20 @@ export class AdvisoryLockAnnouncer {
   }
 
   async #rivalsOf(registration: TxnId, lock: AnnouncedLock): Promise<readonly TxnId[]> {
-    const { transport, advisoryLocks } = this.#services;
+    const { transport } = this.#services;
     const question = { registration, lock };
     const rivals = await transport.ask(txnNode(registration), MESSAGES.holdRivals, question);
     if (rivals !== undefined && rivals !== null) return rivals;
-    if (rivals === undefined && !(await advisoryLocks.isGone(registration))) return [registration];
-    this.#remove(registration);
+    if (rivals === undefined && !(await this.#hasEnded(registration))) return [registration];
+    void this.#remove(registration);
     return [];
+  }
+
+  /** For a node that does not reply. A witness that was down may have missed the end of its registration. */
+  async #hasEnded(registration: TxnId): Promise<boolean> {
+    if (await this.#services.advisoryLocks.isGone(registration)) return true;
+    const stored = await this.#records.registrations().catch(ignoreKvError);
+    return stored?.includes(registration) === false;
   }
 
   /** Returns the owners on this node that conflict with the lock, or null if the registration has ended. */
@@ -256,7 +276,7 @@ export class AdvisoryLockAnnouncer {
   #castWithdrawal(body: LockWithdrawal): void {
     const { self, clock, transport } = this.#services;
     for (const node of allAcceptors(clock.acceptors)) {
-      if (node === self) this.#witness.withdraw(body);
+      if (node === self) this.witness.withdraw(body);
       else transport.cast(node, MESSAGES.holdWithdraw, body);
     }
   }
@@ -293,14 +313,43 @@ export class AdvisoryLockAnnouncer {
     }
   }
 
+  /** Ends the registration unless it has locks. Resolves when its record is removed, or cannot be. */
+  async #endIfUnused(): Promise<void> {
+    const registration = this.#registration;
+    if (registration?.locks.size !== 0) return;
+    this.#registration = undefined;
+    this.#services.advisoryLocks.leave(registration.id);
+    await this.#remove(registration.id);
+  }
+
+  /**
+   * Ends the registration once the sessions have released their locks. A session that is still committing keeps them,
+   * as after a crash. An acceptor may take the majority with it, so it asks the other nodes to end theirs too.
+   */
+  async stop(): Promise<void> {
+    const { self, env, clock, transport, peers, advisoryLocks } = this.#services;
+    const deadlineMs = env.clock.monotonicMs() + STOP_MS;
+    const hasMajority = (): boolean =>
+      isQuorum(clock.acceptors, (node) => node === self || transport.isUp(node));
+    const waitWhile = async (isBusy: () => boolean): Promise<void> => {
+      while (isBusy() && hasMajority() && env.clock.monotonicMs() < deadlineMs)
+        await env.scheduler.sleep(STOP_POLL_MS);
+    };
+    const work: Promise<unknown>[] = [];
+    if (hasMajority() && allAcceptors(clock.acceptors).includes(self))
+      work.push(this.witness.load(), transport.askAll(peers(), MESSAGES.holdStopping, null));
+    await waitWhile(() => advisoryLocks.hasSessions);
+    let isDone = false;
+    void Promise.all([...work, this.#endIfUnused()]).then(() => (isDone = true));
+    await waitWhile(() => !isDone);
+  }
+
   /** Repairs what the witnesses have missed or forgotten. Safety does not depend on that. */
   #renew(registration: Registration, count: number): void {
-    const { env, clock, transport, peers, advisoryLocks } = this.#services;
+    const { env, clock, transport, peers } = this.#services;
     if (registration !== this.#registration) return;
     if (registration.idleMs >= REGISTRATION_IDLE_MS && registration.locks.size === 0) {
-      this.#registration = undefined;
-      advisoryLocks.leave(registration.id);
-      this.#remove(registration.id);
+      void this.#endIfUnused();
       return;
     }
     registration.idleMs = registration.locks.size > 0 ? 0 : registration.idleMs + RENEW_MS;
@@ -327,16 +376,16 @@ export class AdvisoryLockAnnouncer {
     for (const id of registrations) {
       const node = txnNode(id);
       if ((node === self || !transport.isUp(node)) && (await advisoryLocks.isGone(id)))
-        this.#remove(id);
+        void this.#remove(id);
     }
   }
 
   /** The registration must have ended. Whatever this fails to remove is found again when a witness suspects it. */
-  #remove(registration: TxnId): void {
+  async #remove(registration: TxnId): Promise<void> {
     this.#castWithdrawal({ registration, number: null });
     if (this.#removing.has(registration)) return;
     this.#removing.add(registration);
-    void this.#records
+    await this.#records
       .unregister(registration)
       .catch(ignoreKvError)
       .finally(() => this.#removing.delete(registration));

@@ -48,10 +48,12 @@ export interface MonitoredLock {
 }
 
 interface Suspicion {
-  /** How many times the acceptor has presumed this node dead, according to its last reply. */
-  count: number;
-  /** The monotonic time at which `count` was last seen to change. */
-  sinceMs: number;
+  /** Identifies the acceptor's process. Each process counts from 0. */
+  readonly epoch: number | undefined;
+  /** How many times that process has presumed this node dead. */
+  readonly count: number;
+  /** The monotonic time at which a count was last seen to rise. */
+  readonly sinceMs: number;
 }
 
 export class AdvisoryLockMonitor {
@@ -109,6 +111,15 @@ export class AdvisoryLockMonitor {
 
   has(txnId: TxnId): boolean {
     return this.#locks.has(txnId);
+  }
+
+  /** Whether a session holds, acquires or releases a lock. */
+  get hasSessions(): boolean {
+    return this.#sessionCount > 0;
+  }
+
+  get #sessionCount(): number {
+    return [...this.#locks.values()].filter(({ isRegistration }) => isRegistration !== true).length;
   }
 
   leave(txnId: TxnId): void {
@@ -200,12 +211,15 @@ export class AdvisoryLockMonitor {
   #noteSuspicion(peer: NodeId, count: number): void {
     const now = this.#env.clock.monotonicMs();
     const known = this.#suspicions.get(peer);
+    const epoch = this.#transport.senders.of(peer)?.epoch;
     if (known === undefined || this.#locks.size === 0) {
-      this.#suspicions.set(peer, { count, sinceMs: Number.NEGATIVE_INFINITY });
+      this.#suspicions.set(peer, { epoch, count, sinceMs: Number.NEGATIVE_INFINITY });
       return;
     }
-    if (known.count === count) return;
-    this.#suspicions.set(peer, { count, sinceMs: now });
+    const before = known.epoch === epoch ? known : { epoch, count: 0, sinceMs: known.sinceMs };
+    const hasRisen = count > before.count;
+    this.#suspicions.set(peer, hasRisen ? { epoch, count, sinceMs: now } : before);
+    if (!hasRisen) return;
     const isFresh = (node: NodeId): boolean =>
       now - (this.#suspicions.get(node)?.sinceMs ?? -Infinity) < SILENT_MS;
     if (isQuorum(this.#clock.acceptors, isFresh)) this.#endSessions();
@@ -214,7 +228,7 @@ export class AdvisoryLockMonitor {
   #endSessions(): void {
     reached('advisory lock: the node of the owner lost the quorum');
     const lost = [...this.#locks.values()];
-    const count = lost.filter(({ isRegistration }) => isRegistration !== true).length;
+    const count = this.#sessionCount;
     if (count > 0)
       this.#env.log.warn({ count }, 'txn: lost quorum; closing sessions that hold advisory locks');
     this.#locks.clear();

@@ -3,8 +3,11 @@
  * each new announcement which other registrations may conflict with it. It decides nothing, so a stale entry only costs
  * the announcer a question (advisory-lock-announcer.ts).
  *
- * A witness may forget at any time, as it does at a restart or a change of acceptors. It then reads all registrations,
+ * A witness may forget at any time, as it does at a crash or a change of acceptors. It then reads all registrations,
  * and suspects each of holding every lock until that registration has sent a complete list.
+ *
+ * A node that stops cleanly saves its witness's memory for its next start. The last nodes of a cluster to stop have no
+ * majority with which to remove their registrations, and would otherwise be suspected until they are presumed dead.
  */
 import type { TxnId } from '../../../base/ids.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
@@ -19,9 +22,10 @@ import type {
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { AdvisoryLockRecords } from './advisory-lock-records.ts';
+import type { SavedWitness } from './witness-storage.ts';
 import { AnnouncedLocks, WITNESSED_MAX } from './announced-locks.ts';
 
-type Services = Pick<TxnServices, 'clock' | 'ids' | 'transport'>;
+type Services = Pick<TxnServices, 'clock' | 'ids' | 'transport' | 'witnessStorage'>;
 
 /** A node has one registration, but the end of an earlier one may have been missed. The witness forgets all beyond this. */
 const REGISTRATIONS_MAX = 4096;
@@ -38,12 +42,15 @@ interface Memory {
   readonly registrations: Map<TxnId, Witnessed>;
   /** Resolves to true once `registrations` includes all that existed when this memory began. */
   loading: Promise<boolean> | undefined;
+  isLoaded: boolean;
 }
 
 export class AdvisoryLockWitness {
   readonly #services: Services;
   readonly #records: AdvisoryLockRecords;
   #memory: Memory | undefined;
+  /** True once this process may have answered an announcement, which the saved memory lacks. */
+  #hasLoaded = false;
 
   constructor(services: Services, records: AdvisoryLockRecords) {
     this.#services = services;
@@ -64,14 +71,35 @@ export class AdvisoryLockWitness {
     else registrations?.get(registration)?.locks.delete(number);
   }
 
+  /** Resolves to false if the registrations cannot be read. */
+  load(): Promise<boolean> {
+    const memory = this.#currentMemory();
+    return (memory.loading ??= this.#load(memory));
+  }
+
+  /** The node must answer no announcement afterwards. */
+  async save(): Promise<void> {
+    const storage = this.#services.witnessStorage;
+    const memory = this.#memory;
+    if (!this.#hasLoaded) await storage.keep();
+    else if (memory?.isLoaded === true) {
+      const registrations = Array.from(memory.registrations, ([id, { isComplete, locks }]) => ({
+        id,
+        isComplete,
+        locks: locks.all(),
+      }));
+      await storage.save({ generation: memory.generation, registrations });
+    }
+  }
+
   /** Returns null if the registrations cannot be read. */
   async #onAnnouncement({ registration, lock }: LockAnnouncement): Promise<WitnessReply | null> {
     const memory = this.#currentMemory();
-    const isLoaded = await (memory.loading ??= this.#load(memory));
-    if (!isLoaded || memory !== this.#memory) return null;
+    // It is stored before the wait, so that its withdrawal cannot overtake it.
     if (this.#entryOf(memory, registration).locks.size >= WITNESSED_MAX)
       memory.registrations.delete(registration);
     this.#entryOf(memory, registration).locks.add(lock);
+    if (!(await this.load()) || memory !== this.#memory) return null;
     const suspects: TxnId[] = [];
     for (const [id, { isComplete, locks }] of memory.registrations) {
       const isUnknown = !isComplete && !isBroken('ADVISORY-1');
@@ -83,6 +111,8 @@ export class AdvisoryLockWitness {
 
   /** A list may arrive late, so it removes no announcement that was made after it. */
   #onList({ registration, token, lastNumber, locks }: AnnouncementList): string {
+    // Reading the registrations may be impossible by the time that this node stops.
+    void this.load();
     const entry = this.#entryOf(this.#currentMemory(), registration);
     if (token !== entry.token) return entry.token;
     for (const { number } of entry.locks.all())
@@ -97,17 +127,36 @@ export class AdvisoryLockWitness {
     const memory = this.#memory;
     if (memory?.generation === generation && memory.registrations.size <= REGISTRATIONS_MAX)
       return memory;
-    return (this.#memory = { generation, registrations: new Map(), loading: undefined });
+    return (this.#memory = {
+      generation,
+      registrations: new Map(),
+      loading: undefined,
+      isLoaded: false,
+    });
   }
 
   async #load(memory: Memory): Promise<boolean> {
     try {
-      for (const id of await this.#records.registrations()) this.#entryOf(memory, id);
+      const ids = await this.#records.registrations();
+      const saved = this.#hasLoaded ? undefined : this.#services.witnessStorage.verified();
+      if (saved?.generation === memory.generation) this.#adopt(memory, saved, new Set(ids));
+      else for (const id of ids) this.#entryOf(memory, id);
+      this.#hasLoaded = memory.isLoaded = true;
       return true;
     } catch (error) {
       ignoreKvError(error);
       memory.loading = undefined;
       return false;
+    }
+  }
+
+  /** An entry that already exists stays as it is. Its node is up, and will send a list. */
+  #adopt(memory: Memory, saved: SavedWitness, storedIds: ReadonlySet<TxnId>): void {
+    for (const { id, isComplete, locks } of saved.registrations) {
+      if (!storedIds.has(id) || memory.registrations.has(id)) continue;
+      const entry = this.#entryOf(memory, id);
+      entry.isComplete = isComplete;
+      for (const lock of locks) entry.locks.add(lock);
     }
   }
 

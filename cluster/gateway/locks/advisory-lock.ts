@@ -7,8 +7,11 @@
  * If the leader fails, the lock table is lost but the claims survive. Suppose that A owns the lock and B wants it:
  *
  * 1. B gets the lock in the lock table, and then finds A's claim.
- * 2. B releases its lock table entry and asks A's node about A. If A has ended, B removes the claim and proceeds.
- * 3. Otherwise A takes the lock in the lock table again, and B waits behind A as before.
+ * 2. B gives back what it has just got, and asks A's node about A. If A has ended, B removes the claim and proceeds.
+ * 3. Otherwise A *restores* its entry in the lock table, and B waits behind A as before.
+ *
+ * A also restores its entry without being asked (advisory-lock-restorer.ts), because B may be queued behind a third
+ * session and never reach step 1. Restoring bypasses the queue, so it is not a wait (ADVISORY-3).
  */
 import { cancellationOf } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
@@ -29,6 +32,8 @@ import type { AdvisoryLockRecord, AdvisoryLockRecords, Claim } from './advisory-
 import { advisoryLockKey } from './advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './advisory-lock-monitor.ts';
 import { partitionedError } from './advisory-lock-monitor.ts';
+import type { AdvisoryLockRestorer, HeldLock } from './advisory-lock-restorer.ts';
+import type { LockGrant, LockRequest, Unrouted } from '../../protocol/requests.ts';
 import { LockClient, lockedReplyOf } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
@@ -44,10 +49,9 @@ type Rival = AdvisoryLockRecord | { readonly txnId: TxnId };
 
 /** The pause before a retry, which gives the lock's owner time to restore its entry in the lock table. */
 const RETRY_MS = 100;
-/** How long the owner waits to restore its lock table entry. After a timeout, the next waiter prompts it again. */
-const REACQUIRE_TIMEOUT_MS = 5000;
+const RESTORE_OPTIONS = { timeoutMs: 1000 };
 
-export class ClusterAdvisoryLock implements KvAdvisoryLock {
+export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   readonly #txnId: TxnId;
   readonly #name: string;
   readonly #key: Key;
@@ -55,25 +59,32 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   readonly #services: Services;
   readonly #records: AdvisoryLockRecords;
   readonly #announcer: AdvisoryLockAnnouncer;
+  readonly #restorer: AdvisoryLockRestorer;
   readonly #monitor: AdvisoryLockMonitor;
   readonly #grants: Grants;
   /** The strengths for which a lock record exists, or may exist. */
   readonly #recorded = new Set<AdvisoryLockStrength>();
   readonly #announced = new Set<Announcement>();
   #acquiring: Promise<unknown> | undefined;
-  #isReacquiring = false;
+  /** The strength at which the session owns the lock. */
+  #owned: AdvisoryLockStrength | undefined;
+  /** The leader's last receipt for the entry in the lock table. */
+  #grant: LockGrant | undefined;
+  #restoring: Promise<boolean> | undefined;
   #isReleased = false;
 
   constructor(
     services: Services,
     records: AdvisoryLockRecords,
     announcer: AdvisoryLockAnnouncer,
+    restorer: AdvisoryLockRestorer,
     name: string,
     options: AdvisoryLockOptions,
   ) {
     this.#services = services;
     this.#records = records;
     this.#announcer = announcer;
+    this.#restorer = restorer;
     this.#monitor = services.advisoryLocks;
     this.#txnId = services.ids.next() as string as TxnId;
     this.#name = name;
@@ -92,26 +103,30 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     const { clock, scheduler } = this.#services.env;
     const endMs = how.timeoutMs > 0 ? clock.monotonicMs() + how.timeoutMs : Infinity;
     await this.#enter();
+    await this.#grants.whenUnlocked();
     for (;;) {
       const leftMs = endMs === Infinity ? 0 : Math.max(1, endMs - clock.monotonicMs());
       const rivals = await this.#queueAndClaim(strength, { ...how, timeoutMs: leftMs });
-      if (rivals.length === 0) return;
+      if (rivals.length === 0) {
+        if (this.#owned !== 'update') this.#owned = strength;
+        if (!this.#isReleased) this.#restorer.add(this);
+        return;
+      }
       reached('advisory lock: found the record of an owner that had lost its lock table entry');
-      await this.#releaseTableEntry();
-      const areGone = await Promise.all(rivals.map(({ txnId }) => this.#monitor.isGone(txnId)));
+      const waitFor = <T>(work: Promise<T>): Promise<T> =>
+        sessionWait(cancellationOf(how.signal), 'lock record wait', work, () =>
+          rivals.map(({ txnId }) => txnId),
+        );
+      await this.#grants.whenUnlocked();
+      const asked = rivals.map(({ txnId }) => this.#monitor.isGone(txnId));
+      const areGone = await waitFor(Promise.all(asked));
       const gone = rivals.filter((_, i) => areGone[i] === true);
       const stale = gone.filter((rival) => 'key' in rival);
       if (stale.length > 0) await this.#records.remove(stale);
       if (gone.length === rivals.length) continue;
       if (how.wait === 'nowait') throw notAvailable();
       if (clock.monotonicMs() >= endMs) throw timedOut();
-      const holders = (): string[] => rivals.map(({ txnId }) => txnId);
-      await sessionWait(
-        cancellationOf(how.signal),
-        'lock record wait',
-        scheduler.sleep(RETRY_MS),
-        holders,
-      );
+      await waitFor(scheduler.sleep(RETRY_MS));
       if (how.signal.aborted) throw new KvError('cancelled', 'cancelled');
     }
   }
@@ -120,7 +135,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     if (this.#monitor.has(this.#txnId)) return;
     await this.#monitor.enter(this.#txnId, {
       onLost: () => this.#options.onLost(),
-      onMissed: () => void this.#reacquireTableEntry(),
+      onMissed: () => void this.#restorer.restore(this),
     });
   }
 
@@ -131,14 +146,25 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
   ): Promise<readonly Rival[]> {
     const queued = this.#queue(strength, how);
     const early = this.#announcer.announceEarly(this.#claimOf(strength));
+    let isOwner = false;
     try {
       await queued;
       const rivals = await this.#claim(strength, early);
       if (!this.#monitor.has(this.#txnId)) throw partitionedError();
+      isOwner = rivals.length === 0;
       return rivals;
     } finally {
       if (early?.state === 'early') this.#announcer.withdraw(early);
+      if (!isOwner) this.#giveBack();
     }
+  }
+
+  /** Reduces the entry in the lock table to what the session owns. */
+  #giveBack(): void {
+    const grants = this.#grants;
+    if (this.#owned === undefined) grants.release(true);
+    else if (this.#owned === 'share')
+      grants.noteUnlocking(grants.unlock({ weakened: [{ key: this.#key, strength: 'share' }] }));
   }
 
   async #claim(
@@ -179,7 +205,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     return { name: this.#name, txnId: this.#txnId, strength, processId: this.#options.processId };
   }
 
-  /** Waits for the lock in the leader's lock table. On failure, a lock that was already held there is kept. */
+  /** Waits for the lock in the leader's lock table. */
   async #queue(
     strength: AdvisoryLockStrength,
     { wait, timeoutMs, signal }: AdvisoryLockWait,
@@ -193,48 +219,35 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
       noteAborted: () => undefined,
     };
     const client = new LockClient(owner, this.#grants);
-    const before = this.#grants.count;
-    try {
-      const wanted = { keys: [this.#key], fences: [], options: { strength, wait, timeoutMs } };
-      await atKey(this.#services.router, this.#key, (range) =>
-        thenMaybe(client.send(range, wanted, TS_ZERO, []), lockedReplyOf),
-      );
-    } catch (error) {
-      this.#grants.releaseSince(before);
-      throw error;
-    }
-  }
-
-  /** Takes the lock in the lock table again, after another session has found that the entry was lost. */
-  async #reacquireTableEntry(): Promise<void> {
-    const strength = this.#hasClaim('update') ? 'update' : 'share';
-    if (this.#isReacquiring || this.#isReleased || !this.#hasClaim(strength)) return;
-    this.#isReacquiring = true;
-    const { signal } = new AbortController();
-    await this.#queue(strength, { wait: 'block', timeoutMs: REACQUIRE_TIMEOUT_MS, signal }).catch(
-      () => 0,
+    const wanted = { keys: [this.#key], fences: [], options: { strength, wait, timeoutMs } };
+    const { grant } = await atKey(this.#services.router, this.#key, (range) =>
+      thenMaybe(client.send(range, wanted, TS_ZERO, []), lockedReplyOf),
     );
-    this.#isReacquiring = false;
-    if (this.#wasReleased()) await this.#releaseTableEntry();
+    // After an upgrade, the older receipt still shows whether the node's entries have been lost.
+    if (this.#owned === undefined) this.#grant = grant;
   }
 
-  #hasClaim(strength: AdvisoryLockStrength): boolean {
-    return (
-      this.#recorded.has(strength) ||
-      [...this.#announced].some((each) => each.strength === strength)
-    );
+  restoreEntry(): Promise<boolean> {
+    return (this.#restoring ??= this.#restore().finally(() => (this.#restoring = undefined)));
   }
 
-  #wasReleased(): boolean {
-    return this.#isReleased;
-  }
-
-  async #releaseTableEntry(): Promise<void> {
-    this.#grants.release(true);
-    await this.#grants.whenUnlocked();
+  async #restore(mayRepeat = true): Promise<boolean> {
+    const { router } = this.#services;
+    const [txnId, strength] = [this.#txnId, this.#owned];
+    if (strength === undefined || this.#isReleased || !this.#monitor.has(txnId)) return false;
+    const range = router.find(this.#key);
+    this.#grants.noteHeldAt(range.rangeId);
+    const request = restoreRequest(txnId, this.#key, strength);
+    const sent = await router.sendOnce(range, request, RESTORE_OPTIONS);
+    if (sent.kind !== 'reply' || sent.reply.kind !== 'locked')
+      return router.noteFailure(range, sent) && mayRepeat && this.#restore(false);
+    const [before, { grant }] = [this.#grant, sent.reply];
+    this.#grant = grant;
+    return before?.term !== grant.term || before.epoch !== grant.epoch;
   }
 
   async downgrade(): Promise<void> {
+    this.#owned = 'share';
     for (const announcement of this.#announced) announcement.strength = 'share';
     // An announcement stays valid as a shared one, so the first is enough.
     for (const spare of [...this.#announced].slice(1)) this.#withdraw(spare);
@@ -243,13 +256,18 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
         await this.#record('share', (claim) => this.#records.claim(claim));
       await this.#removeRecord('update');
     }
-    await this.#grants.unlock({ weakened: [{ key: this.#key, strength: 'share' }] });
+    await this.#restoring;
+    this.#giveBack();
+    await this.#grants.whenUnlocked();
   }
 
   async release(): Promise<void> {
     if (this.#isReleased) return;
     this.#isReleased = true;
+    this.#restorer.delete(this);
     await this.#acquiring;
+    // A restoration that arrived after the release would leave an entry without an owner.
+    if (this.#restoring !== undefined) await this.#restoring;
     for (const announcement of this.#announced) this.#withdraw(announcement);
     for (const strength of [...this.#recorded]) {
       // A record that cannot be removed is harmless. The next session that finds it learns that its owner has ended,
@@ -262,7 +280,8 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
       });
     }
     this.#monitor.leave(this.#txnId);
-    await this.#releaseTableEntry();
+    this.#grants.release(true);
+    await this.#grants.whenUnlocked();
   }
 
   async #removeRecord(strength: AdvisoryLockStrength): Promise<void> {
@@ -274,6 +293,29 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock {
     this.#announced.delete(announcement);
     this.#announcer.withdraw(announcement);
   }
+}
+
+function restoreRequest(
+  txnId: TxnId,
+  key: Key,
+  strength: AdvisoryLockStrength,
+): Unrouted<LockRequest> {
+  return {
+    kind: 'lock',
+    txnId,
+    keys: [key],
+    strength,
+    wait: 'nowait',
+    limitRows: 0,
+    timeoutMs: 0,
+    readTs: TS_ZERO,
+    isOpening: false,
+    revalidate: [],
+    fences: [],
+    fenceLocks: [],
+    alsoRead: [],
+    isRestoring: true,
+  };
 }
 
 function notAvailable(): KvError {

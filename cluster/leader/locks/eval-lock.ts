@@ -116,6 +116,8 @@ function lockOrWait(
   if (!spanHasAll(descriptor, request.keys) || !spanHasAll(descriptor, request.alsoRead))
     return moved(replica);
   for (const span of request.revalidate) if (!spanCovers(descriptor, span)) return moved(replica);
+  if (request.isRestoring === true)
+    for (const key of request.keys) leader.locks.restore(key, request.txnId, request.strength);
   const answered = leader.earlyReplies.awaitedBy(request);
   if (answered !== undefined) {
     const released = Promise.all(answered.map(whenReleased));

@@ -370,6 +370,27 @@ export class LockTable {
     this.state.grantNext(key, lock);
   }
 
+  /**
+   * ADVISORY-3: makes the owner of an advisory lock its holder at exactly `strength`. A conflicting holder cannot be an
+   * owner at its strength, and loses what conflicts. The owner's waiting request becomes an upgrade.
+   */
+  restore(key: Key, txnId: TxnId, strength: LockStrength): void {
+    const lock = this.state.lockOf(key);
+    for (const [other, held] of [...lock.holders]) {
+      if (other === txnId || !excludes(strength, held)) continue;
+      if (strength === 'share') lock.holders.set(other, 'share');
+      else {
+        lock.holders.delete(other);
+        this.state.txns.get(other)?.keys.delete(key);
+      }
+    }
+    const at = lock.holders.has(txnId) ? -1 : lock.queue.findIndex((each) => each.txnId === txnId);
+    if (at > 0) lock.queue.unshift(...lock.queue.splice(at, 1));
+    lock.holders.set(txnId, strength);
+    this.state.noteHeld(key, txnId);
+    this.state.grantNext(key, lock);
+  }
+
   holdsKey(key: Key, txnId: TxnId): boolean {
     return this.state.locks.get(key)?.holders.has(txnId) ?? false;
   }

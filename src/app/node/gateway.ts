@@ -43,6 +43,7 @@ import type { ClusterVersion } from '../../../cluster/membership/cluster-version
 import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
 import { ReadLeases } from '../../../cluster/gateway/reads/read-leases.ts';
+import type { WitnessStorage } from '../../../cluster/gateway/locks/witness-storage.ts';
 import { ParentLocks } from '../../../cluster/gateway/locks/parent-locks.ts';
 import { BulkWindow } from '../../../cluster/gateway/commit/bulk-window.ts';
 import { handleTraced } from '../../../cluster/store/traced-requests.ts';
@@ -72,6 +73,7 @@ interface GatewayParts {
   /** Returns whether this node accepts Raft and clock messages from the peer. */
   readonly accepts: (peer: NodeId) => boolean;
   readonly disks: DiskMonitor;
+  readonly witnessStorage: WitnessStorage;
   /**
    * Returns the cluster-wide services. It is a function because they depend on the gateway and are created after it.
    */
@@ -143,6 +145,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     deadlocks: new DeadlockDetector(lockPorts),
     parentLocks: new ParentLocks(lockPorts),
     advisoryLocks: new AdvisoryLockMonitor({ env, self, clock, transport }),
+    witnessStorage: parts.witnessStorage,
     ids,
     writeRoom: {
       memoryBytes: txnMemoryOf(settings),

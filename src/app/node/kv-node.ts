@@ -71,6 +71,7 @@ import { OutageDetector } from './outage-detector.ts';
 import { leaseMsOf, raftOptionsOf } from './raft-settings.ts';
 import { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
+import { witnessStorageOf } from './saved-witness.ts';
 import { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
 import { UpgradeFinalizer } from '../../../cluster/membership/upgrade-finalizer.ts';
 import { shortcutsWithout } from '../../../base/shortcuts.ts';
@@ -551,6 +552,7 @@ export abstract class KvNode {
       nodeInfo: (node) => this.#nodeInfo(node),
       accepts: (peer) => this.ownMembership.accepts(peer),
       disks: this.#disks,
+      witnessStorage: witnessStorageOf(this.#self, this.ownMembership, clock),
       whole: () => ({ placement: this.placement, space: this.space, clocks: this.clocks }),
     });
   }
@@ -651,11 +653,13 @@ export abstract class KvNode {
     this.space.monitor.stop();
     const reclaimed = this.space.reclaimer.stop();
     await stopClients();
+    await this.#gateway.kv.stopAdvisoryLocks();
     this.#gateway.recovery.sendForgets();
     await this.store.stop();
     await reclaimed;
     await this.transport.stop();
     this.#isClosing = true;
+    await this.#gateway.kv.saveWitnessedLocks();
     await this.raftLog.close();
     await this.ports.engine.close();
   }

@@ -8,6 +8,7 @@ import { DiskError } from '../../../base/env/disk.ts';
 import type { Random } from '../../../base/env/env.ts';
 import { decodeCheckedJson, encodeCheckedJson } from './checked-json.ts';
 import { ConfigError } from './config.ts';
+import type { SavedWitness } from '../../../cluster/gateway/locks/witness-storage.ts';
 import type { Incarnation, MemberState } from '../../../cluster/protocol/bodies/members.ts';
 
 export interface MemberRecord {
@@ -30,6 +31,8 @@ export interface MemberRecord {
   readonly localities?: Readonly<Record<string, string>> | undefined;
   /** The highest cluster version that this node has known. */
   readonly clusterVersion?: number;
+  /** What this node knew of advisory locks at a clean stop, and the incarnation number of the start after that stop. */
+  readonly witness?: { readonly forLife: number; readonly memory: SavedWitness };
 }
 
 /**

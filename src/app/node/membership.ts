@@ -35,6 +35,7 @@ import { isLaterIncarnation, writeRecord } from './member-record.ts';
 import type { Rebuild } from './rebuild.ts';
 import { MESSAGES } from '../../../cluster/protocol/peer-messages.ts';
 import type { ClusterVersion } from '../../../cluster/membership/cluster-version.ts';
+import type { SavedWitness } from '../../../cluster/gateway/locks/witness-storage.ts';
 import { DATA_DIR } from './wait-reason.ts';
 
 export interface MembershipPorts {
@@ -321,6 +322,22 @@ export class Membership {
     this.#ports.version.raise(clusterVersion);
     this.#applyVersion();
     this.#spreadVersion(clusterVersion);
+  }
+
+  /**
+   * What the previous incarnation has saved about advisory locks. Any other start in between, even of an older release,
+   * has changed the incarnation number, and so has a rebuild.
+   */
+  get savedWitness(): SavedWitness | undefined {
+    const { witness, life } = this.#record;
+    return this.isVotingMember && witness?.forLife === life.number ? witness.memory : undefined;
+  }
+
+  saveWitness(memory: SavedWitness): Promise<void> {
+    return this.#save((record) => ({
+      ...record,
+      witness: { forLife: record.life.number + 1, memory },
+    }));
   }
 
   /** Applies, stores and spreads a rise of the cluster version. */
