@@ -20,34 +20,56 @@ import type {
   ResolvedSetFunction,
 } from '../functions/function-types.ts';
 
-/** Position of each column defined by the enclosing subqueries, in order of definition. */
-type ColumnPositions = Map<ColumnId, number>;
+/** What the user wrote, where the binder has substituted something else (sql/binder/written-forms.ts). */
+export interface WrittenForm {
+  readonly head: string;
+  readonly operands: readonly Scalar[];
+}
 
-const NONE: ColumnPositions = new Map();
-const known = new WeakMap<Scalar, string>();
+export type WrittenScalar = Scalar & { readonly written?: WrittenForm };
 
+interface Keying {
+  /** Position of each column defined by the enclosing subqueries, in order of definition. */
+  readonly places: Map<ColumnId, number>;
+  readonly isAsWritten: boolean;
+  /** The keys of expressions outside subqueries. */
+  readonly known: WeakMap<Scalar, string> | undefined;
+}
+
+const BY_VALUE: Keying = { places: new Map(), isAsWritten: false, known: new WeakMap() };
+const AS_WRITTEN: Keying = { places: new Map(), isAsWritten: true, known: new WeakMap() };
+
+/** Expressions with the same key compute the same value. */
 export function scalarKey(scalar: Scalar): string {
-  let key = known.get(scalar);
-  if (key === undefined) known.set(scalar, (key = keyWithin(scalar, NONE)));
+  return keyWithin(scalar, BY_VALUE);
+}
+
+/** Like `scalarKey`, but tells apart expressions that became equal only by a substitution, such as inlining. */
+export function writtenKey(scalar: Scalar): string {
+  return keyWithin(scalar, AS_WRITTEN);
+}
+
+function keyWithin(scalar: WrittenScalar, keying: Keying): string {
+  let key = keying.known?.get(scalar);
+  if (key !== undefined) return key;
+  const written = keying.isAsWritten ? scalar.written : undefined;
+  const parts =
+    written?.operands ??
+    (scalar.kind === 'in' ? [scalar.operand, ...scalar.items] : operandsOf(scalar));
+  const operands = parts.map((part) => keyWithin(part, keying)).join(' ');
+  key = `(${written?.head ?? headOf(scalar, keying)}:${typeKey(scalar.type)} ${operands})`;
+  keying.known?.set(scalar, key);
   return key;
 }
 
-function keyWithin(scalar: Scalar, places: ColumnPositions): string {
-  const key = (operand: Scalar): string =>
-    places.size === 0 ? scalarKey(operand) : keyWithin(operand, places);
-  const parts = scalar.kind === 'in' ? [scalar.operand, ...scalar.items] : operandsOf(scalar);
-  const operands = parts.map(key).join(' ');
-  return `(${headOf(scalar, places)}:${typeKey(scalar.type)} ${operands})`;
-}
-
-function headOf(scalar: Scalar, places: ColumnPositions): string {
+function headOf(scalar: Scalar, keying: Keying): string {
   switch (scalar.kind) {
     case 'constant':
       return `constant ${datumKey(scalar.value)}`;
     case 'parameter':
       return `$${scalar.index}`;
     case 'column': {
-      const place = places.get(scalar.id);
+      const place = keying.places.get(scalar.id);
       return place === undefined ? `@${scalar.id}` : `#${place}`;
     }
     case 'unary':
@@ -69,7 +91,7 @@ function headOf(scalar: Scalar, places: ColumnPositions): string {
     case 'case':
       return `case ${scalar.operand !== undefined} ${scalar.branches.length}`;
     case 'subquery': {
-      const inner = new Map(places);
+      const inner = { ...keying, places: new Map(keying.places), known: undefined };
       const query = relKey(scalar.query, inner);
       const results = [
         ...(scalar.column === undefined ? [] : [keyWithin(scalar.column, inner)]),
@@ -94,16 +116,17 @@ function headOf(scalar: Scalar, places: ColumnPositions): string {
   }
 }
 
-function relKey(rel: Rel, places: ColumnPositions): string {
+function relKey(rel: Rel, keying: Keying): string {
+  const { places } = keying;
   // Visit the inputs first, so that their columns have positions before any expression refers to them.
-  const inputs = inputsOf(rel).map((input) => relKey(input, places));
+  const inputs = inputsOf(rel).map((input) => relKey(input, keying));
   for (const { id } of outputColumns(rel)) if (!places.has(id)) places.set(id, places.size);
-  const scalars = scalarsOf(rel).map((scalar) => keyWithin(scalar, places));
+  const scalars = scalarsOf(rel).map((scalar) => keyWithin(scalar, keying));
   return `{${rel.kind} ${detailOf(rel, places)} [${inputs.join()}] ${scalars.join()}}`;
 }
 
 /** Returns the part of a relation's key that its inputs and expressions do not cover. */
-function detailOf(rel: Rel, places: ColumnPositions): string {
+function detailOf(rel: Rel, places: Keying['places']): string {
   switch (rel.kind) {
     case 'scan':
       return `${rel.table.id}${rel.tree === undefined ? '' : '*'} ${rel.asOf}`;

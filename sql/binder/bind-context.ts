@@ -207,6 +207,8 @@ export class BindContext {
   readonly privileges: RolePrivileges | undefined;
   /** Ids of the tables whose policies enclose this context, outermost first. */
   readonly policyTables: readonly number[];
+  /** True while a SELECT with grouping sets is bound, which may tell a column from a relabeled copy of it. */
+  isInGroupingSets = false;
 
   /** `within` links a nested context, such as that of a view or policy, to the statement that uses it. */
   constructor(options: BindOptions, within?: ParentContext) {

@@ -38,6 +38,8 @@ export interface ScopeColumn {
    * variable.
    */
   readonly value?: Scalar | undefined;
+  /** For a column that JOIN USING computes, its expression over the columns of the joined tables. */
+  readonly mergedFrom?: Scalar;
   /** True for a hidden column that a name refers to only if the name has no other meaning. */
   readonly isFallback?: boolean;
   /** For a column of the old or new row in RETURNING, that row's name. `column` is then the target's own column. */

@@ -2,7 +2,7 @@
 import { must } from '../../../base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { AggregateCallRel, SortKeyRel, WindowCallRel } from '../../algebra/rel.ts';
-import { callDetail, scalarKey } from '../../algebra/scalar-key.ts';
+import { callDetail, writtenKey } from '../../algebra/scalar-key.ts';
 import { columnsIn, isVolatile, scalarsOfCall } from '../../algebra/walk.ts';
 import { undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -408,7 +408,7 @@ function registerAggregate(
   parts: Omit<AggregateCallRel, 'column'>,
 ): Scalar {
   const collector = collectorOf(binder, scalarsOfCall(parts), position);
-  const key = `${callDetail(parts)}|${scalarsOfCall(parts).map(scalarKey).join()}`;
+  const key = `${callDetail(parts)}|${scalarsOfCall(parts).map(writtenKey).join()}`;
   const type = withCollationOf(binder.ctx, parts.aggregate.resultType, parts.args);
   const column = binder.ctx.newColumn(name, type);
   // Volatile calls are evaluated separately, except that a sort key reuses the identical call in the select list.
@@ -449,9 +449,9 @@ function checkDistinctOrder(
   if (!call.isDistinct) return;
   for (const { scalar, position } of args) requireComparable(ctx, scalar.type, position);
   // Compare with the arguments as written, before coercion to the aggregate's parameter types.
-  const keys = new Set(args.map(({ scalar }) => scalarKey(scalar)));
+  const keys = new Set(args.map(({ scalar }) => writtenKey(scalar)));
   const at = orderBy.findIndex(({ expr }) => {
-    return !keys.has(scalarKey(isImplicitCollate(expr) ? expr.operand : expr));
+    return !keys.has(writtenKey(isImplicitCollate(expr) ? expr.operand : expr));
   });
   if (at < 0) return;
   throw ctx.error(

@@ -32,6 +32,7 @@ import type { ExprBinder } from '../expressions/expr-binder.ts';
 import { fieldNamed } from '../expressions/rows.ts';
 import { Scope } from '../scope.ts';
 import type { Variables } from '../variables.ts';
+import { writtenAsParameter } from '../written-forms.ts';
 import { signatureOf } from './routine-scalars.ts';
 import { hasQuery } from '../../parser/ast/nodes.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
@@ -249,6 +250,14 @@ export function argumentsOf(
       );
     },
   };
+}
+
+/** Like `argumentsOf`, for a body with queries. Its clauses must not mistake an argument for an equal expression. */
+export function namedArgumentsOf(routine: RoutineDescriptor, args: readonly Scalar[]): Variables {
+  return argumentsOf(
+    routine,
+    args.map((arg, i) => writtenAsParameter(arg, `argument ${i + 1}`)),
+  );
 }
 
 /** Returns true if evaluating `arg` `times` times instead of once is cheap and has no visible effect. */

@@ -24,8 +24,9 @@ import { bindVariableType } from '../declared-types.ts';
 import { constant, tryCoerce } from '../expressions/coerce.ts';
 import { Scope } from '../scope.ts';
 import type { Variables } from '../variables.ts';
+import { writtenAsParameter } from '../written-forms.ts';
 import type { BodyStatement } from './inlining.ts';
-import { argumentsOf, hasOwnContext, onlyStatement, plainBlockOf } from './inlining.ts';
+import { hasOwnContext, namedArgumentsOf, onlyStatement, plainBlockOf } from './inlining.ts';
 
 interface LookupBody {
   readonly into?: { readonly name: string; readonly type: TypeName; readonly query: BodyStatement };
@@ -62,7 +63,7 @@ export function bindLookup(
   if (body === undefined) return undefined;
   const { into } = body;
   const isSql = routine.language === 'sql';
-  const parameters = argumentsOf(routine, args);
+  const parameters = namedArgumentsOf(routine, args);
   /** The value of the INTO variable, until its only use. */
   let assigned: Scalar | undefined;
   const named: Variables['named'] = (parts) => {
@@ -72,7 +73,7 @@ export function bindLookup(
     assigned = undefined;
     // After any other error, the binder would look for a column of this name.
     if (value === undefined) throw new SqlError(SQLSTATE.AMBIGUOUS_COLUMN, 'variable has no value');
-    return value;
+    return writtenAsParameter(value, 'variable');
   };
   // A body without name conflicts means the same for every `plpgsql.variable_conflict`.
   const variables: Variables = isSql

@@ -45,6 +45,7 @@ import { checkArgumentNames } from './named-arguments.ts';
 import { chooseRoutine } from './routine-choice.ts';
 import { Scope } from '../scope.ts';
 import { addSetCall } from './set-calls.ts';
+import { type Rebind, writtenAs } from '../written-forms.ts';
 import { routineScalar, signatureOf } from './routine-scalars.ts';
 import {
   prefersUserRoutine,
@@ -215,15 +216,25 @@ export function bindRoutineCall(
     );
   }
   if (routine.returnsSet) return addSetCall(binder, written, setFunctionOf(ctx, call, args), args);
+  return bindScalarCall(binder, call, args);
+}
+
+function bindScalarCall(binder: ExprBinder, call: RoutineCall, args: readonly Scalar[]): Scalar {
+  const { ctx } = binder;
   const expression = tryInline(binder, call, args) ?? tryEmbedBody(binder, call, args);
   if (expression !== undefined) {
-    ctx.noteInlined(routine);
-    return expression;
+    ctx.noteInlined(call.routine);
+    const head = `call ${signatureOf(call, args).name}`;
+    return writtenAs(expression, head, args, rebindCall(call));
   }
   const scalar = routineScalar(ctx, call, args);
   if (scalar.kind === 'call' && call.asOf === undefined && mayBeLookup(call))
     ctx.lookups.set(scalar.fn, { ctx, call });
   return scalar;
+}
+
+function rebindCall(call: RoutineCall): Rebind {
+  return (binder, args) => bindScalarCall(binder, call, args);
 }
 
 function isUntypedRecord({ oid, fields = [] }: SqlType): boolean {

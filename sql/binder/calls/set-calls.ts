@@ -7,7 +7,7 @@ import type { SetCalls } from '../scope.ts';
 import { must } from '../../../base/assert.ts';
 import type { Rel, SetCallRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { scalarKey } from '../../algebra/scalar-key.ts';
+import { writtenKey } from '../../algebra/scalar-key.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, hasSideEffects, isVolatile, someScalar, usesAny } from '../../algebra/walk.ts';
 import { isPopulateRecord } from '../../functions/json/json-records.ts';
@@ -40,7 +40,7 @@ export class SetCallCollector implements SetCalls {
 
   add(call: SetCallRel, position: number): Scalar {
     this.positions.push(position);
-    const key = `${call.fn.name} ${call.args.map(scalarKey).join()}`;
+    const key = `${call.fn.name} ${call.args.map(writtenKey).join()}`;
     const known = this.#byKey.get(key);
     if (
       known !== undefined &&

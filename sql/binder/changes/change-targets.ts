@@ -28,6 +28,7 @@ import { nativeRoutine } from '../../extensions/all-extensions.ts';
 import { bindTarget, namedColumns } from '../queries/from.ts';
 import { outputName } from '../queries/output-name.ts';
 import type { ScopeColumn } from '../scope.ts';
+import { writtenAsName } from '../written-forms.ts';
 import { Scope, valueOf } from '../scope.ts';
 import type { ChangeKind } from './view-writes.ts';
 import { queryToChange } from './view-writes.ts';
@@ -236,7 +237,7 @@ function columnsOf(
     const place = { name, tableId: view.id, columnNumber: i + 1 };
     const value = values.get(name) ?? constant(type, null);
     const column = value.kind === 'column' ? { ...value, name } : ctx.newColumn(name, value.type);
-    const computed = ctx.asPartOfView(value, column);
+    const computed = writtenAsName(ctx.asPartOfView(value, column), `view column ${i + 1}`);
     return value.kind === 'column' ? { ...place, column } : { ...place, column, value: computed };
   });
 }

@@ -41,6 +41,7 @@ import { relationOfLiteral } from './relation-literals.ts';
 import { fitsMixed, isSameShape } from '../../types/records/mixed-records.ts';
 import { asParentRow } from './parent-rows.ts';
 import { isCollatable } from '../../types/text/collation.ts';
+import { type Rebind, isSubstituted, writtenAs } from '../written-forms.ts';
 
 /** A bound expression with its position in the statement text, for error messages. */
 export interface Placed {
@@ -242,6 +243,16 @@ const FIXED_INSTANT =
 
 function applyCast(ctx: BindContext, scalar: Scalar, cast: Cast): Scalar {
   ctx.observer?.cast(cast);
+  const value = foldedCast(ctx, scalar, cast);
+  const isRecorded = value.kind === 'constant' && isSubstituted(scalar);
+  return isRecorded ? writtenAs(value, 'cast', [scalar], rebindCast(cast)) : value;
+}
+
+function rebindCast(cast: Cast): Rebind {
+  return ({ ctx }, [operand]) => applyCast(ctx, must(operand), cast);
+}
+
+function foldedCast(ctx: BindContext, scalar: Scalar, cast: Cast): Scalar {
   if (scalar.kind === 'constant' && scalar.value !== null && cast.isImmutable) {
     // Fold the cast if it succeeds. A failure is left to execution, which may never evaluate this expression.
     try {

@@ -52,6 +52,7 @@ import {
 import type { Scope } from '../scope.ts';
 import { withoutSetCalls } from '../calls/set-calls.ts';
 import { bindRow, bindTypeName, bindWholeRow } from './rows.ts';
+import { writtenAsRelabel } from '../written-forms.ts';
 import { startOf } from '../start-of.ts';
 import { bindColumnRef, bindField } from './fields.ts';
 import { withDomainChecks } from './domain-values.ts';
@@ -257,7 +258,8 @@ export class ExpressionBinder implements ExprBinder {
       return type.domain === undefined ? array : withDomainChecks(ctx, array, type);
     }
     const scalar = operand.kind === 'row' ? bindRow(this, operand, type) : this.bind(operand);
-    return coerceExplicit(ctx, { scalar, position: startOf(operand) }, type, position);
+    const value = coerceExplicit(ctx, { scalar, position: startOf(operand) }, type, position);
+    return ctx.isInGroupingSets ? writtenAsRelabel(value, scalar) : value;
   }
 
   #unary(expr: UnaryOperation): Scalar {
@@ -371,7 +373,8 @@ export class ExpressionBinder implements ExprBinder {
     const made = isOfSystem ? undefined : ctx.catalog.collation(schema, name);
     const found = ctx.at(expr.position, () => collationFor(name, scalar.type, made));
     ctx.notes?.collation(expr.collation, found);
-    return withExplicitCollation(ctx, scalar, found, expr.position);
+    const value = withExplicitCollation(ctx, scalar, found, expr.position);
+    return ctx.isInGroupingSets ? writtenAsRelabel(value, scalar) : value;
   }
 }
 

@@ -1,4 +1,5 @@
 /** Binds composite values: whole-row references, ROW(...) constructors, and access to their fields. */
+import { isSubstituted, writtenAs } from '../written-forms.ts';
 import { must } from '../../../base/assert.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -156,7 +157,10 @@ export function fieldAt(row: Scalar, at: number): Scalar {
   const isMade = row.kind === 'call' && [ROW, ROW_IF_PRESENT].includes(row.fn.name);
   const given = isMade ? row.args[at] : undefined;
   // Return the column itself, so that GROUP BY and index selection can recognize it.
-  if (given?.kind === 'column') return given;
+  if (given?.kind === 'column') {
+    if (!isSubstituted(row)) return given;
+    return writtenAs(given, `call field ${at}`, [row], (_, [other]) => fieldAt(must(other), at));
+  }
   return callOf(`field ${at}`, type, [row], ([value]) => {
     // The rows of a trigger have only the large values that it mentions (trigger-fields.ts).
     return fetched((value as ArrayValue).elements[at] ?? null);

@@ -35,6 +35,7 @@ import { bindPolicyProbe } from '../access/policy-probe.ts';
 import { rowAccessOf } from '../../catalog/roles/row-access.ts';
 import { NOT_YET_CHECKED, policiesOn } from '../access/row-security.ts';
 import type { ScopeColumn, ScopeTable } from '../scope.ts';
+import { unmerged } from './grouping.ts';
 import { Scope } from '../scope.ts';
 import { cannotSampleError, withSample } from './table-sample.ts';
 import { bindView } from './views.ts';
@@ -554,7 +555,7 @@ function joinUsing(
     }
     const column = ctx.newColumn(name, withCollationOf(ctx, type, values));
     made.push({ column, expr: value });
-    merged.push({ name, column, tableId: 0, columnNumber: 0 });
+    merged.push({ name, column, tableId: 0, columnNumber: 0, mergedFrom: unmerged(value, [l, r]) });
   }
   const condition = conditions.length === 0 ? undefined : and(conditions);
   let rel: Rel = { ...both.rel, condition };

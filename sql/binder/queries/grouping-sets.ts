@@ -2,7 +2,8 @@
  * Expands GROUP BY into grouping sets. A plain GROUP BY is one set, while GROUPING SETS, ROLLUP and CUBE group the same
  * rows in several ways (PostgreSQL manual, section 7.2.4). The GROUPING function tells the sets apart.
  */
-import { scalarKey } from '../../algebra/scalar-key.ts';
+import { must } from '../../../base/assert.ts';
+import { writtenKey } from '../../algebra/scalar-key.ts';
 import type { Scalar } from '../../algebra/scalar.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -12,7 +13,7 @@ import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { collectorOf } from '../calls/calls.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
-import { callOf } from '../calls/call-of.ts';
+import { isWrittenConstant, writtenAsName } from '../written-forms.ts';
 
 const SETS_MAX = 4096;
 const CUBE_ITEMS_MAX = 12;
@@ -39,35 +40,44 @@ export function groupingSets(
       [[]],
     );
   if (!groupBy.isDistinct) return product;
-  const keyOf = (set: GroupingSet): string => [...new Set(set.map(scalarKey))].sort().join();
+  const keyOf = (set: GroupingSet): string => [...new Set(set.map(writtenKey))].sort().join();
   return [...new Map(product.map((set) => [keyOf(set), set])).values()];
 }
 
+export function hasGroupingSets(groupBy: GroupBy | undefined): boolean {
+  const kinds = ['rollup', 'cube', 'grouping sets'];
+  return groupBy?.items.some(({ kind }) => kinds.includes(kind)) === true;
+}
+
 /**
- * Keeps two select items with the same expression apart when grouping sets name both: in `SELECT n AS a, n AS b ...
- * GROUP BY a, ROLLUP (b)`, only `b` is NULL in the subtotal. The returned function takes a grouping expression and the
- * item that it names, if any. If the same expression is already grouped for another item, the function wraps it in an
- * identity call to make it distinct, and updates the item in `items`.
+ * Keeps two select items with the same expression apart, as PostgreSQL does. In `SELECT n AS a, n AS b ... GROUP BY a,
+ * ROLLUP (b)`, only `b` is NULL in the subtotal. A constant is the key of one item only, even if no set names the other.
+ *
+ * The returned function takes a grouping expression and the item that it names, if any, and returns the key. It gives
+ * each item that must be distinct a written form of its own, in `items`.
  */
 export function separateGroups<Item extends { readonly expr: Scalar }>(
   groupBy: GroupBy,
   items: Item[],
 ): (group: Scalar, item: Item | undefined) => Scalar {
-  const hasSets = groupBy.items.some(({ kind }) =>
-    ['rollup', 'cube', 'grouping sets'].includes(kind),
-  );
-  if (!hasSets) return (group) => group;
-  const keys = items.map(({ expr }) => scalarKey(expr));
+  if (!hasGroupingSets(groupBy)) return (group) => group;
+  const keys = items.map(({ expr }) => writtenKey(expr));
   const owners = new Map<string, number>();
-  return (group, named) => {
-    const key = scalarKey(group);
-    const at = named === undefined ? keys.indexOf(key) : items.indexOf(named);
-    if (!owners.has(key)) owners.set(key, at);
-    const item = items[at];
-    if (item === undefined || owners.get(key) === at) return group;
-    const expr = callOf(`item ${at + 1}`, group.type, [group], ([value = null]) => value);
+  const separate = (at: number): Scalar => {
+    const item = must(items[at]);
+    const expr = writtenAsName(item.expr, `item ${at + 1}`);
     items[at] = { ...item, expr };
     return expr;
+  };
+  return (group, named) => {
+    const key = writtenKey(group);
+    const at = named === undefined ? keys.indexOf(key) : items.indexOf(named);
+    const owner = owners.get(key);
+    if (owner !== undefined) return at < 0 || at === owner ? group : separate(at);
+    owners.set(key, at);
+    if (isWrittenConstant(group))
+      for (const [i, other] of keys.entries()) if (other === key && i !== at) separate(i);
+    return group;
   };
 }
 

@@ -11,19 +11,26 @@ import type {
   Rel,
   SetMark,
 } from '../../algebra/rel.ts';
-import { scalarKey } from '../../algebra/scalar-key.ts';
+import { writtenKey } from '../../algebra/scalar-key.ts';
 import { freeColumns, rewriteScalar, someInRel, someScalar } from '../../algebra/walk.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { INT4 } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import type { GroupingSet } from './grouping-sets.ts';
-import type { AggregateCollector, GroupingCall, Scope, ScopeTable } from '../scope.ts';
+import type { AggregateCollector, GroupingCall, Scope, ScopeColumn, ScopeTable } from '../scope.ts';
 import { outputIds } from '../../algebra/rel.ts';
 import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { Datum } from '../../types/datum.ts';
-import { comparedBy, columnType } from '../expressions/collations.ts';
+import type { ExprBinder } from '../expressions/expr-binder.ts';
+import { comparedBy, columnType, isImplicitCollate } from '../expressions/collations.ts';
 import { immediatePrimaryKey } from '../../catalog/tables/exclusion.ts';
+import {
+  isSubstituted,
+  isWrittenConstant,
+  rewriteWritten,
+  withoutRelabel,
+} from '../written-forms.ts';
 
 const DIRECT = 'Direct arguments of an ordered-set aggregate must use only grouped columns.';
 
@@ -35,10 +42,15 @@ export interface Grouped {
   rel(): AggregateRel;
   /** Rewrites an expression in terms of grouping columns and aggregates. `position` is used for errors. */
   above(scalar: Scalar, position: number): Scalar;
+  /**
+   * Like `above`, for a whole select item or sort key. Only such an expression can be a constant key: as in PostgreSQL,
+   * the second 2 in `SELECT 2, round(x, 2) ... GROUP BY ROLLUP (1)` never becomes NULL.
+   */
+  whole(scalar: Scalar, position: number): Scalar;
 }
 
 export function groupRows(
-  ctx: BindContext,
+  binder: ExprBinder,
   input: Rel,
   parts: {
     readonly scope: Scope;
@@ -51,32 +63,41 @@ export function groupRows(
     readonly local: ReadonlySet<ColumnId>;
   },
 ): Grouped {
+  const { ctx } = binder;
   const { scope, collector, local } = parts;
-  const keysOfSets = parts.sets.map((set) => new Set(set.map(scalarKey)));
+  const merged = scope.columns.filter(({ mergedFrom }) => mergedFrom !== undefined);
+  const keyOf = (scalar: Scalar): string => writtenKey(unmerged(scalar, merged));
+  const keysOfSets = parts.sets.map((set) => new Set(set.map(keyOf)));
   const groups = new Map<string, ProjectItem>();
+  /** The keys that a part of an expression can match. */
+  const asPart = new Map<string, ProjectItem>();
   const isGrouped = new Set<ColumnId>();
   const given = outputIds(input);
   const group = (expr: Scalar): void => {
-    const key = scalarKey(expr);
+    const key = keyOf(expr);
     if (groups.has(key)) return;
     // A column of an outer query gets a new id, so that it still counts as an outer reference.
     const column =
-      expr.kind === 'column' && given.has(expr.id)
+      isWrittenColumn(expr) && given.has(expr.id)
         ? { id: expr.id, name: expr.name, type: expr.type }
         : ctx.newColumn('group', expr.kind === 'collate' ? expr.type : columnType(ctx, expr));
-    groups.set(key, { column, expr: comparedBy(ctx, expr) });
+    const item = { column, expr: comparedBy(ctx, expr) };
+    groups.set(key, item);
+    const implicitKey = keyOf(withoutRelabel(expr));
+    if (!isWrittenConstant(expr)) asPart.set(key, item);
+    if (implicitKey !== key && !asPart.has(implicitKey)) asPart.set(implicitKey, item);
     isGrouped.add(column.id);
   };
   parts.sets.flat().forEach(group);
   const inAll = [...groups].flatMap(([key, { expr }]) => {
-    return expr.kind === 'column' && keysOfSets.every((set) => set.has(key)) ? [expr.id] : [];
+    return isWrittenColumn(expr) && keysOfSets.every((set) => set.has(key)) ? [expr.id] : [];
   });
   // Some columns that depend on the primary key cannot simply be added to the groups. Equal keys do not imply equal
   // values in an inheritance tree, and the values may have no equality operator. Such a column takes its value from the
   // first row of the group.
   const carried = new Map<ColumnId, ColumnScalar>();
   for (const { column, isUnique } of dependentColumns(input, scope, new Set(inAll))) {
-    const key = scalarKey(column);
+    const key = writtenKey(column);
     if (groups.has(key)) continue;
     if (isUnique && keysOfSets.length === 1) {
       group(column);
@@ -90,7 +111,7 @@ export function groupRows(
     return column !== undefined;
   };
   const marks = collector.groupings.map((call): SetMark => {
-    return { column: call.column, values: groupingValues(ctx, call, groups, keysOfSets) };
+    return { column: call.column, values: groupingValues(ctx, call, keyOf, keysOfSets) };
   });
   const sets = {
     members: keysOfSets.map((set) => [...groups.keys()].map((key) => set.has(key))),
@@ -102,14 +123,14 @@ export function groupRows(
     rewriteScalar(
       scalar,
       (part) => {
-        const known = groups.get(scalarKey(part));
+        const known = asPart.get(keyOf(part));
         if (known !== undefined) return columnScalar(known.column);
-        if (
-          part.kind !== 'column' ||
-          aggregates.has(part.id) ||
-          !local.has(part.id) ||
-          carry(part.id)
-        ) {
+        const rebound = rewriteWritten(binder, part, (operand) => above(operand, position, detail));
+        if (rebound !== undefined) return rebound;
+        if (part.kind !== 'column') return undefined;
+        const value = unmerged(part, merged);
+        if (value !== part) return above(value, part.position, detail);
+        if (aggregates.has(part.id) || !local.has(part.id) || carry(part.id)) {
           return undefined;
         }
         throw ungrouped(ctx, scope, part, position, detail);
@@ -122,6 +143,13 @@ export function groupRows(
         return query;
       },
     );
+  const whole = (scalar: Scalar, position: number): Scalar => {
+    const known = groups.get(keyOf(scalar));
+    if (known !== undefined) return columnScalar(known.column);
+    return isImplicitCollate(scalar) && !isSubstituted(scalar)
+      ? { ...scalar, operand: whole(scalar.operand, position) }
+      : above(scalar, position);
+  };
   const calls = collector.calls.map((call, i) => {
     const position = must(collector.positions[i]);
     return call.direct === undefined
@@ -135,7 +163,21 @@ export function groupRows(
     groupBy: [...groups.values()],
     sets: keysOfSets.length > 1 || marks.length > 0 ? sets : undefined,
   });
-  return { rel, above };
+  return { rel, above, whole };
+}
+
+/** Replaces the given columns of JOIN USING by their expressions, for which they stand in GROUP BY. */
+export function unmerged(scalar: Scalar, columns: readonly ScopeColumn[]): Scalar {
+  if (columns.length === 0) return scalar;
+  return rewriteScalar(scalar, (part) => {
+    if (isSubstituted(part)) return part;
+    if (part.kind !== 'column') return undefined;
+    return columns.find(({ column }) => column.id === part.id)?.mergedFrom;
+  });
+}
+
+function isWrittenColumn(scalar: Scalar): scalar is ColumnScalar {
+  return scalar.kind === 'column' && !isSubstituted(scalar);
 }
 
 /**
@@ -166,12 +208,12 @@ function firstValueOf(scalar: ColumnScalar): AggregateCallRel {
 function groupingValues(
   ctx: BindContext,
   { args }: GroupingCall,
-  groups: ReadonlyMap<string, ProjectItem>,
+  keyOf: (scalar: Scalar) => string,
   sets: readonly ReadonlySet<string>[],
 ): number[] {
   const keys = args.map(({ scalar, position }) => {
-    const key = scalarKey(scalar);
-    if (groups.has(key)) return key;
+    const key = keyOf(scalar);
+    if (sets.some((set) => set.has(key))) return key;
     const message =
       'arguments to GROUPING must be grouping expressions of the associated query level';
     throw ctx.error(SQLSTATE.GROUPING_ERROR, message, position);

@@ -13,7 +13,12 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { BOOL } from '../../types/sql-type.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
-import { argumentsOf, canCopyArgument, hasOwnContext, onlyStatement } from '../calls/inlining.ts';
+import {
+  canCopyArgument,
+  hasOwnContext,
+  namedArgumentsOf,
+  onlyStatement,
+} from '../calls/inlining.ts';
 import { tryCoerce } from '../expressions/coerce.ts';
 import { and } from '../expressions/predicates.ts';
 import { Scope } from '../scope.ts';
@@ -39,7 +44,7 @@ export function tryInlineQuery(
     // The planner looks for these features in the text of the calling statement only.
     const needsOwnPlan = mentionsCtid(text) || mentionsVersion(text) || parsed.asOf !== undefined;
     if (statement.kind !== 'query' || needsOwnPlan) return undefined;
-    const variables = { ...argumentsOf(routine, args), namesIn: namesInBody(routine) };
+    const variables = { ...namedArgumentsOf(routine, args), namesIn: namesInBody(routine) };
     return ctx.inlineQuery(routine, { text, variables }, (own) => {
       const query = own.bindQuery(statement, new Scope());
       const rel = asResult(own, query, column);

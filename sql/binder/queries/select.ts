@@ -3,7 +3,7 @@ import { must } from '../../../base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { LockTarget, ProjectItem, Rel, RelColumn, SortKeyRel } from '../../algebra/rel.ts';
 import { outputColumns, outputIds } from '../../algebra/rel.ts';
-import { scalarKey } from '../../algebra/scalar-key.ts';
+import { writtenKey } from '../../algebra/scalar-key.ts';
 import { columnsIn, isVolatile, mayWait } from '../../algebra/walk.ts';
 import { notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -17,7 +17,7 @@ import { ExpressionBinder } from '../expressions/expression-binder.ts';
 import { bindFrom } from './from.ts';
 import { groupRows } from './grouping.ts';
 import type { GroupingSet } from './grouping-sets.ts';
-import { groupingSets, separateGroups } from './grouping-sets.ts';
+import { groupingSets, hasGroupingSets, separateGroups } from './grouping-sets.ts';
 import type { LockableFrom } from './locking.ts';
 import { lockTargets, withRowKeys } from './locking.ts';
 import type { SelectPosition } from './select-positions.ts';
@@ -69,7 +69,14 @@ export function bindSelect(
   outer: Scope,
   clauses: SelectClauses,
 ): BoundSelect {
-  return new SelectBinder(ctx, select, outer, clauses).bind();
+  const binder = new SelectBinder(ctx, select, outer, clauses);
+  const { isInGroupingSets } = ctx;
+  ctx.isInGroupingSets ||= hasGroupingSets(select.groupBy);
+  try {
+    return binder.bind();
+  } finally {
+    ctx.isInGroupingSets = isInGroupingSets;
+  }
 }
 
 class SelectBinder {
@@ -145,13 +152,14 @@ class SelectBinder {
       const parts = { scope: this.#scope, sets, collector: this.#collector };
       const local = outputIds(this.#rel);
       const input = this.#setCalls.expand(this.#rel, groupBy);
-      const grouped = groupRows(this.#ctx, input, { ...parts, local });
+      const grouped = groupRows(this.#binder('SELECT'), input, { ...parts, local });
       const above = (expr: Scalar, position: number): Scalar => grouped.above(expr, position);
       this.#setCalls.mapArguments(input, (arg) => above(arg, this.#select.position));
-      items = items.map((item) => ({ ...item, expr: above(item.expr, item.position) }));
-      keys = keys.map((key) => ({ ...key, expr: above(key.expr, this.#select.position) }));
-      distinctOn = distinctOn.map((expr) => above(expr, this.#select.position));
-      windows.map((scalar) => above(scalar, this.#select.position));
+      items = items.map((item) => ({ ...item, expr: grouped.whole(item.expr, item.position) }));
+      const asKey = (expr: Scalar): Scalar => grouped.whole(expr, this.#select.position);
+      keys = keys.map((key) => ({ ...key, expr: asKey(key.expr) }));
+      distinctOn = distinctOn.map(asKey);
+      windows.map((scalar) => above(scalar, this.#select.position), asKey);
       if (filter !== undefined)
         filter = { ...filter, scalar: above(filter.scalar, filter.position) };
       // HAVING without GROUP BY or aggregates filters a single empty row, so the input is not read.
@@ -352,8 +360,8 @@ class SelectBinder {
     const found = items.filter((item) => item.name === name);
     const [first] = found;
     if (first === undefined) return undefined;
-    const key = scalarKey(first.expr);
-    if (found.every((item) => scalarKey(item.expr) === key)) return first;
+    const key = writtenKey(first.expr);
+    if (found.every((item) => writtenKey(item.expr) === key)) return first;
     const message = `${clause} "${name}" is ambiguous`;
     throw this.#ctx.error(SQLSTATE.AMBIGUOUS_COLUMN, message, position);
   }
@@ -381,8 +389,8 @@ class SelectBinder {
       distinct !== 'all' &&
       !ordering.some((expr) => this.#setCalls.isIn(expr));
     if (!isLate) this.#rel = this.#setCalls.expand(this.#rel, [...ordering, ...exprs]);
-    const own = outputIds(this.#rel);
-    const projected = items.map((item) => this.#projected(item, own));
+    const unused = new Set(outputIds(this.#rel));
+    const projected = items.map((item) => this.#projected(item, unused));
     const columns = projected.map(({ column }) => column);
     const sources = items.map((item) => item.source);
     const positions = items.map((item) => item.position);
@@ -430,13 +438,14 @@ class SelectBinder {
   }
 
   /**
-   * Builds the projection item for a select list item. A column of an outer query gets a new id, because both columns
-   * may end up in the same row.
+   * Builds the projection item for a select list item. Only the first item that selects a column of the input keeps its
+   * id, so that an outer query can tell the items apart. A column of an outer query gets a new id too, because both
+   * columns may end up in the same row.
    */
-  #projected({ name, expr }: Item, own: ReadonlySet<ColumnId>): ProjectItem {
+  #projected({ name, expr }: Item, unused: Set<ColumnId>): ProjectItem {
     const type = columnType(this.#ctx, expr);
     const column =
-      expr.kind === 'column' && own.has(expr.id)
+      expr.kind === 'column' && unused.delete(expr.id)
         ? { id: expr.id, name, type }
         : this.#ctx.newColumn(name, type);
     return { column, expr };
@@ -482,8 +491,8 @@ class SelectBinder {
     const asKey = (expr: Scalar): Scalar => {
       if (!isVolatileOrWaits(expr)) return expr;
       if (isImplicitCollate(expr)) return { ...expr, operand: asKey(expr.operand) };
-      const column = ofKeys.get(scalarKey(expr)) ?? computed(expr);
-      ofKeys.set(scalarKey(expr), column);
+      const column = ofKeys.get(writtenKey(expr)) ?? computed(expr);
+      ofKeys.set(writtenKey(expr), column);
       return column;
     };
     const sortKeys = keys.map((key) => ({ ...key, expr: asKey(key.expr) }));
@@ -492,7 +501,7 @@ class SelectBinder {
     const outputs = items.map((item) => {
       const { expr } = item;
       return isVolatileOrWaits(expr)
-        ? { ...item, expr: ofKeys.get(scalarKey(expr)) ?? computed(expr) }
+        ? { ...item, expr: ofKeys.get(writtenKey(expr)) ?? computed(expr) }
         : item;
     });
     return {
@@ -508,10 +517,10 @@ class SelectBinder {
    * select list.
    */
   #keysOfOutput(items: readonly ProjectItem[], keys: readonly SortKeyRel[]): SortKeyRel[] {
-    const byKey = new Map(items.map((item) => [scalarKey(item.expr), item.column]));
+    const byKey = new Map(items.map((item) => [writtenKey(item.expr), item.column]));
     return keys.map((key, i) => {
       const { expr } = key;
-      const column = byKey.get(scalarKey(isImplicitCollate(expr) ? expr.operand : expr));
+      const column = byKey.get(writtenKey(isImplicitCollate(expr) ? expr.operand : expr));
       if (column !== undefined) return { ...key, expr: sortedBy(this.#ctx, columnScalar(column)) };
       throw this.#ctx.error(
         SQLSTATE.INVALID_COLUMN_REFERENCE,
@@ -522,10 +531,10 @@ class SelectBinder {
   }
 
   #checkDistinctOn(on: readonly Scalar[], keys: readonly SortKeyRel[]): void {
-    const wanted = new Set(on.map(scalarKey));
+    const wanted = new Set(on.map(writtenKey));
     const leading = keys.slice(0, wanted.size);
     const at = leading.findIndex(({ expr }) => {
-      return !wanted.has(scalarKey(isImplicitCollate(expr) ? expr.operand : expr));
+      return !wanted.has(writtenKey(isImplicitCollate(expr) ? expr.operand : expr));
     });
     if (at < 0) return;
     const { distinct } = this.#select;

@@ -14,7 +14,7 @@ import type {
   SortKeyRel,
 } from '../../algebra/rel.ts';
 import { outputColumns } from '../../algebra/rel.ts';
-import { scalarKey, windowCallDetail } from '../../algebra/scalar-key.ts';
+import { writtenKey, windowCallDetail } from '../../algebra/scalar-key.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import {
   columnsIn,
@@ -104,7 +104,7 @@ export class WindowCollector implements WindowCalls {
     const written = this.#find(ctx, over);
     const detail = windowCallDetail({ ...parts, frame: DEFAULT_FRAME });
     const operands = scalarsOfWindowCall({ ...parts, frame: DEFAULT_FRAME });
-    const key = `${this.#written.indexOf(written)} ${detail} ${operands.map(scalarKey).join()}`;
+    const key = `${this.#written.indexOf(written)} ${detail} ${operands.map(writtenKey).join()}`;
     const isShared = this.#isSelectListBound || !operands.some(isVolatile);
     let column = isShared ? this.#columns.get(key) : undefined;
     if (column === undefined) {
@@ -205,8 +205,8 @@ function bindDefinition(
 function bindPartition(binder: ExprBinder, expr: Expr, orderBy: readonly SortKeyRel[]): SortKeyRel {
   const value = sortedBy(binder.ctx, resolveUnknownAsText(binder.ctx, binder.placed(expr)));
   requireComparable(binder.ctx, value.type, startOf(expr));
-  const key = scalarKey(value);
-  const ordered = orderBy.find((each) => scalarKey(each.expr) === key);
+  const key = writtenKey(value);
+  const ordered = orderBy.find((each) => writtenKey(each.expr) === key);
   return ordered ?? { expr: value, isDescending: false, isNullsFirst: false };
 }
 
@@ -275,9 +275,9 @@ export class BoundWindows {
     return this.#windows.flatMap((window) => keysOf(window).map((key) => key.expr));
   }
 
-  map(change: (scalar: Scalar) => Scalar): void {
+  map(change: (scalar: Scalar) => Scalar, changeKey: (scalar: Scalar) => Scalar): void {
     const mapKeys = (keys: readonly SortKeyRel[]): SortKeyRel[] =>
-      keys.map((key) => ({ ...key, expr: change(key.expr) }));
+      keys.map((key) => ({ ...key, expr: changeKey(key.expr) }));
     this.#windows = this.#windows.map(({ partitionBy, orderBy, frame, calls }) => ({
       partitionBy: mapKeys(partitionBy),
       orderBy: mapKeys(orderBy),
@@ -307,7 +307,7 @@ export class BoundWindows {
     const made = new Map<string | number, ProjectItem>();
     // Windows share their keys, but each volatile argument is evaluated on its own.
     const below = (expr: Scalar, isKey = false): Scalar => {
-      const key = isKey || !isVolatile(expr) ? scalarKey(expr) : made.size;
+      const key = isKey || !isVolatile(expr) ? writtenKey(expr) : made.size;
       const item = made.get(key) ?? { column: ctx.newColumn('value', expr.type), expr };
       made.set(key, item);
       return columnScalar(item.column);
@@ -341,7 +341,7 @@ export class BoundWindows {
 function keysOf({ partitionBy, orderBy }: Omit<Definition, 'frame'>): readonly SortKeyRel[] {
   const seen = new Set<string>();
   return [...partitionBy, ...orderBy].filter(({ expr }) => {
-    const key = scalarKey(expr);
+    const key = writtenKey(expr);
     return !seen.has(key) && seen.add(key);
   });
 }
@@ -358,13 +358,13 @@ function inEvaluationOrder(
   const ranks = new Map<string, { readonly rank: number; readonly first: SortKeyRel }>();
   const inOrder = windows.flatMap(({ partitionBy, orderBy }) => [...orderBy, ...partitionBy]);
   for (const first of [...ranked, ...inOrder]) {
-    const key = scalarKey(first.expr);
+    const key = writtenKey(first.expr);
     if (!ranks.has(key)) ranks.set(key, { rank: ranks.size, first });
   }
   const sorted = windows.map((window) => ({
     window,
     keys: keysOf(window).map(({ expr, isDescending, isNullsFirst }) => {
-      const { rank, first } = must(ranks.get(scalarKey(expr)));
+      const { rank, first } = must(ranks.get(writtenKey(expr)));
       const isTurned = isDescending !== first.isDescending;
       return rank * 4 + (isTurned ? 2 : 0) + (isNullsFirst === first.isNullsFirst ? 0 : 1);
     }),
