@@ -22,6 +22,10 @@ export interface DrawUses {
   readonly isPure: boolean;
   /** True if it only inspects the server or signals sessions, so that it needs no turn. */
   readonly isMonitoring: boolean;
+  /** True if it changes rows, and has a user's function in a FROM clause, which may read any table. */
+  readonly readsRoutine: boolean;
+  /** If it changes rows, the ids of the tables that it scans without AS OF SYSTEM TIME. */
+  readonly presentIds: ReadonlySet<number>;
   /** The tables whose rows it changes or locks. */
   readonly targets: readonly TableDescriptor[];
   /** The scanned tables by storage id. If it locks every row that it takes from one, the value is the prefix of its rows. */
@@ -48,9 +52,24 @@ export function drawUsesOf(rel: Rel, tables: readonly TableDescriptor[], calls: 
     handlesTimes: readsOtherRows && someInRel(rel, (each) => someScalar(each, isComputedTime)),
     isPure: !isChange && !runsRoutines && !isVolatileRel(rel),
     isMonitoring: tables.length === 0 && !runsRoutines && isMonitoring(rel, parts),
+    readsRoutine:
+      isChange &&
+      parts.some(
+        (part) => part.kind === 'function' && part.calls.some(({ fn }) => fn.routine !== undefined),
+      ),
+    presentIds: isChange ? presentIdsOf(parts) : NO_IDS,
     targets: parts.flatMap(targetsOf),
     scans: scansOf(parts),
   };
+}
+
+const NO_IDS: ReadonlySet<number> = new Set();
+
+function presentIdsOf(parts: readonly Rel[]): ReadonlySet<number> {
+  const tables = parts.flatMap((part) =>
+    part.kind === 'scan' && part.asOf === undefined ? tablesOf(part) : [],
+  );
+  return tables.length === 0 ? NO_IDS : new Set(tables.map(({ id }) => id));
 }
 
 function targetsOf(part: Rel): readonly TableDescriptor[] {

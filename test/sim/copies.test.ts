@@ -25,6 +25,7 @@ const BLOCKS = [
   [`DO $$ BEGIN CREATE TABLE c AS ${SLOW}; END $$`],
   ['CREATE TABLE c (id int PRIMARY KEY, n int, s serial UNIQUE)', `INSERT INTO c ${SLOW}`],
   ['CREATE TEMP TABLE c (id int, n int)', `INSERT INTO c ${SLOW}`],
+  ['CREATE TEMP TABLE c (id int, n int)', 'INSERT INTO c SELECT * FROM slow()', 'NOTIFY copied'],
   [
     `CREATE TABLE c AS ${SLOW}`,
     'TABLE c',
@@ -44,6 +45,7 @@ async function start(): Promise<Stage> {
     1,
     `CREATE MATERIALIZED VIEW v AS ${SLOW}; CREATE UNIQUE INDEX ON v (id);
      CREATE MATERIALIZED VIEW w AS TABLE t; CREATE TABLE log (n int); CREATE SEQUENCE runs;
+     CREATE FUNCTION slow() RETURNS TABLE (i int, m int) LANGUAGE plpgsql AS 'BEGIN RETURN QUERY ${SLOW}; END';
      CREATE FUNCTION logged(n int) RETURNS int LANGUAGE sql AS 'INSERT INTO log VALUES (n) RETURNING n'`,
   );
   return stage;
@@ -103,6 +105,7 @@ it('a copy reserves its sources from its first run', () =>
       [SERIALIZABLE, `${REFRESH} CONCURRENTLY v`, 'COMMIT'],
       ['BEGIN', `${REFRESH} CONCURRENTLY v`, `${REFRESH} v`, 'COMMIT'],
       ['SET default_transaction_isolation = serializable', `${REFRESH} CONCURRENTLY v`],
+      ['BEGIN', 'RESET ALL', `${REFRESH} CONCURRENTLY v`, 'COMMIT'],
       ['RESET ALL', 'SET backdate_commits = off', `${REFRESH} CONCURRENTLY v`],
       [`CREATE TABLE c AS ${SLOW}`],
     ],
@@ -128,6 +131,13 @@ it('a lone copy into a new table and a concurrent refresh delay no writer', () =
       ['CREATE TEMP TABLE c (id int, n int)', 'BEGIN READ ONLY', `INSERT INTO c ${SLOW}`, 'END'],
       [`${REFRESH} CONCURRENTLY v`],
       ['BEGIN', `${REFRESH} CONCURRENTLY v`, MOVE, 'COMMIT'],
+      ['BEGIN', `${REFRESH} CONCURRENTLY v`, 'SELECT pg_advisory_xact_lock(1)', 'COMMIT'],
+      ['BEGIN', `CREATE TEMP TABLE c AS SELECT * FROM t AS OF SYSTEM TIME '-1ms'`, SLOW, 'COMMIT'],
+      [
+        `CREATE FUNCTION staged() RETURNS SETOF int LANGUAGE plpgsql AS $$ BEGIN
+         CREATE TEMP TABLE stage ON COMMIT DROP AS ${SLOW}; RETURN QUERY SELECT n FROM stage; END $$`,
+        'CREATE TABLE c AS SELECT * FROM staged() n',
+      ],
       ['BEGIN', `${REFRESH} CONCURRENTLY v`, 'INSERT INTO log SELECT n FROM v', 'COMMIT'],
       [
         `DO $$ BEGIN PERFORM pg_advisory_lock(1); ${REFRESH} CONCURRENTLY v;
@@ -212,6 +222,13 @@ it.each([
     const results = [await refresher.run('COMMIT'), await stage.world.settle(writing)];
     expect(results).toEqual(idleMs < 1000 ? ['COMMIT', 'UPDATE 0'] : ['40001', 'UPDATE 1']);
   }
+});
+
+it('it is too late to ask for SERIALIZABLE after a concurrent refresh', async () => {
+  const stage = await start();
+  const client = await stage.connect(3, 'BEGIN', `${REFRESH} CONCURRENTLY v`);
+  expect(await client.run('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE')).toBe('25001');
+  expect(await client.run('ROLLBACK', `${REFRESH} CONCURRENTLY v; ${SERIALIZABLE}`)).toBe('25001');
 });
 
 /** Returns the result of the block's COMMIT after it has lost its reservations, and a row of `t` has changed. */

@@ -14,7 +14,7 @@ import { type Steps, wait } from '../../../base/steps.ts';
 import { type TableDescriptor, storageIdOf } from '../../catalog/descriptors.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import { hasStableCatalog } from '../run/newer-snapshot.ts';
+import { canAdvance, hasStableCatalog } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { CopyState } from './copy-state.ts';
@@ -43,13 +43,15 @@ export function notePlanAfterCopy(block: TransactionBlock, { drawUses }: Plan): 
 
 /** Returns undefined unless the plan fills a new or temporary table from older ones, as `INSERT ... SELECT` can. */
 export function copyKindOf({ block }: SessionWith<'block'>, plan: Plan): CopyKind | undefined {
-  const { readsOtherRows, targets } = plan.drawUses;
-  if (block === undefined || (!readsOtherRows && block.copies === undefined)) return undefined;
+  const { readsOtherRows, readsRoutine, presentIds, targets } = plan.drawUses;
+  const hasQuery = readsOtherRows || readsRoutine;
+  if (block === undefined || (!hasQuery && block.copies === undefined)) return undefined;
   const isNew = (table: TableDescriptor): boolean => isNewIn(block, table);
   const isFilled = (table: TableDescriptor): boolean =>
-    readsOtherRows ? isNew(table) : block.copies?.targetIds.has(table.id) === true;
-  const mayHaveSources = plan.calls !== 'nothing' || !plan.tables.every(isNew);
-  if (!mayHaveSources || !targets.some(isFilled)) return undefined;
+    hasQuery ? isNew(table) : block.copies?.targetIds.has(table.id) === true;
+  if (!targets.some(isFilled)) return undefined;
+  const isSource = (table: TableDescriptor): boolean => !isNew(table) && presentIds.has(table.id);
+  if (plan.calls === 'nothing' && !plan.tables.some(isSource)) return undefined;
   return targets.every(isNew) ? 'new table' : 'mixed';
 }
 
@@ -58,8 +60,8 @@ export function* asCopy<T>(ctx: CopyContext, kind: CopyKind, fill: Steps<T>): St
   const { reruns, routines, settings } = ctx;
   const block = must(ctx.block);
   const copies = copiesOf(block);
-  // A routine that such a query calls reads the past too.
-  if (copies.isReadingPast) return yield* fill;
+  // The copies in a routine that an exempt query calls are exempt too.
+  if (copies.isReadingPast || (copies.isUnreserved && kind === 'new table')) return yield* fill;
   if (!routines.isRunning) ctx.statement?.advisor?.exempt();
   const isAlone = reruns.isAlone && !block.isExplicit && block.isFresh && !routines.isRunning;
   const isPast = readsPast(ctx, kind);
@@ -84,6 +86,7 @@ function* inThePast<T>(
   fill: Steps<T>,
 ): Steps<T> {
   const copies = copiesOf(block);
+  copies.isRelaxed ||= !settings.config.hasHistoricalCopies;
   copies.pastSources = hasStableCatalog(block, settings) ? 'until the commit' : 'until needed';
   block.txn.sources?.readPast((copies.isReadingPast = true));
   try {
@@ -105,10 +108,11 @@ export function* reserveReads(
 /** Called before the commit, after the last statement and trigger. */
 export function forgetSources(
   { notifications, settings }: SessionWith<'notifications' | 'settings'>,
-  { catalog, drawOrder, txn, isBehindAdvisoryLock }: TransactionBlock,
+  block: TransactionBlock,
 ): void {
-  // The transaction must follow the previous holder of its lock.
-  if (isBehindAdvisoryLock) return;
+  const { catalog, drawOrder, txn } = block;
+  // The statements after an advisory lock must follow its previous holder.
+  if (block.isBehindAdvisoryLock || (block.hasNewAdvisoryLock && !canAdvance(block))) return;
   txn.sources?.forgetPast();
   if (!settings.config.backdatesCommits) return;
   // These three become writes later in the commit.

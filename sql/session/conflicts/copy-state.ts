@@ -7,6 +7,8 @@ export class CopyState {
   /** True if its only statement has begun without reservations, and has changed no older table since. */
   isUnreserved = false;
   isReadingPast = false;
+  /** True once a concurrent refresh has read the past, because the client had not asked for SERIALIZABLE. */
+  isRelaxed = false;
   /**
    * Set while the read set has sources that were read in the past. They keep the snapshot from moving, so that further
    * copies store the same one. A block that has asked for one snapshot keeps them until its commit.

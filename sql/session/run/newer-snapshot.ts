@@ -57,6 +57,7 @@ export function canAdvance(block: TransactionBlock): boolean {
 /** Returns the conflict that keeps the snapshot where it is, if there is one. */
 export function* tryNewerSnapshot(block: TransactionBlock): Steps<KvError | undefined> {
   if (block.hasNewAdvisoryLock) block.copies?.releaseSnapshot(block.txn);
+  block.isBehindAdvisoryLock ||= block.hasNewAdvisoryLock;
   block.hasNewAdvisoryLock = block.hasSkippedAdvance = false;
   const conflict = yield* wait(block.txn.tryAdvance());
   if (conflict !== undefined) return conflict;

@@ -1,7 +1,8 @@
 /**
  * The modes of the current transaction: isolation level, read-only and deferrable. They are settings that end with the
  * transaction, and most changes are allowed only before its first query. As in PostgreSQL, resetting one to its default
- * is always allowed. Every isolation level provides strict serializability, so the level is stored only to be shown.
+ * is always allowed. Every isolation level provides strict serializability. A chosen level only removes some of its
+ * documented exceptions.
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -66,14 +67,16 @@ function tooLate(
   old: string,
   value: string,
 ): string | undefined {
-  const { isFresh, hasSavepoints, asOf } = block;
+  const { isFresh, hasSavepoints, asOf, copies } = block;
   if (asOf !== undefined && name === 'transaction_read_only' && value === 'off') {
     return 'cannot set transaction read-write mode in a transaction with AS OF SYSTEM TIME';
   }
   if (isFresh && !hasSavepoints) return undefined;
   switch (name) {
     case 'transaction_isolation':
-      if (value === old) return undefined;
+      // A level that nobody has chosen shows as serializable too.
+      if (value === old && !(value === 'serializable' && copies?.isRelaxed === true))
+        return undefined;
       return isFresh
         ? 'SET TRANSACTION ISOLATION LEVEL must not be called in a subtransaction'
         : 'SET TRANSACTION ISOLATION LEVEL must be called before any query';

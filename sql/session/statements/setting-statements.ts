@@ -106,8 +106,13 @@ export function resetVariable(
   mode: RunMode,
 ): string {
   joinMessage(ctx, mode);
-  if (statement.name === undefined) ctx.settings.resetAll();
-  else changeSetting(ctx, statement.name, undefined, false);
+  const { block, settings } = ctx;
+  if (statement.name === undefined) {
+    // The running transaction keeps the level that a default has given it.
+    const level = block && settings.config.chosenIsolation;
+    if (level !== undefined) settings.set('transaction_isolation', level, true);
+    settings.resetAll();
+  } else changeSetting(ctx, statement.name, undefined, false);
   return 'RESET';
 }
 

@@ -50,7 +50,6 @@ interface LockingSession {
   readonly block:
     | {
         hasNewAdvisoryLock: boolean;
-        isBehindAdvisoryLock: boolean;
         readonly txn: Pick<SessionTxn, 'snapshotTs' | 'confirmLocks' | 'hasUsedTables'>;
       }
     | undefined;
@@ -234,8 +233,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     try {
       yield* wait(held.hold.acquire(strength, how));
       held.strength = strength;
-      if (ctx.block?.txn.snapshotTs !== undefined)
-        ctx.block.hasNewAdvisoryLock = ctx.block.isBehindAdvisoryLock = true;
+      if (ctx.block?.txn.snapshotTs !== undefined) ctx.block.hasNewAdvisoryLock = true;
     } catch (error) {
       this.#releaseOrDowngrade(name);
       if (isTry && error instanceof KvError && error.code === 'lock_not_available') return false;

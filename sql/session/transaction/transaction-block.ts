@@ -65,7 +65,7 @@ export class TransactionBlock {
   readonly drawOrder: DrawOrder;
   /** True if the block has acquired an advisory lock since it last tried to advance its snapshot. */
   hasNewAdvisoryLock = false;
-  /** True until such an advance succeeds. The snapshot may lack what the lock's previous holder has committed. */
+  /** True if such an advance has failed, until one succeeds. The snapshot may lack what the lock's previous holder has committed. */
   isBehindAdvisoryLock = false;
   /** True if it has since created an object without a table lock. Its next query advances the snapshot instead. */
   hasSkippedAdvance = false;
