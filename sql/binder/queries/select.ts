@@ -48,6 +48,8 @@ interface Item {
   readonly expr: Scalar;
   readonly position: number;
   readonly source: ScopeColumn | undefined;
+  /** The expression before `separateGroups` made it distinct from an equal item. */
+  readonly unseparated?: Scalar;
 }
 
 export interface BoundSelect {
@@ -360,8 +362,8 @@ class SelectBinder {
     const found = items.filter((item) => item.name === name);
     const [first] = found;
     if (first === undefined) return undefined;
-    const key = writtenKey(first.expr);
-    if (found.every((item) => writtenKey(item.expr) === key)) return first;
+    const keys = new Set(found.map(({ expr, unseparated = expr }) => writtenKey(unseparated)));
+    if (keys.size === 1) return first;
     const message = `${clause} "${name}" is ambiguous`;
     throw this.#ctx.error(SQLSTATE.AMBIGUOUS_COLUMN, message, position);
   }
