@@ -313,7 +313,7 @@ export const MESSAGES = {
     timeoutMs: 1000,
     route: 'node to all',
     purpose:
-      'Ask the nodes without advisory locks to end their registrations, before an acceptor stops.',
+      'Before an acceptor stops, ask each node to repeat its advisory locks, or to end its registration.',
   }),
   holdList: call<TxnId, readonly AnnouncedLock[]>({
     name: 'hold.list',

@@ -273,7 +273,7 @@ describe('a clean stop', () => {
     await setting.world.settle(
       holder(setting, must(order.at(-1)), OTHER).hold.acquire('share', NOW),
     );
-    await setting.world.run(1100);
+    await setting.world.run(100);
     for (const node of order) await setting.cluster.stop(node);
     await startAgain(setting, started);
     // These processes take no lock, and pass on what the earlier ones knew.
@@ -307,6 +307,46 @@ describe('a clean stop', () => {
     for (const node of [2, 1]) await setting.cluster.stop(node);
     await startAgain(setting, [2, 3]);
     expect(await isFree(setting, 3)).toBe(true);
+  });
+
+  it('frees a lock although a witness misses the release', async () => {
+    const setting = await Setting.start(23);
+    const { world, cluster, leader, others } = setting;
+    const { hold } = holder(setting, others[0]);
+    await world.settle(hold.acquire('update', NOW));
+    await world.run(100);
+    cluster.net.cut(cluster.at(others[0]).id, cluster.at(others[1]).id);
+    void hold.release();
+    await cluster.stop(others[0]);
+    expect(await isFree(setting, leader)).toBe(true);
+  });
+
+  it('saves nothing that an outdated copy of the directory would use', async () => {
+    const setting = await Setting.start(22);
+    const { world, cluster } = setting;
+    const own = () => must(cluster.at(3).node)['ownMembership'];
+    await cluster.stop(3);
+    const copy = cluster.copyDisk(3);
+    await startAgain(setting, [3]);
+    await world.run(1000);
+    expect(own().savedWitness).toBeDefined();
+    cluster.crash(3);
+    cluster.replaceDisk(3, copy);
+    await cluster.boot(3);
+    for (const isVoting of [false, true]) {
+      expect(await world.run(20_000, () => own().isVotingMember === isVoting)).toBe(true);
+      expect(own().savedWitness).toBeUndefined();
+    }
+  });
+
+  it('that follows a first lock at once leaves no trace of it', async () => {
+    const setting = await Setting.start(18, {}, 5);
+    for (const node of [1, 2, 3, 4, 5]) await isFree(setting, node);
+    await setting.world.settle(holder(setting, 4, OTHER).hold.acquire('share', NOW));
+    await setting.world.run(100);
+    for (const node of [1, 2, 3, 4, 5]) await setting.cluster.stop(node);
+    await startAgain(setting, [1, 2, 3]);
+    expect(await isFree(setting, 1)).toBe(true);
   });
 
   it.each([false, true])('keeps a held lock exclusive (then a crash: %s)', async (hasCrash) => {

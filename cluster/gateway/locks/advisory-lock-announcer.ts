@@ -90,7 +90,7 @@ export class AdvisoryLockAnnouncer {
     this.witness = new AdvisoryLockWitness(services, records);
     services.transport.register(MESSAGES.holdRivals, (body) => this.#rivalsHere(body));
     services.transport.register(MESSAGES.holdList, (id) => this.#locksKnownHere(id));
-    services.transport.register(MESSAGES.holdStopping, () => this.#endIfUnused().then(() => null));
+    services.transport.register(MESSAGES.holdStopping, (_, { from }) => this.#onStopping(from));
   }
 
   /** Whether this node announces its locks even if no other node does. */
@@ -342,6 +342,13 @@ export class AdvisoryLockAnnouncer {
     let isDone = false;
     void Promise.all([...work, this.#endIfUnused()]).then(() => (isDone = true));
     await waitWhile(() => !isDone);
+  }
+
+  /** The acceptor is about to save its memory, which no later list will repair. */
+  async #onStopping(acceptor: NodeId): Promise<null> {
+    await this.#endIfUnused();
+    if (this.#registration !== undefined) await this.#sendList(this.#registration, acceptor, true);
+    return null;
   }
 
   /** Repairs what the witnesses have missed or forgotten. Safety does not depend on that. */
