@@ -30,7 +30,9 @@ export function* findLockTarget(
   { schema, name, only }: QualifiedName & { readonly only?: boolean },
 ): Steps<LockTarget> {
   const relation = yield* findRelation(ctx, schema, name);
-  if (isLockable(relation)) return { relation, isOnly: only === true };
+  // PostgreSQL refuses a materialized view, but earlier releases have accepted it.
+  if (relation?.kind === 'table' || isLockable(relation))
+    return { relation, isOnly: only === true };
   const schemas = schema === undefined ? ctx.settings.config.searchPath : [schema];
   const kinds =
     relation === undefined
