@@ -51,7 +51,7 @@ import type {
   UnaryImpl,
 } from '../functions/function-types.ts';
 import { quantified } from '../functions/operators/quantified.ts';
-import { UnfetchedValue, fetched } from '../types/unfetched-value.ts';
+import { NeedsLargeValues, UnfetchedValue, fetched } from '../types/unfetched-value.ts';
 import { referenceOperandOf } from '../algebra/content-uses.ts';
 
 /**
@@ -235,9 +235,15 @@ function compileChoice(
 /** Every expression reads its columns here, so no operator or function gets an unfetched large value. */
 function compileColumn(column: ColumnScalar, env: CompileEnv): Compiled {
   const slot = env.slotOf(column.id);
-  if (slot !== undefined) return (row) => fetched(row[slot] ?? null);
-  const outer = env.outerSlotOf(column);
-  return (_row, frame) => fetched(frame.outer[outer] ?? null);
+  if (slot === undefined) {
+    const outer = env.outerSlotOf(column);
+    return (_row, frame) => fetched(frame.outer[outer] ?? null);
+  }
+  return (row) => {
+    const datum = row[slot] ?? null;
+    if (datum instanceof UnfetchedValue) throw new NeedsLargeValues([datum.reference]);
+    return datum;
+  };
 }
 
 function orStoredSize(copy: Compiled, byteLength: Compiled): Compiled {

@@ -63,7 +63,6 @@ import {
   sortKeyFor,
   tieBreakerOf,
 } from '../types/text/collation.ts';
-import { fetched } from '../types/unfetched-value.ts';
 
 export interface KeyColumn {
   readonly type: SqlType;
@@ -101,8 +100,8 @@ export function pieceEncoderFor(column: KeyColumn): PieceEncoder {
   const encode = valueEncoderFor(column.type);
   const { isDescending } = column;
   const nullPiece = nullPieceOf(column);
-  if (!isDescending) return (datum) => (datum === null ? nullPiece : encode(fetched(datum)));
-  return (datum) => (datum === null ? nullPiece : complementText(encode(fetched(datum))));
+  if (!isDescending) return (datum) => (datum === null ? nullPiece : encode(datum));
+  return (datum) => (datum === null ? nullPiece : complementText(encode(datum)));
 }
 
 export function compileKeyEncoder(

@@ -41,7 +41,7 @@ import {
 } from '../../base/kv/value-references.ts';
 import { type Key, KEY_MIN } from '../../base/span.ts';
 import { unfetchedDatum } from '../types/datum.ts';
-import { UnfetchedValue, fetched } from '../types/unfetched-value.ts';
+import { UnfetchedValue } from '../types/unfetched-value.ts';
 
 export interface ValueColumn {
   /** Column id, starting at 1. Ids are never reused within a table. */
@@ -93,7 +93,7 @@ export function compileRowEncoder(
         if (!isNullWritten) continue;
         scratch.tag(id - previous, 0);
       } else {
-        write(scratch, id - previous, fetched(datum));
+        write(scratch, id - previous, datum);
       }
       previous = id;
     }

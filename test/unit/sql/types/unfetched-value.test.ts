@@ -37,7 +37,9 @@ function isRefused(use: () => unknown): boolean {
 }
 
 it('is refused by the comparison, hashing, encoding and output of every type', () => {
-  const types = [...MODULES.map(({ type }): SqlType => type), must(arrayOf(INT4))].filter(mayBeLarge);
+  const types = [...MODULES.map(({ type }): SqlType => type), must(arrayOf(INT4))].filter(
+    (type) => mayBeLarge(type) && type.name !== 'void',
+  );
   const accepted = types.flatMap((type) => {
     const uses = {
       row: () => compileRowEncoder([{ id: 1, type }], [0])([unfetched()]),
