@@ -11,6 +11,14 @@ import type { Statement } from './generator.ts';
 export const FAILED = /^ERROR (\w+)/;
 /** The SQLSTATE `feature_not_supported`. */
 export const REFUSED = '0A000';
+/** The SQLSTATE `internal_error`. From Quorate it is always a fault, whatever PostgreSQL answers. */
+export const INTERNAL = 'XX000';
+
+export type Client = Pick<WireClient, 'query' | 'copyIn' | 'execute' | 'parameterTypes' | 'close'>;
+
+export function isInternal(answer: string): boolean {
+  return FAILED.exec(answer)?.[1] === INTERNAL;
+}
 
 export function connect(url: string): Promise<WireClient> {
   const { hostname, port, username, pathname } = new URL(url);
@@ -27,7 +35,7 @@ export function connect(url: string): Promise<WireClient> {
   });
 }
 
-export async function answerTo(client: WireClient, statement: Statement): Promise<string> {
+export async function answerTo(client: Client, statement: Statement): Promise<string> {
   const { text, values, copy } = statement;
   try {
     if (copy !== undefined) return formatResults(text, await client.copyIn(text, copy));
@@ -72,7 +80,7 @@ function formatResults(text: string, results: readonly QueryResult[]): string {
  * Runs the statements of a scene in a fresh schema and returns their answers. Resets the session afterwards, so that
  * scenes are independent.
  */
-export async function answersTo(client: WireClient, scene: readonly string[]): Promise<string[]> {
+export async function answersTo(client: Client, scene: readonly string[]): Promise<string[]> {
   await client.query('drop schema if exists f, f2, f3 cascade');
   await client.query('create schema f');
   await client.query('set search_path = f');

@@ -3,8 +3,8 @@
  * differences from those that SQL's unspecified evaluation order allows, and shrinks a failing statement to a minimal
  * one.
  */
-import type { WireClient } from '../../src/app/client/wire-client.ts';
-import { FAILED, REFUSED, answerTo, answersTo } from './answer.ts';
+import type { Client } from './answer.ts';
+import { FAILED, REFUSED, answerTo, answersTo, isInternal } from './answer.ts';
 import type { Statement, Tree } from './generator.ts';
 import { ROWS, expressionsOf, render, smallerVariants, treesIn } from './generator.ts';
 
@@ -14,7 +14,6 @@ export interface Compared {
   readonly theirs: string;
 }
 
-const INTERNAL = 'XX000';
 const SHRINKS_MAX = 300;
 const VARIANTS_MAX = 100;
 
@@ -27,17 +26,17 @@ const VARIANTS_MAX = 100;
 export function refusalIn({ ours, theirs }: Compared): string | undefined {
   // Casting NaN to an integer also fails with 0A000, but that is a bad value rather than a missing feature.
   if (codeOf(ours) === REFUSED && !ours.includes('cannot convert')) return ours;
-  if (codeOf(ours) === INTERNAL) return undefined;
+  if (isInternal(ours)) return undefined;
   return ['42P18', '57014'].includes(codeOf(theirs) ?? '') ? `PostgreSQL: ${theirs}` : undefined;
 }
 
-export const isSame = ({ ours, theirs }: Compared): boolean => ours === theirs;
+export const isSame = ({ ours, theirs }: Compared): boolean => ours === theirs && !isInternal(ours);
 
 export class Comparison {
-  readonly #ours: WireClient;
-  readonly #theirs: WireClient;
+  readonly #ours: Client;
+  readonly #theirs: Client;
 
-  constructor(ours: WireClient, theirs: WireClient) {
+  constructor(ours: Client, theirs: Client) {
     this.#ours = ours;
     this.#theirs = theirs;
   }

@@ -1,5 +1,5 @@
 /** Known and intended differences from PostgreSQL, which the fuzzer does not report. The manual lists each of them. */
-import { FAILED } from './answer.ts';
+import { FAILED, isInternal } from './answer.ts';
 
 /** Matches the header of an answer: the parameter types, and the column names and types. */
 const HEAD = /^(\$ .*\n)?.*/;
@@ -37,19 +37,18 @@ const INTENDED: Readonly<
   'a parameter before IN has the type of the list': equalAfter((answer) =>
     answer.replace(/^\$ .*/, (types) => types.replaceAll(' 1043', ' 25')),
   ),
-  'a jsonb null casts to NULL, as in PostgreSQL 18': (ours, theirs) =>
-    !ours.startsWith('ERROR XX000') && theirs.startsWith('ERROR 22023 cannot cast jsonb null'),
+  'a jsonb null casts to NULL, as in PostgreSQL 18': (_ours, theirs) =>
+    theirs.startsWith('ERROR 22023 cannot cast jsonb null'),
   'the age() of an infinite timestamp is infinite or undefined': (ours, theirs, statement) =>
     /\bage\(/.test(statement) &&
     (/\b(29|58)\d{4} years/.test(theirs) ||
       /infinity|^ERROR 22008 interval out of range/.test(ours)),
   'an interval times infinity is infinite': (ours, theirs, statement) =>
-    !ours.startsWith('ERROR XX000') &&
     theirs === 'ERROR 22008 interval out of range' &&
     statement.includes(' * ') &&
     /inf/i.test(statement + ours),
-  'PostgreSQL 18 accepts the input': (ours, theirs) =>
-    !ours.startsWith('ERROR XX000') && ACCEPTED_BY_18.some((error) => error.test(theirs)),
+  'PostgreSQL 18 accepts the input': (_ours, theirs) =>
+    ACCEPTED_BY_18.some((error) => error.test(theirs)),
   'a parameter has the type of its first use': (ours, theirs) =>
     !FAILED.test(ours) && theirs.startsWith('ERROR 42P08'),
   'case folding of a name with non-ASCII letters differs': equalAfter((answer) =>
@@ -108,5 +107,6 @@ export function intendedDifference(
   theirs: string,
   statement: string,
 ): string | undefined {
+  if (isInternal(ours)) return undefined;
   return Object.entries(INTENDED).find(([, isIt]) => isIt(ours, theirs, statement))?.[0];
 }

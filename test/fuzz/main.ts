@@ -1,11 +1,14 @@
 /**
  * `npm run fuzz:pg` is a differential fuzzer. It sends random schemas and statements to Quorate and to PostgreSQL 15,
  * and prints a minimal example of each difference. A feature that Quorate rejects with 0A000 does not count as a
- * difference. With PostgreSQL 18, it runs only the stories about newer SQL and extensions.
+ * difference. With PostgreSQL 18, it runs only the stories that use newer SQL and extensions. The exit code is 1 after
+ * a difference or any XX000.
  *
  *   --postgres URL        default postgres://postgres@127.0.0.1:5432/postgres
- *                         Its tables t, c, r and s and its schemas f, f2 and f3 are dropped.
- *   --quorate URL         a running node (default: sessions in this process)
+ *                         Its tables t, c, r and s and its schemas f, f2 and f3 are dropped, and the role story_user
+ *                         is created. The database must sort by code point.
+ *   --quorate URL         a running node (default: Quorate runs in this process)
+ *   --nodes N             real nodes in this process (default: 1 for the story `combined`, else an in-memory store)
  *   --seed N              default 1
  *   --schemas N           number of random schemas (default 20)
  *   --queries N           queries per schema (default 200)
@@ -13,29 +16,34 @@
  *   --scenes N            short series of statements per schema (default 30)
  *   --explained           list unsupported features and intended differences, with counts
  *   --record FILE         save statements on which the servers agree, for `npm run test:slow`
- *   --stories N           long scenarios per story generator (default 100)
+ *   --stories N           long scenarios per story generator (default 100, or no limit with --minutes)
  *   --minutes N           time limit for the stories
+ *   --shrinks N           smaller variants to try of each failing story (default 150)
  *   --story NAME          run only the stories of this generator, and nothing else
  *   --record-stories DIR  save the stories on which the servers agree
  */
 import fs from 'node:fs';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { startLocalServer } from '../support/local-server.ts';
 import { connect } from './answer.ts';
 import type { Compared } from './comparison.ts';
 import { Comparison, isSame, kindOf, refusalIn } from './comparison.ts';
 import type { Statement, Tree } from './generator.ts';
 import { Generator, SPLIT_REPORT_TABLE, render } from './generator.ts';
 import { intendedDifference } from './intended.ts';
+import { InternalErrors } from './internal-errors.ts';
+import type { Quorate } from './quorate.ts';
+import { startQuorate } from './quorate.ts';
 import type { Recorded } from './recorder.ts';
 import { Recorder } from './recorder.ts';
-import { runStories } from './stories/run-stories.ts';
+import { nodesFor } from './stories/generators.ts';
+import { chosenGenerators, runStories } from './stories/run-stories.ts';
 
 const { values } = parseArgs({
   options: {
     postgres: { type: 'string', default: 'postgres://postgres@127.0.0.1:5432/postgres' },
     quorate: { type: 'string' },
+    nodes: { type: 'string' },
     seed: { type: 'string', default: '1' },
     schemas: { type: 'string', default: '20' },
     queries: { type: 'string', default: '200' },
@@ -43,17 +51,25 @@ const { values } = parseArgs({
     scenes: { type: 'string', default: '30' },
     explained: { type: 'boolean', default: false },
     record: { type: 'string' },
-    stories: { type: 'string', default: '100' },
+    stories: { type: 'string' },
+    shrinks: { type: 'string', default: '150' },
     story: { type: 'string' },
-    minutes: { type: 'string', default: 'Infinity' },
+    minutes: { type: 'string' },
     'record-stories': { type: 'string' },
   },
 });
 
 const TEXT_MAX = 1600;
-const server = values.quorate === undefined ? await startLocalServer() : undefined;
-const ours = await connect(values.quorate ?? `postgres://127.0.0.1:${server?.port ?? 0}/postgres`);
 const theirs = await connect(values.postgres);
+const [version] = await theirs.query('show server_version_num');
+const isPostgres18 = Number(version?.rows[0]?.[0]) >= 180_000;
+const generators = chosenGenerators(values.story, isPostgres18);
+const server: Quorate =
+  values.quorate === undefined
+    ? await startQuorate(Number(values.nodes ?? nodesFor(Object.keys(generators))))
+    : { url: values.quorate, close: () => Promise.resolve() };
+const internalErrors = new InternalErrors((line) => process.stdout.write(`${line}\n`));
+const ours = internalErrors.watchClient(await connect(server.url));
 const comparison = new Comparison(ours, theirs);
 const generator = new Generator(Number(values.seed));
 const recorder = new Recorder();
@@ -212,8 +228,6 @@ async function compareCopies(count: number): Promise<void> {
   }
 }
 
-const [version] = await theirs.query('show server_version_num');
-const isPostgres18 = Number(version?.rows[0]?.[0]) >= 180_000;
 const schemas = values.story === undefined && !isPostgres18 ? Number(values.schemas) : 0;
 for (let schema = 0; schema < schemas; schema++) {
   const queries = Number(values.queries);
@@ -237,15 +251,15 @@ counts.different += await runStories(
   { ours, theirs },
   {
     seed: Number(values.seed),
-    isPostgres18,
-    only: values.story,
-    count: Number(values.stories),
-    minutes: Number(values.minutes),
+    generators,
+    shrinkPlaysMax: Number(values.shrinks),
+    count: Number(values.stories ?? (values.minutes === undefined ? 100 : Infinity)),
+    minutes: Number(values.minutes ?? Infinity),
     listsExplained: values.explained,
     recordDirectory: values['record-stories'],
   },
 );
 ours.close();
 theirs.close();
-await server?.close();
-process.exitCode = counts.different === 0 ? 0 : 1;
+await server.close();
+process.exitCode = counts.different + internalErrors.count === 0 ? 0 : 1;

@@ -33,6 +33,7 @@ interface Sample {
 }
 
 const LARGE_BYTES = 5000;
+const BLOCKED = 'blocked for';
 const OFFLOADED: CallOutcome = { kind: 'error', sqlState: '57014', message: '', fields: {} };
 
 /** Formats only small rows, which is enough to notice a value outside the range of its type. */
@@ -106,8 +107,9 @@ export class CallSweep {
     if (invalid !== undefined) return `${sql}: cannot be prepared: ${invalid.message}`;
     const msMax = this.#limits.cpuMsMax;
     for (const args of argumentsOf(lists, this.#limits)) {
+      let failure = await this.#execute(args, msMax);
       // The first execution may also pay for loading tables, or for a garbage collection.
-      const failure = (await this.#execute(args, msMax)) && (await this.#execute(args, msMax));
+      if (failure?.startsWith(BLOCKED)) failure = await this.#execute(args, msMax);
       if (failure) return `${sql} with ${args.map(({ label }) => label).join(', ')}: ${failure}`;
     }
     return undefined;
@@ -125,9 +127,10 @@ export class CallSweep {
       await session.execute('', 0, true, new SmallRowSink(() => session.format()));
       this.resultCount++;
     });
-    if (error !== undefined && (error.sqlState ?? 'XX000') === 'XX000') return error.message;
+    if (error !== undefined && (error.sqlState ?? 'XX000') === 'XX000')
+      return `XX000 ${error.message ?? ''}`;
     const ms = process.cpuUsage(start).user / 1000;
-    return ms > msMax ? `blocked for ${Math.round(ms)} ms` : undefined;
+    return ms > msMax ? `${BLOCKED} ${Math.round(ms)} ms` : undefined;
   }
 
   async #errorOf(request: () => unknown): Promise<Partial<SqlError> | undefined> {

@@ -5,6 +5,7 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { seededRandom } from '../../../src/app/sim/world.ts';
+import { withoutRepetitions } from '../repetitions.ts';
 import { TARGETS } from './all-targets.ts';
 import type { Attempt } from './target.ts';
 
@@ -26,11 +27,7 @@ const { values } = parseArgs({
 
 /** Abbreviates an input for printing. Long inputs are mostly repetitions, which are shown as a count. */
 function abbreviate(input: string): string {
-  const short = input.replace(
-    /(.{1,100}?)\1{20,}/gs,
-    (all, part: string) => `«${part}×${all.length / part.length}»`,
-  );
-  return JSON.stringify(short.slice(0, SHOWN_CHARS));
+  return JSON.stringify(withoutRepetitions(input).slice(0, SHOWN_CHARS));
 }
 
 for (const name of values.target) {

@@ -26,9 +26,10 @@ import { print } from '../../../bench/table.ts';
 import type { Rewrite } from '../../../sql/optimize/rewrites.ts';
 import { REWRITES, withoutRewrites } from '../../../sql/optimize/rewrites.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
-import { startLocalServer } from '../../support/local-server.ts';
 import { connect } from '../answer.ts';
 import type { Tree } from '../generator.ts';
+import { InternalErrors } from '../internal-errors.ts';
+import { startQuorate } from '../quorate.ts';
 import { featuresOf, queryOf, randomScript, shrink, withOtherValues } from './queries.ts';
 import { SESSION_SET_UP, SPLITS, schemaOf } from './schema.ts';
 
@@ -96,9 +97,10 @@ async function loadCluster(): Promise<Sql> {
 }
 
 const postgres = await load(flags.postgres, POSTGRES_MAX_MS);
-const quorate = flags.cluster
-  ? await loadCluster()
-  : await load(`postgres://127.0.0.1:${(await startLocalServer()).port}/postgres`, QUORATE_MAX_MS);
+const internalErrors = new InternalErrors(print);
+const quorate = internalErrors.watchSql(
+  flags.cluster ? await loadCluster() : await load((await startQuorate(0)).url, QUORATE_MAX_MS),
+);
 const counts = new Map<string, number>();
 const reported = new Set<string>();
 let cliffsLeft = integerFlag('cliffs');
@@ -118,6 +120,11 @@ function expectedOf(query: Query): Promise<Observed | string> {
     if (state?.length !== 5) throw error;
     return state;
   });
+}
+
+/** Runs a query that PostgreSQL has rejected with `state`. Only an internal error matters. */
+async function runUncompared(query: Query, state: string): Promise<void> {
+  if (state !== TIMED_OUT) await answerOf(quorate, query).catch(() => undefined);
 }
 
 /** With rewrites off, only the answer matters. */
@@ -217,6 +224,7 @@ async function fuzz(seed: number): Promise<void> {
     const expected = await expectedOf(query);
     if (typeof expected === 'string') {
       count(`skipped after ${expected} in PostgreSQL`);
+      await runUncompared(query, expected);
       return;
     }
     if (expected.rowsRead > POSTGRES_ROWS_MAX) {
@@ -244,6 +252,7 @@ async function checkLine(line: string): Promise<void> {
   const expected = await expectedOf(query);
   if (typeof expected === 'string') {
     print(`-- ${expected} in PostgreSQL\n${line}`);
+    await runUncompared(query, expected);
     return;
   }
   const finding = await check(query, expected, []);
@@ -264,5 +273,9 @@ if (flags.sql === undefined) {
 }
 print([...counts].map(([what, n]) => `${what}: ${n}`).join(', '));
 process.stdout.write('', () =>
-  process.exit([...counts.keys()].some(isFailure) || !counts.has('queries') ? 1 : 0),
+  process.exit(
+    internalErrors.count > 0 || [...counts.keys()].some(isFailure) || !counts.has('queries')
+      ? 1
+      : 0,
+  ),
 );

@@ -12,8 +12,9 @@ import type { StoryGenerator } from './story.ts';
 import { rowVersionStory } from './row-versions.ts';
 import { vectorStory } from './vectors.ts';
 import { collationStory } from './collations.ts';
+import { combinedStory } from './combined/combined-story.ts';
 
-type Generators = Readonly<Record<string, StoryGenerator>>;
+export type Generators = Readonly<Record<string, StoryGenerator>>;
 
 export const STORIES_OF_15: Generators = {
   'event-triggers': eventTriggerStory,
@@ -33,6 +34,12 @@ export const STORIES_OF_18: Generators = {
   vectors: vectorStory,
   'newer-tables': newerTableStory,
   collations: collationStory,
+  combined: combinedStory,
 };
+
+/** Returns the number of real nodes that the stories of these generators need. */
+export function nodesFor(names: readonly string[]): number {
+  return names.includes('combined') ? 1 : 0;
+}
 
 export const STORY_GENERATORS: Generators = { ...STORIES_OF_15, ...STORIES_OF_18 };

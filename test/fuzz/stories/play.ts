@@ -2,13 +2,14 @@
  * Runs the statements of a story (a generated scenario) on both Quorate and PostgreSQL, and shrinks a story that
  * exposes a difference.
  */
-import type { WireClient } from '../../../src/app/client/wire-client.ts';
-import { FAILED, REFUSED, answerTo } from '../answer.ts';
+import { createHash } from 'node:crypto';
+import type { Client } from '../answer.ts';
+import { FAILED, REFUSED, answerTo, isInternal } from '../answer.ts';
 import type { Compared } from '../comparison.ts';
 
 export interface Servers {
-  readonly ours: WireClient;
-  readonly theirs: WireClient;
+  readonly ours: Client;
+  readonly theirs: Client;
 }
 
 /**
@@ -16,8 +17,7 @@ export interface Servers {
  * - `same`: the same rows and command tag, or the same SQLSTATE.
  * - `refused`: Quorate answered 0A000, so the statement was not sent to PostgreSQL.
  * - `other error`: both failed, with different SQLSTATEs. Their states still agree.
- * - `different`: anything else, including an XX000 unless PostgreSQL returns exactly the same error. The story ends
- *   here.
+ * - `different`: anything else, including every XX000 of Quorate. The story ends here.
  */
 export type Verdict = 'same' | 'refused' | 'other error' | 'different';
 
@@ -30,15 +30,27 @@ export interface Step extends Compared {
  * servers.
  */
 const FAILING = { text: 'select 1 / 0' };
-const SHRINK_PLAYS_MAX = 150;
+const RECORDED_CHARS_MAX = 500;
 
 /** Returns the answer, reduced to its SQLSTATE if it is an error. */
 export function outcomeOf(answer: string): string {
   return FAILED.exec(answer)?.[0] ?? answer;
 }
 
+/** Checks an answer against its recorded form, which is its outcome or the result of `recordOf`. */
+export function matchesRecord(answer: string, record: string): boolean {
+  return record === outcomeOf(answer) || record === recordOf(answer);
+}
+
+/** Returns the outcome, or its hash if it is long. */
+export function recordOf(answer: string): string {
+  const outcome = outcomeOf(answer);
+  if (outcome.length <= RECORDED_CHARS_MAX) return outcome;
+  return `MD5 ${createHash('md5').update(outcome).digest('hex')}`;
+}
+
 /** Removes what the previous story has left in the session and in the schemas `f` and `f2`. */
-export async function startStory(client: WireClient): Promise<void> {
+export async function startStory(client: Client): Promise<void> {
   await client.query('rollback');
   await client.query('discard all');
   await client.query('drop schema if exists f, f2 cascade');
@@ -61,7 +73,7 @@ export async function play({ ours, theirs }: Servers, texts: readonly string[]):
 }
 
 function verdictOf(ours: string, theirs: string): Verdict {
-  if (outcomeOf(ours) === 'ERROR XX000') return ours === theirs ? 'same' : 'different';
+  if (isInternal(ours)) return 'different';
   if (outcomeOf(ours) === outcomeOf(theirs)) return 'same';
   return FAILED.test(ours) && FAILED.test(theirs) ? 'other error' : 'different';
 }
@@ -70,11 +82,15 @@ function verdictOf(ours: string, theirs: string): Verdict {
  * Shrinks a story by removing ever shorter runs of statements, as long as each server's outcome for the last statement
  * stays the same.
  */
-export async function shrink(servers: Servers, steps: readonly Step[]): Promise<readonly Step[]> {
+export async function shrink(
+  servers: Servers,
+  steps: readonly Step[],
+  playsMax: number,
+): Promise<readonly Step[]> {
   let best = steps;
   let plays = 0;
   const tryWith = async (kept: readonly Step[]): Promise<boolean> => {
-    if (++plays > SHRINK_PLAYS_MAX) return false;
+    if (++plays > playsMax) return false;
     const texts = kept.map(({ text }) => text);
     const played = await play(servers, texts);
     const isKept = played.length === kept.length && endingOf(played) === endingOf(steps);

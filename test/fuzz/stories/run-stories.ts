@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { seededRandom } from '../../../src/app/sim/world.ts';
+import type { Generators } from './generators.ts';
 import { STORIES_OF_15, STORIES_OF_18, STORY_GENERATORS } from './generators.ts';
 import type { Servers } from './play.ts';
 import { startStory } from './play.ts';
@@ -10,10 +11,11 @@ import { StoryFuzzer } from './story-fuzzer.ts';
 import { Dice } from './story.ts';
 
 export interface StoryOptions {
+  /** The seed of each generator's first story. Each further story takes the next seed. */
   readonly seed: number;
-  readonly isPostgres18: boolean;
-  /** The name of the only generator to run, or undefined to run all that suit the version of PostgreSQL. */
-  readonly only: string | undefined;
+  readonly generators: Generators;
+  /** How many smaller variants of a failing story are tried. */
+  readonly shrinkPlaysMax: number;
   /** Number of stories per generator. */
   readonly count: number;
   /** Time limit. No new story starts once it has passed. */
@@ -23,27 +25,31 @@ export interface StoryOptions {
   readonly recordDirectory: string | undefined;
 }
 
-/** Returns the number of differences. */
-export async function runStories(servers: Servers, options: StoryOptions): Promise<number> {
-  const { seed, only, count, minutes, recordDirectory } = options;
-  const print = (line: string): void => void process.stdout.write(`${line}\n`);
-  const suited = options.isPostgres18 ? STORIES_OF_18 : STORIES_OF_15;
-  const generators = Object.entries(only === undefined ? suited : STORY_GENERATORS)
-    .filter(([name]) => name === (only ?? name))
-    .map(([name, generate]) => ({
-      name,
-      generate,
-      dice: new Dice(seededRandom(seed)),
-      record: '',
-    }));
-  if (generators.length === 0) {
+/** Returns the generator `only`, or else all that suit the version of PostgreSQL. */
+export function chosenGenerators(only: string | undefined, isPostgres18: boolean): Generators {
+  if (only === undefined) return isPostgres18 ? STORIES_OF_18 : STORIES_OF_15;
+  const generate = STORY_GENERATORS[only];
+  if (generate === undefined) {
     throw new Error(`--story must be one of: ${Object.keys(STORY_GENERATORS).join(', ')}`);
   }
-  const fuzzer = new StoryFuzzer(servers, print);
+  return { [only]: generate };
+}
+
+/** Returns the number of differences. */
+export async function runStories(servers: Servers, options: StoryOptions): Promise<number> {
+  const { seed, count, minutes, recordDirectory } = options;
+  const print = (line: string): void => void process.stdout.write(`${line}\n`);
+  const generators = Object.entries(options.generators).map(([name, generate]) => ({
+    name,
+    generate,
+    record: '',
+  }));
+  const fuzzer = new StoryFuzzer(servers, print, options.shrinkPlaysMax);
   const endMs = Date.now() + minutes * 60_000;
   for (let i = 0; i < count && Date.now() < endMs; i++) {
     for (const generator of generators) {
-      const agreed = await fuzzer.run(generator.generate(generator.dice));
+      const story = generator.generate(new Dice(seededRandom(seed + i)));
+      const agreed = await fuzzer.run(story, `--story ${generator.name} --seed ${seed + i}`);
       if (agreed && recordDirectory !== undefined)
         generator.record += `${JSON.stringify(agreed)}\n`;
     }

@@ -5,24 +5,25 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { expect, it } from 'vitest';
-import { startLocalServer } from '../../support/local-server.ts';
 import { answerTo, connect } from '../answer.ts';
-import { STORY_GENERATORS } from './generators.ts';
-import { outcomeOf, startStory } from './play.ts';
+import { startQuorate } from '../quorate.ts';
+import { STORY_GENERATORS, nodesFor } from './generators.ts';
+import { matchesRecord, startStory } from './play.ts';
 import type { RecordedStory } from './story-fuzzer.ts';
 
 it.each(Object.keys(STORY_GENERATORS))(
   '%s scenarios have the same outcomes as in PostgreSQL',
   async (name) => {
     const file = path.join(import.meta.dirname, 'recorded', `${name}.jsonl`);
-    const server = await startLocalServer();
-    const client = await connect(`postgres://127.0.0.1:${server.port}/postgres`);
+    const server = await startQuorate(nodesFor([name]));
+    const client = await connect(server.url);
     try {
       for (const [i, line] of fs.readFileSync(file, 'utf8').trimEnd().split('\n').entries()) {
         await startStory(client);
         for (const [text, outcome] of JSON.parse(line) as RecordedStory) {
           const answer = await answerTo(client, { text });
-          expect(outcomeOf(answer), `line ${i + 1}: ${text}: ${answer}`).toBe(outcome);
+          if (!matchesRecord(answer, outcome))
+            expect(answer, `line ${i + 1}: ${text}`).toBe(outcome);
         }
       }
     } finally {

@@ -16,6 +16,13 @@ export interface Story {
 /** A generator must be deterministic: the same random numbers must produce the same story. */
 export type StoryGenerator = (dice: Dice) => Story;
 
+/** Matches the places in a template that name a rule. */
+export const HOLE = /#(?:\w+|\{\w+\})/g;
+
+export function ruleOf(hole: string): string {
+  return hole.replace(/\W/g, '');
+}
+
 /** Random choices for a generator. */
 export class Dice {
   readonly #random: Random;
@@ -39,10 +46,10 @@ export class Dice {
     return item;
   }
 
-  /** Replaces each `#name` in a template by a random expansion of that rule. Any other `#` stays. */
+  /** Replaces each `#name` or `#{name}` in a template by a random expansion of that rule. Any other `#` stays. */
   expand(grammar: Grammar, template: string): string {
-    return template.replace(/#(\w+)/g, (hole, name: string) => {
-      const rule = grammar[name];
+    return template.replace(HOLE, (hole) => {
+      const rule = grammar[ruleOf(hole)];
       return rule === undefined ? hole : this.expand(grammar, this.pick(rule));
     });
   }
