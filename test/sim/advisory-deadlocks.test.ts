@@ -1,6 +1,7 @@
 /** Checks that waits for advisory locks are in the deadlock graph, whatever has happened to their leader (ADVISORY-3). */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
+import { RangeRouter } from '../../cluster/gateway/routing/range-router.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
@@ -132,6 +133,44 @@ it.each([
     expect(await sessions.blockersOf(1)).toBe(blockers);
   }),
 );
+
+it('a node restores a lock although it keeps releasing older ones', async () => {
+  const sessions = await Sessions.start(6);
+  await sessions.run(0, 'SELECT pg_advisory_lock(k) FROM generate_series(2, 50) k');
+  await sessions.run(0, shared(1));
+  await must(EVENTS['the loss of all entries'])(sessions.setting);
+  await sessions.run(2, shared(1));
+  await sessions.begin(1, exclusive(1));
+  for (let key = 2; key < 12; key++) {
+    await sessions.run(0, `SELECT pg_advisory_unlock(${key})`);
+    await sessions.after(200);
+  }
+  expect(await sessions.blockersOf(1)).toBe('SELECT 2 1 3');
+});
+
+it('a restoration that fails is repeated at the next check', async () => {
+  const sessions = await Sessions.start(7);
+  await sessions.run(0, 'SELECT pg_advisory_lock_shared(k) FROM generate_series(1, 100) k');
+  await must(EVENTS['the loss of all entries'])(sessions.setting);
+  // The requests for the last ten locks fail.
+  const sendOnce = Reflect.get(RangeRouter.prototype, 'sendOnce');
+  let count = 0;
+  using _ = vi.spyOn(RangeRouter.prototype, 'sendOnce').mockImplementation(function (
+    this: RangeRouter,
+    ...given
+  ) {
+    const [, request] = given;
+    const isLost =
+      request.kind === 'lock' && request.isRestoring === true && ++count > 90 && count <= 100;
+    return isLost
+      ? Promise.resolve({ kind: 'reply', reply: { kind: 'unavailable', reason: 'test' } })
+      : sendOnce.apply(this, given);
+  });
+  await sessions.run(2, shared(100));
+  await sessions.begin(1, exclusive(100));
+  await sessions.after(2500);
+  expect(await sessions.blockersOf(1)).toBe('SELECT 2 1 3');
+});
 
 it('a refused upgrade keeps the shared lock in the graph', async () => {
   const sessions = await Sessions.start(5);

@@ -10,14 +10,16 @@ const CHECK_MS = 1000;
 const PARALLEL_MAX = 64;
 
 export interface HeldLock {
-  /** Returns true if the entry had been lost. Returns false if it had not, or if the leader has not answered. */
-  restoreEntry(): Promise<boolean>;
+  /** Returns whether the entry had been lost, or undefined if the leader has not answered. */
+  restoreEntry(): Promise<boolean | undefined>;
 }
 
 export class AdvisoryLockRestorer {
   readonly #scheduler: Scheduler;
-  /** In the order of their next check. */
-  readonly #locks = new Set<HeldLock>();
+  /** The locks in the order of their next check. Each is due after the period that it maps to. */
+  readonly #locks = new Map<HeldLock, number>();
+  /** Counts the periods between checks. */
+  #period = 0;
   #isCheckScheduled = false;
   #isRestoringAll = false;
 
@@ -26,7 +28,7 @@ export class AdvisoryLockRestorer {
   }
 
   add(lock: HeldLock): void {
-    this.#locks.add(lock);
+    if (!this.#locks.has(lock)) this.#locks.set(lock, this.#period);
     this.#scheduleCheck();
   }
 
@@ -35,26 +37,30 @@ export class AdvisoryLockRestorer {
   }
 
   async restore(lock: HeldLock): Promise<void> {
-    if (!(await lock.restoreEntry()) || this.#isRestoringAll) return;
+    if (!(await this.#restoreOne(lock)) || this.#isRestoringAll) return;
     this.#isRestoringAll = true;
-    const others = [...this.#locks].filter((each) => each !== lock);
+    const others = [...this.#locks.keys()].filter((each) => each !== lock);
     for (let at = 0; at < others.length; at += PARALLEL_MAX)
-      await Promise.all(others.slice(at, at + PARALLEL_MAX).map((each) => each.restoreEntry()));
+      await Promise.all(others.slice(at, at + PARALLEL_MAX).map((each) => this.#restoreOne(each)));
     this.#isRestoringAll = false;
   }
 
-  /** The lock is chosen in advance, so that locks which are held only briefly cause no message. */
+  /** A lock without an answer keeps its place, so that the next check finds its loss. */
+  async #restoreOne(lock: HeldLock): Promise<boolean> {
+    const wasLost = await lock.restoreEntry();
+    if (wasLost !== undefined && this.#locks.delete(lock)) this.#locks.set(lock, 0);
+    return wasLost === true;
+  }
+
   #scheduleCheck(): void {
-    if (this.#isCheckScheduled || isBroken('ADVISORY-3')) return;
-    const [lock] = this.#locks;
-    if (lock === undefined) return;
+    if (this.#isCheckScheduled || this.#locks.size === 0 || isBroken('ADVISORY-3')) return;
     this.#isCheckScheduled = true;
+    const period = ++this.#period;
     this.#scheduler.after(CHECK_MS, () => {
       this.#isCheckScheduled = false;
-      if (this.#locks.delete(lock)) {
-        this.#locks.add(lock);
-        void this.restore(lock);
-      }
+      const [oldest] = this.#locks;
+      // Locks that are held only briefly cause no message.
+      if (oldest !== undefined && oldest[1] < period) void this.restore(oldest[0]);
       this.#scheduleCheck();
     });
   }

@@ -70,7 +70,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   #owned: AdvisoryLockStrength | undefined;
   /** The leader's last receipt for the entry in the lock table. */
   #grant: LockGrant | undefined;
-  #restoring: Promise<boolean> | undefined;
+  #restoring: Promise<boolean | undefined> | undefined;
   #isReleased = false;
 
   constructor(
@@ -227,11 +227,11 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     if (this.#owned === undefined) this.#grant = grant;
   }
 
-  restoreEntry(): Promise<boolean> {
+  restoreEntry(): Promise<boolean | undefined> {
     return (this.#restoring ??= this.#restore().finally(() => (this.#restoring = undefined)));
   }
 
-  async #restore(mayRepeat = true): Promise<boolean> {
+  async #restore(mayRepeat = true): Promise<boolean | undefined> {
     const { router } = this.#services;
     const [txnId, strength] = [this.#txnId, this.#owned];
     if (strength === undefined || this.#isReleased || !this.#monitor.has(txnId)) return false;
@@ -240,7 +240,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
     const request = restoreRequest(txnId, this.#key, strength);
     const sent = await router.sendOnce(range, request, RESTORE_OPTIONS);
     if (sent.kind !== 'reply' || sent.reply.kind !== 'locked')
-      return router.noteFailure(range, sent) && mayRepeat && this.#restore(false);
+      return router.noteFailure(range, sent) && mayRepeat ? this.#restore(false) : undefined;
     const [before, { grant }] = [this.#grant, sent.reply];
     this.#grant = grant;
     return before?.term !== grant.term || before.epoch !== grant.epoch;
