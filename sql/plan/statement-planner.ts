@@ -100,7 +100,7 @@ export interface Plan {
   /** The views that the statement was planned with. The plan is valid while these versions are current. */
   readonly views: readonly ViewDescriptor[];
   readonly isReadOnly: boolean;
-  /** The ids of the partitioned tables through which the statement changes or locks rows (RANGE-8). */
+  /** The ids of the partitioned tables and triggered views through which the statement changes or locks rows (RANGE-8). */
   readonly parents: readonly number[];
   /** True if the statement changes or locks only rows of temporary tables. */
   readonly changesOnlyTemporary: boolean;

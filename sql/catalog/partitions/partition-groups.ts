@@ -9,6 +9,7 @@ import type { Descriptor, TableDescriptor } from '../descriptors.ts';
 import type { Member } from './inheritance-tree.ts';
 import { membersById } from './inheritance-tree.ts';
 import type { Bound } from './inheritance.ts';
+import { isTableOfView } from '../tables/triggered-views.ts';
 import { isTemporary } from '../temporary/temporary-ids.ts';
 
 /** Returns a text that is equal for equal bounds. The order of a list does not matter. */
@@ -42,9 +43,12 @@ export function confirms(partition: TableDescriptor, ancestor: TableDescriptor):
   return version !== undefined && place?.definition?.version === version;
 }
 
-/** Returns true for a partitioned table that is locked with `shareParents` and `lockParent` (RANGE-8). */
+/**
+ * Returns true for a relation that is locked with `shareParents` and `lockParent` (RANGE-8), because its writers lock no
+ * rows in it. That is a partitioned table, or a view with INSTEAD OF triggers.
+ */
 export function hasParentLock(table: TableDescriptor): boolean {
-  return table.family?.definition !== undefined && !isTemporary(table);
+  return (table.family?.definition !== undefined || isTableOfView(table)) && !isTemporary(table);
 }
 
 /** Returns the object without its definition version, so that statements check the table's own fence. */

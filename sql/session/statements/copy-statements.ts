@@ -50,6 +50,7 @@ import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import { isTemporary } from '../../catalog/temporary/temporary-ids.ts';
 import { materializedOf } from '../../catalog/tables/table-kinds.ts';
 import { hasInsteadOf, isTableOfView, tableOfView } from '../../catalog/tables/triggered-views.ts';
+import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
 import { ViewWriter } from '../../exec/triggers/view-writer.ts';
 import { isReg } from '../../binder/named-oids.ts';
 import type { RolePrivileges } from '../../catalog/roles/role-privileges.ts';
@@ -316,7 +317,10 @@ function* writerInto(
     const watcher = isWatched ? yield* references.watcherOf(scope, each) : undefined;
     return new TableWriter(each, { ...ports, checks, watcher, lockGuard: ctx.related.lockGuard });
   };
-  if (isTableOfView(table)) return new ViewWriter(table, scope);
+  if (isTableOfView(table)) {
+    if (hasParentLock(table)) yield* wait(txn.shareParents([table.id], ports.lock));
+    return new ViewWriter(table, scope);
+  }
   if (tree === undefined) return yield* writerOf(table);
   return new InheritanceWriter(tree, {
     ...ports,

@@ -5,7 +5,7 @@ import type { Descriptor, TableDescriptor, ViewDescriptor } from '../../catalog/
 import { keyName } from '../../catalog/namespaces.ts';
 import { visitObjects } from '../../catalog/releases/additions.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
-import { systemRelation } from '../../catalog/system/system-table.ts';
+import { isSystemRelation, systemRelation } from '../../catalog/system/system-table.ts';
 import { kindOf, materializedOf } from '../../catalog/tables/table-kinds.ts';
 import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
 import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
@@ -76,4 +76,15 @@ export function* targetsIn(catalog: TxnCatalog, view: ViewDescriptor): Steps<Loc
     if (isLockable(relation)) targets.push({ relation, isOnly: only });
   }
   return targets;
+}
+
+/** Returns the tables that a lock on the view reaches, also through other views. */
+export function* tablesBelow(catalog: TxnCatalog, view: ViewDescriptor): Steps<TableDescriptor[]> {
+  // The loop also visits the relations that it adds.
+  const reached = new Map<number, LockTarget['relation']>([[view.id, view]]);
+  for (const each of reached.values()) {
+    if (each.kind !== 'view' || isSystemRelation(each)) continue;
+    for (const { relation } of yield* targetsIn(catalog, each)) reached.set(relation.id, relation);
+  }
+  return [...reached.values()].filter((each) => each.kind === 'table');
 }

@@ -3,7 +3,8 @@
  * conflict in PostgreSQL also conflict here, and so do a few others. Plain reads never wait for a table lock: they see
  * the table as it was before.
  *
- * A view is locked in the same way, which keeps its definition from changing. Its tables and views are locked next.
+ * A view is locked like a partitioned table, which keeps its definition from changing and blocks the writers that use
+ * its INSTEAD OF triggers. Its tables and views are locked next.
  */
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -12,13 +13,13 @@ import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
-import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LockTable } from '../../parser/ast/ast-statement.ts';
 import { lockOptions } from '../run/execution.ts';
 import { requireLockPrivilege } from './privilege-checks.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
-import { findLockTarget, type LockTarget, targetsIn } from './lock-targets.ts';
+import { findLockTarget, type LockTarget, tablesBelow, targetsIn } from './lock-targets.ts';
 import { hasOption } from '../../catalog/tables/view-options.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { childIdsOf, isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
@@ -45,7 +46,7 @@ const STRENGTHS: Readonly<Record<string, LockStrength>> = {
 
 type LockContext = CatalogContext & TurnContext;
 
-/** One run of the statement. */
+/** The work for one name in the statement. */
 interface Locking {
   readonly ctx: LockContext;
   readonly block: TransactionBlock;
@@ -66,12 +67,25 @@ export function* lockTables(
   }
   if (nowait) yield* wait(ctx.reruns.unlocking);
   const how = { ...lockOptions(ctx), strength, wait: nowait ? 'nowait' : 'block' } as const;
-  const locking: Locking = { ctx, block, mode, how, viewIds: new Set() };
-  for (const name of tables) {
-    const target = yield* findLockTarget(ctx, name);
-    yield* lockTarget(locking, target, ctx.settings.config.user.oid);
-  }
+  for (const name of tables) yield* lockNamed({ ctx, block, mode, how, viewIds: new Set() }, name);
   return 'LOCK TABLE';
+}
+
+/** The name may pass to another relation during the wait. As in PostgreSQL, the lock then moves to that relation. */
+function* lockNamed(locking: Locking, name: LockTable['tables'][number]): Steps<void> {
+  const { ctx, block, viewIds } = locking;
+  const { txn, tableLocks } = block;
+  for (let target = yield* findLockTarget(ctx, name); ;) {
+    const { id } = target.relation;
+    const mark = txn.mark();
+    yield* lockTarget(locking, target, ctx.settings.config.user.oid);
+    target = yield* findLockTarget(ctx, name);
+    if (target.relation.id === id) return;
+    txn.rollbackTo(mark);
+    txn.forgetReads(mark);
+    block.tableLocks = tableLocks;
+    viewIds.clear();
+  }
 }
 
 /** `roleOid` is the role that needs the privilege. It is undefined inside a view of the first superuser. */
@@ -102,11 +116,21 @@ function* lockView(locking: Locking, known: ViewDescriptor): Steps<void> {
   const { txn, catalog } = block;
   if (viewIds.has(known.id)) return;
   viewIds.add(known.id);
-  yield* recorded(locking, known.id, wait(txn.lockTable(known.id, how)));
+  // The holder of the turn may lock the view too, so the turn comes first.
+  const tables = how.wait === 'block' ? yield* tablesBelow(catalog, known) : [];
+  if (tables.length > 0) yield* takeTurn(ctx, tables);
+  const blocksWriters = excludes(how.strength, 'share') && !isTemporary(known);
+  const locked: Promise<unknown> = blocksWriters
+    ? txn.lockParent(known.id, how)
+    : txn.lockTable(known.id, how);
+  yield* recorded(locking, known.id, wait(locked));
   // The view may have been replaced during the wait, and the node's cache may not know that yet.
   const isOwn = catalog.hasChanged || isTemporary(known);
   const view = yield* isOwn ? catalog.byId(known.id) : catalog.newest.readById(known.id);
-  if (view?.kind !== 'view') throw undefinedTable(known.name);
+  if (view?.kind !== 'view') {
+    ctx.shared.catalogCache.forget(known.id);
+    return;
+  }
   const roleOid = hasOption(view, 'security_invoker') ? ctx.settings.config.user.oid : view.owner;
   for (const target of yield* targetsIn(catalog, view)) yield* lockTarget(locking, target, roleOid);
 }
@@ -153,7 +177,7 @@ function* lockOne(
 
 /** Calls `lock` with the table's storage id, and again if the table turns out to have moved. */
 function* lockStorage<T>(
-  { shared: { kv }, signal }: CatalogContext,
+  { shared: { kv, catalogCache }, signal }: CatalogContext,
   catalog: TransactionBlock['catalog'],
   known: Descriptor,
   lock: (storageId: number) => Promise<T>,
@@ -169,6 +193,7 @@ function* lockStorage<T>(
       return result;
     } catch (error) {
       if (!(error instanceof SchemaMismatch)) throw error;
+      catalogCache.forget(table.id);
       const newest =
         error.foundVersion === 0 ? yield* catalog.newest.readById(table.id) : undefined;
       if (newest === undefined || storageIdOf(newest) === tableId) return result;
