@@ -547,6 +547,13 @@ export interface StateBeforeReplay {
   undo(): void;
 }
 
+/** A time of day before which the snapshot has every acknowledged commit (TXN-52). */
+export interface SnapshotTime {
+  readonly ms: number;
+  /** The commits up to this timestamp have no later clock readings. */
+  readonly ts: Timestamp;
+}
+
 /** Exempts the sources of copies from validation (TXN-48). */
 export interface KvSources {
   /** While this is on, a table's first use makes it a *past table*, whose reads take no reservations. Any use at another time ends that. */
@@ -622,8 +629,10 @@ export interface SessionTxn extends KvTxn {
   findChangedRead(selection: ReadSelection, ts: Timestamp): Promise<ReadConflict | undefined>;
   /** The `lockCount` that a mark taken now would have. */
   readonly lockCount: number;
-  /** The time of day at which the snapshot was taken or last moved, as by `KvClient.timeOfDay`. */
-  readonly snapshotMs: number;
+  /** Undefined if there is no snapshot yet, or a historical one. */
+  readonly snapshotTime: SnapshotTime | undefined;
+  /** True if `snapshotTime` precedes a wait or a move of the snapshot. `tryAdvance` then gives a later one. */
+  readonly isTimeBehind: boolean;
   /** How often the transaction has waited for others before it could read or lock. */
   readonly waitCount: number;
   /** True while a deferred statement has not run. `view` runs them. */

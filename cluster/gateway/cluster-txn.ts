@@ -47,6 +47,7 @@ import { Footprint } from './footprint.ts';
 import { prefetchWhile } from './reads/prefetch.ts';
 import type { Change } from './reads/revalidation.ts';
 import { revalidate, revalidateReads } from './reads/revalidation.ts';
+import { isAhead } from './reads/snapshot-time.ts';
 import { TxnSnapshot } from './reads/txn-snapshot.ts';
 import { SpilledKeys } from './writes/spilled-keys.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
@@ -480,7 +481,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.snapshot.requireMovable();
     const change = await this.#whileAdvancing('restart', () => {
       this.footprint.rollbackTo(mark, 'restart');
-      return this.advanceSnapshot(this.protection?.grantedTs);
+      // TXN-52: while timestamps are ahead, only a gather gives the statement a new time.
+      const needsGather =
+        this.snapshot.isTimeBehind || isAhead(this.services.hlc, this.snapshot.readClocks());
+      return this.advanceSnapshot(needsGather ? undefined : this.protection?.grantedTs);
     });
     if (change !== undefined) throw this.#conflictAt(change.key);
   }
@@ -523,7 +527,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   async advanceSnapshot(target?: Timestamp): Promise<Change | undefined> {
     await this.snapshot.read();
     await this.aborting;
-    return this.snapshot.advance(target ?? (await this.#present()));
+    if (target !== undefined) return this.snapshot.advance(target);
+    const gather = this.snapshot.readClocks();
+    return this.snapshot.advance(await this.#present(), false, gather);
   }
 
   async #present(): Promise<Timestamp> {
@@ -569,7 +575,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     await this.aborting;
     this.#locks.optimistic.stop();
     await this.#locks.optimistic.takeAll();
-    return this.footprint.beginReplay(await this.#present());
+    const gather = this.snapshot.readClocks();
+    return this.footprint.beginReplay(await this.#present(), this.snapshot.readingsAfter(gather));
   }
 
   /* ---------- commit and rollback ---------- */

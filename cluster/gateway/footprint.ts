@@ -25,6 +25,7 @@ import { ReadSet } from './reads/read-set.ts';
 import { TxnFences } from './txn-fences.ts';
 import { PresumedChecks } from './writes/presumed-checks.ts';
 import { WriteBuffer } from './writes/write-buffer.ts';
+import type { SnapshotReadings } from './reads/snapshot-time.ts';
 import type { TxnContext } from './txn.ts';
 import type { DeferringTxn } from './programs/deferred-programs.ts';
 import type { PresumingTxn } from './writes/presumed-checks.ts';
@@ -35,12 +36,12 @@ type Txn = TxnContext<'census' | 'shortcuts' | 'writeRoom'> &
     readonly snapshot: {
       isHeld: boolean;
       guards: readonly Key[] | undefined;
-      readonly wallMs: number;
+      readonly readings: SnapshotReadings | undefined;
       replace(
         ts: Timestamp,
         isHeld: boolean,
         guards: readonly Key[] | undefined,
-        wallMs?: number,
+        readings: SnapshotReadings | undefined,
       ): void;
     };
   };
@@ -130,17 +131,17 @@ export class Footprint {
   }
 
   /** Starts again at the snapshot `to`, with nothing but the locks (TXN-21). */
-  beginReplay(to: Timestamp): StateBeforeReplay {
+  beginReplay(to: Timestamp, readingsOfTo: SnapshotReadings): StateBeforeReplay {
     const { services, snapshot } = this.#txn;
     const { reads, writes, fences, deferred, firstPut, lastMark } = this;
-    const { ts, isHeld, guards, wallMs } = snapshot;
+    const { ts, isHeld, guards, readings } = snapshot;
     this.reads = new ReadSet(false, services.writeRoom.shared);
     this.writes = new WriteBuffer(services.writeRoom);
     this.fences = new TxnFences();
     this.assumptions[0] = this.deferred = new DeferredPrograms(this.#txn);
     this.firstPut = undefined;
     this.lastMark = { ...START, lockCount: lastMark.lockCount };
-    snapshot.replace(to, false, undefined);
+    snapshot.replace(to, false, undefined, readingsOfTo);
     return {
       keep: () => {
         reads.close();
@@ -152,7 +153,7 @@ export class Footprint {
         Object.assign(this, { reads, writes, fences, deferred, firstPut });
         this.assumptions[0] = deferred;
         this.lastMark = { ...lastMark, holdsSnapshot: isHeld, guards };
-        snapshot.replace(must(ts), isHeld, guards, wallMs);
+        snapshot.replace(must(ts), isHeld, guards, readings);
       },
     };
   }

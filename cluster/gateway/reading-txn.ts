@@ -22,6 +22,7 @@ import type {
   KvVersion,
   LeaderReads,
   ScanOptions,
+  SnapshotTime,
   TableFence,
   TxnStatement,
 } from '../../base/kv/kv-txn.ts';
@@ -106,8 +107,12 @@ export abstract class ReadingTxn {
     return this.snapshot.ts;
   }
 
-  get snapshotMs(): number {
-    return this.services.hlc.raise(this.snapshot.wallMs);
+  get snapshotTime(): SnapshotTime | undefined {
+    return this.snapshot.time;
+  }
+
+  get isTimeBehind(): boolean {
+    return this.snapshot.isTimeBehind;
   }
 
   takeSnapshot(): MaybePromise<Timestamp> {

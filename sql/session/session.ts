@@ -173,8 +173,7 @@ export class QuorateSession implements Session {
     this.#ctx.clientSink = sink;
     this.#ctx.clientQuery = text;
     this.#ctx.prepared.delete('');
-    this.#ctx.time.answered();
-    this.#ctx.time.received();
+    this.#ctx.time.receivedAlone();
     if (this.#ctx.options.isReplication === true) {
       const command = this.#ctx.replication.runCommand(text, sink);
       if (command !== undefined) return this.#enter(command);
@@ -185,8 +184,7 @@ export class QuorateSession implements Session {
   }
 
   callFunction(oid: number, decode: DecodeArguments, sink: ResultSink): MaybePromise<void> {
-    this.#ctx.time.answered();
-    this.#ctx.time.received();
+    this.#ctx.time.receivedAlone();
     return this.#enter(this.#callFunction(oid, decode, sink));
   }
 
@@ -385,6 +383,7 @@ export class QuorateSession implements Session {
     if (this.#ctx.block === undefined && this.#progress === 'ran a statement')
       this.#ctx.databaseCounts.commits++;
     this.#ctx.isRunning = false;
+    this.#ctx.time.endMessage();
     if (this.#ctx.block === undefined) this.#transactionTimeout.stop();
     else this.#transactionTimeout.update();
     this.#ctx.tracker.discard();

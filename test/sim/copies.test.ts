@@ -187,6 +187,18 @@ it('a copy in a block finishes beside writers that use its sources in the opposi
     }
 });
 
+it('a copy does not wait for another one whose block has written the source', async () => {
+  const stage = await start();
+  const first = await stage.connect(2, 'BEGIN', increment(1), 'CREATE TEMP TABLE c AS TABLE t');
+  const second = await stage.connect(3, 'BEGIN');
+  const startMs = stage.world.nowMs;
+  expect(await second.run('CREATE TEMP TABLE c AS SELECT * FROM t WHERE id > 1', 'COMMIT')).toBe(
+    'COMMIT',
+  );
+  expect(stage.world.nowMs - startMs).toBeLessThan(200);
+  expect(await first.run('COMMIT')).toBe('COMMIT');
+});
+
 it('a copy reserves all rows that a join can add to the filter of a scan', async () => {
   const stage = await start();
   await stage.sql(

@@ -1,7 +1,7 @@
 /** Tests that `now()` is never later than the snapshot, however the transaction has waited or run again (TXN-52). */
 import { expect, it } from 'vitest';
 import { withBroken } from '../../src/app/sim/mutants.ts';
-import { Stage, increment, read } from './mutants/stage.ts';
+import { type Actor, Stage, increment, read } from './mutants/stage.ts';
 
 /** Stores `now()` with the number of events that the transaction sees. */
 const PULL = 'INSERT INTO pulls SELECT now(), count(*) FROM events';
@@ -98,4 +98,60 @@ it('a refresh that has waited for a writer stores no newer rows beside its time'
   await holder.run('INSERT INTO events VALUES (clock_timestamp())', 'COMMIT');
   expect(await stage.world.settle(refreshing)).toBe('REFRESH MATERIALIZED VIEW');
   expect(await stage.sql(1, 'SELECT count(*) FROM late WHERE id = 0')).toBe('0');
+});
+
+it.each([0, 8000])(
+  'a late reply does not postpone now(), with timestamps %i ms ahead',
+  async (aheadMs) => {
+    const stage = await start();
+    await stage.world.run(3000);
+    stage.leap(1, aheadMs);
+    const writer = await stage.connect(1, increment(2));
+    const reader = await stage.connect(3, 'BEGIN');
+    stage.holdLinks([1, 2], [3]);
+    const reading = reader.send(read(1));
+    const written = await writer.run(
+      'SELECT pg_sleep(0.05)',
+      increment(2),
+      'SELECT clock_timestamp()',
+    );
+    await stage.finish(reading);
+    expect(await reader.run(`SELECT n = 2 OR now() < '${written}' FROM t WHERE id = 2`)).toBe('t');
+  },
+);
+
+it.each([0, 8000])(
+  'a ledger stays in order after lock waits, with timestamps %i ms ahead',
+  async (aheadMs) => {
+    const stage = await start();
+    await stage.world.run(3000);
+    stage.leap(1, aheadMs);
+    const append =
+      'INSERT INTO pulls SELECT now(), count(*) FROM pulls WHERE until <= now() RETURNING until';
+    const clients = [await stage.connect(1), await stage.connect(2), await stage.connect(3)];
+    const appendAll = async (client: Actor): Promise<void> => {
+      for (let i = 0; i < 5; i++)
+        expect(await client.send('BEGIN', increment(1), append, 'COMMIT')).toBe('COMMIT');
+    };
+    await stage.world.settle(Promise.all(clients.map(appendAll)));
+    expect(await stage.sql(1, 'SELECT count(DISTINCT seen) FROM pulls')).toBe('15');
+  },
+);
+
+it('now() stays with a refresh that has read the past', async () => {
+  const stage = await start();
+  await stage.sql(
+    1,
+    'CREATE MATERIALIZED VIEW w AS SELECT count(*) FROM events; CREATE UNIQUE INDEX ON w (count)',
+  );
+  const client = await stage.connect(3, 'BEGIN', 'REFRESH MATERIALIZED VIEW CONCURRENTLY w');
+  await stage.sql(
+    2,
+    'SELECT pg_sleep(0.1)',
+    'INSERT INTO events DEFAULT VALUES',
+    'SELECT pg_sleep(0.1)',
+    increment(1),
+  );
+  const store = 'INSERT INTO pulls SELECT now(), count FROM w';
+  expect(await client.run(increment(1), store, 'COMMIT', INCOMPLETE)).toBe('0');
 });

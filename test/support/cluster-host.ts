@@ -50,7 +50,12 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
   const id = options.at === 'leader' ? leader : others[0];
   let wallMs = START_UNIX_MS;
   const { env } = must(cluster.at(id).process);
-  const clock: SessionEnv['clock'] = { wallMs: () => wallMs, monotonicMs: () => world.nowMs };
+  let dateOffsetMs = wallMs - env.clock.wallMs();
+  const clock: SessionEnv['clock'] = {
+    wallMs: () => wallMs,
+    monotonicMs: () => world.nowMs,
+    dateOffsetMs: () => dateOffsetMs,
+  };
   const sessionEnv: SessionEnv = { ...env, clock };
   const factory = new SqlSessionFactory(must(cluster.kv(id)), sessionEnv, {
     planner: new Planner(),
@@ -93,6 +98,7 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
     advance: async (ms) => {
       wallMs += ms;
       await world.run(Math.min(ms, ADVANCE_MAX_MS));
+      dateOffsetMs = wallMs - env.clock.wallMs();
     },
     run: async (pending, text = '') => {
       const ms = /^drop extension/i.test(text) ? DROP_EXTENSION_MS : BLOCKED_MS;

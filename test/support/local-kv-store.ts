@@ -7,6 +7,7 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import type { LocalLocks, LockOwner } from './local-kv-locks.ts';
 
 export interface LocalStore {
+  timeOf(ts: Timestamp): number;
   readonly locks: LocalLocks;
   readonly batchRows: number;
   answer<T>(fn: () => T): MaybePromise<T>;

@@ -92,7 +92,12 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   /** The timestamps of this store are never ahead of the time of day. */
-  readonly snapshotMs = Infinity;
+  get snapshotTime(): SessionTxn['snapshotTime'] {
+    const ts = this.#readTs;
+    return ts === undefined ? undefined : { ms: this.#kv.timeOf(ts), ts };
+  }
+
+  readonly isTimeBehind = false;
 
   get snapshotTs(): Timestamp | undefined {
     return this.#readTs;

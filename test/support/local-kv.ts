@@ -366,6 +366,11 @@ export class LocalKv implements KvClient, LocalStore {
     return this.#clock as Timestamp;
   }
 
+  /** The end of the timestamp's millisecond, or the present if that is earlier. */
+  timeOf(ts: Timestamp): number {
+    return Math.min(Math.floor(unixMsOf(ts)) + 1, this.#options.wallMs?.() ?? Infinity);
+  }
+
   clockHistory(): ClockHistory {
     const ts = this.now();
     return new ClockHistory([], { ts, wallMs: unixMsOf(ts) });

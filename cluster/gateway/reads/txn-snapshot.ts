@@ -9,18 +9,21 @@ import { must, assert } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
+import { TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import type { SnapshotRegistration } from './open-snapshots.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Change, RevalidatingTxn } from './revalidation.ts';
 import { revalidate, revalidateReads } from './revalidation.ts';
 import { type Key, pointSpan } from '../../../base/span.ts';
+import type { SnapshotTime } from '../../../base/kv/kv-txn.ts';
+import { type GatherStart, type SnapshotReadings, isTimeBehind, timeOf } from './snapshot-time.ts';
 import type { TxnContext } from '../txn.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 
 type Txn = TxnContext<'env' | 'hlc' | 'snapshots'> &
   RevalidatingTxn & {
     readonly access: Pick<AccessExecutor, 'open' | 'gather'>;
+    readonly waitCount: number;
   };
 
 /**
@@ -37,8 +40,8 @@ export class TxnSnapshot {
   isHeld = false;
   /** See `SessionTxn.guardSnapshot`. */
   guards: readonly Key[] | undefined;
-  /** The wall clock when the gateway learned the snapshot's timestamp (TXN-52). */
-  wallMs = 0;
+  /** Undefined for a historical snapshot, and until there is a snapshot. */
+  readings: SnapshotReadings | undefined;
   readonly #txn: Txn;
   #ts: Timestamp | undefined;
   #registration: SnapshotRegistration | undefined;
@@ -61,9 +64,32 @@ export class TxnSnapshot {
     return this.#ts;
   }
 
+  get time(): SnapshotTime | undefined {
+    return this.readings && timeOf(this.#txn.services.hlc, must(this.#ts), this.readings);
+  }
+
+  get isTimeBehind(): boolean {
+    const { services, waitCount } = this.#txn;
+    const { readings } = this;
+    return (
+      readings !== undefined && isTimeBehind(services.hlc, this.#ts ?? TS_ZERO, readings, waitCount)
+    );
+  }
+
+  /** Reads the clocks. Call this before a gather to which the snapshot is to move. */
+  readClocks(): GatherStart {
+    const { env, hlc } = this.#txn.services;
+    return { wallMs: env.clock.wallMs(), ts: hlc.read(), waitCount: this.#txn.waitCount };
+  }
+
+  /** Call this when a new timestamp for the snapshot has arrived. */
+  readingsAfter(gather: GatherStart, hasMoved = false): SnapshotReadings {
+    return { gather, hasMoved, learnedMs: this.#txn.services.env.clock.wallMs() };
+  }
+
   /** Garbage collection stays held back at the first timestamp. */
-  #set(ts: Timestamp, wallMs = this.#txn.services.env.clock.wallMs()): Timestamp {
-    this.wallMs = wallMs;
+  #set(ts: Timestamp, readings?: SnapshotReadings): Timestamp {
+    this.readings = readings;
     if (this.#ts === undefined) this.#registration?.move(ts);
     return (this.#ts = ts);
   }
@@ -75,10 +101,12 @@ export class TxnSnapshot {
 
   #take(open: Opener | undefined): MaybePromise<Timestamp> {
     this.#txn.checkActive();
+    const gather = this.readClocks();
     const gathering = this.#gather(open);
-    if (!isPromise(gathering)) return this.#set(gathering);
+    if (!isPromise(gathering))
+      return this.#set(gathering, { gather, hasMoved: false, learnedMs: gather.wallMs });
     return (this.#gathering = gathering.then(
-      (ts) => this.#set(ts),
+      (ts) => this.#set(ts, this.readingsAfter(gather)),
       (error: unknown) => {
         this.#gathering = undefined;
         throw error;
@@ -98,22 +126,26 @@ export class TxnSnapshot {
 
   /**
    * Moves the snapshot to `to`, or returns the change that prevents it. With `isValidated`, a leader has already checked
-   * all reads. Throws if the snapshot is pinned.
+   * all reads. If `to` comes from a gather, `gather` is its start. Throws if the snapshot is pinned.
    */
-  advance(to: Timestamp, isValidated = false): MaybePromise<Change | undefined> {
+  advance(
+    to: Timestamp,
+    isValidated = false,
+    gather?: GatherStart,
+  ): MaybePromise<Change | undefined> {
     this.requireMovable();
     // TXN-13: a result describes the present snapshot.
     if (this.isHeld) return { key: undefined };
     const from = must(this.#ts);
     assert(to >= from, 'a snapshot cannot move backwards');
-    const wallMs = this.#txn.services.env.clock.wallMs();
+    const readings = this.readingsAfter(gather ?? must(this.readings).gather, gather === undefined);
     const guarded = this.guards && revalidate(this.#txn, this.guards.map(pointSpan), from, to);
     const checked = isValidated
       ? guarded
       : thenMaybe(guarded, (change) => change ?? revalidateReads(this.#txn, from, to));
     return thenMaybe(checked, (change) => {
       assert(this.#ts === from, 'the snapshot moved while its reads were validated');
-      if (change === undefined) this.#set(to, wallMs);
+      if (change === undefined) this.#set(to, readings);
       return change;
     });
   }
@@ -123,10 +155,10 @@ export class TxnSnapshot {
     ts: Timestamp,
     isHeld: boolean,
     guards: readonly Key[] | undefined,
-    wallMs?: number,
+    readings: SnapshotReadings | undefined,
   ): void {
     this.guards = guards;
-    this.#set(ts, wallMs);
+    this.#set(ts, readings);
     this.isHeld = isHeld;
   }
 

@@ -200,9 +200,9 @@ export class Protection implements TxnReruns {
 
   protectCopy(session: RerunSession): Promise<unknown> | undefined {
     if (this.#isOff || this.#run?.isCopy === true) return undefined;
-    const { failed: earlier, rerun = 'second' } = this.#run ?? {};
-    const { writtenIds } = this.failed();
-    const failed = { reads: [], isLarge: false, ...earlier, writtenIds };
+    // Without written tables the claims are shared, so that copies do not wait for each other.
+    const { failed = { reads: [], writtenIds: [], isLarge: false }, rerun = 'second' } =
+      this.#run ?? {};
     const claims = this.#newClaims(false);
     this.#run = { failed, rerun, session, claims, isLast: true, isCopy: true };
     const wanted = claims.add(compacted(this.#ownReads()), this.#ruleOf);

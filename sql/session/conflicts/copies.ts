@@ -19,7 +19,7 @@ import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { CopyState } from './copy-state.ts';
 
-type CopyContext = SessionWith<'block' | 'reruns' | 'routines' | 'settings' | 'statement'>;
+type CopyContext = SessionWith<'block' | 'reruns' | 'routines' | 'settings' | 'statement' | 'time'>;
 
 /** A copy of the kind `mixed` also changes or locks rows of older tables. */
 export type CopyKind = 'new table' | 'refresh' | 'concurrent refresh' | 'mixed';
@@ -81,7 +81,7 @@ function readsPast({ reruns, settings: { config } }: CopyContext, kind: CopyKind
 }
 
 function* inThePast<T>(
-  { settings }: CopyContext,
+  { settings, time }: CopyContext,
   block: TransactionBlock,
   fill: Steps<T>,
 ): Steps<T> {
@@ -90,7 +90,10 @@ function* inThePast<T>(
   copies.pastSources = hasStableCatalog(block, settings) ? 'until the commit' : 'until needed';
   block.txn.sources?.readPast((copies.isReadingPast = true));
   try {
-    return yield* fill;
+    const result = yield* fill;
+    // TXN-52: the snapshot may move on without these sources, and `now()` must not follow it.
+    block.drawOrder.now(block.txn, time);
+    return result;
   } finally {
     block.txn.sources?.readPast((copies.isReadingPast = false));
   }

@@ -20,6 +20,11 @@ export class CopyState {
     return this.isUnreserved || this.pastSources === 'until needed';
   }
 
+  /** A restart for a new time would make writers wait, and only a transaction that has waited needs one (TXN-41). */
+  skipsTimeCheck({ waitCount }: Pick<SessionTxn, 'waitCount'>): boolean {
+    return waitCount === 0 && (this.isUnreserved || this.isReadingPast);
+  }
+
   /** Called before work that may need a newer snapshot, such as a lock on an older table. */
   releaseSnapshot(txn: Pick<SessionTxn, 'sources'>): void {
     if (this.pastSources !== 'until needed' || this.isReadingPast) return;

@@ -15,10 +15,10 @@ import { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_MAX, minTimestamp, unixMsOf } from '../../../base/timestamp.ts';
+import { TS_MAX, minTimestamp } from '../../../base/timestamp.ts';
 import type { SequenceDescriptor } from '../../catalog/descriptors.ts';
 import { microsOf } from '../../exec/session-env.ts';
-import type { Moment } from '../state/message-time.ts';
+import type { MessageTime, Moment } from '../state/message-time.ts';
 import type { Draws } from './draws.ts';
 import { noDraws } from './draws.ts';
 import { UsedColumns } from './used-columns.ts';
@@ -36,7 +36,7 @@ interface CheckedBlock {
   readonly versions: { hasHighestId(ts: Timestamp): Promise<boolean> } | undefined;
 }
 
-type Snapshot = Pick<SessionTxn, 'snapshotTs' | 'snapshotMs'>;
+type Snapshot = Pick<SessionTxn, 'snapshotTime'>;
 
 const EVERY_READ: ReadSelection = { includes: () => true };
 
@@ -66,26 +66,26 @@ export class DrawOrder {
 
   /**
    * Returns `now()`. Its first use fixes it at the start of the transaction, or at the time of `snapshot` if that is
-   * later. So it is never later than the snapshot (TXN-52). `statement` is the arrival of the running statement.
+   * later. So it is never later than the snapshot (TXN-52).
    */
-  now(snapshot: Snapshot | undefined, statement: Moment): bigint {
+  now(snapshot: Snapshot | undefined, clock: Pick<MessageTime, 'read'>): bigint {
     this.timeUses++;
-    if (this.draws.nowTs === TS_MAX) this.#fixNow(snapshot, statement);
+    if (this.draws.nowTs === TS_MAX) this.#fixNow(snapshot, clock);
     const { start } = this.draws;
     if (this.#now?.start !== start) this.#now = { start, micros: microsOf(start.ms) };
     return this.#now.micros;
   }
 
-  #fixNow(snapshot: Snapshot | undefined, statement: Moment): void {
+  #fixNow(snapshot: Snapshot | undefined, clock: Pick<MessageTime, 'read'>): void {
     const { clockTs, sequences, firstTs, idTs } = this.draws;
     let { start } = this.draws;
-    const ts = snapshot?.snapshotTs;
-    if (snapshot !== undefined && ts !== undefined && ts > start.ts) {
-      // A commit's timestamp has only the millisecond of its clock readings, so round up. After a restart or a leader
-      // change, timestamps can be seconds ahead of the time of day.
-      const { dateOffsetMs } = statement;
-      const ms = Math.min(Math.floor(unixMsOf(ts)) + 1, snapshot.snapshotMs) + dateOffsetMs;
-      start = { ms: isBroken('TXN-52') ? statement.ms : Math.max(ms, start.ms), ts, dateOffsetMs };
+    const time = snapshot?.snapshotTime;
+    if (time !== undefined && time.ts > start.ts) {
+      // The wall clock may have been set back, and `now()` must not be later than the readings that follow it.
+      const { ms: presentMs, dateOffsetMs } = clock.read();
+      const snapshotMs = isBroken('TXN-52') ? presentMs : time.ms + dateOffsetMs;
+      const ms = Math.max(Math.min(snapshotMs, presentMs), start.ms);
+      start = { ms, ts: time.ts, dateOffsetMs };
     }
     const nowTs = start.ts;
     this.draws = { start, nowTs, clockTs, sequences, firstTs: minTimestamp(firstTs, nowTs), idTs };
@@ -118,11 +118,14 @@ export class DrawOrder {
   }
 
   /**
-   * Forgets the sequence numbers and clock readings. The transaction counts as begun at `present` only if it has no
-   * snapshot yet (TXN-52).
+   * Forgets the sequence numbers and clock readings. Only a transaction without a snapshot starts again at the present.
+   * Any other gets its new time from its snapshot (TXN-52).
    */
-  forgetValues(present: Moment, { snapshotTs }: Pick<SessionTxn, 'snapshotTs'>): void {
-    const start = snapshotTs === undefined ? present : this.draws.start;
+  forgetValues(
+    time: Pick<MessageTime, 'renew'>,
+    { snapshotTs }: Pick<SessionTxn, 'snapshotTs'>,
+  ): void {
+    const start = snapshotTs === undefined ? time.renew() : this.draws.start;
     this.draws = { ...noDraws(start), idTs: this.draws.idTs };
   }
 

@@ -38,7 +38,7 @@ export function ownsDraws({
 /** After a wait at a statement's start, `now()` must not be older than the rows of the awaited writers (TXN-27). */
 export function renewTime(ctx: SessionWith<'recorder' | 'time'>, block: TransactionBlock): void {
   if (!block.drawOrder.hasDrawn && !ctx.recorder.isReplaying)
-    block.drawOrder.forgetValues(ctx.time.renew(), block.txn);
+    block.drawOrder.forgetValues(ctx.time, block.txn);
 }
 
 /** Throws `OutdatedDraws` if the running statement has read rows beyond the horizon that are newer than a drawn value. */
@@ -85,10 +85,11 @@ export function* checkingFill<T>(
   view: TableDescriptor,
   mayRenew: boolean,
 ): Steps<T> {
-  const { txn, drawOrder } = must(ctx.block);
+  const { txn, drawOrder, copies } = must(ctx.block);
   const { timeUses } = drawOrder;
   const [ts, waitCount, effects] = [ctx.shared.kv.now(), txn.waitCount, ctx.effects.mark()];
   const result = yield* fill;
+  if (copies?.skipsTimeCheck(txn) === true) return result;
   const renews = mayRenew && ctx.effects.canRewind(effects, 'restart');
   if (drawOrder.timeUses === timeUses || (!renews && txn.waitCount === waitCount)) return result;
   try {

@@ -197,7 +197,7 @@ export class Replayer implements BlockReplayer {
     const before = markSession(ctx);
     const parts = [ofTxn, block.beginReplay(log.start)];
     rewindSession(ctx, log.mark);
-    if (renews) drawOrder.forgetValues(time.renew(), block.txn);
+    if (renews) drawOrder.forgetValues(time, block.txn);
     if (renewsId) drawOrder.forgetId();
     let isMatch = false;
     try {

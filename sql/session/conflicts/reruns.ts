@@ -114,9 +114,10 @@ export class Reruns implements RerunSession {
     return this.#last !== undefined && this.#mayRepeat;
   }
 
-  /** Whether the open transaction repeats a failed one. */
+  /** Whether the open transaction or its running statement repeats a failed one. */
   get isRerun(): boolean {
-    if (this.#runs + this.#tries > 0 || this.#recognized !== undefined) return true;
+    if (this.#runs + this.#restarts + this.#tries > 0 || this.#recognized !== undefined)
+      return true;
     return this.isDue && this.#last?.beginning === this.#repetitions.beginning;
   }
 

@@ -197,7 +197,7 @@ export class SessionEvalContext implements EvalContext {
     if ('ms' in transaction) return (this.#nowMicros = microsOf(transaction.ms));
     this.#ctx.recorder.noteOrdered();
     const snapshot = this.#followsSnapshot ? transaction.txn : undefined;
-    return (this.#nowMicros = transaction.drawOrder.now(snapshot, this.#statement));
+    return (this.#nowMicros = transaction.drawOrder.now(snapshot, this.#ctx.time));
   }
 
   followerReadMicros(): bigint {

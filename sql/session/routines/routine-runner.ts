@@ -522,7 +522,6 @@ export class RoutineRunner implements SessionRoutines {
     const { afterCommit } = this.#block;
     this.#block.afterCommit = undefined;
     yield* how === 'commit' ? commitBlock(ctx) : rollBackAndWait(ctx);
-    ctx.time.answered();
     const block = ctx.beginBlock(false, { isReadOnly: modes?.readOnly });
     block.afterCommit = afterCommit;
     if (modes !== undefined) applyModes(ctx, block, modes);

@@ -27,6 +27,7 @@ export const IS_MISSING: ReadonlySet<string> = new Set([
 export function wantsNewerSnapshot({ block, settings }: BlockContext, usesRows = true): boolean {
   if (block === undefined || !canAdvance(block)) return false;
   if (block.hasNewAdvisoryLock || (block.hasSkippedAdvance && usesRows)) return true;
+  if (needsNewerTime(block)) return true;
   return !block.txn.hasUsedTables && !hasStableCatalog(block, settings);
 }
 
@@ -34,7 +35,15 @@ export function wantsNewerSnapshot({ block, settings }: BlockContext, usesRows =
 export function routineWantsNewerSnapshot(ctx: BlockContext): boolean {
   const { block } = ctx;
   if (block === undefined) return false;
-  return (block.hasNewAdvisoryLock || block.hasSkippedAdvance) && canAdvance(block);
+  return (
+    (block.hasNewAdvisoryLock || block.hasSkippedAdvance || needsNewerTime(block)) &&
+    canAdvance(block)
+  );
+}
+
+/** An unused `now()` should follow the rows that a lock has revealed, even while timestamps are ahead (TXN-52). */
+function needsNewerTime({ txn, drawOrder, stuckAt }: TransactionBlock): boolean {
+  return txn.isTimeBehind && !drawOrder.hasTime && stuckAt !== txn.snapshotTs;
 }
 
 /**
@@ -60,7 +69,10 @@ export function* tryNewerSnapshot(block: TransactionBlock): Steps<KvError | unde
   block.isBehindAdvisoryLock ||= block.hasNewAdvisoryLock;
   block.hasNewAdvisoryLock = block.hasSkippedAdvance = false;
   const conflict = yield* wait(block.txn.tryAdvance());
-  if (conflict !== undefined) return conflict;
+  if (conflict !== undefined) {
+    block.stuckAt = block.txn.snapshotTs;
+    return conflict;
+  }
   block.isBehindAdvisoryLock = false;
   block.catalog.useNewest();
   return undefined;

@@ -23,7 +23,7 @@ import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 import { must } from '../../../base/assert.ts';
-import { TS_MAX, type Timestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import type { Horizon } from '../conflicts/block-statement.ts';
 import { checkFailure, checkStatement } from '../conflicts/newer-rows.ts';
 import type { EffectCounts } from '../state/effects.ts';
@@ -115,6 +115,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     lockCount: block.txn.lockCount,
     waitCount: block.txn.waitCount,
     hasWaited: waitedFrom !== undefined,
+    hasSnapshot: block.txn.snapshotTs !== undefined,
     timeUses: block.drawOrder.timeUses,
     effects: ctx.effects.mark(),
   };
@@ -194,6 +195,7 @@ interface BeforeRun extends Horizon {
   readonly waitCount: number;
   /** True if `ts` precedes a wait in `waitToBegin`. */
   readonly hasWaited: boolean;
+  readonly hasSnapshot: boolean;
   readonly timeUses: number;
   readonly effects: EffectCounts;
 }
@@ -212,7 +214,7 @@ function timeHorizon(
   opening: Opening,
   before: BeforeRun,
 ): Horizon | undefined {
-  const { txn, drawOrder } = must(ctx.block);
+  const { txn, drawOrder, copies } = must(ctx.block);
   const hasWaited = before.hasWaited || txn.waitCount > before.waitCount;
   const mayHaveEarlierTime =
     drawOrder.hasTime && (plan.drawUses.handlesTimes || ctx.statement?.hasTimeLiteral === true);
@@ -220,7 +222,10 @@ function timeHorizon(
   if (!mayRenew(ctx, opening, before))
     return hasWaited ? { ts: before.ts, lockCount: txn.lockCount } : undefined;
   if (!hasWaited && !plan.drawUses.readsOtherRows) return undefined;
-  return { ts: ctx.time.statement.ts, lockCount: (hasWaited ? before : txn).lockCount };
+  if (copies?.skipsTimeCheck(txn) === true) return undefined;
+  // A time that comes from the snapshot can be older than the statement (TXN-52).
+  const ts = before.hasSnapshot ? TS_ZERO : ctx.time.statement.ts;
+  return { ts, lockCount: (hasWaited ? before : txn).lockCount };
 }
 
 export function checkReadOnly(ctx: Pick<SessionContext, 'block' | 'temporary'>, plan: Plan): void {

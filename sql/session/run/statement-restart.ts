@@ -93,7 +93,7 @@ export function* restarting<T>(
       if (ctx.block?.txn.snapshotTs !== undefined) horizon ??= horizonOf(ctx.block.txn);
       yield* wait(restartOrThrow(ctx, point, error, data?.isWriting));
       if (renews && ctx.block !== undefined) {
-        ctx.block.drawOrder.forgetValues(ctx.time.renew(), ctx.block.txn);
+        ctx.block.drawOrder.forgetValues(ctx.time, ctx.block.txn);
         ctx.block.drawOrder.forgetId();
       }
     }

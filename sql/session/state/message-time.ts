@@ -25,6 +25,7 @@ export class MessageTime {
   readonly #clock: SessionEnv['clock'];
   readonly #kv: ClusterClock;
   #transaction: Moment | undefined;
+  #isAlone = false;
 
   constructor({ clock }: SessionEnv, kv: ClusterClock) {
     this.#clock = clock;
@@ -43,10 +44,18 @@ export class MessageTime {
     this.#transaction ??= this.statement;
   }
 
-  /**
-   * Called when all of the client's requests are done, so that the next transaction takes its time from the next
-   * message.
-   */
+  /** Like `received`, for a message that no Sync follows, such as a simple query. */
+  receivedAlone(): void {
+    this.#transaction = this.statement = this.read();
+    this.#isAlone = true;
+  }
+
+  endMessage(): void {
+    if (this.#isAlone) this.#transaction = undefined;
+    this.#isAlone = false;
+  }
+
+  /** Called at a Sync and at the end of a transaction, so that the next transaction gets a time of its own. */
   answered(): void {
     this.#transaction = undefined;
   }

@@ -352,6 +352,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.shared.observer?.onEnd(this, reason === 'commit');
     this.block = undefined;
     if (reason === 'retry') return;
+    this.time.answered();
     if (this.turn.isWanted) this.turn.end();
     this.reruns.noteEnd();
     this.#ctids?.endTransaction();
@@ -426,8 +427,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       insteadOf?.settingsAtBegin ?? this.settings.mark(),
       { isExplicit, isReadOnly, asOf },
     );
-    if (this.statement?.hasTimeLiteral === true)
-      block.drawOrder.now(undefined, this.time.statement);
+    if (this.statement?.hasTimeLiteral === true) block.drawOrder.now(undefined, this.time);
     if (this.temporary.isInUse) block.useTemporary(this.temporary);
     return block;
   }

@@ -355,8 +355,12 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.snapshotTs;
   }
 
-  get snapshotMs(): number {
-    return this.#txn.snapshotMs;
+  get snapshotTime(): SessionTxn['snapshotTime'] {
+    return this.#txn.snapshotTime;
+  }
+
+  get isTimeBehind(): boolean {
+    return this.#txn.isTimeBehind;
   }
 
   get readCount(): number {

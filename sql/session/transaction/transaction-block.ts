@@ -67,6 +67,8 @@ export class TransactionBlock {
   hasNewAdvisoryLock = false;
   /** True if such an advance has failed, until one succeeds. The snapshot may lack what the lock's previous holder has committed. */
   isBehindAdvisoryLock = false;
+  /** The snapshot at which an advance has last failed. */
+  stuckAt: Timestamp | undefined;
   /** True if it has since created an object without a table lock. Its next query advances the snapshot instead. */
   hasSkippedAdvance = false;
   /** The number of statements of routines that have used a table, or were neither queries nor row changes. */

@@ -1,4 +1,4 @@
-/** Tests that a parameter such as 'now' follows the time of a transaction that runs again (TXN-41). */
+/** Tests that a parameter such as 'now' and `now()` have the time of their own transaction, also in a rerun (TXN-41). */
 import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { startLocalServer } from '../../support/local-server.ts';
@@ -28,3 +28,24 @@ it.each(['', 'named'])(
     ]);
   },
 );
+
+it('a transaction does not inherit the time of an earlier message', async () => {
+  const server = await startLocalServer();
+  onTestFinished(() => server.close());
+  const client = new pg.Client({ host: '127.0.0.1', port: server.port, user: 'u' });
+  await client.connect();
+  onTestFinished(() => client.end());
+  const text = `SELECT now() >= $1 AND $2::timestamptz = now() AS later`;
+  // Without parameters, node-postgres sends a simple query. A named statement is parsed only once.
+  for (const [begin, end] of [
+    ['SELECT', 'SELECT'],
+    ['BEGIN', 'COMMIT AND CHAIN'],
+  ] as const)
+    for (const name of ['', 'named', 'named']) {
+      await client.query(begin);
+      const before = await client.query('SELECT pg_sleep(0.002), clock_timestamp()::text AS at');
+      if (end !== 'SELECT') await client.query({ text: end, name: 'chain' });
+      const { rows } = await client.query({ name, text, values: [before.rows[0].at, 'now'] });
+      expect(rows, `${begin} ${name}`).toEqual([{ later: true }]);
+    }
+});
