@@ -332,6 +332,30 @@ it.each([
   },
 );
 
+it.each([
+  ['', 'COMMIT 1'],
+  ['ISOLATION LEVEL REPEATABLE READ', '40001 0'],
+])(
+  'a routine that refreshes after an advisory lock follows its holder: BEGIN %s',
+  async (level, end) => {
+    const stage = await start();
+    await stage.sql(
+      1,
+      'CREATE MATERIALIZED VIEW logs AS TABLE log; CREATE UNIQUE INDEX ON logs (n)',
+    );
+    const holder = await stage.connect(2, 'BEGIN', 'SELECT pg_advisory_xact_lock(1)');
+    const client = await stage.connect(3, `BEGIN ${level}`, 'SELECT');
+    const refreshing = client.send(
+      `DO $$ BEGIN ${REFRESH} CONCURRENTLY v; PERFORM pg_advisory_xact_lock(1); ${REFRESH} CONCURRENTLY logs; END $$`,
+      'COMMIT',
+    );
+    await stage.world.run(1000);
+    await holder.run(increment(1), 'INSERT INTO log VALUES (1)', 'COMMIT');
+    const result = await stage.world.settle(refreshing);
+    expect(`${result} ${await stage.sql(1, 'SELECT count(*) FROM logs')}`).toBe(end);
+  },
+);
+
 it('a procedure that has copied still finishes beside a writer', async () => {
   const stage = await start();
   const client = await stage.connect(3, HISTORICAL);

@@ -326,7 +326,7 @@ export function* runUtility(
   }
   // The statement may alter sequences, so it must start with none in use.
   if (kind !== 'fetch' && ctx.sequences.isInUse) yield* ctx.sequences.end();
-  if (usesRows && routineWantsNewerSnapshot(ctx)) yield* tryNewerSnapshot(must(ctx.block));
+  if (routineWantsNewerSnapshot(ctx, usesRows)) yield* tryNewerSnapshot(must(ctx.block));
   const sink = new CollectingSink(ctx);
   const job = {
     text,

@@ -31,14 +31,12 @@ export function wantsNewerSnapshot({ block, settings }: BlockContext, usesRows =
   return !block.txn.hasUsedTables && !hasStableCatalog(block, settings);
 }
 
-/** Like `wantsNewerSnapshot`, for a routine's statement that uses rows. */
-export function routineWantsNewerSnapshot(ctx: BlockContext): boolean {
-  const { block } = ctx;
+/** Like `wantsNewerSnapshot`, for a routine's statement. */
+export function routineWantsNewerSnapshot({ block }: BlockContext, usesRows = true): boolean {
   if (block === undefined) return false;
-  return (
-    (block.hasNewAdvisoryLock || block.hasSkippedAdvance || needsNewerTime(block)) &&
-    canAdvance(block)
-  );
+  const isWanted =
+    block.hasNewAdvisoryLock || (block.hasSkippedAdvance && usesRows) || needsNewerTime(block);
+  return isWanted && canAdvance(block);
 }
 
 /** An unused `now()` should follow the rows that a lock has revealed, even while timestamps are ahead (TXN-52). */
