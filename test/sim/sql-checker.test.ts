@@ -41,7 +41,7 @@ describe('the SQL checker, on 3 and 6 nodes, with and without faults', () => {
 
   it.each(RARE)('finds no violation in runs that aim at %j', async (mechanisms, aim) => {
     // These seeds have three nodes and no faults. The next test searches for whatever they miss.
-    for (const seed of [1, 5, 9, 13, 17]) {
+    for (let seed = 1; seed <= SEEDS_MAX; seed += 4) {
       const options = { seed, theme: 'items', length: LENGTH, shrinksMax: 0, ...aim };
       expect(await checkSimulated(options, coverage)).toBeUndefined();
       if (coverage.missing(mechanisms).length === 0) break;

@@ -78,8 +78,8 @@ export class Connection {
     return replies;
   }
 
-  async query(text: string): Promise<Reply> {
-    const [reply = { responses: [] }] = await this.send([serialize.query(text)]);
+  async query(text: string, statements: readonly Statement[] = []): Promise<Reply> {
+    const [reply = { responses: [] }] = await this.send([simpleQuery(text, statements)]);
     return reply;
   }
 
@@ -92,7 +92,8 @@ export class Connection {
   }
 
   #onMessage(message: BackendMessage): void {
-    const { fields, text, status } = message as BackendMessage & {
+    const { fields, text, status, chunk } = message as BackendMessage & {
+      chunk: Buffer;
       fields: (string | null)[];
       text: string;
       status: string;
@@ -101,6 +102,7 @@ export class Connection {
     const [reply] = this.#awaited;
     if (reply === undefined) return;
     if (message.name === 'dataRow') this.#response.rows.push(fields);
+    else if (message.name === 'copyData') this.#response.rows.push([chunk.toString().trimEnd()]);
     else if (message.name === 'notice' && code === '40000')
       this.#withdraw(reply, Number(/\d+/.exec(words)));
     else if (message.name === 'notice' && severity === 'NOTICE') this.#response.notices.push(words);
@@ -128,6 +130,15 @@ export class Connection {
   }
 }
 
+/** The input of `COPY` is sent without waiting. The server ignores it if the statement does not run. */
+export function copyInput({ input }: Statement): Buffer[] {
+  return input === undefined ? [] : [serialize.copyData(Buffer.from(input)), serialize.copyDone()];
+}
+
+export function simpleQuery(text: string, statements: readonly Statement[]): Buffer {
+  return Buffer.concat([serialize.query(text), ...statements.flatMap(copyInput)]);
+}
+
 export function errorOf({ responses }: Reply): Response['error'] {
   return responses.at(-1)?.error;
 }
@@ -146,7 +157,9 @@ export function assignNotices({ responses }: Reply, statements: readonly Stateme
 
 /** The response of a statement as one line. Two responses are the same if these lines are. */
 export function formatResponse(sql: string, { rows, notices, tag, error }: Response): string {
-  const lines = rows.map((row) => `(${row.map((value) => value ?? 'NULL').join(', ')})`);
+  // Plans and their timings differ.
+  const compared = sql.startsWith('EXPLAIN') ? [] : rows;
+  const lines = compared.map((row) => `(${row.map((value) => value ?? 'NULL').join(', ')})`);
   if (!/^FETCH|ORDER BY [^)]*$/.test(sql)) lines.sort();
   // The wording of an error is compared only if a function of the fixture raised it.
   const words = error !== undefined && isRaised(error) ? [error.message] : [];

@@ -4,8 +4,10 @@
  */
 import type { Random } from '../../base/env/env.ts';
 import type { Form, Message, Program, Round, SessionScript, Statement } from './script.ts';
-import { control } from './script.ts';
+import { LEVELS, control } from './script.ts';
 import { SKIPPED } from './skipped-rows.ts';
+import { HISTORICAL_COPIES } from './past-reads.ts';
+import { COPIES } from './themes/copies.ts';
 import { ERRORS } from './themes/errors.ts';
 import { FUNCTIONS } from './themes/functions.ts';
 import { ITEMS } from './themes/items.ts';
@@ -16,7 +18,7 @@ import { PERIODS } from './themes/periods.ts';
 import { SESSIONS } from './themes/sessions.ts';
 import { TENANTS } from './themes/tenants.ts';
 import type { Move, Theme } from './themes/theme.ts';
-import { Dice } from './themes/theme.ts';
+import { Dice, advisoryLock, showTime } from './themes/theme.ts';
 import { VECTORS } from './themes/vectors.ts';
 import { NAMES } from './themes/names.ts';
 
@@ -36,9 +38,23 @@ export const THEMES = [
   VECTORS,
   FUNCTIONS,
   FUNCTION_LEDGER,
+  COPIES,
 ];
 /** Themes with more moves get more rounds. */
-const WEIGHTED = [...THEMES, ITEMS, ITEMS, ITEMS, ITEMS, JOBS, STRICT_JOBS, TENANTS, TYPES];
+const WEIGHTED = [
+  ...THEMES,
+  ITEMS,
+  ITEMS,
+  ITEMS,
+  ITEMS,
+  JOBS,
+  STRICT_JOBS,
+  TENANTS,
+  TYPES,
+  COPIES,
+  COPIES,
+  COPIES,
+];
 const FORMS: readonly Form[] = ['simple', 'simple', 'unnamed', 'named', 'named', 'execute'];
 const SERIES_ROUNDS = 6;
 
@@ -67,22 +83,35 @@ export function* drawRounds(random: Random, conditions: Conditions): Generator<R
     const all = Object.entries(theme.moves).filter(
       ([name]) => conditions.moves?.includes(name) ?? true,
     );
+    const rivals = (theme.rivals === undefined ? [] : dice.pick(...theme.rivals))
+      .map((group) => all.filter(([name]) => group.includes(name)))
+      .flatMap((entries) => (entries.length === 0 ? [] : [dice.pick(...entries)]));
+    const others = dice.int(2 - rivals.length, 7 - 2 * rivals.length);
+    const level = `SET default_transaction_isolation = '${dice.pick(...LEVELS)}'`;
     const series: Series = {
       theme,
-      moves: Array.from({ length: dice.int(2, 7) }, () => dice.pick(...all)),
+      moves: [...rivals, ...Array.from({ length: others }, () => dice.pick(...all))],
+      levelShare: dice.pick(0, 0.3, 1),
+      timeShare: conditions.hasExactClocks ? dice.pick(0, 0.3, 0.8) : 0,
+      lockShare: dice.pick(0, 0, 0.7),
       forms: [dice.pick(...FORMS), dice.pick(...FORMS)],
       pauseMaxMs: dice.pick(0, 5, 20),
       chainShare: dice.pick(0, 0.1, 0.6),
       cutShares: [dice.pick(1, 1, 0), dice.pick(1, 0.5, 0)],
-      tuning: dice.pick(
-        [],
-        [],
-        ['SET read_reservations = off'],
-        ['SET reservation_timeout = 5'],
-        ['SET read_reservations = off', 'SET backdate_commits = off'],
-        ['SET row_programs = off'],
-        ['SET row_programs = always'],
-      ),
+      tuning: dice
+        .pick<string[]>(
+          [],
+          [],
+          ['SET read_reservations = off'],
+          ['SET reservation_timeout = 5'],
+          ['SET read_reservations = off', 'SET backdate_commits = off'],
+          ['SET row_programs = off'],
+          ['SET row_programs = always'],
+        )
+        .concat(
+          theme.login?.includes('isolation') !== true && dice.chance(0.3) ? level : [],
+          theme.sources !== undefined && dice.chance(0.3) ? HISTORICAL_COPIES : [],
+        ),
     };
     // A round that changes the schema needs new tables, so a series of them is expensive and learns nothing.
     const length = theme.changingShare === 1 ? SERIES_ROUNDS / 2 : SERIES_ROUNDS;
@@ -95,11 +124,19 @@ interface Series {
   readonly moves: readonly (readonly [string, Move])[];
   readonly forms: readonly Form[];
   readonly pauseMaxMs: number;
+  /** The fractions of blocks that ask for an isolation level, that show `now()`, and that take an advisory lock. */
+  readonly levelShare: number;
+  readonly timeShare: number;
+  readonly lockShare: number;
   /** The fraction of blocks that continue with `COMMIT AND CHAIN`. */
   readonly chainShare: number;
   /** Choices for the probability that a statement of a block starts a new message. */
   readonly cutShares: readonly number[];
   readonly tuning: readonly string[];
+}
+
+function isAlone(move: readonly Statement[]): boolean {
+  return move[0]?.isAlone === true;
 }
 
 class RoundDraw {
@@ -118,7 +155,10 @@ class RoundDraw {
     const { theme, tuning } = this.#series;
     const node = (): number => d.int(1, this.#conditions.nodes);
     const sessions = this.#times(2, 4, (): SessionScript => {
-      const programs = this.#times(1, 4, () => [this.#program(), ...this.#inspection()]);
+      const programs = this.#times(1, theme.programsMax ?? 4, () => [
+        ...this.#withCleanUp(this.#program()),
+        ...this.#inspection(),
+      ]);
       return { node: node(), tuning, programs: programs.flat() };
     });
     if (d.chance(theme.changingShare))
@@ -138,25 +178,59 @@ class RoundDraw {
     const d = this.#dice;
     const entry = d.pick(...this.#series.moves);
     const first = this.#move(entry);
+    if (isAlone(first)) return [this.#message(first)];
     if (first.length > 1 || this.#needsResponse(first) || d.chance(0.4)) return this.#block(first);
     if (d.chance(0.6)) return [this.#message(first)];
     const isPipelined = d.chance(0.6) && this.#mayPipeline(first);
     const others = this.#times(1, 2, () => this.#move(isPipelined ? entry : undefined));
-    const singles = others.filter((each) => each.length === 1 && !this.#needsResponse(each));
+    const singles = others.filter(
+      (each) => each.length === 1 && !isAlone(each) && !this.#needsResponse(each),
+    );
     return [this.#message([...first, ...singles.flat()], isPipelined)];
+  }
+
+  #withCleanUp(program: Program): Program[] {
+    const cleanUps = program.flatMap(({ statements }) =>
+      statements.flatMap((each) => each.cleanUp ?? []),
+    );
+    return [program, ...cleanUps.map((each) => [this.#message([each])])];
+  }
+
+  #movesInBlock(min: number, max: number): Statement[][] {
+    return this.#times(min, max, () => this.#move()).filter((move) => !isAlone(move));
+  }
+
+  /** The level is set by `BEGIN`, by `SET TRANSACTION`, or not at all. */
+  #begin(access: string): Statement[] {
+    const d = this.#dice;
+    if (!d.chance(this.#series.levelShare)) return [control(`BEGIN${access}`)];
+    const level = `ISOLATION LEVEL ${d.pick(...LEVELS)}`;
+    return d.chance(0.7)
+      ? [control(`BEGIN ${level}${access}`)]
+      : [control(`BEGIN${access}`), control(`SET TRANSACTION ${level}`)];
+  }
+
+  /** Any theme's blocks may show `now()` and take an advisory lock, before or after any of their moves. */
+  #withTimeAndLock(moves: Statement[][]): Statement[][] {
+    const d = this.#dice;
+    const all = [...moves];
+    const add = (statement: Statement): unknown => all.splice(d.int(0, all.length), 0, [statement]);
+    if (d.chance(this.#series.timeShare)) add(showTime(d));
+    if (d.chance(this.#series.lockShare)) add(advisoryLock(d, 'xact_lock'));
+    return all;
   }
 
   #block(first: Statement[]): Program {
     const d = this.#dice;
-    const moves = [first, ...this.#times(0, 2, () => this.#move())];
+    const moves = this.#withTimeAndLock([first, ...this.#movesInBlock(0, 2)]);
     const isReadOnly = moves
       .flat()
       .every(({ effect, sql }) => effect === 'none' && !/FOR |LOCK/.test(sql));
     const isChained = !isReadOnly && d.chance(this.#series.chainShare);
     const statements = [
-      control(isReadOnly && d.chance(0.5) ? 'BEGIN READ ONLY' : 'BEGIN'),
+      ...this.#begin(isReadOnly && d.chance(0.5) ? ' READ ONLY' : ''),
       ...moves.flatMap((move) => this.#maybeInSavepoint(move)),
-      ...(isChained ? [control('COMMIT AND CHAIN'), ...this.#move(), ...this.#move()] : []),
+      ...(isChained ? [control('COMMIT AND CHAIN'), ...this.#movesInBlock(2, 2).flat()] : []),
       control(d.chance(0.05) ? 'ROLLBACK' : 'COMMIT'),
     ];
     const cutShare = this.#needsResponse(statements) ? 1 : d.pick(...this.#series.cutShares);

@@ -2,10 +2,12 @@
 import type { TimedTxn } from '../../src/app/sim/serial-order.ts';
 import type { Response } from './connection.ts';
 import { isRaised } from './connection.ts';
+import type { Allowed } from './exceptions.ts';
+import { EXCEPTION } from './exceptions.ts';
 import type { Recording, Request } from './player.ts';
 import { CONFLICT_ERRORS, FAULT_ERRORS } from './player.ts';
-import type { Statement } from './script.ts';
-import { changesSchema, control } from './script.ts';
+import type { Level, Statement } from './script.ts';
+import { LEVELS, changesSchema, control, withLiterals } from './script.ts';
 
 export interface Step {
   readonly statement: Statement;
@@ -15,14 +17,19 @@ export interface Step {
 }
 
 export interface Txn extends TimedTxn {
+  commit: number;
   readonly session: number;
   /** Whether the steps begin with `BEGIN`. Otherwise they were sent in one request, and commit at its end. */
   readonly isBlock: boolean;
   readonly outcome: 'committed' | 'aborted' | 'unknown';
   readonly steps: readonly Step[];
+  /** The level that the client has asked for. The stricter ones rule out some exceptions. */
+  readonly level: Level;
 }
 
 const END = /^(COMMIT|COMMIT AND CHAIN|ROLLBACK)$/;
+const ASKS_FOR_LEVEL = /^(BEGIN|SET TRANSACTION) ISOLATION LEVEL/;
+const TIMEOUTS = ['55P03', '57014'];
 const CHAINED: Response = { rows: [], notices: [], tag: 'BEGIN' };
 const CHANGED_RESULT = 'cached plan must not change result type';
 
@@ -37,7 +44,10 @@ export function isInterrupted(response: Response | undefined): boolean {
 }
 
 /** Describes the first response that is wrong in any order, if there is one. */
-export function findForbidden({ round, requests, hasFaults }: Recording): string | undefined {
+export function findForbidden(
+  { round, requests, hasFaults }: Recording,
+  allowed: Allowed,
+): string | undefined {
   for (const { session, reply } of requests) {
     if (reply.status === undefined && !hasFaults) return `session ${session} got no response`;
     for (const { error } of reply.responses) {
@@ -45,6 +55,9 @@ export function findForbidden({ round, requests, hasFaults }: Recording): string
       const isForbidden =
         error.code.startsWith('XX') ||
         (FAULT_ERRORS.includes(error.code) && !hasFaults) ||
+        (TIMEOUTS.includes(error.code) &&
+          !isRaised(error) &&
+          !allowed.has(EXCEPTION.lockFailures)) ||
         (error.message === CHANGED_RESULT && !changesSchema(round));
       if (isForbidden) return `session ${session} got ${error.code}: ${error.message}`;
     }
@@ -52,26 +65,56 @@ export function findForbidden({ round, requests, hasFaults }: Recording): string
   return undefined;
 }
 
-export function transactionsOf({ requests }: Recording): Txn[] {
+export function transactionsOf({ round, requests }: Recording): Txn[] {
   const sessions = new Set(requests.map(({ session }) => session));
-  return [...sessions].flatMap((session) =>
-    ofSession(requests.filter((request) => request.session === session)),
-  );
+  return [...sessions].flatMap((session) => {
+    const settings = [...(round.sessions[session]?.tuning ?? []), round.fixture.login].join();
+    const own = requests.filter((request) => request.session === session);
+    return ofSession(own, levelIn(settings));
+  });
 }
 
-function ofSession(requests: readonly Request[]): Txn[] {
+function levelIn(sql: string): Level {
+  return LEVELS.find((level) => sql.toUpperCase().includes(level)) ?? 'READ COMMITTED';
+}
+
+/** Returns the steps that have not failed, and that no rollback to a savepoint has undone. */
+export function keptSteps({ steps }: Txn): Step[] {
+  const kept: Step[] = [];
+  for (const step of steps) {
+    if (step.response?.error !== undefined) continue;
+    const savepoint = step.statement.sql.replace('ROLLBACK TO', 'SAVEPOINT');
+    if (savepoint === step.statement.sql) kept.push(step);
+    else kept.length = kept.findLastIndex(({ statement }) => statement.sql === savepoint) + 1;
+  }
+  return kept;
+}
+
+function ofSession(requests: readonly Request[], defaultLevel: Level): Txn[] {
   const txns: Txn[] = [];
   let steps: Step[] = [];
   const isBlock = (): boolean => steps[0]?.statement.sql.startsWith('BEGIN') === true;
-  const finish = (): void => {
-    const previous = txns.findLast(({ outcome }) => outcome !== 'unknown');
+  /** The level that the open block has asked for. A chained block keeps it. */
+  let level = defaultLevel;
+  const finish = (previous = txns.findLast(({ outcome }) => outcome !== 'unknown')): void => {
     const last = steps.at(-1);
-    if (last !== undefined) txns.push(txnOf(steps, last, isBlock(), previous));
+    if (last !== undefined) txns.push({ ...txnOf(steps, last, isBlock(), previous), level });
+    if (last?.statement.sql.endsWith('AND CHAIN') !== true || last.response?.error)
+      level = defaultLevel;
     steps = [];
   };
   for (const request of requests) {
     const { statements, reply } = request;
+    const parts = statements[0]?.parts;
+    if (parts !== undefined) {
+      for (const [i, step] of stepsOfRoutine(parts, request).entries()) {
+        steps.push(step);
+        finish(i === 0 ? undefined : txns.at(-1));
+      }
+      continue;
+    }
     for (const [i, statement] of statements.entries()) {
+      if (ASKS_FOR_LEVEL.test(statement.sql)) level = levelIn(statement.sql);
       // An error at Sync counts for the last statement, as it does in a simple query.
       const atSync = i === statements.length - 1 ? reply.responses[i + 1] : undefined;
       const response = atSync ?? reply.responses[i];
@@ -85,10 +128,42 @@ function ofSession(requests: readonly Request[]): Txn[] {
     if (!isBlock() || reply.status === 'I') finish();
   }
   finish();
+  for (const [i, txn] of txns.entries()) txn.commit = commitOf(txn, txns.slice(i), txns);
   return txns;
 }
 
-function txnOf(steps: readonly Step[], last: Step, isBlock: boolean, follows?: Txn): Txn {
+/** Transactions that end in one exchange with the server probably committed at even intervals of it. */
+function commitOf({ steps }: Txn, remaining: readonly Txn[], all: readonly Txn[]): number {
+  const { sent = 0, received = 0 } = steps.at(-1)?.request ?? {};
+  const count = (txns: readonly Txn[]): number =>
+    txns.filter((txn) => txn.steps.at(-1)?.request.sent === sent).length;
+  return received - ((received - sent) * (count(remaining) - 1)) / count(all);
+}
+
+/** Returns one step for each transaction that a routine may have begun. Its notices tell how many have committed. */
+function stepsOfRoutine(parts: readonly Statement[], request: Request): Step[] {
+  const { responses, status } = request.reply;
+  const error = responses.at(-1)?.error;
+  const noticed = responses.flatMap(({ notices }) => notices).length;
+  const committed = status !== undefined && error === undefined ? parts.length : noticed;
+  const failure = error === undefined || error.code === '40003' ? undefined : { error };
+  return parts.slice(0, error === undefined ? undefined : committed + 1).map((part, i) => {
+    const end = i < committed ? { tag: 'DO' } : failure;
+    const sql = `DO $$ BEGIN ${withLiterals(part.sql)}; END $$`;
+    return {
+      statement: { ...request.statements[0], ...part, sql },
+      response: end && { rows: [], notices: [], ...end },
+      request,
+    };
+  });
+}
+
+function txnOf(
+  steps: readonly Step[],
+  last: Step,
+  isBlock: boolean,
+  follows?: Txn,
+): Omit<Txn, 'level'> {
   const outcome = outcomeOf(last, isBlock);
   const { session, received } = last.request;
   return {

@@ -2,7 +2,14 @@
 import { serialize } from 'pg-protocol';
 import type { Random } from '../../base/env/env.ts';
 import type { Endpoint, Reply } from './connection.ts';
-import { assignNotices, Connection, errorOf, isSuccess } from './connection.ts';
+import {
+  assignNotices,
+  Connection,
+  copyInput,
+  errorOf,
+  isSuccess,
+  simpleQuery,
+} from './connection.ts';
 import type { Fixture, Form, Message, Program, Round, SessionScript, Statement } from './script.ts';
 import { changesSchema, control, statementsOf, withLiterals, withParameters } from './script.ts';
 
@@ -14,6 +21,8 @@ export interface Target {
   readonly random: Random;
   endpoint(node: number): Endpoint;
   pause(ms: number): Promise<void>;
+  /** The clock from which all nodes take `now()`. Undefined if their clocks can differ. */
+  readonly wallMs: (() => number) | undefined;
   /** Called just before a client sends `COMMIT`. */
   onCommit?(node: number): void;
 }
@@ -27,6 +36,8 @@ export interface Request {
   /** Readings of a counter that orders the round's events in real time. */
   readonly sent: number;
   readonly received: number;
+  /** The reading of `Target.wallMs` when the reply was complete. */
+  readonly receivedMs?: number | undefined;
 }
 
 export interface Recording {
@@ -218,10 +229,12 @@ class Client {
     const sent = this.#log.tick();
     const replies = await connection.send(groups.map((group) => this.#encode(form, group)));
     const received = this.#log.tick();
+    const receivedMs = this.#target.wallMs?.();
     for (const [i, reply] of replies.entries()) {
       const statements = groups[i] ?? [];
       assignNotices(reply, statements);
-      this.#log.requests.push({ session: this.#index, form, statements, reply, sent, received });
+      const session = this.#index;
+      this.#log.requests.push({ session, form, statements, reply, sent, received, receivedMs });
       this.#status = reply.status;
       for (const { rows } of reply.responses)
         if (/^\d+$/.test(rows[0]?.[0] ?? '')) this.#last = rows[0]?.[0] ?? '';
@@ -232,18 +245,19 @@ class Client {
   }
 
   #encode(form: Form, statements: readonly Statement[]): Buffer {
-    const parts = statements.map(({ sql }) => {
+    const parts = statements.map((statement) => {
+      const { sql } = statement;
       const { text, literals } = withParameters(sql);
-      return { sql, text, literals, name: this.#names.get(form + text) };
+      return { statement, sql, text, literals, name: this.#names.get(form + text) };
     });
     if (form === 'simple' || form === 'execute') {
       const texts = parts.map(({ sql, literals, name }) => {
         if (name === undefined) return withLiterals(sql);
         return literals.length === 0 ? `EXECUTE ${name}` : `EXECUTE ${name} (${literals.join()})`;
       });
-      return serialize.query(texts.join('; '));
+      return simpleQuery(texts.join('; '), statements);
     }
-    const messages = parts.flatMap(({ text, literals, name }) => [
+    const messages = parts.flatMap(({ statement, text, literals, name }) => [
       name === undefined ? serialize.parse({ text }) : Buffer.alloc(0),
       serialize.bind({
         statement: name ?? '',
@@ -251,6 +265,7 @@ class Client {
       }),
       serialize.describe({ type: 'P' }),
       serialize.execute(),
+      ...copyInput(statement),
     ]);
     return Buffer.concat([...messages, serialize.sync()]);
   }

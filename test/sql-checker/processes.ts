@@ -3,6 +3,7 @@
  * their timing, so a failure may need several runs to recur.
  */
 import { seededRandom } from '../../src/app/sim/world.ts';
+import { nodeClock } from '../../base/env/node/node-clock.ts';
 import { nodeScheduler } from '../../base/env/node/node-scheduler.ts';
 import { tcpDialer } from '../../base/env/node/net/tcp-dialer.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
@@ -72,6 +73,7 @@ async function checkRounds(
     random: seededRandom(seed + 1),
     endpoint: (node: number) => endpointOf(cluster.node(node).sqlPort, 'quorate', 'quorate'),
     pause: (ms: number) => nodeScheduler.sleep(ms),
+    wallMs: () => nodeClock.wallMs(),
   };
   const player = new Player(target, 'player');
   const play = async (round: Round): Promise<Failure | undefined> => {

@@ -1,4 +1,5 @@
 /** The script of one round: what each session sends, and when. A script is plain data, which the shrinker edits. */
+import type { EXCEPTION } from './exceptions.ts';
 
 /** What a statement can change. Each value includes those before it, except that `session` changes no schema. */
 export type Effect = 'none' | 'data' | 'session' | 'schema';
@@ -21,10 +22,28 @@ export interface Statement {
   /** It can only meet a row lock if it finds a row, so its `55P03` tells the client that there is one. */
   readonly locksFoundRows?: boolean;
   /** It stores a sequence number or a clock reading, whose order among the rows is checked only at the commit. */
-  readonly storesDraw?: boolean;
+  readonly storesDraw?: typeof EXCEPTION.sequenceOrder | typeof EXCEPTION.clockOrder;
   /** It raises exactly one notice, unless it fails first. */
   readonly raisesNotice?: boolean;
   readonly queue?: QueueAccess;
+  /** It cannot run in a block, or in one request with other statements. */
+  readonly isAlone?: boolean;
+  /** The data of a `COPY FROM STDIN`. */
+  readonly input?: string;
+  /** Its one value does not follow from the data, so the oracle repeats the value that the client saw. */
+  readonly isEchoed?: boolean;
+  /** Its value is `now()`, in seconds since 1970 (precedence.ts). */
+  readonly showsTime?: boolean;
+  /** The advisory lock that it asks for (precedence.ts). */
+  readonly lock?: { readonly key: number; readonly isShared: boolean };
+  /** It fills a new table, a temporary table or a materialized view from `Fixture.sources` (past-reads.ts). */
+  readonly isCopy?: boolean;
+  /** The table that it looks for, and its one value if there is no such table (missing-names.ts). */
+  readonly lookup?: { readonly name: string; readonly ifMissing: string };
+  /** The transactions of a routine that commits. The routine raises a notice after each `COMMIT`. */
+  readonly parts?: readonly Statement[];
+  /** What the session sends after the statement's program, whatever its outcome. */
+  readonly cleanUp?: Statement;
 }
 
 /** How a statement uses the table that `SKIP LOCKED` scans (skipped-rows.ts). */
@@ -50,7 +69,7 @@ export type Program = readonly Message[];
 
 export interface SessionScript {
   readonly node: number;
-  /** Settings of Quorate that affect only timing and aborts. The oracle does not get them. */
+  /** Settings that change nothing in a serial execution. The oracle does not get them. */
   readonly tuning: readonly string[];
   readonly programs: readonly Program[];
 }
@@ -65,6 +84,15 @@ export interface Fixture {
   readonly dump: readonly string[];
   /** Positions in `dump` of tables that only INSERT and TRUNCATE change. Their final rows rule out wrong orders early. */
   readonly appendOnly?: readonly number[];
+  /**
+   * The relation of each query in `dump`, if only statements that name it as their target can change it. After its last
+   * writer it must have its final rows, which also rules out wrong orders early.
+   */
+  readonly targets?: readonly string[];
+  /** A query for the rows of a session's temporary tables. */
+  readonly sessionDump?: string;
+  /** The tables that copies read. They have no triggers and no foreign keys, so the oracle can exchange their rows. */
+  readonly sources?: readonly string[];
   /** The argument of `ALTER TABLE` for each possible split. */
   readonly splits: readonly string[];
   /** Initializes the state of a session. */
@@ -77,6 +105,9 @@ export interface Round {
   readonly fixture: Fixture;
   readonly sessions: readonly SessionScript[];
 }
+
+export const LEVELS = ['READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'] as const;
+export type Level = (typeof LEVELS)[number];
 
 const VALUE = /\{([^{}]+)\}/g;
 

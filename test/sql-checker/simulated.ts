@@ -176,17 +176,18 @@ function workloadOf(
 
 function targetOf(
   { cluster, random, pause }: WorkloadContext,
-  { nodes, hasFaults }: Conditions,
+  { nodes, hasFaults, hasExactClocks }: Conditions,
 ): Target {
   const { world } = cluster;
   const process = new SimProcess(world, new SimClock(world, { skewMs: 0, rate: 1 }));
   const dialer = cluster.dialers.dialerOf(process);
-  const { scheduler } = process.env;
+  const { scheduler, clock } = process.env;
   return {
     nodes,
     hasFaults,
     random,
     pause,
+    wallMs: hasExactClocks ? () => clock.wallMs() : undefined,
     onCommit: (node) => cluster.onCommit?.(memberOf(cluster, node)),
     endpoint(node) {
       const host = `sim${memberOf(cluster, node)}`;

@@ -14,7 +14,6 @@ import type { Recording } from './player.ts';
 
 /** Marks the place in a `WHERE` clause at which the oracle hides rows. */
 export const SKIPPED = '/* skipped */';
-export const ASK_FOR_SERIALIZABLE = 'SET default_transaction_isolation = serializable';
 
 /** A scan can lock only rows that satisfy this part of its condition, because these columns never change. */
 const FIXED_CONDITION = /\b(id|kind) = \{\d+\}/;
@@ -24,13 +23,12 @@ export function withoutSkipped(
   step: Step,
   txn: Txn,
   history: readonly Txn[],
-  { round, hasFaults }: Recording,
+  { hasFaults }: Recording,
 ): string {
   const { statement, response } = step;
   if (!statement.sql.includes(SKIPPED)) return statement.sql;
   const returned = (response?.rows ?? []).map(([id]) => Number(id));
-  const mayBeClaim =
-    round.fixture.login !== ASK_FOR_SERIALIZABLE && statement.queue?.kind === 'claim';
+  const mayBeClaim = txn.level !== 'SERIALIZABLE' && statement.queue?.kind === 'claim';
   const isClaim = mayBeClaim && returned.length > 0 && !addsJobs(txn);
   const reasons = hasFaults ? ['true'] : ['false'];
   for (const other of history) {

@@ -226,7 +226,7 @@ const PREPARING = {
   inRoutine: 'session state',
 } as const;
 
-const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]> } = {
+export const STATEMENT_KINDS: { readonly [K in Kind]: StatementKind<StatementsByKind[K]> } = {
   // Queries and DML
   query: QUERY,
   insert: CHANGE,

@@ -53,7 +53,11 @@ export async function checkPatterns({
   return { committed, failure: undefined };
 }
 
-async function startServer(world: SimWorld, size: number, off: readonly string[]): Promise<Server> {
+export async function startServer(
+  world: SimWorld,
+  size: number,
+  off: readonly string[],
+): Promise<Server> {
   const settings: Partial<NodeSettings> = {
     shortcutsOff: SHORTCUTS.filter((name) => off.includes(name)),
     deferAfterWaits: off.includes('deferral') ? Number.MAX_SAFE_INTEGER : 0,

@@ -144,7 +144,9 @@ export const ITEMS: Theme = {
     },
     'take an advisory lock': (d) => [
       read(d.pick("SELECT to_regclass('team') IS NULL", 'SELECT points FROM item WHERE id = {1}')),
-      read("SELECT pg_advisory_xact_lock('team'::regclass::int)"),
+      read("SELECT pg_advisory_xact_lock('team'::regclass::int)", {
+        lock: { key: 0, isShared: false },
+      }),
       read('SELECT budget + 1 FROM team WHERE id = {1}'),
       write('UPDATE team SET budget = {last} WHERE id = {1}'),
     ],

@@ -1,6 +1,6 @@
 /** A work queue: scans that lock or skip rows, producers that read nothing, and observers. */
 import type { Statement } from '../script.ts';
-import { ASK_FOR_SERIALIZABLE, SKIPPED } from '../skipped-rows.ts';
+import { SKIPPED } from '../skipped-rows.ts';
 import type { Dice, Theme } from './theme.ts';
 import { read, write } from './theme.ts';
 
@@ -99,4 +99,8 @@ export const JOBS: Theme = {
 };
 
 /** In this theme the clients ask for SERIALIZABLE, so their claims may miss only locked rows. */
-export const STRICT_JOBS: Theme = { ...JOBS, name: 'strict-jobs', login: ASK_FOR_SERIALIZABLE };
+export const STRICT_JOBS: Theme = {
+  ...JOBS,
+  name: 'strict-jobs',
+  login: 'SET default_transaction_isolation = serializable',
+};

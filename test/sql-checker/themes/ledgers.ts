@@ -2,12 +2,11 @@
  * Ledgers whose entries are ordered by a sequence or by the clock. Every deposit reads the newest entry, so the drawn
  * values must increase in the serial order.
  */
+import { EXCEPTION } from '../exceptions.ts';
 import type { Statement } from '../script.ts';
 import { CALLS } from './functions.ts';
 import type { Dice, Theme } from './theme.ts';
 import { ESSENTIAL, NAP, read, write } from './theme.ts';
-
-const store = (sql: string): Statement => write(sql, { storesDraw: true });
 
 function ledger(
   name: string,
@@ -16,6 +15,8 @@ function ledger(
   drawn: string,
   order = 'position',
 ): Theme {
+  const storesDraw = draw.includes('nextval') ? EXCEPTION.sequenceOrder : EXCEPTION.clockOrder;
+  const store = (sql: string): Statement => write(sql, { storesDraw });
   // Two readings of a clock may be equal. The balance only grows, so it breaks the tie.
   const tie = drawn === 'int' ? '' : ', balance DESC';
   const newest = `(SELECT balance FROM ledger ORDER BY ${order} DESC${tie} LIMIT 1)`;

@@ -44,6 +44,10 @@ export type Move = (dice: Dice) => Statement | readonly Statement[];
 
 export interface Theme extends Fixture {
   readonly moves: Readonly<Record<string, Move>>;
+  /** Pairs of groups of moves that conflict with each other. A series has one move from each group of one pair. */
+  readonly rivals?: readonly (readonly [readonly string[], readonly string[]])[];
+  /** The most programs of a session in one round. The search is slow if many writes do not show what they have read. */
+  readonly programsMax?: number;
   /** Returns the theme for one series of rounds, which has the same name and the same names of moves. */
   readonly variant?: (dice: Dice) => Theme;
   /** A query that runs alone. It often follows a transaction, whichever moves the round uses. */
@@ -79,6 +83,24 @@ export const tune = (assignment: string): Statement =>
   read(`SET LOCAL ${assignment}`, { reference: 'SET LOCAL app.unused = 0' });
 
 export const ESSENTIAL: Traits = { isEssential: true };
+
+/** Shows `now()`. The transaction must then see every commit that was acknowledged before that time. */
+export function showTime(d: Dice): Statement {
+  const time = d.pick('now()', 'now()', 'current_timestamp', 'transaction_timestamp()');
+  return read(`SELECT extract(epoch FROM ${time})`, { isEchoed: true, showsTime: true });
+}
+
+/** Takes an advisory lock, whose key is private to the round's schema. */
+export function advisoryLock(d: Dice, scope: 'xact_lock' | 'lock'): Statement {
+  const lock = { key: d.pick(1, 1, 1, 2), isShared: d.chance(0.2) };
+  const name = `pg_${d.pick('', '', 'try_')}advisory_${scope}${lock.isShared ? '_shared' : ''}`;
+  const key = `hashtext(current_schema), {${lock.key}}`;
+  const taking = read(`SELECT ${name}(${key})`, { isEchoed: true, lock });
+  if (scope === 'xact_lock') return taking;
+  const unlock = `pg_advisory_unlock${lock.isShared ? '_shared' : ''}(${key})`;
+  const cleanUp = read(`SELECT ${d.pick(unlock, 'pg_advisory_unlock_all()')}`, { isEchoed: true });
+  return { ...taking, cleanUp };
+}
 
 /** `nap(ms)` widens the window for a conflict inside a statement. */
 export const NAP = `CREATE FUNCTION nap(ms int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN

@@ -4,8 +4,11 @@ import { seededRandom } from '../../../src/app/sim/world.ts';
 import { Counters } from '../../../base/counters.ts';
 import type { Reply } from '../../sql-checker/connection.ts';
 import { isSuccess } from '../../sql-checker/connection.ts';
+import type { Allowed, Exception } from '../../sql-checker/exceptions.ts';
+import { ALLOWED, EXCEPTION } from '../../sql-checker/exceptions.ts';
 import { THEMES } from '../../sql-checker/generator.ts';
 import { Oracle } from '../../sql-checker/oracle.ts';
+import { HISTORICAL_COPIES } from '../../sql-checker/past-reads.ts';
 import type { Request } from '../../sql-checker/player.ts';
 import { referenceEndpoint } from '../../sql-checker/reference.ts';
 import type { Fixture, Round, Statement } from '../../sql-checker/script.ts';
@@ -17,20 +20,23 @@ import { Dice, read, write } from '../../sql-checker/themes/theme.ts';
 
 const FIXTURE: Fixture = {
   name: 'numbers',
-  create: 'CREATE TABLE t (id int PRIMARY KEY)',
-  reset: 'DELETE FROM t; INSERT INTO t VALUES (1)',
-  dump: ['SELECT id FROM t'],
+  create: `CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int);
+    CREATE MATERIALIZED VIEW v AS TABLE t; CREATE UNIQUE INDEX ON v (id)`,
+  reset: `DROP TABLE IF EXISTS w; DELETE FROM u; DELETE FROM t; REFRESH MATERIALIZED VIEW v;
+    INSERT INTO t VALUES (1)`,
+  sources: ['t'],
+  dump: ['SELECT id FROM t', 'TABLE u', 'TABLE v'],
   splits: [],
 };
 const ROUND: Round = {
   fixture: FIXTURE,
-  sessions: [1, 2].map((node) => ({ node, tuning: [], programs: [] })),
+  sessions: [[], [], [], [HISTORICAL_COPIES]].map((tuning) => ({ node: 1, tuning, programs: [] })),
 };
 
 /** A session, its statement, and the response: the ids of the rows, a command tag or a SQLSTATE. */
 type Line = readonly [number, Statement, readonly number[] | string];
 
-const begin = (session: number): Line => [session, control('BEGIN'), 'BEGIN'];
+const begin = (session: number, modes = ''): Line => [session, control(`BEGIN${modes}`), 'BEGIN'];
 const commit = (session: number, result = 'COMMIT'): Line => [session, control('COMMIT'), result];
 const sees = (session: number, ...ids: number[]): Line => [session, read('SELECT id FROM t'), ids];
 const insert = (session: number, id: number, result = 'INSERT 0 1'): Line => [
@@ -47,15 +53,73 @@ const skips = (session: number, kind: 'skip' | 'claim', from: number, ...ids: nu
   ids,
 ];
 
-/** Each line is answered before the next is sent. */
-async function verdictOf(lines: readonly Line[], hasFaults = false): Promise<string | undefined> {
+const seesView = (session: number, ...ids: number[]): Line => [
+  session,
+  read('SELECT id FROM v'),
+  ids,
+];
+const refresh = (session: number, how = ''): Line => [
+  session,
+  write(`REFRESH MATERIALIZED VIEW ${how}v`, { isCopy: true }),
+  'REFRESH MATERIALIZED VIEW',
+];
+const showsTime = (session: number, seconds: number): Line => [
+  session,
+  read('SELECT now()', { isEchoed: true, showsTime: true }),
+  [seconds],
+];
+const locks = (session: number): Line => [
+  session,
+  read('SELECT lock()', { isEchoed: true, lock: { key: 1, isShared: false } }),
+  [1],
+];
+const missesTable = (session: number): Line => [
+  session,
+  read("SELECT (to_regclass('w') IS NULL)::int", { lookup: { name: 'w', ifMissing: '1' } }),
+  [1],
+];
+const CREATES_TABLE: Line = [1, write('CREATE TABLE w AS TABLE t'), 'SELECT 1'];
+const CONCURRENTLY = 'CONCURRENTLY ';
+const PREVIOUS_HOLDER = [begin(1), locks(1), insert(1, 2), commit(1)];
+
+/** The writer sees the old view, and the new view lacks its row. */
+const refreshSkew = (session: number, how = '', modes = ''): Line[] => [
+  begin(session, modes),
+  refresh(session, how),
+  begin(1),
+  seesView(1),
+  insert(1, 2),
+  commit(1),
+  commit(session),
+  seesView(2, 1),
+];
+
+/** A block reads, a row is added, and the block goes on as if it had seen that row. */
+const afterNewRow = (...lines: Line[]): Line[] => [begin(0), sees(0, 1), insert(1, 2), ...lines];
+const storesDraw = (exception: NonNullable<Statement['storesDraw']>): Line[] =>
+  afterNewRow(
+    [
+      0,
+      write('INSERT INTO u SELECT max(id) FROM t RETURNING id', { storesDraw: exception }),
+      'INSERT 0 2',
+    ],
+    commit(0, '40001'),
+  );
+
+/** Each line is answered before the next is sent, and line `i` at second `i`. */
+async function verdictOf(
+  lines: readonly Line[],
+  hasFaults = false,
+  allowed?: Allowed,
+): Promise<string | undefined> {
   const inBlock = new Set<number>();
   const requests = lines.map(([session, statement, result], i): Request => {
-    if (statement.sql === 'BEGIN') inBlock.add(session);
+    if (statement.sql.startsWith('BEGIN')) inBlock.add(session);
     if (statement.sql === 'COMMIT') inBlock.delete(session);
     const rows = typeof result === 'string' ? [] : result.map((id) => [String(id)]);
     const tag = typeof result === 'string' ? result : `SELECT ${rows.length}`;
-    const end = /^\w\w\d+$/.test(tag) ? { error: { code: tag, message: '' } } : { tag };
+    const message = tag === '42501' ? 'permission denied' : '';
+    const end = /^\d\w{4}$|^XX/.test(tag) ? { error: { code: tag, message } } : { tag };
     const reply: Reply = {
       responses: [{ rows, notices: [], ...end }],
       status: inBlock.has(session) ? 'T' : 'I',
@@ -67,13 +131,48 @@ async function verdictOf(lines: readonly Line[], hasFaults = false): Promise<str
       reply,
       sent: 2 * i,
       received: 2 * i + 1,
+      receivedMs: 1000 * i,
     };
   });
   const oracle = new Oracle(referenceEndpoint());
-  return oracle.check({ round: ROUND, hasFaults, requests }).finally(() => oracle.close());
+  return oracle.check({ round: ROUND, hasFaults, requests }, allowed).finally(() => oracle.close());
 }
 
-const ALLOWED: Record<string, readonly Line[]> = {
+/** For each exception, a history that the checker accepts only because of it. */
+const EXCEPTIONAL: Partial<Record<Exception, readonly Line[]>> = {
+  [EXCEPTION.sequenceOrder]: storesDraw(EXCEPTION.sequenceOrder),
+  [EXCEPTION.clockOrder]: storesDraw(EXCEPTION.clockOrder),
+  [EXCEPTION.skippedRows]: [begin(0), skips(0, 'skip', 1, 1), skips(1, 'skip', 1), commit(0)],
+  [EXCEPTION.lockFailures]: [insert(0, 2, '55P03')],
+  [EXCEPTION.missingNames]: [begin(0), missesTable(0), CREATES_TABLE, insert(0, 2), commit(0)],
+  [EXCEPTION.definitions]: [
+    begin(0),
+    sees(0, 1),
+    [1, write('REVOKE ALL ON t FROM PUBLIC'), 'REVOKE'],
+    insert(0, 2, '42501'),
+  ],
+  [EXCEPTION.pastReads]: refreshSkew(3, '', ' ISOLATION LEVEL SERIALIZABLE'),
+  [EXCEPTION.concurrentRefresh]: refreshSkew(0, CONCURRENTLY),
+  [EXCEPTION.rowCounts]: afterNewRow(
+    [0, write('UPDATE t SET id = id WHERE id = 2'), 'UPDATE 1'],
+    commit(0, '40001'),
+  ),
+  [EXCEPTION.unawaitedLocks]: afterNewRow(insert(0, 2), commit(0, '23505')),
+};
+
+const ACCEPTED: Record<string, readonly Line[]> = {
+  'a now() that precedes a commit which its block does not see': afterNewRow(
+    showsTime(0, 1),
+    commit(0),
+  ),
+  'a reader that keeps its snapshot after an advisory lock': [
+    begin(0),
+    sees(0, 1),
+    ...PREVIOUS_HOLDER,
+    locks(0),
+    sees(0, 1),
+    commit(0),
+  ],
   'an order that differs from the order of the commits': [
     begin(0),
     sees(0, 1),
@@ -81,12 +180,6 @@ const ALLOWED: Record<string, readonly Line[]> = {
     insert(0, 2),
     commit(0),
     sees(2, 1, 2, 3),
-  ],
-  'a skipped row that another transaction has locked': [
-    begin(0),
-    skips(0, 'skip', 1, 1),
-    skips(1, 'skip', 1),
-    commit(0),
   ],
   'a claim that misses a row that was enqueued meanwhile': [
     begin(0),
@@ -99,6 +192,45 @@ const ALLOWED: Record<string, readonly Line[]> = {
 };
 
 const FORBIDDEN: Record<string, readonly Line[]> = {
+  'write skew with a refresh': refreshSkew(0),
+  'write skew with a concurrent refresh at SERIALIZABLE': refreshSkew(
+    0,
+    CONCURRENTLY,
+    ' ISOLATION LEVEL SERIALIZABLE',
+  ),
+  'a concurrent refresh that lacks an acknowledged commit': [
+    insert(1, 2),
+    refresh(0, CONCURRENTLY),
+    seesView(2, 1),
+  ],
+  'a refresh that replaces a newer snapshot': [
+    begin(0),
+    refresh(0, CONCURRENTLY),
+    insert(1, 2),
+    refresh(1, CONCURRENTLY),
+    seesView(1, 1, 2),
+    commit(0),
+    seesView(2, 1),
+  ],
+  'an outdated read beside a concurrent refresh': refreshSkew(0, CONCURRENTLY).toSpliced(
+    1,
+    0,
+    sees(0, 1),
+  ),
+  'a now() that is later than the snapshot': afterNewRow(showsTime(0, 3), commit(0)),
+  'a copy that lacks the commit of the previous holder of its advisory lock': [
+    begin(0),
+    ...PREVIOUS_HOLDER,
+    locks(0),
+    refresh(0, CONCURRENTLY),
+    commit(0),
+    seesView(2, 1),
+  ],
+  'a missing table that an earlier transaction has created': [CREATES_TABLE, missesTable(0)],
+  'a key violation at a commit that no state explains': afterNewRow(
+    insert(0, 3),
+    commit(0, '23505'),
+  ),
   'a stale read': [insert(0, 2), sees(1, 1)],
   'write skew': [
     begin(0),
@@ -145,12 +277,19 @@ const FORBIDDEN: Record<string, readonly Line[]> = {
 };
 
 describe('the SQL checker', () => {
-  it.each(Object.entries(ALLOWED))('accepts %s', async (_name, lines) => {
+  it.each(Object.entries(ACCEPTED))('accepts %s', async (_name, lines) => {
     expect(await verdictOf(lines)).toBeUndefined();
   });
 
   it.each(Object.entries(FORBIDDEN))('rejects %s', async (_name, lines) => {
     expect(await verdictOf(lines)).toContain('no serial order');
+  });
+
+  it.each([...ALLOWED])('needs its exception, and no other, for: %s', async (exception) => {
+    const lines = EXCEPTIONAL[exception] ?? [];
+    const others = new Set([...ALLOWED].filter((each) => each !== exception));
+    expect(await verdictOf(lines, false, new Set([exception]))).toBeUndefined();
+    expect(await verdictOf(lines, false, others)).toBeDefined();
   });
 
   it('lets an unknown outcome take effect late or never, but not be undone', async () => {
@@ -248,12 +387,16 @@ describe('the SQL checker', () => {
         const all = [...(pass % 2 === 1 ? changes : []), ...unsuccessful];
         const dice = new Dice(random);
         for (const [name, draw] of all) {
-          const statements = [control('BEGIN'), ...[draw(dice)].flat(), control('COMMIT')];
+          const move = [draw(dice)].flat();
+          const statements = move[0]?.isAlone
+            ? move
+            : [control('BEGIN'), ...move, control('COMMIT')];
           const replies: Reply[] = [];
-          for (const { sql } of statements)
-            replies.push(await oracle.query(0, withLiterals(sql.replace('{last}', '1'))));
-          if (replies.every(isSuccess) && replies.at(-1)?.responses[0]?.tag === 'COMMIT')
-            unsuccessful.delete(name);
+          for (const each of statements)
+            replies.push(
+              await oracle.query(0, withLiterals(each.sql.replace('{last}', '1')), [each]),
+            );
+          if (replies.every(isSuccess)) unsuccessful.delete(name);
         }
       }
       oracle.close();
