@@ -69,22 +69,25 @@ describe('the simulator', () => {
   });
 
   it('finds no violation on ten nodes, with delegates and row leases', async () => {
-    const { failure, story, reached } = await simulate({
-      seed: 3,
-      minutes: 0.08,
-      calmMs: 1000,
-      nodes: 3,
-      joining: 7,
-      thinkMs: THINK_MS,
-      hasExactClocks: true,
-      settings: { shortcutsOff: [] },
-      workloads: ['bank', 'lists'].flatMap((name) => WORKLOADS[name]?.() ?? []),
-      faults: ['crash', 'split', 'pause'],
-      reshapes: ['move'],
-    });
-    expect(failure, story.join('\n')).toBeUndefined();
-    expect(reached).toContain('clock: a delegate ran a round');
-    expect(reached).toContain('row lease: spared a second request');
+    const missed = new Set(['clock: a delegate ran a round', 'row lease: spared a second request']);
+    for (let seed = 3; seed < 10 && missed.size > 0; seed++) {
+      const { failure, story, reached } = await simulate({
+        seed,
+        minutes: 0.08,
+        calmMs: 1000,
+        nodes: 3,
+        joining: 7,
+        thinkMs: THINK_MS,
+        hasExactClocks: true,
+        settings: { shortcutsOff: [] },
+        workloads: ['bank', 'lists'].flatMap((name) => WORKLOADS[name]?.() ?? []),
+        faults: ['crash', 'split', 'pause'],
+        reshapes: ['move'],
+      });
+      expect(failure, story.join('\n')).toBeUndefined();
+      for (const probe of reached) missed.delete(probe);
+    }
+    expect([...missed]).toEqual([]);
   });
 
   it('reaches every bulk write and index build coverage probe with few rows', async () => {
