@@ -20,6 +20,8 @@ export interface RelColumn {
   readonly id: ColumnId;
   readonly name: string;
   readonly type: SqlType;
+  /** For a query's output that selects the same column as an earlier output, that output. Only the binder reads it. */
+  readonly copyOf?: ColumnId;
 }
 
 export type Rel =

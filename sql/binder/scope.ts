@@ -22,6 +22,7 @@ import { resolveFunction } from '../functions/scalar-functions.ts';
 import { must } from '../../base/assert.ts';
 import { isSystemUser } from '../parser/ast/column-names.ts';
 import { columnScalar } from './bind-context.ts';
+import type { Place } from './value-keys.ts';
 import type { KnownTables } from './missing-name.ts';
 import { missingColumn, missingTable } from './missing-name.ts';
 import type { QueryNotes } from './queries/query-notes.ts';
@@ -115,7 +116,7 @@ export interface GroupingCall {
 export interface SetCalls {
   /** The text position of every call, including duplicates. */
   readonly positions: readonly number[];
-  add(call: SetCallRel, position: number): Scalar;
+  add(binder: Place, call: SetCallRel, position: number): Scalar;
   isIn(scalar: Scalar): boolean;
 }
 
@@ -123,7 +124,7 @@ export type WindowCallParts = Pick<WindowCallRel, 'fn' | 'args' | 'filter'>;
 
 /** Collects the window function calls of a query level (queries/windows.ts). */
 export interface WindowCalls {
-  add(ctx: BindContext, parts: WindowCallParts, over: Window, position: number): Scalar;
+  add(binder: Place, parts: WindowCallParts, over: Window, position: number): Scalar;
   /** Returns the text position of a call whose result is one of `columns`. */
   positionOf(columns: ReadonlySet<ColumnId>): number | undefined;
 }

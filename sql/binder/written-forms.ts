@@ -4,8 +4,8 @@
  * if the function is inlined with the same argument for both.
  *
  * The result of each substitution therefore carries a `WrittenForm`, and **the clauses of a query compare expressions
- * only by `writtenKey`**. Later passes ignore the form. They may substitute freely, because each grouping key is a
- * column of its own by then.
+ * by `writtenKey`**. Equal values count only where the query would otherwise be refused (value-keys.ts). Later passes
+ * ignore the form. They may substitute freely, because each grouping key is a column of its own by then.
  */
 import { must } from '../../base/assert.ts';
 import type { WrittenForm, WrittenScalar } from '../algebra/scalar-key.ts';
@@ -29,6 +29,12 @@ function formOf(scalar: WrittenScalar): Form | undefined {
 
 export function isSubstituted(scalar: Scalar): boolean {
   return formOf(scalar) !== undefined;
+}
+
+/** Returns the substituted expression, as if the user had written it. */
+export function withoutForm(scalar: WrittenScalar): Scalar {
+  const { written: _, ...value } = scalar;
+  return value;
 }
 
 /** Records that `value` stands for an operation on `operands`, such as a call. `head` identifies the operation. */

@@ -3,6 +3,7 @@ import { must } from '../../../base/assert.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import type { AggregateCallRel, SortKeyRel, WindowCallRel } from '../../algebra/rel.ts';
 import { callDetail, writtenKey } from '../../algebra/scalar-key.ts';
+import { copiesIn, valueKey } from '../value-keys.ts';
 import { columnsIn, isVolatile, scalarsOfCall } from '../../algebra/walk.ts';
 import { undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -408,7 +409,12 @@ function registerAggregate(
   parts: Omit<AggregateCallRel, 'column'>,
 ): Scalar {
   const collector = collectorOf(binder, scalarsOfCall(parts), position);
-  const key = `${callDetail(parts)}|${scalarsOfCall(parts).map(writtenKey).join()}`;
+  const copies = copiesIn(binder);
+  // Only direct arguments are evaluated after grouping, where equal values can differ.
+  const keys = scalarsOfCall(parts).map((part) =>
+    parts.direct?.includes(part) === true ? writtenKey(part) : valueKey(part, copies),
+  );
+  const key = `${callDetail(parts)}|${keys.join()}`;
   const type = withCollationOf(binder.ctx, parts.aggregate.resultType, parts.args);
   const column = binder.ctx.newColumn(name, type);
   // Volatile calls are evaluated separately, except that a sort key reuses the identical call in the select list.
@@ -441,7 +447,7 @@ export function collectorOf(
 }
 
 function checkDistinctOrder(
-  { ctx }: ExprBinder,
+  { ctx, scope }: ExprBinder,
   call: FunctionCall,
   args: readonly Placed[],
   orderBy: readonly SortKeyRel[],
@@ -449,9 +455,10 @@ function checkDistinctOrder(
   if (!call.isDistinct) return;
   for (const { scalar, position } of args) requireComparable(ctx, scalar.type, position);
   // Compare with the arguments as written, before coercion to the aggregate's parameter types.
-  const keys = new Set(args.map(({ scalar }) => writtenKey(scalar)));
+  const copies = copiesIn({ ctx, scope });
+  const keys = new Set(args.map(({ scalar }) => valueKey(scalar, copies)));
   const at = orderBy.findIndex(({ expr }) => {
-    return !keys.has(writtenKey(isImplicitCollate(expr) ? expr.operand : expr));
+    return !keys.has(valueKey(isImplicitCollate(expr) ? expr.operand : expr, copies));
   });
   if (at < 0) return;
   throw ctx.error(

@@ -7,7 +7,7 @@ import type { SetCalls } from '../scope.ts';
 import { must } from '../../../base/assert.ts';
 import type { Rel, SetCallRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { writtenKey } from '../../algebra/scalar-key.ts';
+import { type Copies, type Place, copiesAmong, operandsKey, valueKey } from '../value-keys.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, hasSideEffects, isVolatile, someScalar, usesAny } from '../../algebra/walk.ts';
 import { isPopulateRecord } from '../../functions/json/json-records.ts';
@@ -26,6 +26,10 @@ import { collatedSetCall } from '../expressions/collations.ts';
 
 const HINT = 'You might be able to move the set-returning function into a LATERAL FROM item.';
 
+function isRepeatable({ fn, args }: SetCallRel): boolean {
+  return fn.routine?.volatility !== 'volatile' && !args.some(isVolatile);
+}
+
 /** Collects the set-returning calls of one query level. */
 export class SetCallCollector implements SetCalls {
   #calls: readonly SetCallRel[] = [];
@@ -38,16 +42,11 @@ export class SetCallCollector implements SetCalls {
     return this.#calls;
   }
 
-  add(call: SetCallRel, position: number): Scalar {
+  add(binder: Place, call: SetCallRel, position: number): Scalar {
     this.positions.push(position);
-    const key = `${call.fn.name} ${call.args.map(writtenKey).join()}`;
+    const key = `${call.fn.name} ${operandsKey(binder, call.args)}`;
     const known = this.#byKey.get(key);
-    if (
-      known !== undefined &&
-      known.fn.routine?.volatility !== 'volatile' &&
-      !known.args.some(isVolatile)
-    )
-      return columnScalar(known.column);
+    if (known !== undefined && isRepeatable(known)) return columnScalar(known.column);
     this.#byKey.set(key, call);
     this.#calls = [...this.#calls, call];
     return columnScalar(call.column);
@@ -127,6 +126,22 @@ export class SetCallCollector implements SetCalls {
     );
   }
 
+  /** Returns the calls that have the same result as another one, except for those that `below` has computed. */
+  copies(below: Rel, input: Copies): Copies {
+    const done = outputIds(below);
+    return copiesAmong(
+      this.#calls
+        .filter(
+          (call) =>
+            !done.has(call.column.id) && !this.#shared.has(call.column.id) && isRepeatable(call),
+        )
+        .map(({ column, fn, args }) => [
+          column.id,
+          `${fn.name} ${args.map((arg) => valueKey(arg, input)).join()}`,
+        ]),
+    );
+  }
+
   /** Adds `project set` nodes on top of `rel` for the calls that `exprs` need and that `rel` does not yet compute. */
   expand(rel: Rel, exprs: readonly Scalar[]): Rel {
     const given = new Set(outputIds(rel));
@@ -198,13 +213,14 @@ export function singleRowCall(ctx: BindContext, name: string, value: Scalar): Se
 }
 
 export function addSetCall(
-  { ctx, scope }: ExprBinder,
+  binder: ExprBinder,
   { name, position }: FunctionCall,
   fn: SetCallRel['fn'],
   args: readonly Scalar[],
 ): Scalar {
+  const { ctx, scope } = binder;
   if (scope.setCalls === undefined) throw misplaced(ctx, scope.clause, position);
-  return scope.setCalls.add(collatedSetCall(ctx, name, fn, args), position);
+  return scope.setCalls.add(binder, collatedSetCall(ctx, name, fn, args), position);
 }
 
 /** Binds conditionally evaluated operands, such as those of CASE, and rejects set-returning calls in them. */

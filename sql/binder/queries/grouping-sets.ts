@@ -56,16 +56,17 @@ export function hasGroupingSets(groupBy: GroupBy | undefined): boolean {
  * The returned function takes a grouping expression and the item that it names, if any, and returns the key. It gives
  * each item that must be distinct a written form of its own, in `items`.
  */
-export function separateGroups<
-  Item extends { readonly expr: Scalar; readonly unseparated?: Scalar },
->(groupBy: GroupBy, items: Item[]): (group: Scalar, item: Item | undefined) => Scalar {
+export function separateGroups<Item extends { readonly expr: Scalar }>(
+  groupBy: GroupBy,
+  items: Item[],
+): (group: Scalar, item: Item | undefined) => Scalar {
   if (!hasGroupingSets(groupBy)) return (group) => group;
   const keys = items.map(({ expr }) => writtenKey(expr));
   const owners = new Map<string, number>();
   const separate = (at: number): Scalar => {
     const item = must(items[at]);
     const expr = writtenAsName(item.expr, `item ${at + 1}`);
-    items[at] = { ...item, expr, unseparated: item.unseparated ?? item.expr };
+    items[at] = { ...item, expr };
     return expr;
   };
   return (group, named) => {

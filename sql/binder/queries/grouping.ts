@@ -9,10 +9,19 @@ import type {
   AggregateRel,
   ProjectItem,
   Rel,
+  RelColumn,
   SetMark,
 } from '../../algebra/rel.ts';
 import { writtenKey } from '../../algebra/scalar-key.ts';
-import { freeColumns, rewriteScalar, someInRel, someScalar } from '../../algebra/walk.ts';
+import {
+  columnsIn,
+  freeColumns,
+  isVolatile,
+  rewriteScalar,
+  someInRel,
+  someScalar,
+} from '../../algebra/walk.ts';
+import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { INT4 } from '../../types/sql-type.ts';
 import type { BindContext } from '../bind-context.ts';
@@ -29,8 +38,10 @@ import {
   isSubstituted,
   isWrittenConstant,
   rewriteWritten,
+  withoutForm,
   withoutRelabel,
 } from '../written-forms.ts';
+import { type Copies, copiesAmong, copiesIn, valueKey } from '../value-keys.ts';
 
 const DIRECT = 'Direct arguments of an ordered-set aggregate must use only grouped columns.';
 
@@ -47,6 +58,8 @@ export interface Grouped {
    * the second 2 in `SELECT 2, round(x, 2) ... GROUP BY ROLLUP (1)` never becomes NULL.
    */
   whole(scalar: Scalar, position: number): Scalar;
+  /** Returns the grouping columns that are equal to another one in every set. */
+  copies(): Copies;
 }
 
 export function groupRows(
@@ -89,8 +102,21 @@ export function groupRows(
     isGrouped.add(column.id);
   };
   parts.sets.flat().forEach(group);
-  const inAll = [...groups].flatMap(([key, { expr }]) => {
-    return isWrittenColumn(expr) && keysOfSets.every((set) => set.has(key)) ? [expr.id] : [];
+  const copies = copiesIn({ ctx, scope });
+  const originalOf = (id: ColumnId): ColumnId => copies.get(id) ?? id;
+  const written = [...new Set(parts.sets.flat())];
+  const equalKeys = (scalar: Scalar): Scalar[] => {
+    const key = valueKey(scalar, copies);
+    return written.filter((expr) => valueKey(expr, copies) === key);
+  };
+  const keysOfColumn = (id: ColumnId): Scalar[] =>
+    written.filter((expr) => expr.kind === 'column' && originalOf(expr.id) === originalOf(id));
+  const setsWith = (keys: readonly Scalar[]): Set<string>[] =>
+    keysOfSets.filter((set) => keys.some((expr) => set.has(keyOf(expr))));
+  const inAll = written.flatMap((expr) => {
+    const isInAll =
+      expr.kind === 'column' && setsWith(keysOfColumn(expr.id)).length === keysOfSets.length;
+    return isInAll ? [expr.id] : [];
   });
   // Some columns that depend on the primary key cannot simply be added to the groups. Equal keys do not imply equal
   // values in an inheritance tree, and the values may have no equality operator. Such a column takes its value from the
@@ -111,25 +137,26 @@ export function groupRows(
     return column !== undefined;
   };
   const marks = collector.groupings.map((call): SetMark => {
-    return { column: call.column, values: groupingValues(ctx, call, keyOf, keysOfSets) };
+    const keysOf = (arg: Scalar): string[] =>
+      (groups.has(keyOf(arg)) ? [arg] : equalKeys(arg)).map(keyOf);
+    return { column: call.column, values: groupingValues(ctx, call, keysOf, keysOfSets) };
   });
-  const sets = {
-    members: keysOfSets.map((set) => [...groups.keys()].map((key) => set.has(key))),
-    marks: [{ column: ctx.newColumn('set', INT4), values: [...keysOfSets.keys()] }, ...marks],
-  };
+  const setNumber = { column: ctx.newColumn('set', INT4), values: [...keysOfSets.keys()] };
   const aggregates = new Set([...collector.calls, ...marks].map((call) => call.column.id));
 
-  const above = (scalar: Scalar, position: number, detail?: string): Scalar =>
+  const asWritten = (scalar: Scalar, position: number, detail?: string): Scalar =>
     rewriteScalar(
       scalar,
       (part) => {
         const known = asPart.get(keyOf(part));
         if (known !== undefined) return columnScalar(known.column);
-        const rebound = rewriteWritten(binder, part, (operand) => above(operand, position, detail));
+        const rebound = rewriteWritten(binder, part, (operand) =>
+          asWritten(operand, position, detail),
+        );
         if (rebound !== undefined) return rebound;
         if (part.kind !== 'column') return undefined;
         const value = unmerged(part, merged);
-        if (value !== part) return above(value, part.position, detail);
+        if (value !== part) return asWritten(value, part.position, detail);
         if (aggregates.has(part.id) || !local.has(part.id) || carry(part.id)) {
           return undefined;
         }
@@ -139,6 +166,45 @@ export function groupRows(
         for (const id of freeColumns(query)) {
           if (!local.has(id) || isGrouped.has(id) || carry(id)) continue;
           throw ungroupedInside(ctx, scope, id, positionIn(query, id) ?? position);
+        }
+        return query;
+      },
+    );
+  /** Adds a key to each set that has one of these equal keys. The groups stay the same. */
+  const repeated = (keys: readonly Scalar[], column: RelColumn): Scalar => {
+    const key = `repeated ${column.id}`;
+    groups.set(key, { column, expr: comparedBy(ctx, must(keys[0])) });
+    for (const set of setsWith(keys)) set.add(key);
+    isGrouped.add(column.id);
+    return columnScalar(column);
+  };
+  /** A part that is not grouped as written can only mean a key with the same value, and is NULL where that key is. */
+  const above = (scalar: Scalar, position: number, detail?: string): Scalar =>
+    rewriteScalar(
+      scalar,
+      (part) => {
+        try {
+          return asWritten(part, position, detail);
+        } catch (error) {
+          if (!(error instanceof SqlError) || error.code !== SQLSTATE.GROUPING_ERROR) throw error;
+          const keys = columnsIn(part).size === 0 ? [] : equalKeys(part);
+          if (keys.length > 0) {
+            const { column } = must(groups.get(keyOf(must(keys[0]))));
+            if (keys.length === 1 || isVolatile(part)) return columnScalar(column);
+            return repeated(keys, ctx.newColumn('group', column.type));
+          }
+          if (isSubstituted(part)) return above(withoutForm(part), position, detail);
+          if (part.kind === 'column') throw error;
+          return undefined;
+        }
+      },
+      (query) => {
+        for (const id of freeColumns(query)) {
+          if (!local.has(id) || isGrouped.has(id) || carry(id)) continue;
+          const keys = keysOfColumn(id);
+          if (keys.length === 0)
+            throw ungroupedInside(ctx, scope, id, positionIn(query, id) ?? position);
+          repeated(keys, { id, name: 'group', type: must(keys[0]).type });
         }
         return query;
       },
@@ -161,9 +227,24 @@ export function groupRows(
     input,
     calls: [...calls, ...firstValues.values()],
     groupBy: [...groups.values()],
-    sets: keysOfSets.length > 1 || marks.length > 0 ? sets : undefined,
+    sets:
+      keysOfSets.length > 1 || marks.length > 0
+        ? {
+            members: keysOfSets.map((set) => [...groups.keys()].map((key) => set.has(key))),
+            marks: [setNumber, ...marks],
+          }
+        : undefined,
   });
-  return { rel, above, whole };
+  const equalColumns = (): Copies =>
+    copiesAmong(
+      [...groups]
+        .filter(([, { expr }]) => !isVolatile(expr))
+        .map(([key, { column, expr }]) => {
+          const isMember = keysOfSets.map((set) => set.has(key));
+          return [column.id, `${valueKey(expr, copies)} ${isMember.join()}`];
+        }),
+    );
+  return { rel, above, whole, copies: equalColumns };
 }
 
 /** Replaces the given columns of JOIN USING by their expressions, for which they stand in GROUP BY. */
@@ -208,17 +289,20 @@ function firstValueOf(scalar: ColumnScalar): AggregateCallRel {
 function groupingValues(
   ctx: BindContext,
   { args }: GroupingCall,
-  keyOf: (scalar: Scalar) => string,
+  keysOf: (scalar: Scalar) => readonly string[],
   sets: readonly ReadonlySet<string>[],
 ): number[] {
-  const keys = args.map(({ scalar, position }) => {
-    const key = keyOf(scalar);
-    if (sets.some((set) => set.has(key))) return key;
+  const members = args.map(({ scalar, position }) => {
+    const keys = keysOf(scalar);
+    const isMember = sets.map((set) => keys.some((key) => set.has(key)));
+    if (isMember.includes(true)) return isMember;
     const message =
       'arguments to GROUPING must be grouping expressions of the associated query level';
     throw ctx.error(SQLSTATE.GROUPING_ERROR, message, position);
   });
-  return sets.map((set) => keys.reduce((bits, key) => bits * 2 + (set.has(key) ? 0 : 1), 0));
+  return sets.map((_, i) =>
+    members.reduce((bits, isMember) => bits * 2 + (isMember[i] ? 0 : 1), 0),
+  );
 }
 
 /** Yields the columns that are functionally dependent on a grouped primary key (PostgreSQL manual, section 7.2.3). */

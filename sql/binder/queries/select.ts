@@ -27,6 +27,7 @@ import { bindFields, fieldAt } from '../expressions/rows.ts';
 import type { ScopeColumn } from '../scope.ts';
 import { AggregateCollector, Scope, isNamed } from '../scope.ts';
 import { isPopulateRecord } from '../../functions/json/json-records.ts';
+import { type Copies, copiesAmong, copiesIn, valueKey } from '../value-keys.ts';
 import { SetCallCollector } from '../calls/set-calls.ts';
 import { startOf } from '../start-of.ts';
 import { WINDOW_DEFINITION, WindowCollector } from './windows.ts';
@@ -48,8 +49,6 @@ interface Item {
   readonly expr: Scalar;
   readonly position: number;
   readonly source: ScopeColumn | undefined;
-  /** The expression before `separateGroups` made it distinct from an equal item. */
-  readonly unseparated?: Scalar;
 }
 
 export interface BoundSelect {
@@ -90,6 +89,8 @@ class SelectBinder {
   readonly #collector = new AggregateCollector();
   readonly #setCalls = new SetCallCollector();
   readonly #windowCalls: WindowCollector;
+  /** The equal columns of `#rel`. */
+  #copies: Copies;
   #rel: Rel;
 
   constructor(ctx: BindContext, select: Select, outer: Scope, clauses: SelectClauses) {
@@ -107,6 +108,7 @@ class SelectBinder {
     const { tables, columns } = this.#from;
     this.#scope = new Scope({ parent: outer, tables, columns });
     this.#rel = this.#from.rel;
+    this.#copies = copiesIn({ ctx, scope: this.#scope });
   }
 
   bind(): BoundSelect {
@@ -167,6 +169,12 @@ class SelectBinder {
       // HAVING without GROUP BY or aggregates filters a single empty row, so the input is not read.
       const isAlone = this.#select.groupBy === undefined && !hasCalls;
       this.#rel = isAlone ? { kind: 'values', columns: [], rows: [[]] } : grouped.rel();
+      const equal = grouped.copies();
+      this.#copies = new Map([
+        ...equal,
+        ...windows.copies(equal),
+        ...this.#setCalls.copies(input, equal),
+      ]);
     }
     if (filter !== undefined) {
       this.#rel = { kind: 'filter', input: this.#rel, condition: filter.scalar };
@@ -362,7 +370,7 @@ class SelectBinder {
     const found = items.filter((item) => item.name === name);
     const [first] = found;
     if (first === undefined) return undefined;
-    const keys = new Set(found.map(({ expr, unseparated = expr }) => writtenKey(unseparated)));
+    const keys = new Set(found.map(({ expr }) => valueKey(expr, this.#copies)));
     if (keys.size === 1) return first;
     const message = `${clause} "${name}" is ambiguous`;
     throw this.#ctx.error(SQLSTATE.AMBIGUOUS_COLUMN, message, position);
@@ -392,7 +400,7 @@ class SelectBinder {
       !ordering.some((expr) => this.#setCalls.isIn(expr));
     if (!isLate) this.#rel = this.#setCalls.expand(this.#rel, [...ordering, ...exprs]);
     const unused = new Set(outputIds(this.#rel));
-    const projected = items.map((item) => this.#projected(item, unused));
+    const projected = this.#withCopies(items.map((item) => this.#projected(item, unused)));
     const columns = projected.map(({ column }) => column);
     const sources = items.map((item) => item.source);
     const positions = items.map((item) => item.position);
@@ -451,6 +459,19 @@ class SelectBinder {
         ? { id: expr.id, name, type }
         : this.#ctx.newColumn(name, type);
     return { column, expr };
+  }
+
+  /** Sets `copyOf` for each item that selects the same column as an earlier one. */
+  #withCopies(items: readonly ProjectItem[]): ProjectItem[] {
+    const copies = copiesAmong(
+      items.flatMap(({ column, expr }) =>
+        expr.kind === 'column' ? [[column.id, `${this.#copies.get(expr.id) ?? expr.id}`]] : [],
+      ),
+    );
+    return items.map((item) => {
+      const copyOf = copies.get(item.column.id);
+      return copyOf === undefined ? item : { ...item, column: { ...item.column, copyOf } };
+    });
   }
 
   /**
@@ -522,7 +543,10 @@ class SelectBinder {
     const byKey = new Map(items.map((item) => [writtenKey(item.expr), item.column]));
     return keys.map((key, i) => {
       const { expr } = key;
-      const column = byKey.get(writtenKey(isImplicitCollate(expr) ? expr.operand : expr));
+      const value = isImplicitCollate(expr) ? expr.operand : expr;
+      const isEqual = (item: ProjectItem): boolean =>
+        valueKey(item.expr, this.#copies) === valueKey(value, this.#copies);
+      const column = byKey.get(writtenKey(value)) ?? items.find(isEqual)?.column;
       if (column !== undefined) return { ...key, expr: sortedBy(this.#ctx, columnScalar(column)) };
       throw this.#ctx.error(
         SQLSTATE.INVALID_COLUMN_REFERENCE,
@@ -533,10 +557,10 @@ class SelectBinder {
   }
 
   #checkDistinctOn(on: readonly Scalar[], keys: readonly SortKeyRel[]): void {
-    const wanted = new Set(on.map(writtenKey));
+    const wanted = new Set(on.map((expr) => valueKey(expr, this.#copies)));
     const leading = keys.slice(0, wanted.size);
     const at = leading.findIndex(({ expr }) => {
-      return !wanted.has(writtenKey(isImplicitCollate(expr) ? expr.operand : expr));
+      return !wanted.has(valueKey(isImplicitCollate(expr) ? expr.operand : expr, this.#copies));
     });
     if (at < 0) return;
     const { distinct } = this.#select;

@@ -41,6 +41,7 @@ import { displayName } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
 import { resolveUnknownAsText, tryCoerce } from '../expressions/coerce.ts';
+import { type Copies, type Place, copiesAmong, operandsKey, valueKey } from '../value-keys.ts';
 import type { ExprBinder } from '../expressions/expr-binder.ts';
 import { bindSortItem, requireComparable } from '../expressions/expr-binder.ts';
 import { onlyWhere } from '../expressions/predicates.ts';
@@ -100,11 +101,12 @@ export class WindowCollector implements WindowCalls {
     this.#isSelectListBound = true;
   }
 
-  add(ctx: BindContext, parts: WindowCallParts, over: Window, position: number): Scalar {
+  add(binder: Place, parts: WindowCallParts, over: Window, position: number): Scalar {
+    const { ctx } = binder;
     const written = this.#find(ctx, over);
     const detail = windowCallDetail({ ...parts, frame: DEFAULT_FRAME });
     const operands = scalarsOfWindowCall({ ...parts, frame: DEFAULT_FRAME });
-    const key = `${this.#written.indexOf(written)} ${detail} ${operands.map(writtenKey).join()}`;
+    const key = `${this.#written.indexOf(written)} ${detail} ${operandsKey(binder, operands)}`;
     const isShared = this.#isSelectListBound || !operands.some(isVolatile);
     let column = isShared ? this.#columns.get(key) : undefined;
     if (column === undefined) {
@@ -286,6 +288,20 @@ export class BoundWindows {
     }));
   }
 
+  /** Returns the calls that have the same result as another one, given the equal columns of their input. */
+  copies(input: Copies): Copies {
+    return copiesAmong(
+      this.#windows.flatMap(({ calls, frame }, i) =>
+        calls.flatMap((call) => {
+          const operands = scalarsOfWindowCall({ ...call, frame });
+          if (operands.some(isVolatile)) return [];
+          const keys = operands.map((operand) => valueKey(operand, input));
+          return [[call.column.id, `${i} ${windowCallDetail({ ...call, frame })} ${keys.join()}`]];
+        }),
+      ),
+    );
+  }
+
   /**
    * Adds the window nodes on top of `rel`. `ranked` holds the query's ORDER BY, GROUP BY and DISTINCT keys. Windows
    * that share those keys are computed last.
@@ -423,7 +439,7 @@ export function bindWindowCall(
     throw ctx.error(SQLSTATE.WINDOWING_ERROR, message, nested);
   }
   if (scope.windows === undefined) throw misplaced(ctx, scope.clause, position);
-  return scope.windows.add(ctx, { fn, args, filter }, over, position);
+  return scope.windows.add({ ctx, scope }, { fn, args, filter }, over, position);
 }
 
 function misplaced(ctx: BindContext, clause: string, position: number): Error {
