@@ -34,22 +34,22 @@ function query(d: Dice, into = ''): string {
 }
 
 /** Stores a value, usually in a source. */
-function store(d: Dice, value: string): Statement {
+function store(d: Dice, value: string, target = source(d)): Statement {
   return write(
     d.pick(
-      `INSERT INTO ${source(d)} VALUES ({${d.fresh()}}, ${value})`,
-      `UPDATE ${source(d)} SET n = n + 1 + ${value} WHERE id = ${d.value(1, 2)}`,
-      `UPDATE ${source(d)} SET n = ${d.fresh()} + ${value} WHERE id = ${d.value(1, 2)}`,
+      `INSERT INTO ${target} VALUES ({${d.fresh()}}, ${value})`,
+      `UPDATE ${target} SET n = n + 1 + ${value} WHERE id = ${d.value(1, 2)}`,
+      `UPDATE ${target} SET n = ${d.fresh()} + ${value} WHERE id = ${d.value(1, 2)}`,
       `INSERT INTO log VALUES ({${d.fresh()}}, ${value})`,
     ),
   );
 }
 
 /** The value reaches the write through the client, or through a subquery. */
-function actOn(d: Dice, value: string): Statement | Statement[] {
+function actOn(d: Dice, value: string, target = source(d)): Statement | Statement[] {
   return d.chance(0.6)
-    ? [read(`SELECT ${value}`, UNPREPARED), store(d, '{last}')]
-    : { ...store(d, value), ...UNPREPARED };
+    ? [read(`SELECT ${value}`, UNPREPARED), store(d, '{last}', target)]
+    : { ...store(d, value, target), ...UNPREPARED };
 }
 
 function lookFor(name: string, value: string, ifMissing: string): Statement {
@@ -130,6 +130,10 @@ const COPYING: Record<string, Move> = {
 
 const ACTING: Record<string, Move> = {
   'act on a view': (d) => actOn(d, total(view(d))),
+  "act on a view's own source": (d) => {
+    const name = source(d);
+    return actOn(d, total(`${name}_sum`), name);
+  },
   'act on a swapped table': (d) => actOn(d, total('live')),
   'act on a copy': (d) => {
     const name = anyCopy(d);
@@ -195,6 +199,7 @@ export const COPIES: Theme = {
       ['refresh', 'refresh concurrently', 'commit in a procedure', 'commit in a DO block'],
       ['act on a view'],
     ],
+    [['refresh', 'refresh concurrently'], ["act on a view's own source"]],
   ],
   moves: {
     ...COPYING,
