@@ -7,7 +7,7 @@
  * DELETE that scans just its target, because that scan has passed each row before the row is written.
  *
  * The same view hides what routines, triggers and later statements write while a plan is open. Constraints, conflict
- * checks and volatile routines do not use it, and so see all writes.
+ * checks and volatile routines do not use it, and so see all rows that have been written.
  */
 import type { KvReads, SessionTxn, TableFence } from '../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';

@@ -25,10 +25,11 @@
  * All methods are synchronous.
  */
 import { must } from '../../../base/assert.ts';
+import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { CacheAllowance, PackedRows } from '../../../base/packed-rows.ts';
 import { packRows } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { KEY_MIN, spanContains } from '../../../base/span.ts';
+import { KEY_MIN, prefixSpan, spanContains } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, maxTimestamp, minTimestamp } from '../../../base/timestamp.ts';
 import type { MvccOptions, MvccWrite } from '../mvcc-types.ts';
@@ -230,6 +231,7 @@ export class RowPages {
     from: Timestamp,
     mayDropRows = false,
   ): CacheAllowance | undefined {
+    if (crossesIndexes(span)) return undefined;
     for (;;) {
       const next = this.#pages.endingAbove(span.start);
       if (next === undefined || next.start >= span.end) break;
@@ -286,6 +288,7 @@ export class RowPages {
   #absorbEmptyBefore(page: CachedPage): void {
     const before = page.rows.count === 0 ? this.#pages.endingFrom(page.start) : undefined;
     if (before?.end !== page.start || before.rows.count + before.changes.size > 0) return;
+    if (crossesIndexes({ start: before.start, end: page.end })) return;
     this.#remove(before);
     this.#remove(page);
     const from = maxTimestamp(before.from, page.from);
@@ -403,4 +406,11 @@ export class RowPages {
     this.#bytes -= page.bytes;
     page.annex = undefined;
   }
+}
+
+/** Readers decode a column for all rows of a page, so those must be entries of one index. */
+function crossesIndexes({ start, end }: Span): boolean {
+  const prefix = indexPrefixOf(start);
+  // A span that begins at a table's own prefix has the empty one.
+  return prefix !== undefined && (prefix.length === 0 || end > prefixSpan(prefix).end);
 }

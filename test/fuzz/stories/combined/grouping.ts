@@ -82,11 +82,13 @@ function groupingQuery(
     return isByPosition ? String(i + 1) : (keys[i] ?? '');
   });
   const key = (): string => dice.pick(keys.slice(0, 2));
+  // Where a parameter that is a key occurs in a larger expression, PostgreSQL 18 makes it NULL only if there are no rows.
+  const operand = (): string => key().replace(/^[pq]$/, 'count(*)');
   const number = (): string =>
     dice.pick([
       dice.pick(AGGREGATES),
       dice.pick(AGGREGATES),
-      `${key()} + #small`,
+      `${operand()} + #small`,
       `sum(count(*)) over (partition by ${key()})`,
     ]);
   const select = `select ${keys.join(', ')}, grouping(${dice.several(1, 3, () => dice.pick(keys)).join(', ')}), (${number()})::numeric, (${number()})::numeric`;
@@ -94,8 +96,8 @@ function groupingQuery(
     '',
     '',
     '',
-    ` having ${key()} is null`,
-    ` having ${key()} = #small`,
+    ` having ${operand()} is null`,
+    ` having ${operand()} = #small`,
     ` having grouping(${key()}) = 0`,
     ' having count(*) > #small',
   ]);

@@ -1,7 +1,8 @@
 /** Tests the cache of row pages: what it keeps from a scan, when it evicts, and its size limit. */
 import { describe, expect, it } from 'vitest';
 import { packRows, unpacked } from '../../../../base/packed-rows.ts';
-import type { Key, Span } from '../../../../base/span.ts';
+import { indexPrefix, tableSpan } from '../../../../base/kv/keyspace.ts';
+import { type Key, type Span, prefixSpan } from '../../../../base/span.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import { MemEngine } from '../../../../storage/engine/mem-engine.ts';
 import { ExtentEngine } from '../../../../storage/mvcc/extents/extent-engine.ts';
@@ -41,6 +42,17 @@ describe('row pages', () => {
     // Pages that are no longer read are eventually evicted in favor of those being read.
     for (let i = 0; i < 8; i++) scan(1000, 1080);
     expect(scan(1000, 1080)).toBe(8);
+  });
+
+  it('never cover two indexes, even while those are empty', () => {
+    const pages = new RowPages({ pageBytes: 10_000, pageRows: 10 });
+    const [first, second] = [prefixSpan(indexPrefix(200, 1)), prefixSpan(indexPrefix(200, 2))];
+    expect(pages.add({ start: first.start, end: second.end }, packRows([]), ts(1))).toBeUndefined();
+    expect(pages.add(tableSpan(200), packRows([]), ts(1))).toBeUndefined();
+    const middle = `${first.start}m` as Key;
+    for (const each of [{ ...first, end: middle }, { ...first, start: middle }, second])
+      pages.add(each, packRows([]), ts(1));
+    expect([pages.count, pages.from(first.start)?.end]).toEqual([2, first.end]);
   });
 
   it('charge attached data to the remaining budget, and drop it with their rows', () => {
