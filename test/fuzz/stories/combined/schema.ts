@@ -178,7 +178,8 @@ export class Schema {
     const partitioned = TABLES.filter(() => dice.chance(0.2));
     return [
       `do $$ begin create role ${ROLE}; exception when duplicate_object then null; end $$`,
-      'set jit = off',
+      // Numbers with thousands of digits take seconds to hash and to spill.
+      `set jit = off; set statement_timeout = '2min'`,
       ...this.#typesAndFunctions(),
       'create table log (what text)',
       `create table names (id int primary key, v ${a.name} ${a.isKey ? 'unique' : ''}); ` +
