@@ -12,6 +12,8 @@ import { PartitionedSides } from '../spill/partitioned-sides.ts';
 import { LEVELS_MAX } from '../spill/partitions.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { KeyMap, KeySet } from '../key-map.ts';
+import type { SortKey } from '../key-order.ts';
+import { SortOperator } from './sort-operator.ts';
 
 /** Returns the first input row for each key. */
 export class DistinctOperator implements Operator {
@@ -35,16 +37,25 @@ export class DistinctOperator implements Operator {
   *next(): Steps<Batch | undefined> {
     for (;;) {
       const batch = yield* this.#input.next();
-      if (batch === undefined) return yield* this.#spilled.next();
+      if (batch === undefined) return yield* this.nextSpilled(this.#spilled);
       const kept = yield* this.#yielder.filter(batch, (row) => {
         const key = this.#keyOf(row);
         if (this.#seen.has(key)) return false;
-        if (this.#spilled.spillIfFull(key, row, this.#budget, rowBytes(row))) return false;
-        this.#seen.add(key);
-        return true;
+        const fits = this.#spilled.tryKeep(this.#budget, rowBytes(row));
+        if (fits) this.#seen.add(key);
+        else this.#spilled.spill(key, this.toSpill(row));
+        return fits;
       });
       if (kept.length > 0) return kept;
     }
+  }
+
+  protected toSpill(row: Row): Row {
+    return row;
+  }
+
+  protected nextSpilled(spilled: Operator): Steps<Batch | undefined> {
+    return spilled.next();
   }
 
   close(): void {
@@ -52,6 +63,41 @@ export class DistinctOperator implements Operator {
     this.#spilled.close();
     this.#seen.clear();
     this.#budget.reset();
+  }
+}
+
+const BY_POSITION: SortKey = {
+  evaluate: (row) => row.at(-1) ?? null,
+  compare: (a, b) => Number(a) - Number(b),
+  isDescending: false,
+  isNullsFirst: false,
+};
+
+/** Returns the first input row for each key, in the order of the input. DISTINCT ON relies on that for its ORDER BY. */
+export class OrderedDistinctOperator extends DistinctOperator {
+  readonly #ports: ExecPorts;
+  #position = 0;
+  #sorted: Operator | undefined;
+
+  constructor(input: Operator, keyOf: (row: Row) => RowKey, ports: ExecPorts) {
+    super(input, keyOf, ports);
+    this.#ports = ports;
+  }
+
+  protected override toSpill(row: Row): Row {
+    return [...row, this.#position++];
+  }
+
+  /** Every spilled key first occurs after all keys in memory, so only the spilled rows need sorting. */
+  protected override *nextSpilled(spilled: Operator): Steps<Batch | undefined> {
+    if (this.#position === 0) return undefined;
+    this.#sorted ??= new SortOperator(spilled, [BY_POSITION], this.#ports);
+    return (yield* this.#sorted.next())?.map((row) => row.slice(0, -1));
+  }
+
+  override close(): void {
+    this.#sorted?.close();
+    super.close();
   }
 }
 

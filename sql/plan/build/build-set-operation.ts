@@ -12,7 +12,11 @@ import type {
 import { outputColumns } from '../../algebra/rel.ts';
 import { canRepeat, mayBeObservedRel } from '../../algebra/walk.ts';
 import { columnScalar } from '../../binder/bind-context.ts';
-import { DistinctOperator, SetOperator } from '../../exec/operators/hash-operators.ts';
+import {
+  DistinctOperator,
+  OrderedDistinctOperator,
+  SetOperator,
+} from '../../exec/operators/hash-operators.ts';
 import { appendBranches, mergeBranches } from '../branches.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
 import type { RowKeyOf } from '../../exec/row-keys.ts';
@@ -87,7 +91,10 @@ export function buildDistinct(builder: PlanBuilder, rel: DistinctRel, needs: Nee
       const [rows, key] = [input.open(frame), keyOf(frame)];
       if (method === 'adjacent') return withoutAdjacentDuplicates(rows, key, frame.execution);
       const hash = (some: Operator): Operator => new DistinctOperator(some, key, frame.execution);
-      return segmentKeys ? hashedInSegments(rows, segmentKeys, hash, frame) : hash(rows);
+      if (segmentKeys) return hashedInSegments(rows, segmentKeys, hash, frame);
+      return rel.on === undefined
+        ? hash(rows)
+        : new OrderedDistinctOperator(rows, key, frame.execution);
     },
   };
 }

@@ -12,7 +12,11 @@ import { Yielder, drain, visitRows } from '../../../sql/exec/operator.ts';
 import { AggregateOperator } from '../../../sql/exec/operators/aggregate-operator.ts';
 import { AlternativesIndex } from '../../../sql/exec/operators/alternatives-index.ts';
 import { GroupingSetsOperator } from '../../../sql/exec/operators/grouping-sets-operator.ts';
-import { DistinctOperator, SetOperator } from '../../../sql/exec/operators/hash-operators.ts';
+import {
+  DistinctOperator,
+  OrderedDistinctOperator,
+  SetOperator,
+} from '../../../sql/exec/operators/hash-operators.ts';
 import type { JoinKind } from '../../../sql/exec/operators/join-operators.ts';
 import { HashJoinOperator } from '../../../sql/exec/operators/hash-join.ts';
 import { LoopJoinOperator } from '../../../sql/exec/operators/loop-joins.ts';
@@ -97,6 +101,29 @@ function show(datum: Datum): string {
 }
 
 describe('with little memory', () => {
+  it('DISTINCT ON keeps the first row of each key, in the order of its input', async () => {
+    let spilled = 0;
+    await fc.assert(
+      fc.asyncProperty(rows, async (input) => {
+        const [found, , bytes] = await both(
+          (ports) =>
+            new OrderedDistinctOperator(
+              new RowsOperator(input),
+              (each) => keyOf([each[0] ?? null]),
+              ports,
+            ),
+        );
+        const firsts = input.filter(
+          ([key], i) => input.findIndex(([other]) => other === key) === i,
+        );
+        expect(found.map((each) => each.map(show))).toEqual(firsts.map((each) => each.map(show)));
+        spilled += bytes;
+      }),
+      { numRuns: scaledRuns(50) },
+    );
+    expect(spilled).toBeGreaterThan(0);
+  });
+
   it.each([Infinity, 0, 7, 60])(
     'a sort returns the same rows, with a limit of %d',
     async (limit) => {

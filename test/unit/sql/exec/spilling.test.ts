@@ -70,6 +70,10 @@ it.each([
       EXECUTE 'INSERT INTO log SELECT count(*) FROM n'; RETURN NULL; END $$;
     CREATE TRIGGER a AFTER UPDATE ON t REFERENCING OLD TABLE o NEW TABLE n EXECUTE FUNCTION compare();
     UPDATE t SET s = s || s; TABLE log`,
+  // DISTINCT ON hashes its sorted rows above the projection of a subquery, and under a nondeterministic collation.
+  'SELECT DISTINCT ON (v) v, s FROM (SELECT id, v, s FROM t) x ORDER BY v DESC, s, id',
+  `CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+    SELECT DISTINCT ON (v::text COLLATE caseless) v, s FROM t ORDER BY v::text COLLATE caseless, id`,
   // A sort with more runs than one merge pass can handle.
   'SELECT id, length(s) FROM (SELECT id, s FROM t, generate_series(1, 4) ORDER BY v OFFSET 0) x',
 ])('%s', async (sql) => {
