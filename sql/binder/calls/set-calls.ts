@@ -7,7 +7,14 @@ import type { SetCalls } from '../scope.ts';
 import { must } from '../../../base/assert.ts';
 import type { Rel, SetCallRel } from '../../algebra/rel.ts';
 import { outputIds } from '../../algebra/rel.ts';
-import { type Copies, type Place, copiesAmong, operandsKey, valueKey } from '../value-keys.ts';
+import {
+  type Copies,
+  type Place,
+  copiesAmong,
+  copiesIn,
+  operandsKey,
+  valueKey,
+} from '../value-keys.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { columnsIn, hasSideEffects, isVolatile, someScalar, usesAny } from '../../algebra/walk.ts';
 import { isPopulateRecord } from '../../functions/json/json-records.ts';
@@ -28,6 +35,10 @@ const HINT = 'You might be able to move the set-returning function into a LATERA
 
 function isRepeatable({ fn, args }: SetCallRel): boolean {
   return fn.routine?.volatility !== 'volatile' && !args.some(isVolatile);
+}
+
+function callKey({ fn, args }: SetCallRel, copies: Copies): string {
+  return `${fn.name} ${args.map((arg) => valueKey(arg, copies)).join()}`;
 }
 
 /** Collects the set-returning calls of one query level. */
@@ -118,12 +129,25 @@ export class SetCallCollector implements SetCalls {
     return columnScalar(column);
   }
 
-  /** Applies `change` to the arguments of the calls that `below` has not already evaluated. */
-  mapArguments(below: Rel, change: (arg: Scalar) => Scalar): void {
-    const done = outputIds(below);
-    this.#calls = this.#calls.map((call) =>
-      done.has(call.column.id) ? call : { ...call, args: call.args.map(change) },
-    );
+  /**
+   * Applies `above` to the arguments of the calls that `below` has not evaluated as grouping keys. A call whose
+   * arguments are not grouped may still stand for a key with the same value (value-keys.ts).
+   */
+  moveAboveGrouping(place: Place, below: Rel, above: (arg: Scalar) => Scalar): void {
+    const [done, copies] = [outputIds(below), copiesIn(place)];
+    const keys = this.#calls.filter((call) => done.has(call.column.id) && isRepeatable(call));
+    this.#calls = this.#calls.map((call) => {
+      if (done.has(call.column.id)) return call;
+      try {
+        return { ...call, args: call.args.map(above) };
+      } catch (error) {
+        const key = keys.find((each) => callKey(each, copies) === callKey(call, copies));
+        if (key === undefined) throw error;
+        this.#shared.add(call.column.id);
+        const value = above(columnScalar(key.column));
+        return { ...singleRowCall(place.ctx, call.column.name, value), column: call.column };
+      }
+    });
   }
 
   /** Returns the calls that have the same result as another one, except for those that `below` has computed. */
@@ -135,10 +159,7 @@ export class SetCallCollector implements SetCalls {
           (call) =>
             !done.has(call.column.id) && !this.#shared.has(call.column.id) && isRepeatable(call),
         )
-        .map(({ column, fn, args }) => [
-          column.id,
-          `${fn.name} ${args.map((arg) => valueKey(arg, input)).join()}`,
-        ]),
+        .map((call) => [call.column.id, callKey(call, input)]),
     );
   }
 

@@ -158,7 +158,9 @@ class SelectBinder {
       const input = this.#setCalls.expand(this.#rel, groupBy);
       const grouped = groupRows(this.#binder('SELECT'), input, { ...parts, local });
       const above = (expr: Scalar, position: number): Scalar => grouped.above(expr, position);
-      this.#setCalls.mapArguments(input, (arg) => above(arg, this.#select.position));
+      this.#setCalls.moveAboveGrouping({ ctx: this.#ctx, scope: this.#scope }, input, (arg) =>
+        above(arg, this.#select.position),
+      );
       items = items.map((item) => ({ ...item, expr: grouped.whole(item.expr, item.position) }));
       const asKey = (expr: Scalar): Scalar => grouped.whole(expr, this.#select.position);
       keys = keys.map((key) => ({ ...key, expr: asKey(key.expr) }));
