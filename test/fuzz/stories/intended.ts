@@ -12,6 +12,10 @@ const INTENDED: Readonly<Record<string, (step: Compared) => boolean>> = {
     text.includes('alter attribute') && ours === 'ALTER TYPE' && theirs.includes('uses it'),
   'ON CONFLICT DO UPDATE through a view fails if the view hides the row': ({ ours }) =>
     ours.startsWith('ERROR 55000 conflicting row is not visible through view'),
+  'ON CONFLICT DO UPDATE checks the policies before its WHERE clause': ({ text, ours, theirs }) =>
+    /on conflict .*do update .* where /s.test(text) &&
+    /^ERROR 42501 new row violates .* \(USING expression\)/.test(ours) &&
+    !theirs.startsWith('ERROR 42501'),
   'REINDEX of a partitioned index runs in a transaction block': ({ ours, theirs }) =>
     ours === 'REINDEX' && theirs.startsWith('ERROR 25001'),
 };

@@ -72,23 +72,29 @@ function groupingQuery(
     `select ${columns.join(', ')}, x.n, #compared_x as v from #rel x where #maybe_x`,
   );
   const isPlain = dice.chance(0.3);
-  const keys = [1, 2, 3].map((i) => {
-    if (i === 3 && hasLargeKey) return 'v';
-    return isPlain ? `c${i}` : expand(dice.pick([...KEYS, ...extraKeys]));
-  });
+  // PostgreSQL 18 makes further occurrences of a parameter that is a key NULL only if there are no rows.
+  const isParameter = (key: string): boolean => /^[pq]$/.test(key);
+  const keys = [1, 2, 3]
+    .map((i) => {
+      if (i === 3 && hasLargeKey) return 'v';
+      return isPlain ? `c${i}` : expand(dice.pick([...KEYS, ...extraKeys]));
+    })
+    .map((key, i, all) => (isParameter(key) && all.indexOf(key) < i ? `c${i + 1}` : key));
   const isByPosition = dice.chance(0.5);
   const sets = dice.pick(SETS).replace(/[ABC]/g, (letter) => {
     const i = 'ABC'.indexOf(letter);
     return isByPosition ? String(i + 1) : (keys[i] ?? '');
   });
   const key = (): string => dice.pick(keys.slice(0, 2));
-  // Where a parameter that is a key occurs in a larger expression, PostgreSQL 18 makes it NULL only if there are no rows.
   const operand = (): string => key().replace(/^[pq]$/, 'count(*)');
+  // PostgreSQL 18 can confuse `c1 + 1` with the key `c1 + p` where `p` is 1.
+  const plusSmall = (term: string): string =>
+    keys.includes('c1 + p') ? `#small + ${term}` : `${term} + #small`;
   const number = (): string =>
     dice.pick([
       dice.pick(AGGREGATES),
       dice.pick(AGGREGATES),
-      `${operand()} + #small`,
+      plusSmall(operand()),
       `sum(count(*)) over (partition by ${key()})`,
     ]);
   const select = `select ${keys.join(', ')}, grouping(${dice.several(1, 3, () => dice.pick(keys)).join(', ')}), (${number()})::numeric, (${number()})::numeric`;
