@@ -86,8 +86,15 @@ function groupingQuery(
     return isByPosition ? String(i + 1) : (keys[i] ?? '');
   });
   const key = (): string => dice.pick(keys.slice(0, 2));
-  const operand = (): string => key().replace(/^[pq]$/, 'count(*)');
-  // PostgreSQL 18 can confuse `c1 + 1` with the key `c1 + p` where `p` is 1.
+  // Outside a whole select item, PostgreSQL 18 can confuse `c1 + 1` with the key `c1 + p` where `p` is 1.
+  const shapeOf = (text: string): string => text.replace(/\b([pq]|\d+)\b/g, '?');
+  const hasTwin = (text: string): boolean =>
+    keys.some(
+      (other) =>
+        other !== text && shapeOf(other) === shapeOf(text) && /\b[pq]\b/.test(`${text} ${other}`),
+    );
+  const clear = (text: string): string => (hasTwin(text) ? 'count(*)' : text);
+  const operand = (): string => clear(key()).replace(/^[pq]$/, 'count(*)');
   const plusSmall = (term: string): string =>
     keys.includes('c1 + p') ? `#small + ${term}` : `${term} + #small`;
   const number = (): string =>
@@ -95,7 +102,7 @@ function groupingQuery(
       dice.pick(AGGREGATES),
       dice.pick(AGGREGATES),
       plusSmall(operand()),
-      `sum(count(*)) over (partition by ${key()})`,
+      `sum(count(*)) over (partition by ${clear(key())})`,
     ]);
   const select = `select ${keys.join(', ')}, grouping(${dice.several(1, 3, () => dice.pick(keys)).join(', ')}), (${number()})::numeric, (${number()})::numeric`;
   const having = dice.pick([
