@@ -91,7 +91,7 @@ it('the client gets only the large result of the run that commits', async () => 
   expect(await race([`BEGIN; ${CHANGE}; COMMIT; SELECT 7`])).toBe(
     `BEGIN; ${changed}; COMMIT; SELECT 1 (1 of 7)`,
   );
-  expect(await race([`COPY (${CHANGE}) TO STDOUT`])).toBe('COPY 100');
+  expect(await race([`COPY (${CHANGE}) TO STDOUT`])).toMatch(/^COPY 100 \(100 of 1\tx+\)$/);
   // A suspended portal has no tag, so its rows count for the next response.
   expect(await race([extended(CHANGE, 90), 'RESET work_mem'])).toBe('RESET (90 of 1)');
   expect(await sql('SELECT n FROM t')).toBe('SELECT 100 (100 of 1)');
