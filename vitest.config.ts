@@ -38,6 +38,7 @@ const QUICK = [
   'test/{unit,golden,compliance}/**/*.test.ts',
   'test/docs/generated/**/*.test.ts',
   'test/tidy.test.ts',
+  'test/thresholds/**/*.test.ts',
   'test/e2e/smoke.test.ts',
 ];
 const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];

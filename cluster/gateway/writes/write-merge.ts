@@ -15,6 +15,7 @@ import {
 import { ChunkBuilder } from '../../../storage/codec/write-chunk.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { RunSource } from './write-run.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A cursor over one sorted source of writes. `key` is undefined at the end. */
 export interface WriteSource {
@@ -24,11 +25,11 @@ export interface WriteSource {
 }
 
 /** The maximum number of chunks that end early at an index boundary. Each extra chunk costs a round of replication. */
-const CUTS_MAX = 32;
+const CUTS_MAX = threshold('write-merge.CUTS_MAX', 32, 0);
 /** This many catalog keys get a chunk each. The others share one with the keys of their kind. */
-const SINGLE_KEYS_MAX = 32;
+const SINGLE_KEYS_MAX = threshold('write-merge.SINGLE_KEYS_MAX', 32, 0);
 /** The maximum number of merge steps per chunk, because a chunk is built without yielding to the event loop. */
-const MERGED_MAX = 10_000;
+const MERGED_MAX = threshold('write-merge.MERGED_MAX', 10_000, 2);
 
 export function* mergedWrites(sources: readonly WriteSource[]): Generator<Write, void> {
   const heap = new KeyHeap(sources);
@@ -54,14 +55,14 @@ export function* mergedChunks(
   let catalogChunks = 0;
   for (let key = heap.top?.key; key !== undefined; key = heap.top?.key) {
     if (key >= SYSTEM_SPAN.start && key < TABLES_SPAN.start) {
-      const isAlone = spanContains(CATALOG_SPAN, key) && catalogChunks++ < SINGLE_KEYS_MAX;
+      const isAlone = spanContains(CATALOG_SPAN, key) && catalogChunks++ < SINGLE_KEYS_MAX.value;
       const next = isAlone ? keyAfter(key) : prefixEnd(sectionPrefixOf(key));
       yield takeChunk(heap, next < end ? next : end, bytesMax);
       continue;
     }
     const prefix = indexPrefixOf(key);
     const cut = prefix === undefined ? end : prefixEnd(prefix);
-    const until = cuts < CUTS_MAX && key < cut && cut < end ? cut : end;
+    const until = cuts < CUTS_MAX.value && key < cut && cut < end ? cut : end;
     yield takeChunk(heap, until, bytesMax);
     if ((heap.top?.key ?? until) >= until) cuts++;
   }
@@ -70,7 +71,7 @@ export function* mergedChunks(
 function takeChunk(heap: KeyHeap<WriteSource>, end: Key, bytesMax: number): Buffer {
   const chunk = new ChunkBuilder();
   let before: WriteSource | undefined;
-  for (let steps = 0; chunk.sizeBytes < bytesMax && steps < MERGED_MAX; steps++) {
+  for (let steps = 0; chunk.sizeBytes < bytesMax && steps < MERGED_MAX.value; steps++) {
     const { top } = heap;
     if (top?.key === undefined || top.key >= end) break;
     // A stretch of keys that only one run has is copied in bulk, without decoding.

@@ -1,10 +1,11 @@
 /**
  * Reads constants from the source text, so that a page can show a value that its module does not export. It evaluates
- * literals, arithmetic, the file's other top-level constants, and members of object and array literals.
+ * literals, arithmetic, the file's other top-level constants, thresholds, and members of objects and arrays.
  */
 import fs from 'node:fs';
 import path from 'node:path';
 import ts from 'typescript';
+import { must } from '../../../base/assert.ts';
 import { ROOT } from '../../support/project-root.ts';
 
 /** The product's TypeScript files, relative to the root and with forward slashes. */
@@ -88,6 +89,10 @@ function resolve(node: ts.Expression, scope: Scope): ts.Expression {
     if (value === undefined) throw new Error(`the file has no top-level constant ${node.text}`);
     return resolve(value, scope);
   }
+  if (ts.isCallExpression(node) && (node.expression as ts.Identifier).text === 'threshold')
+    return resolve(must(node.arguments[1]), scope);
+  if (ts.isPropertyAccessExpression(node) && node.name.text === 'usual')
+    return resolve(node.expression, scope);
   if (ts.isPropertyAccessExpression(node)) return member(node.expression, node.name.text, scope);
   if (ts.isElementAccessExpression(node)) {
     return member(node.expression, numberOf(node.argumentExpression, scope), scope);

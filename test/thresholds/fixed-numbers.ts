@@ -1,0 +1,30 @@
+/**
+ * The numbers that look like thresholds, but that the simulator must not shrink. Each line of the files in `fixed` has
+ * a source file, a reason, and the names of its numbers.
+ */
+import fs from 'node:fs';
+
+export const REASONS = {
+  limit: 'Beyond it, work is refused, or a client sees another result.',
+  format: 'A stored format, a protocol, a standard or arithmetic determines it.',
+  estimate: 'It is a weight in a cost or a memory charge, and not a bound.',
+  rate: 'It sets how fast something happens, or how much evidence a decision needs, in relation to time.',
+  setting: 'It is the default of a setting, which the simulator or the SQL scripts vary.',
+  outside: 'The simulator does not run the code that uses it.',
+};
+
+/** The simulator does not run the code in these folders, or they are the simulator. */
+export const NOT_SIMULATED =
+  /^src\/(app\/(check|client|console|flags|host|import|migrate|sim|terminal)|bin|coord|testing)\//;
+
+/** Returns the reason for each `file name`. */
+export function fixedNumbers(): [number: string, reason: string][] {
+  const dir = new URL('fixed/', import.meta.url);
+  return fs
+    .readdirSync(dir)
+    .flatMap((list) => fs.readFileSync(new URL(list, dir), 'utf8').split('\n'))
+    .flatMap((line) => {
+      const [file, reason = '', ...names] = line.trim().split(' ');
+      return names.map((name): [string, string] => [`${file} ${name}`, reason]);
+    });
+}

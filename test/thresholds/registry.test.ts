@@ -1,0 +1,78 @@
+/** Checks that every size and count in the product is a threshold (base/thresholds.ts), or has a reason not to be. */
+import path from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { SOURCE_FILES, readSource } from '../docs/generated/source-constants.ts';
+import { NOT_SIMULATED, REASONS, fixedNumbers } from './fixed-numbers.ts';
+import { numbersIn } from './source-numbers.ts';
+
+const files = SOURCE_FILES.filter((file) => !NOT_SIMULATED.test(file)).map((file) => ({
+  file,
+  ...numbersIn(readSource(file)),
+}));
+const suspects = new Set(
+  files.flatMap(({ file, suspects: names }) => [...names].map((name) => `${file} ${name}`)),
+);
+const fixed = fixedNumbers();
+
+it('every size or count is a threshold, or is listed as fixed', () => {
+  const listed = new Set(fixed.map(([number]) => number));
+  expect(
+    [...suspects].filter((number) => !listed.has(number)),
+    'declare these with threshold(), or list them in test/thresholds/fixed',
+  ).toEqual([]);
+});
+
+it('every fixed number exists, and has one known reason', () => {
+  const unlisted = new Set(suspects);
+  const wrong = fixed.filter(
+    ([number, reason]) => !unlisted.delete(number) || !(reason in REASONS),
+  );
+  expect(wrong).toEqual([]);
+});
+
+it('a threshold is declared once, under the names of its file and its constant', () => {
+  const names = files.flatMap(({ file, thresholds }) =>
+    thresholds.map(({ name, holder }) => {
+      // A folder may precede the name of the file, if another file has the same.
+      const [place = '', constant] = name.split('.');
+      expect.soft(`/${file}`.endsWith(`/${place}.ts`), `${name} in ${file}`).toBe(true);
+      expect.soft(constant, path.basename(file)).toBe(holder);
+      return name;
+    }),
+  );
+  expect(names.filter((name, i) => names.indexOf(name) !== i)).toEqual([]);
+});
+
+it('no module copies a threshold while it loads', () => {
+  const holders = new Set(
+    files.flatMap(({ thresholds }) => thresholds.map(({ holder }) => holder)),
+  );
+  const copies = files.flatMap(({ file, earlyReads }) =>
+    earlyReads
+      .filter((read) => holders.has(read.split('.').at(-2)))
+      .map((read) => `${file} ${read}`),
+  );
+  expect(copies).toEqual([]);
+});
+
+describe('the search for numbers', () => {
+  it.each([
+    ['const CUTS_MAX = 32;', ['CUTS_MAX']],
+    ['export const PART_BYTES = 4 * KIB;', ['PART_BYTES']],
+    ['const FEW = 32; const f = (n) => n < FEW;', ['FEW']],
+    ['const FEW = 32; const f = (n) => Math.min(n, FEW);', ['FEW']],
+    ['function f() { const ROWS = 1 << 10; }', ['ROWS']],
+    ['class A { static readonly KEYS_MAX = 9; }', ['KEYS_MAX']],
+    ['const SIZES = { scan: { rowsMax: 10, waitMs: 5 } } as const;', ['SIZES.scan.rowsMax']],
+    ['const f = (rows) => rows.length >= 1_000;', ['1000']],
+    ['const WAIT_MAX_MS = 32; const TAG = 7; const f = (rows) => rows.length > 1;', []],
+    ["const CUTS_MAX = threshold('a.CUTS_MAX', 32, 0);", []],
+  ])('in %s', (text, names) => {
+    expect([...numbersIn(text).suspects]).toEqual(names);
+  });
+
+  it('tells a read while the module loads from a later one', () => {
+    const text = 'const a = new Cache(A.value); class C { b = B.value; } const f = () => D.value;';
+    expect(numbersIn(text).earlyReads).toEqual(['A.value']);
+  });
+});
