@@ -36,7 +36,7 @@ export class CrowdMeter {
    */
   note(from: NodeId, weight: number, nowMs: number): boolean {
     const members = this.#memberCount();
-    if (members < bulkSizes.crowdMembersMin) return false;
+    if (members < bulkSizes.crowdMembersMin.value) return false;
     const slot = Math.floor(nowMs / SLOT_MS);
     if (slot !== this.#slot) this.#beginSlot(slot, members);
     const added = weight - (this.#weights.get(from) ?? 0);
@@ -60,7 +60,7 @@ export class CrowdMeter {
 }
 
 function limitOf(members: number): number {
-  return (bulkSizes.crowdFactor * Math.sqrt(members) * WINDOW_MS) / SLOT_MS;
+  return (bulkSizes.crowdFactor.value * Math.sqrt(members) * WINDOW_MS) / SLOT_MS;
 }
 
 interface Member {

@@ -31,6 +31,11 @@ export function threshold(name: string, usual: number, least: number): Threshold
   return declared;
 }
 
+/** Returns the thresholds of the modules that have been loaded. */
+export function declaredThresholds(): readonly Threshold[] {
+  return registry;
+}
+
 /** Sets every threshold of the process, for the simulator and tests. `replace` gets the choice that was in effect. */
 export function chooseThresholds(replace: (before: ThresholdChoice) => ThresholdChoice): void {
   choice = replace(choice);

@@ -90,7 +90,7 @@ export class SectionReader {
   takeRuns(end: Key, after: Timestamp, out: ChangeRun[]): void {
     const reader = this.#reader;
     const isToEnd = end >= this.section.end;
-    const runBytes = bulkSizes.feedBatchBytes / RUNS_PER_BATCH;
+    const runBytes = bulkSizes.feedBatchBytes.value / RUNS_PER_BATCH;
     const opens = Object.values(RANK).map(() => new Map<Timestamp, OpenRun>());
     while (reader.remaining > 0 && (isToEnd || keyOfChange(this.#page, reader.offset) < end)) {
       const start = reader.offset;

@@ -103,7 +103,7 @@ export class FeedReader implements KvFeed {
     this.#options = options;
     this.#work = new LongWork(ports.env);
     this.#frontier = new Frontier(options.spans, options.after, ports.env.clock.monotonicMs());
-    const memoryBytes = bulkSizes.feedSpoolBytes;
+    const memoryBytes = bulkSizes.feedSpoolBytes.value;
     this.#spool = new SortedSpool(IN_COMMIT_ORDER, { scratch: ports.scratch, memoryBytes });
     this.#resolved = options.after;
     if (options.signal.aborted) this.close();
@@ -173,7 +173,7 @@ export class FeedReader implements KvFeed {
   async #release(): Promise<FeedBatch> {
     const { lowest } = this.#frontier;
     const end = timestampBytes(lowest + 1) as Key;
-    const { items: runs, nextKey } = await this.#spool.take(end, bulkSizes.feedBatchBytes);
+    const { items: runs, nextKey } = await this.#spool.take(end, bulkSizes.feedBatchBytes.value);
     this.#checkOpen();
     for (const { bytes } of runs) this.#spooledBytes -= bytes.length;
     const changes = decodeRuns(runs);

@@ -199,8 +199,8 @@ export class FeedServer {
    */
   async #read(parts: readonly Part[], pull: FeedPull): Promise<FeedAnswer> {
     const sections: FeedSection[] = [];
-    let roomBytes = bulkSizes.feedBatchBytes;
-    let scanRoomBytes = bulkSizes.feedBatchBytes;
+    let roomBytes = bulkSizes.feedBatchBytes.value;
+    let scanRoomBytes = bulkSizes.feedBatchBytes.value;
     let scanCount = 0;
     let hasMore = false;
     for (const part of parts.toSorted((a, b) => a.after - b.after)) {

@@ -44,7 +44,7 @@ export function withPatches(
 ): Writing {
   let patches: RowPatch[] | undefined;
   for (const { key, value } of command.writes) {
-    if (value === null || value.length < bulkSizes.patchedBytesMin) continue;
+    if (value === null || value.length < bulkSizes.patchedBytesMin.value) continue;
     const base = spanContains(TABLES_SPAN, key) ? baseOf(key, store, pending) : undefined;
     const bytes = base && difference(asBuffer(base.value), asBuffer(value));
     if (base && bytes) (patches ??= []).push({ key, baseTs: base.ts, bytes });
@@ -64,7 +64,9 @@ function baseOf(
     if ('holder' in inFlight || inFlight.value === null) return undefined;
     const { ts, value } = inFlight;
     // A large row is stored in another form than it is written.
-    return isLargeRow(value, 0, value.length, bulkSizes.rowBytesMax) ? undefined : { ts, value };
+    return isLargeRow(value, 0, value.length, bulkSizes.rowBytesMax.value)
+      ? undefined
+      : { ts, value };
   }
   try {
     const newest = store.newest(key);

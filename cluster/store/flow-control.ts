@@ -52,7 +52,7 @@ export function bulkBytesOf(request: RangeRequest): number {
   if (request.kind === 'run' && 'bytes' in request.program) bytes = request.program.bytes.length;
   else if (request.kind === 'prepare')
     for (const { key, value } of request.writes) bytes += key.length + (value?.length ?? 0);
-  return bytes < bulkSizes.writeBytesMin ? 0 : bytes;
+  return bytes < bulkSizes.writeBytesMin.value ? 0 : bytes;
 }
 
 export class FlowControl {
@@ -120,7 +120,7 @@ export class FlowControl {
   #hasRoomFor({ raft, replica }: RaftGroup): boolean {
     // The request is only redirected.
     if (replica.leaderState === undefined) return true;
-    if (this.#usedBytes >= bulkSizes.windowBytes) return false;
+    if (this.#usedBytes >= bulkSizes.windowBytes.value) return false;
     return !this.#ports.hasCheckpointBacklog() && !raft.hasCongestedFollower();
   }
 

@@ -484,7 +484,7 @@ export class RaftGroup {
       },
       expedite: (peer) => this.#raft.expedite(peer),
       isCongested: () =>
-        this.#raft.uncommittedBytes >= bulkSizes.windowBytes ||
+        this.#raft.uncommittedBytes >= bulkSizes.windowBytes.value ||
         this.#raft.hasCongestedFollower() ||
         this.#ports.isCongested(this),
       isQuiescent: () => this.quiet !== undefined,

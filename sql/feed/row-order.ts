@@ -75,7 +75,7 @@ export class RowOrder {
   readonly #open: (Run | undefined)[] = [];
 
   constructor(scratch: ScratchFiles | undefined) {
-    const memoryBytes = bulkSizes.feedSpoolBytes;
+    const memoryBytes = bulkSizes.feedSpoolBytes.value;
     this.#spool = new SortedSpool(IN_DELIVERY_ORDER, { scratch, memoryBytes });
   }
 
@@ -85,7 +85,10 @@ export class RowOrder {
    */
   push(change: FeedChange, rank = rankOf(change)): void {
     const run = this.#open[rank];
-    if (run?.changes[0].ts === change.ts && run.bytes < bulkSizes.feedBatchBytes / RUNS_PER_BATCH) {
+    if (
+      run?.changes[0].ts === change.ts &&
+      run.bytes < bulkSizes.feedBatchBytes.value / RUNS_PER_BATCH
+    ) {
       run.changes.push(change);
       run.bytes += sizeOf(change);
     } else this.#runs.push((this.#open[rank] = { rank, changes: [change], bytes: sizeOf(change) }));
@@ -111,7 +114,7 @@ export class RowOrder {
   async take(upTo: Timestamp): Promise<{ changes: FeedChange[]; resolved: Timestamp }> {
     const { items, nextKey } = await this.#spool.take(
       sortKeyOf(upTo + 1),
-      bulkSizes.feedBatchBytes,
+      bulkSizes.feedBatchBytes.value,
     );
     const firstLeft = nextKey === undefined ? upTo + 1 : parseInt(nextKey.slice(0, TS_DIGITS), 16);
     const changes: FeedChange[] = [];

@@ -7,6 +7,7 @@ import type { BackupPorts, ObjectStore } from '../../base/env/object-store.ts';
 import type { ReserveMemory } from '../../base/kv/backups.ts';
 import { BackupError } from '../../base/kv/backups.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
+import { threshold } from '../../base/thresholds.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { EPOCH_UNIX_MS, TICKS_PER_MS } from '../../base/timestamp.ts';
 
@@ -22,12 +23,22 @@ export interface BackupSizes {
   readonly sortBytes: number;
 }
 
-export const BACKUP_SIZES: BackupSizes = {
-  blockBytes: 1 << 20,
-  fileBytes: 8 << 20,
-  listBlocks: 1024,
-  sortBytes: 4 << 20,
-};
+export const BACKUP_SIZES = {
+  blockBytes: threshold('archive.blockBytes', 1 << 20, 300),
+  fileBytes: threshold('archive.fileBytes', 8 << 20, 600),
+  listBlocks: threshold('archive.listBlocks', 1024, 2),
+  sortBytes: threshold('archive.sortBytes', 4 << 20, 1200),
+} as const;
+
+export function backupSizes(): BackupSizes {
+  const { blockBytes, fileBytes, listBlocks, sortBytes } = BACKUP_SIZES;
+  return {
+    blockBytes: blockBytes.value,
+    fileBytes: fileBytes.value,
+    listBlocks: listBlocks.value,
+    sortBytes: sortBytes.value,
+  };
+}
 
 export interface Archive {
   readonly store: ObjectStore;

@@ -21,7 +21,7 @@
  * mvcc-reader.ts for reads.
  */
 import { assert } from '../../base/assert.ts';
-import type { BulkSizes } from '../../base/bulk-sizes.ts';
+import { threshold } from '../../base/thresholds.ts';
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import type { AttemptId, RangeId } from '../../base/ids.ts';
 import type { Key, Span } from '../../base/span.ts';
@@ -89,11 +89,12 @@ const FULL_FACTOR = 1.25;
 /** Followers stop taking entries at this size. It is higher, so that they rarely do while the leader is as slow. */
 const OVERFULL_FACTOR = 1.5;
 
-const MVCC_DEFAULTS: Omit<MvccOptions, keyof BulkSizes> = {
+/** Batches are small because building one blocks the event loop, and syncing it delays the Raft log's syncs. */
+const BATCH_BYTES_MAX = threshold('mvcc-store.BATCH_BYTES_MAX', 256 << 10, 500);
+const BATCH_WRITES_MAX = threshold('mvcc-store.BATCH_WRITES_MAX', 500, 4);
+
+const MVCC_DEFAULTS = {
   tableBytesMax: 48 << 20,
-  // Batches are small because building one blocks the event loop, and syncing it delays the Raft log's syncs.
-  batchBytesMax: 256 << 10,
-  batchWritesMax: 500,
   headCacheBytes: 32 << 20,
   pageBytes: 128 << 20,
   copiesPages: true,
@@ -131,8 +132,15 @@ export class MvccStore extends MvccReader implements Mvcc {
     below: Engine,
     given: Partial<MvccOptions> = {},
   ): Promise<MvccStore> {
-    const { pageRows, blockBytes, extentBytesMin } = bulkSizes;
-    const options = { ...MVCC_DEFAULTS, pageRows, blockBytes, extentBytesMin, ...given };
+    const options = {
+      ...MVCC_DEFAULTS,
+      batchBytesMax: BATCH_BYTES_MAX.value,
+      batchWritesMax: BATCH_WRITES_MAX.value,
+      pageRows: bulkSizes.pageRows.value,
+      blockBytes: bulkSizes.blockBytes.value,
+      extentBytesMin: bulkSizes.extentBytesMin.value,
+      ...given,
+    };
     const engine = new ExtentEngine(below, options);
     await engine.open();
     const highest = engine.getSync(HIGHEST_TS_KEY);

@@ -18,7 +18,7 @@ const HEADER_BYTES = 5;
 
 /** Returns the writes that store a part. They must be in one batch. */
 export function stagedWrites(name: Key, part: Uint8Array): { key: string; value: Uint8Array }[] {
-  const size = PIECE_BLOCKS * bulkSizes.blockBytes;
+  const size = PIECE_BLOCKS * bulkSizes.blockBytes.value;
   const count = Math.ceil(part.length / size);
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32BE(count, 1);

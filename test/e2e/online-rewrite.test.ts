@@ -20,7 +20,7 @@ it('an online rewrite is resumed after kill -9 of its gateway', async () => {
   await second.query(`CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE, pad text);
     INSERT INTO t SELECT g, g, repeat('x', 100) FROM generate_series(1, ${ROWS}) g;
     CREATE FUNCTION incremented(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
-      IF n = 10000 THEN RAISE NOTICE 'slow'; PERFORM pg_sleep(${bulkSizes.copyCheckpointMs / 1000}); END IF;
+      IF n = 10000 THEN RAISE NOTICE 'slow'; PERFORM pg_sleep(${bulkSizes.copyCheckpointMs.usual / 1000}); END IF;
       IF n = ${BLOCKED_ROW} THEN RAISE NOTICE 'blocked'; PERFORM pg_advisory_lock(1); END IF;
       RETURN n + 1;
     END $$;

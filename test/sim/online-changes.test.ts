@@ -1,7 +1,7 @@
 /** Tests schema changes that run online: beside writers and other schema changes, and through failures. */
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { assert, must } from '../../base/assert.ts';
-import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { overrideBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { SessionTxn } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import type { Probe } from '../../base/sim-hooks/probe.ts';
@@ -20,17 +20,15 @@ const SUM = (ROWS * (ROWS + 1)) / 2;
 const INCREMENT = 'ALTER TABLE t ALTER n TYPE bigint USING n + 1';
 const WIDEN = "ALTER TABLE t ALTER u TYPE text USING u || repeat('x', 500)";
 const PUBLISHED = 'online: the copy was published';
-const defaults = { ...bulkSizes };
 
 let setting: Setting;
 let client: Client;
 let other: Client;
 
+beforeAll(() => overrideBulkSizes({ onlineRowsMin: 50, sortedRows: 40 }));
 beforeAll(async () => {
-  Object.assign(bulkSizes, { onlineRowsMin: 50, sortedRows: 40 });
   await start(5);
 });
-afterAll(() => void Object.assign(bulkSizes, defaults));
 
 async function start(seed: number): Promise<void> {
   setting = await Setting.start(seed);

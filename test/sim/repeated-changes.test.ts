@@ -3,9 +3,9 @@
  * must have its effect, also after the first attempt has woken up and the garbage sweeper has run.
  * A `PROPERTY_SCALE` above 1 multiplies the number of points.
  */
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { assert, must } from '../../base/assert.ts';
-import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { overrideBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { SchemaInvalidations } from '../../cluster/gateway/schema-invalidations.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
@@ -25,7 +25,6 @@ const CREATE = 'CREATE UNIQUE INDEX IF NOT EXISTS i ON t (u)';
 const DUPLICATE = 'INSERT INTO t VALUES (0, 40)';
 const VALIDITY = "SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('i')";
 const UNIQUE_INDEX = { [VALIDITY]: 'SELECT 1 t', [DUPLICATE]: '23505' };
-const defaults = { ...bulkSizes };
 
 let at: Setting;
 let gateway: number;
@@ -35,8 +34,8 @@ let second: Client;
 const connect = (id: number): Promise<Client> => at.world.settle(at.connect(id));
 const run = (text: string): Promise<string> => at.world.settle(second.run(text));
 
+beforeAll(() => overrideBulkSizes({ indexRowsMin: 10, onlineRowsMin: 10, copyCheckpointMs: 0 }));
 beforeAll(async () => {
-  Object.assign(bulkSizes, { indexRowsMin: 10, onlineRowsMin: 10, copyCheckpointMs: 0 });
   at = await Setting.start(5);
   [gateway] = at.others;
   first = await connect(gateway);
@@ -44,7 +43,6 @@ beforeAll(async () => {
   await run('CREATE EXTENSION vector');
 });
 afterEach(() => expect(at.cluster.fatal).toEqual([]));
-afterAll(() => void Object.assign(bulkSizes, defaults));
 
 /** Each fault returns the function that ends it. */
 const FAULTS: Record<'cancel' | 'pause' | 'partition' | 'crash', () => () => MaybePromise<void>> = {

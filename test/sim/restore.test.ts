@@ -24,7 +24,7 @@ async function startRestore(
   history: HistoryOptions = {},
 ): Promise<{ done: Promise<unknown> }> {
   const source = makeHarness({ wallMs: () => 0 });
-  const bytes = Math.ceil((48 * bulkSizes.partBytes) / ROWS);
+  const bytes = Math.ceil((48 * bulkSizes.partBytes.value) / ROWS);
   await linesOf(
     await source.open(),
     `CREATE ROLE ann; CREATE TABLE t (k int PRIMARY KEY, v int UNIQUE, pad text);
@@ -83,13 +83,13 @@ it('removes the rows of a restore whose node has crashed', () =>
     await at.world.settle(midway);
     at.cluster.crash(gateway);
     await at.world.settle(at.cluster.boot(gateway));
-    expect(await size()).toBeGreaterThan(bulkSizes.partBytes);
+    expect(await size()).toBeGreaterThan(bulkSizes.partBytes.value);
     const sweeper = new GarbageSweeper(kv, must(at.cluster.at(leader).process).env);
     for (let i = 0; i < 4; i++) {
       await at.world.run(5000);
       await at.world.settle(sweeper.sweep());
     }
-    expect(await size()).toBeLessThan(bulkSizes.partBytes);
+    expect(await size()).toBeLessThan(bulkSizes.partBytes.value);
     await at.world.settle((await startRestore(at, other)).done);
     expect(await at.all(await at.world.settle(at.connect(gateway)), [COUNT])).toEqual([COUNTED]);
   }));

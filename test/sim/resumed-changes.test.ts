@@ -1,7 +1,7 @@
 /** Tests online schema changes that lose their gateway, and are sent again through another node. */
-import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
-import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { overrideBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { Probe } from '../../base/sim-hooks/probe.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { Checkpoint } from '../../sql/exec/online/copy-ports.ts';
@@ -17,7 +17,6 @@ const TABLE = `CREATE TABLE t (id int PRIMARY KEY, n int, u int UNIQUE);
 const INCREMENT = 'ALTER TABLE t ALTER n TYPE bigint USING n + 1';
 const INCREMENTS = 'SELECT n - id, count(*) FROM t GROUP BY 1';
 const SWAP = `UPDATE t SET u = -u; UPDATE t SET u = ${ROWS + 1} + u`;
-const defaults = { ...bulkSizes };
 const { signal } = new AbortController();
 // oxlint-disable-next-line typescript/unbound-method
 const { step } = CopySteps.prototype;
@@ -33,15 +32,19 @@ let gateway: number;
 let first: Client;
 let second: Client;
 
-beforeEach(async () => {
-  Object.assign(bulkSizes, {
+beforeEach(() =>
+  overrideBulkSizes({
     onlineRowsMin: 50,
     sortedRows: 40,
     pageRows: 30,
     copyCheckpointMs: 0,
-  });
-  // The copies are stored as extents, like large ones.
-  Object.assign(bulkSizes, { partBytes: 2000, extentBytesMin: 100, blockBytes: 200 });
+    // The copies are stored as extents, like large ones.
+    partBytes: 2000,
+    extentBytesMin: 100,
+    blockBytes: 200,
+  }),
+);
+beforeEach(async () => {
   at = await Setting.start(3, { historyMs: 5000, retentionMs: 20_000 });
   [gateway] = at.others;
   first = await at.world.settle(at.connect(gateway));
@@ -52,7 +55,6 @@ afterEach(() => {
   vi.restoreAllMocks();
   expect(at.cluster.fatal).toEqual([]);
 });
-afterAll(() => void Object.assign(bulkSizes, defaults));
 
 const run = (text: string): Promise<string> => at.world.settle(second.run(text));
 
@@ -155,7 +157,8 @@ describe('the same statement continues', () => {
   it('without converting rows again that already have index entries', async () => {
     const alter = 'ALTER TABLE t ADD s serial UNIQUE';
     await crashBefore(alter, (checkpoint) => {
-      Object.assign(bulkSizes, { copyCheckpointMs: Infinity });
+      // The end of the test removes this override with the others.
+      overrideBulkSizes({ copyCheckpointMs: Infinity });
       return afterFill(checkpoint);
     });
     expect(await resend(alter)).toMatchObject({ isResumed: true, written: ROWS });

@@ -1,7 +1,7 @@
 /** A node that serves a sequence under a lease stops before the sequence changes (TXN-51). */
 import { expect, it, onTestFinished } from 'vitest';
 import { must } from '../../base/assert.ts';
-import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { overrideBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { nodeId, rangeId } from '../../base/ids.ts';
 import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { SeededRandom } from '../../bench/driver/random.ts';
@@ -113,10 +113,8 @@ async function drawUnderFaults(seed: number): Promise<string[]> {
 it.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
   'values are unique and in order under the faults of seed %i',
   async (seed) => {
-    const before = { ...bulkSizes };
-    onTestFinished(() => void Object.assign(bulkSizes, before));
     // With odd seeds, these few nodes are a crowd.
-    if (seed % 2 === 1) Object.assign(bulkSizes, { crowdMembersMin: 4, crowdFactor: 0.5 });
+    if (seed % 2 === 1) onTestFinished(overrideBulkSizes({ crowdMembersMin: 4, crowdFactor: 0.5 }));
     expect(await drawUnderFaults(seed)).toEqual([]);
   },
 );

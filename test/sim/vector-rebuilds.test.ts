@@ -1,7 +1,7 @@
 /** Tests rebuilds of a vector index beside other schema changes and failures, in a database other than the first. */
-import { afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { assert, must } from '../../base/assert.ts';
-import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { overrideBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { SqlSessionFactory } from '../../sql/node/session-factory.ts';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { BuildLock } from '../../sql/objects/table/indexes/index-build.ts';
@@ -18,7 +18,6 @@ const PARENT =
   'CREATE TABLE p (LIKE t) PARTITION BY RANGE (id); CREATE INDEX ON p USING ivfflat (v)';
 const ATTACH = `${PARENT}; ALTER TABLE p ATTACH PARTITION t DEFAULT`;
 const REWRITE = 'ALTER TABLE t ALTER n TYPE text';
-const defaults = { ...bulkSizes };
 
 let setting: Setting;
 let client: Client;
@@ -40,7 +39,6 @@ beforeAll(async () => {
 
 afterEach(async () => {
   vi.restoreAllMocks();
-  Object.assign(bulkSizes, defaults);
   await run('DROP MATERIALIZED VIEW t');
   await run('DROP TABLE IF EXISTS p, t');
 });
@@ -82,7 +80,7 @@ it.each([
   `${ATTACH}; DROP INDEX p_v_idx; CREATE INDEX ON p USING ivfflat (v)`,
 ])('a rebuild does not disturb %s', async (text) => {
   const resume = await startRebuild();
-  Object.assign(bulkSizes, { onlineRowsMin: 50 });
+  onTestFinished(overrideBulkSizes({ onlineRowsMin: 50 }));
   expect(await run(text).finally(resume)).toMatch(/^[A-Z]{4}/);
   await expectTrained();
 });
@@ -100,7 +98,7 @@ it.each([REWRITE, 'REINDEX TABLE t'])(
   async (text) => {
     const writer = await connect(setting.others[1]);
     await run(TABLE);
-    Object.assign(bulkSizes, { onlineRowsMin: 50 });
+    onTestFinished(overrideBulkSizes({ onlineRowsMin: 50 }));
     const begin = vi.spyOn(CopyJob.prototype, 'begin');
     vi.spyOn(CopyJob.prototype, 'copy').mockImplementationOnce(function* (this: CopyJob, own) {
       yield writer.run(`INSERT INTO t VALUES (1001, '[1,25]')`);

@@ -1,7 +1,7 @@
 /** Tests that a wait appears with its name and its blocker, in the views and in the trace (TXN-46). */
 import { expect, it, onTestFinished } from 'vitest';
 import { Stage, increment, read } from './mutants/stage.ts';
-import { bulkSizes } from '../../base/bulk-sizes.ts';
+import { overrideBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { tableIdOf } from '../../base/kv/keyspace.ts';
 import type { RangeRequest } from '../../cluster/protocol/requests.ts';
 import { RIGHT, SYSTEM } from './reshaping.ts';
@@ -15,9 +15,9 @@ const traced = (event: string): string =>
 
 /** Lets a few rows take the paths of large transactions and online schema changes. */
 function shrinkBulkSizes(): void {
-  const before = { ...bulkSizes };
-  Object.assign(bulkSizes, { partBytes: 8192, indexRowsMin: 2, onlineRowsMin: 2, sortedRows: 1 });
-  onTestFinished(() => void Object.assign(bulkSizes, before));
+  onTestFinished(
+    overrideBulkSizes({ partBytes: 8192, indexRowsMin: 2, onlineRowsMin: 2, sortedRows: 1 }),
+  );
 }
 
 function isBatch(request: RangeRequest): boolean {

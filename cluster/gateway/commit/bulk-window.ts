@@ -18,7 +18,7 @@ type WindowEnv = Pick<Env, 'scheduler' | 'counters'>;
 
 export class BulkWindow {
   readonly #env: WindowEnv;
-  readonly #bytes = new Slots(bulkSizes.windowBytes);
+  readonly #bytes = new Slots(bulkSizes.windowBytes.value);
 
   constructor(env: WindowEnv) {
     this.#env = env;

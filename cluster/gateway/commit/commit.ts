@@ -128,7 +128,7 @@ async function waitForBlocker(txn: Txn, refusal: Refusal, repeats: number): Prom
 }
 
 function newAttemptId({ footprint, services }: Txn): AttemptId {
-  const parts = Math.floor(footprint.writes.sizeBytes / bulkSizes.partBytes);
+  const parts = Math.floor(footprint.writes.sizeBytes / bulkSizes.partBytes.value);
   return services.ids.next(Math.max(0, parts - PARTS_WITHIN_HORIZON) * STAGING_PART_MS);
 }
 
@@ -142,7 +142,7 @@ function admit(txn: Txn, plan: AttemptPlan): Promise<Timestamp | Refusal> {
     txn.footprint.grants.enterCensus();
     return attemptCommit(txn, plan);
   };
-  if (sizeBytes < bulkSizes.writeBytesMin || isLarge) return attempt();
+  if (sizeBytes < bulkSizes.writeBytesMin.value || isLarge) return attempt();
   return txn.services.bulkWindow.run(sizeBytes, attempt, txn.cancellation);
 }
 

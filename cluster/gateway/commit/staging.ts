@@ -71,7 +71,7 @@ async function stageParts(
     return undefined;
   };
   const pacer = new BulkPacer(env);
-  for (const chunk of txn.footprint.writes.chunks(range, bulkSizes.partBytes)) {
+  for (const chunk of txn.footprint.writes.chunks(range, bulkSizes.partBytes.value)) {
     const part = prepare.stagedParts++;
     const request = { kind: 'stage', attemptId, part, chunk } as const;
     const answer = send(request);

@@ -189,7 +189,7 @@ export class Grants {
    * qualify.
    */
   needsSpans(keys: readonly Key[]): boolean {
-    const isFull = this.locks.size + keys.length > bulkSizes.rowLocks;
+    const isFull = this.locks.size + keys.length > bulkSizes.rowLocks.value;
     if (!isFull && this.#spans === undefined && this.#keyBytes <= KEY_BYTES_MAX) return false;
     return keys.length > 0 && spanHasAll(TABLES_SPAN, keys);
   }

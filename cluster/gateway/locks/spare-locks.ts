@@ -36,7 +36,7 @@ export class SpareLocks implements KvSpareLocks {
     for (const key of keys) {
       this.#laterRows?.delete(key);
       // Further rows have span locks, which cannot be released one by one.
-      if (spare.size >= bulkSizes.rowLocks) continue;
+      if (spare.size >= bulkSizes.rowLocks.value) continue;
       spare.set(key, Math.min(since, spare.get(key) ?? this.#ahead?.get(key) ?? since));
     }
   }

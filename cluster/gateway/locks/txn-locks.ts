@@ -515,7 +515,7 @@ export class TxnLocks implements LockRequests {
     const skipsValues =
       options.ignoresValues === true &&
       options.alsoRead === undefined &&
-      keys.length >= bulkSizes.valuelessLocks;
+      keys.length >= bulkSizes.valuelessLocks.value;
     const reply = this.request(descriptor, {
       keys,
       fences: this.#txn.footprint.fences.fencesToCheck(table),

@@ -56,7 +56,7 @@ export function runAtLeader(
   if (group?.hasAdvisoryLocks === true) attempt.group = group;
   const sent = attempt.request.program;
   const bytes = 'bytes' in sent ? sent.bytes.length : 0;
-  if (bytes < bulkSizes.writeBytesMin) return send(attempt);
+  if (bytes < bulkSizes.writeBytesMin.value) return send(attempt);
   // The request would be outdated after a wait. An ordinary transaction waits before it builds its request.
   const { bulkWindow } = services;
   return bulkWindow.hasRoom ? bulkWindow.run(bytes, () => send(attempt)) : undefined;

@@ -197,7 +197,7 @@ export class FollowerReads {
     const isLed = router.leaderOf(rangeId) === self;
     if (
       isLed &&
-      ++this.#ledReads > bulkSizes.routedReads &&
+      ++this.#ledReads > bulkSizes.routedReads.value &&
       meter === undefined &&
       request.reservation === undefined
     )

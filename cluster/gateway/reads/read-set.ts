@@ -251,7 +251,7 @@ export class ReadSet {
    */
   tryAddList(keys: readonly Key[]): boolean {
     if (keys.length < LISTED_KEYS_MIN || this.#keyListBytes > KEY_LIST_BYTES_MAX) return false;
-    if (this.#count + this.#bufferedCount < bulkSizes.unlistedReads) return false;
+    if (this.#count + this.#bufferedCount < bulkSizes.unlistedReads.value) return false;
     const bytes = encodeKeyList(keys);
     this.#keyListBytes += bytes.length;
     if (this.#keyListBytes > KEY_LIST_BYTES_MAX) return false;

@@ -291,7 +291,7 @@ export class TxnCursor implements KvCursor {
     this.#remaining = this.#remainderAfter(covered);
     this.isExhausted = this.#remaining.start >= this.#remaining.end;
     const mayGrow = isLong && this.#txn.followerReads.isRemote(this.#rangeOf(span));
-    const rowsMax = mayGrow ? bulkSizes.remoteBatchRows : BATCH_ROWS;
+    const rowsMax = mayGrow ? bulkSizes.remoteBatchRows.value : BATCH_ROWS;
     this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH);
     if (!this.isExhausted) (this.#ahead ??= new ReadAhead()).note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;

@@ -54,7 +54,7 @@ export class RecentWrites {
   add(key: Key, value: Uint8Array | null, seq: number): void {
     const version = new Version(key, value, seq);
     this.#charge(version);
-    const mayWait = this.#backlogs !== undefined || this.count > bulkSizes.sortedWrites;
+    const mayWait = this.#backlogs !== undefined || this.count > bulkSizes.sortedWrites.value;
     const backlog = mayWait ? this.#backlogFor(key) : undefined;
     if (backlog === undefined) {
       version.older = this.#sorted.set(key, version);

@@ -63,7 +63,7 @@ export async function unchangedRows(
   }
   const isAll = kept.length === parts.length;
   const bytes = kept.reduce((sum, part) => sum + sizeOfPart(part), 0);
-  return { parts: kept, spans, isAll, isBulk: bytes >= bulkSizes.extentBytesMin / 4 };
+  return { parts: kept, spans, isAll, isBulk: bytes >= bulkSizes.extentBytesMin.value / 4 };
 }
 
 /** Returns the keys in the span that have a version newer than `ts`, in ascending order. */

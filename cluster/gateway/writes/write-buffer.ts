@@ -104,7 +104,7 @@ export class WriteBuffer {
     return (
       this.#runs.length > 0 ||
       this.#tails.length > 0 ||
-      this.#recent.sizeBytes > bulkSizes.partBytes
+      this.#recent.sizeBytes > bulkSizes.partBytes.value
     );
   }
 
@@ -112,7 +112,7 @@ export class WriteBuffer {
     const seq = ++this.#seq;
     if (this.isLarge && !this.#wereTailsCut && this.#tryAppend(key, value, seq)) return;
     this.#recent.add(key, value, seq);
-    if (this.#recent.sizeBytes > bulkSizes.runBytes) this.#freeze();
+    if (this.#recent.sizeBytes > bulkSizes.runBytes.value) this.#freeze();
   }
 
   /**

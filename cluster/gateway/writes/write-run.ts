@@ -75,7 +75,12 @@ export class WriteRun {
     const { rows, from, to } = part;
     const encoded = encodeRows(part);
     for (let at = 0; at < to - from;)
-      at = this.#pageWithRoom().appendEncoded(encoded, at, seq + at, bulkSizes.writePageBytes);
+      at = this.#pageWithRoom().appendEncoded(
+        encoded,
+        at,
+        seq + at,
+        bulkSizes.writePageBytes.value,
+      );
     this.#first ??= rows.key(from);
     this.#last = rows.key(to - 1);
     this.#seqMax = seq + to - from - 1;
@@ -178,7 +183,7 @@ export class WriteRun {
 
   #pageWithRoom(): PageBuilder {
     const open = (this.#open ??= new PageBuilder());
-    if (open.sizeBytes >= bulkSizes.writePageBytes) this.#finishPage(open);
+    if (open.sizeBytes >= bulkSizes.writePageBytes.value) this.#finishPage(open);
     return open;
   }
 

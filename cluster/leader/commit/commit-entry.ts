@@ -121,7 +121,7 @@ export function proposeCommit(
 }
 
 function rowBytesMaxFor(writes: readonly Write[], stagedParts: number): number | undefined {
-  const { rowBytesMax } = bulkSizes;
+  const rowBytesMax = bulkSizes.rowBytesMax.value;
   for (const { value } of writes)
     if (value !== null && isLargeRow(value, 0, value.length, rowBytesMax)) return rowBytesMax;
   return stagedParts > 0 ? rowBytesMax : undefined;

@@ -67,7 +67,8 @@ export function runPrograms(job: CommitJob): readonly Write[] | CommitWait | Ran
 
 function isBulkWrite(writes: readonly Write[]): boolean {
   return (
-    writes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) >= bulkSizes.writeBytesMin
+    writes.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) >=
+    bulkSizes.writeBytesMin.value
   );
 }
 

@@ -130,7 +130,7 @@ class FilterCheck {
   readonly #indexedRows: Set<Key> | undefined;
   #matchers: Map<FilteredRead['filter'], RowMatcher | undefined> | undefined;
   readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
-  #versionsLeft = bulkSizes.filteredVersions;
+  #versionsLeft = bulkSizes.filteredVersions.value;
   #needsDisk = false;
   #bytesLeft = FILTERED_BYTES_MAX;
 

@@ -63,7 +63,8 @@ export class WatchSource implements ChangeSource<WatchEvent> {
     const { value: batch } = await this.#batches.next();
     const bytes = bytesOfEvents(batch.changes);
     // A full batch means that there is a backlog, which the key-value feed sorts in memory.
-    const backlogBytes = bytes >= bulkSizes.feedBatchBytes ? bulkSizes.feedSpoolBytes : 0;
+    const backlogBytes =
+      bytes >= bulkSizes.feedBatchBytes.value ? bulkSizes.feedSpoolBytes.value : 0;
     this.#memory.resize(SOURCE_OVERHEAD_BYTES + this.#keptBytes + bytes + backlogBytes);
     this.#keptBytes = Math.min(this.#keptBytes + bytes, this.#options.keptBytesMax);
     return batch;

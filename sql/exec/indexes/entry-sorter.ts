@@ -38,8 +38,8 @@ export class EntrySorter {
     this.#prefix = prefix;
     this.#ports = ports;
     this.#yielder = new Yielder(ports);
-    const least = RUN_BLOCKS_MIN * bulkSizes.sortBlockBytes;
-    this.#runBytes = Math.min(bulkSizes.sortRunBytesMax, Math.max(ports.workMemBytes, least));
+    const least = RUN_BLOCKS_MIN * bulkSizes.sortBlockBytes.value;
+    this.#runBytes = Math.min(bulkSizes.sortRunBytesMax.value, Math.max(ports.workMemBytes, least));
     this.#entries = new EntryList(this.#runBytes);
   }
 
@@ -95,7 +95,7 @@ export class EntrySorter {
 
 function* memoryBatches(entries: EntryList, prefix: Key): Generator<PackedRows, undefined> {
   const { offsets } = entries;
-  const count = bulkSizes.sortedRows;
+  const count = bulkSizes.sortedRows.value;
   for (let at = 0; at < offsets.length; at += count)
     yield entries.packed(offsets.subarray(at, at + count), prefix);
 }
@@ -111,7 +111,7 @@ function* mergedBatches(runs: readonly Run[], prefix: Key): Generator<PackedRows
 
 function fillBatch(batch: EntryList, heap: KeyHeap<Run>): void {
   batch.clear();
-  for (let run = heap.top; run && batch.count < bulkSizes.sortedRows; run = heap.top) {
+  for (let run = heap.top; run && batch.count < bulkSizes.sortedRows.value; run = heap.top) {
     run.moveTo(batch);
     heap.settle();
   }
@@ -120,7 +120,7 @@ function fillBatch(batch: EntryList, heap: KeyHeap<Run>): void {
 function* memoryBlocks(entries: EntryList): Generator<Memory, undefined> {
   const { offsets } = entries;
   // The number of entries per block is estimated from the average entry size.
-  const count = Math.ceil((bulkSizes.sortBlockBytes * offsets.length) / entries.sizeBytes);
+  const count = Math.ceil((bulkSizes.sortBlockBytes.value * offsets.length) / entries.sizeBytes);
   for (let at = 0; at < offsets.length; at += count)
     yield entries.block(offsets.subarray(at, at + count));
 }

@@ -103,7 +103,7 @@ class Batches {
   *add(entries: PackedRows): Steps<void> {
     this.#gathered.push(allOf(entries));
     this.#bytes += entries.keys.length + entries.values.length;
-    if (this.#bytes >= bulkSizes.partBytes * BATCH_SHARE) yield* this.send();
+    if (this.#bytes >= bulkSizes.partBytes.value * BATCH_SHARE) yield* this.send();
   }
 
   *send(): Steps<void> {

@@ -28,7 +28,7 @@ export class ChangedKeys {
 
   /** Whether one transaction can make both passes. */
   get isSmall(): boolean {
-    return this.count <= bulkSizes.sortedRows && this.#bytes <= bulkSizes.partBytes;
+    return this.count <= bulkSizes.sortedRows.value && this.#bytes <= bulkSizes.partBytes.value;
   }
 
   /** Adds the changes in `(after, upTo]`. The spans must be in key order, and `upTo` must be published. */
@@ -76,7 +76,10 @@ export class ChangedKeys {
         const key = entries.key(i);
         if (after !== undefined && key <= after) continue;
         const isNew = key !== keys.at(-1);
-        if (isNew && (keys.length >= bulkSizes.sortedRows || bytes > bulkSizes.partBytes)) {
+        if (
+          isNew &&
+          (keys.length >= bulkSizes.sortedRows.value || bytes > bulkSizes.partBytes.value)
+        ) {
           yield* visit(keys);
           [keys, bytes] = [[], 0];
         }

@@ -98,14 +98,14 @@ export class SmallRewrite extends TableRewrite {
   *#admit(table: TableDescriptor): Steps<void> {
     if (!hasStoredRows(table) || this.#counted.has(table.id) || !this.#mayStop()) return;
     this.#counted.add(table.id);
-    const limit = bulkSizes.onlineRowsMin + 1 - this.#rowCount;
+    const limit = bulkSizes.onlineRowsMin.value + 1 - this.#rowCount;
     let count = 0;
     yield* eachPart(this.scanKeys(table, limit), ({ from, to }) => {
       count += to - from;
       return NO_STEPS;
     });
     this.#rowCount += count;
-    if (this.#rowCount > bulkSizes.onlineRowsMin) throw new TooManyRows();
+    if (this.#rowCount > bulkSizes.onlineRowsMin.value) throw new TooManyRows();
   }
 }
 

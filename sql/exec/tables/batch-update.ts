@@ -109,7 +109,14 @@ function encoded(
 
 function hasLargeRow({ rows: { values, valueStarts }, from, to }: PackedPart): boolean {
   for (let row = from; row < to; row++) {
-    if (isLargeRow(values, valueStarts[row] ?? 0, valueStarts[row + 1] ?? 0, bulkSizes.rowBytesMax))
+    if (
+      isLargeRow(
+        values,
+        valueStarts[row] ?? 0,
+        valueStarts[row + 1] ?? 0,
+        bulkSizes.rowBytesMax.value,
+      )
+    )
       return true;
   }
   return false;

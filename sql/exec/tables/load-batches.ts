@@ -53,7 +53,7 @@ export class LoadBatch {
 
   async writeTo(txn: SessionTxn, fenceOf?: (tableId: number) => TableFence): Promise<void> {
     for (const [tableId, rows] of this.packed) {
-      const isBulk = rows.sizeOf(0, rows.count) >= bulkSizes.extentBytesMin / 4;
+      const isBulk = rows.sizeOf(0, rows.count) >= bulkSizes.extentBytesMin.value / 4;
       await txn.putPacked(allOf(rows), fenceOf?.(tableId), isBulk);
     }
     for (const { key, value, tableId } of this.entries)
@@ -80,7 +80,7 @@ export class LoadBatches {
   *addPacked(tableId: number, rows: PackedRows): Steps<void> {
     const bytes = rows.sizeOf(0, rows.count);
     this.#count(tableId, bytes);
-    const bytesMax = this.#maySplit ? RANGE_PARTS * bulkSizes.partBytes : Infinity;
+    const bytesMax = this.#maySplit ? RANGE_PARTS * bulkSizes.partBytes.value : Infinity;
     const group = groupStartOf(tablePrefix(tableId));
     if (group !== undefined && group !== this.#group && this.#rangeBytes >= bytesMax)
       yield* this.#continueAt(group);
@@ -141,7 +141,7 @@ export class LoadBatches {
 
   *#sendIfFull(): Steps<void> {
     const { bytes, packed } = this.#next;
-    const isLarge = bytes >= BATCH_PARTS * bulkSizes.partBytes;
+    const isLarge = bytes >= BATCH_PARTS * bulkSizes.partBytes.value;
     if (isLarge && this.#isFirst && this.#maySplit) {
       // A large load gets its own range, so that it does not delay the writes to live tables.
       this.#isFirst = false;

@@ -97,7 +97,7 @@ export function neededByDelete(table: TableDescriptor): Set<number> {
 
 /** Whether an encoded row may have a large value that is already stored, because the statement has fetched it. */
 export function mayRepeatLargeValue(value: Uint8Array | null | undefined): boolean {
-  return !!value && isLargeRow(value, 0, value.length, bulkSizes.rowBytesMax);
+  return !!value && isLargeRow(value, 0, value.length, bulkSizes.rowBytesMax.value);
 }
 
 export interface StoredUpdate {
@@ -145,7 +145,7 @@ export function keepsLongValue(
     if (datum === null || datum instanceof UnfetchedValue) continue;
     const isLong =
       typeof datum === 'string'
-        ? mayBeLargeValue(Buffer.byteLength(datum), bulkSizes.rowBytesMax)
+        ? mayBeLargeValue(Buffer.byteLength(datum), bulkSizes.rowBytesMax.value)
         : typeof datum === 'object';
     if (isLong && isIdentical(before[ordinal] ?? null, datum)) return true;
   }

@@ -94,13 +94,13 @@ export class TableRewrite implements SchemaRows {
     if (isTemporary(table)) return false;
     const { kv, signal } = this.ports;
     const txn = kv.begin({ txnMaxBytes: 1, signal });
-    const limit = bulkSizes.indexRowsMin + 1;
+    const limit = bulkSizes.indexRowsMin.value + 1;
     const cursor = txn.scan(rowSpanOf(table), undefined, { limit, largeColumns: [] });
     try {
       let count = 0;
       for (let rows = yield* wait(cursor.next()); rows; rows = yield* wait(cursor.next())) {
         count += rows.length;
-        if (count > bulkSizes.indexRowsMin) return true;
+        if (count > bulkSizes.indexRowsMin.value) return true;
       }
       return false;
     } finally {

@@ -83,7 +83,7 @@ export function* runUpdate(run: Run, work: UpdateWork): Steps<Changed> {
   const { source, writer, frame } = run;
   const plain = plainWriterOf(run);
   const rows = yield* targetRows(source, work.target, frame, plain && streamedFrom(run));
-  if (plain === undefined || rows.count < bulkSizes.batchedRows)
+  if (plain === undefined || rows.count < bulkSizes.batchedRows.value)
     return yield* updateRows(rows, work, writer, frame);
   const updater = new BatchUpdater(work, plain, frame);
   const count = yield* eachBatch(run, rows, (batch) => updater.update(batch));
@@ -95,7 +95,7 @@ export function* runDelete(run: Run, work: DeleteWork): Steps<Changed> {
   const { target } = work;
   const plain = plainWriterOf(run);
   const rows = yield* targetRows(source, target, frame, plain && streamedFrom(run));
-  if (plain === undefined || rows.count < bulkSizes.batchedRows)
+  if (plain === undefined || rows.count < bulkSizes.batchedRows.value)
     return yield* deleteRows(rows, work, writer, frame);
   const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
@@ -114,7 +114,7 @@ function plainWriterOf({ batching, writer, frame }: Run): TableWriter | undefine
 
 /** Returns the number of rows after which the source is streamed, or undefined if it is read to the end. */
 function streamedFrom({ batching }: Run): number | undefined {
-  return batching === 'batched' ? undefined : bulkSizes.batchedRows;
+  return batching === 'batched' ? undefined : bulkSizes.batchedRows.value;
 }
 
 /** Writes the rows that have been read, and then the rest of a streamed source. Returns the number of rows. */
@@ -130,7 +130,7 @@ function* eachBatch(run: Run, read: RowStore, write: (batch: Batch) => Steps<voi
       for (let batch = yield* input.next(); batch !== undefined; batch = yield* input.next()) {
         yield* write(batch);
         count += batch.length;
-        if (mayEscalate && count >= bulkSizes.denseRowLocks && source instanceof LockOperator)
+        if (mayEscalate && count >= bulkSizes.denseRowLocks.value && source instanceof LockOperator)
           source.useSpanLocks();
       }
       read.close();

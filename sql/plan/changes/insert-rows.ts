@@ -113,7 +113,7 @@ function* insertAll(
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
       const isTrickling = batches++ > 0 && batch.length === 1;
-      if (batch.length >= bulkSizes.batchedInserts && !isTrickling && inserter.isPlain) {
+      if (batch.length >= bulkSizes.batchedInserts.value && !isTrickling && inserter.isPlain) {
         yield* inserter.addAll(batch, yielder);
         continue;
       }

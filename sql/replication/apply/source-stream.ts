@@ -94,7 +94,7 @@ export class SourceStream {
         };
       }
       if (this.#isAtStop) return undefined;
-      if (this.#open !== undefined && this.#open.bytes >= bulkSizes.sourceSegmentBytes) {
+      if (this.#open !== undefined && this.#open.bytes >= bulkSizes.sourceSegmentBytes.value) {
         return { kind: 'large', transaction: (this.#large = this.#open) };
       }
       await this.#receive(hasMoved ? waitMs : undefined);
@@ -103,7 +103,10 @@ export class SourceStream {
 
   /** Removes and returns the next changes of a large transaction. They are its last if `endLsn` is then set. */
   async nextSegment(transaction: SourceTransaction): Promise<readonly SourceChange[]> {
-    while (transaction.endLsn === undefined && transaction.bytes < bulkSizes.sourceSegmentBytes)
+    while (
+      transaction.endLsn === undefined &&
+      transaction.bytes < bulkSizes.sourceSegmentBytes.value
+    )
       await this.#receive(undefined);
     transaction.bytes = 0;
     return transaction.changes.splice(0);

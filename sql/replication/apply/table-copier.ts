@@ -256,7 +256,7 @@ export class TableCopier {
 }
 
 function isFull({ bytes, rows }: Batch): boolean {
-  return bytes >= bulkSizes.copyBatchBytes || rows >= bulkSizes.copyBatchRows;
+  return bytes >= bulkSizes.copyBatchBytes.value || rows >= bulkSizes.copyBatchRows.value;
 }
 
 /** Adds rows of `piece` to the batch until that is full, and returns the others. */

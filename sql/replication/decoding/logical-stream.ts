@@ -206,7 +206,7 @@ export class LogicalStream {
   }
 
   #isFull(): boolean {
-    return this.#out.writer.length >= bulkSizes.feedBatchBytes;
+    return this.#out.writer.length >= bulkSizes.feedBatchBytes.value;
   }
 
   /** `kind` determines the change's place in the transaction. A row filter may have given `change` another kind. */

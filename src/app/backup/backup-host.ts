@@ -1,7 +1,7 @@
 /** What the backup service needs from its node, and the helpers that all its parts use. */
 import { setMaxListeners } from 'node:events';
-import type { Archive, BackupSizes } from '../../../storage/backup/archive.ts';
-import { BACKUP_SIZES } from '../../../storage/backup/archive.ts';
+import type { Archive } from '../../../storage/backup/archive.ts';
+import { backupSizes } from '../../../storage/backup/archive.ts';
 import type { Clock, Logger, Random, Scheduler } from '../../../base/env/env.ts';
 import type { BackupPorts } from '../../../base/env/object-store.ts';
 import { BackupError } from '../../../base/kv/backups.ts';
@@ -27,7 +27,6 @@ export interface BackupHost {
   readonly clusterId: string;
   readonly memory: JobMemory;
   readonly scratch?: ScratchFiles | undefined;
-  readonly sizes?: BackupSizes | undefined;
 }
 
 /** Concurrent calls of a store share one signal. Node.js suspects a leak from ten listeners on. */
@@ -43,14 +42,14 @@ export function archiveAt(
   signal: AbortSignal,
   mayRetryLong = (): boolean => true,
 ): Archive {
-  const { env, ports, scratch, sizes = BACKUP_SIZES } = host;
+  const { env, ports, scratch } = host;
   setMaxListeners(SIGNAL_LISTENERS_MAX, signal);
   const pacer = new BulkPacer(env);
   return {
     store: ports.open(location, () => !signal.aborted && mayRetryLong()),
     ports,
     scratch,
-    sizes,
+    sizes: backupSizes(),
     signal,
     randomBytes: (count) => env.random.bytes(count),
     pause: () => pacer.pause() ?? yieldToForeground(env.scheduler),

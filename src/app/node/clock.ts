@@ -62,7 +62,7 @@ export function makeClock(parts: ClockParts): [QuorumClock, RelayedGathers] {
     isEnabled: () => shortcuts['delegated-rounds'],
   });
   const connect = (): void => {
-    const isLarge = membership.peers.length + 1 >= bulkSizes.crowdMembersMin;
+    const isLarge = membership.peers.length + 1 >= bulkSizes.crowdMembersMin.value;
     clock.delegation = isLarge ? delegates : undefined;
   };
   connect();

@@ -7,7 +7,6 @@ import type { NodeId } from '../../../base/ids.ts';
 import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { Disk } from '../../../base/env/disk.ts';
 import type { Env, Network } from '../../../base/env/env.ts';
-import type { BackupSizes } from '../../../storage/backup/archive.ts';
 import type { BackupPorts } from '../../../base/env/object-store.ts';
 import type { Sockets } from '../../../base/env/sockets.ts';
 import type { Backups } from '../../../base/kv/backups.ts';
@@ -38,8 +37,6 @@ export interface NodePorts {
   readonly scratch?: ScratchFiles;
   /** The places where backups are kept. Without them, the node cannot take or restore backups. */
   readonly backup?: BackupPorts;
-  /** The simulator uses smaller blocks and files than the default. */
-  readonly backupSizes?: BackupSizes | undefined;
   /** The budget to which backup jobs are charged. Without it, their memory is not limited. */
   readonly sqlBudget?: SqlBudget;
   readonly usage: () => ProcessUsage;

@@ -78,7 +78,6 @@ export class QuorateNode extends KvNode {
       new BackupService({
         ...backupHost,
         ports: ports.backup,
-        sizes: ports.backupSizes,
         memory: new JobMemory(ports.sqlBudget),
       });
     this.#outages = this.makeOutageDetector();

@@ -3,7 +3,6 @@
  * code, on disks that crash and a network that fails.
  */
 import type { DiskSpace } from '../../../cluster/placement/disk-space.ts';
-import type { BackupSizes } from '../../../storage/backup/archive.ts';
 import { QuorateNode } from '../node/quorate-node.ts';
 import { DEFAULT_SETTINGS } from '../node/config.ts';
 import type { Admission } from '../node/node-ports.ts';
@@ -91,7 +90,6 @@ export interface ClusterOptions {
   readonly hasScratch?: boolean;
   /** The backup stores, if they are shared with another cluster. */
   readonly stores?: MemoryStores;
-  readonly backupSizes?: BackupSizes | undefined;
 }
 
 export class EmbeddedCluster {
@@ -266,7 +264,6 @@ export class EmbeddedCluster {
       engine: new TimedEngine(machine.engine, storageTime),
       ...scratch,
       backup: this.stores.ports(process.env.scheduler),
-      backupSizes: this.#options.backupSizes,
       usage: () => ({ ...NO_USAGE, disk: machine.diskSpace ?? NO_USAGE.disk }),
       makeSessions: (kv, _isReady, backups) => {
         machine.sessions = new SqlSessionFactory(kv, process.env, {

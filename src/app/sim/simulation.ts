@@ -31,12 +31,14 @@ import { RaftChecker } from './raft-checker.ts';
 import { Recorder } from './recorder.ts';
 import type { Reshape } from './reshaper.ts';
 import { RESHAPES, AGGRESSIVE_PLACEMENT } from './reshaper.ts';
+import type { ThresholdValues } from './shrunk-thresholds.ts';
+import { drawThresholds, valuesOf, withThresholds } from './shrunk-thresholds.ts';
 import type { BulkSizes } from '../../../base/bulk-sizes.ts';
 import { BackupChecker, drawBackups } from './backups/backup-checker.ts';
 import { CommitLog } from './feeds/commit-log.ts';
 import { FeedChecker, drawFeeds } from './feeds/feed-checker.ts';
 import type { SmallBulk } from './small-bulk.ts';
-import { drawSmallBulk, fewRowLocks, withBulkSizes } from './small-bulk.ts';
+import { bulkThresholds, drawSmallBulk } from './small-bulk.ts';
 import type { Workload, WorkloadContext } from './workload.ts';
 import { Violation } from './workload.ts';
 import { WORKLOADS } from './workloads/index.ts';
@@ -60,6 +62,11 @@ export interface SimulationOptions {
   readonly thinkMs?: number | undefined;
   /** Overrides the randomly chosen node settings. */
   readonly settings?: Partial<NodeSettings> | undefined;
+  /**
+   * The thresholds to shrink (base/thresholds.ts). By default, half of the seeds shrink a random combination. Workloads,
+   * feeds and backups also shrink those that they need, even with `none`. Only given values replace theirs.
+   */
+  readonly thresholds?: 'none' | 'all' | ThresholdValues | undefined;
   /** The number of row locks after which a transaction gets span locks. Overrides the random choice. */
   readonly rowLocks?: number | undefined;
   /** Gives all nodes the same wall clock, unless a fault changes it. */
@@ -101,6 +108,8 @@ export interface SimulationReport {
   readonly story: readonly string[];
   /** Description of the randomly chosen configuration. */
   readonly setting: string;
+  /** The values that resulted from the option `thresholds`. Passing them as that option repeats the run. */
+  readonly thresholds: ThresholdValues;
   readonly traceHash: number;
   readonly virtualMs: number;
   /** Number of workload steps that clients completed, whether or not their transactions committed. */
@@ -173,6 +182,10 @@ const SLOW_OUTBOUND_SHARE = 0.1;
 const QUIESCE_AFTER_MS = [DEFAULT_SETTINGS.quietAfterMs, 500, 100];
 /** One in this many runs with random workloads uses span locks in all workloads. */
 const SPAN_LOCKS_EVERY = 4;
+/** Row lock limits so low that most transactions get span locks, some from their first row. */
+const FEW_ROW_LOCKS = [0, 1, 2, 10, 30];
+/** Fraction of runs that shrink a random combination of thresholds. */
+const SHRINKING_SHARE = 0.5;
 /** The smallest choice for `thinkMs`. Clients with this think time keep a cluster busy. */
 export const THINK_MIN_MS = 60;
 
@@ -198,7 +211,9 @@ class Simulation {
   readonly #toleratedSqlStates: readonly string[];
   readonly #setting: string;
   readonly #bulk: SmallBulk | undefined;
-  readonly #sizes: Partial<BulkSizes>;
+  readonly #shrunk: ThresholdValues;
+  /** `#shrunk`, and the thresholds that the workloads need. */
+  readonly #thresholds: ThresholdValues;
   readonly #horizonMs: number | undefined;
   readonly #thinkMs: number;
   readonly #reached = new Set<Probe>();
@@ -231,15 +246,15 @@ class Simulation {
     const { kinds, reshapes } = drawFaults(options, random, ownRandom);
     const workloads = options.workloads ?? drawWorkloads(random, options.seed);
     this.#thinkMs = options.thinkMs ?? pick(random, [THINK_MIN_MS, 300, 1500]);
-    this.#bulk = workloads.some(({ isBulk }) => isBulk)
-      ? drawSmallBulk(random, options.seed)
-      : undefined;
+    this.#bulk = workloads.some(({ isBulk }) => isBulk) ? drawSmallBulk(random) : undefined;
     const feeds = drawFeeds(options, this.#bulk !== undefined);
     const backups = drawBackups(options, this.#bulk !== undefined);
-    this.#sizes = { ...this.#bulk?.sizes, ...feeds?.sizes, ...drawRowLocks(options) };
-    for (const { sizes } of workloads) Object.assign(this.#sizes, sizes);
-    if (options.joining !== undefined)
-      Object.assign(this.#sizes, { crowdMembersMin: 0, crowdFactor: (options.seed % 3) / 20 });
+    const sizes = { ...feeds?.sizes, ...drawRowLocks(options), ...drawCrowds(options) };
+    for (const workload of workloads) Object.assign(sizes, workload.sizes);
+    const needed = { ...this.#bulk?.thresholds, ...backups?.thresholds, ...bulkThresholds(sizes) };
+    this.#shrunk = drawShrunk(options, needed);
+    this.#thresholds = { ...needed, ...this.#shrunk };
+    const shrunkCount = Object.keys(this.#shrunk).length;
     this.#horizonMs = kinds.includes('short outcome horizon')
       ? pick(ownRandom, SHORT_HORIZONS_MS)
       : undefined;
@@ -254,14 +269,14 @@ class Simulation {
     };
     this.#settings = settings;
     this.#toleratedSqlStates = settings.retentionMs === undefined ? [] : ['72000'];
-    const hasScratch = this.#bulk !== undefined || feeds !== undefined || backups !== undefined;
+    const hasScratch =
+      this.#bulk !== undefined || feeds !== undefined || backups !== undefined || shrunkCount > 0;
     this.#cluster = new EmbeddedCluster(this.#world, {
       size,
       settings,
       skewMaxMs,
       rateErrorMax,
       hasScratch,
-      backupSizes: backups?.sizes,
     });
     this.#history = new Recorder(this.#world);
     const watcher = options.watcher?.(this.#cluster);
@@ -283,7 +298,8 @@ class Simulation {
       onStory: options.onStory,
     });
     this.#setting =
-      `${size + (options.joining ?? 0)} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}${feeds ? ', with feeds' : ''}; ${JSON.stringify({ ...settings, ...this.#sizes, backupSizes: backups?.sizes, horizonMs: this.#horizonMs })}; ` +
+      `${size + (options.joining ?? 0)} nodes; ${this.#workloads.map(({ name }) => name).join(', ')}${feeds ? ', with feeds' : ''}; ${JSON.stringify({ ...settings, ...needed, horizonMs: this.#horizonMs })}; ` +
+      `further thresholds shrunk: ${shrunkCount}; ` +
       `think time up to ${this.#thinkMs} ms; clock skew up to ${skewMaxMs} ms, clock rate error up to ${rateErrorMax}; faults: ${[...kinds, ...reshapes].join(', ') || 'none'}`;
   }
 
@@ -292,7 +308,12 @@ class Simulation {
     const onRejection = (error: unknown): void => this.#fail(error);
     process.on('unhandledRejection', onRejection);
     try {
-      await withProbes(this.#reached, () => withBulkSizes(this.#sizes, () => this.#play()));
+      await withProbes(this.#reached, () =>
+        withThresholds(
+          ({ name }) => this.#thresholds[name],
+          () => this.#play(),
+        ),
+      );
     } catch (error) {
       this.#fail(error);
     } finally {
@@ -311,6 +332,7 @@ class Simulation {
       suspects: this.#history.transactions.filter((txn) => named.has(nameOf(txn))),
       story: this.#injector.story,
       setting: this.#setting,
+      thresholds: this.#shrunk,
       traceHash,
       virtualMs: nowMs,
       steps: this.#steps,
@@ -624,7 +646,25 @@ function drawReshapes(seed: number): readonly Reshape[] {
 function drawRowLocks({ seed, workloads, rowLocks }: SimulationOptions): Partial<BulkSizes> {
   if (rowLocks !== undefined) return { rowLocks };
   const hasFew = workloads === undefined && seed % SPAN_LOCKS_EVERY === 2;
-  return hasFew ? { rowLocks: fewRowLocks(seed) } : {};
+  return hasFew ? { rowLocks: FEW_ROW_LOCKS[seed % FEW_ROW_LOCKS.length] ?? 0 } : {};
+}
+
+function drawCrowds({ seed, joining }: SimulationOptions): Partial<BulkSizes> {
+  return joining === undefined ? {} : { crowdMembersMin: 0, crowdFactor: (seed % 3) / 20 };
+}
+
+/** Uses separate random streams, so the option does not change the other choices of a seed. */
+function drawShrunk(
+  { seed, thresholds }: SimulationOptions,
+  needed: ThresholdValues,
+): ThresholdValues {
+  if (typeof thresholds === 'object') return thresholds;
+  const random = seededRandom(seed + 41);
+  random.next();
+  if (thresholds === 'none' || (thresholds === undefined && random.next() >= SHRINKING_SHARE))
+    return {};
+  const drawn = drawThresholds(seed, thresholds === 'all' ? 1 : undefined);
+  return valuesOf((threshold) => (threshold.name in needed ? undefined : drawn(threshold)));
 }
 
 export function drawWorkloads(

@@ -29,6 +29,13 @@ export const SEED_RUN_FLAGS = {
     description: 'Run `feeds`, `backups` or both beside the workloads.',
     shownDefault: `${FROM_SEED}, or none with --workload`,
   },
+  thresholds: {
+    value: 'name=n,...|all|none',
+    description:
+      'Internal sizes to shrink, such as `write-merge.CUTS_MAX=0`, beside those that the workloads need.',
+    shownDefault: FROM_SEED,
+  },
+  minimize: { description: 'After a failure, find the shrunk thresholds that it needs.' },
   think: {
     value: 'ms',
     description: "Maximum pause between a client's steps.",

@@ -9,7 +9,7 @@ import process from 'node:process';
 import { setImmediate } from 'node:timers/promises';
 import { INTERVAL_COLUMNS, VERIFY_COLUMNS } from '../../../sql/backup/backup-statements.ts';
 import type { Archive } from '../../../storage/backup/archive.ts';
-import { BACKUP_SIZES, formatTime } from '../../../storage/backup/archive.ts';
+import { backupSizes, formatTime } from '../../../storage/backup/archive.ts';
 import { listChains } from '../../../storage/backup/chains.ts';
 import { listIntervals } from '../../../storage/backup/listing.ts';
 import { verifyArchive } from '../../../storage/backup/verify.ts';
@@ -74,7 +74,7 @@ async function withArchive(
       store: ports.open(location, () => true),
       ports,
       scratch: new NodeScratchFiles(path.join(dir, 'scratch')),
-      sizes: BACKUP_SIZES,
+      sizes: backupSizes(),
       signal: new AbortController().signal,
       randomBytes: (count) => nodeRandom.bytes(count),
       pause: () => setImmediate(),

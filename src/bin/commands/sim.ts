@@ -11,6 +11,7 @@ import type { Rule } from '../../../base/sim-hooks/mutant.ts';
 import { RULES } from '../../../base/sim-hooks/mutant.ts';
 import type { Probe } from '../../../base/sim-hooks/probe.ts';
 import { PROBES } from '../../../base/sim-hooks/probe.ts';
+import { declaredThresholds } from '../../../base/thresholds.ts';
 import type { Replay } from '../../app/console/replay.ts';
 import { SCENARIOS, SEED_MAX, isScenario } from '../../app/console/replay.ts';
 import { resolveAlias } from '../../app/sim/aliases.ts';
@@ -20,6 +21,7 @@ import { recordRun } from '../../app/sim/replay/record-run.ts';
 import { replayText } from '../../app/sim/replay/replay-text.ts';
 import type { Reshape } from '../../app/sim/reshaper.ts';
 import { RESHAPES } from '../../app/sim/reshaper.ts';
+import { minimizeThresholds } from '../../app/sim/shrunk-thresholds.ts';
 import type { SimulationOptions, SimulationReport } from '../../app/sim/simulation.ts';
 import { simulate } from '../../app/sim/simulation.ts';
 import type { Workload } from '../../app/sim/workload.ts';
@@ -87,7 +89,7 @@ async function runSeeds(values: SimFlags, args: readonly string[]): Promise<numb
     values.think === undefined ? undefined : numberOf('think', values.think, 1, THINK_MAX_MS);
   const faults = faultsOf(values.faults);
   const reshapes = reshapesOf(values.reshapes);
-  const extras = extrasOf(values.with);
+  const extras = { ...extrasOf(values.with), thresholds: thresholdsOf(values.thresholds) };
   const rule =
     values.break === undefined ? undefined : oneOf('rule', resolveAlias(values.break), RULES);
   const makeWorkloads = await workloadsOf(values.workload);
@@ -107,6 +109,7 @@ async function runSeeds(values: SimFlags, args: readonly string[]): Promise<numb
     totals.add(report);
     print(lineOf(report));
     if (hasFailed) print(failureReportOf(report, args));
+    if (hasFailed && values.minimize) print(await minimized(options, report, rule, args));
     if (write !== undefined && (hasFailed || from === to)) {
       write(await replayOf(options(), report, rule));
     }
@@ -115,6 +118,33 @@ async function runSeeds(values: SimFlags, args: readonly string[]): Promise<numb
   print(totals.words());
   if (write !== undefined && from < to) print('all seeds passed, so no replay page was written\n');
   return 0;
+}
+
+/** Reruns a failed seed with fewer and fewer shrunk thresholds, and describes the last failure. */
+async function minimized(
+  options: () => SimulationOptions,
+  first: SimulationReport,
+  broken: Rule | undefined,
+  args: readonly string[],
+): Promise<string> {
+  let { failure } = first;
+  const needed = await minimizeThresholds(first.thresholds, async (thresholds) => {
+    const report = await withBroken(broken, () =>
+      simulate({ ...options(), thresholds, onStory: undefined }),
+    );
+    failure = report.failure ?? failure;
+    return report.failure !== undefined;
+  });
+  const list =
+    Object.entries(needed)
+      .map(([name, value]) => `${name}=${value}`)
+      .join(',') || 'none';
+  const command = commandOf(first.seed, [
+    ...withoutFlags(args, ['thresholds']),
+    '--thresholds',
+    list,
+  ]);
+  return `\nthresholds that the failure needs: ${list}\n\n${failure}\n\nagain: ${command}\n`;
 }
 
 async function replayOf(
@@ -146,6 +176,28 @@ function extrasOf(text: string | undefined): Pick<SimulationOptions, 'hasFeeds' 
   const given = text === 'none' ? [] : text.split(',');
   const names = given.map((name) => oneOf('--with value', name.trim(), ['feeds', 'backups']));
   return { hasFeeds: names.includes('feeds'), hasBackups: names.includes('backups') };
+}
+
+function thresholdsOf(text: string | undefined): SimulationOptions['thresholds'] {
+  if (text === undefined || text === 'none' || text === 'all') return text;
+  const declared = declaredThresholds();
+  const entries = text.split(',').map((item) => {
+    const [name = '', given] = item.trim().split('=');
+    const found = declared.find((each) => each.name === name);
+    if (found === undefined) {
+      const hint = didYouMean(
+        name,
+        declared.map((each) => each.name),
+      );
+      throw new UsageError(`unknown threshold "${name}"${hint}; a name has the form file.CONSTANT`);
+    }
+    const { least, usual } = found;
+    return [
+      name,
+      given === undefined ? least : numberOf(`thresholds ${name}`, given, least, usual),
+    ] as const;
+  });
+  return Object.fromEntries(entries);
 }
 
 function oneOf<Name extends string>(what: string, text: string, names: readonly Name[]): Name {
@@ -229,9 +281,6 @@ function lineOf({
 }
 
 function failureReportOf(report: SimulationReport, args: readonly string[]): string {
-  const rest = args.filter(
-    (arg, i) => !arg.startsWith('--seed') && args[i - 1] !== '--seeds' && args[i - 1] !== '--seed',
-  );
   return [
     '',
     `seed ${report.seed}, ${commit()}`,
@@ -240,9 +289,22 @@ function failureReportOf(report: SimulationReport, args: readonly string[]): str
     '',
     report.failure,
     '',
-    `again: quorate sim ${['--seed', report.seed, ...rest.map(quoted)].join(' ')}`,
+    `again: ${commandOf(report.seed, args)}`,
     '',
   ].join('\n');
+}
+
+function commandOf(seed: number, args: readonly string[]): string {
+  const rest = withoutFlags(args, ['seed', 'seeds']).filter((arg) => arg !== '--minimize');
+  return `quorate sim ${['--seed', seed, ...rest.map(quoted)].join(' ')}`;
+}
+
+/** Removes the named flags, each with its value. */
+function withoutFlags(args: readonly string[], names: readonly string[]): string[] {
+  const flags = new Set(names.map((name) => `--${name}`));
+  return args.filter(
+    (arg, i) => !flags.has(arg.split('=')[0] ?? '') && !flags.has(args[i - 1] ?? ''),
+  );
 }
 
 /** Quotes an argument for the shell, because fault names contain spaces. */

@@ -146,7 +146,7 @@ export class DeadSpans {
    */
   renew(from: Key, ts: Timestamp): Key | undefined {
     let position = from;
-    for (let work = 0; work < bulkSizes.deadKeysMax; work += bulkSizes.deadRunKeys) {
+    for (let work = 0; work < bulkSizes.deadKeysMax.value; work += bulkSizes.deadRunKeys.value) {
       const dead = this.#spans.endingAbove(position);
       if (dead === undefined) return undefined;
       const rest = { start: dead.start > position ? dead.start : position, end: dead.end };
@@ -169,7 +169,7 @@ export class DeadSpans {
   #split(dead: DeadSpan, part: Span, rows: readonly Key[], ts: Timestamp): void {
     const splits = (dead.splits += rows.length);
     const holes =
-      rows.length > 0 && splits > SPLITS_FACTOR * bulkSizes.deadRunKeys
+      rows.length > 0 && splits > SPLITS_FACTOR * bulkSizes.deadRunKeys.value
         ? [{ start: must(rows[0]), end: keyAfter(must(rows.at(-1))) }]
         : rows.map(pointSpan);
     this.#cutOut(part);
@@ -286,7 +286,7 @@ function rowsWritten(
   upTo: Timestamp,
 ): { rows: Key[]; end: Key; keyCount: number } {
   const rows = new Set<Key>();
-  const { deadKeysMax } = bulkSizes;
+  const deadKeysMax = bulkSizes.deadKeysMax.value;
   let { end } = span;
   let keyCount = 0;
   for (const table of tables) {

@@ -42,7 +42,7 @@ export function slicesOf(engine: ExtentEngine, part: BulkPart): BulkPart[] {
   let bytes = 0;
   for (const { sizeBytes, end } of engine.allIn(spanOfPart(part)).slice(0, -1)) {
     bytes += sizeBytes;
-    if (bytes < bulkSizes.partBytes * 0.75) continue;
+    if (bytes < bulkSizes.partBytes.value * 0.75) continue;
     const to = part.writes.lowerBound(end, from, part.to);
     if (from < to) slices.push(sliceOfPart(part, from, to));
     [from, bytes] = [to, 0];
@@ -62,7 +62,7 @@ export async function planReplacement(
   const span = spanOfPart(part);
   const count = part.to - part.from;
   const dropped = engine.allIn(span);
-  if (count < bulkSizes.replacedRowsMin || dropped.length === 0) return undefined;
+  if (count < bulkSizes.replacedRowsMin.value || dropped.length === 0) return undefined;
   if (dropped.some(({ ts }) => ts >= part.id.ts) || !engine.hasRoomInHistory(span))
     return undefined;
   const looseMax = Math.min(LOOSE_MAX, Math.ceil(count * LOOSE_SHARE));

@@ -30,7 +30,7 @@ export function extentsAmong(heads: readonly VersionRecord[]): ExtentCandidate[]
   }
   return [...commits.values()].flatMap(({ first: { ts, attemptId }, places, bytes }) => {
     const spanned = must(places.at(-1)) - must(places[0]) + 1;
-    const isWorthwhile = places.length > 1 && bytes >= bulkSizes.extentBytesMin;
+    const isWorthwhile = places.length > 1 && bytes >= bulkSizes.extentBytesMin.value;
     if (!isWorthwhile || places.length < spanned * DENSITY_MIN) return [];
     const chunk = new ChunkBuilder();
     for (const place of places) {

@@ -135,7 +135,7 @@ export class BatchWriter {
 
   /** Adds rows to garbage lists of the usual length, all in the current batch. */
   async #listRows(part: BulkPart, kind: 'history' | 'heads', due: Timestamp): Promise<void> {
-    const count = bulkSizes.turnWrites * URGENT_FACTOR;
+    const count = bulkSizes.turnWrites.value * URGENT_FACTOR;
     for (let at = part.from; at < part.to; at += count) {
       this.#garbage.addPart(sliceOfPart(part, at, Math.min(part.to, at + count)), kind, due);
       this.#endList();

@@ -43,7 +43,7 @@ export class BulkLevels {
   /** Returns whether a level is free for the part, and all parts that it overlaps are older. */
   canAdd(span: Span, { ts }: VersionId): boolean {
     const level = this.#levelFor(span);
-    if (level >= bulkSizes.partLevels) return false;
+    if (level >= bulkSizes.partLevels.value) return false;
     return level === 0 || this.parts.every((part) => part.id.ts < ts || !overlaps(part, span));
   }
 

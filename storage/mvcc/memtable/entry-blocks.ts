@@ -47,8 +47,8 @@ interface Section {
 
 export class EntryBlocks {
   readonly #entries: MemEntries;
-  readonly #blockMax = bulkSizes.memtableBlockKeys;
-  readonly #sectionBlocks = bulkSizes.memtableSectionBlocks;
+  readonly #blockMax = bulkSizes.memtableBlockKeys.value;
+  readonly #sectionBlocks = bulkSizes.memtableSectionBlocks.value;
   readonly #runLength = RUN_BLOCKS * this.#blockMax;
   /** The blocks, in key order. No block is empty. */
   #blocks: Block[] = [];

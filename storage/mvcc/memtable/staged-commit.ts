@@ -111,12 +111,12 @@ async function addPartAmongEntries(
   const span = chunkSpan(part);
   let { start } = span;
   while (table === target.active()) {
-    const keys = table.keysIn({ start, end: span.end }, bulkSizes.turnWrites);
+    const keys = table.keysIn({ start, end: span.end }, bulkSizes.turnWrites.value);
     const last = keys.at(-1);
     if (last === undefined) break;
     target.apply(rows.among(keys));
     start = keyAfter(last);
-    if (keys.length < bulkSizes.turnWrites) break;
+    if (keys.length < bulkSizes.turnWrites.value) break;
     if (target.store.hasCheckpointBacklog()) await target.whenNoBacklog();
     await yieldToEventLoop(target.scheduler);
   }
@@ -127,9 +127,9 @@ async function addPartAmongEntries(
 
 async function applyRows(target: CommitTarget, rows: ChunkWrites): Promise<void> {
   reached('bulk: a staged part was applied row by row');
-  for (let from = 0; from < rows.count; from += bulkSizes.turnWrites) {
+  for (let from = 0; from < rows.count; from += bulkSizes.turnWrites.value) {
     if (target.store.hasCheckpointBacklog()) await target.whenNoBacklog();
-    target.apply(rows.slice(from, from + bulkSizes.turnWrites));
+    target.apply(rows.slice(from, from + bulkSizes.turnWrites.value));
     await yieldToEventLoop(target.scheduler);
   }
 }

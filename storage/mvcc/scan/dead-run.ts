@@ -46,14 +46,16 @@ export class DeadRun {
 
   /** Whether the scan has spent as much time on deleted keys and lookups as one batch may. */
   get isExhausted(): boolean {
-    return this.total + this.#lookups * LOOKUP_KEYS >= bulkSizes.deadKeysMax;
+    return this.total + this.#lookups * LOOKUP_KEYS >= bulkSizes.deadKeysMax.value;
   }
 
   /** Counts a key without a row. Returns true if the scan should try to `skip`, or is exhausted. */
   step(): boolean {
     this.#spans.steppedCount++;
     this.total++;
-    return ++this.#steps % bulkSizes.deadRunKeys === 0 || this.#isInDeadSpan || this.isExhausted;
+    return (
+      ++this.#steps % bulkSizes.deadRunKeys.value === 0 || this.#isInDeadSpan || this.isExhausted
+    );
   }
 
   /**
@@ -93,7 +95,7 @@ export class DeadRun {
 
   /** Ends the current run because the scan finishes or awaits at this position. */
   endAt(position: Key): void {
-    const isLong = this.#isContinued || this.#steps >= bulkSizes.deadRunKeys;
+    const isLong = this.#isContinued || this.#steps >= bulkSizes.deadRunKeys.value;
     if ((isLong || this.#hasSkipped) && this.#spans.generation === this.#generation) {
       const span = this.#isReverse
         ? { start: position, end: this.#origin }

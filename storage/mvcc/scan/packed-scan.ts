@@ -191,7 +191,7 @@ function readAndCache(
     const read = { start: span.start, end: until };
     // An extent of tombstones is read without a scan of its keys, which would have recorded the span.
     const extent = isKept && packed.length === 0 ? sources.layers.engine.firstIn(read) : undefined;
-    if (extent !== undefined && extent.rowCount >= bulkSizes.deadRunKeys)
+    if (extent !== undefined && extent.rowCount >= bulkSizes.deadRunKeys.value)
       sources.deadSpans.add(read, minTimestamp(ts, versions.highestTs()));
     const annexes = isKept ? pages.addAll(read, packed, ts, decodedOf !== undefined) : [];
     const parts = packed.map((rows, i) => ({ rows, from: 0, to: rows.count, annex: annexes[i] }));

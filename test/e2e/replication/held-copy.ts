@@ -29,7 +29,7 @@ export class HeldCopy {
   static async start(servers: Servers): Promise<HeldCopy> {
     const direction = { from: '15', to: 'quorate', format: 'text' } as const;
     const link = await Link.create(servers, 'held', direction, SCHEMA);
-    const pad = `repeat('x', ${bulkSizes.copyBatchBytes / BATCH_ROWS})`;
+    const pad = `repeat('x', ${bulkSizes.copyBatchBytes.usual / BATCH_ROWS})`;
     await link.commit(
       `INSERT INTO held SELECT n, ${pad} FROM generate_series(1, ${BATCH_ROWS}) n`,
       'INSERT INTO held VALUES (0)',

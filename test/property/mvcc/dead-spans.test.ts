@@ -5,7 +5,6 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { makeAttemptId, nodeId, rangeId } from '../../../base/ids.ts';
 import { unpacked } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -219,7 +218,7 @@ describe('dead spans (runs of deleted keys)', () => {
     });
     await fc.assert(
       fc.asyncProperty(commands, sizes, fc.constantFrom(0, 1 << 20), (steps, small, cacheBytes) =>
-        withBulkSizes({ ...bulkSizes, ...small }, async () => {
+        withBulkSizes(small, async () => {
           const walk = await Walk.open(cacheBytes);
           for (const step of steps) await walk.run(step);
           await walk.drain();

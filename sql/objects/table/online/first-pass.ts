@@ -77,7 +77,8 @@ export class FirstPass implements Fill {
   *checkpoint(place: FillPlace | undefined, outdatesEarlier = false): Steps<void> {
     const { clock } = this.#ports;
     const isDue =
-      place !== undefined && clock.monotonicMs() - this.#recordedMs >= bulkSizes.copyCheckpointMs;
+      place !== undefined &&
+      clock.monotonicMs() - this.#recordedMs >= bulkSizes.copyCheckpointMs.value;
     if (!isDue && !(outdatesEarlier && this.#steps.checkpoint !== undefined)) return;
     yield* this.#batches.flush();
     yield* this.#steps.step(

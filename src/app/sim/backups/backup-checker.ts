@@ -2,7 +2,8 @@
  * Runs backups and restores beside the workloads of a simulation, while the store fails too. One location has a
  * continuous backup, and another has full and incremental ones.
  */
-import type { BackupSizes } from '../../../../storage/backup/archive.ts';
+import { BACKUP_SIZES } from '../../../../storage/backup/archive.ts';
+import type { ThresholdValues } from '../shrunk-thresholds.ts';
 import {
   LOAD_SPAN,
   idOfDescriptorKey,
@@ -53,18 +54,21 @@ export function drawBackups(
     readonly hasBackups?: boolean | undefined;
   },
   isBulk: boolean,
-): { sizes: BackupSizes; settings: Partial<NodeSettings> } | undefined {
+): { thresholds: ThresholdValues; settings: Partial<NodeSettings> } | undefined {
   const random = seededRandom(run.seed + 5);
   const isDrawn = random.next() < BACKUPS_SHARE && run.workloads === undefined;
   if (!(run.hasBackups ?? isDrawn)) return undefined;
   const blockBytes = (isBulk ? 4000 : 300) << random.int(0, 3);
-  const sizes = {
-    blockBytes,
-    fileBytes: blockBytes << random.int(0, 2),
-    listBlocks: 2 << random.int(0, 4),
-    sortBytes: blockBytes << random.int(2, 5),
+  const thresholds = {
+    [BACKUP_SIZES.blockBytes.name]: blockBytes,
+    [BACKUP_SIZES.fileBytes.name]: blockBytes << random.int(0, 2),
+    [BACKUP_SIZES.listBlocks.name]: 2 << random.int(0, 4),
+    [BACKUP_SIZES.sortBytes.name]: blockBytes << random.int(2, 5),
   };
-  return { sizes, settings: { historyMs: 2000, retentionMs: random.next() < 0.7 ? 5000 : 20_000 } };
+  return {
+    thresholds,
+    settings: { historyMs: 2000, retentionMs: random.next() < 0.7 ? 5000 : 20_000 },
+  };
 }
 
 export class BackupChecker {

@@ -2,7 +2,7 @@
  * Follows the times to which one location can be restored. It reads an instant copy of the store, without faults or
  * delays, so it also sees the states that a crash in the middle of an operation would leave.
  */
-import { BACKUP_SIZES, type Archive } from '../../../../storage/backup/archive.ts';
+import { backupSizes, type Archive } from '../../../../storage/backup/archive.ts';
 import { listChains, type Chain, type Interval } from '../../../../storage/backup/chains.ts';
 import { reached } from '../../../../base/sim-hooks/probe.ts';
 import { TS_ZERO, addMs, maxTimestamp, type Timestamp } from '../../../../base/timestamp.ts';
@@ -106,7 +106,7 @@ function archiveOf(stores: MemoryStores, location: string): Archive {
     store: ports.open(location),
     ports,
     scratch: undefined,
-    sizes: BACKUP_SIZES,
+    sizes: backupSizes(),
     signal: new AbortController().signal,
     randomBytes: (count) => new Uint8Array(count),
     pause: () => Promise.resolve(),

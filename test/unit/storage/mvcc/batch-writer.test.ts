@@ -11,7 +11,10 @@ it('writes larger batches while a writer is waiting', async () => {
   const engine = new CrashEngine();
   await engine.open();
   const target = {
-    engine: new ExtentEngine(engine, bulkSizes),
+    engine: new ExtentEngine(engine, {
+      blockBytes: bulkSizes.blockBytes.usual,
+      extentBytesMin: bulkSizes.extentBytesMin.usual,
+    }),
     heads: new HeadCache(0),
     lists: await GarbageLists.open(engine),
   };

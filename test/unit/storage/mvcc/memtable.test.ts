@@ -167,7 +167,8 @@ describe('Memtable', () => {
 
   it('finds the keys of two blocks that split at once, if the second split divides their section', () => {
     const table = new Memtable(TS_ZERO);
-    const { memtableBlockKeys, memtableSectionBlocks } = bulkSizes;
+    const memtableBlockKeys = bulkSizes.memtableBlockKeys.value;
+    const memtableSectionBlocks = bulkSizes.memtableSectionBlocks.value;
     const keyIn = (block: number): Key => keyAfter(name(block * memtableBlockKeys));
     // Ascending keys fill the blocks, and then the only section.
     for (let i = 0; i < 2 * memtableSectionBlocks * memtableBlockKeys; i++) {

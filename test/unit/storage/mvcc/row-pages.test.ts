@@ -98,7 +98,10 @@ describe('row pages', () => {
     const deadSpans = new DeadSpans({ tables: () => [], floor: versions.windowFloor });
     const layers = {
       tables: [],
-      engine: new ExtentEngine(new MemEngine(), bulkSizes),
+      engine: new ExtentEngine(new MemEngine(), {
+        blockBytes: bulkSizes.blockBytes.usual,
+        extentBytesMin: bulkSizes.extentBytesMin.usual,
+      }),
       pageRows: 10,
     };
     const row = { key: key(1), value: Buffer.from('old') };
