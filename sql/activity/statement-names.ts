@@ -10,14 +10,15 @@ import type { Plan } from '../plan/statement-planner.ts';
 import { plannedOf } from '../parser/planned-statement.ts';
 import type { CachePool } from '../../base/cache/cache-pool.ts';
 import { SizedCache } from '../../base/cache/sized-cache.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Maximum length of a statement's text, in characters. */
 const TEXT_MAX = 16 * 1024;
 /** An INSERT without parameters is cut sooner, because a long one is a list of rows and is never sent again. */
 const LITERAL_INSERT_MAX = 2048;
 /** Size of the caches of short texts, as written and without their constants. */
-const KNOWN_MAX = 2048;
-const KNOWN_TEXT_MAX = 2048;
+const KNOWN_MAX = threshold('statement-names.KNOWN_MAX', 2048, 1);
+const KNOWN_TEXT_MAX = threshold('statement-names.KNOWN_TEXT_MAX', 2048, 16);
 
 export interface StatementName {
   /** The query id, as 16 hexadecimal digits. */
@@ -33,8 +34,8 @@ export class StatementNames {
   readonly #byShown: SizedCache<StatementName>;
 
   constructor(pool: CachePool) {
-    this.#byText = new SizedCache(KNOWN_MAX, pool);
-    this.#byShown = new SizedCache(KNOWN_MAX, pool);
+    this.#byText = new SizedCache(KNOWN_MAX.value, pool);
+    this.#byShown = new SizedCache(KNOWN_MAX.value, pool);
   }
 
   /** Returns the name of a statement of `text`. Without `parsed`, the text is a single query or change. */
@@ -57,7 +58,7 @@ export class StatementNames {
     const known = this.#byText.get(text);
     if (known !== undefined) return known;
     const name = this.#named(shapeOf(text.slice(0, TEXT_MAX)));
-    if (text.length <= KNOWN_TEXT_MAX) this.#byText.set(text, name, 2 * text.length);
+    if (text.length <= KNOWN_TEXT_MAX.value) this.#byText.set(text, name, 2 * text.length);
     return name;
   }
 
@@ -72,7 +73,7 @@ export class StatementNames {
     const id = md5Hex(Buffer.from(general, 'utf8')).slice(0, 16);
     // The text is copied, because a slice would keep the whole client message in memory.
     const name = { id, text: Buffer.from(shown.slice(0, TEXT_MAX)).toString(), slot: 0 };
-    if (shown.length <= KNOWN_TEXT_MAX) this.#byShown.set(name.text, name, shown.length);
+    if (shown.length <= KNOWN_TEXT_MAX.value) this.#byShown.set(name.text, name, shown.length);
     return name;
   }
 }

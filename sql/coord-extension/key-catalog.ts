@@ -15,8 +15,9 @@ import { newestCoordTable } from '../coord/coord-tables.ts';
 import { KeyTables } from '../coord/keys/key-tables.ts';
 import { databaseFor, knownRoles } from '../login/login.ts';
 import type { SharedState } from '../session/node/shared-state.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const USERS_MAX = 1024;
+const USERS_MAX = threshold('key-catalog.USERS_MAX', 1024, 1);
 
 export interface KeyRole {
   readonly oid: number;
@@ -41,7 +42,7 @@ export class KeyCatalogVersion {
   roleOf(oid: number): KeyRole {
     let role = this.#users.get(oid);
     if (role === undefined) {
-      if (this.#users.size === USERS_MAX) this.#users.clear();
+      if (this.#users.size === USERS_MAX.value) this.#users.clear();
       this.#users.set(oid, (role = this.#describe(oid)));
     }
     return role;

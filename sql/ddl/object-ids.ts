@@ -19,8 +19,9 @@ import {
 } from '../catalog/store/catalog-keys.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const BATCH_SIZE = 64;
+const BATCH_SIZE = threshold('object-ids.BATCH_SIZE', 64, 1);
 const DIGEST_BYTES = 16;
 const TXN_BYTES = 1 << 16;
 const LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 10_000 };
@@ -38,7 +39,11 @@ export class ObjectIds {
   readonly #batch: Batch;
   readonly #session: WaitingSession;
 
-  constructor(kv: KvClient, batch: Batch = emptyBatch(BATCH_SIZE), session: WaitingSession = {}) {
+  constructor(
+    kv: KvClient,
+    batch: Batch = emptyBatch(BATCH_SIZE.value),
+    session: WaitingSession = {},
+  ) {
     this.#kv = kv;
     this.#batch = batch;
     this.#session = session;

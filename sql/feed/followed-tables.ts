@@ -9,6 +9,7 @@ import { isPartitioned } from '../catalog/partitions/inheritance-tree.ts';
 import { idOfDescriptorKey } from '../catalog/store/catalog-keys.ts';
 import { decodeDescriptor } from '../catalog/store/descriptor-codec.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export type Descriptors = ReadonlyMap<number, Descriptor>;
 
@@ -29,7 +30,7 @@ export interface FollowedTable<Route> {
 export type DescriptorWrite = Pick<KvRow, 'key'> & { readonly value: Uint8Array | undefined };
 
 /** Every pull of a feed lists its spans. Beyond this many, neighbouring spans are joined. */
-const SPANS_MAX = 128;
+const SPANS_MAX = threshold('followed-tables.SPANS_MAX', 128, 1);
 
 export class FollowedTables<Route> {
   readonly #selector: TableSelector<Route>;
@@ -116,7 +117,7 @@ export function coverSpans(indexes: readonly Span[]): Span[] {
   );
   const idAt = (i: number): number => must(tableIdOf(must(sorted[i]).start));
   const gaps = sorted.slice(1).map((_, i) => ({ next: i + 1, size: idAt(i + 1) - idAt(i) }));
-  const closed = gaps.sort((a, b) => b.size - a.size).slice(SPANS_MAX - 1);
+  const closed = gaps.sort((a, b) => b.size - a.size).slice(SPANS_MAX.value - 1);
   const joined = new Set(closed.map(({ next }) => next));
   const spans: Span[] = [];
   for (const [i, span] of sorted.entries())

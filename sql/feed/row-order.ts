@@ -13,13 +13,14 @@ import type { ScratchFiles } from '../../base/scratch.ts';
 import type { Key } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { writeValue, readValue } from '../../base/kv/field-codec.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The number of hexadecimal digits in a timestamp. */
 const TS_DIGITS = 14;
 /** The estimated memory of a change, apart from its key and values. */
 const CHANGE_BYTES = 200;
 /** A batch ends after a run, so runs are a fraction of its size. */
-const RUNS_PER_BATCH = 8;
+const RUNS_PER_BATCH = threshold('row-order.RUNS_PER_BATCH', 8, 1);
 
 function sortKeyOf(ts: number): Key {
   return ts.toString(16).padStart(TS_DIGITS, '0') as Key;
@@ -87,7 +88,7 @@ export class RowOrder {
     const run = this.#open[rank];
     if (
       run?.changes[0].ts === change.ts &&
-      run.bytes < bulkSizes.feedBatchBytes.value / RUNS_PER_BATCH
+      run.bytes < bulkSizes.feedBatchBytes.value / RUNS_PER_BATCH.value
     ) {
       run.changes.push(change);
       run.bytes += sizeOf(change);

@@ -18,9 +18,10 @@ import type { CacheMemory } from '../../base/cache/cache-memory.ts';
 import type { StatisticsCache } from '../catalog/store/statistics-cache.ts';
 import { clearProgramTriggers } from '../session/run/program-triggers.ts';
 import { clearPlans } from '../session/run/temporary-plans.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Maximum number of database states kept without a session. */
-const IDLE_MAX = 32;
+const IDLE_MAX = threshold('node-databases.IDLE_MAX', 32, 1);
 
 export class NodeDatabases implements KnownDatabases {
   readonly first: SharedState;
@@ -118,7 +119,7 @@ export class NodeDatabases implements KnownDatabases {
     const inUse = new Set(Array.from(this.first.sessions.values(), ({ database }) => database));
     for (const { oid, hasCoord } of databasesOf(this.#roles)) if (hasCoord === true) inUse.add(oid);
     const idle = [...this.#states.keys()].filter((id) => id !== FIRST_DATABASE && !inUse.has(id));
-    for (const oid of idle.slice(0, -IDLE_MAX)) this.#discard(oid);
+    for (const oid of idle.slice(0, -IDLE_MAX.value)) this.#discard(oid);
   }
 
   /** Shares a new version of the roles, read through one database, with the caches of all databases. */

@@ -33,14 +33,15 @@ import {
   textOf,
 } from './queue-rows.ts';
 import { ReaderCheck } from './reader-check.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** More notifications are appended by an ordinary transaction, so that the leader's step stays short. */
-const PROGRAM_ENTRIES_MAX = 32;
+const PROGRAM_ENTRIES_MAX = threshold('notification-queue.PROGRAM_ENTRIES_MAX', 32, 0);
 /** Polling interval, in case a wake-up message is lost. */
 const POLL_MS = 2000;
 const CLEANUP_MS = 5000;
 /** Maximum number of entries removed in one transaction. */
-const REMOVED_MAX = 1000;
+const REMOVED_MAX = threshold('notification-queue.REMOVED_MAX', 1000, 1);
 const TXN_BYTES = 1 << 20;
 const TRIES_MAX = 20;
 
@@ -111,7 +112,9 @@ export class NotificationQueue {
   /** The append can stand for a transaction that has nothing else to commit or to validate. */
   #mayAppendAtLeader(txn: SessionTxn, { notifications }: Sending): boolean {
     if (txn.hasWrites || txn.snapshotTs !== undefined || txn.lockCount > 0) return false;
-    return notifications.length <= PROGRAM_ENTRIES_MAX && this.#kv.shortcuts['notify-at-leader'];
+    return (
+      notifications.length <= PROGRAM_ENTRIES_MAX.value && this.#kv.shortcuts['notify-at-leader']
+    );
   }
 
   /** Other senders block until `txn` has committed. */
@@ -318,9 +321,9 @@ export class NotificationQueue {
         }
       }
       const span = { start: entryKey(tail), end: entryKey(upTo) };
-      const removed = (await txn.scan(span, undefined, { limit: REMOVED_MAX }).next()) ?? [];
+      const removed = (await txn.scan(span, undefined, { limit: REMOVED_MAX.value }).next()) ?? [];
       for (const { key } of removed) await txn.delete(key, undefined);
-      const last = removed.length < REMOVED_MAX ? undefined : removed.at(-1);
+      const last = removed.length < REMOVED_MAX.value ? undefined : removed.at(-1);
       const next = last === undefined ? upTo : offsetOf(last.key) + 1;
       await txn.put(STATE, textOf(`${next} ${head}`), undefined);
       return { isEmpty: next === head, slowest: last === undefined ? slowest : '' };

@@ -15,12 +15,13 @@ import {
   patched,
   unpacked,
 } from '../../base/packed-rows.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const BATCH_ROWS = 1000;
+const BATCH_ROWS = threshold('sorted-rows.BATCH_ROWS', 1000, 2);
 /** A page is split when it has more rows than this. */
-const PAGE_ROWS_MAX = 256;
+const PAGE_ROWS_MAX = threshold('sorted-rows.PAGE_ROWS_MAX', 256, 2);
 /** Number of rows to merge between checks for whether to yield to the event loop. */
-const MERGED_AT_ONCE = 1000;
+const MERGED_AT_ONCE = threshold('sorted-rows.MERGED_AT_ONCE', 1000, 8);
 
 /** A change to one key. An undefined `value` deletes the key. */
 export interface ChangedRow {
@@ -65,7 +66,7 @@ export class ChangeRuns {
         all.push(next);
       }
       all.push(change);
-      if (all.length % MERGED_AT_ONCE === 0) yield* this.#work.yieldNow();
+      if (all.length % MERGED_AT_ONCE.value === 0) yield* this.#work.yieldNow();
     }
     for (let next = one[at]; next !== undefined; next = one[++at]) all.push(next);
     return all;
@@ -116,7 +117,7 @@ export class SortedRows {
   scan({ start, end }: Span, { reverse = false, limit = Infinity }: ScanOptions = {}): KvCursor {
     const pages = this.#pages;
     const [first, last] = [this.#pageOf(start), Math.min(this.#pageOf(end), pages.length - 1)];
-    const size = Math.min(BATCH_ROWS, limit);
+    const size = Math.min(BATCH_ROWS.value, limit);
     let at = reverse ? last : first;
     let rest: readonly KvRow[] = [];
     return {
@@ -156,8 +157,8 @@ function lastKeyOf(page: Page): Key {
 /** Appends the rows as pages of equal size. */
 function addPages(pages: Page[], all: Page): void {
   if (all.count === 0) return;
-  if (all.count <= PAGE_ROWS_MAX) return void pages.push(all);
+  if (all.count <= PAGE_ROWS_MAX.value) return void pages.push(all);
   const rows = unpacked(allOf(all));
-  const size = Math.ceil(rows.length / Math.ceil(rows.length / PAGE_ROWS_MAX));
+  const size = Math.ceil(rows.length / Math.ceil(rows.length / PAGE_ROWS_MAX.value));
   for (let at = 0; at < rows.length; at += size) pages.push(packRows(rows.slice(at, at + size)));
 }

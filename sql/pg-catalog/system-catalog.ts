@@ -21,12 +21,13 @@ import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { codecOf } from '../exec/tables/table-codec.ts';
 import { type CachePool, Charge } from '../../base/cache/cache-pool.ts';
 import { AttributeRows } from './attribute-rows.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * A table that is not read again keeps an old snapshot in memory. It is dropped once descriptors of this total
  * size have been replaced since it was built.
  */
-const OUTDATED_BYTES_MAX = 4 * 1024 * 1024;
+const OUTDATED_BYTES_MAX = threshold('system-catalog.OUTDATED_BYTES_MAX', 4 * 1024 * 1024, 1024);
 
 /** `pg_attribute` is computed as it is read if it would take more than this fraction of its pool. */
 const ATTRIBUTES_FRACTION = 1 / 4;
@@ -161,7 +162,7 @@ export class LatestTables {
   noteReplaced(bytes: number): void {
     this.#replacedBytes += bytes;
     for (const { atBytes, charge } of this.#built.values()) {
-      if (this.#replacedBytes - atBytes > OUTDATED_BYTES_MAX) charge.evict();
+      if (this.#replacedBytes - atBytes > OUTDATED_BYTES_MAX.value) charge.evict();
     }
   }
 

@@ -22,13 +22,14 @@ import { versionedRowMaker } from './versioned-rows.ts';
 import { requireHeap } from '../errors/out-of-memory.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
 import { compileKeyEncoder } from '../rowcodec/row-key.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Number of changes to sort in one step, without yielding. */
-const RUN_ROWS = 1000;
+const RUN_ROWS = threshold('system-table-rows.RUN_ROWS', 1000, 4);
 /** Upper bound on the rows of one part. Each part gets a block of this many row ids. */
 const PART_ROWS_MAX = 1 << 20;
 /** Number of changes that are collected before they are packed into pages. */
-const CHANGES_MAX = 8000;
+const CHANGES_MAX = threshold('system-table-rows.CHANGES_MAX', 8000, 16);
 /** Estimated sizes, without keys and values. */
 const PART_BYTES = 200;
 const CHANGE_BYTES = 300;
@@ -96,7 +97,7 @@ export class SystemTableRows {
       changed.set(id, undefined);
       bytes -= before.bytes;
       for (const key of keysOf(before)) changes.set(key, undefined);
-      if (changes.size >= CHANGES_MAX) rows = yield* this.#apply(rows, changes);
+      if (changes.size >= CHANGES_MAX.value) rows = yield* this.#apply(rows, changes);
     }
     for (const [id, part] of added) {
       yield* this.#work.yieldNow();
@@ -108,7 +109,7 @@ export class SystemTableRows {
       changed.set(id, after);
       bytes += after.bytes;
       for (const { key, value } of encoded) changes.set(key, value);
-      if (changes.size >= CHANGES_MAX) rows = yield* this.#apply(rows, changes);
+      if (changes.size >= CHANGES_MAX.value) rows = yield* this.#apply(rows, changes);
     }
     return { bytes, schema, rows: yield* this.#apply(rows, changes), parts: parts.with(changed) };
   }
@@ -152,7 +153,7 @@ export class SystemTableRows {
     let run: ChangedRow[] = [];
     for (const [key, value] of changes) {
       run.push({ key, value });
-      if (run.length < RUN_ROWS) continue;
+      if (run.length < RUN_ROWS.value) continue;
       yield* runs.add(run);
       run = [];
     }

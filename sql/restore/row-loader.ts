@@ -24,9 +24,10 @@ import type { NewIds } from './new-ids.ts';
 import type { TableLoad } from './restore-plan.ts';
 import { RowTranslator, needsTranslation } from './translated-rows.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The most rows that are decoded between two yields. */
-const DECODED_ROWS = 500;
+const DECODED_ROWS = threshold('row-loader.DECODED_ROWS', 500, 1);
 const TRIES_MAX = 10;
 
 export interface LoadPorts {
@@ -76,8 +77,12 @@ export function* loadRows(ports: LoadPorts, tables: readonly TableLoad[]): Steps
       if (isPrimary) counts.set(after.id, (counts.get(after.id) ?? 0) + rows.count);
       bytes += rows.sizeOf(0, rows.count);
       if (isTranslated) {
-        for (let from = 0; from < rows.count; from += DECODED_ROWS) {
-          const stored = unpacked({ rows, from, to: Math.min(from + DECODED_ROWS, rows.count) });
+        for (let from = 0; from < rows.count; from += DECODED_ROWS.value) {
+          const stored = unpacked({
+            rows,
+            from,
+            to: Math.min(from + DECODED_ROWS.value, rows.count),
+          });
           yield* batches.addEntries(yield* translator.translate(table, stored));
           yield* wait(ports.pause());
         }

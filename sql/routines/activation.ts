@@ -15,6 +15,7 @@ import { TEXT } from '../types/sql-type.ts';
 import type { Address, Program } from './code.ts';
 import type { MemoryCharge, RoutineHost, Subtransaction } from './host.ts';
 import { noteBytes } from '../../base/work-budget.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A loop, subtransaction or exception handler that the routine has entered and not yet left. */
 export interface OpenConstruct {
@@ -63,7 +64,7 @@ interface OwnedElements {
 }
 
 /** Variable values smaller than this size are not charged to the memory budget. */
-const COUNTED_BYTES = 16_384;
+const COUNTED_BYTES = threshold('activation.COUNTED_BYTES', 16_384, 4);
 const REFERENCE_BYTES = 8;
 const BEYOND_LATIN1 = /[\u0100-\uffff]/;
 
@@ -160,7 +161,7 @@ export class Activation {
 
   #count(slot: number, value: Datum): void {
     const bytes = this.host.bytesOf(value);
-    if (bytes < COUNTED_BYTES) return;
+    if (bytes < COUNTED_BYTES.value) return;
     this.#chargeUpTo(slot, bytes);
     if (typeof value === 'string' && this.#isFoundWide(slot, value))
       this.#chargeUpTo(slot, 2 * bytes);

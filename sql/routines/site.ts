@@ -20,11 +20,12 @@ import { TRANSITION_TABLE_PREFIX } from '../binder/variables.ts';
 import { must } from '../../base/assert.ts';
 import type { Rel } from '../algebra/rel.ts';
 import { ArrayUses } from './array-uses.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * Maximum number of cached bindings per site. Different search paths, users or record types need different bindings.
  */
-const VARIANTS_MAX = 8;
+const VARIANTS_MAX = threshold('site.VARIANTS_MAX', 8, 1);
 
 /** How to resolve a name that matches both a variable and a column. If undefined, the session's setting applies. */
 export type Conflict = Variables['conflict'] | undefined;
@@ -163,7 +164,7 @@ export class Site<T> {
     const held = yield* this.#make(activation, variables);
     const { used, types, arrayUses } = variables;
     const variant = { conflict, slots: [...used], types, arrayUses, held };
-    this.#variants = [variant, ...this.#variants.slice(0, VARIANTS_MAX - 1)];
+    this.#variants = [variant, ...this.#variants.slice(0, VARIANTS_MAX.value - 1)];
     return held.value;
   }
 

@@ -11,18 +11,19 @@ import type { KvClient } from '../../base/kv/kv-client.ts';
 import { LruCache } from '../../base/lru-cache.ts';
 import type { Key } from '../../base/span.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The leader is busy when it has had this many requests within `WINDOW_MS`, from at least `BUSY_NODES` other nodes. */
-const BUSY_REQUESTS = 100;
-const BUSY_NODES = 3;
+const BUSY_REQUESTS = threshold('keeper-appointments.BUSY_REQUESTS', 100, 2);
+const BUSY_NODES = threshold('keeper-appointments.BUSY_NODES', 3, 1);
 const WINDOW_MS = 1000;
 /** The leader watches this many requests for a sequence, to learn its users. */
-const WATCHED_REQUESTS = 16;
+const WATCHED_REQUESTS = threshold('keeper-appointments.WATCHED_REQUESTS', 16, 2);
 /** An appointment ends when its keeper has not asked for a lease for this long. */
 export const TERM_MS = 3000;
 /** The leader serves a sequence for at least this long after its keeper has failed or resigned. */
 const PAUSE_MS = 2000;
-const SEQUENCES_MAX = 4096;
+const SEQUENCES_MAX = threshold('keeper-appointments.SEQUENCES_MAX', 4096, 1);
 
 interface Appointment {
   /** Undefined during a pause. */
@@ -35,7 +36,7 @@ interface Appointment {
 export class KeeperAppointments {
   readonly #kv: KvClient;
   readonly #clock: SessionEnv['clock'];
-  readonly #sequences = new LruCache<Key, Appointment>(SEQUENCES_MAX);
+  readonly #sequences = new LruCache<Key, Appointment>(SEQUENCES_MAX.value);
   #window = { untilMs: Number.NEGATIVE_INFINITY, requests: 0, nodes: new Set<NodeId>() };
 
   constructor(kv: KvClient, { clock }: SessionEnv) {
@@ -58,7 +59,7 @@ export class KeeperAppointments {
     if (!this.#isBusyWith(user, nowMs)) return undefined;
     if (known === undefined)
       this.#sequences.set(key, (known = { keeper: undefined, untilMs: nowMs, users: [] }));
-    if (known.users.push(user) < WATCHED_REQUESTS) return undefined;
+    if (known.users.push(user) < WATCHED_REQUESTS.value) return undefined;
     const users = known.users.splice(0);
     if (!this.#canAppoint(key)) return undefined;
     known.keeper = this.#leastLoaded(key, users, nowMs);
@@ -85,7 +86,7 @@ export class KeeperAppointments {
     if (nowMs >= this.#window.untilMs)
       this.#window = { untilMs: nowMs + WINDOW_MS, requests: 0, nodes: new Set() };
     const { size } = this.#window.nodes.add(user);
-    return ++this.#window.requests >= BUSY_REQUESTS && size >= BUSY_NODES;
+    return ++this.#window.requests >= BUSY_REQUESTS.value && size >= BUSY_NODES.value;
   }
 
   /** Without leases, a keeper would have to read from this node for each request. */

@@ -22,8 +22,9 @@ import type {
   UnusedQuestion,
 } from './sequence-questions.ts';
 import type { SequenceReserves } from './sequence-reserves.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const DESCRIPTORS_MAX = 1024;
+const DESCRIPTORS_MAX = threshold('sequence-answers.DESCRIPTORS_MAX', 1024, 1);
 
 interface Parts {
   readonly kv: KvClient;
@@ -38,7 +39,7 @@ export class SequenceAnswers {
   readonly #takeHere: Take;
   readonly #takeFromServer: Take;
   /** By `stateId`. They may be stale, which the allocation detects. */
-  readonly #descriptors = new LruCache<string, SequenceDescriptor>(DESCRIPTORS_MAX);
+  readonly #descriptors = new LruCache<string, SequenceDescriptor>(DESCRIPTORS_MAX.value);
   readonly #signal = new AbortController().signal;
 
   constructor(parts: Parts, takeHere: Take, takeFromServer: Take) {

@@ -20,9 +20,10 @@ import type { TakenNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';
 import type { LoanAnswer, LoanTerms, LoanUse } from './sequence-questions.ts';
 import { LOAN_PAUSE_MS, SEQUENCE_QUESTIONS } from './sequence-questions.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** How many pauses and ended loans are remembered. */
-const REMEMBERED_MAX = 1024;
+const REMEMBERED_MAX = threshold('sequence-borrower.REMEMBERED_MAX', 1024, 1);
 
 export interface WantedSequence {
   /** The key of the sequence's row. */
@@ -55,9 +56,9 @@ export class SequenceBorrower {
   readonly #kv: KvClient;
   readonly #env: SessionEnv;
   readonly #demands = new Map<Key, Demand>();
-  readonly #pausedUntilMs = new LruCache<Key, number>(REMEMBERED_MAX);
+  readonly #pausedUntilMs = new LruCache<Key, number>(REMEMBERED_MAX.value);
   /** The number of used values of recent loans. A recall may overtake the message that has returned the loan. */
-  readonly #ended = new LruCache<string, number>(REMEMBERED_MAX);
+  readonly #ended = new LruCache<string, number>(REMEMBERED_MAX.value);
 
   constructor(kv: KvClient, env: SessionEnv) {
     this.#kv = kv;

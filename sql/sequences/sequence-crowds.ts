@@ -16,6 +16,7 @@ import type { Key } from '../../base/span.ts';
 import { unixMsOf } from '../../base/timestamp.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import type { NumbersQuestion } from './sequence-questions.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A busy node asks for one sequence less often than for the clock, so the meter counts over longer periods. */
 const METER_SLOWDOWN = 4;
@@ -29,7 +30,7 @@ const GROUP_FACTOR = 5;
 const PAUSE_MS = 2000;
 /** How long the list of members is cached. */
 const MEMBERS_MS = 250;
-const CROWDS_MAX = 1024;
+const CROWDS_MAX = threshold('sequence-crowds.CROWDS_MAX', 1024, 1);
 
 interface Crowd {
   readonly server: NodeId;
@@ -43,8 +44,8 @@ interface Crowd {
 export class SequenceCrowds {
   readonly #kv: KvClient;
   readonly #clock: SessionEnv['clock'];
-  readonly #meters = new LruCache<Key, CrowdMeter>(CROWDS_MAX);
-  readonly #crowds = new LruCache<Key, Crowd>(CROWDS_MAX);
+  readonly #meters = new LruCache<Key, CrowdMeter>(CROWDS_MAX.value);
+  readonly #crowds = new LruCache<Key, Crowd>(CROWDS_MAX.value);
   #members: { readonly nodes: readonly NodeInfo[]; readonly untilMs: number } | undefined;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 

@@ -8,13 +8,14 @@ import { LruCache } from '../../base/lru-cache.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
 import type { SequenceBorrower, WantedSequence } from './sequence-borrower.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const FORECASTS_MAX = 512;
-const SEQUENCES_MAX = 16;
+const FORECASTS_MAX = threshold('sequence-forecasts.FORECASTS_MAX', 512, 1);
+const SEQUENCES_MAX = threshold('sequence-forecasts.SEQUENCES_MAX', 16, 1);
 /** A sequence leaves a forecast when this many blocks in a row have not used it, or sooner if it was seldom used. */
-const CONFIDENCE_MAX = 3;
+const CONFIDENCE_MAX = threshold('sequence-forecasts.CONFIDENCE_MAX', 3, 1);
 /** A block borrows a sequence each time that it has asked another node for this many single values. */
-const REQUESTS_BEFORE_LOAN = 8;
+const REQUESTS_BEFORE_LOAN = threshold('sequence-forecasts.REQUESTS_BEFORE_LOAN', 8, 1);
 
 interface Expected extends WantedSequence {
   readonly confidence: number;
@@ -26,7 +27,7 @@ const NONE: readonly never[] = [];
 export class SequenceForecasts {
   readonly #borrower: SequenceBorrower;
   readonly #keys: DatabaseKeys;
-  readonly #known = new LruCache<string, readonly Expected[]>(FORECASTS_MAX);
+  readonly #known = new LruCache<string, readonly Expected[]>(FORECASTS_MAX.value);
 
   constructor(borrower: SequenceBorrower, keys: DatabaseKeys) {
     this.#borrower = borrower;
@@ -59,7 +60,7 @@ export class SequenceForecasts {
     const confirmed = used.map((descriptor): Expected => {
       const confidence = before.find((each) => each.descriptor.id === descriptor.id)?.confidence;
       const key = this.#keys.sequence(descriptor.stateId);
-      return { key, descriptor, confidence: Math.min((confidence ?? 0) + 1, CONFIDENCE_MAX) };
+      return { key, descriptor, confidence: Math.min((confidence ?? 0) + 1, CONFIDENCE_MAX.value) };
     });
     const doubted = before
       .filter(
@@ -67,7 +68,7 @@ export class SequenceForecasts {
           confidence > 1 && !used.some(({ id }) => id === descriptor.id),
       )
       .map((each) => ({ ...each, confidence: each.confidence - 1 }));
-    const expected = [...confirmed, ...doubted].slice(0, SEQUENCES_MAX);
+    const expected = [...confirmed, ...doubted].slice(0, SEQUENCES_MAX.value);
     if (expected.length > 0) this.#known.set(fingerprint, expected);
     else this.#known.delete(fingerprint);
   }
@@ -103,7 +104,7 @@ export class BlockSequences {
     if (isAfterRound || !this.#isInFirstStatement || this.#used.length > 0) this.#savings++;
     const known = this.#used.findIndex(({ id }) => id === sequence.id);
     if (known >= 0) this.#used[known] = sequence;
-    else if (this.#used.length < SEQUENCES_MAX) this.#used.push(sequence);
+    else if (this.#used.length < SEQUENCES_MAX.value) this.#used.push(sequence);
   }
 
   /** Call this after `noteAllocation`, if a single value has not come from a loan. */
@@ -111,7 +112,7 @@ export class BlockSequences {
     const at = this.#used.indexOf(sequence);
     if (at < 0) return;
     const count = (this.#requests[at] = (this.#requests[at] ?? 0) + 1);
-    if (count % REQUESTS_BEFORE_LOAN !== 0 || this.#isEnded) return;
+    if (count % REQUESTS_BEFORE_LOAN.value !== 0 || this.#isEnded) return;
     const wanted = this.#forecasts.borrow(sequence);
     if (this.#borrowed.some(({ key }) => key === wanted.key)) this.#forecasts.release([wanted]);
     else this.#borrowed = [...this.#borrowed, wanted];

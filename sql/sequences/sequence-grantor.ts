@@ -12,9 +12,10 @@ import type { Claim } from './sequence-claims.ts';
 import { checkClaim, keysToLease } from './sequence-claims.ts';
 import type { LeaseAnswer, LeaseQuestion } from './sequence-questions.ts';
 import { SEQUENCE_QUESTIONS } from './sequence-questions.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A claim that is renewed has three or four grants at a time. */
-const GRANTS_MAX = 16_384;
+const GRANTS_MAX = threshold('sequence-grantor.GRANTS_MAX', 16_384, 1);
 
 export class SequenceGrantor {
   readonly #kv: KvClient;
@@ -36,7 +37,7 @@ export class SequenceGrantor {
   async #grant(holder: NodeId, claim: Claim): Promise<LeaseAnswer> {
     const { key, keeper } = claim;
     if (keeper !== undefined && !this.#appointments.extend(key, holder)) return 'not keeper';
-    if (this.#grants >= GRANTS_MAX) return 'refused';
+    if (this.#grants >= GRANTS_MAX.value) return 'refused';
     const lease = this.#kv.leaseKeys(keysToLease(claim), () => {
       void this.#revoke(holder, key).then((isRevoked) => isRevoked && lease?.release());
     });

@@ -9,12 +9,13 @@ import type { Key } from '../../base/span.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import { KeeperAppointments, TERM_MS } from './keeper-appointments.ts';
 import type { Redirect, Routing } from './sequence-questions.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const HINTS_MAX = 4096;
+const HINTS_MAX = threshold('sequence-keepers.HINTS_MAX', 4096, 1);
 /** Another keeper is forgotten when it has not served this node for this long. */
 const HINT_MS = 30_000;
 /** A keeper resigns after this many requests in a row from one other node, which is better served by loans. */
-const LONE_REQUESTS = 32;
+const LONE_REQUESTS = threshold('sequence-keepers.LONE_REQUESTS', 32, 2);
 
 interface Hint {
   readonly keeper: NodeId;
@@ -28,7 +29,7 @@ export class SequenceKeepers {
   readonly appointments: KeeperAppointments;
   readonly #kv: KvClient;
   readonly #clock: SessionEnv['clock'];
-  readonly #hints = new LruCache<Key, Hint>(HINTS_MAX);
+  readonly #hints = new LruCache<Key, Hint>(HINTS_MAX.value);
 
   constructor(kv: KvClient, env: SessionEnv) {
     this.appointments = new KeeperAppointments(kv, env);
@@ -71,7 +72,7 @@ export class SequenceKeepers {
     if (hint?.keeper !== this.#kv.nodeId) return;
     hint.run = user === hint.lastUser && user !== hint.keeper ? hint.run + 1 : 0;
     hint.lastUser = user;
-    if (hint.run >= LONE_REQUESTS) this.#hints.delete(key);
+    if (hint.run >= LONE_REQUESTS.value) this.#hints.delete(key);
   }
 
   learn(key: Key, keeper: NodeId): void {

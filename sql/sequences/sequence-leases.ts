@@ -15,11 +15,12 @@ import type { Claim } from './sequence-claims.ts';
 import { SequenceGrantor } from './sequence-grantor.ts';
 import type { SequenceKeepers } from './sequence-keepers.ts';
 import { SEQUENCE_QUESTIONS } from './sequence-questions.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 const RENEW_MS = 250;
 /** A lease that is unused for this long is no longer renewed. */
 const IDLE_MS = 30_000;
-const LEASES_MAX = 256;
+const LEASES_MAX = threshold('sequence-leases.LEASES_MAX', 256, 0);
 
 interface Lease {
   readonly claim: Claim;
@@ -48,7 +49,7 @@ export class SequenceLeases {
     const now = readClocks(this.#env);
     const lease = this.#leases.get(claim.key);
     if (lease?.claim !== claim) {
-      if (lease !== undefined || this.#leases.size < LEASES_MAX) this.#add(claim, now.ms);
+      if (lease !== undefined || this.#leases.size < LEASES_MAX.value) this.#add(claim, now.ms);
       return false;
     }
     lease.usedAtMs = now.ms;

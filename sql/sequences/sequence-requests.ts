@@ -15,9 +15,10 @@ import type { TakenNumbers, UnusedNumbers } from './sequence-numbers.ts';
 import { numbersAfter } from './sequence-numbers.ts';
 import type { NumbersAnswer, NumbersQuestion, UnusedQuestion } from './sequence-questions.ts';
 import { SEQUENCE_QUESTIONS } from './sequence-questions.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Enough for a former keeper, the leader, a keeper that has failed, and the leader again. */
-const ASKS_MAX = 4;
+const ASKS_MAX = threshold('sequence-requests.ASKS_MAX', 4, 1);
 
 interface Parts {
   readonly kv: KvClient;
@@ -42,7 +43,7 @@ export class SequenceRequests {
     const weight = crowds.takeWeight(key);
     let appointed: NodeId | undefined;
     let failed: NodeId | undefined;
-    for (let asks = 0; asks < ASKS_MAX; asks++) {
+    for (let asks = 0; asks < ASKS_MAX.value; asks++) {
       const server = keepers.serverOf(key);
       if (server === undefined || server === user || server === failed) break;
       const question: NumbersQuestion = { database, id, version, stateId, count, user };

@@ -39,23 +39,24 @@ import type { SequenceLeases } from './sequence-leases.ts';
 import { SequenceLender } from './sequence-lender.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { NodeId } from '../../base/ids.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Size of the first reserve. When a reserve is used up, the next one is `AHEAD_GROWTH` times as large. */
-const AHEAD_MIN = 32;
+const AHEAD_MIN = threshold('sequence-reserves.AHEAD_MIN', 32, 1);
 const AHEAD_GROWTH = 4;
-const AHEAD_MAX = 1024;
+const AHEAD_MAX = threshold('sequence-reserves.AHEAD_MAX', 1024, 4);
 /** A keeper's refill takes several round trips, so it reserves what it would use in `KEPT_MS`, if that is more. */
 const KEPT_MS = 2000;
-const KEPT_AHEAD_MAX = 65_536;
+const KEPT_AHEAD_MAX = threshold('sequence-reserves.KEPT_AHEAD_MAX', 65_536, 8);
 /** The most values in one loan. They leave a gap if the borrower fails. */
-const LOAN_MAX = 256;
+const LOAN_MAX = threshold('sequence-reserves.LOAN_MAX', 256, 1);
 const SWEEP_MS = 1000;
 /** How long a sequence must be unused before its reserve is released. */
 const IDLE_MS = 30_000;
 /** How long a shutdown waits for the reserves to be released. There may be no majority already. */
 const STOP_MAX_MS = 500;
 /** Maximum number of sequences tracked. Any others get no reserve. */
-const BUSY_MAX = 1024;
+const BUSY_MAX = threshold('sequence-reserves.BUSY_MAX', 1024, 0);
 
 interface Reserve {
   readonly sequence: SequenceDescriptor;
@@ -157,7 +158,7 @@ export class SequenceReserves {
     }
     const { takeId, end, state } = reserve;
     const { increment } = reserve.sequence;
-    const count = Math.min(Number((end - state.last) / increment), LOAN_MAX);
+    const count = Math.min(Number((end - state.last) / increment), LOAN_MAX.value);
     const after = (values: number): bigint => state.last + BigInt(values) * increment;
     const takeBack = (used: number): void => {
       const unused = { takeId, lastUsed: after(used), lastTaken: after(count) };
@@ -272,10 +273,10 @@ export class SequenceReserves {
   }
 
   #add(key: Key, release: Busy['release']): void {
-    if (this.#busy.size >= BUSY_MAX) return;
+    if (this.#busy.size >= BUSY_MAX.value) return;
     if (this.#busy.size === 0) this.#sweepLater();
     const lender = new SequenceLender(this.#kv, this.#env);
-    this.#busy.set(key, { ahead: AHEAD_MIN, reserves: [], idleMs: 0, release, lender });
+    this.#busy.set(key, { ahead: AHEAD_MIN.value, reserves: [], idleMs: 0, release, lender });
   }
 
   #sweepLater(): void {
@@ -305,11 +306,11 @@ function nextSize(
 ): number {
   const previous = reserves[0];
   if (previous === undefined || previous.takeId !== before.takeId)
-    return isKept ? AHEAD_MAX : AHEAD_MIN;
-  if (!isKept) return Math.min(ahead * AHEAD_GROWTH, AHEAD_MAX);
+    return isKept ? AHEAD_MAX.value : AHEAD_MIN.value;
+  if (!isKept) return Math.min(ahead * AHEAD_GROWTH, AHEAD_MAX.value);
   const used = ahead - Number((previous.end - before.last) / previous.sequence.increment);
   const expected = Math.round((used * KEPT_MS) / Math.max(nowMs - previous.madeAtMs, 1));
-  return Math.min(Math.max(expected, AHEAD_MAX), KEPT_AHEAD_MAX);
+  return Math.min(Math.max(expected, AHEAD_MAX.value), KEPT_AHEAD_MAX.value);
 }
 
 function isUnchanged(

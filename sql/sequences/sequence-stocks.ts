@@ -19,15 +19,16 @@ import { checkClaim } from './sequence-claims.ts';
 import type { SequenceLeases } from './sequence-leases.ts';
 import type { KnownSequence, State, TakenNumbers } from './sequence-numbers.ts';
 import { countAfter, exhausted, numbersAfter } from './sequence-numbers.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const REFILL_MIN = 64;
-const REFILL_MAX = 16_384;
+const REFILL_MIN = threshold('sequence-stocks.REFILL_MIN', 64, 1);
+const REFILL_MAX = threshold('sequence-stocks.REFILL_MAX', 16_384, 4);
 /** A refill is this many times as large as the previous one, if it follows within `GROWTH_MS`. Otherwise it is half. */
 const GROWTH = 4;
 const GROWTH_MS = 10_000;
 /** A refill takes at most one in this many of the remaining values, so that it leaves some for the other nodes. */
 const SHARES = 64;
-const STOCKS_MAX = 1024;
+const STOCKS_MAX = threshold('sequence-stocks.STOCKS_MAX', 1024, 1);
 
 /** The `count` values that follow `after`. */
 interface Run {
@@ -60,7 +61,7 @@ type Change = (
 export class SequenceStocks {
   readonly #parts: Parts;
   readonly #change: Change;
-  readonly #stocks = new LruCache<string, Stock>(STOCKS_MAX);
+  readonly #stocks = new LruCache<string, Stock>(STOCKS_MAX.value);
   /** The requests that need a read or a refill. While there are any, no other request takes from their stock. */
   readonly #waiting: SequenceBatches;
   readonly #signal = new AbortController().signal;
@@ -162,7 +163,7 @@ export class SequenceStocks {
       const takeId = before.takeId ?? kv.uniqueInt().toString(36);
       const isKept = takeId === stock.claim?.takeId;
       const ahead = Math.min(
-        isKept ? refillSize(stock, atMs) : REFILL_MIN,
+        isKept ? refillSize(stock, atMs) : REFILL_MIN.value,
         fairShare(descriptor, before),
       );
       const missing = needed - (isKept ? sizeOf(stock) : 0);
@@ -192,9 +193,9 @@ function sizeOf({ runs }: Stock): number {
 }
 
 function refillSize({ refilled }: Stock, nowMs: number): number {
-  if (refilled === undefined) return REFILL_MIN;
+  if (refilled === undefined) return REFILL_MIN.value;
   const size = refilled.count * (nowMs - refilled.atMs < GROWTH_MS ? GROWTH : 0.5);
-  return Math.min(Math.max(Math.floor(size), REFILL_MIN), REFILL_MAX);
+  return Math.min(Math.max(Math.floor(size), REFILL_MIN.value), REFILL_MAX.value);
 }
 
 function fairShare(sequence: SequenceDescriptor, { last }: SequenceValue): number {

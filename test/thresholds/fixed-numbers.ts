@@ -10,12 +10,16 @@ export const REASONS = {
   estimate: 'It is a weight in a cost or a memory charge, and not a bound.',
   rate: 'It sets how fast something happens, or how much evidence a decision needs, in relation to time.',
   setting: 'It is the default of a setting, which the simulator or the SQL scripts vary.',
+  process: 'It bounds state that outlives a simulation. A shrunk run would depend on earlier runs.',
   outside: 'The simulator does not run the code that uses it.',
 };
 
-/** The simulator does not run the code in these folders, or they are the simulator. */
+/** The simulator, its history checker, and `quorate/testing`, which is another driver of simulated nodes. */
+export const SIMULATOR = /^src\/(app\/(check|sim)|testing)\//;
+
+/** The simulator does not load the code in these folders. */
 export const NOT_SIMULATED =
-  /^src\/(app\/(check|client|console|flags|host|import|migrate|sim|terminal)|bin|coord|testing)\//;
+  /^src\/(app\/(console\/(demo|health|page|prompt|reports)|flags|host|import|migrate|terminal)|bin|coord)\//;
 
 /** Returns the reason for each `file name`. */
 export function fixedNumbers(): [number: string, reason: string][] {

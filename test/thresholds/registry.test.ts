@@ -1,14 +1,17 @@
 /** Checks that every size and count in the product is a threshold (base/thresholds.ts), or has a reason not to be. */
 import path from 'node:path';
+import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
 import { SOURCE_FILES, readSource } from '../docs/generated/source-constants.ts';
-import { NOT_SIMULATED, REASONS, fixedNumbers } from './fixed-numbers.ts';
+import { NOT_SIMULATED, REASONS, SIMULATOR, fixedNumbers } from './fixed-numbers.ts';
 import { numbersIn } from './source-numbers.ts';
 
-const files = SOURCE_FILES.filter((file) => !NOT_SIMULATED.test(file)).map((file) => ({
-  file,
-  ...numbersIn(readSource(file)),
-}));
+const files = SOURCE_FILES.filter((file) => !SIMULATOR.test(file) && !NOT_SIMULATED.test(file)).map(
+  (file) => ({
+    file,
+    ...numbersIn(readSource(file)),
+  }),
+);
 const suspects = new Set(
   files.flatMap(({ file, suspects: names }) => [...names].map((name) => `${file} ${name}`)),
 );
@@ -53,6 +56,23 @@ it('no module copies a threshold while it loads', () => {
       .map((read) => `${file} ${read}`),
   );
   expect(copies).toEqual([]);
+});
+
+it('the simulator loads no file in a folder that counts as not simulated', () => {
+  const loaded = new Set(SOURCE_FILES.filter((file) => file.startsWith('src/app/sim/')));
+  // The loop also visits the files that it adds. Only files in `src` can import from `src`.
+  for (const file of loaded) {
+    const source = ts.createSourceFile(file, readSource(file), ts.ScriptTarget.Latest);
+    for (const { importClause, moduleSpecifier } of source.statements.filter(
+      ts.isImportDeclaration,
+    )) {
+      const specifier = moduleSpecifier.getText(source).slice(1, -1);
+      const imported = path.posix.join(path.posix.dirname(file), specifier);
+      const isTypeOnly = importClause?.phaseModifier === ts.SyntaxKind.TypeKeyword;
+      if (!isTypeOnly && /^src\/.*\.ts$/.test(imported)) loaded.add(imported);
+    }
+  }
+  expect([...loaded].filter((file) => NOT_SIMULATED.test(file))).toEqual([]);
 });
 
 describe('the search for numbers', () => {

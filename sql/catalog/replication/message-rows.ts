@@ -15,13 +15,14 @@ import { type Span, prefixSpan, type Key } from '../../../base/span.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LogicalMessage } from '../../functions/session-hooks.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const MESSAGE_BYTES_MAX = 16 << 20;
 const NUMBER_DIGITS = 16;
 const TRANSACTIONAL = 't';
 /** Sorts before `TRANSACTIONAL`, so that such a message never interrupts a transaction with the same timestamp. */
 const STANDALONE = 'n';
-const SWEPT_AT_ONCE = 5000;
+const SWEPT_AT_ONCE = threshold('message-rows.SWEPT_AT_ONCE', 5000, 1);
 
 export function messagesOf(database: number): Span {
   return prefixSpan((MESSAGES_SPAN.start + encodeId(database)) as Key);
@@ -67,7 +68,7 @@ export async function sweepMessages(
     try {
       for (let rows = await cursor.next(); rows !== undefined && (await isResponsible());) {
         const keys: Key[] = [];
-        for (; rows !== undefined && keys.length < SWEPT_AT_ONCE; rows = await cursor.next())
+        for (; rows !== undefined && keys.length < SWEPT_AT_ONCE.value; rows = await cursor.next())
           for (const { key } of rows) keys.push(key);
         await runTransaction(kv, options, async (txn) => {
           for (const key of keys) await txn.delete(key, undefined);

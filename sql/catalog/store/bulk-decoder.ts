@@ -8,8 +8,9 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { hasTypeDefinition } from '../../types/sql-type.ts';
 import { decodeDescriptor } from './descriptor-codec.ts';
 import { dataBytes } from './descriptor-size.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const REMEMBERED_MAX = 16_384;
+const REMEMBERED_MAX = threshold('bulk-decoder.REMEMBERED_MAX', 16_384, 1);
 
 export interface SizedDescriptor {
   readonly descriptor: Descriptor;
@@ -56,7 +57,7 @@ function intern<T extends object>(
     shared.add(earlier);
     return earlier;
   }
-  if (known.size >= REMEMBERED_MAX) known.clear();
+  if (known.size >= REMEMBERED_MAX.value) known.clear();
   known.set(key, value);
   return value;
 }

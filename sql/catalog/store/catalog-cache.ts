@@ -25,12 +25,13 @@ import { Charge } from '../../../base/cache/cache-pool.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 import { usedDescriptorBytes } from './descriptor-size.ts';
 import { StatisticsCache } from './statistics-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const RESOLUTIONS_MAX = 20000;
+const RESOLUTIONS_MAX = threshold('catalog-cache.RESOLUTIONS_MAX', 20000, 1);
 const RESOLUTION_BYTES = 300;
-const EVICTED_VERSIONS_MAX = 1024;
+const EVICTED_VERSIONS_MAX = threshold('catalog-cache.EVICTED_VERSIONS_MAX', 1024, 1);
 /** The budget of a cache that serves one task, and is garbage afterwards. */
-const PRIVATE_BYTES = 4 << 20;
+const PRIVATE_BYTES = threshold('catalog-cache.PRIVATE_BYTES', 4 << 20, 8192);
 
 interface Entry {
   readonly descriptor: Descriptor;
@@ -59,7 +60,7 @@ export class CatalogCache {
    * The versions of recently evicted descriptors, by id. A read that began before a change can end after the new
    * version is evicted. Its result must not be cached, because types and some other objects have no schema fence.
    */
-  readonly #evictedVersions = new LruCache<number, number>(EVICTED_VERSIONS_MAX);
+  readonly #evictedVersions = new LruCache<number, number>(EVICTED_VERSIONS_MAX.value);
   /** The ids of the cached descriptors, by unqualified name. */
   readonly #idsByUnqualifiedName = new Map<string, Set<number>>();
   /**
@@ -83,7 +84,7 @@ export class CatalogCache {
 
   constructor(
     database = FIRST_DATABASE,
-    memory = new CacheMemory(PRIVATE_BYTES),
+    memory = new CacheMemory(PRIVATE_BYTES.value),
     statistics = new StatisticsCache(memory.statistics),
   ) {
     this.database = database;
@@ -165,7 +166,7 @@ export class CatalogCache {
    */
   putInPath(path: readonly string[], descriptor: Descriptor, epoch: number): void {
     if (epoch !== this.#epoch || descriptor.schema === path[0]) return;
-    if (this.#resolutionCount >= RESOLUTIONS_MAX) this.#clearResolutions();
+    if (this.#resolutionCount >= RESOLUTIONS_MAX.value) this.#clearResolutions();
     const name = keyNameOf(descriptor);
     let meanings = this.#resolutions.get(name);
     if (meanings === undefined) {

@@ -8,8 +8,9 @@ import type { AutoStatistics, TableStatistics } from '../tables/statistics.ts';
 import { NEARLY_EMPTY } from '../tables/statistics.ts';
 import { isTemporary } from '../temporary/temporary-ids.ts';
 import { dataBytes } from './descriptor-size.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const TABLES_MAX = 20_000;
+const TABLES_MAX = threshold('statistics-cache.TABLES_MAX', 20_000, 1);
 
 interface Entry {
   found: AutoStatistics;
@@ -52,7 +53,7 @@ export class StatisticsCache {
     this.#byTable.get(tableId)?.charge.release();
     this.#byTable.delete(tableId);
     this.version++;
-    if (found === undefined || this.#byTable.size >= TABLES_MAX) return;
+    if (found === undefined || this.#byTable.size >= TABLES_MAX.value) return;
     const entry: Entry = {
       found,
       charge: new Charge(this.#pool, { evict: () => this.#evict(entry) }),

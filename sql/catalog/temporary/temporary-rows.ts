@@ -15,11 +15,12 @@ import {
 import type { Key, Span } from '../../../base/span.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { KvCursor, KvRow, ScanOptions } from '../../../base/kv/kv-txn.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The memory overhead of an entry, in addition to its key and value. */
 const ENTRY_BYTES = 64;
-const BATCH_ROWS = 500;
-const BATCH_BYTES = 1 << 20;
+const BATCH_ROWS = threshold('temporary-rows.BATCH_ROWS', 500, 1);
+const BATCH_BYTES = threshold('temporary-rows.BATCH_BYTES', 1 << 20, 32);
 
 /** The entries and size of each index that has been written to, by the index's key prefix. */
 export type RowsState = ReadonlyMap<
@@ -115,7 +116,10 @@ export function scanIn(
   if (reverse) move(entries, position);
   const next = (): readonly KvRow[] | undefined => {
     const rows: KvRow[] = [];
-    for (let bytes = 0; rows.length < Math.min(limit, BATCH_ROWS) && bytes < BATCH_BYTES;) {
+    for (
+      let bytes = 0;
+      rows.length < Math.min(limit, BATCH_ROWS.value) && bytes < BATCH_BYTES.value;
+    ) {
       const entry = entryAt(entries, position);
       if (entry === undefined || entry[0] < start || entry[0] >= end) break;
       rows.push({ key: entry[0] as Key, value: Buffer.from(entry[1], 'latin1') });

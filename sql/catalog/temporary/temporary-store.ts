@@ -14,6 +14,7 @@ import type { Descriptor, TableDescriptor } from '../descriptors.ts';
 import { TEMPORARY_IDS } from './temporary-ids.ts';
 import type { RowsState } from './temporary-rows.ts';
 import { NO_ROWS, TemporaryRows, bytesIn, entryBytes } from './temporary-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const OBJECTS_MAX = 10_000;
 /** The memory that is charged for each descriptor. */
@@ -41,7 +42,7 @@ const NO_OBJECTS: Objects = { descriptors: new Map(), names: new Map() };
 const EMPTY: TemporaryMark = { objects: NO_OBJECTS, rows: NO_ROWS, bytes: 0 };
 
 /** The limit of `#restored`. Once it is reached, every key counts as written. */
-const RESTORED_KEYS_MAX = 10_000;
+const RESTORED_KEYS_MAX = threshold('temporary-store.RESTORED_KEYS_MAX', 10_000, 1);
 
 export class TemporaryStore {
   readonly rows = new TemporaryRows();
@@ -139,7 +140,7 @@ export class TemporaryStore {
     this.#setReservedBytes(this.#bytes + entryBytes(key, value));
     this.rows.set(key, value);
     if (
-      this.#restored.size < RESTORED_KEYS_MAX &&
+      this.#restored.size < RESTORED_KEYS_MAX.value &&
       this.rows.isUnchangedSince(this.#committed.rows, key)
     )
       this.#restored.add(key);
@@ -149,7 +150,7 @@ export class TemporaryStore {
    * Checks whether the transaction may have written the key. False guarantees that it has neither put nor deleted it.
    */
   wrote(key: Key): boolean {
-    if (this.#restored.size === RESTORED_KEYS_MAX) return true;
+    if (this.#restored.size === RESTORED_KEYS_MAX.value) return true;
     return this.#restored.has(key) || !this.rows.isUnchangedSince(this.#committed.rows, key);
   }
 

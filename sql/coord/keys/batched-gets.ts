@@ -10,8 +10,9 @@ import { spanContains, type Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { KeyTables } from './key-tables.ts';
 import type { StorePorts } from './store-ports.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BATCH_KEYS_MAX = 64;
+const BATCH_KEYS_MAX = threshold('batched-gets.BATCH_KEYS_MAX', 64, 1);
 
 /** The store has no change above `revision` and at or below `ts`. */
 export interface StorePosition {
@@ -55,7 +56,7 @@ export class BatchedGets {
   #batchFor(tables: KeyTables): Batch {
     const open = this.#open;
     const { keyReadBytes, readBytesMax } = this.#ports.memory;
-    const keysMax = Math.min(BATCH_KEYS_MAX, readBytesMax / keyReadBytes);
+    const keysMax = Math.min(BATCH_KEYS_MAX.value, readBytesMax / keyReadBytes);
     if (open?.tables === tables && open.keys.length + 1 <= keysMax) return open;
     const keys: Key[] = [];
     return (this.#open = { tables, keys, result: this.#readSoon(tables, keys) });

@@ -9,8 +9,9 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import type { KeyEvent } from './key-requests.ts';
 import { NO_BYTES, type KeyTables } from './key-tables.ts';
 import type { StorePorts } from './store-ports.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BUFFER_BYTES = 16 * 2 ** 20;
+const BUFFER_BYTES = threshold('key-feed.BUFFER_BYTES', 16 * 2 ** 20, 1024);
 /** Limit on the buffer, as a fraction of the SQL budget. The buffer counts twice, for the encodings of its events. */
 const BUFFER_FRACTION = 1 / 16;
 /** The estimated memory of the feed of a watch that is behind the buffer. */
@@ -76,7 +77,10 @@ export function sizeOfChanges(changes: readonly KeyChange[]): number {
 
 export function keyFeedOf(ports: StorePorts, tables: KeyTables): SharedFeed<KeyChange> {
   const { kv, memory, scheduler } = ports;
-  const bufferBytes = Math.min(BUFFER_BYTES, Math.floor(memory.budgetBytes * BUFFER_FRACTION));
+  const bufferBytes = Math.min(
+    BUFFER_BYTES.value,
+    Math.floor(memory.budgetBytes * BUFFER_FRACTION),
+  );
   const open = (after: Timestamp, signal: AbortSignal, span?: Span): ChangeSource<KeyChange> => {
     const spans = [span ?? tables.keys.span];
     const purpose = span === undefined ? 'etcd watches' : 'etcd watch that is catching up';

@@ -15,9 +15,14 @@ import { decodeOutcome, decodeProgram, encodeOutcome, encodeProgram } from './pr
 import { ResponseSize } from './response-memory.ts';
 import { LOCK_WAIT_MS } from './revision-row.ts';
 import { evaluateTxn, hasChanges, type KeyTxn, type TxnOutcome } from './txn-evaluator.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limit on the previous values that a program returns. The leader has no memory reserved for them. */
-export const PROGRAM_RESULT_BYTES_MAX = 64 * 1024;
+export const PROGRAM_RESULT_BYTES_MAX = threshold(
+  'key-program.PROGRAM_RESULT_BYTES_MAX',
+  64 * 1024,
+  128,
+);
 
 /**
  * Returns undefined if the transaction fails, changes nothing or returns too much. The gateway then evaluates it
@@ -56,7 +61,11 @@ export class KeyProgram implements BoundProgram {
   }
 
   run(txn: RowTxn): MaybePromise<boolean> {
-    const running = tryTxn(new KeyView(txn, this.#tables), this.#request, PROGRAM_RESULT_BYTES_MAX);
+    const running = tryTxn(
+      new KeyView(txn, this.#tables),
+      this.#request,
+      PROGRAM_RESULT_BYTES_MAX.value,
+    );
     return thenMaybe(run(running), (outcome) => (this.#outcome = outcome) !== undefined);
   }
 
@@ -107,7 +116,7 @@ export class PeerKeyPrograms {
       leases: this.#codecOf(fences.leases),
     });
     const view = new KeyView(txn, this.#tables);
-    const outcome = yield* tryTxn(view, request, PROGRAM_RESULT_BYTES_MAX);
+    const outcome = yield* tryTxn(view, request, PROGRAM_RESULT_BYTES_MAX.value);
     return outcome !== undefined && (!hasResult || encodeOutcome(outcome));
   }
 }

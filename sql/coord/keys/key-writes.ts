@@ -52,7 +52,7 @@ export class KeyWrites {
     const call = { request, summary, caller, previous: new ResponseSize(caller.memory) };
     const isProgram = summary.writes && summary.fitsProgram;
     if (isProgram && summary.keepsValues)
-      caller.memory?.add(memoryToSend(PROGRAM_RESULT_BYTES_MAX));
+      caller.memory?.add(memoryToSend(PROGRAM_RESULT_BYTES_MAX.value));
     const program = isProgram ? yield* this.#tryProgram(call) : 'refused';
     if (typeof program === 'object') return program;
     if (program === 'refused' && (isProgram || !summary.writes)) {

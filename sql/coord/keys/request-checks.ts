@@ -2,6 +2,7 @@
 import { asBuffer } from '../../../base/bytes.ts';
 import { KeyError } from './key-errors.ts';
 import type { KeyRange, PutRequest, RequestOp, TxnRequest } from './key-requests.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The defaults of etcd's `--max-txn-ops` and `--max-request-bytes`. */
 const OPERATIONS_MAX = 128;
@@ -9,7 +10,7 @@ const REQUEST_BYTES_MAX = 1.5 * 2 ** 20;
 /** Bounds the checks and range reads that compare each operation with all others. */
 const NESTED_OPERATIONS_MAX = 4096;
 /** A row program runs in one synchronous step of the leader. */
-const PROGRAM_OPERATIONS_MAX = 512;
+const PROGRAM_OPERATIONS_MAX = threshold('request-checks.PROGRAM_OPERATIONS_MAX', 512, 0);
 /** About what protobuf adds to the keys and values of an operation. */
 const OPERATION_BYTES = 8;
 
@@ -31,7 +32,7 @@ export class TxnSummary {
   }
 
   get fitsProgram(): boolean {
-    return !this.needsScans && !this.readsPast && this.operations <= PROGRAM_OPERATIONS_MAX;
+    return !this.needsScans && !this.readsPast && this.operations <= PROGRAM_OPERATIONS_MAX.value;
   }
 }
 

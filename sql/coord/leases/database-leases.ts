@@ -20,15 +20,16 @@ import { isLive, leaseDenied, leaseRow, mayUse, readLease } from './lease-rows.t
 import { requireValidTtl, usableLease, type Lease } from './lease-rows.ts';
 import { commitOnce, inOwnTransaction, retrying, type LeasePorts } from './lease-tables.ts';
 import { RenewalBatcher } from './renewal-batcher.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Every node keeps a few hundred bytes for each lease. */
 const LEASES_MAX = 250_000;
 const RESTART_MS = 250;
 /** Fewer than a session's automatic retries, so that a revocation in autocommit mode succeeds in the end. */
-const REVOCATION_TRIES_MAX = 8;
+const REVOCATION_TRIES_MAX = threshold('database-leases.REVOCATION_TRIES_MAX', 8, 1);
 /** A slow attempt counts once for each such period, because automatic retries also have a time limit. */
 const TRY_MS = 125;
-const COUNTED_REVOCATIONS_MAX = 1024;
+const COUNTED_REVOCATIONS_MAX = threshold('database-leases.COUNTED_REVOCATIONS_MAX', 1024, 1);
 
 export interface DatabaseLeasesPorts extends LeasePorts {
   readonly cascade: Cascade;
@@ -147,14 +148,15 @@ export class DatabaseLeases implements Leases {
 
   /** Returns false after too many attempts, because another role's trigger or writes can make every one abort. */
   mayCascadeAgain(id: bigint): boolean {
-    return (this.#revocationTries.get(id) ?? 0) < REVOCATION_TRIES_MAX;
+    return (this.#revocationTries.get(id) ?? 0) < REVOCATION_TRIES_MAX.value;
   }
 
   /** Counts a session's attempt to delete a lease with its ephemeral rows. */
   noteCascade(id: bigint, elapsedMs: number): void {
     const counts = this.#revocationTries;
     counts.set(id, (counts.get(id) ?? 0) + Math.max(1, elapsedMs / TRY_MS));
-    if (counts.size > COUNTED_REVOCATIONS_MAX) counts.delete(must(counts.keys().next().value));
+    if (counts.size > COUNTED_REVOCATIONS_MAX.value)
+      counts.delete(must(counts.keys().next().value));
   }
 
   async describe(caller: LeaseCaller, id: bigint): Promise<LeaseState | undefined> {

@@ -27,6 +27,7 @@ import type { LeaseEnder, LeaseTarget } from './lease-ender.ts';
 import { isLive, readLease } from './lease-rows.ts';
 import { inOwnTransaction, type LeasePorts, type LeaseTables } from './lease-tables.ts';
 import { LOADED_TABLE_ID } from './loaded-leases.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const TICK_MS = 50;
 /** Another node waits this long for the leader. It waits longer while leases keep ending, up to the maximum. */
@@ -34,14 +35,14 @@ const STEP_IN_MS = 300;
 const STEP_IN_MAX_MS = 2000;
 /** If more than a few leases are due, the leader gets more time. Other nodes would only repeat its work. */
 const BACKLOG = { few: 10, msPerLease: 10, maxMs: 10_000 };
-const EXPIRY_BATCH_MAX = 250;
-const BATCHES_AT_ONCE = 16;
+const EXPIRY_BATCH_MAX = threshold('lease-expiry.EXPIRY_BATCH_MAX', 250, 1);
+const BATCHES_AT_ONCE = threshold('lease-expiry.BATCHES_AT_ONCE', 16, 1);
 /**
  * How long due leases wait for the commits of earlier ones. Concurrent commits queue for etcd's revision row, so a busy
  * node does better with fewer and larger ones.
  */
 const GROUP_WAIT_MS = 200;
-const CLEANUPS_AT_ONCE = 4;
+const CLEANUPS_AT_ONCE = threshold('lease-expiry.CLEANUPS_AT_ONCE', 4, 1);
 /** The pause after a failed attempt, which is also the time limit of a cleanup. It doubles up to the maximum. */
 const RETRY_MS = 500;
 const RETRY_MAX_MS = 60_000;
@@ -53,8 +54,8 @@ export class LeaseExpiry {
   readonly #clock: LeaseClock;
   readonly #deadlines: LeaseDeadlines;
   readonly #work: LongWork;
-  readonly #batches = new Slots(BATCHES_AT_ONCE);
-  readonly #cleanups = new Slots(CLEANUPS_AT_ONCE);
+  readonly #batches = new Slots(BATCHES_AT_ONCE.value);
+  readonly #cleanups = new Slots(CLEANUPS_AT_ONCE.value);
   /** The leases that have a row in `coord.lease_renewals`. A direct DELETE of a lease leaves that row behind. */
   readonly #renewed = new Set<bigint>();
   #timer: Timer | undefined;
@@ -216,8 +217,8 @@ export class LeaseExpiry {
   async #expireGroup(due: readonly TrackedLease[], startMs: number): Promise<void> {
     const group = (this.#group = { startMs });
     const attempts: Promise<void>[] = [];
-    for (let at = 0; at < due.length; at += EXPIRY_BATCH_MAX) {
-      const batch = due.slice(at, at + EXPIRY_BATCH_MAX);
+    for (let at = 0; at < due.length; at += EXPIRY_BATCH_MAX.value) {
+      const batch = due.slice(at, at + EXPIRY_BATCH_MAX.value);
       attempts.push(this.#attempt(batch, this.#batches, () => this.#expire(batch)));
     }
     await Promise.all(attempts);

@@ -19,8 +19,9 @@ import {
 } from './lease-tables.ts';
 import { microsOf } from '../../exec/session-env.ts';
 import { delegatedWait } from '../../../base/waits.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const RENEWAL_BATCH_MAX = 1000;
+const RENEWAL_BATCH_MAX = threshold('renewal-batcher.RENEWAL_BATCH_MAX', 1000, 1);
 
 interface Renewal {
   readonly id: bigint;
@@ -65,7 +66,7 @@ export class RenewalBatcher {
       const batch: Renewal[] = [];
       for (const renewal of this.#waiting) {
         this.#waiting.delete(renewal);
-        if (batch.push(renewal) === RENEWAL_BATCH_MAX) break;
+        if (batch.push(renewal) === RENEWAL_BATCH_MAX.value) break;
       }
       await this.#commit(batch).catch((error: unknown) => {
         for (const { reject } of batch) reject(error);

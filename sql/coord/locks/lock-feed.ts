@@ -9,8 +9,9 @@ import { pointSpan, spanContains, type Key, type Span } from '../../../base/span
 import type { LeasePorts, LeaseTables } from '../leases/lease-tables.ts';
 import { readClaim } from './lock-queue.ts';
 import type { LockHolders } from './lock-holders.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BUFFER_BYTES = 1 << 20;
+const BUFFER_BYTES = threshold('lock-feed.BUFFER_BYTES', 1 << 20, 256);
 const EVENT_BYTES = 100;
 
 export interface LockEvent extends KeyedChange {
@@ -39,7 +40,7 @@ export function lockFeed(
   return new SharedFeed<LockEvent>({
     scheduler: env.scheduler,
     now: () => kv.now(),
-    bufferBytes: BUFFER_BYTES,
+    bufferBytes: BUFFER_BYTES.value,
     sizeOf: ({ key }) => EVENT_BYTES + 2 * key.length,
     open(after, signal) {
       const feed = kv.feed({

@@ -20,6 +20,7 @@ import { newestCoordTable } from '../coord-tables.ts';
 import { RETENTION_MS } from './outcome-rows.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import { yieldToForeground } from '../../../base/run-queue.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Rows are kept this much longer than promised, in case a client's clock is ahead when it states `started_at`. */
 const MARGIN_MS = 3_600_000;
@@ -27,7 +28,7 @@ const MARGIN_MS = 3_600_000;
 const SOON_MS = 600_000;
 /** A sweep reads the whole table. That is cheaper than an index on the age, which every commit would write. */
 const SWEEP_MS = 6 * 3_600_000;
-const BATCH_ROWS = 1000;
+const BATCH_ROWS = threshold('outcome-sweeper.BATCH_ROWS', 1000, 1);
 const TXN_BYTES = 1 << 22;
 /** The cluster's clock may run this much faster than the monotonic clock. */
 const RATE_MAX = 1.1;
@@ -104,11 +105,11 @@ export class OutcomeSweeper {
     // The table is another one if the extension has been dropped and created again.
     const start = from !== undefined && from > span.start && from < span.end ? from : span.start;
     const keys: Key[] = [];
-    const cursor = txn.scan({ start, end: span.end }, fence, { limit: BATCH_ROWS });
+    const cursor = txn.scan({ start, end: span.end }, fence, { limit: BATCH_ROWS.value });
     try {
       for (let rows = await cursor.next(); rows; rows = await cursor.next()) {
         keys.push(...rows.map(({ key }) => key));
-        if (keys.length >= BATCH_ROWS) break;
+        if (keys.length >= BATCH_ROWS.value) break;
       }
     } finally {
       cursor.close();
@@ -120,7 +121,7 @@ export class OutcomeSweeper {
     txn.forgetReads({ readCount: 0 });
     await txn.getVersions(expired, fence);
     for (const key of expired) await txn.delete(key, fence);
-    const next = keys.length < BATCH_ROWS ? undefined : keyAfter(must(keys.at(-1)));
+    const next = keys.length < BATCH_ROWS.value ? undefined : keyAfter(must(keys.at(-1)));
     return { keptCount: keys.length - expired.length, next };
   }
 

@@ -10,9 +10,10 @@ import { TS_ZERO, type Timestamp } from '../../../base/timestamp.ts';
 import { errorOfEvent, revisionTooLarge } from './watch-errors.ts';
 import type { WatchEvent } from './watch-event.ts';
 import type { WatchMemory } from './watch-memory.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A call returns no further revision once it has this many bytes of events. */
-const CALL_BYTES = 1 << 20;
+const CALL_BYTES = threshold('watch-cursor.CALL_BYTES', 1 << 20, 128);
 const REVISION_BYTES_MAX = 64 << 20;
 
 /** The key prefix for each watched table, by id. An empty prefix matches all rows. */
@@ -78,7 +79,7 @@ export class WatchCursor {
     };
     const isDone = (): boolean => {
       const isDue = this.#resolved >= dueTs;
-      if (this.hasRevision) return isOver || isDue || this.#bytes >= CALL_BYTES;
+      if (this.hasRevision) return isOver || isDue || this.#bytes >= CALL_BYTES.value;
       return isOver || (isDue && !needsEvents);
     };
     const timer = scheduler.after(timeoutMs, end);
@@ -100,7 +101,7 @@ export class WatchCursor {
     const events = this.#events;
     let count = 0;
     let bytes = 0;
-    while (bytes < CALL_BYTES && count < events.length) {
+    while (bytes < CALL_BYTES.value && count < events.length) {
       const { ts } = must(events[count]);
       if (ts > this.#resolved) break;
       const revision = revisionAt(events, count);

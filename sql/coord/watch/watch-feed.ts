@@ -11,11 +11,12 @@ import type { WatchEvent } from './watch-event.ts';
 import { WatchMemory } from './watch-memory.ts';
 import { WatchSource, type WatchPorts } from './watch-source.ts';
 import { readTrees } from './watched-trees.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BUFFER_BYTES_MAX = 4 << 20;
+const BUFFER_BYTES_MAX = threshold('watch-feed.BUFFER_BYTES_MAX', 4 << 20, 512);
 /** On a small node, the buffer of one feed takes at most this part of the SQL budget. */
 const BUFFER_FRACTION = 1 / 100;
-const PARKED_MAX = 64;
+const PARKED_MAX = threshold('watch-feed.PARKED_MAX', 64, 1);
 
 export type WatchFeedPorts = WatchPorts & Pick<CursorPorts, 'scheduler'>;
 
@@ -43,7 +44,7 @@ export class WatchFeed {
     this.#database = database;
     this.#tableIds = tableIds;
     const bufferBytes = Math.floor(
-      Math.min(BUFFER_BYTES_MAX, ports.memory.bytesMax * BUFFER_FRACTION),
+      Math.min(BUFFER_BYTES_MAX.value, ports.memory.bytesMax * BUFFER_FRACTION),
     );
     this.#shared = new SharedFeed<WatchEvent>({
       scheduler: ports.scheduler,
@@ -89,7 +90,7 @@ export class WatchFeed {
       return;
     }
     const [oldest] = this.#parked.keys();
-    if (oldest !== undefined && this.#parked.size >= PARKED_MAX) this.#discard(oldest);
+    if (oldest !== undefined && this.#parked.size >= PARKED_MAX.value) this.#discard(oldest);
     const timer = this.#ports.scheduler.after(LINGER_MS, () => this.#discard(cursor));
     this.#parked.set(cursor, timer);
   }

@@ -9,9 +9,10 @@ import { wait } from '../../../base/steps.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';
+import { threshold } from '../../../base/thresholds.ts';
 
 const ITERATIONS = 4096;
-const ITERATIONS_AT_ONCE = 256;
+const ITERATIONS_AT_ONCE = threshold('passwords.ITERATIONS_AT_ONCE', 256, 16);
 const SALT_BYTES = 16;
 const VERIFIER =
   /^SCRAM-SHA-256\$\d+:[A-Za-z0-9+/]+=*\$[A-Za-z0-9+/]{43}=:[A-Za-z0-9+/]{43}=$|^md5[0-9a-f]{32}$/;
@@ -43,7 +44,7 @@ export function* verifierOf(
     .digest();
   const salted = Buffer.from(last);
   for (let i = 1; i < ITERATIONS; i++) {
-    if (i % ITERATIONS_AT_ONCE === 0) yield* wait(pause());
+    if (i % ITERATIONS_AT_ONCE.value === 0) yield* wait(pause());
     last = mac.clone().update(last).digest();
     for (const [at, byte] of last.entries()) salted[at] = (salted[at] ?? 0) ^ byte;
   }

@@ -66,11 +66,12 @@ import { OperatorNames } from './operator-names.ts';
 import { PublicationLookups } from './publication-lookups.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { systemCollations } from '../../catalog/types/collations.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Matches the schema part of a qualified name, quoted or not. */
 const SCHEMA_PREFIX = /^\s*(?:"((?:[^"]|"")+)"|([^\s".(][^\s.(]*))\s*\./u;
 
-const PARSED_TYPES_MAX = 32;
+const PARSED_TYPES_MAX = threshold('object-names.PARSED_TYPES_MAX', 32, 1);
 
 export interface Naming {
   nameOf(oid: number): string | undefined;
@@ -189,7 +190,8 @@ export class CatalogObjectNames implements CatalogLookups {
         throw permissionDenied('schema', schema);
       return this.#typeNamed(schema, name);
     });
-    if (type !== undefined) (this.#parsedTypes ??= new LruCache(PARSED_TYPES_MAX)).set(text, type);
+    if (type !== undefined)
+      (this.#parsedTypes ??= new LruCache(PARSED_TYPES_MAX.value)).set(text, type);
     return type;
   }
 

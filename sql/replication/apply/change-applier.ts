@@ -28,14 +28,16 @@ import { execPorts, lockOptions } from '../../session/run/execution.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
 import { asOwnerOf, defaultsOf, ReplicaStatement } from './replica-writers.ts';
 import type { SubscribedTargets } from './subscribed-targets.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A window shrinks if the rows that it reads exceed `WINDOW_BYTES`, because small changes may concern large rows. */
-const WINDOW_ROWS = { first: 16, max: 1000 };
-const WINDOW_BYTES = 2 << 20;
+const WINDOW_ROWS_MAX = threshold('change-applier.WINDOW_ROWS_MAX', 1000, 2);
+const WINDOW_ROWS_FIRST = threshold('change-applier.WINDOW_ROWS_FIRST', 16, 1);
+const WINDOW_BYTES = threshold('change-applier.WINDOW_BYTES', 2 << 20, 64);
 
 /** What a worker keeps from one transaction to the next. */
 export class ApplyHints {
-  windowRows = WINDOW_ROWS.first;
+  windowRows = WINDOW_ROWS_FIRST.value;
   readonly scanStarts = new Map<number, Key>();
   /** The table of the latest delete whose row did not exist, for the log. */
   missingIn = '';
@@ -123,8 +125,8 @@ export class ChangeApplier {
     const searched = changes.filter(
       (change) => change.kind !== 'insert' && !this.#targetOf(change).isKeyed,
     );
-    for (let from = 0; from < searched.length; from += WINDOW_ROWS.max) {
-      yield* evaluatingEach(searched.slice(from, from + WINDOW_ROWS.max), (change) => {
+    for (let from = 0; from < searched.length; from += WINDOW_ROWS_MAX.value) {
+      yield* evaluatingEach(searched.slice(from, from + WINDOW_ROWS_MAX.value), (change) => {
         const target = this.#targetOf((this.#current = change));
         const search = this.#searches.get(target) ?? new RowSearch(target, this.#searchPorts());
         this.#searches.set(target, search);
@@ -132,7 +134,7 @@ export class ChangeApplier {
           target.mapping.decode(change.message, change.identityAt, this.#format).map(orNull),
         );
       });
-      yield* this.#yielder.after(WINDOW_ROWS.max);
+      yield* this.#yielder.after(WINDOW_ROWS_MAX.value);
     }
     this.#current = undefined;
     for (const search of this.#searches.values()) yield* search.run();
@@ -158,11 +160,11 @@ export class ChangeApplier {
       this.#locksRows ? lockOptions(ctx) : undefined,
     );
     yield* prefetch(changes, reads);
-    const fitting = Math.ceil((window.length * WINDOW_BYTES) / (reads.bytes + 1));
+    const fitting = Math.ceil((window.length * WINDOW_BYTES.value) / (reads.bytes + 1));
     this.#hints.windowRows = Math.min(
       fitting,
       Math.max(this.#hints.windowRows, 2 * window.length),
-      WINDOW_ROWS.max,
+      WINDOW_ROWS_MAX.value,
     );
     // A change that fires triggers is a statement of its own, so that its AFTER triggers run before the next change.
     for (const run of runsOf(changes, (a, b) => !a.target.hasTriggers && !b.target.hasTriggers)) {

@@ -16,9 +16,10 @@ import type { PartialRow } from './column-mapping.ts';
 import type { PrefetchedRows } from './prefetched-rows.ts';
 import type { RowChange } from './source-messages.ts';
 import type { Leaf, TargetTable } from './target-table.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** At least this many consecutive inserts into one table are not prefetched, because they are checked as a batch. */
-const INSERT_RUN_MIN = 32;
+const INSERT_RUN_MIN = threshold('change-window.INSERT_RUN_MIN', 32, 1);
 
 export interface DecodedChange {
   readonly source: RowChange;
@@ -54,7 +55,7 @@ export function withAssigned(row: Row, assigned: PartialRow = []): Datum[] {
 export function* prefetch(changes: readonly DecodedChange[], reads: PrefetchedRows): Steps<void> {
   for (let i = 0; i < changes.length;) {
     const end = Math.max(insertRunEnd(changes, i), i + 1);
-    const isBatch = end - i >= INSERT_RUN_MIN && changes[i]?.target.hasTriggers === false;
+    const isBatch = end - i >= INSERT_RUN_MIN.value && changes[i]?.target.hasTriggers === false;
     if (!isBatch) for (const change of changes.slice(i, end)) requestFirst(change, reads);
     i = end;
   }

@@ -18,9 +18,10 @@ import type { Row } from '../../types/datum.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import { identityKey } from '../../types/identity.ts';
 import type { Leaf, TargetTable } from './target-table.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Scanning this many rows costs about as much as one lookup in an index. */
-const ROWS_PER_LOOKUP = 50;
+const ROWS_PER_LOOKUP = threshold('row-search.ROWS_PER_LOOKUP', 50, 1);
 
 interface Wanted {
   /** A row of the target with the wanted replica identity. */
@@ -74,7 +75,7 @@ export class RowSearch {
     for (const [leaf, list] of this.#byLeaf) {
       this.#remaining = list.reduce((sum, { needed }) => sum + needed, 0);
       const index = bestIndex(leaf);
-      yield* this.#scan(leaf, index === undefined ? Infinity : list.length * ROWS_PER_LOOKUP);
+      yield* this.#scan(leaf, index === undefined ? Infinity : list.length * ROWS_PER_LOOKUP.value);
       if (index !== undefined) yield* this.#lookUp(leaf, index, list);
     }
     this.#byLeaf.clear();
@@ -150,7 +151,7 @@ export class RowSearch {
     if (this.#remaining === 0 || span.start >= span.end) return;
     const { txn, yielder } = this.#ports;
     const cursor = txn.scan(span, leaf.codec.fence, {
-      expectedRows: this.#remaining + ROWS_PER_LOOKUP,
+      expectedRows: this.#remaining + ROWS_PER_LOOKUP.value,
     });
     try {
       while (this.#remaining > 0) {

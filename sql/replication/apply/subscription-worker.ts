@@ -24,9 +24,10 @@ import type { TransactionBlock } from '../../session/transaction/transaction-blo
 import { StreamApplier, StreamMustRestart } from './stream-applier.ts';
 import { TableCopier } from './table-copier.ts';
 import { WorkerSession } from './worker-session.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The publisher locks every table of a snapshot, and by default has room for about 6,400 locks. */
-const SNAPSHOT_TABLES_MAX = 1000;
+const SNAPSHOT_TABLES_MAX = threshold('subscription-worker.SNAPSHOT_TABLES_MAX', 1000, 1);
 /** The publisher needs a moment to notice that the slot's previous connection has closed. */
 const SLOT_IN_USE = { attempts: 20, waitMs: 100 };
 
@@ -57,7 +58,7 @@ class Worker {
   async run(): Promise<void> {
     const { rows, status, signal } = this.#run;
     const uncopied = await this.#session.transaction((block) => this.#uncopied(block));
-    while (uncopied.length > 0) await this.#copy(uncopied.splice(0, SNAPSHOT_TABLES_MAX));
+    while (uncopied.length > 0) await this.#copy(uncopied.splice(0, SNAPSHOT_TABLES_MAX.value));
     const tables = await this.#session.transaction(({ txn }) => rows.tables(txn));
     const applier = new StreamApplier(this.#session, this.#run, tables);
     for (let isAtStop = false; !isAtStop;) {

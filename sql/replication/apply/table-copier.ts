@@ -36,10 +36,12 @@ import { asOwnerOf, defaultsOf, ReplicaStatement, withTree } from './replica-wri
 import { type WorkerSession, isPermanent } from './worker-session.ts';
 import { defaultCopyOptions } from '../../parser/grammar/commands/copy.ts';
 import { readAnywhere } from '../../catalog/store/catalog-reads.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The rows of an interrupted copy are read in groups of about this size before they are deleted. */
-const UNDO_READ_BYTES = 2 << 20;
-const UNDO_READ_ROWS = { first: 16, max: 1000 };
+const UNDO_READ_BYTES = threshold('table-copier.UNDO_READ_BYTES', 2 << 20, 64);
+const UNDO_READ_ROWS_MAX = threshold('table-copier.UNDO_READ_ROWS_MAX', 1000, 2);
+const UNDO_READ_ROWS_FIRST = threshold('table-copier.UNDO_READ_ROWS_FIRST', 16, 1);
 const NEWLINE = 0x0a;
 
 const TEXT_OPTIONS: CopyOptions = { ...defaultCopyOptions(), format: 'text' };
@@ -223,7 +225,7 @@ export class TableCopier {
     const yielder = new Yielder(execPorts(ctx), ROWS_PER_WRITE);
     return ReplicaStatement.run(ctx, undefined, function* (statement) {
       const writer = yield* statement.writerOf({ table, tree: undefined }, []);
-      for (let from = 0, count = UNDO_READ_ROWS.first; from < keys.length;) {
+      for (let from = 0, count = UNDO_READ_ROWS_FIRST.value; from < keys.length;) {
         const group = keys.slice(from, (from += count));
         const changer = new RowChanger(writer, txn, ctx.triggers);
         const values = yield* wait(txn.getMany(group, codecOf(table).fence));
@@ -235,9 +237,9 @@ export class TableCopier {
         }
         const bytes = values.reduce((sum, value) => sum + (value?.length ?? 0), 1);
         count = Math.min(
-          Math.ceil((count * UNDO_READ_BYTES) / bytes),
+          Math.ceil((count * UNDO_READ_BYTES.value) / bytes),
           2 * count,
-          UNDO_READ_ROWS.max,
+          UNDO_READ_ROWS_MAX.value,
         );
         yield* yielder.after(group.length);
       }

@@ -23,6 +23,7 @@ import type { SessionContext } from '../../session/state/session-context.ts';
 import { SessionState } from '../../session/state/session-state.ts';
 import { commitBlock, rollBackAndWait } from '../../session/statements/transaction-statements.ts';
 import type { TransactionBlock } from '../../session/transaction/transaction-block.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * These override the defaults of the owner and the database. The formats are those that the publisher is told to use.
@@ -41,7 +42,7 @@ const FIXED_SETTINGS = [
 ] as const;
 
 /** After this many serialization conflicts or ambiguous commits in a row, the worker fails and is restarted. */
-const ATTEMPTS_MAX = 10;
+const ATTEMPTS_MAX = threshold('worker-session.ATTEMPTS_MAX', 10, 1);
 
 export class WorkerSession {
   readonly #ctx: SessionState;
@@ -126,7 +127,7 @@ export class WorkerSession {
       try {
         return await this.once((block) => work(block, attempts));
       } catch (error) {
-        if (!isRepeatable(error) || attempts + 1 >= ATTEMPTS_MAX) throw error;
+        if (!isRepeatable(error) || attempts + 1 >= ATTEMPTS_MAX.value) throw error;
       }
     }
   }

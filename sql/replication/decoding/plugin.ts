@@ -15,6 +15,7 @@ import type { OutputBatch, PluginOptions } from './stream-api.ts';
 import type { ValuePrinter } from './value-printer.ts';
 import type { PluginName } from '../../catalog/replication/slot-rows.ts';
 import type { OutputMessage } from '../../session/replication-channel.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** `offset` is the position of a change within its transaction's LSNs. */
 export interface Plugin {
@@ -40,7 +41,7 @@ export interface PluginHost {
 }
 
 /** A buffer that has grown beyond this size is not used again. */
-const KEPT_BYTES_MAX = 4 << 20;
+const KEPT_BYTES_MAX = threshold('plugin.KEPT_BYTES_MAX', 4 << 20, 16);
 
 export class Output {
   writer = new ByteWriter();
@@ -66,7 +67,7 @@ export class Output {
 
   take(resolved: Timestamp): OutputBatch {
     const { writer } = this;
-    const isLarge = writer.length > KEPT_BYTES_MAX;
+    const isLarge = writer.length > KEPT_BYTES_MAX.value;
     const bytes = isLarge ? writer.view() : writer.copy();
     const messages = this.#messages;
     if (isLarge) this.writer = new ByteWriter();
@@ -79,7 +80,7 @@ export class Output {
 
 /** Writes UTF-8. `ByteWriter.utf8` reserves three bytes for each character, which is too much for a long text. */
 export function writeText(writer: ByteWriter, text: string): void {
-  if (text.length < KEPT_BYTES_MAX) writer.utf8(text);
+  if (text.length < KEPT_BYTES_MAX.value) writer.utf8(text);
   else writer.raw(Buffer.from(text));
 }
 

@@ -15,9 +15,10 @@ import { SequenceChanged } from '../../sequences/sequence-numbers.ts';
 import type { SessionContext } from '../../session/state/session-context.ts';
 import type { PublisherCommands } from './publisher-commands.ts';
 import { relationNameOf } from './publisher-commands.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The number of sequences that one query reads, and that are set concurrently. */
-const BATCH_SIZE = 100;
+const BATCH_SIZE = threshold('refresh-sequences.BATCH_SIZE', 100, 1);
 
 interface NewValue {
   readonly descriptor: SequenceDescriptor;
@@ -38,8 +39,8 @@ export function* refreshSequences(ctx: SessionContext, publisher: PublisherComma
     .filter((each) => each.kind === 'sequence')
     .filter((each) => !isTemporary(each) && remote.has(fullName(each)));
   const batches: NewValue[][] = [];
-  for (let at = 0; at < sequences.length; at += BATCH_SIZE)
-    batches.push(yield* wait(readValues(publisher, sequences.slice(at, at + BATCH_SIZE))));
+  for (let at = 0; at < sequences.length; at += BATCH_SIZE.value)
+    batches.push(yield* wait(readValues(publisher, sequences.slice(at, at + BATCH_SIZE.value))));
   for (const batch of batches) {
     ctx.signal.throwIfAborted();
     const results = yield* wait(Promise.allSettled(batch.map((value) => setValue(ctx, value))));

@@ -29,12 +29,13 @@ import { lazy } from '../../../base/lazy.ts';
 import { isLargeObjectTable } from '../../catalog/tables/large-object-tables.ts';
 import { BulkDecoder, type SizedDescriptor } from '../../catalog/store/bulk-decoder.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export const initialSnapshot = lazy(() => SchemaSnapshot.initial(KINDS));
 const initialSnapshotOf18 = lazy(() => SchemaSnapshot.initial(KINDS, 18));
 
 /** Number of descriptors that are applied to a snapshot in one step, without yielding. */
-const APPLIED_AT_ONCE = 500;
+const APPLIED_AT_ONCE = threshold('catalog-state.APPLIED_AT_ONCE', 500, 1);
 /** Estimated size of a snapshot's lookup structures for one object or index. */
 const INDEXED_BYTES = 400;
 
@@ -115,8 +116,8 @@ export function* readState(
 
   const shownLists = sameOrNew(schema.nonRelations.lists, withTemporarySchema(lists, catalog));
   const all = [...changes];
-  for (let at = 0; at === 0 || at < all.length; at += APPLIED_AT_ONCE) {
-    const some = all.slice(at, at + APPLIED_AT_ONCE);
+  for (let at = 0; at === 0 || at < all.length; at += APPLIED_AT_ONCE.value) {
+    const some = all.slice(at, at + APPLIED_AT_ONCE.value);
     requireHeap(some.length * INDEXED_BYTES);
     schema = schema.with(new Map(some), shownLists);
     yield* ports.work.yieldNow();

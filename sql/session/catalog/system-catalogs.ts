@@ -19,9 +19,10 @@ import { Slots } from '../../../base/slots.ts';
 import { sessionBlockerId, sessionWait } from '../../../base/waits.ts';
 import { cancellationOf } from '../../../base/cancellation.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Number of catalog versions cached: the newest, and older ones that transactions with older snapshots still see. */
-const STATES_MAX = 3;
+const STATES_MAX = threshold('system-catalogs.STATES_MAX', 3, 1);
 
 interface Version {
   readonly name: string;
@@ -33,7 +34,7 @@ interface Version {
 export class SystemCatalogs {
   readonly #ports: StatePorts;
   #tables: LatestTables;
-  readonly #shared = new LruCache<string, Version>(STATES_MAX);
+  readonly #shared = new LruCache<string, Version>(STATES_MAX.value);
   /** Private catalog states, for transactions that have changed the schema and for sessions with temporary objects. */
   #private = new WeakMap<TxnCatalog | TemporaryStore, Version>();
   #latest: CatalogState | undefined;

@@ -14,10 +14,11 @@ import type { BlockStatement } from './block-statement.ts';
 import type { Draw } from './drawn-values.ts';
 import type { Response } from './response.ts';
 import type { Moment } from '../state/message-time.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const STATEMENTS_MAX = 1000;
+const STATEMENTS_MAX = threshold('block-log.STATEMENTS_MAX', 1000, 2);
 /** Limit on the texts, parameters, responses and drawn values together. It also bounds the work of hashing. */
-const LOG_BYTES_MAX = 4 << 20;
+const LOG_BYTES_MAX = threshold('block-log.LOG_BYTES_MAX', 4 << 20, 1024);
 
 export const TOO_LARGE = 'its statements and results are too large';
 
@@ -104,14 +105,14 @@ export class BlockLog {
   }
 
   get bytesLeft(): number {
-    return LOG_BYTES_MAX - this.#bytes;
+    return LOG_BYTES_MAX.value - this.#bytes;
   }
 
   /** `bytes` is the size of the statement without its response. */
   add(logged: LoggedStatement, bytes: number): void {
     const { response } = logged;
-    if (this.statements.length >= STATEMENTS_MAX) {
-      this.refuse(`it has more than ${STATEMENTS_MAX} statements`);
+    if (this.statements.length >= STATEMENTS_MAX.value) {
+      this.refuse(`it has more than ${STATEMENTS_MAX.value} statements`);
     } else this.charge(bytes + response.bytes, bytes + response.keptBytes);
     if (this.refusal === undefined) this.statements.push(logged);
   }

@@ -15,9 +15,10 @@ import { DEFAULT_FORMAT } from '../../types/format-context.ts';
 import { textEncoderFor } from '../../types/text-format.ts';
 import type { SequenceDraws } from './draws.ts';
 import { UnfetchedValue } from '../../types/unfetched-value.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limit on the rows that are examined for one column. */
-const EXAMINED_BYTES_MAX = 256 << 10;
+const EXAMINED_BYTES_MAX = threshold('copied-draws.EXAMINED_BYTES_MAX', 256 << 10, 32);
 /** A time without a zone differs from UTC by less than this. */
 const DAY_MS = 86_400_000;
 
@@ -34,7 +35,7 @@ export function* writtenTexts(
   columnName: string,
 ): Steps<string[] | undefined> {
   const texts: string[] = [];
-  let bytesLeft = EXAMINED_BYTES_MAX;
+  let bytesLeft = EXAMINED_BYTES_MAX.value;
   for (const table of tables) {
     const ordinal = table.columns.findIndex(({ name }) => name === columnName);
     const column = table.columns[ordinal];

@@ -9,8 +9,9 @@ import { ByteSpool, type SpooledBlock } from '../../exec/spill/byte-spool.ts';
 import type { Effects } from '../state/effects.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import type { StatementRecorder } from './statement-recorder.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BLOCK_BYTES = 256 << 10;
+const BLOCK_BYTES = threshold('copy-inputs.BLOCK_BYTES', 256 << 10, 8);
 const NOT_KEPT = 'the node could not keep its COPY data';
 
 interface CopyingSession {
@@ -84,9 +85,9 @@ export class CopyInputs {
         await this.#endBlock(input);
         return;
       }
-      for (let at = 0; at < next.value.length; at += BLOCK_BYTES) {
-        input.tail.raw(next.value.subarray(at, at + BLOCK_BYTES));
-        if (input.tail.length >= BLOCK_BYTES) await this.#endBlock(input);
+      for (let at = 0; at < next.value.length; at += BLOCK_BYTES.value) {
+        input.tail.raw(next.value.subarray(at, at + BLOCK_BYTES.value));
+        if (input.tail.length >= BLOCK_BYTES.value) await this.#endBlock(input);
       }
       yield next.value;
     }

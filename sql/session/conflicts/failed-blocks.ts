@@ -14,13 +14,14 @@ import { isPoint } from '../../../base/span.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import { QUESTIONS } from '../questions.ts';
 import { StatementIdentities } from './statement-identity.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Long enough for a migration tool to be started again. */
 const KEPT_MS = 300_000;
 /** For this long, a shared ticket protects every matching block, because any of them may be the repetition. */
 const SHARED_MS = 1000;
-const READS_BYTES_MAX = 64 << 10;
-const GROUP_TICKETS_MAX = 64;
+const READS_BYTES_MAX = threshold('failed-blocks.READS_BYTES_MAX', 64 << 10, 128);
+const GROUP_TICKETS_MAX = threshold('failed-blocks.GROUP_TICKETS_MAX', 64, 1);
 const TICKET_BYTES = 640;
 const READ_BYTES = 128;
 
@@ -84,7 +85,7 @@ export class FailedBlocks {
       .filter((read) => failed.isLarge || read.rows === undefined || isPoint(read))
       .map(({ start, end }) => ({ start, end, rows: undefined }));
     const spans = { ...failed, reads };
-    const isSmall = bytesOf(spans) <= READS_BYTES_MAX;
+    const isSmall = bytesOf(spans) <= READS_BYTES_MAX.value;
     const block = { id, keys, count, failed: isSmall ? spans : withoutReads(failed) };
     this.add(block);
     return this.#peers.askPeers(QUESTIONS.failedBlock, block);
@@ -101,7 +102,7 @@ export class FailedBlocks {
       this.#tickets.add(ticket);
       this.isEmpty = false;
       const [oldest = ticket] = group;
-      if (group.size > GROUP_TICKETS_MAX) this.#remove(oldest);
+      if (group.size > GROUP_TICKETS_MAX.value) this.#remove(oldest);
       charge.resize(bytes);
     }
     this.#trim();

@@ -4,8 +4,9 @@ import { liftLiterals } from '../../parser/literals.ts';
 import { shapeOf } from '../../parser/statement-shape.ts';
 import { CachePool } from '../../../base/cache/cache-pool.ts';
 import { SizedCache } from '../../../base/cache/sized-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const KNOWN_TEXTS_MAX = 512;
+const KNOWN_TEXTS_MAX = threshold('fingerprints.KNOWN_TEXTS_MAX', 512, 1);
 
 const LOCKING = /(?:^|\0)(?:insert|update|delete|merge|share)(?:\0|$)/;
 
@@ -20,7 +21,7 @@ export class Fingerprints {
   readonly #known: SizedCache<Fingerprint>;
 
   constructor(pool = new CachePool()) {
-    this.#known = new SizedCache(KNOWN_TEXTS_MAX, pool);
+    this.#known = new SizedCache(KNOWN_TEXTS_MAX.value, pool);
   }
 
   of(written: string): Fingerprint {

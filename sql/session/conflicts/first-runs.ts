@@ -13,8 +13,9 @@ import type { KvClient } from '../../../base/kv/kv-client.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import { QUESTIONS } from '../questions.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const SITES_MAX = 16_384;
+const SITES_MAX = threshold('first-runs.SITES_MAX', 16_384, 1);
 
 export interface FirstRunsQuestion {
   /** The new sites that a block has reached on the sending node. */
@@ -48,9 +49,9 @@ type Kv = Pick<KvClient, 'peers' | 'contention' | 'clusterVersion'>;
 export class FirstRuns {
   readonly #kv: Kv;
   readonly #env: Pick<SessionEnv, 'clock' | 'scheduler'>;
-  readonly #ended = new LruCache<string, Ended>(SITES_MAX);
+  readonly #ended = new LruCache<string, Ended>(SITES_MAX.value);
   /** For each site that has not ended yet, the first block that has reached it. */
-  readonly #begun = new LruCache<string, Runner>(SITES_MAX);
+  readonly #begun = new LruCache<string, Runner>(SITES_MAX.value);
   readonly #runners = new WeakMap<object, Runner>();
   #unsent: Unsent | undefined;
 

@@ -14,9 +14,10 @@ import type { Settings } from '../settings/settings.ts';
 import { BlockStatement } from './block-statement.ts';
 import type { Failures, TicketKey } from './failed-blocks.ts';
 import { type StatementIdentity, identifyingValues } from './statement-identity.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Only this many statements from the opening on keep their values. */
-const STATEMENTS_MAX = 32;
+const STATEMENTS_MAX = threshold('repetitions.STATEMENTS_MAX', 32, 1);
 const LOCKING = /advisory_(xact_)?lock|\bon\s+conflict\b/i;
 
 export interface RepeatingSession {
@@ -74,7 +75,7 @@ export class Repetitions {
       this.#count = 0;
       this.#candidate = undefined;
     }
-    if (++this.#count > STATEMENTS_MAX) return undefined;
+    if (++this.#count > STATEMENTS_MAX.value) return undefined;
     statement.values = identifyingValues(parameters);
     if (failedBlocks.isEmpty || (!isOpening && this.#candidate === undefined)) return undefined;
     const identity = this.#identityOf(statement);

@@ -39,12 +39,13 @@ import { markSession, rewindSession } from '../state/session-mark.ts';
 import { OutdatedDraws } from './draw-order.ts';
 import { DrawChoice, type Renewal } from './draw-choice.ts';
 import { checkReplay, horizonOf } from './newer-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Limits on all replays of one block together. The time is checked between statements. A block that has
  * been open for longer gets as much time again.
  */
-const REPLAYS_MAX = 10;
+const REPLAYS_MAX = threshold('replay.REPLAYS_MAX', 10, 1);
 const REPLAY_MS = 5000;
 
 const TOO_OFTEN: ReplayFailure = { kind: 'refused', reason: 'its replays kept conflicting' };
@@ -104,7 +105,7 @@ export class Replayer implements BlockReplayer {
     const { block, recorder, settings } = this.#ctx;
     const log = block?.log;
     if (log === undefined || !settings.config.isReplayOn || recorder.isReplaying) return false;
-    if (log.hasFailedReplay || 2 * log.replays >= REPLAYS_MAX) return false;
+    if (log.hasFailedReplay || 2 * log.replays >= REPLAYS_MAX.value) return false;
     if (recorder.response?.isEmpty !== true || this.#refusalOf(log, undefined) !== undefined) {
       return false;
     }
@@ -136,7 +137,7 @@ export class Replayer implements BlockReplayer {
     let failure: ReplayFailure | undefined = TOO_OFTEN;
     const horizon = horizonOf(block.txn);
     const choice = new DrawChoice(log, conflict, block.drawOrder.hasId);
-    for (let cause = conflict; log.replays < REPLAYS_MAX;) {
+    for (let cause = conflict; log.replays < REPLAYS_MAX.value;) {
       if (cause instanceof SchemaMismatch) {
         // TRUNCATE may have restarted the table's sequences too.
         const sequences = block.drawOrder.draws.sequences.map(({ sequence }) => sequence.id);

@@ -15,9 +15,10 @@ import type { IdentityKey } from '../../types/identity.ts';
 import { areIdentical, identityKey } from '../../types/identity.ts';
 import type { Notice } from '../../errors/notice.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Values beyond this size are replaced by their digest. */
-const UNHASHED_BYTES_MAX = 256 << 10;
+const UNHASHED_BYTES_MAX = threshold('response.UNHASHED_BYTES_MAX', 256 << 10, 8);
 
 export class Response {
   /** The command tag. It is undefined if the statement failed, or if its portal was suspended. */
@@ -95,7 +96,7 @@ export class Response {
   #add(kind: string, fields: Row, bytes = rowBytes(fields)): void {
     this.#addList(kind, fields);
     this.bytes += bytes;
-    if (this.keptBytes <= UNHASHED_BYTES_MAX) return;
+    if (this.keptBytes <= UNHASHED_BYTES_MAX.value) return;
     const digest = sha256(Buffer.from(String(identityKey(this.#values)), 'utf16le'));
     this.#values = ['digest', Buffer.from(digest).toString('latin1')];
     this.#hashedBytes = this.bytes;

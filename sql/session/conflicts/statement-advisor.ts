@@ -22,12 +22,13 @@ import type { Fingerprint } from './fingerprints.ts';
 import { reservationRightOf } from './reservation-right.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { SharedState } from '../node/shared-state.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Later statements of a block take no reservations, which bounds the texts that it keeps. */
-const STATEMENTS_MAX = 256;
+const STATEMENTS_MAX = threshold('statement-advisor.STATEMENTS_MAX', 256, 1);
 /** A longer statement is identified by its first `HEAD_LENGTH` characters. */
-const TEXT_MAX = 8192;
-const HEAD_LENGTH = 32;
+const TEXT_MAX = threshold('statement-advisor.TEXT_MAX', 8192, 16);
+const HEAD_LENGTH = threshold('statement-advisor.HEAD_LENGTH', 32, 4);
 const COMMITTING = /;\s*(?:commit|end)[\s;]*$/i;
 
 interface AdvisedSession {
@@ -64,21 +65,21 @@ export function attachAdvisor(
   if (block.revision !== undefined) return;
   const { reservationTimeoutMs } = ctx.settings.config;
   const previous = block.lastAdvisor;
-  if (reservationTimeoutMs === 0 || (previous?.position ?? 0) >= STATEMENTS_MAX) return;
+  if (reservationTimeoutMs === 0 || (previous?.position ?? 0) >= STATEMENTS_MAX.value) return;
   let { text } = statement;
   const { start, end } = place ?? { start: 0, end: source.length };
   if (text.length < end - start) {
-    text = source.length <= TEXT_MAX ? source.slice(start, end) : headOf(text);
+    text = source.length <= TEXT_MAX.value ? source.slice(start, end) : headOf(text);
   }
   statement.advisor = block.lastAdvisor = new StatementAdvisor(ctx, statement, text, previous);
   block.lastAdvisor.endsWithMessage =
-    end < source.length && COMMITTING.test(source.slice(-HEAD_LENGTH));
+    end < source.length && COMMITTING.test(source.slice(-HEAD_LENGTH.value));
   if (dataStatement !== 'query') statement.advisor.noteEffects();
 }
 
 /** Keeps only words, because the cut may fall inside a token. */
 function headOf(text: string): string {
-  return text.slice(0, HEAD_LENGTH).replaceAll(/[^a-z_]/gi, ' ');
+  return text.slice(0, HEAD_LENGTH.value).replaceAll(/[^a-z_]/gi, ' ');
 }
 
 export class StatementAdvisor implements PlanAwareAdvisor {

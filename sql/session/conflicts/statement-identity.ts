@@ -9,13 +9,14 @@ import { scan } from '../../parser/lexer/scanner.ts';
 import * as T from '../../parser/lexer/tokens.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { BoundParameters } from '../run/bound-parameters.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Only the start of a text counts, and only short values among the first parameters. */
-const TEXT_MAX = 8192;
-const VALUES_MAX = 64;
-const VALUE_LENGTH_MAX = 128;
-const ELEMENTS_MAX = 4;
-const KNOWN_TEXTS_MAX = 512;
+const TEXT_MAX = threshold('statement-identity.TEXT_MAX', 8192, 16);
+const VALUES_MAX = threshold('statement-identity.VALUES_MAX', 64, 1);
+const VALUE_LENGTH_MAX = threshold('statement-identity.VALUE_LENGTH_MAX', 128, 1);
+const ELEMENTS_MAX = threshold('statement-identity.ELEMENTS_MAX', 4, 1);
+const KNOWN_TEXTS_MAX = threshold('statement-identity.KNOWN_TEXTS_MAX', 512, 1);
 const SLOT_BYTES = 80;
 
 const VALUE_TOKENS = new Set([T.IntegerLiteral, T.DecimalLiteral, T.StringLiteral, T.Parameter]);
@@ -50,18 +51,18 @@ export class StatementIdentities {
   readonly #outlines: SizedCache<Outline>;
 
   constructor(pool: CachePool) {
-    this.#outlines = new SizedCache(KNOWN_TEXTS_MAX, pool);
+    this.#outlines = new SizedCache(KNOWN_TEXTS_MAX.value, pool);
   }
 
   of(text: string, parameters: readonly Datum[], nowMs: number): StatementIdentity {
     let outline = this.#outlines.get(text);
     if (outline === undefined) {
-      outline = outlineOf(text.slice(0, TEXT_MAX));
+      outline = outlineOf(text.slice(0, TEXT_MAX.value));
       if (parameters.length > 0)
         this.#outlines.set(text, outline, 2 * text.length + SLOT_BYTES * outline.slots.length);
     }
     const { words, hasWhere, isCall, slots } = outline;
-    const identity = { rough: words, exact: words, determinesRows: text.length <= TEXT_MAX };
+    const identity = { rough: words, exact: words, determinesRows: text.length <= TEXT_MAX.value };
     for (const slot of slots) {
       const value = typeof slot === 'string' ? slot : textOf(parameters[slot] ?? null);
       const selects = value !== undefined && (hasWhere || (isCall && !RANDOM_ID.test(value)));
@@ -77,11 +78,11 @@ export class StatementIdentities {
 
 /** Returns the parameters to keep until the transaction ends. Large ones and times become NULL. */
 export function identifyingValues({ values, types }: BoundParameters): readonly Datum[] {
-  let kept = values.length > VALUES_MAX ? values.slice(0, VALUES_MAX) : undefined;
-  for (let i = 0; i < values.length && i < VALUES_MAX; i++) {
+  let kept = values.length > VALUES_MAX.value ? values.slice(0, VALUES_MAX.value) : undefined;
+  for (let i = 0; i < values.length && i < VALUES_MAX.value; i++) {
     const value = values[i] ?? null;
     if (value === null || typeof value === 'number') continue;
-    if (typeof value === 'string' && value.length <= VALUE_LENGTH_MAX) continue;
+    if (typeof value === 'string' && value.length <= VALUE_LENGTH_MAX.value) continue;
     const isTimeType = types[i]?.name.startsWith('time') === true;
     if (isTimeType || typeof value === 'string') (kept ??= values.slice())[i] = null;
     else if (typeof value === 'object') (kept ??= values.slice())[i] = textOf(value) ?? null;
@@ -91,11 +92,13 @@ export function identifyingValues({ values, types }: BoundParameters): readonly 
 
 function textOf(value: Datum): string | undefined {
   if (value === null) return undefined;
-  if (typeof value !== 'object') return String(value).slice(0, VALUE_LENGTH_MAX);
+  if (typeof value !== 'object') return String(value).slice(0, VALUE_LENGTH_MAX.value);
   if (value instanceof Uint8Array)
-    return value.length > VALUE_LENGTH_MAX ? undefined : Buffer.from(value).toString('latin1');
+    return value.length > VALUE_LENGTH_MAX.value
+      ? undefined
+      : Buffer.from(value).toString('latin1');
   if (!('elements' in value)) return undefined;
-  return String(crc32Text(value.elements.slice(0, ELEMENTS_MAX).map(textOf).join()));
+  return String(crc32Text(value.elements.slice(0, ELEMENTS_MAX.value).map(textOf).join()));
 }
 
 function isTime(value: string, nowMs: number): boolean {
@@ -119,5 +122,10 @@ function outlineOf(text: string): Outline {
     if (tokenType !== T.Invalid && !VARYING_WORDS.has(word)) words.push(word);
   }
   const isCall = CALLING_WORDS.has(words[0] ?? '');
-  return { words: crc32Text(words.join(' ')), hasWhere, isCall, slots: slots.slice(0, VALUES_MAX) };
+  return {
+    words: crc32Text(words.join(' ')),
+    hasWhere,
+    isCall,
+    slots: slots.slice(0, VALUES_MAX.value),
+  };
 }

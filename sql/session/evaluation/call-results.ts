@@ -5,9 +5,10 @@ import { datumBytes } from '../../types/datum-size.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import { areIdentical, identityKey } from '../../types/identity.ts';
 import type { SessionConfig } from '../settings/settings.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The limit for the calls of all policies together. They are all forgotten when it is reached. */
-const BYTES_MAX = 1 << 20;
+const BYTES_MAX = threshold('call-results.BYTES_MAX', 1 << 20, 64);
 const ENTRY_BYTES = 64;
 
 export class CallResults {
@@ -35,8 +36,8 @@ export class CallResults {
     }
     const key = identityKey(args);
     const bytes = ENTRY_BYTES + datumBytes(key) + datumBytes(result);
-    if (bytes > BYTES_MAX) return;
-    if (config !== this.#config || this.#bytes + bytes > BYTES_MAX) {
+    if (bytes > BYTES_MAX.value) return;
+    if (config !== this.#config || this.#bytes + bytes > BYTES_MAX.value) {
       this.#byArguments.clear();
       this.#bytes = 0;
       this.#config = config;

@@ -80,8 +80,9 @@ import { cancellationOf } from '../../../base/cancellation.ts';
 import { protectBeforeEffect } from '../conflicts/only-run.ts';
 import { abandonTask } from '../../exec/speculation.ts';
 import { restrictedContext } from '../../programs/no-session.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const COMPUTED_MAX = 1000;
+const COMPUTED_MAX = threshold('session-eval-context.COMPUTED_MAX', 1000, 1);
 /** The longest delay that a timer accepts. Longer sleeps are cut to this, which is about 25 days. */
 const SLEEP_MAX_MS = 2 ** 31 - 1;
 
@@ -373,7 +374,7 @@ export class SessionEvalContext implements EvalContext {
     const make = rowMaker({ name, columns: serverSetColumns(name).map(columnOfText) });
     const rowsOf = must(this.#ctx.shared.features.serverSet(name), name);
     const rows = Array.from(yield* wait(rowsOf(this.#ctx, args)), (row) => listArray(make(row)));
-    (this.#serverRows ??= new LruCache(COMPUTED_MAX)).set(key, rows);
+    (this.#serverRows ??= new LruCache(COMPUTED_MAX.value)).set(key, rows);
   }
 
   inSteps(key: string, work: () => Generator<undefined, string>): string {
@@ -387,7 +388,7 @@ export class SessionEvalContext implements EvalContext {
     for (;;) {
       const step = work.next();
       if (step.done === true) {
-        this.#computed ??= new LruCache(COMPUTED_MAX);
+        this.#computed ??= new LruCache(COMPUTED_MAX.value);
         this.#computed.set(key, step.value);
         return;
       }

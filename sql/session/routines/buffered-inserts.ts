@@ -11,11 +11,12 @@ import { datumBytes } from '../../exec/memory-budget.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { Row } from '../../types/datum.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Number of times that an INSERT runs normally, locking its row, before its rows start to be buffered. */
-const UNBUFFERED_RUNS = 2;
-const ROWS_MAX = 500;
-const BYTES_MAX = 1 << 20;
+const UNBUFFERED_RUNS = threshold('buffered-inserts.UNBUFFERED_RUNS', 2, 0);
+const ROWS_MAX = threshold('buffered-inserts.ROWS_MAX', 500, 1);
+const BYTES_MAX = threshold('buffered-inserts.BYTES_MAX', 1 << 20, 32);
 
 /** The buffered rows of one table. */
 interface BufferedRows {
@@ -37,7 +38,7 @@ export class BufferedInserts {
   }
 
   get isFull(): boolean {
-    return this.#count >= ROWS_MAX || this.#bytes >= BYTES_MAX;
+    return this.#count >= ROWS_MAX.value || this.#bytes >= BYTES_MAX.value;
   }
 
   beginStatement(): void {
@@ -47,8 +48,8 @@ export class BufferedInserts {
   /** Counts a run of the plan, and returns true once it has run often enough for its rows to be buffered. */
   isRepeated(plan: Plan): boolean {
     const runs = this.#runs.get(plan) ?? 0;
-    if (runs < UNBUFFERED_RUNS) this.#runs.set(plan, runs + 1);
-    return runs >= UNBUFFERED_RUNS;
+    if (runs < UNBUFFERED_RUNS.value) this.#runs.set(plan, runs + 1);
+    return runs >= UNBUFFERED_RUNS.value;
   }
 
   readonly buffer = (writer: RowWriter, rows: readonly Row[]): void => {

@@ -65,10 +65,11 @@ import type { Runner } from '../statements/runner.ts';
 import type { SessionRoutines, EventFiring } from './session-routines.ts';
 import { afterCall, beforeCall } from '../conflicts/rule-enforcement.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const DEPTH_MAX = 1000;
 /** Number of nested calls that share one JavaScript stack. Deeper calls continue on a fresh stack. */
-const CALLS_PER_STACK = 12;
+const CALLS_PER_STACK = threshold('routine-runner.CALLS_PER_STACK', 12, 1);
 /** Savepoint name for exception blocks. A client cannot write this name. */
 const SAVEPOINT = '\0';
 
@@ -339,7 +340,7 @@ export class RoutineRunner implements SessionRoutines {
     const leave = hasOwnContext(routine) ? yield* this.#enter(routine) : undefined;
     running.push({ activation, isVolatile, reads });
     try {
-      if (running.length % CALLS_PER_STACK !== 0) yield* activation.run();
+      if (running.length % CALLS_PER_STACK.value !== 0) yield* activation.run();
       else yield* wait(Promise.resolve().then(() => run(activation.run())));
     } catch (error) {
       // A duplicate key among the buffered rows happened earlier, so that error takes precedence.

@@ -2,11 +2,12 @@
 import { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import type { BlockStatement } from '../conflicts/block-statement.ts';
 import type { SessionContext } from '../state/session-context.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A statement that the block has kept only in part is identified by its first characters. */
-const HEAD_LENGTH = 64;
+const HEAD_LENGTH = threshold('expected-sequences.HEAD_LENGTH', 64, 4);
 /** An autocommit statement of this length may have been cut, and gets no fingerprint either. */
-const LONG_TEXT = 1024;
+const LONG_TEXT = threshold('expected-sequences.LONG_TEXT', 1024, 16);
 
 /** `length` is that of the whole statement. */
 export function expectSequences(
@@ -25,7 +26,7 @@ function sequencesAfter(
   length: number,
 ): BlockSequences {
   return new BlockSequences(shared.sequences.forecasts, () =>
-    text.length < length ? text.slice(0, HEAD_LENGTH) : shared.fingerprints.of(text).id,
+    text.length < length ? text.slice(0, HEAD_LENGTH.value) : shared.fingerprints.of(text).id,
   );
 }
 
@@ -37,6 +38,6 @@ export function expectImplicitSequences({ block, shared, statement }: SessionCon
   block.sequences = new BlockSequences(
     shared.sequences.forecasts,
     () =>
-      `;${text.length < LONG_TEXT ? shared.fingerprints.of(text).id : text.slice(0, HEAD_LENGTH)}`,
+      `;${text.length < LONG_TEXT.value ? shared.fingerprints.of(text).id : text.slice(0, HEAD_LENGTH.value)}`,
   );
 }

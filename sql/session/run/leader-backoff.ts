@@ -3,8 +3,9 @@
  * number of executions, which doubles with each refusal. Most refusals are caused by the statement and would recur.
  */
 import type { ChangeProgram } from '../../plan/programs/change-program.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const SKIPPED_MAX = 1024;
+const SKIPPED_MAX = threshold('leader-backoff.SKIPPED_MAX', 1024, 1);
 
 export class LeaderRunBackoff {
   readonly #misses = new WeakMap<ChangeProgram, { skip: number; next: number }>();
@@ -32,6 +33,6 @@ export class LeaderRunBackoff {
     // If several concurrent attempts are refused, only the first extends the backoff.
     if (missed !== undefined && missed.skip > 0) return;
     const next = missed?.next ?? 1;
-    this.#misses.set(program, { skip: next, next: Math.min(2 * next, SKIPPED_MAX) });
+    this.#misses.set(program, { skip: next, next: Math.min(2 * next, SKIPPED_MAX.value) });
   }
 }

@@ -10,21 +10,22 @@ import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { parseInParts } from '../../parser/parse.ts';
 import { CACHED_LENGTH_MAX } from './statement-cache.ts';
 import type { SessionWith, YieldContext } from '../state/session-context.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const LONG_LENGTH = 1024;
+const LONG_LENGTH = threshold('long-texts.LONG_LENGTH', 1024, 16);
 
 export function* parsedText(
   ctx: YieldContext & SessionWith<'shared.statements'>,
   text: string,
 ): Steps<readonly ParsedStatement[]> {
   // The time slice begins at the first call of `spentMs`. Start it now, so that it includes the parsing.
-  if (text.length > LONG_LENGTH) ctx.slice.spentMs();
-  if (text.length <= CACHED_LENGTH_MAX) return ctx.shared.statements.parse(text);
+  if (text.length > LONG_LENGTH.value) ctx.slice.spentMs();
+  if (text.length <= CACHED_LENGTH_MAX.value) return ctx.shared.statements.parse(text);
   return yield* new Yielder(ctx).through(parseInParts(text));
 }
 
 export function* inStages<T>(ctx: YieldContext, text: string, work: Work<T>): Steps<T> {
-  if (text.length <= LONG_LENGTH) return runToCompletion(work);
+  if (text.length <= LONG_LENGTH.value) return runToCompletion(work);
   const yielder = new Yielder(ctx);
   if (ctx.slice.spentMs() >= SLICE_MS) {
     // Yield twice, because the first yield only reaches the end of the event-loop iteration in which the text arrived.

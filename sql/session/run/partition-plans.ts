@@ -7,15 +7,16 @@ import type { Plan } from '../../plan/statement-planner.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import { must } from '../../../base/assert.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * A statement may be planned for this many partitions at once, and then once in `RUNS_PER_PLAN` executions. That bounds
  * the planning time if a table has more partitions than the cache can hold plans for.
  */
-const PLANS_AT_ONCE = 256;
-const RUNS_PER_PLAN = 64;
+const PLANS_AT_ONCE = threshold('partition-plans.PLANS_AT_ONCE', 256, 1);
+const RUNS_PER_PLAN = threshold('partition-plans.RUNS_PER_PLAN', 64, 1);
 /** A statement forgets its plans' keys when it has this many. */
-const KEYS_MAX = 1024;
+const KEYS_MAX = threshold('partition-plans.KEYS_MAX', 1024, 1);
 
 type PlanContext = SessionWith<'block' | 'kept' | 'settings'>;
 
@@ -25,7 +26,7 @@ class PartitionPlans {
    * only once.
    */
   readonly keys = new Map<number | string, string>();
-  allowance = PLANS_AT_ONCE;
+  allowance = PLANS_AT_ONCE.value;
 }
 
 const ofStatements = new WeakMap<Plan, PartitionPlans>();
@@ -67,12 +68,12 @@ export function keyOfNewPlan(
   const plans = ofStatements.get(plan) ?? new PartitionPlans();
   ofStatements.set(plan, plans);
   if (plans.allowance < 1) {
-    plans.allowance += 1 / RUNS_PER_PLAN;
+    plans.allowance += 1 / RUNS_PER_PLAN.value;
     return undefined;
   }
   plans.allowance--;
   const key = `${nameOf(partitions)}\0\0\0${planKey}`;
-  if (plans.keys.size >= KEYS_MAX) plans.keys.clear();
+  if (plans.keys.size >= KEYS_MAX.value) plans.keys.clear();
   plans.keys.set(nameOf(partitions), key);
   return key;
 }

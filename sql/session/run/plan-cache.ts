@@ -11,15 +11,16 @@ import { type PlanBasis, PlanDependencies } from './plan-dependencies.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { CachePool } from '../../../base/cache/cache-pool.ts';
 import { SizedCache } from '../../../base/cache/sized-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const PLANS_MAX = 4096;
+const PLANS_MAX = threshold('plan-cache.PLANS_MAX', 4096, 1);
 /** Estimated size of a plan apart from its expressions. It is counted once more for each table. */
 export const PLAN_BYTES = 2048;
 /** A plan's closures can keep the session that made it alive, so the first plan of each session pays for that. */
 const SESSION_BYTES = 48 << 10;
-const SHORT_TEXT_MAX = 2048;
-const LONG_PLANS_MAX = 32;
-const LONG_TEXT_MAX = 256 * 1024;
+const SHORT_TEXT_MAX = threshold('plan-cache.SHORT_TEXT_MAX', 2048, 16);
+const LONG_PLANS_MAX = threshold('plan-cache.LONG_PLANS_MAX', 32, 1);
+const LONG_TEXT_MAX = threshold('plan-cache.LONG_TEXT_MAX', 256 * 1024, 32);
 
 export class CachedPlan {
   readonly plan: Plan;
@@ -65,16 +66,16 @@ export class PlanCache {
   readonly #planners = new WeakSet<object>();
   readonly #catalog: PlanBasis;
 
-  constructor(catalog: PlanBasis, pool: CachePool, plansMax = PLANS_MAX) {
+  constructor(catalog: PlanBasis, pool: CachePool, plansMax = PLANS_MAX.value) {
     this.#short = new SizedCache(plansMax, pool, (known) => !known.isValid);
     this.#variants = new SizedCache(plansMax, pool);
-    this.#long = new SizedCache(LONG_PLANS_MAX, pool, (known) => !known.isValid);
+    this.#long = new SizedCache(LONG_PLANS_MAX.value, pool, (known) => !known.isValid);
     this.#catalog = catalog;
   }
 
   get(key: string): CachedPlan | undefined {
     // Each statement of a script has the whole script in its key, and a lookup would copy that string.
-    if (key.length > LONG_TEXT_MAX) return undefined;
+    if (key.length > LONG_TEXT_MAX.value) return undefined;
     const known = this.#cacheOf(key).get(key);
     if (known === undefined || known.isValid) return known;
     this.delete(key);
@@ -92,7 +93,7 @@ export class PlanCache {
     builtBytes: number,
     session: object,
   ): void {
-    if (key.length > LONG_TEXT_MAX) return;
+    if (key.length > LONG_TEXT_MAX.value) return;
     const madeWith = [...plan.tables, ...plan.views, ...others];
     const bytes = PLAN_BYTES * (1 + plan.tables.length) + key.length + builtBytes;
     this.#cacheOf(key).set(
@@ -132,7 +133,7 @@ export class PlanCache {
   }
 
   #cacheOf(key: string): SizedCache<CachedPlan> {
-    return key.length <= SHORT_TEXT_MAX ? this.#short : this.#long;
+    return key.length <= SHORT_TEXT_MAX.value ? this.#short : this.#long;
   }
 }
 

@@ -8,16 +8,17 @@ import { type ReadyPlan, isReady } from './plan-cache.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { CachePool } from '../../../base/cache/cache-pool.ts';
 import { SizedCache } from '../../../base/cache/sized-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const TEXTS_MAX = 1024;
-const TEXT_LENGTH_MAX = 2048;
+const TEXTS_MAX = threshold('program-texts.TEXTS_MAX', 1024, 1);
+const TEXT_LENGTH_MAX = threshold('program-texts.TEXT_LENGTH_MAX', 2048, 16);
 /** Larger plans are not cached here, because an entry keeps its plan alive after the plan cache has evicted it. */
-const PLAN_BYTES_MAX = 128 << 10;
+const PLAN_BYTES_MAX = threshold('program-texts.PLAN_BYTES_MAX', 128 << 10, 4096);
 
 export class ProgramTexts {
   readonly #plans: SizedCache<ReadyPlan>;
 
-  constructor(pool: CachePool, textsMax = TEXTS_MAX) {
+  constructor(pool: CachePool, textsMax = TEXTS_MAX.value) {
     this.#plans = new SizedCache(textsMax, pool, ({ known }) => !known.isValid);
   }
 
@@ -29,8 +30,8 @@ export class ProgramTexts {
   note(lifted: LiftedStatement, ready: ReadyPlan): void {
     const { program, choosePartition } = ready.known.plan;
     if (program === undefined && choosePartition === undefined) return;
-    if (ready.known.bytes > PLAN_BYTES_MAX) return;
-    if (lifted.text.length <= TEXT_LENGTH_MAX)
+    if (ready.known.bytes > PLAN_BYTES_MAX.value) return;
+    if (lifted.text.length <= TEXT_LENGTH_MAX.value)
       this.#plans.set(keyOf(lifted), ready, ready.known.bytes);
   }
 

@@ -39,11 +39,12 @@ import { withNames } from './binding.ts';
 import { SessionState } from '../state/session-state.ts';
 import { noSession } from '../../compile/fold-context.ts';
 import { requireFetchedFor } from '../../exec/triggers/trigger-fields.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A row program does not yield, so each of its triggers may run only this many instructions. */
-const INSTRUCTIONS_MAX = 500;
-const VARIABLE_BYTES_MAX = 1 << 20;
-const SEARCH_PATHS_MAX = 64;
+const INSTRUCTIONS_MAX = threshold('program-triggers.INSTRUCTIONS_MAX', 500, 1);
+const VARIABLE_BYTES_MAX = threshold('program-triggers.VARIABLE_BYTES_MAX', 1 << 20, 16);
+const SEARCH_PATHS_MAX = threshold('program-triggers.SEARCH_PATHS_MAX', 64, 1);
 /** The estimated size of a session's state. */
 const CONTEXT_BYTES = 48 << 10;
 
@@ -67,7 +68,7 @@ export function programTriggers(
   if (byPath === undefined)
     resolvers.set(
       shared,
-      (byPath = new SizedCache(SEARCH_PATHS_MAX, shared.memory.caches.statements)),
+      (byPath = new SizedCache(SEARCH_PATHS_MAX.value, shared.memory.caches.statements)),
     );
   let ctx = byPath.get(path);
   if (ctx === undefined) {
@@ -124,7 +125,7 @@ class ProgramTriggers implements RowTriggerHost, RoutineHost {
 
   repeat(step: () => boolean): Steps<void> {
     let instructions = 0;
-    const isDue = (): boolean => ++instructions > INSTRUCTIONS_MAX;
+    const isDue = (): boolean => ++instructions > INSTRUCTIONS_MAX.value;
     return evaluatingWhile(step, { isDue, yieldNow: noSession });
   }
 
@@ -154,7 +155,7 @@ class ProgramTriggers implements RowTriggerHost, RoutineHost {
   }
 
   newMemoryCharge(): MemoryCharge {
-    return new MemoryBudget('function', { workMemBytes: VARIABLE_BYTES_MAX });
+    return new MemoryBudget('function', { workMemBytes: VARIABLE_BYTES_MAX.value });
   }
 
   readonly waitFor = waitFor;

@@ -21,9 +21,10 @@ import type { SessionContext } from '../state/session-context.ts';
 import { executionOf } from './execution.ts';
 import { SessionState } from '../state/session-state.ts';
 import { ScanTally } from '../../exec/scan-tally.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Memory limit of a fragment. One that needs more produces too much intermediate data to be worth running here. */
-const WORK_MEM_BYTES = 8 << 20;
+const WORK_MEM_BYTES = threshold('scan-runner.WORK_MEM_BYTES', 8 << 20, 512);
 
 export function scanRunner(shared: Pick<SharedState, 'databases'>): ScanRunner {
   return async (program, rows, signal) => {
@@ -60,7 +61,7 @@ function* answerOf(
       parameters,
       evalContext: offloader === undefined ? NO_SESSION : leaderContext(offloader),
     }),
-    workMemBytes: WORK_MEM_BYTES,
+    workMemBytes: WORK_MEM_BYTES.value,
     scratch: undefined,
     memory,
     tally,

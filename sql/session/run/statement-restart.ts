@@ -22,8 +22,9 @@ import type { SessionWith } from '../state/session-context.ts';
 import type { RewindableSession, SessionMark } from '../state/session-mark.ts';
 import { canRewindSession, markSession, rewindSession } from '../state/session-mark.ts';
 import { checkFailure, checkStatement, horizonOf, ownsDraws } from '../conflicts/newer-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const RESTARTS_MAX = 20;
+const RESTARTS_MAX = threshold('statement-restart.RESTARTS_MAX', 20, 1);
 
 type RestartContext = RewindableSession &
   SessionWith<
@@ -123,7 +124,7 @@ export function restartOrThrow(
   const { block, session, restarts } = point;
   const isOfBlock = block !== undefined && ctx.block === block;
   if (
-    restarts >= RESTARTS_MAX ||
+    restarts >= RESTARTS_MAX.value ||
     !canRestart(error) ||
     !canRewindSession(ctx, session, 'restart')
   ) {

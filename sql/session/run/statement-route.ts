@@ -13,6 +13,7 @@ import type { SessionContext, PrivilegeContext, SessionWith } from '../state/ses
 import { wantsNewerSnapshot } from './newer-snapshot.ts';
 import { WRITE_BYTES_MAX } from '../../programs/row-effects.ts';
 import { applyModes } from '../conflicts/table-modes.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type RouteContext = SessionWith<
   | 'block'
@@ -123,14 +124,15 @@ function mayFireAtLeader(
  * Number of changed rows after which a transaction counts as a bulk load. This is far below the number of rows that it
  * may lock.
  */
-const LOAD_ROWS = 10_000;
+const LOAD_ROWS = threshold('statement-route.LOAD_ROWS', 10_000, 1);
 
 /**
  * Returns true for an INSERT in a transaction that is bulk loading tables one statement at a time. As in a batch
  * insert, the rows are not locked. The check that their keys are free is a read, which is validated at commit.
  */
 export function isPartOfLoad(block: SessionContext['block'], { command, tables }: Plan): boolean {
-  if (block === undefined || block.changes.total < LOAD_ROWS || command !== 'INSERT') return false;
+  if (block === undefined || block.changes.total < LOAD_ROWS.value || command !== 'INSERT')
+    return false;
   return tables.every(({ id }) => block.changes.byTable.has(id));
 }
 

@@ -14,8 +14,9 @@ import { PlanCache } from './plan-cache.ts';
 import { ProgramTexts } from './program-texts.ts';
 import { UnnamedStatements } from './unnamed-statements.ts';
 import type { CachePool } from '../../../base/cache/cache-pool.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const PLANS_MAX = 256;
+const PLANS_MAX = threshold('temporary-plans.PLANS_MAX', 256, 1);
 
 export interface PlanCaches {
   readonly plans: PlanCache;
@@ -49,9 +50,9 @@ export function temporaryPlans(
     },
   };
   return {
-    plans: new PlanCache(basis, pool, PLANS_MAX),
-    programTexts: new ProgramTexts(pool, PLANS_MAX),
-    unnamed: new UnnamedStatements(pool, PLANS_MAX),
+    plans: new PlanCache(basis, pool, PLANS_MAX.value),
+    programTexts: new ProgramTexts(pool, PLANS_MAX.value),
+    unnamed: new UnnamedStatements(pool, PLANS_MAX.value),
   };
 }
 

@@ -9,10 +9,11 @@ import type { Settings } from '../settings/settings.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { CachePool } from '../../../base/cache/cache-pool.ts';
 import { SizedCache } from '../../../base/cache/sized-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const TEXTS_MAX = 1024;
+const TEXTS_MAX = threshold('unnamed-statements.TEXTS_MAX', 1024, 1);
 /** ORMs name every column, so their statements are long. */
-const TEXT_LENGTH_MAX = 16 << 10;
+const TEXT_LENGTH_MAX = threshold('unnamed-statements.TEXT_LENGTH_MAX', 16 << 10, 16);
 
 interface Session {
   readonly settings: Settings;
@@ -23,7 +24,7 @@ export class UnnamedStatements {
   /** An entry counts the bytes of its plan, which it keeps alive after the plan cache has evicted it. */
   readonly #byText: SizedCache<PreparedStatement>;
 
-  constructor(pool: CachePool, textsMax = TEXTS_MAX) {
+  constructor(pool: CachePool, textsMax = TEXTS_MAX.value) {
     this.#byText = new SizedCache(textsMax, pool, ({ ready }) => ready?.known.isValid !== true);
   }
 
@@ -32,7 +33,7 @@ export class UnnamedStatements {
     const { block } = session;
     if (!session.settings.config.hasStandardStrings && text.includes('\\')) return undefined;
     if (block !== undefined && (block.isFailed || block.catalog.isPrivate)) return undefined;
-    const known = text.length > TEXT_LENGTH_MAX ? undefined : this.#byText.get(text);
+    const known = text.length > TEXT_LENGTH_MAX.value ? undefined : this.#byText.get(text);
     if (known?.ready === undefined || !isReady(known.ready, session.settings)) return undefined;
     if (known.typeOids?.length !== typeOids.length) return undefined;
     for (let i = 0; i < typeOids.length; i++)
@@ -43,7 +44,8 @@ export class UnnamedStatements {
   /** Called when a statement is about to run with its `ready` plan. */
   note(prepared: PreparedStatement): void {
     const { text, parsed, typeOids, description, ready } = prepared;
-    if (typeOids === undefined || ready === undefined || text.length > TEXT_LENGTH_MAX) return;
+    if (typeOids === undefined || ready === undefined || text.length > TEXT_LENGTH_MAX.value)
+      return;
     if (parsed?.cutNames !== undefined || parsed?.asOf !== undefined) return;
     // The description is older than the plan if the schema has changed since Parse.
     const { plan, bytes } = ready.known;

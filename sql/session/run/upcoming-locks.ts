@@ -15,9 +15,10 @@ import { rowRouteOf } from './statement-route.ts';
 import { cachedPartitionPlan } from './partition-plans.ts';
 import type { Datum } from '../../types/datum.ts';
 import { shareParents } from './open-plan.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The prediction looks at no more statements than this, including those that only read. */
-const STATEMENTS_MAX = 64;
+const STATEMENTS_MAX = threshold('upcoming-locks.STATEMENTS_MAX', 64, 1);
 
 /** Yields the lock requests of the statements in order, and stops at the first statement that it cannot predict. */
 export function* upcomingLocks(
@@ -32,7 +33,7 @@ export function* upcomingLocks(
     const { description } = prepared;
     const ready = readyPlanFor(prepared, { types: description.parameterTypes }, ctx.settings);
     if (ready === undefined) return;
-    if (++count > STATEMENTS_MAX) return;
+    if (++count > STATEMENTS_MAX.value) return;
     let { plan } = ready.known;
     let lock: UpcomingLock | undefined;
     try {

@@ -10,11 +10,12 @@ import type { Datum } from '../../types/datum.ts';
 import { estimateContext } from '../evaluation/estimate-context.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { fit } from './bound-parameters.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A statement that needs more variants drops them all, and continues with wider classes. */
-const VARIANTS_MAX = 32;
+const VARIANTS_MAX = threshold('variant-plans.VARIANTS_MAX', 32, 1);
 const FIRST_RATIO = 4;
-const RATIO_MAX = 4096;
+const RATIO_MAX = threshold('variant-plans.RATIO_MAX', 4096, 8);
 
 let lastId = 0;
 
@@ -67,10 +68,10 @@ export function* variantOf(
   // If the schema has just changed, the generic plan fails its schema fence, and the statement restarts.
   if (!hasSameSchema(plan, generic)) return generic;
   if (!maker.isCached() || variants.classRatio !== sample.classRatio) return plan;
-  if (knownKey === undefined && variants.keys.size >= VARIANTS_MAX) {
+  if (knownKey === undefined && variants.keys.size >= VARIANTS_MAX.value) {
     for (const key of variants.keys.values()) plans.deleteVariant(key);
     variants.keys.clear();
-    variants.classRatio = Math.min(RATIO_MAX, variants.classRatio * FIRST_RATIO);
+    variants.classRatio = Math.min(RATIO_MAX.value, variants.classRatio * FIRST_RATIO);
     return plan;
   }
   const key = `${variants.id} ${name}`;

@@ -29,6 +29,7 @@ import { parseSearchPath } from '../../parser/names/search-path.ts';
 import { SessionMemory } from '../state/session-memory.ts';
 import type { DatabaseLocale } from '../../catalog/roles/roles-descriptor.ts';
 import { CONCURRENCY_MODE, refuseSessionMode } from '../../catalog/tables/concurrency-mode.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Values = ReadonlyMap<string, string>;
 
@@ -626,7 +627,7 @@ export function privilegesKey({ user, isRowSecurityOn, serverVersion }: Reader):
 }
 
 const SHARED_PATHS_MAX = 1000;
-const SHARED_PATH_LENGTH_MAX = 4096;
+const SHARED_PATH_LENGTH_MAX = threshold('settings.SHARED_PATH_LENGTH_MAX', 4096, 4);
 const sharedPaths = new Map<string, readonly string[]>();
 
 /**
@@ -640,9 +641,9 @@ function sharedPath(
   hasTemporary: boolean,
 ): readonly string[] {
   const key = [privilegesKey(reader), hasTemporary, ...path].join('\0');
+  if (key.length > SHARED_PATH_LENGTH_MAX.value) return path;
   const known = sharedPaths.get(key);
   if (known !== undefined) return known;
-  if (key.length > SHARED_PATH_LENGTH_MAX) return path;
   if (sharedPaths.size >= SHARED_PATHS_MAX) sharedPaths.clear();
   sharedPaths.set(key, path);
   return path;

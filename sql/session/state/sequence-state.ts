@@ -28,6 +28,7 @@ import type { DrawOrder } from '../conflicts/draw-order.ts';
 import type { BlockSequences } from '../../sequences/sequence-forecasts.ts';
 import { type Timestamp, minTimestamp } from '../../../base/timestamp.ts';
 import { must } from '../../../base/assert.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Resolves sequence names for the running statement. Fails with 42P01 for a missing relation, and 42809 for one that is
@@ -75,7 +76,7 @@ interface Pool {
   snapshotTs: Timestamp | undefined;
 }
 
-const TAKE_MAX = 1024;
+const TAKE_MAX = threshold('sequence-state.TAKE_MAX', 1024, 1);
 /** Maximum number of times that one operation looks up a sequence again after finding it changed. */
 const LOOKUPS_MAX = 100;
 
@@ -342,7 +343,7 @@ export class SequenceState implements SequenceHooks {
       [pool.taken, pool.takenCount] = [undefined, 0];
       yield* this.#giveBack(new Set([outdated]));
     }
-    const count = Math.min(rows ?? Math.max(pool.takenCount, 1), TAKE_MAX);
+    const count = Math.min(rows ?? Math.max(pool.takenCount, 1), TAKE_MAX.value);
     const { block, shared } = this.#ctx;
     const askedAt = shared.kv.now();
     const isRemote =

@@ -77,6 +77,7 @@ import { Turn } from '../conflicts/turns.ts';
 import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import type { SessionTracer } from '../stats/session-tracer.ts';
 import { CopyInputs } from '../conflicts/copy-inputs.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Maps severities to their level in `client_min_messages`, where the names differ. INFO is always sent. */
 const LEVELS: Partial<Record<Notice['severity'], string>> = { INFO: 'error', DEBUG: 'debug1' };
@@ -90,7 +91,7 @@ export interface SessionOrigin {
 }
 
 /** A statement counts as bulk work after this many time slices. */
-const BULK_YIELDS = 100;
+const BULK_YIELDS = threshold('session-state.BULK_YIELDS', 100, 1);
 
 export class SessionState implements SessionContext, Record<WithoutRerunRule, never> {
   readonly shared: SharedState;
@@ -512,7 +513,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     if (this.block?.txn.hasWrites !== true && this.indexBuild === undefined) return undefined;
     const { statementMs } = this.time;
     if (this.#yields?.statementMs !== statementMs) this.#yields = { statementMs, count: 0 };
-    if (++this.#yields.count < BULK_YIELDS) return undefined;
+    if (++this.#yields.count < BULK_YIELDS.value) return undefined;
     return (this.#yields.pacer ??= new BulkPacer(this.shared.env));
   }
 }

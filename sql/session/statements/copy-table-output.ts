@@ -10,9 +10,10 @@ import { codecOf, type RowReader } from '../../exec/tables/table-codec.ts';
 import type { Datum } from '../../types/datum.ts';
 import { execPorts } from '../run/execution.ts';
 import type { SessionContext, YieldContext } from '../state/session-context.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** After this many rows, the scan continues with packed rows, which are much cheaper to read from disk. */
-const SHORT_TABLE_ROWS = 256;
+const SHORT_TABLE_ROWS = threshold('copy-table-output.SHORT_TABLE_ROWS', 256, 0);
 
 export class TableOutput implements Operator {
   readonly #read: RowReader;
@@ -37,7 +38,7 @@ export class TableOutput implements Operator {
 
   *next(): Steps<Batch | undefined> {
     if (this.#cursor === undefined) return undefined;
-    const batch = yield* this.#rowCount < SHORT_TABLE_ROWS
+    const batch = yield* this.#rowCount < SHORT_TABLE_ROWS.value
       ? this.#nextRows(this.#cursor)
       : this.#nextPacked(this.#cursor);
     this.#countReads(batch?.length ?? 0);

@@ -37,9 +37,10 @@ import type { DdlEvents } from './ddl-events.ts';
 import type { EditorHooks } from './session-editor.ts';
 import { commitBlock, rollBackAndWait } from './transaction-statements.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** After this many copies have become outdated, the change runs as one transaction, which locks out other changes. */
-const COPIES_MAX = 3;
+const COPIES_MAX = threshold('online-change.COPIES_MAX', 3, 1);
 /** The most runs of the statement that may fail for one copy. */
 const RUNS_MAX = 40;
 /** Without `lock_timeout`, the wait for writers is tried this many times before a finished copy is given up. */
@@ -121,7 +122,7 @@ export function* tryOnline(
   statement: OnlineStatement,
   mayBypassSlots: boolean,
 ): Steps<Applied | undefined> {
-  for (let copies = 0; copies < COPIES_MAX; copies++) {
+  for (let copies = 0; copies < COPIES_MAX.value; copies++) {
     try {
       return yield* new OnlineChange(ctx, statement, mayBypassSlots).run(copies === 0);
     } catch (error) {

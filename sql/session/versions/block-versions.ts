@@ -14,9 +14,10 @@ import type { DrawOrder } from '../conflicts/draw-order.ts';
 import { idAt } from './id-numbers.ts';
 import type { IdRegistry, Registration } from './id-registry.ts';
 import { must } from '../../../base/assert.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The size of the batches in which rows are stamped. */
-const BATCH_BYTES = 64 << 10;
+const BATCH_BYTES = threshold('block-versions.BATCH_BYTES', 64 << 10, 32);
 
 export class BlockVersions {
   /** The last result of `pg_current_snapshot()`, and the timestamp that it describes. */
@@ -115,7 +116,7 @@ export class BlockVersions {
 /** XID-3: stores `xmin` in all rows that the transaction has written in the span. */
 function* stampSpan(txn: SessionTxn, span: Span, xmin: number, yielder: Yielder): Steps<void> {
   for (let { start } = span; ;) {
-    const writes = yield* wait(txn.ownWrites({ start, end: span.end }, BATCH_BYTES));
+    const writes = yield* wait(txn.ownWrites({ start, end: span.end }, BATCH_BYTES.value));
     if (writes.length === 0) return;
     for (const { key, value } of writes) {
       // The first write of the row has recorded the table's schema version.

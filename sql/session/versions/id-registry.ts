@@ -21,6 +21,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SessionEnv } from '../../exec/session-env.ts';
 import { QUESTIONS } from '../questions.ts';
 import { idAt, isAligned, timestampOfId } from './id-numbers.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const OPEN_SPAN = prefixSpan(`${SYSTEM_SPAN.start}open-transactions/` as Key);
 const ABORTED_SPAN = prefixSpan(`${SYSTEM_SPAN.start}aborted-transactions/` as Key);
@@ -28,16 +29,16 @@ const TXN_BYTES = 1 << 20;
 /** How long after its assignment the outcome of an id is known. */
 const STATUS_MS = 3_600_000;
 /** A node deletes old abort records at every hundredth of its aborts, and more of them than it has added. */
-const ABORTS_PER_PURGE = 100;
-const PURGED_MAX = 1000;
+const ABORTS_PER_PURGE = threshold('id-registry.ABORTS_PER_PURGE', 100, 1);
+const PURGED_MAX = threshold('id-registry.PURGED_MAX', 1000, 1);
 /** How often a node removes the registrations that it has abandoned, as in a crash. There may be no reader. */
-const IDS_PER_SWEEP = 1000;
+const IDS_PER_SWEEP = threshold('id-registry.IDS_PER_SWEEP', 1000, 2);
 /** How often a node is asked whether it still runs the transactions that readers find in progress. */
 const CHECK_MS = 1000;
 /** The transactions of a node are aborted after this many unanswered questions in a row. */
 const UNANSWERED_MAX = 5;
 /** A key is used again only after this many others, because a two-phase commit resolves its deletion with a delay. */
-const SPARE_KEYS = 32;
+const SPARE_KEYS = threshold('id-registry.SPARE_KEYS', 32, 0);
 
 type Outcome = 'committed' | 'aborted';
 
@@ -68,10 +69,10 @@ export class IdRegistry {
   async register(signal: AbortSignal): Promise<Registration> {
     const kv = this.#kv;
     const prefix = `${OPEN_SPAN.start}${kv.nodeId}/` as Key;
-    if (this.#idCount++ % IDS_PER_SWEEP === 0)
+    if (this.#idCount++ % IDS_PER_SWEEP.value === 0)
       void this.#tryRun((txn) => this.#openIn(txn, prefixSpan(prefix)));
     const key =
-      this.#free.length > SPARE_KEYS
+      this.#free.length > SPARE_KEYS.value
         ? must(this.#free.shift())
         : (`${prefix}${kv.uniqueInt().toString(36)}${ROW_END}` as Key);
     this.#held.add(key);
@@ -134,7 +135,7 @@ export class IdRegistry {
       await txn.delete(key, undefined);
       if (outcome === 'committed') return;
       await txn.put(abortKey(ts), Uint8Array.of(0), undefined);
-      if (this.#abortCount++ % ABORTS_PER_PURGE === 0) await purgeAbortRecords(txn);
+      if (this.#abortCount++ % ABORTS_PER_PURGE.value === 0) await purgeAbortRecords(txn);
     });
   }
 
@@ -220,7 +221,7 @@ function abortKey(ts: Timestamp): Key {
 
 async function purgeAbortRecords(txn: SessionTxn): Promise<void> {
   const end = abortKey(addMs(await txn.takeSnapshot(), -STATUS_MS));
-  for (const key of await keysIn(txn, { start: ABORTED_SPAN.start, end }, PURGED_MAX))
+  for (const key of await keysIn(txn, { start: ABORTED_SPAN.start, end }, PURGED_MAX.value))
     await txn.delete(key, undefined);
 }
 

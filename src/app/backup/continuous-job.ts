@@ -19,11 +19,12 @@ import type { Job, JobChain, JobError, Written } from './job-rows.ts';
 import { currentDamage } from './job-rows.ts';
 import type { JobRun } from './job-run.ts';
 import { chainEndedBy, writtenOf } from './job-run.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const SEGMENT_MS = 10_000;
 const RETRY_MS = 1000;
 /** After this many failed segments in a row, the node gives up its claim, in case another node can do better. */
-const SEGMENT_TRIES_MAX = 3;
+const SEGMENT_TRIES_MAX = threshold('continuous-job.SEGMENT_TRIES_MAX', 3, 1);
 const FULL_RETRY_MAX_MS = 600_000;
 const CLEAN_UP_MS = 3_600_000;
 const CLEAN_UP_RETRY_MS = 60_000;
@@ -123,10 +124,10 @@ class ChainWriter {
         failures = this.#end.number > number ? 1 : failures + 1;
         isTaken = error instanceof ManifestTaken;
         // The other writer was an earlier runner, or an earlier try whose outcome was unknown.
-        if (isTaken && failures < SEGMENT_TRIES_MAX) continue;
+        if (isTaken && failures < SEGMENT_TRIES_MAX.value) continue;
         // A clean-up must get the time to make room in a full store.
         const isBusy = run.isTakingFull || (this.#isCleaning && isStoreFull(error));
-        if (failures >= SEGMENT_TRIES_MAX && !isBusy) throw error;
+        if (failures >= SEGMENT_TRIES_MAX.value && !isBusy) throw error;
         await this.#fail('segment', error, RETRY_MS);
       }
     }

@@ -19,9 +19,10 @@ import type { BackupEnv, BackupHost } from './backup-host.ts';
 import { archiveAt, messageOf } from './backup-host.ts';
 import type { Job, JobChain, JobRows } from './job-rows.ts';
 import { restorablePoint } from './job-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** An incremental backup scrubs this much of its chain. A continuous one does so in each `PAUSE_MAX_MS`. */
-const SCRUB_BYTES = 256 << 20;
+const SCRUB_BYTES = threshold('job-checks.SCRUB_BYTES', 256 << 20, 1024);
 const PAUSE_MIN_MS = 30_000;
 const PAUSE_MAX_MS = 3_600_000;
 /** The pause between checks grows with the chain, which limits the average rate of requests. */
@@ -45,7 +46,7 @@ export function checkChain(
   archive: Archive,
   chain: JobChain,
 ): Promise<PointCheck> {
-  const options = { budgetBytes: SCRUB_BYTES, scrubFrom: chain.scrubFrom };
+  const options = { budgetBytes: SCRUB_BYTES.value, scrubFrom: chain.scrubFrom };
   return memory.during(archive, (each) => checkPoint(each, pointOfChain(chain), options));
 }
 
@@ -88,8 +89,8 @@ export class CheckSchedule {
   }
 
   async run(archive: Archive, point: ExpectedPoint): Promise<PointCheck> {
-    const earnedBytes = this.#isRunning ? (SCRUB_BYTES * this.#pauseMs) / PAUSE_MAX_MS : 0;
-    const budgetBytes = Math.min(SCRUB_BYTES, this.#budgetBytes + earnedBytes);
+    const earnedBytes = this.#isRunning ? (SCRUB_BYTES.value * this.#pauseMs) / PAUSE_MAX_MS : 0;
+    const budgetBytes = Math.min(SCRUB_BYTES.value, this.#budgetBytes + earnedBytes);
     try {
       const options = { budgetBytes, scrubFrom: this.#scrubFrom };
       const check = await this.#memory.during(archive, (each) => checkPoint(each, point, options));

@@ -33,12 +33,13 @@ import { scanAll } from './full-scan.ts';
 import { checkChain, withDamage } from './job-checks.ts';
 import type { Job, JobChain, JobError, JobRows, Written } from './job-rows.ts';
 import { lastKeepOf } from './job-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A full backup that makes progress renews its protection at this interval. */
 const RENEW_MS = 5000;
 /** The size of a full backup is estimated again whenever its progress has grown by this factor and this many bytes. */
 const ESTIMATE_GROWTH = 1.25;
-const CALIBRATION_BYTES = 8 << 20;
+const CALIBRATION_BYTES = threshold('job-run.CALIBRATION_BYTES', 8 << 20, 256);
 
 /** The job cannot add to its chain any more. The message says why. */
 class ChainEnded extends Error {
@@ -259,7 +260,7 @@ export class JobRun {
     for await (const part of parts) {
       progress.doneBytes += sizeOfPart(part);
       if (progress.doneBytes >= estimateAtBytes) {
-        estimateAtBytes = progress.doneBytes * ESTIMATE_GROWTH + CALIBRATION_BYTES;
+        estimateAtBytes = progress.doneBytes * ESTIMATE_GROWTH + CALIBRATION_BYTES.value;
         this.#estimateTotal(part.rows.key(part.to - 1)).catch(() => undefined);
       }
       yield part;
@@ -280,7 +281,7 @@ export class JobRun {
       host.kv.sizeOf({ start: CATALOG_SPAN.start, end: reached }),
       host.kv.sizeOf({ start: reached, end: TABLES_SPAN.end }),
     ]);
-    const ratio = doneBytes >= CALIBRATION_BYTES && behind > 0 ? doneBytes / behind : 1;
+    const ratio = doneBytes >= CALIBRATION_BYTES.value && behind > 0 ? doneBytes / behind : 1;
     if (this.isTakingFull) progress.totalBytes = Math.round(doneBytes + ahead * ratio);
   }
 

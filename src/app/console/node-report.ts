@@ -20,9 +20,10 @@ import type {
   TxnInRange,
 } from './cluster-snapshot.ts';
 import { txnsUpTo } from '../../../cluster/leader/locks/lock-reports.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Maximum number of ranges whose log tails are cached. */
-const REMEMBERED_MAX = 32;
+const REMEMBERED_MAX = threshold('node-report.REMEMBERED_MAX', 32, 1);
 
 const ENTRY_WORDS: Readonly<Record<Command['kind'], string>> = {
   noop: 'new leader',
@@ -123,7 +124,7 @@ export class NodeReporter {
       if (term === undefined) break;
       tail.unshift(known ?? { index, term, words: 'entry' });
     }
-    if (!this.#reportedEntries.has(range) && this.#reportedEntries.size >= REMEMBERED_MAX)
+    if (!this.#reportedEntries.has(range) && this.#reportedEntries.size >= REMEMBERED_MAX.value)
       this.#reportedEntries.clear();
     const committed = tail.filter(({ index }) => index <= commitIndex);
     this.#reportedEntries.set(range, committed);

@@ -13,6 +13,7 @@ import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { typeLength } from '../../../sql/types/type-registry.ts';
 import { copyBytes, putUint32 } from '../../../base/bytes.ts';
 import type { Notification } from '../../../sql/notifications/queue-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The properties of a result column that RowDescription reports. */
 export interface ColumnDescription {
@@ -45,11 +46,12 @@ export interface OutputSpan {
   readonly end: number;
 }
 
-const INITIAL_BYTES = 8192;
-const SHORT_TEXT = 24;
-const VIEWS_MAX = 16;
+const INITIAL_BYTES = threshold('backend-encoder.INITIAL_BYTES', 8192, 16);
+const SHORT_TEXT = threshold('backend-encoder.SHORT_TEXT', 24, 0);
+const SHORT_BYTES = threshold('backend-encoder.SHORT_BYTES', 48, 0);
+const VIEWS_MAX = threshold('backend-encoder.VIEWS_MAX', 16, 1);
 /** A buffer that has grown beyond this size is not reused after its flush. */
-const KEEP_BYTES_MAX = 256 * 1024;
+const KEEP_BYTES_MAX = threshold('backend-encoder.KEEP_BYTES_MAX', 256 * 1024, 32);
 
 const EMPTY = Buffer.alloc(0);
 const READY_FOR_QUERY = {
@@ -58,7 +60,7 @@ const READY_FOR_QUERY = {
   E: Buffer.from('Z\0\0\0\x05E'),
 };
 /** Maximum number of cached CommandComplete messages. */
-const CACHED_TAGS_MAX = 256;
+const CACHED_TAGS_MAX = threshold('backend-encoder.CACHED_TAGS_MAX', 256, 0);
 const tags = new Map<string, Buffer>();
 /**
  * Encoded RowDescription messages, keyed by column list. The first cache is for all-text results, the second for
@@ -74,7 +76,7 @@ export class BackendEncoder {
   /** The buffer returned by the last `take`, which `giveBack` makes reusable. */
   #spare: Buffer | undefined;
   /** Views of the start of `#viewed`, by their length modulo `VIEWS_MAX`. */
-  readonly #views = new Array<Buffer | undefined>(VIEWS_MAX);
+  readonly #views = new Array<Buffer | undefined>(VIEWS_MAX.value);
   #viewed: Buffer | undefined;
   length = 0;
   #messageStart = -1;
@@ -111,7 +113,7 @@ export class BackendEncoder {
     const bytes = this.#viewOf(this.length);
     this.#taken += this.length;
     this.length = 0;
-    this.#spare = this.#buffer.length > KEEP_BYTES_MAX ? undefined : this.#buffer;
+    this.#spare = this.#buffer.length > KEEP_BYTES_MAX.value ? undefined : this.#buffer;
     this.#buffer = EMPTY;
     return bytes;
   }
@@ -135,14 +137,14 @@ export class BackendEncoder {
 
   /** Responses have the same few lengths again and again, and creating a view takes longer than writing one of them. */
   #viewOf(length: number): Buffer {
-    if (this.#buffer.length !== INITIAL_BYTES) return this.#buffer.subarray(0, length);
+    if (this.#buffer.length !== INITIAL_BYTES.value) return this.#buffer.subarray(0, length);
     if (this.#viewed !== this.#buffer) {
       this.#viewed = this.#buffer;
       this.#views.fill(undefined);
     }
-    const known = this.#views[length % VIEWS_MAX];
+    const known = this.#views[length % VIEWS_MAX.value];
     if (known?.length === length) return known;
-    return (this.#views[length % VIEWS_MAX] = this.#buffer.subarray(0, length));
+    return (this.#views[length % VIEWS_MAX.value] = this.#buffer.subarray(0, length));
   }
 
   /** Signals that the bytes of the last `take` are no longer in use, so that their buffer can be reused. */
@@ -202,7 +204,7 @@ export class BackendEncoder {
     const buffer = this.#buffer;
     const at = this.length;
     // For a few bytes, a loop is faster than the native `set` call.
-    if (bytes.length > 48) buffer.set(bytes, at);
+    if (bytes.length > SHORT_BYTES.value) buffer.set(bytes, at);
     else for (let i = 0; i < bytes.length; i++) buffer[at + i] = bytes[i] ?? 0;
     this.length = at + bytes.length;
   }
@@ -229,7 +231,7 @@ export class BackendEncoder {
   textValue(text: string): void {
     const worst = text.length * 3;
     this.#reserve(worst + 4);
-    if (text.length <= SHORT_TEXT && this.#shortText(text)) return;
+    if (text.length <= SHORT_TEXT.value && this.#shortText(text)) return;
     if (this.encoding !== UTF8) {
       const bytes = this.encoding.encode(text);
       this.int32(bytes.length);
@@ -288,7 +290,7 @@ export class BackendEncoder {
   #reserve(count: number): void {
     const needed = this.length + count;
     if (needed <= this.#buffer.length) return;
-    let size = Math.max(INITIAL_BYTES, this.#buffer.length * 2);
+    let size = Math.max(INITIAL_BYTES.value, this.#buffer.length * 2);
     while (size < needed) size *= 2;
     const grown = Buffer.allocUnsafeSlow(size);
     this.#buffer.copy(grown, 0, 0, this.length);
@@ -413,7 +415,7 @@ export class BackendEncoder {
     this.begin(0x43);
     this.string(tag);
     this.end();
-    if (tags.size < CACHED_TAGS_MAX) tags.set(tag, this.#copyFrom(start));
+    if (tags.size < CACHED_TAGS_MAX.value) tags.set(tag, this.#copyFrom(start));
   }
 
   #copyFrom(start: number): Buffer {

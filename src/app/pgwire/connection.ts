@@ -35,11 +35,12 @@ import { ClientLogin } from './login/client-login.ts';
 import { parseStartupOptions } from './startup-options.ts';
 import { WireSink } from './wire-sink.ts';
 import type { RequestQueue } from './request-queue.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The socket is paused when more than this much received input is waiting to be handled. */
-const INPUT_BYTES_HIGH = 1024 * 1024;
+const INPUT_BYTES_HIGH = threshold('connection.INPUT_BYTES_HIGH', 1024 * 1024, 32);
 /** The lower limit on unhandled input for a client that has not logged in yet, or whose request is queued. */
-const WAITING_BYTES_HIGH = 16 * 1024;
+const WAITING_BYTES_HIGH = threshold('connection.WAITING_BYTES_HIGH', 16 * 1024, 16);
 /** Message types that are always answered with ReadyForQuery, even after an error: Query, FunctionCall and Sync. */
 const ENDING_IN_READY: readonly number[] = [0x51, 0x46, 0x53];
 const SYNC_TYPE = 0x53;
@@ -265,8 +266,8 @@ export class Connection {
 
   #inputBytesHigh(): number {
     return this.#session === undefined || this.#session.isQueued
-      ? WAITING_BYTES_HIGH
-      : INPUT_BYTES_HIGH;
+      ? WAITING_BYTES_HIGH.value
+      : INPUT_BYTES_HIGH.value;
   }
 
   #nextMessage(mergesCopyData?: boolean): FrontendMessage | undefined {

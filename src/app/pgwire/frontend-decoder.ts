@@ -16,6 +16,7 @@ import type { TextEncoding } from '../../../sql/types/text/encoding.ts';
 import { UTF8, decodeUtf8 } from '../../../sql/types/text/encoding.ts';
 import { heapHasRoomFor } from '../../../base/heap-gauge.ts';
 import { allocationFailure } from '../../../sql/errors/out-of-memory.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export class ProtocolError extends QuorateError<'08P01'> {
   override readonly name = 'ProtocolError';
@@ -370,7 +371,7 @@ const REST_BYTES = { plain: EXECUTE_SYNC.length, described: DESCRIBE_EXECUTE_SYN
 export type SaslReader = Pick<MessageReader, 'string' | 'int32' | 'rest' | 'end'>;
 
 /** Up to this length, a loop finds the end of a string faster than a native search. */
-const SHORT_NAME_BYTES = 32;
+const SHORT_NAME_BYTES = threshold('frontend-decoder.SHORT_NAME_BYTES', 32, 0);
 
 class MessageReader {
   #buffer: Buffer;
@@ -438,7 +439,7 @@ class MessageReader {
   string(): string {
     const start = this.#offset;
     // The names of statements and portals are mostly empty or short, and ASCII is the same in all encodings.
-    for (let at = start; at < this.#end && at <= start + SHORT_NAME_BYTES; at++) {
+    for (let at = start; at < this.#end && at <= start + SHORT_NAME_BYTES.value; at++) {
       const byte = this.#buffer[at] ?? 0;
       if (byte > 0x7f) break;
       if (byte === 0) {

@@ -18,6 +18,7 @@ import type { SqlType } from '../../../sql/types/sql-type.ts';
 import { elementOf } from '../../../sql/types/sql-type.ts';
 import { encodeText } from '../../../sql/types/text-format.ts';
 import { delimiterOf } from '../../../sql/types/type-registry.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface ValueForm {
   readonly type: SqlType;
@@ -28,12 +29,12 @@ export interface ValueForm {
 /** An encoded value as a sequence of chunks. */
 export type Pieces = readonly Uint8Array[];
 
-const LONG_ELEMENTS = 1000;
+const LONG_ELEMENTS = threshold('long-values.LONG_ELEMENTS', 1000, 0);
 /**
  * A value is long above this length, in bytes for jsonb and in characters for text. It is also the size of a text
  * chunk.
  */
-const LONG_LENGTH = 32 * 1024;
+const LONG_LENGTH = threshold('long-values.LONG_LENGTH', 32 * 1024, 2);
 /** Cost of encoding one chunk of text, expressed in rows, for deciding when to yield. */
 const PIECE_ROWS = 64;
 
@@ -44,10 +45,10 @@ export function mayBeLong({ name }: SqlType): boolean {
 /** Checks whether a value should be encoded in chunks. Its type must satisfy `mayBeLong`. */
 export function isLong({ type, isBinary }: ValueForm, value: Datum): boolean {
   if (value === null) return false;
-  if (type.name !== 'array') return (value as string | Uint8Array).length > LONG_LENGTH;
+  if (type.name !== 'array') return (value as string | Uint8Array).length > LONG_LENGTH.value;
   const { elements, lowerBounds } = value as ArrayValue;
   const isList = lowerBounds.length === 1 && lowerBounds[0] === 1;
-  return elements.length > LONG_ELEMENTS && (isList || isBinary);
+  return elements.length > LONG_ELEMENTS.value && (isList || isBinary);
 }
 
 /** Encodes a value in chunks, yielding after each. The value must satisfy `isLong`. */
@@ -65,8 +66,8 @@ export function* piecesOf(form: ValueForm, value: Datum, encoding: TextEncoding)
 
 function* textParts(text: string): Iterable<string> {
   for (let from = 0; from < text.length;) {
-    const isInPair = (text.codePointAt(from + LONG_LENGTH - 1) ?? 0) > 0xffff;
-    const to = from + LONG_LENGTH + (isInPair ? 1 : 0);
+    const isInPair = (text.codePointAt(from + LONG_LENGTH.value - 1) ?? 0) > 0xffff;
+    const to = from + LONG_LENGTH.value + (isInPair ? 1 : 0);
     yield text.slice(from, to);
     from = to;
   }

@@ -22,6 +22,7 @@ import type { Datum } from '../../../sql/types/datum.ts';
 import type { BackendEncoder } from './backend-encoder.ts';
 import type { FrontendDecoder, FrontendMessage } from './frontend-decoder.ts';
 import type { WireSink } from './wire-sink.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type BindMessage = Extract<FrontendMessage, { kind: 'bind' }>;
 
@@ -41,8 +42,8 @@ export interface PipelinePorts {
   isClosed(): boolean;
 }
 
-const STATEMENTS_MAX = 64;
-const BYTES_MAX = 256 * 1024;
+const STATEMENTS_MAX = threshold('pipelined-statements.STATEMENTS_MAX', 64, 1);
+const BYTES_MAX = threshold('pipelined-statements.BYTES_MAX', 256 * 1024, 32);
 const NO_FORMATS: readonly number[] = [];
 
 interface PipelinedStatement extends BoundStatement {
@@ -84,7 +85,7 @@ export class PipelinedStatements {
       this.#takeRest(unit);
       units.push(unit);
       bytes += unit.bytes;
-      if (units.length >= STATEMENTS_MAX || bytes >= BYTES_MAX) break;
+      if (units.length >= STATEMENTS_MAX.value || bytes >= BYTES_MAX.value) break;
       if (!input.isBindAhead(undefined)) break;
       try {
         left = this.#ports.nextMessage() as BindMessage;

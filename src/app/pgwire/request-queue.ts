@@ -14,12 +14,13 @@
  */
 import type { Env } from '../../../base/env/env.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const BUDGET_MIN_MS = 0.5;
 /** With a longer budget, peers would wait longer for this node's acknowledgments, clock and sequences. */
 const BUDGET_MAX_MS = 2;
 /** This many requests of open transactions may start in a row while another request waits. */
-const OVERTAKES_MAX = 8;
+const OVERTAKES_MAX = threshold('request-queue.OVERTAKES_MAX', 8, 1);
 
 type QueueEnv = Pick<Env, 'counters'> & {
   readonly clock: Pick<Env['clock'], 'monotonicMs'>;
@@ -93,7 +94,7 @@ export class RequestQueue {
 
   readonly #startWaiting = (): void => {
     while (this.#size > 0 && this.#hasBudget()) {
-      const mayOvertake = this.#inTransaction.size > 0 && this.#overtakes < OVERTAKES_MAX;
+      const mayOvertake = this.#inTransaction.size > 0 && this.#overtakes < OVERTAKES_MAX.value;
       const isOtherNext = this.#others.size > 0 && !mayOvertake;
       this.#overtakes = isOtherNext || this.#others.size === 0 ? 0 : this.#overtakes + 1;
       const [start] = (isOtherNext ? this.#others : this.#inTransaction).keys();

@@ -24,9 +24,10 @@ import { rowBytes } from '../../../sql/types/datum-size.ts';
 import { CopyBoth } from './copy-both.ts';
 import { NoticeWriter } from './notice-writer.ts';
 import { ByteSpool, type SpooledBlock } from '../../../sql/exec/spill/byte-spool.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Buffered output is flushed in the middle of a result once it reaches this size. */
-const OUTPUT_BYTES_HIGH = 64 * 1024;
+const OUTPUT_BYTES_HIGH = threshold('wire-sink.OUTPUT_BYTES_HIGH', 64 * 1024, 32);
 /** Format codes that select binary for all columns. */
 const ALL_BINARY = [1];
 /** A result mark that lies before all output. */
@@ -195,7 +196,7 @@ export class WireSink implements ResultSink {
     notices.add(notice);
     if (!this.#areNoticesDue) this.#ports.sendNoticesLater();
     this.#areNoticesDue = true;
-    if (notices.unsentBytes >= OUTPUT_BYTES_HIGH) this.sendNotices();
+    if (notices.unsentBytes >= OUTPUT_BYTES_HIGH.value) this.sendNotices();
   }
 
   whenNoticesRead(): Promise<void> | undefined {
@@ -333,7 +334,7 @@ export class WireSink implements ResultSink {
     });
   }
 
-  #afterOutput(minBytes = OUTPUT_BYTES_HIGH): Promise<void> | undefined {
+  #afterOutput(minBytes = OUTPUT_BYTES_HIGH.value): Promise<void> | undefined {
     if (this.#out.length < minBytes || this.#isClosed) return undefined;
     if (this.isHolding || (!this.hasSentResults() && this.#session?.mayRetry?.() === true))
       return this.#hold();

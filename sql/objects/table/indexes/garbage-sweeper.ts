@@ -30,6 +30,7 @@ import type { IndexBuild } from '../../../exec/indexes/index-filler.ts';
 import { dropIfAbandoned, buildsIn } from './index-build.ts';
 import { discardIfAbandoned, loadsIn } from './load-records.ts';
 import { sweepSlots } from '../../../catalog/replication/slot-cleanup.ts';
+import { threshold } from '../../../../base/thresholds.ts';
 
 export interface SweeperEnv {
   readonly scheduler: { after(delayMs: number, fn: () => void): { cancel(): void } };
@@ -55,7 +56,7 @@ const POLLS_PER_SLOT_SWEEP = 5;
  * Maximum number of new spans in one purge request, oldest first. A request may contain the same number of deferred
  * spans too.
  */
-const SPANS_MAX = 1000;
+const SPANS_MAX = threshold('garbage-sweeper.SPANS_MAX', 1000, 1);
 const TXN_BYTES = 1 << 24;
 
 export class GarbageSweeper {
@@ -179,7 +180,7 @@ export class GarbageSweeper {
       waitsFor.some((node) => !this.#unresponsive.includes(node)),
     );
     // Even an empty request is sent, because its replies show when an unresponsive member is back.
-    const asked = [...fresh.slice(0, SPANS_MAX), ...resumed.slice(0, SPANS_MAX)];
+    const asked = [...fresh.slice(0, SPANS_MAX.value), ...resumed.slice(0, SPANS_MAX.value)];
     const { isRemoved, silent } = await this.#kv.space.purge(asked.map(({ span }) => span));
     this.#unresponsive = silent;
     const removed = asked.filter((_, i) => isRemoved[i]);

@@ -26,6 +26,7 @@ import { Yielder } from '../../../exec/operator.ts';
 import { eachPart } from '../../../exec/tables/packed-parts.ts';
 import { IndexCodec, codecOf } from '../../../exec/tables/table-codec.ts';
 import { BuildLock, changeTable, dropIndex, noteBuild } from './index-build.ts';
+import { threshold } from '../../../../base/thresholds.ts';
 
 const LIST_GROWTH_MAX = 3;
 /** Writers queue behind a schema change that waits for the table, so it waits only briefly, and tries again later. */
@@ -33,7 +34,7 @@ const LOCK_TIMEOUT_MS = 200;
 const LOCK_RETRY_MS = 2000;
 const LOCK_TRIES_MAX = 30;
 /** The build lock is renewed at every so many pauses, in case a leader failure has lost it. */
-const PAUSES_PER_RENEWAL = 200;
+const PAUSES_PER_RENEWAL = threshold('vector-retraining.PAUSES_PER_RENEWAL', 200, 1);
 
 export interface RetrainingPorts extends EntryPorts {
   sleep(ms: number): Promise<void>;
@@ -60,7 +61,7 @@ export async function retrainIfDue(
   const lock = new BuildLock(ports.kv, ports.signal, buildKey(table.id, added.id));
   let pauses = 0;
   const pause = async (): Promise<void> => {
-    if (++pauses % PAUSES_PER_RENEWAL === 0) await lock.renew();
+    if (++pauses % PAUSES_PER_RENEWAL.value === 0) await lock.renew();
     await ports.pause();
   };
   try {

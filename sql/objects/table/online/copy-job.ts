@@ -30,11 +30,12 @@ import { verifyForeignKey, verifyIndex } from '../../../exec/tables/table-checks
 import { layoutOf, type CopyPlan, type FirstIds } from './copy-plan.ts';
 import { CopyOutdated, type CopySteps } from './copy-steps.ts';
 import { FirstPass } from './first-pass.ts';
+import { threshold } from '../../../../base/thresholds.ts';
 
 /** Writers are blocked for the last round once a round has had at most this many changes. */
-const FEW_CHANGES = 100;
+const FEW_CHANGES = threshold('copy-job.FEW_CHANGES', 100, 0);
 /** Writers are also blocked once the rounds stop shrinking, or after this many. */
-const ROUNDS_MAX = 20;
+const ROUNDS_MAX = threshold('copy-job.ROUNDS_MAX', 20, 1);
 
 /** One run of the statement. */
 export interface CopyRun {
@@ -102,7 +103,7 @@ export class CopyJob {
     for (let round = 1, previous = Infinity; ; round++) {
       const ts = yield* this.#nextSnapshot(run);
       const count = yield* this.#catchUp(ports, copies, ts);
-      if (count <= FEW_CHANGES || count >= previous || round >= ROUNDS_MAX) return;
+      if (count <= FEW_CHANGES.value || count >= previous || round >= ROUNDS_MAX.value) return;
       previous = count;
       const owner = this.steps.protectionOwner;
       yield* this.steps.step({ position: ts }, (txn) => wait(advanceIn(txn, owner, ts)));

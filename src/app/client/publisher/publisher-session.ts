@@ -17,6 +17,7 @@ import type { MonitorPorts } from '../reply-monitor.ts';
 import { ReplyMonitor, SILENT_SERVER } from '../reply-monitor.ts';
 import type { ServerMessage } from '../server-messages.ts';
 import { ClientError, WRONG_PROTOCOL } from '../server-messages.ts';
+import { threshold } from '../../../../base/thresholds.ts';
 
 export const CONNECTION_FAILURE = '08006';
 const PROTOCOL_VIOLATION = '08P01';
@@ -26,7 +27,7 @@ const PROGRAM_LIMIT_EXCEEDED = '54000';
 const RECEIVE_TIMEOUT_MS = 60_000;
 /** Queries only read the publisher's catalogs. */
 const RESULT_BYTES_MAX = 64 << 20;
-const UNREAD_BYTES_MAX = 1 << 20;
+const UNREAD_BYTES_MAX = threshold('publisher-session.UNREAD_BYTES_MAX', 1 << 20, 64);
 
 export interface PublisherPorts {
   readonly dialer: Dialer;
@@ -200,7 +201,7 @@ export class PublisherSession implements PublisherConnection {
 
   #onBytes(count: number): void {
     this.#unreadBytes += count;
-    if (this.#unreadBytes >= UNREAD_BYTES_MAX && this.#wake === undefined) {
+    if (this.#unreadBytes >= UNREAD_BYTES_MAX.value && this.#wake === undefined) {
       this.#isPaused = true;
       this.connection.socket.pause();
     }

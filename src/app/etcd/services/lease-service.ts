@@ -17,11 +17,12 @@ import type {
 import { EtcdError } from '../etcd-error.ts';
 import { permissionDenied } from './service-errors.ts';
 import type { Caller, KeyStore, StoreHost } from './store-host.ts';
+import { threshold } from '../../../../base/thresholds.ts';
 
 const TTL_MIN_SECONDS = 2;
 const TTL_MAX_SECONDS = 9_000_000_000;
 /** The renewals of one stream run concurrently, up to this many, and are answered in order. */
-const RENEWALS_MAX = 1024;
+const RENEWALS_MAX = threshold('lease-service.RENEWALS_MAX', 1024, 1);
 const RENEWAL_BYTES = 2048;
 /** The memory of a lease in a listing, with its encoding. */
 const LISTED_LEASE_BYTES = 128;
@@ -85,7 +86,7 @@ export class LeaseService {
         // Without spare memory, the stream has one renewal at a time.
         const bytes = calls.take(RENEWAL_BYTES, false) ? RENEWAL_BYTES : 0;
         answered = answered.then(() => answer(renewal, bytes));
-        return ++unanswered < RENEWALS_MAX && bytes > 0 ? undefined : answered;
+        return ++unanswered < RENEWALS_MAX.value && bytes > 0 ? undefined : answered;
       },
       onEnd: () => {
         void answered.then(() => {

@@ -19,9 +19,10 @@ import type { Span } from '../../../../base/span.ts';
 import { maxTimestamp, TS_MAX, TS_ZERO, type Timestamp } from '../../../../base/timestamp.ts';
 import type { WatchCreateRequest, WatchResponse } from '../etcd-api.ts';
 import type { KeyStore } from './store-host.ts';
+import { threshold } from '../../../../base/thresholds.ts';
 
 /** A response takes further revisions up to this size. It is also the size of a fragment. */
-const RESPONSE_BYTES = 2 ** 20;
+const RESPONSE_BYTES = threshold('watcher.RESPONSE_BYTES', 2 ** 20, 512);
 /** A watch that one revision would send more than this ends as compacted, so that its client reads the keys again. */
 const REVISION_BYTES_MAX = 128 * 2 ** 20;
 /** A response that needs at most this much memory counts as a small call. */
@@ -267,7 +268,8 @@ export class Watcher {
     let ts = must(changes[from]).ts;
     for (; end < changes.length; end++) {
       const change = must(changes[end]);
-      if (change.ts !== ts && (bytes + change.bytes > RESPONSE_BYTES || change.ts > limit)) break;
+      if (change.ts !== ts && (bytes + change.bytes > RESPONSE_BYTES.value || change.ts > limit))
+        break;
       bytes += change.bytes;
       ts = change.ts;
     }
@@ -290,7 +292,7 @@ export class Watcher {
     const parts: KeyEvent[][] = [[]];
     for (let at = from, bytes = 0; at < end; at++) {
       const change = must(changes[at]);
-      if (fragment && at > from && bytes + change.bytes > RESPONSE_BYTES) {
+      if (fragment && at > from && bytes + change.bytes > RESPONSE_BYTES.value) {
         parts.push([]);
         bytes = 0;
       }
