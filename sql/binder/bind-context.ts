@@ -47,6 +47,7 @@ import type { Variables } from './variables.ts';
 import type { Collation } from '../types/text/collation.ts';
 import type { BuiltInObserver } from './built-in-observer.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A bound query, as seen by the enclosing part of the statement. */
 export interface BoundQuery {
@@ -149,10 +150,10 @@ interface ParentContext {
 /** Maximum number of FROM items in a whole statement. */
 const RELATIONS_MAX = 1000;
 /** Maximum number of inlined function calls in a statement. `INLINED_DEPTH_MAX` limits their nesting. */
-const INLINED_MAX = 1000;
-const INLINED_DEPTH_MAX = 8;
+const INLINED_MAX = threshold('bind-context.INLINED_MAX', 1000, 1);
+const INLINED_DEPTH_MAX = threshold('bind-context.INLINED_DEPTH_MAX', 8, 1);
 /** Maximum number of FROM items in inlined bodies, after which functions with queries are called. */
-const INLINED_RELATIONS_MAX = 100;
+const INLINED_RELATIONS_MAX = threshold('bind-context.INLINED_RELATIONS_MAX', 100, 1);
 /** The estimated memory of a column. A plan keeps all columns of its tables and views, also the unused ones. */
 const COLUMN_BYTES = 96;
 
@@ -381,7 +382,7 @@ export class BindContext {
     const statement = this.#statement;
     const { catalog, relations, accesses, inlinesQueries, asOf } = statement;
     if (!inlinesQueries || asOf !== undefined || this.isInPolicy) return undefined;
-    if (++statement.inlinedRelations > INLINED_RELATIONS_MAX || !this.#mayInline(routine))
+    if (++statement.inlinedRelations > INLINED_RELATIONS_MAX.value || !this.#mayInline(routine))
       return undefined;
     const logged = accesses.length;
     let bound: T | undefined;
@@ -400,7 +401,8 @@ export class BindContext {
   #mayInline(routine: RoutineDescriptor): boolean {
     const statement = this.#statement;
     const isTooMuch =
-      this.#inlined.length >= INLINED_DEPTH_MAX || ++statement.inlinedCount > INLINED_MAX;
+      this.#inlined.length >= INLINED_DEPTH_MAX.value ||
+      ++statement.inlinedCount > INLINED_MAX.value;
     return !isTooMuch && statement.isInlining && !this.#inlined.includes(routine);
   }
 

@@ -53,6 +53,7 @@ import type {
 import { quantified } from '../functions/operators/quantified.ts';
 import { NeedsLargeValues, UnfetchedValue, fetched } from '../types/unfetched-value.ts';
 import { referenceOperandOf } from '../algebra/content-uses.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * The estimated memory that a plan keeps for each expression node: the bound node, its closure and its EXPLAIN text.
@@ -541,7 +542,7 @@ function compileIn(scalar: InScalar, env: CompileEnv): Compiled {
 }
 
 /** For arrays with more elements than this, `= ANY` and `<> ALL` use a hash set. */
-const FEW_ELEMENTS = 8;
+const FEW_ELEMENTS = threshold('compile-scalar.FEW_ELEMENTS', 8, 0);
 
 function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled {
   const { operator, quantifier } = scalar;
@@ -557,7 +558,7 @@ function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled 
   const keysOf = (array: ArrayValue, value: Datum): ReadonlySet<unknown> | undefined => {
     let keys = found.get(array);
     if (keys === undefined) {
-      if (found.has(array) || datumBytes(value) >= LARGE_BYTES) {
+      if (found.has(array) || datumBytes(value) >= LARGE_BYTES.value) {
         keys = new Set(array.elements.map((element) => (element === null ? null : keyOf(element))));
       }
       found.set(array, keys);
@@ -571,7 +572,8 @@ function compileQuantified(scalar: QuantifiedScalar, env: CompileEnv): Compiled 
     const { elements } = array;
     if (elements.length === 0) return !deciding;
     if (value === null && operator.isStrict) return null;
-    const keys = isEquality && elements.length > FEW_ELEMENTS ? keysOf(array, value) : undefined;
+    const keys =
+      isEquality && elements.length > FEW_ELEMENTS.value ? keysOf(array, value) : undefined;
     if (keys !== undefined) {
       return keys.has(keyOf(value)) ? deciding : keys.has(null) ? null : !deciding;
     }

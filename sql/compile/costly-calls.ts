@@ -26,6 +26,7 @@ import {
 } from './large-values.ts';
 import { listArray } from '../types/arrays/array.ts';
 import { isMatcher } from '../functions/text/collated-calls.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface CostlyCall {
   readonly target: CallTarget;
@@ -39,10 +40,10 @@ function namesOf(text: string): ReadonlySet<string> {
   return new Set(text.split(/\s+/));
 }
 
-const WORD_BYTES_MAX = 32 << 10;
-const DIGIT_BYTES_MAX = 32 << 10;
-const DEFAULT_BYTES_MAX = 256 << 10;
-const HASH_BYTES_MAX = 2 << 20;
+const WORD_BYTES_MAX = threshold('costly-calls.WORD_BYTES_MAX', 32 << 10, 8);
+const DIGIT_BYTES_MAX = threshold('costly-calls.DIGIT_BYTES_MAX', 32 << 10, 8);
+const DEFAULT_BYTES_MAX = threshold('costly-calls.DEFAULT_BYTES_MAX', 256 << 10, 8);
+const HASH_BYTES_MAX = threshold('costly-calls.HASH_BYTES_MAX', 2 << 20, 8);
 
 /** Calls that split text into words. The operators belong to pg_trgm, except `@@`. */
 const WORD_CALLS =
@@ -108,13 +109,13 @@ function isPatternCall(name: string, types: readonly SqlType[]): boolean {
 
 /** Returns false for short constants and for bounded types such as `varchar(20)`. */
 function mayHaveLargeValue(scalar: Scalar): boolean {
-  if (scalar.kind === 'constant') return datumBytes(scalar.value) >= LARGE_BYTES;
+  if (scalar.kind === 'constant') return datumBytes(scalar.value) >= LARGE_BYTES.value;
   if (scalar.kind === 'cast' && (scalar.cast.isRelabel || !mayBeLarge(scalar.operand.type))) {
     return mayHaveLargeValue(scalar.operand);
   }
   const { name, modifier } = scalar.type;
   const isShort = (name === 'varchar' || name === 'bpchar') && modifier >= 0;
-  return isShort ? modifier >= LARGE_BYTES : mayBeLarge(scalar.type);
+  return isShort ? modifier >= LARGE_BYTES.value : mayBeLarge(scalar.type);
 }
 
 /** Checks for LIKE with a constant pattern without `_`, which runs as a fast native substring search. */
@@ -130,11 +131,14 @@ function inlineBytesMaxOf(
 ): number | undefined {
   const operands = operandsOf(scalar);
   const [first] = types;
-  if (NUMERIC_CALLS.has(name)) return scalar.type.name === 'numeric' ? DIGIT_BYTES_MAX : undefined;
+  if (NUMERIC_CALLS.has(name))
+    return scalar.type.name === 'numeric' ? DIGIT_BYTES_MAX.value : undefined;
   if (first?.name === 'jsonb' && JSONB_SEARCHES.test(name)) return Infinity;
   const hasText = types.some((type) => type.name === 'text');
   const bytesMax =
-    WORD_CALLS.has(name) && (hasText || kind === 'function') ? WORD_BYTES_MAX : DEFAULT_BYTES_MAX;
+    WORD_CALLS.has(name) && (hasText || kind === 'function')
+      ? WORD_BYTES_MAX.value
+      : DEFAULT_BYTES_MAX.value;
   if (isPatternCall(name, types) || (isCollated === true && isMatcher(name))) return bytesMax;
   if (!operands.some(mayHaveLargeValue) || isPlainLike(name, operands[1])) return undefined;
   // ANY and ALL read their left operand once for each element, unless they can use a hash set.
@@ -145,7 +149,7 @@ function inlineBytesMaxOf(
     mayHaveLargeValue(scalar.left)
   )
     return bytesMax;
-  if (HASH_CALLS.has(name)) return HASH_BYTES_MAX;
+  if (HASH_CALLS.has(name)) return HASH_BYTES_MAX.value;
   if (kind === 'cast') {
     return types.some((type) => STRUCTURED_TYPES.has(type.name)) ? bytesMax : undefined;
   }
@@ -282,7 +286,7 @@ export function offloading(
     offloader.yieldIfDue();
     const bytes = sumOfBytes(args);
     const isSmall =
-      bytes < LARGE_BYTES ||
+      bytes < LARGE_BYTES.value ||
       (bytes < inlineBytesMax && heapHasRoomFor(bytes * target.memoryFactor));
     let result: Datum | undefined;
     if (isSmall && !offloader.hasOffloaded(target)) result = withinBudget(inline, args, ctx);
@@ -310,7 +314,7 @@ export function rowsFunctionOf(
       memoryFactor: factorOf(operator.name, types),
     };
     const match = limited(
-      { target, inlineBytesMax: DEFAULT_BYTES_MAX },
+      { target, inlineBytesMax: DEFAULT_BYTES_MAX.value },
       (args, ctx) => [...fn.rows(args, ctx)][0] ?? null,
     );
     return (args, ctx) => [args.includes(null) ? null : match(args, ctx)];
@@ -334,13 +338,13 @@ export function rowsFunctionOf(
   const inline: ScalarImpl = (args, ctx) => listArray([...rows(args, ctx)]);
   const all = limited(costly, inline);
   return (args, ctx) =>
-    isRegex && sumOfBytes(args) > LISTED_BYTES_MAX
+    isRegex && sumOfBytes(args) > LISTED_BYTES_MAX.value
       ? boundedRows(costly, fn, args, ctx)
       : (all(args, ctx) as ArrayValue).elements;
 }
 
 /** The matches in a longer text may not fit in memory together, so they are not offloaded. */
-const LISTED_BYTES_MAX = 256 << 10;
+const LISTED_BYTES_MAX = threshold('costly-calls.LISTED_BYTES_MAX', 256 << 10, 8);
 
 /** Produces rows lazily, and limits the work for each. */
 function* boundedRows(

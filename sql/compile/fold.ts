@@ -27,10 +27,11 @@ import { datumBytes } from '../types/datum-size.ts';
 import type { OffloaderOf } from './costly-calls.ts';
 import { isNondeterministic } from '../types/text/collation.ts';
 import { uncollated } from '../algebra/collated.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const FOLDED_BYTES_MAX = 64 << 10;
+const FOLDED_BYTES_MAX = threshold('fold.FOLDED_BYTES_MAX', 64 << 10, 8);
 /** The factor by which a literal may grow when it is parsed as an array or as jsonb. */
-const GROWTH_MAX = 16;
+const GROWTH_MAX = threshold('fold.GROWTH_MAX', 16, 0);
 
 export function foldConstants(rel: Rel, ctx: EvalContext): Rel {
   const inside = mapInputs(rel, (input) => foldConstants(input, ctx));
@@ -103,7 +104,7 @@ function foldPart(scalar: Scalar, folding: Folding): Scalar {
 
 function isOversized(value: Datum, source: Scalar): boolean {
   const bytes = datumBytes(value);
-  return bytes > FOLDED_BYTES_MAX && bytes > GROWTH_MAX * literalBytes(source);
+  return bytes > FOLDED_BYTES_MAX.value && bytes > GROWTH_MAX.value * literalBytes(source);
 }
 
 function literalBytes(scalar: Scalar): number {

@@ -17,9 +17,10 @@ import { datumBytes, isVariableSize } from '../types/datum-size.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import { noteBytes } from '../../base/work-budget.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Values smaller than this are not checked. */
-export const LARGE_BYTES = 8 << 10;
+export const LARGE_BYTES = threshold('large-values.LARGE_BYTES', 8 << 10, 16);
 /** The factor for text search and formatting functions, which create objects for each token. */
 const TOKENIZING_FACTOR = 200;
 
@@ -110,19 +111,19 @@ export function sumOfBytes(values: readonly Datum[]): number {
 
 function reserve(argumentBytes: number, factor: number): number {
   noteBytes(argumentBytes, factor);
-  if (argumentBytes >= LARGE_BYTES) requireHeap(argumentBytes * factor);
+  if (argumentBytes >= LARGE_BYTES.value) requireHeap(argumentBytes * factor);
   return argumentBytes;
 }
 
 function checked(result: Datum, argumentBytes: number): Datum {
   const bytes = datumBytes(result);
-  if (bytes >= LARGE_BYTES && bytes > argumentBytes) {
+  if (bytes >= LARGE_BYTES.value && bytes > argumentBytes) {
     // The result may be small now, as a rope or an array of one repeated element, but needs its full size once it is
     // read.
     noteBytes(bytes);
     requireHeap(bytes);
   }
-  const isSmallPart = argumentBytes >= LARGE_BYTES && bytes * 4 < argumentBytes;
+  const isSmallPart = argumentBytes >= LARGE_BYTES.value && bytes * 4 < argumentBytes;
   // A V8 substring keeps the whole original string alive. Concatenating and slicing forces a copy.
   return isSmallPart && typeof result === 'string' ? ` ${result}`.slice(1) : result;
 }

@@ -12,6 +12,7 @@ import { compareKeys } from './key-order.ts';
 import { LENGTH_BYTES, sortKeys } from './key-sort.ts';
 import type { MemoryPorts } from './memory-budget.ts';
 import { MemoryBudget } from './memory-budget.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 interface Keyed {
   /** The evaluated sort keys. */
@@ -27,15 +28,15 @@ interface Run {
 }
 
 /** Shorter runs are sorted faster by comparisons. */
-const RADIX_ITEMS_MIN = 32;
+const RADIX_ITEMS_MIN = threshold('abbreviated-sort.RADIX_ITEMS_MIN', 32, 2);
 /** Bounds the passes over texts with a long common prefix. */
-const DEPTH_MAX = 16;
+const DEPTH_MAX = threshold('abbreviated-sort.DEPTH_MAX', 16, 1);
 const FLOAT_BYTES = 8;
 const PACKED_BYTES = LENGTH_BYTES + FLOAT_BYTES;
 /** A radix sort needs for each item a reference, a packed key, an offset, and the three words of `sortKeys`. */
 const RADIX_ITEM_BYTES = 8 + PACKED_BYTES + 4 + 12;
 /** A pass handles this many items between two chances to yield, which count as the work of `STEP_ROWS` rows. */
-const STEP_ITEMS = 256;
+const STEP_ITEMS = threshold('abbreviated-sort.STEP_ITEMS', 256, 1);
 const STEP_ROWS = 64;
 
 export class AbbreviatedSort {
@@ -52,7 +53,7 @@ export class AbbreviatedSort {
 
   /** Sorts a few cheap items without yielding. Returns false if they need `sort`. */
   trySort(items: Keyed[], from = 0, to = items.length): boolean {
-    return to - from < RADIX_ITEMS_MIN && trySortRun(items, from, to, this.compare);
+    return to - from < RADIX_ITEMS_MIN.value && trySortRun(items, from, to, this.compare);
   }
 
   *sort(items: Keyed[]): Work {
@@ -61,7 +62,7 @@ export class AbbreviatedSort {
       const { from, to, column, depth } = run;
       const key = this.#keys[column];
       if (key === undefined) continue;
-      const isLong = to - from >= RADIX_ITEMS_MIN;
+      const isLong = to - from >= RADIX_ITEMS_MIN.value;
       if (isLong && depth > 0 && (yield* areEqual(items, run, key))) {
         left.push({ from, to, column: column + 1, depth: 0 });
       } else if (
@@ -106,7 +107,9 @@ export class AbbreviatedSort {
 }
 
 function canAbbreviate({ abbreviate }: SortKey, { keys }: Keyed, { column, depth }: Run): boolean {
-  return abbreviate !== undefined && depth < (typeof keys[column] === 'string' ? DEPTH_MAX : 1);
+  return (
+    abbreviate !== undefined && depth < (typeof keys[column] === 'string' ? DEPTH_MAX.value : 1)
+  );
 }
 
 function abbreviationOf(key: SortKey, { keys }: Keyed, column: number, depth: number): number {
@@ -146,7 +149,7 @@ function areEqual(items: readonly Keyed[], { from, to, column }: Run, key: SortK
 /** Visits the positions until `visit` returns false. Returns true if it never does. */
 function* pass(from: number, to: number, visit: (at: number) => boolean): Work<boolean> {
   for (let at = from; at < to;) {
-    const end = Math.min(to, at + STEP_ITEMS);
+    const end = Math.min(to, at + STEP_ITEMS.value);
     const endSteps = stepsDone() + NOTABLE_STEPS;
     for (; at < end && stepsDone() < endSteps; at++) if (!visit(at)) return false;
     yield STEP_ROWS;

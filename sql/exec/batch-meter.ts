@@ -8,48 +8,57 @@ import type { MemoryPorts } from './memory-budget.ts';
 import type { StatementMemory } from './node-memory.ts';
 import { nodeIsFull } from './node-memory.ts';
 import { BATCH_BYTES, BATCH_ROWS } from './operator.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * Memory is reserved in steps of this size. The first step is free, so that small statements still run when the node is
  * out of memory.
  */
-const STEP_BYTES = 32 << 10;
+const STEP_BYTES = threshold('batch-meter.STEP_BYTES', 32 << 10, 64);
 
 /**
  * A value of at least this size is counted only once, although it is in the batch of every operator that passes it on.
  */
-const WIDE_BYTES = 1 << 20;
+const WIDE_BYTES = threshold('batch-meter.WIDE_BYTES', 1 << 20, 32);
+
+const WRITE_ROWS = threshold('batch-meter.WRITE_ROWS', 500, 1);
+const WRITE_BYTES = threshold('batch-meter.WRITE_BYTES', 1 << 20, 64);
 
 const READ_BATCH = { rows: BATCH_ROWS, bytes: BATCH_BYTES };
 /** The limits for a batch of rows that are written together. */
-export const WRITE_BATCH = { rows: 500, bytes: 1 << 20 };
+export const WRITE_BATCH = { rows: WRITE_ROWS, bytes: WRITE_BYTES };
 
 export class BatchMeter {
-  readonly #limits: typeof READ_BATCH;
+  readonly #rowsMax: number;
+  readonly #bytesMax: number;
   readonly #memory: StatementMemory | undefined;
   #rows = 0;
   #bytes = 0;
-  #grantedBytes = STEP_BYTES;
+  #grantedBytes = STEP_BYTES.value;
   /** The sizes of the wide values that are counted by `StatementMemory.retainWide`. */
   #wideSizes: Set<number> | undefined;
 
   constructor({ memory }: Pick<MemoryPorts, 'memory'>, limits = READ_BATCH) {
-    this.#limits = limits;
+    this.#rowsMax = limits.rows.value;
+    this.#bytesMax = limits.bytes.value;
     this.#memory = memory;
   }
 
   /** True if the batch should end. An empty batch is never full. */
   get isFull(): boolean {
     if (this.#wideSizes !== undefined) return true;
-    const { rows, bytes } = this.#limits;
-    return this.#rows >= rows || this.#bytes >= bytes || this.#bytes > this.#grantedBytes;
+    return (
+      this.#rows >= this.#rowsMax ||
+      this.#bytes >= this.#bytesMax ||
+      this.#bytes > this.#grantedBytes
+    );
   }
 
   /** Counts a row of the batch, and returns it. */
   add<T extends Row>(row: T): T {
     this.#rows++;
     const bytes = rowBytes(row);
-    this.#bytes += bytes < WIDE_BYTES ? bytes : bytes - this.#chargeWide(row);
+    this.#bytes += bytes < WIDE_BYTES.value ? bytes : bytes - this.#chargeWide(row);
     if (this.#bytes > this.#grantedBytes) this.#takeMemory();
     return row;
   }
@@ -61,9 +70,9 @@ export class BatchMeter {
     this.#rows = 0;
     this.#bytes = 0;
     if (this.#wideSizes !== undefined) this.#releaseWide(this.#wideSizes);
-    if (this.#grantedBytes === STEP_BYTES) return;
-    this.#memory?.giveBack(this.#grantedBytes - STEP_BYTES);
-    this.#grantedBytes = STEP_BYTES;
+    if (this.#grantedBytes === STEP_BYTES.value) return;
+    this.#memory?.giveBack(this.#grantedBytes - STEP_BYTES.value);
+    this.#grantedBytes = STEP_BYTES.value;
   }
 
   /**
@@ -76,7 +85,7 @@ export class BatchMeter {
     let held = 0;
     for (const datum of row) {
       const bytes = datumBytes(datum);
-      if (bytes < WIDE_BYTES || this.#wideSizes?.has(bytes) === true) continue;
+      if (bytes < WIDE_BYTES.value || this.#wideSizes?.has(bytes) === true) continue;
       if (!memory.retainWide(bytes)) throw nodeIsFull(memory.node, 'next batch of rows');
       (this.#wideSizes ??= new Set()).add(bytes);
       held += bytes;
@@ -91,8 +100,8 @@ export class BatchMeter {
 
   #takeMemory(): void {
     const missing = this.#bytes - this.#grantedBytes;
-    const more = Math.ceil(missing / STEP_BYTES) * STEP_BYTES;
+    const more = Math.ceil(missing / STEP_BYTES.value) * STEP_BYTES.value;
     if (this.#memory === undefined || this.#memory.take(more)) this.#grantedBytes += more;
-    else if (missing > STEP_BYTES) throw nodeIsFull(this.#memory.node, 'next batch of rows');
+    else if (missing > STEP_BYTES.value) throw nodeIsFull(this.#memory.node, 'next batch of rows');
   }
 }

@@ -6,9 +6,10 @@
 import { must } from '../../base/assert.ts';
 import type { RowKey } from './row-keys.ts';
 import { hashOf } from './row-keys.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const FIRST_KEYS_MAX = 1 << 18;
-const SHARDS = 64;
+const FIRST_KEYS_MAX = threshold('key-map.FIRST_KEYS_MAX', 1 << 18, 1);
+const SHARDS = threshold('key-map.SHARDS', 64, 2);
 /**
  * Must differ from the hash seeds used for spilling. Otherwise all keys of a spilled partition would land in two
  * shards.
@@ -28,7 +29,7 @@ export class KeyMap<V extends object | number | true> {
   }
 
   set(key: RowKey, value: V): void {
-    const isFirst = this.#first.size < FIRST_KEYS_MAX || this.#first.has(key);
+    const isFirst = this.#first.size < FIRST_KEYS_MAX.value || this.#first.has(key);
     (isFirst ? this.#first : this.#shardOf(key)).set(key, value);
   }
 
@@ -46,8 +47,8 @@ export class KeyMap<V extends object | number | true> {
   }
 
   #shardOf(key: RowKey): Map<RowKey, V> {
-    this.#shards ??= Array.from({ length: SHARDS }, () => new Map<RowKey, V>());
-    return must(this.#shards[hashOf(key, SEED) % SHARDS]);
+    this.#shards ??= Array.from({ length: SHARDS.value }, () => new Map<RowKey, V>());
+    return must(this.#shards[hashOf(key, SEED) % SHARDS.value]);
   }
 }
 

@@ -4,6 +4,7 @@
  * key itself.
  */
 import type { Work } from '../../base/work.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Size of the length prefix that precedes each key. */
 export const LENGTH_BYTES = 4;
@@ -21,11 +22,11 @@ const WORD_BYTES = 4;
 const DIGIT_BITS = 8;
 const DIGIT_MASK = (1 << DIGIT_BITS) - 1;
 /** Buckets of up to this many keys are sorted by insertion sort. */
-const INSERTION_SORT_KEYS_MAX = 24;
+const INSERTION_SORT_KEYS_MAX = threshold('key-sort.INSERTION_SORT_KEYS_MAX', 24, 1);
 /**
  * The number of keys processed between two chances to yield. `KEYS_PER_ROW` keys count as the work of reading one row.
  */
-const STEP_KEYS = 16_384;
+const STEP_KEYS = threshold('key-sort.STEP_KEYS', 16_384, 1);
 const KEYS_PER_ROW = 32;
 
 /**
@@ -55,8 +56,8 @@ export function* sortKeys(bytes: DataView, offsets: Uint32Array): Work {
 }
 
 function* inSteps({ from, to }: Bucket, handle: (from: number, to: number) => void): Work {
-  for (let at = from; at < to; at += STEP_KEYS) {
-    const end = Math.min(to, at + STEP_KEYS);
+  for (let at = from; at < to; at += STEP_KEYS.value) {
+    const end = Math.min(to, at + STEP_KEYS.value);
     handle(at, end);
     yield Math.ceil((end - at) / KEYS_PER_ROW);
   }
@@ -145,7 +146,7 @@ class RadixSort {
     const places = this.#places;
     for (let digit = 0, start = from; start < to; digit++) {
       const end = places[digit] ?? 0;
-      if (end - start > INSERTION_SORT_KEYS_MAX) left.push({ from: start, to: end, depth });
+      if (end - start > INSERTION_SORT_KEYS_MAX.value) left.push({ from: start, to: end, depth });
       else if (end - start > 1) this.insert(start, end, depth);
       start = end;
     }

@@ -14,18 +14,19 @@ import type { Row } from '../types/datum.ts';
 import { rowBytes } from '../types/datum-size.ts';
 import type { StatementMemory } from './node-memory.ts';
 import { nodeIsFull } from './node-memory.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export { datumBytes, rowBytes } from '../types/datum-size.ts';
 
 /** Measured overhead per row, in addition to its values: a hash table entry, a key and arrays. */
 const ROW_OVERHEAD_BYTES = 128;
 /** An operator may use this much without reserving it from the node's budget. Most statements need less. */
-const UNRESERVED_BYTES = 64 * 1024;
+const UNRESERVED_BYTES = threshold('memory-budget.UNRESERVED_BYTES', 64 * 1024, 128);
 /** Memory is reserved from the node's budget in multiples of this size. */
-const STEP_BYTES = 1024 * 1024;
+const STEP_BYTES = threshold('memory-budget.STEP_BYTES', 1024 * 1024, 128);
 /** An operator may hold this much even if the heap is tight, so that its runs and partitions do not become tiny. */
-const TIGHT_HEAP_BYTES = 2 * 1024 * 1024;
-const MARK_STEP_BYTES = 4096;
+const TIGHT_HEAP_BYTES = threshold('memory-budget.TIGHT_HEAP_BYTES', 2 * 1024 * 1024, 1024);
+const MARK_STEP_BYTES = threshold('memory-budget.MARK_STEP_BYTES', 4096, 16);
 /** While the result of a list aggregate is built, two extra copies exist briefly: its parts and the joined whole. */
 const LIST_COPIES = 2;
 /** Per-operator limit for data that cannot be spilled. */
@@ -49,7 +50,7 @@ export class MemoryBudget {
   /** The number of items held. Each is charged `ROW_OVERHEAD_BYTES` of overhead. */
   #count = 0;
   /** The bytes that the operator may hold without reserving more from the node. */
-  #grantedBytes = UNRESERVED_BYTES;
+  #grantedBytes = UNRESERVED_BYTES.value;
 
   constructor(operator: string, { workMemBytes, memory }: MemoryPorts) {
     this.#operator = operator;
@@ -116,10 +117,10 @@ export class MemoryBudget {
   #tryReserve(addedBytes: number, count: number, canSpill: boolean): boolean {
     const bytes = this.#bytes + addedBytes + (this.#count + count) * ROW_OVERHEAD_BYTES;
     if (bytes <= this.#grantedBytes || this.#memory === undefined) return true;
-    const more = Math.ceil((bytes - this.#grantedBytes) / STEP_BYTES) * STEP_BYTES;
+    const more = Math.ceil((bytes - this.#grantedBytes) / STEP_BYTES.value) * STEP_BYTES.value;
     if (canSpill && this.#memory.node.shouldSpill(more)) return false;
     // The budget does not see all of the heap. For example, a statement keeps using a catalog that has been evicted.
-    if (canSpill && this.#grantedBytes > TIGHT_HEAP_BYTES && isHeapTight()) return false;
+    if (canSpill && this.#grantedBytes > TIGHT_HEAP_BYTES.value && isHeapTight()) return false;
     if (!this.#memory.take(more)) return false;
     this.#grantedBytes += more;
     return true;
@@ -150,9 +151,9 @@ export class MemoryBudget {
   reset(): void {
     this.#bytes = 0;
     this.#count = 0;
-    if (this.#grantedBytes === UNRESERVED_BYTES) return;
-    this.#memory?.giveBack(this.#grantedBytes - UNRESERVED_BYTES);
-    this.#grantedBytes = UNRESERVED_BYTES;
+    if (this.#grantedBytes === UNRESERVED_BYTES.value) return;
+    this.#memory?.giveBack(this.#grantedBytes - UNRESERVED_BYTES.value);
+    this.#grantedBytes = UNRESERVED_BYTES.value;
   }
 }
 
@@ -168,7 +169,7 @@ export class HighWaterMark {
   }
 
   reach(bytes: number): void {
-    if (bytes < this.#bytes + MARK_STEP_BYTES) return;
+    if (bytes < this.#bytes + MARK_STEP_BYTES.value) return;
     if (this.#isList) this.#budget.addListed(bytes - this.#bytes);
     else this.#budget.add(bytes - this.#bytes);
     this.#bytes = bytes;

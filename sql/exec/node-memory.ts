@@ -16,13 +16,14 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Borrower } from './memory-reserve.ts';
 import { Loan, MemoryReserve } from './memory-reserve.ts';
 import { CacheMemory } from '../../base/cache/cache-memory.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * `onMany(true)` is called when statements hold this much memory, and `onMany(false)` when they drop below half of it.
  * Each operator reserves whole mebibytes, so a lower value would make a statement with a few thousand rows pay for early
  * garbage collections (nursery.ts).
  */
-const HIGH_USAGE_BYTES = 6 << 20;
+const HIGH_USAGE_BYTES = threshold('node-memory.HIGH_USAGE_BYTES', 6 << 20, 1024);
 /** Operators spill when the budget is this full. */
 const SPILL_FRACTION = 7 / 8;
 /** The fraction of the budget that all sessions together may use. */
@@ -91,13 +92,13 @@ export class NodeMemory {
   take(bytes: number): boolean {
     if (!this.#makeRoom(bytes)) return false;
     this.#heldBytes += bytes;
-    if (this.#heldBytes >= HIGH_USAGE_BYTES) this.#setUsageHigh(true);
+    if (this.#heldBytes >= HIGH_USAGE_BYTES.value) this.#setUsageHigh(true);
     return true;
   }
 
   giveBack(bytes: number): void {
     this.#heldBytes -= bytes;
-    if (this.#heldBytes < HIGH_USAGE_BYTES / 2) this.#setUsageHigh(false);
+    if (this.#heldBytes < HIGH_USAGE_BYTES.value / 2) this.#setUsageHigh(false);
   }
 
   #makeRoom(bytes: number): boolean {

@@ -5,12 +5,13 @@
  */
 import { KeyMap } from './key-map.ts';
 import type { RowKey } from './row-keys.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export const ABSENT = -1;
 
 const FIRST_BITS = 3;
 /** Integer keys beyond this count go into `#others`, because rehashing a larger table would block the event loop. */
-const SMALL_MAX = 1 << 19;
+const SMALL_MAX = threshold('numbered-keys.SMALL_MAX', 1 << 19, 1);
 
 export class NumberedKeys {
   size = 0;
@@ -23,7 +24,7 @@ export class NumberedKeys {
   find(key: RowKey): number {
     if (isSmall(key)) {
       const number = (this.#places[this.#placeOf(key) + 1] ?? 0) - 1;
-      if (number !== ABSENT || this.#smallCount < SMALL_MAX) return number;
+      if (number !== ABSENT || this.#smallCount < SMALL_MAX.value) return number;
     }
     return this.#others.get(key) ?? ABSENT;
   }
@@ -31,7 +32,7 @@ export class NumberedKeys {
   /** Adds a key that is not present yet, and returns its number. */
   add(key: RowKey): number {
     const number = this.size++;
-    if (!isSmall(key) || this.#smallCount === SMALL_MAX) this.#others.set(key, number);
+    if (!isSmall(key) || this.#smallCount === SMALL_MAX.value) this.#others.set(key, number);
     else {
       if (++this.#smallCount * 4 > this.#places.length) this.#grow();
       this.#put(key, number + 1);

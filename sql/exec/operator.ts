@@ -22,6 +22,7 @@ import { NOTABLE_STEPS, stepsDone } from '../../base/work-budget.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { LargeValueReader } from '../../base/kv/whole-rows.ts';
 import { must } from '../../base/assert.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export type Batch = Row[];
 
@@ -60,8 +61,8 @@ export function* visitBatches(operator: Operator, visit: Visit, yielder: Yielder
 }
 
 /** A batch ends at either limit; see `BatchMeter`. */
-export const BATCH_ROWS = 1000;
-export const BATCH_BYTES = 256 << 10;
+export const BATCH_ROWS = threshold('operator.BATCH_ROWS', 1000, 1);
+export const BATCH_BYTES = threshold('operator.BATCH_BYTES', 256 << 10, 64);
 
 /** The services that operators need from their environment. */
 export interface ExecPorts extends MemoryPorts {
@@ -82,7 +83,7 @@ export function largeValuesOf({ kv, signal }: ExecPorts): LargeValueReader {
   return { largeValues: (references) => must(kv).largeValues(references, signal) };
 }
 
-const PAUSE_ROWS = 5000;
+const PAUSE_ROWS = threshold('operator.PAUSE_ROWS', 5000, 4);
 /** Writing one row costs about as much as reading this many. */
 export const ROWS_PER_WRITE = 20;
 
@@ -90,13 +91,13 @@ export const ROWS_PER_WRITE = 20;
  * The stride is the number of rows between two clock checks. It starts small, and doubles while a stride takes less
  * than `QUICK_MS`.
  */
-const STRIDE_FIRST = 4;
-const STRIDE_MAX = 256;
+const STRIDE_FIRST = threshold('operator.STRIDE_FIRST', 4, 1);
+const STRIDE_MAX = threshold('operator.STRIDE_MAX', 256, 1);
 /**
  * Upper limit on the stride when rows are counted one by one, because an operator may switch from cheap to expensive
  * work at any row.
  */
-const SINGLE_ROWS_MAX = 32;
+const SINGLE_ROWS_MAX = threshold('operator.SINGLE_ROWS_MAX', 32, 1);
 const QUICK_MS = SLICE_MS / 10;
 
 export type YielderPorts = Omit<ExecPorts, keyof MemoryPorts>;
@@ -110,8 +111,8 @@ export class Yielder {
   readonly #weight: number;
   /** Weighted rows processed since the last yield. */
   #rows = 0;
-  #stride = STRIDE_FIRST;
-  #rowsUntilClockCheck = STRIDE_FIRST;
+  #stride = STRIDE_FIRST.value;
+  #rowsUntilClockCheck = STRIDE_FIRST.value;
   /** How much of the time slice had been used at the last clock check. */
   #spentMs = 0;
   /** The clock is also checked once `stepsDone` reaches this. */
@@ -132,7 +133,7 @@ export class Yielder {
   /** Counts work, and returns whether the caller should now call `yieldNow`. Cheap enough to call for every row. */
   isDue(rows = 1): boolean {
     this.note(rows);
-    if (this.#rows >= PAUSE_ROWS) return true;
+    if (this.#rows >= PAUSE_ROWS.value) return true;
     return (
       (this.#rowsUntilClockCheck <= 0 || stepsDone() >= this.#checkAtSteps) && this.#isSliceOver()
     );
@@ -210,9 +211,9 @@ export class Yielder {
     const tookMs = spentMs - this.#spentMs;
     if (tookMs > SLICE_MS) this.#stride = Math.ceil((this.#stride * SLICE_MS) / tookMs / 2);
     else if (tookMs >= 0 && tookMs < QUICK_MS)
-      this.#stride = Math.min(this.#stride * 2, STRIDE_MAX);
+      this.#stride = Math.min(this.#stride * 2, STRIDE_MAX.value);
     this.#spentMs = spentMs;
-    this.#rowsUntilClockCheck = Math.min(this.#stride, SINGLE_ROWS_MAX);
+    this.#rowsUntilClockCheck = Math.min(this.#stride, SINGLE_ROWS_MAX.value);
     return spentMs >= SLICE_MS;
   }
 }

@@ -13,10 +13,11 @@ import { isRewriteOn } from '../optimize/rewrites.ts';
 import type { SpeculativePorts } from './speculation.ts';
 import { Speculation } from './speculation.ts';
 import { must } from '../../base/assert.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The window is the number of iterations that run ahead together. */
-const WINDOW_MIN = 8;
-const WINDOW_MAX = 512;
+const WINDOW_MIN = threshold('runahead.WINDOW_MIN', 8, 1);
+const WINDOW_MAX = threshold('runahead.WINDOW_MAX', 512, 2);
 const WINDOW_GROWTH = 4;
 
 export type PrefetchSource = Pick<KvReads, 'prefetcher'>;
@@ -113,14 +114,14 @@ export class Runahead<Item> {
     const served = at - this.#window.from - this.#skipped;
     if (!hasFailed && this.#skipped === 0) {
       this.#failures = 0;
-      this.#size = Math.max(this.#size, WINDOW_MIN) * WINDOW_GROWTH;
+      this.#size = Math.max(this.#size, WINDOW_MIN.value) * WINDOW_GROWTH;
       return true;
     }
     if (++this.#skipped < 2 ** this.#failures) return false;
     this.#skipped = 0;
     // The first tasks often lack a shared result, such as that of an uncorrelated subquery, which exists by now.
     if (this.#failures > 0) this.#size = hasFailed ? served : 0;
-    this.#failures = hasFailed && served >= WINDOW_MIN ? 1 : this.#failures + 1;
+    this.#failures = hasFailed && served >= WINDOW_MIN.value ? 1 : this.#failures + 1;
     return true;
   }
 
@@ -128,7 +129,7 @@ export class Runahead<Item> {
     this.close();
     const speculation =
       this.#ports.speculation ?? new Speculation(must(this.#prefetcher), this.#ports);
-    const size = Math.max(WINDOW_MIN, Math.min(this.#size, WINDOW_MAX));
+    const size = Math.max(WINDOW_MIN.value, Math.min(this.#size, WINDOW_MAX.value));
     const outcomes: Window<Item>['outcomes'] = items
       .slice(from, from + size)
       .map(async (item, i) => {

@@ -3,6 +3,7 @@
  * counts are also kept for each scan, so that an index can be suggested for a scan that discards most of its rows.
  */
 import type { SuggestedIndex } from '../catalog/tables/suggested-index.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export const ROW_WRITES = ['insert', 'update', 'delete'] as const;
 export type RowWrite = (typeof ROW_WRITES)[number];
@@ -39,7 +40,7 @@ export const SCAN_ROWS_MIN = 1000;
 /** An index is suggested only if it avoids reading at least this fraction of the rows. */
 export const SAVED_SHARE_MIN = 0.8;
 /** Counting by scan starts after this many rows, so that short statements allocate nothing. */
-const UNASSIGNED_ROWS = 100;
+const UNASSIGNED_ROWS = threshold('scan-tally.UNASSIGNED_ROWS', 100, 1);
 
 export class ScanTally {
   rows = 0;
@@ -53,7 +54,7 @@ export class ScanTally {
   /** Counts a batch of rows. `runs` is 1 for the first batch of a run, and otherwise 0. */
   add(site: ScanSite, runs: number, read: number, passed: number): void {
     this.rows += read;
-    if (this.rows < UNASSIGNED_ROWS) return;
+    if (this.rows < UNASSIGNED_ROWS.value) return;
     const counts = this.of(site);
     counts.runs += runs;
     counts.read += read;

@@ -8,12 +8,13 @@ import type { Steps } from '../../base/steps.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { StatementMemory } from './node-memory.ts';
 import type { ExecPorts } from './operator.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The limit on the prefetched rows and the operators of all tasks. `work_mem` applies if it is lower. */
-const BYTES_MAX = 16 << 20;
+const BYTES_MAX = threshold('speculation.BYTES_MAX', 16 << 20, 4096);
 /** What a suspended task is charged for its operators, which also bounds the number of tasks. */
 const TASK_BYTES = 2048;
-const SLICES_MAX = 256;
+const SLICES_MAX = threshold('speculation.SLICES_MAX', 256, 1);
 
 const ABANDONED = new Error('a speculative task was abandoned');
 
@@ -44,7 +45,7 @@ export class Speculation {
   /** The transaction must have its snapshot. */
   constructor(prefetcher: KvPrefetcher, real: ExecPorts) {
     const { memory, signal, slice } = real;
-    const workMemBytes = Math.min(real.workMemBytes, BYTES_MAX);
+    const workMemBytes = Math.min(real.workMemBytes, BYTES_MAX.value);
     this.#real = real;
     this.#budget = new MemoryBudget('prefetch', { workMemBytes, memory });
     const tryCharge = (bytes: number): boolean => this.#budget?.tryAdd(bytes, 0) === true;
@@ -103,7 +104,8 @@ export class Speculation {
   /** Throws if the tasks must end. */
   #isSliceOver(): boolean {
     const { signal, slice } = this.#real;
-    if (this.#budget === undefined || this.#slices > SLICES_MAX || signal.aborted) abandonTask();
+    if (this.#budget === undefined || this.#slices > SLICES_MAX.value || signal.aborted)
+      abandonTask();
     return this.#pausing !== undefined || (slice?.spentMs() ?? 0) >= SLICE_MS;
   }
 

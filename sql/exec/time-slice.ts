@@ -5,9 +5,10 @@
 import type { YieldingScheduler } from '../../base/run-queue.ts';
 import { SLICE_MS } from '../../base/run-queue.ts';
 import { stepsDone } from '../../base/work-budget.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** This much work uses up a slice whatever the clock says. The clock of an in-process cluster can stand still. */
-const SLICE_STEPS_MAX = 200_000;
+const SLICE_STEPS_MAX = threshold('time-slice.SLICE_STEPS_MAX', 200_000, 100);
 
 interface SlicePorts {
   readonly clock: { monotonicMs(): number; workMs?(): number };
@@ -31,7 +32,7 @@ export class TimeSlice {
       // A slice that is not granted counts as spent.
       this.#startMs =
         scheduler.runQueue?.grantsSlice(nowMs) === false ? nowMs - 2 * SLICE_MS : nowMs;
-      this.#endSteps = stepsDone() + SLICE_STEPS_MAX;
+      this.#endSteps = stepsDone() + SLICE_STEPS_MAX.value;
       scheduler.defer(this.#end);
     }
     return Math.max(nowMs - this.#startMs, stepsDone() < this.#endSteps ? 0 : SLICE_MS);

@@ -11,8 +11,9 @@ import { COMPARISONS } from '../types/comparisons.ts';
 import type { ArrayValue } from '../types/datum.ts';
 import { BOOL, elementOf, isScalarType } from '../types/sql-type.ts';
 import { isRewriteOn } from './rewrites.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const ELEMENTS_MAX = 8;
+const ELEMENTS_MAX = threshold('array-comparisons.ELEMENTS_MAX', 8, 1);
 
 /** Also expands the branches of an OR. Returns any other condition unchanged. */
 export function expandArrayComparison(condition: Scalar): Scalar {
@@ -48,10 +49,10 @@ function isPlain(operand: Scalar): boolean {
 function elementsOf(array: Scalar): readonly Scalar[] {
   if (array.kind === 'constant') {
     const values = (array.value as ArrayValue | null)?.elements ?? [];
-    if (values.length > ELEMENTS_MAX) return [];
+    if (values.length > ELEMENTS_MAX.value) return [];
     return values.map((value) => constant(elementOf(array.type), value));
   }
   if (array.kind !== 'call' || array.fn.name !== 'array' || (array.fn.routine ?? array.body))
     return [];
-  return array.args.length <= ELEMENTS_MAX && array.args.every(isPlain) ? array.args : [];
+  return array.args.length <= ELEMENTS_MAX.value && array.args.every(isPlain) ? array.args : [];
 }

@@ -20,15 +20,16 @@ import { conjunctsOf } from './conditions.ts';
 import { isLarge } from './estimate.ts';
 import { alternativesOf } from './key-search.ts';
 import { isRewriteOn } from './rewrites.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The union of the rows that several access paths find. */
 export type BitmapUnion = readonly AccessPath[];
 
 /** Maximum number of rows in the first union, whose keys are held in memory. */
-export const BITMAP_ROWS_MAX = 50_000;
-const ALTERNATIVES_MAX = 100;
+export const BITMAP_ROWS_MAX = threshold('bitmap-path.BITMAP_ROWS_MAX', 50_000, 16);
+const ALTERNATIVES_MAX = threshold('bitmap-path.ALTERNATIVES_MAX', 100, 2);
 /** A subquery is planned for the index scan, the recheck and the fallback, so each level of nesting multiplies that. */
-const SUBQUERY_DEPTH_MAX = 2;
+const SUBQUERY_DEPTH_MAX = threshold('bitmap-path.SUBQUERY_DEPTH_MAX', 2, 1);
 
 /**
  * Returns the unions to intersect, smallest first, or undefined if the path `single` is at least as cheap. `limit` is
@@ -42,7 +43,9 @@ export function chooseBitmap(
 ): readonly BitmapUnion[] | undefined {
   if (single.isPoint || isSystemRelation(scan.table) || !isRewriteOn('bitmap scan'))
     return undefined;
-  const usable = conjuncts.filter((conjunct) => !nestsSubqueries(conjunct, SUBQUERY_DEPTH_MAX));
+  const usable = conjuncts.filter(
+    (conjunct) => !nestsSubqueries(conjunct, SUBQUERY_DEPTH_MAX.value),
+  );
   const paths = boundedPaths(scan, usable);
   const candidates = [
     ...paths.map((path) => ({ union: [path], by: [...path.served] })),
@@ -54,7 +57,7 @@ export function chooseBitmap(
     .filter(({ union }) => union.length > 0)
     .sort((a, b) => rowsIn(a.union) - rowsIn(b.union));
   const [first, ...others] = candidates;
-  if (first === undefined || rowsIn(first.union) > BITMAP_ROWS_MAX) return undefined;
+  if (first === undefined || rowsIn(first.union) > BITMAP_ROWS_MAX.value) return undefined;
   const all = wholeTable(scan).rows;
   const chosen = [first.union];
   const used = new Set(first.by);
@@ -83,7 +86,7 @@ export function chooseBitmap(
 function unionOf(scan: ScanRel, conjunct: Scalar, all: readonly Scalar[]): BitmapUnion {
   if (conjunct.kind !== 'or') return [];
   const alternatives = alternativesOf(conjunct);
-  if (alternatives.length > ALTERNATIVES_MAX) return [];
+  if (alternatives.length > ALTERNATIVES_MAX.value) return [];
   const others = all.filter((each) => each !== conjunct && !nestsSubqueries(each, 1));
   const union: AccessPath[] = [];
   for (const alternative of alternatives) {

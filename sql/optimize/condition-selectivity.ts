@@ -18,6 +18,7 @@ import { patternMatchOf, withoutEscapeClause } from './prefix-bounds.ts';
 import { fractionBelowValue, hasQuantiles } from './quantile-selectivity.ts';
 import { SEARCH_FRACTION, searchEstimate } from './search-selectivity.ts';
 import { datumBytes } from '../types/datum-size.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The rows that conditions are tested on: those of one input, or all combinations of the rows of several. */
 export interface Population {
@@ -42,9 +43,9 @@ const PATTERNS = /^(!?)(~~?\*?)$/;
 /** Callers divide by fractions, so none is 0. */
 const FRACTION_MIN = 1e-15;
 /** A longer list is estimated from a sample of its values. */
-const LISTED_MAX = 128;
+const LISTED_MAX = threshold('condition-selectivity.LISTED_MAX', 128, 1);
 /** A larger bound counts as unknown. */
-const BOUND_BYTES_MAX = 1024;
+const BOUND_BYTES_MAX = threshold('condition-selectivity.BOUND_BYTES_MAX', 1024, 8);
 
 /** Estimates the fraction of rows that satisfy all the conditions, which are assumed to be independent. */
 export function selectivityOf(of: Population, conjuncts: readonly Scalar[]): number {
@@ -238,7 +239,7 @@ export function arrayEstimate(of: Population, column: Distribution, array: Scala
 }
 
 function sumOver<T>(values: readonly T[], fractionOf: (value: T) => number): number {
-  const step = Math.ceil(values.length / LISTED_MAX);
+  const step = Math.ceil(values.length / LISTED_MAX.value);
   let sum = 0;
   for (let i = 0; i < values.length; i += step) sum += step * fractionOf(values[i] as T);
   return Math.min(1, sum);
@@ -320,7 +321,8 @@ function fractionBeforeBound(
   if (known === null) return isLow ? 1 : 0;
   if (known === undefined) return undefined;
   if (!hasScale(column)) {
-    const isUsable = hasSameDatums(column.type, value.type) && datumBytes(known) <= BOUND_BYTES_MAX;
+    const isUsable =
+      hasSameDatums(column.type, value.type) && datumBytes(known) <= BOUND_BYTES_MAX.value;
     return isUsable ? fractionBelowValue(column, known, isLow !== isInclusive) : undefined;
   }
   const at = positionOf(known, value.type);

@@ -17,9 +17,10 @@ import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import { isRewriteOn } from './rewrites.ts';
 import { isPassedThrough } from './substitution.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** How many levels `constantsWithin` descends. It is called for each join of a chain. */
-const DEPTH_MAX = 16;
+const DEPTH_MAX = threshold('derived-conditions.DEPTH_MAX', 16, 1);
 
 /**
  * Derives conditions without the `others` columns from the ORs among the conjuncts. For example, `(a.x = 1 AND b.y = 2)
@@ -45,7 +46,7 @@ export function oneSidedOrs(
 
 /** Returns the conditions of the form `column = constant` that filters inside a relation enforce on all its rows. */
 export function constantsWithin(rel: Rel, depth = 0): Scalar[] {
-  if (depth === DEPTH_MAX || !isRewriteOn('propagate constants')) return [];
+  if (depth === DEPTH_MAX.value || !isRewriteOn('propagate constants')) return [];
   const below = (input: Rel): Scalar[] => constantsWithin(input, depth + 1);
   switch (rel.kind) {
     case 'filter': {

@@ -24,6 +24,7 @@ import { DEFAULT_DISTINCT, DEFAULT_NULLS, distributionFrom } from './expression-
 import { indexesOnExpression } from './index-terms.ts';
 import { hasQuantiles } from './quantile-selectivity.ts';
 import { searchEstimate } from './search-selectivity.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export { FILTER_FRACTION };
 
@@ -36,7 +37,7 @@ const INDEXED_DISTINCT = 2000;
  * Statistics that report fewer rows are not trusted to rule out an index, because the table may have grown since
  * ANALYZE. An index scan costs little if the table is still small, while a full scan costs a lot if it is not.
  */
-export const FEW_ROWS = 1000;
+export const FEW_ROWS = threshold('estimate.FEW_ROWS', 1000, 1);
 
 export function tableRows({ statistics }: ScanRel): number {
   return statistics?.rows ?? TABLE_ROWS;
@@ -47,7 +48,7 @@ export function tableRows({ statistics }: ScanRel): number {
  * full scan.
  */
 export function isLarge({ statistics }: ScanRel): boolean {
-  return statistics !== undefined && statistics.rows >= FEW_ROWS;
+  return statistics !== undefined && statistics.rows >= FEW_ROWS.value;
 }
 
 export function isAnalyzed({ statistics }: ScanRel): boolean {

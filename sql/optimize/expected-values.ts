@@ -17,6 +17,7 @@ import type { Compiled } from '../compile/frame.ts';
 import { NO_ROW, frameOf } from '../compile/frame.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Returns the value of an expression, or undefined if it is not known before the statement runs. */
 export type ValueOf = (scalar: Scalar) => Datum | undefined;
@@ -41,7 +42,7 @@ export interface ValueSample {
 }
 
 /** Further estimates of a statement are not repeated by its executions. */
-const PROBES_MAX = 64;
+const PROBES_MAX = threshold('expected-values.PROBES_MAX', 64, 1);
 /** Row counts up to this one need the same plan. */
 export const HANDFUL = 8;
 /** Assumed value of an unknown LIMIT. It is about one page of an application's list. */
@@ -86,7 +87,7 @@ export function expected(subject: string, floor: number, estimate: Estimate): nu
   });
   if (asked === '') return usual;
   const probe = { estimate, usual, floor };
-  if (probes.size < PROBES_MAX) probes.set(`${subject} ${usual} ${asked}`, probe);
+  if (probes.size < PROBES_MAX.value) probes.set(`${subject} ${usual} ${asked}`, probe);
   const steps = sample.parameters === undefined ? 0 : classOf(probe, valueOf, sample.classRatio);
   return steps === 0 ? usual : Math.max(usual, floor) * sample.classRatio ** steps;
 }

@@ -10,9 +10,10 @@ import { resolveBinary } from '../functions/operators/operators.ts';
 import { findCast } from '../types/casts/casts.ts';
 import { isIntegerType, withModifier } from '../types/sql-type.ts';
 import { conditionsOf, isEquality } from './conditions.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** How many levels of joins `equalitiesWithin` follows. It is called for each join of a chain. */
-const JOIN_DEPTH_MAX = 12;
+const JOIN_DEPTH_MAX = threshold('implied.JOIN_DEPTH_MAX', 12, 1);
 
 /**
  * Returns the new equalities that the given conditions imply. `own` holds the relation's own columns. Any other column
@@ -53,7 +54,7 @@ export function equalitiesWithin(
   own: ReadonlySet<ColumnId>,
   depth = 0,
 ): Scalar[] {
-  if (rel.kind !== 'join' || depth === JOIN_DEPTH_MAX) return [];
+  if (rel.kind !== 'join' || depth === JOIN_DEPTH_MAX.value) return [];
   if (rel.joinKind === 'right' || rel.joinKind === 'full') return [];
   const below = equalitiesWithin(rel.left, conjuncts, own, depth + 1);
   const on = conditionsOf(rel.condition).filter(isEquality);

@@ -22,8 +22,9 @@ import { rowsOf } from './cardinality.ts';
 import { isEquality } from './conditions.ts';
 import { decorrelate } from './decorrelate.ts';
 import { filtered, pushFilters } from './push-filters.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const MANY_ROWS = 200;
+const MANY_ROWS = threshold('in-to-exists.MANY_ROWS', 200, 1);
 
 export function rewriteInToExists(rel: Rel): Rel {
   return mapScalars(mapInputs(rel, rewriteInToExists), (scalar) =>
@@ -48,7 +49,7 @@ function asExistsTests({ mode, query, comparisons }: SubqueryScalar): Scalar | u
   }
   const pushed = pushFilters(query);
   let made = 0;
-  if (rowsOf(pushed) < MANY_ROWS || decorrelate(pushed, () => --made) !== undefined) {
+  if (rowsOf(pushed) < MANY_ROWS.value || decorrelate(pushed, () => --made) !== undefined) {
     return undefined;
   }
   const has = (...conditions: Scalar[]): Scalar => ({

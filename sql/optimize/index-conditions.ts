@@ -36,6 +36,7 @@ import { isAmbiguous, placerFor } from '../types/casts/key-placement.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { isDeclaredNotNull } from './nullability.ts';
 import { isRewriteOn } from './rewrites.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * The values to look up in one leading index column: one for `=`, several for IN. An undefined value stands for `IS
@@ -54,7 +55,7 @@ export function isSingle({ values, isArray, isMultiple }: KeyPart): boolean {
 }
 
 /** The number of keys that an array of unknown length counts as. A longer constant array is not expanded. */
-export const ARRAY_COMBINATIONS = 1000;
+export const ARRAY_COMBINATIONS = threshold('index-conditions.ARRAY_COMBINATIONS', 1000, 2);
 
 /** An indexable condition, which compares one column with values that do not depend on the scanned row. */
 export interface Condition extends KeyPart {
@@ -298,7 +299,7 @@ function elements(conjunct: QuantifiedScalar, own: ReadonlySet<ColumnId>): Colum
   if (quantifier !== 'any' || operator.symbol !== '=' || column === undefined) return [];
   if (!isIndependentOfRow(right, own) || !fits(column.type, type)) return [];
   const known = right.kind === 'constant' ? (right.value as ArrayValue | null) : null;
-  if (known === null || known.elements.length > ARRAY_COMBINATIONS) {
+  if (known === null || known.elements.length > ARRAY_COMBINATIONS.value) {
     return [equalityOn(column, conjunct, [right], true)];
   }
   const values = known.elements.map((value) => constant(type, value));

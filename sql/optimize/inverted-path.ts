@@ -21,6 +21,7 @@ import { conjunctsOf } from './conditions.ts';
 import { virtualIndexFor } from './index-terms.ts';
 import { fractionOf, hasEstimate, isLarge } from './estimate.ts';
 import { withoutEscapeClause } from './prefix-bounds.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A tree of index searches that yields the candidate rows for some conditions. */
 export type SearchTerm =
@@ -45,7 +46,7 @@ export interface InvertedPath {
   readonly served: readonly Scalar[];
 }
 
-const ALTERNATIVES_MAX = 100;
+const ALTERNATIVES_MAX = threshold('inverted-path.ALTERNATIVES_MAX', 100, 1);
 /** If a condition is known to match more rows, a scan is faster than fetching them. */
 const FRACTION_MAX = 0.3;
 
@@ -97,7 +98,8 @@ function termOf(
     const term = column.termOf([condition]);
     if (term !== undefined) return term;
   }
-  if (condition.kind !== 'or' || condition.operands.length > ALTERNATIVES_MAX) return undefined;
+  if (condition.kind !== 'or' || condition.operands.length > ALTERNATIVES_MAX.value)
+    return undefined;
   const operands: SearchTerm[] = [];
   for (const alternative of condition.operands) {
     const parts = conjunctsOf(alternative);

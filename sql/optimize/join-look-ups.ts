@@ -30,6 +30,7 @@ import { filtered, pushFilters, split } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
 import type { ScanCost } from './scan-cost.ts';
 import { costScan } from './scan-cost.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** What the planning of joins needs from the plan search. */
 export interface JoinContext extends PlanSearch {
@@ -96,9 +97,9 @@ const OPEN_COST = { point: 10, span: 60 };
 /** Without statistics, a key is assumed to have few rows. The adaptive cache limits the harm if it has many. */
 const GUESSED_LOOKUP_COST_MAX = 50;
 /** No cache stops a range from being read again for each left row, so a wider one is looked up only for a few. */
-const MATCHES_MAX = 10_000;
+const MATCHES_MAX = threshold('join-look-ups.MATCHES_MAX', 10_000, 2);
 /** A lookup past guards is a union, which cannot run in batches, so it must be this many times cheaper. */
-const PAST_GUARDS_GAIN_MIN = 4;
+const PAST_GUARDS_GAIN_MIN = threshold('join-look-ups.PAST_GUARDS_GAIN_MIN', 4, 1);
 
 /**
  * Plans the lookup of the rows of `rel` that satisfy the join conditions `ties`. Returns undefined unless an index is
@@ -118,7 +119,7 @@ export function planLookUp(
     // In `s.at BETWEEN a.at AND a.at + $1`, only the lower bound passes a guard, and it alone finds half the table.
     const plain = lookUpInside(search, rel, { ties, outer }, request);
     const past = lookUpPastGuards(search, rel, { ties, outer }, request);
-    return past !== undefined && past.each * PAST_GUARDS_GAIN_MIN < (plain?.each ?? Infinity)
+    return past !== undefined && past.each * PAST_GUARDS_GAIN_MIN.value < (plain?.each ?? Infinity)
       ? past
       : plain;
   }
@@ -131,7 +132,7 @@ export function planLookUp(
   const isByKey = path.equal.some(({ values }) => values.some((v) => v && usesAny(v, outer)));
   const isByInverted = cost.bounds.some((bound) => ties.includes(bound));
   if (!isByKey && isSystemRelation(scan.table)) return undefined;
-  const isWide = !isByKey && !isByInverted && Math.min(rows, request.goal) > MATCHES_MAX;
+  const isWide = !isByKey && !isByInverted && Math.min(rows, request.goal) > MATCHES_MAX.value;
   // Its only rival must be a nested loop, which an underestimate of the left side harms as much.
   if (isWide && (!isAnalyzed(scan) || ties.some((tie) => isEquality(tie) || tie.kind === 'or')))
     return undefined;
@@ -182,7 +183,8 @@ function lookUpInside(
   if (!isIndexed) return undefined;
   const matches = filtered(search.orderJoins(pushed), above);
   const cost = search.best(matches, request);
-  if (!inside.some(isEquality) && Math.min(cost.rows, request.goal) > MATCHES_MAX) return undefined;
+  if (!inside.some(isEquality) && Math.min(cost.rows, request.goal) > MATCHES_MAX.value)
+    return undefined;
   return { rel: matches, each: costUntil(cost, request.goal), once: 0, isIndexed: true };
 }
 

@@ -40,6 +40,7 @@ import { deferSubqueryFilters, subqueryFilterCost } from './semi-joins.ts';
 import type { MergeOrder } from './sorted-inputs.ts';
 import { mergeOrder } from './sorted-inputs.ts';
 import { matchesAtMostOne } from './unique-keys.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 interface Alternative extends Costed {
   /** The join, with its sides in the order of execution. */
@@ -87,13 +88,13 @@ interface Question extends PlanRequest {
 /** Cost of one search in cached rows (build-keyed.ts). */
 export const KEYED_COST = 4;
 /** A cache cannot spill, so it replaces a hash join only up to this many expected rows. */
-const KEYED_ROWS_MAX = 20_000;
+const KEYED_ROWS_MAX = threshold('join-methods.KEYED_ROWS_MAX', 20_000, 2);
 /** Allows for rows without a match that are not spread evenly, so that the first matches come late. */
 const SKEW_FACTOR = 2;
 /** A lookup without a row goal reads at least one batch of this size. */
 const STREAMED_ROWS_MIN = 1000;
 /** A plan below this cost runs in less time than the search for another join order takes. */
-const SEARCH_COST = 1000;
+const SEARCH_COST = threshold('join-methods.SEARCH_COST', 1000, 1);
 
 /** Returns undefined if no alternative gives the order of `keys`. */
 export function chooseJoin(
@@ -112,7 +113,7 @@ export function chooseJoin(
       return chooseMethod(join, { search, keys, columns, goal, rows });
     });
   const given = methodOf(rel);
-  const isCheap = given !== undefined && costUntil(given, goal) < SEARCH_COST;
+  const isCheap = given !== undefined && costUntil(given, goal) < SEARCH_COST.value;
   if (rel.isPart === true || goal >= rows || isCheap) return given;
   const sortedBy = withColumnsOf(
     [],
@@ -290,14 +291,15 @@ function cachedLookUp(
   const { right } = join;
   const { input } = unfiltered(right);
   const rows = rowsOf(input);
-  if (rows > KEYED_ROWS_MAX || freeColumns(right).size > 0 || !canRepeat(right)) return undefined;
+  if (rows > KEYED_ROWS_MAX.value || freeColumns(right).size > 0 || !canRepeat(right))
+    return undefined;
   const { inside } = lookUpConditions(join);
   const rel = withConditions(right, inside);
   const { total } = search.best(input, { columns, goal: Infinity });
   if (canHash(join) && inside.every(comparesAlike))
     return { rel, once: total + rows * BUILD_COST, each: KEYED_COST, isIndexed: false };
   // Without a key, the side may be computed again for each left row.
-  return total < SEARCH_COST
+  return total < SEARCH_COST.value
     ? { rel, once: 0, each: KEYED_COST + total, isIndexed: false }
     : undefined;
 }

@@ -25,6 +25,7 @@ import { lookUpConditions, reversedSemiJoin } from './join-sides.ts';
 import { filtered } from './push-filters.ts';
 import { subqueryFilterCost } from './semi-joins.ts';
 import { matchesAtMostOne } from './unique-keys.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 interface Leaf {
   readonly rel: Rel;
@@ -45,10 +46,10 @@ interface FlattenedJoins {
 /** The number of pairs that the join search costs in the time of one step of the plan search. */
 const PAIRS_PER_STEP = 50;
 /** The size of the exhaustive search once the plan search has used up its budget. */
-const CHEAP_PARTS_MAX = 4;
+const CHEAP_PARTS_MAX = threshold('join-order.CHEAP_PARTS_MAX', 4, 2);
 /** Limits on the search for the first rows: the size of the join, and the number of first relations to try. */
-const PIPELINE_LEAVES_MAX = 32;
-const PIPELINES_MAX = 4;
+const PIPELINE_LEAVES_MAX = threshold('join-order.PIPELINE_LEAVES_MAX', 32, 3);
+const PIPELINES_MAX = threshold('join-order.PIPELINES_MAX', 4, 1);
 
 /** Orders all joins in `rel` for the lowest total cost. */
 export function withJoinsOrdered(search: JoinContext, rel: Rel): Rel {
@@ -79,7 +80,7 @@ export function pipelinesOf(
   sortedBy: ReadonlySet<ColumnId>,
 ): JoinRel[] {
   const { leaves, conditions, late } = flattened(rel);
-  if (late.length > 0 || leaves.length <= 2 || leaves.length > PIPELINE_LEAVES_MAX) return [];
+  if (late.length > 0 || leaves.length <= 2 || leaves.length > PIPELINE_LEAVES_MAX.value) return [];
   const ties = classifyConditions(leaves, conditions);
   const owners = [...sortedBy].map((id) => {
     const equal = ties.equal.find(({ members }) => members.some((member) => member.id === id));
@@ -89,7 +90,7 @@ export function pipelinesOf(
     .filter((at) => owners.every((some) => some.size === 0 || some.has(at)))
     .filter((at) => must(leaves[at]).join === undefined)
     .sort((a, b) => rowsOf(must(leaves[a]).rel) - rowsOf(must(leaves[b]).rel))
-    .slice(0, PIPELINES_MAX);
+    .slice(0, PIPELINES_MAX.value);
   if (firsts.length === 0) return [];
   const graph = graphOf(search, leaves, ties);
   return firsts.flatMap((first) => {
@@ -361,7 +362,7 @@ function allOf(rel: Rel): PlanRequest {
 }
 
 /** Maximum number of conditions for which every subset is tried as a lookup key. */
-const KEYS_MAX = 3;
+const KEYS_MAX = threshold('join-order.KEYS_MAX', 3, 1);
 
 /** Returns the lookups that can find this leaf's rows from its join conditions, used singly or in combination. */
 function lookUpsOf(
@@ -403,7 +404,7 @@ function lookUpsOf(
  * such as the bounds of a range, and the full set.
  */
 function candidateSubsets<T>(items: readonly T[]): readonly (readonly T[])[] {
-  if (items.length > KEYS_MAX) {
+  if (items.length > KEYS_MAX.value) {
     const pairs = items.slice(1).map((_, i) => items.slice(i, i + 2));
     return [...items.map((item) => [item]), ...pairs, items];
   }
@@ -461,7 +462,7 @@ function joinInBestOrder(
   conditions: readonly Scalar[],
 ): Rel {
   const ties = classifyConditions(leaves, conditions);
-  const partsMax = search.isExhausted ? CHEAP_PARTS_MAX : undefined;
+  const partsMax = search.isExhausted ? CHEAP_PARTS_MAX.value : undefined;
   const { tree, steps } = searchOrder(graphOf(search, leaves, ties), partsMax);
   search.spend(steps / PAIRS_PER_STEP);
   return buildJoins(tree, leaves, ties);

@@ -11,6 +11,7 @@
  */
 import { must } from '../../base/assert.ts';
 import { OUTPUT_COST, matchingCost } from './cost.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface JoinGraph {
   readonly nodes: readonly JoinNode[];
@@ -70,12 +71,12 @@ export interface JoinedTrees {
 /**
  * Maximum number of join inputs for the exhaustive search. Each additional input triples the number of subset pairs.
  */
-export const EXHAUSTIVE_PARTS_MAX = 9;
+export const EXHAUSTIVE_PARTS_MAX = threshold('join-search.EXHAUSTIVE_PARTS_MAX', 9, 2);
 
 /** `partsMax` is the number of parts at which the greedy phase ends. */
 export function searchOrder(
   graph: JoinGraph,
-  partsMax = EXHAUSTIVE_PARTS_MAX,
+  partsMax = EXHAUSTIVE_PARTS_MAX.value,
 ): {
   readonly tree: JoinTree;
   readonly steps: number;

@@ -24,6 +24,7 @@ import { ARRAY_COMBINATIONS, fitsOrder, isSingle } from './index-conditions.ts';
 import { isRewriteOn } from './rewrites.ts';
 import type { IntervalSection } from '../catalog/tables/interval-sections.ts';
 import type { RangeOperator } from '../types/ranges/extents.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface Bound {
   readonly expr: Scalar;
@@ -101,14 +102,14 @@ const OPEN_RANGE_FRACTION = 0.3;
  * Limit on the key combinations of one search. It exceeds the maximum number of statement parameters, so any IN list of
  * parameters fits.
  */
-const COMBINATIONS_MAX = 65_536;
+const COMBINATIONS_MAX = threshold('key-search.COMBINATIONS_MAX', 65_536, 2);
 /** Limit on the bounds on one side of a range. Further ones remain filters. */
-const BOUNDS_MAX = 4;
-const BRANCHES_MAX = 10_000;
+const BOUNDS_MAX = threshold('key-search.BOUNDS_MAX', 4, 1);
+const BRANCHES_MAX = threshold('key-search.BRANCHES_MAX', 10_000, 2);
 /** The estimate of a longer OR is extrapolated from this many branches. */
-const ESTIMATED_BRANCHES_MAX = 16;
+const ESTIMATED_BRANCHES_MAX = threshold('key-search.ESTIMATED_BRANCHES_MAX', 16, 1);
 /** Limit on the expected groups of a skip scan. Finding each takes one request. */
-export const SKIP_GROUPS_MAX = 200;
+export const SKIP_GROUPS_MAX = threshold('key-search.SKIP_GROUPS_MAX', 200, 2);
 
 /** A key range with the conditions that define it. */
 interface Match extends KeyRange {
@@ -157,7 +158,7 @@ export function branchSearch(
   const isOneRange =
     plain.served.has(conjunct) && (plain.low?.within ?? plain.high?.within) !== undefined;
   const alternatives = alternativesOf(conjunct);
-  if (isOneRange || alternatives.length > BRANCHES_MAX) return undefined;
+  if (isOneRange || alternatives.length > BRANCHES_MAX.value) return undefined;
   const matches: Match[] = [];
   let common: Condition[] | undefined;
   let isExact = true;
@@ -167,7 +168,10 @@ export function branchSearch(
     const match = matchOf(searched, 0, { conditions: searched.conditionsOf(parts), of: conjunct });
     const used = usedBy(match);
     combinations += match.combinations;
-    if (combinations > COMBINATIONS_MAX || !used.some((each) => parts.includes(each.conjunct)))
+    if (
+      combinations > COMBINATIONS_MAX.value ||
+      !used.some((each) => parts.includes(each.conjunct))
+    )
       return undefined;
     const isEnforced = parts.every((part) =>
       used.some((each) => each.isExact && each.conjunct === part),
@@ -206,7 +210,8 @@ export function skipSearch(searched: SearchedIndex, plain: KeySearch): KeySearch
   if (depth < 0 || !isLarge(scan) || !isRewriteOn('skip scan')) return undefined;
   const groups = (distinctIn(scan, ids.slice(fixed, depth)) ?? Infinity) * keysIn(plain);
   const inner = matchOf(searched, depth);
-  if (groups > SKIP_GROUPS_MAX || groups * keysIn(inner) > COMBINATIONS_MAX) return undefined;
+  if (groups > SKIP_GROUPS_MAX.value || groups * keysIn(inner) > COMBINATIONS_MAX.value)
+    return undefined;
   return {
     ...summaryOf(plain, [plain, inner]),
     branches: undefined,
@@ -267,7 +272,8 @@ function matchOf(searched: SearchedIndex, from: number, branch?: Branch): Match 
     // Use the equality with the fewest values. Other conditions on the column remain as filters.
     let chosen: Condition | undefined;
     for (const each of usable) {
-      if (each.kind !== 'equal' || combinationsOf(each) * combinations > COMBINATIONS_MAX) continue;
+      if (each.kind !== 'equal' || combinationsOf(each) * combinations > COMBINATIONS_MAX.value)
+        continue;
       if (chosen === undefined || countOf(each) < countOf(chosen)) chosen = each;
     }
     if (chosen === undefined) break;
@@ -276,7 +282,7 @@ function matchOf(searched: SearchedIndex, from: number, branch?: Branch): Match 
     usable = usableAt(searched, from + equal.length, branch);
   }
   const ofKind = (wanted: Condition['kind']): Condition[] =>
-    usable.filter(({ kind }) => kind === wanted).slice(0, BOUNDS_MAX);
+    usable.filter(({ kind }) => kind === wanted).slice(0, BOUNDS_MAX.value);
   const [lows, highs, present] = [ofKind('low'), ofKind('high'), ofKind('present')];
   const following = from + equal.length + 1;
   return {
@@ -311,7 +317,7 @@ function usedBy({ equal, bounds }: Match): Condition[] {
 }
 
 export function combinationsOf({ values, isArray }: KeyPart): number {
-  return isArray ? ARRAY_COMBINATIONS : values.length;
+  return isArray ? ARRAY_COMBINATIONS.value : values.length;
 }
 
 /** `position` is that of the index column after the bounded one. */
@@ -382,7 +388,7 @@ function fractionOfKey(scan: ScanRel, id: ColumnId, part: KeyPart): number {
 }
 
 function rowsOfUnion(searched: SearchedIndex, matches: readonly Match[]): number {
-  const sample = matches.slice(0, ESTIMATED_BRANCHES_MAX);
+  const sample = matches.slice(0, ESTIMATED_BRANCHES_MAX.value);
   const sum = sample.reduce((rows, match) => rows + rowsOfMatch(searched, match), 0);
   const rows = (sum * matches.length) / sample.length;
   // Without statistics, a sum of many guesses must not rule out the index.

@@ -51,11 +51,12 @@ import {
   substitution,
 } from './substitution.ts';
 import { mayFailOnRows } from '../algebra/partial-operations.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Maximum size, in terms, of an expression that becomes part of another. It also bounds the depth of the result. */
-const NESTED_TERMS_MAX = 100;
+const NESTED_TERMS_MAX = threshold('merge-subqueries.NESTED_TERMS_MAX', 100, 1);
 /** Maximum number of stacked projections that move above an operator. Each one is copied at every join that it passes. */
-const STACKED_MAX = 8;
+const STACKED_MAX = threshold('merge-subqueries.STACKED_MAX', 8, 1);
 
 interface Merging {
   /** The columns that the join conditions at or above a relation read. */
@@ -107,7 +108,7 @@ function isPure(rel: ProjectRel): boolean {
 
 /** Returns the relation if it is a projection that hides tables, constants or a lateral condition, and may move. */
 function movable(rel: Rel, depth = 1): ProjectRel | undefined {
-  if (rel.kind !== 'project' || depth > STACKED_MAX || !isPure(rel)) return undefined;
+  if (rel.kind !== 'project' || depth > STACKED_MAX.value || !isPure(rel)) return undefined;
   if (isEmptyRow(rel.input)) return scalarsOf(rel).some(mayWait) ? undefined : rel;
   let source = rel.input;
   while (source.kind === 'filter') source = source.input;
@@ -126,7 +127,7 @@ function isTrivial(expr: Scalar): boolean {
 }
 
 function isSmall(expr: Scalar): boolean {
-  return termCount(expr, NESTED_TERMS_MAX) <= NESTED_TERMS_MAX;
+  return termCount(expr, NESTED_TERMS_MAX.value) <= NESTED_TERMS_MAX.value;
 }
 
 /** Counts how often each column is read. A subquery may read an outer column any number of times. */

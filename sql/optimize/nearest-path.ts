@@ -12,9 +12,10 @@ import { type AccessPath, idOf, isBounded, pathByIndex } from './access-path.ts'
 import { conjunctsOf } from './conditions.ts';
 import { isAnalyzed } from './estimate.ts';
 import { virtualIndexFor } from './index-terms.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Reading keys from the primary index reads whole rows, so a range that is known to be longer is not tried. */
-const PRIMARY_ROWS_MAX = 2000;
+const PRIMARY_ROWS_MAX = threshold('nearest-path.PRIMARY_ROWS_MAX', 2000, 2);
 
 export interface NearestPath {
   readonly index: IndexDescriptor;
@@ -74,7 +75,9 @@ export function narrowestPath(
     .filter((index) => !index.isBuilding && !index.isInverted)
     .flatMap((index) => pathByIndex(scan, index, conditions) ?? [])
     .filter((path) => isBounded(path) || path.isPresent || path.index.where !== undefined)
-    .filter(({ isPrimary, rows }) => !isPrimary || !isAnalyzed(scan) || rows <= PRIMARY_ROWS_MAX)
+    .filter(
+      ({ isPrimary, rows }) => !isPrimary || !isAnalyzed(scan) || rows <= PRIMARY_ROWS_MAX.value,
+    )
     .sort((a, b) => a.rows - b.rows)[0];
 }
 

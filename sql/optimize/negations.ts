@@ -10,9 +10,10 @@ import { negatorOf, resolveBinary } from '../functions/operators/operators.ts';
 import { isComparable } from '../types/compare.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import { BOOL, isScalarType } from '../types/sql-type.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A larger condition, such as a long NOT IN list of rows, would become too many conjuncts to plan. */
-const PARTS_MAX = 64;
+const PARTS_MAX = threshold('negations.PARTS_MAX', 64, 2);
 
 /** Returns the same object if nothing changes. */
 export function withoutNegations(condition: Scalar): Scalar {
@@ -46,7 +47,7 @@ export function withoutNegations(condition: Scalar): Scalar {
 /** The new parts may move apart or become join keys. None may fail for a row that another would have rejected. */
 function canRestate(condition: Scalar): boolean {
   let parts = 0;
-  if (someScalar(condition, () => ++parts > PARTS_MAX)) return false;
+  if (someScalar(condition, () => ++parts > PARTS_MAX.value)) return false;
   if (isLeakproof(condition)) return true;
   if (isVolatile(condition) || mayWait(condition) || fallibleColumns(condition).size > 0)
     return false;

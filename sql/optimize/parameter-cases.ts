@@ -26,6 +26,7 @@ import { activeCollation } from '../types/text/collation.ts';
 import type { ValueOf } from './expected-values.ts';
 import { hasParameter, isKnownAhead } from './expected-values.ts';
 import { predicateOf } from './index-terms.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Maps a value that is not NULL to its outcome. Any outcome but `ANY_VALUE` must identify the value. */
 type OutcomeOf = (value: Datum) => string;
@@ -34,9 +35,9 @@ export type ParameterCases = ReadonlyMap<Scalar, OutcomeOf>;
 
 const ANY_VALUE = '*';
 /** Further expressions of a statement stay as they are. */
-const CASES_MAX = 32;
+const CASES_MAX = threshold('parameter-cases.CASES_MAX', 32, 1);
 /** The combinations of a longer list's values would need too many variants. */
-const LISTED_MAX = 4;
+const LISTED_MAX = threshold('parameter-cases.LISTED_MAX', 4, 1);
 
 const truthOf: OutcomeOf = (value) => (value === true ? 't' : 'f');
 const anyValue: OutcomeOf = () => ANY_VALUE;
@@ -51,7 +52,7 @@ export function parameterCasesOf(rel: Rel): ParameterCases {
   const inPredicates = predicateValues(rels);
   const cases = new Map<Scalar, OutcomeOf>();
   const add = (part: Scalar | undefined, outcomeOf: OutcomeOf): void => {
-    if (part && cases.size < CASES_MAX && isFixed(part)) cases.set(part, outcomeOf);
+    if (part && cases.size < CASES_MAX.value && isFixed(part)) cases.set(part, outcomeOf);
   };
   const visit = (part: Scalar, isInOr: boolean): void => {
     if (cases.has(part)) return;
@@ -87,7 +88,7 @@ export function comparedParameters(rel: Rel): Scalar[] {
     .filter(isSearching)
     .flatMap(scalarsOf)
     .flatMap(inCondition)
-    .slice(0, CASES_MAX);
+    .slice(0, CASES_MAX.value);
 }
 
 /** Returns the cases of the compared parameters that are NULL. Other values need no variant. */
@@ -131,7 +132,7 @@ function equalitiesIn(part: Scalar): [string, Scalar][] {
     return name === undefined ? [] : values.map((value) => [name, value]);
   };
   if (part.kind === 'in')
-    return part.items.length > LISTED_MAX ? [] : pairs(part.operand, part.items);
+    return part.items.length > LISTED_MAX.value ? [] : pairs(part.operand, part.items);
   if (part.kind !== 'binary' || !['=', '<>'].includes(part.operator.symbol)) return [];
   return [...pairs(part.left, [part.right]), ...pairs(part.right, [part.left])];
 }
@@ -144,7 +145,8 @@ function predicateValues(rels: readonly Rel[]): Map<string, Datum[]> {
   const found = new Map<string, Datum[]>();
   const note = (name: string, value: Datum): void => {
     const values = found.get(name) ?? [];
-    if (values.length < CASES_MAX && !values.includes(value)) found.set(name, [...values, value]);
+    if (values.length < CASES_MAX.value && !values.includes(value))
+      found.set(name, [...values, value]);
   };
   const visit = (part: Scalar): void => {
     if (part.kind === 'column' && part.type.name === 'bool')

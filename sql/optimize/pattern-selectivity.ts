@@ -8,14 +8,15 @@ import { averageFraction, fractionEqualTo } from './column-selectivity.ts';
 import { expected } from './expected-values.ts';
 import { fractionBelowValue, hasQuantiles } from './quantile-selectivity.ts';
 import { QUANTILE_CHARS_MAX } from '../catalog/tables/statistics.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 const PATTERN_FRACTION = 0.05;
 /** Each literal character keeps this fraction of the rows, down to a minimum, because texts are far from random. */
 const PREFIX = { perCharacter: 0.3, min: 0.001 };
 const SUBSTRING = { perCharacter: 0.35, min: PATTERN_FRACTION };
-const PATTERN_LENGTH_MAX = 256;
+const PATTERN_LENGTH_MAX = threshold('pattern-selectivity.PATTERN_LENGTH_MAX', 256, 2);
 /** Without quantiles, this many common values count as a sample of the other values. */
-const SAMPLE_MIN = 50;
+const SAMPLE_MIN = threshold('pattern-selectivity.SAMPLE_MIN', 50, 1);
 /** An estimate that is in another class than 1, whatever the ratio between classes. */
 const YES = 1e9;
 
@@ -26,7 +27,8 @@ export function fractionMatching(
   pattern: Datum | undefined,
 ): number {
   if (pattern === null) return 0;
-  if (typeof pattern !== 'string' || pattern.length > PATTERN_LENGTH_MAX) return PATTERN_FRACTION;
+  if (typeof pattern !== 'string' || pattern.length > PATTERN_LENGTH_MAX.value)
+    return PATTERN_FRACTION;
   const prefix = prefixOf(symbol, pattern);
   const isLike = symbol.startsWith('~~') && !pattern.endsWith('\\');
   const isFolded = symbol.endsWith('*') || column.type.name === 'citext';
@@ -67,7 +69,9 @@ function fractionInSample(
     if (matches(text)) matching += fraction;
   }
   const sample =
-    quantiles.length > 0 || common.length < SAMPLE_MIN ? quantiles : common.map(({ text }) => text);
+    quantiles.length > 0 || common.length < SAMPLE_MIN.value
+      ? quantiles
+      : common.map(({ text }) => text);
   const count = sample.filter(matches).length;
   // Truncated values hide matches, so only whole ones show that a pattern is rare.
   const whole = quantiles.filter(({ length }) => length < QUANTILE_CHARS_MAX).length;

@@ -38,12 +38,13 @@ import { chooseWindow } from './order/choose-window.ts';
 import { areColumnsOf, hasOwnOrder, hasSharedOrder } from './order/sort-orders.ts';
 import { skippedRows } from './order/place-limits.ts';
 import { projectsSideEffects } from './order/side-effects.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * The budget of one search. Beyond it, joins are ordered greedily, ignore row goals and orders, and look up only
  * tables.
  */
-const STEPS_MAX = 4000;
+const STEPS_MAX = threshold('plan-search.STEPS_MAX', 4000, 2);
 
 type Keys = readonly SortKeyRel[];
 
@@ -62,7 +63,7 @@ export class Search implements JoinContext {
   #steps = 0;
 
   get isExhausted(): boolean {
-    return this.#steps > STEPS_MAX;
+    return this.#steps > STEPS_MAX.value;
   }
 
   spend(steps: number): void {

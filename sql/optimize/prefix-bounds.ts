@@ -12,6 +12,7 @@ import type { SqlType } from '../types/sql-type.ts';
 import { TEXT } from '../types/sql-type.ts';
 import { expectsPrefix } from './pattern-selectivity.ts';
 import { resolveBinary } from '../functions/operators/operators.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface PatternMatch {
   readonly symbol: '~~' | '~' | '^@';
@@ -60,11 +61,11 @@ export function withoutEscapeClause(condition: Scalar): Scalar {
 }
 
 /** A longer pattern is treated as if it could match anything. */
-const ESCAPED_LENGTH_MAX = 4096;
+const ESCAPED_LENGTH_MAX = threshold('prefix-bounds.ESCAPED_LENGTH_MAX', 4096, 2);
 
 function withBackslashes(pattern: string, escape: string): string {
   // ILIKE also folds the case of the escape character.
-  if (pattern.length > ESCAPED_LENGTH_MAX || !/^\P{Cased}?$/u.test(escape)) return '%';
+  if (pattern.length > ESCAPED_LENGTH_MAX.value || !/^\P{Cased}?$/u.test(escape)) return '%';
   let result = '';
   let isEscaped = false;
   for (const char of pattern) {

@@ -9,6 +9,7 @@ import type { Datum } from '../types/datum.ts';
 import { activeCollation, orderName } from '../types/text/collation.ts';
 import type { Distribution } from './column-selectivity.ts';
 import { sampledValue } from './column-selectivity.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 interface Scale {
   readonly encode: (value: Datum) => string;
@@ -22,7 +23,7 @@ interface Scale {
 
 const DIGITS_MAX = 8;
 /** A column needs its own order, and that of code points for prefixes. */
-const ORDERS_MAX = 2;
+const ORDERS_MAX = threshold('quantile-selectivity.ORDERS_MAX', 2, 1);
 const scales = new WeakMap<ColumnStatistics, Map<string, Scale>>();
 
 /** By bisection, the estimates in EXPLAIN could spell out the quantiles of hidden rows. */
@@ -74,7 +75,7 @@ function scaleOf({ statistics, type }: Distribution): Scale {
     others: Math.max(0, others),
     digits: [...new Set(digits)].sort(),
   };
-  if (known.size === ORDERS_MAX) known.clear();
+  if (known.size >= ORDERS_MAX.value) known.clear();
   scales.set(statistics, known.set(order, scale));
   return scale;
 }

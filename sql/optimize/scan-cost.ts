@@ -83,7 +83,7 @@ function oneIndex(scan: ScanRel, path: AccessPath): Method {
     Math.max(0, (path.isPoint ? path.rows : keysIn(path)) - 1) * SEEK_COST + probeCost(path);
   const isWhole = !isBounded(path) && path.index.where === undefined;
   // A table that was small when it was analyzed may have grown since.
-  const least = scan.isOfChange === true ? CONFLICT_COST : FEW_ROWS;
+  const least = scan.isOfChange === true ? CONFLICT_COST : FEW_ROWS.value;
   const most = path.isTentative && isLarge(scan) ? tableRows(scan) : Infinity;
   return {
     startup: 0,

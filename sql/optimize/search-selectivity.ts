@@ -12,11 +12,12 @@ import { extentOf, hasExtents, limitsOf, rangeOperatorOf } from '../types/ranges
 import type { Distribution } from './column-selectivity.ts';
 import { partBelow } from './column-selectivity.ts';
 import type { Estimate } from './expected-values.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Default selectivity of containment, overlap, similarity and text search. */
 export const SEARCH_FRACTION = 0.01;
 /** Each execution repeats the estimate, so a larger value gets the default. */
-const VALUE_BYTES_MAX = 4096;
+const VALUE_BYTES_MAX = threshold('search-selectivity.VALUE_BYTES_MAX', 4096, 8);
 
 /** `column` describes the left or the right operand. Returns undefined if its statistics do not cover the operator. */
 export function searchEstimate(
@@ -49,7 +50,7 @@ export function searchEstimate(
   return (valueOf) => {
     const value = valueOf(other);
     if (value === null) return 0;
-    if (value === undefined || datumBytes(value) > VALUE_BYTES_MAX) return SEARCH_FRACTION;
+    if (value === undefined || datumBytes(value) > VALUE_BYTES_MAX.value) return SEARCH_FRACTION;
     const query = attempt(() => queryOf(value, FOLD_CONTEXT));
     return query === undefined ? SEARCH_FRACTION : fractionWithKeys(elements, query);
   };

@@ -19,13 +19,14 @@ import type { ScanFound } from './join-look-ups.ts';
 import { scanOf } from './join-look-ups.ts';
 import { equalityName, ownCollation } from '../types/text/collation.ts';
 import { uncollated, withCollation, withCollationAs } from '../algebra/collated.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * Minimum number of groups for a streaming aggregation, and of rows for a merge join. For less, hashing is just as
  * cheap.
  */
-const GROUPS_MIN = 1000;
-const MERGED_ROWS_MIN = 5000;
+const GROUPS_MIN = threshold('sorted-inputs.GROUPS_MIN', 1000, 1);
+const MERGED_ROWS_MIN = threshold('sorted-inputs.MERGED_ROWS_MIN', 5000, 1);
 /**
  * A join side below both limits is selective enough to prefer a hash join. Its hash table lets the scan of the other
  * side skip most rows before they are materialized.
@@ -45,7 +46,7 @@ export function groupOrder(
   const columns = rel.groupBy.map(({ expr }) => expr).filter((expr) => expr.kind === 'column');
   if (found === undefined || columns.length < rel.groupBy.length) return undefined;
   const { scan } = found;
-  if (!isLarge(scan) || rowsOf(rel) < GROUPS_MIN) return undefined;
+  if (!isLarge(scan) || rowsOf(rel) < GROUPS_MIN.value) return undefined;
   const starts =
     requested.length > 0
       ? [requested]
@@ -76,7 +77,8 @@ export function mergeOrder(join: JoinRel, wanted: ReadonlySet<ColumnId>): MergeO
   if (left === undefined || right === undefined) return undefined;
   if (join.joinKind === 'full' || join.joinKind === 'right') return undefined;
   const fewest = Math.min(rowsOf(join.left), rowsOf(join.right));
-  if (!isLarge(left.scan) || !isLarge(right.scan) || fewest < MERGED_ROWS_MIN) return undefined;
+  if (!isLarge(left.scan) || !isLarge(right.scan) || fewest < MERGED_ROWS_MIN.value)
+    return undefined;
   if (isSelectiveSide(join.left, left.scan) || isSelectiveSide(join.right, right.scan))
     return undefined;
   const pairs = pairsOf(join);

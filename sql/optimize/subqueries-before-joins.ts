@@ -25,9 +25,10 @@ import { withConditions } from './join-look-ups.ts';
 import { filtered, hasCorrelatedSubquery } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
 import { matchesAtMostOne } from './unique-keys.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The joins must be expected to return this many rows for each row of the table, because estimates are rough. */
-const FAN_OUT_MIN = 4;
+const FAN_OUT_MIN = threshold('subqueries-before-joins.FAN_OUT_MIN', 4, 1);
 
 export function subqueriesBeforeJoins(given: Rel): Rel {
   // Under a limit, the joins may stop long before they have seen all rows of the table.
@@ -37,7 +38,7 @@ export function subqueriesBeforeJoins(given: Rel): Rel {
   if (!hasCorrelatedSubquery(rel.condition) || !isRewriteOn('subqueries before joins')) return rel;
   const isEstimated = relsIn(rel.input).every((part) => part.kind !== 'scan' || isAnalyzed(part));
   if (!isEstimated || !canRepeat(rel) || mayBeObservedRel(rel)) return rel;
-  const rowsMax = rowsOf(rel.input) / FAN_OUT_MIN;
+  const rowsMax = rowsOf(rel.input) / FAN_OUT_MIN.value;
   let input: Rel = rel.input;
   const above: Scalar[] = [];
   for (const condition of conjunctsOf(rel.condition)) {

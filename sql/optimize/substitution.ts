@@ -5,12 +5,13 @@ import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { freeColumns, mapInputs, mapScalars, rewriteScalar, termCount } from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { ownCollation } from '../types/text/collation.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * Maximum size, in terms, to which substitution may grow an expression. Nested subqueries that each select `a + a`
  * would double the size at every level.
  */
-const GROWN_TERMS_MAX = 10_000;
+const GROWN_TERMS_MAX = threshold('substitution.GROWN_TERMS_MAX', 10_000, 2);
 
 type Values = ReadonlyMap<ColumnId, Scalar>;
 
@@ -68,7 +69,7 @@ function inRel(rel: Rel, values: Values): Rel {
  * item once, because that growth is linear in the size of the statement.
  */
 export function staysSmall(before: Scalar, after: Scalar, items: readonly ProjectItem[]): boolean {
-  if (termCount(after, GROWN_TERMS_MAX) <= GROWN_TERMS_MAX) return true;
+  if (termCount(after, GROWN_TERMS_MAX.value) <= GROWN_TERMS_MAX.value) return true;
   const limit = items.reduce((sum, { expr }) => sum + termCount(expr), termCount(before));
   return termCount(after, limit) <= limit;
 }

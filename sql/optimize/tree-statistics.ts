@@ -7,10 +7,11 @@ import type {
 } from '../catalog/tables/statistics.ts';
 import { NEARLY_EMPTY } from '../catalog/tables/statistics.ts';
 import { partBelow } from './column-selectivity.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The columns of a larger tree are described from a sample of its tables. */
-const TABLES_MAX = 32;
-const COMMON_MAX = 100;
+const TABLES_MAX = threshold('tree-statistics.TABLES_MAX', 32, 1);
+const COMMON_MAX = threshold('tree-statistics.COMMON_MAX', 100, 1);
 const BUCKETS = 32;
 /** A column with this many distinct values per row is assumed to repeat no value in another table. */
 const UNIQUE_FRACTION = 0.9;
@@ -36,7 +37,7 @@ export function treeStatistics(
   });
   if (analyzed.length === 0) return undefined;
   const rows = sum(analyzed, ({ statistics }) => statistics.rows);
-  const step = Math.ceil(analyzed.length / TABLES_MAX);
+  const step = Math.ceil(analyzed.length / TABLES_MAX.value);
   const sample = analyzed.filter((_, i) => (analyzed.length - 1 - i) % step === 0);
   const columns = {};
   for (const column of root.columns) {
@@ -76,7 +77,7 @@ function merged(parts: readonly Part[], allRows: number): ColumnStatistics | und
     distinct: isDisjoint
       ? (apart * allRows) / rows
       : Math.max(common.length, ...parts.map(({ distinct }) => distinct)),
-    common: common.length === 0 ? undefined : common.slice(0, COMMON_MAX),
+    common: common.length === 0 ? undefined : common.slice(0, COMMON_MAX.value),
     bounds: mergedBounds(parts),
     quantiles: mergedQuantiles(parts, rows),
     elements: parts.reduce((largest, part) => (part.rows > largest.rows ? part : largest)).elements,

@@ -16,12 +16,13 @@ import { isIntegerType } from '../types/sql-type.ts';
 import { isNondeterministic } from '../types/text/collation.ts';
 import { conjunctsOf, isEquality } from './conditions.ts';
 import { isDeclaredNotNull } from './nullability.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The columns in which the two rows agree. */
 type Agreed = ReadonlyMap<ColumnId, 'equal' | 'equal or null'>;
 
 /** The most relations that one proof visits. An inner join is tried from both sides, which could take exponential time. */
-const STEPS_MAX = 200;
+const STEPS_MAX = threshold('unique-keys.STEPS_MAX', 200, 1);
 
 /**
  * Returns true if no two rows are equal in all the columns. With `withNulls`, NULL counts as equal to NULL, as it does
@@ -46,7 +47,7 @@ class Proof {
   #steps = 0;
 
   isSameRow(rel: Rel, agreed: Agreed): boolean {
-    if (++this.#steps > STEPS_MAX) return false;
+    if (++this.#steps > STEPS_MAX.value) return false;
     const isAgreed = (column: { readonly id: ColumnId } | undefined): boolean =>
       column !== undefined && agreed.has(column.id);
     switch (rel.kind) {

@@ -27,6 +27,7 @@
  * brackets and multiple statements.
  */
 import { endOfDigits, endOfPrefixed, prefixedValue } from './lexer/number-syntax.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /**
  * A lifted literal: a number for int4, a bigint for int8, and a string for the text of a numeric or the content of a
@@ -42,8 +43,8 @@ export interface LiftedStatement {
 }
 
 /** Longer statements are usually bulk operations that do not repeat, so they are not lifted. */
-const TEXT_LENGTH_MAX = 8192;
-const VALUES_MAX = 64;
+const TEXT_LENGTH_MAX = threshold('literals.TEXT_LENGTH_MAX', 8192, 32);
+const VALUES_MAX = threshold('literals.VALUES_MAX', 64, 1);
 /** The argument of this call is lifted, because only a lifted statement can take a single-row route. */
 const COUNTER_CALL = 'coord.next(';
 
@@ -138,7 +139,7 @@ const MINUS = 45;
  * nothing to lift.
  */
 export function liftLiterals(text: string): LiftedStatement | undefined {
-  if (text.length > TEXT_LENGTH_MAX) return undefined;
+  if (text.length > TEXT_LENGTH_MAX.value) return undefined;
   const lifter = new Lifter(text);
   return lifter.run();
 }
@@ -372,7 +373,7 @@ class Lifter {
   }
 
   #lift(start: number, end: number, kind: string, value: LiftedValue): boolean {
-    if (this.#values.length === VALUES_MAX) return false;
+    if (this.#values.length === VALUES_MAX.value) return false;
     this.#values.push(value);
     this.#kinds += kind;
     this.#out += `${this.#text.slice(this.#copied, start)}$${this.#values.length}`;

@@ -48,11 +48,11 @@ function* parseText(text: string): Work<ParsedStatement[]> {
   const tokens = yield* scanInParts(text, (name, left) => {
     cutNames.push(`identifier "${name}" will be truncated to "${left}"`);
   });
-  const lists = tokens.length > STEP_TOKENS ? yield* parseLongLists(text, tokens) : undefined;
+  const lists = tokens.length > STEP_TOKENS.value ? yield* parseLongLists(text, tokens) : undefined;
   const input = { text, tokens, lists };
   const statements: ParsedStatement[] = [];
   for (let start = 0; start < tokens.length;) {
-    if (start > 0) yield STEP_TOKENS;
+    if (start > 0) yield STEP_TOKENS.value;
     start = guarded(() => grammar().parseSomeStatements(input, start, statements));
   }
   const [first] = statements;
@@ -64,7 +64,7 @@ function* parseLongLists(text: string, tokens: SqlToken[]): Work<ParserInput['li
   const lists = new Map<number, LongList>();
   const input = { text, tokens, lists };
   for (const list of yield* findLongLists(tokens)) {
-    do yield STEP_TOKENS;
+    do yield STEP_TOKENS.value;
     while (guarded(() => grammar().parseSomeItems(input, list)));
     lists.set(list.start, list);
   }

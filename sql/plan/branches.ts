@@ -39,7 +39,7 @@ export function openBranches(
   const rows = goal?.at(frame) ?? Infinity;
   const runahead = runaheadIn(
     frame,
-    (branch: Branch, copy) => skipRows(branch.open(copy), Math.min(rows, BATCH_ROWS)),
+    (branch: Branch, copy) => skipRows(branch.open(copy), Math.min(rows, BATCH_ROWS.value)),
     isMerged === true ? Infinity : rows,
   );
   const yielder = new Yielder(execution);

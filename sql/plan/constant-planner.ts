@@ -72,6 +72,7 @@ import { resolveBody } from './standard-body.ts';
 import { storedRowFilter } from './publication-filter.ts';
 import type { Collation } from '../types/text/collation.ts';
 import { columnType } from '../binder/expressions/collations.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 interface BoundExpression {
   readonly ctx: BindContext;
@@ -123,7 +124,7 @@ export class ConstantPlanner {
     let known = this.#defaults.get(key);
     if (known === undefined) {
       known = this.constant(parseExpression(sql), type, sql);
-      if (this.#defaults.size >= DEFAULTS_MAX) this.#defaults.clear();
+      if (this.#defaults.size >= DEFAULTS_MAX.value) this.#defaults.clear();
       this.#defaults.set(key, known);
     }
     return known;
@@ -272,7 +273,7 @@ export function bindPolicyCondition(ctx: BindContext, table: TableDescriptor, ex
   }
 }
 
-const DEFAULTS_MAX = 1000;
+const DEFAULTS_MAX = threshold('constant-planner.DEFAULTS_MAX', 1000, 1);
 
 function computed(scalar: Scalar): Computed {
   const compiled = compileIn(scalar, []);

@@ -113,6 +113,7 @@ import { filterLookUps, lookUpPage, projectLookUps } from './lookups/row-look-up
 import { preparing, subqueriesOf } from './lookups/subquery-look-ups.ts';
 import { type IsUnread, READS_ALL } from './unread-columns.ts';
 import { compileCopy } from '../compile/compile-scalar.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The columns, order and row count that a parent node requires of a relation. */
 export interface Needs {
@@ -131,7 +132,7 @@ export interface Needs {
 }
 
 /** Limit on the fallbacks of one plan. A fallback may contain further ones, so they could multiply its size. */
-const FALLBACKS_MAX = 64;
+const FALLBACKS_MAX = threshold('plan-builder.FALLBACKS_MAX', 64, 0);
 
 interface PlanSummary {
   readonly search: Search;
@@ -217,7 +218,7 @@ export class PlanBuilder {
    * undefined if the plan has too many fallbacks.
    */
   fallback<T>(build: () => T): T | undefined {
-    if (this.found.fallbacks++ >= FALLBACKS_MAX) return undefined;
+    if (this.found.fallbacks++ >= FALLBACKS_MAX.value) return undefined;
     const { scans, advisors } = this.found;
     const [count, known] = [scans.length, [...advisors]];
     const built = build();

@@ -107,11 +107,12 @@ import { type LargeSlot, slotsOf } from '../exec/tables/unfetched-values.ts';
 import { mayBeLarge } from '../rowcodec/row-value-read.ts';
 import { unreadColumns } from './unread-columns.ts';
 import { noteBuilt } from '../parser/statement-size.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The cost, for each table of a statement, above which planning takes a small part of the time. */
 const CUSTOM_PLAN_COST = 20_000;
 /** Exact values pay off in a scan of this many rows. The cost of many short lookups does not depend on them. */
-const CUSTOM_PLAN_ROWS = 10_000;
+const CUSTOM_PLAN_ROWS = threshold('planner.CUSTOM_PLAN_ROWS', 10_000, 1);
 /** The estimated memory of one node of an algebra tree, apart from what the operators keep too. */
 const REL_BYTES = 128;
 
@@ -343,7 +344,7 @@ function benefitsFromCustomPlan(
   const readsMuch = scans.some(
     ({ readsMany, stopsEarly, path }) =>
       readsMany &&
-      path.rows > CUSTOM_PLAN_ROWS &&
+      path.rows > CUSTOM_PLAN_ROWS.value &&
       !stopsEarly &&
       (scans.length > 1 || !isBounded(path)),
   );

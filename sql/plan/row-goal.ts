@@ -12,6 +12,7 @@ import { expectedRows } from '../optimize/expected-values.ts';
 import { rowsOf } from '../optimize/cardinality.ts';
 import { isRewriteOn } from '../optimize/rewrites.ts';
 import { skippedRows } from '../optimize/order/place-limits.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface RowGoal {
   /** The estimate for planning. */
@@ -29,7 +30,7 @@ export interface RowGoal {
 export const FIRST_ROW: RowGoal = { rows: 1, at: () => 1, isExact: false };
 
 /** Above this many rows, reading takes longer than planning. */
-export const MANY_ROWS = 1000;
+export const MANY_ROWS = threshold('row-goal.MANY_ROWS', 1000, 1);
 const MOST_ROWS = 0.6;
 const SPARE_FACTOR = 1.1;
 
@@ -40,7 +41,7 @@ function hasStableCounts({ limit, offset }: LimitRel): boolean {
 
 /** A cursor is planned for this fraction of its rows, as with PostgreSQL's default `cursor_tuple_fraction`. */
 const CURSOR_FRACTION = 0.1;
-const CURSOR_FIRST_ROWS = 50;
+const CURSOR_FIRST_ROWS = threshold('row-goal.CURSOR_FIRST_ROWS', 50, 1);
 
 /** Returns the goal of a whole query whose caller may fetch only the first rows. */
 export function goalOfCaller(
@@ -50,7 +51,7 @@ export function goalOfCaller(
   if (fetched === undefined || !isRewriteOn('row goal of caller')) return undefined;
   if (fetched !== 'cursor') return { rows: fetched, at: () => fetched, isExact: false };
   const rows = Math.ceil(rowsOf(rel) * CURSOR_FRACTION);
-  return { rows, at: () => CURSOR_FIRST_ROWS, isExact: false };
+  return { rows, at: () => CURSOR_FIRST_ROWS.value, isExact: false };
 }
 
 /** Returns the goal for the input of a LIMIT. `countOf` evaluates the sum of LIMIT and OFFSET. */

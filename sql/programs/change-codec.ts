@@ -32,9 +32,10 @@ import type { ChangeArguments, CompiledChange, RowChange } from './row-change.ts
 import { WRITE_BYTES_MAX } from './row-effects.ts';
 import { SlotExpressions } from './slot-expressions.ts';
 import { readList, writeFence, readFence } from '../../base/kv/field-codec.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A change with a longer body runs at a leader only on its own node. */
-const BODY_LENGTH_MAX = 32 << 10;
+const BODY_LENGTH_MAX = threshold('change-codec.BODY_LENGTH_MAX', 32 << 10, 128);
 const HASH_BYTES = 16;
 
 const out = new ByteWriter(512);
@@ -72,7 +73,7 @@ export class ChangeEncoder {
       if (error instanceof SqlError || error instanceof EvaluationWait) return undefined;
       throw error;
     }
-    if (rowBytes(parameters) + rowBytes(row) > WRITE_BYTES_MAX) return undefined;
+    if (rowBytes(parameters) + rowBytes(row) > WRITE_BYTES_MAX.value) return undefined;
     out.reset();
     out.u8(PROGRAM_TAG.change);
     out.bytes(this.#hash);
@@ -114,7 +115,7 @@ function bodyOf(
   };
   try {
     const body = JSON.stringify(sent, codecFor(table).replacer);
-    return body.length > BODY_LENGTH_MAX ? undefined : body;
+    return body.length > BODY_LENGTH_MAX.value ? undefined : body;
   } catch (error) {
     if (error instanceof SqlError) return undefined;
     throw error;

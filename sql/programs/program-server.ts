@@ -27,12 +27,13 @@ import { LEADER_LOCK, applyInsert, decodeInsert } from './row-effects.ts';
 import type { CachePool } from '../../base/cache/cache-pool.ts';
 import { SizedCache } from '../../base/cache/sized-cache.ts';
 import { usedDescriptorBytes } from '../catalog/store/descriptor-size.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const CHANGES_MAX = 4096;
+const CHANGES_MAX = threshold('program-server.CHANGES_MAX', 4096, 1);
 /** Estimated size of a compiled change for each character of its body. */
 const CHARACTER_BYTES = 64;
 /** A leader refuses a program from another node whose RETURNING row is larger. */
-const RESULT_BYTES_MAX = 1 << 20;
+const RESULT_BYTES_MAX = threshold('program-server.RESULT_BYTES_MAX', 1 << 20, 32);
 /** How long programs wait for the descriptor of their table to be loaded. */
 const LOAD_WAIT_MS = 250;
 
@@ -65,7 +66,7 @@ export class ProgramServer {
 
   constructor(host: ProgramHost, pool: CachePool) {
     this.#changes = new SizedCache(
-      CHANGES_MAX,
+      CHANGES_MAX.value,
       pool,
       ({ table }) => host.cached(table.id) !== table,
     );
@@ -128,7 +129,7 @@ export class ProgramServer {
     const row = yield* compiled.run(txn, args);
     const hasMetConflict = args.write !== compiled.write;
     if (row === undefined || (row.length === 0 && !hasMetConflict)) return row !== undefined;
-    if (rowBytes(row) > RESULT_BYTES_MAX) return false;
+    if (rowBytes(row) > RESULT_BYTES_MAX.value) return false;
     out.reset();
     writeRow(out, row);
     // One more byte says that an upsert has updated its row. A gateway of version 6 ignores it.

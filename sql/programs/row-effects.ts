@@ -16,6 +16,7 @@ import type { Key } from '../../base/span.ts';
 import { wait, type Steps } from '../../base/steps.ts';
 import { firstUsed, applyWrites, type KeyWrite } from '../exec/tables/row-entries.ts';
 import { readList, writeKeys, readKeys, writeFence, readFence } from '../../base/kv/field-codec.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface RowEffects {
   /** Unique keys of the table that no row may have. */
@@ -26,13 +27,13 @@ export interface RowEffects {
 }
 
 /** A change with more or larger writes runs as an ordinary transaction, so that the leader's step stays short. */
-const WRITES_MAX = 128;
-export const WRITE_BYTES_MAX = 1 << 20;
+const WRITES_MAX = threshold('row-effects.WRITES_MAX', 128, 1);
+export const WRITE_BYTES_MAX = threshold('row-effects.WRITE_BYTES_MAX', 1 << 20, 32);
 
 export function fitsOneRequest({ writes }: RowEffects): boolean {
   let bytes = 0;
   for (const { key, value } of writes) bytes += key.length + (value?.length ?? 0);
-  return writes.length <= WRITES_MAX && bytes <= WRITE_BYTES_MAX;
+  return writes.length <= WRITES_MAX.value && bytes <= WRITE_BYTES_MAX.value;
 }
 
 /**

@@ -6,6 +6,7 @@
 import type { Alphabet } from './char-set.ts';
 import type { Direction, Program } from './program.ts';
 import { registerWorkCache, spend } from '../../base/work-budget.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The text to match, with the zero-width assertions that are true at each position. */
 export interface Subject {
@@ -34,9 +35,9 @@ interface EpsilonClosure {
 }
 
 /** Maximum number of cached DFA states. At the limit the cache is cleared, and states are rebuilt on demand. */
-const STATES_MAX = 2000;
+const STATES_MAX = threshold('automaton.STATES_MAX', 2000, 2);
 /** Maximum total number of instructions in all cached states. The cache is cleared when it is exceeded. */
-const ENTRIES_MAX = 200_000;
+const ENTRIES_MAX = threshold('automaton.ENTRIES_MAX', 200_000, 4);
 /** Number of scanned characters that count as one step of the work budget. */
 const CHARACTERS_PER_STEP = 8;
 
@@ -110,7 +111,8 @@ export class Automaton {
     const key = sorted.join();
     let state = this.#states.get(key);
     if (state === undefined) {
-      if (this.#states.size >= STATES_MAX || this.#entryCount > ENTRIES_MAX) this.#clearStates();
+      if (this.#states.size >= STATES_MAX.value || this.#entryCount > ENTRIES_MAX.value)
+        this.#clearStates();
       this.#entryCount += sorted.length;
       newWeight += 4 + (sorted.length >> 2);
       state = { entries: sorted, settled: new Map(), plain: undefined };

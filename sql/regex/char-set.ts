@@ -2,6 +2,7 @@
  * Character sets and the alphabet of a pattern. The alphabet groups characters into equivalence classes, called
  * letters: two characters are the same letter if no set in the pattern distinguishes them.
  */
+import { threshold } from '../../base/thresholds.ts';
 
 export interface CharSet {
   /** Identifies the set. Sets with the same key have the same members. */
@@ -110,7 +111,7 @@ export function caseVariants(code: number): number[] {
 }
 
 /** Maximum number of non-ASCII characters whose letters are cached. The cache is cleared when it is full. */
-const CACHED_CHARACTERS_MAX = 4096;
+const CACHED_CHARACTERS_MAX = threshold('char-set.CACHED_CHARACTERS_MAX', 4096, 1);
 
 export class Alphabet {
   readonly #sets: CharSet[] = [];
@@ -142,7 +143,7 @@ export class Alphabet {
     }
     if (code < 128) this.ascii[code] = letter;
     else {
-      if (this.#others.size >= CACHED_CHARACTERS_MAX) this.#others.clear();
+      if (this.#others.size >= CACHED_CHARACTERS_MAX.value) this.#others.clear();
       this.#others.set(code, letter);
     }
     return letter;

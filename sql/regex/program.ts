@@ -8,6 +8,7 @@ import type { Boundaries } from './boundaries.ts';
 import { RegexError } from './regex-error.ts';
 import type { Node } from './syntax.ts';
 import { must } from '../../base/assert.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export type Direction = 'forward' | 'backward';
 
@@ -28,7 +29,7 @@ export interface Program {
 const INSTRUCTIONS_MAX = 40_000;
 
 /** Maximum length of a prefix that alternatives share. It limits the recursion depth of `writeEither`. */
-const SHARED_DEPTH_MAX = 64;
+const SHARED_DEPTH_MAX = threshold('program.SHARED_DEPTH_MAX', 64, 0);
 
 /** Returns the parts of a sequence in the order in which the automaton reads them. */
 function partsOf(node: Node, direction: Direction): readonly Node[] {
@@ -99,7 +100,7 @@ export function compileProgram(
     const groups = new Map<unknown, (readonly Node[])[]>();
     for (const parts of branches) {
       const part = parts[depth];
-      const key = part?.kind === 'set' && depth < SHARED_DEPTH_MAX ? part.set.key : parts;
+      const key = part?.kind === 'set' && depth < SHARED_DEPTH_MAX.value ? part.set.key : parts;
       const group = groups.get(key);
       if (group === undefined) groups.set(key, [parts]);
       else group.push(parts);

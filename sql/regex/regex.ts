@@ -12,6 +12,7 @@ import { optionsOf, readDirectives } from './options.ts';
 import { parseRegex } from './parser.ts';
 import { prefixOf } from './prefix.ts';
 import type { Node } from './syntax.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The span of the whole match, followed by the span of each group. A group that did not match is undefined. */
 export type Match = readonly [Span, ...(Span | undefined)[]];
@@ -19,7 +20,9 @@ export type Match = readonly [Span, ...(Span | undefined)[]];
 /**
  * Once the scans for match ends have read this many times the length of the text, `allEnds` finds all ends in one pass.
  */
-const REREAD_MAX = 8;
+const REREAD_MAX = threshold('regex.REREAD_MAX', 8, 0);
+/** Characters that the scans may read in addition, so that a short text never needs `allEnds`. */
+const FREE_READS = threshold('regex.FREE_READS', 1000, 0);
 
 export class Regex {
   readonly groupCount: number;
@@ -119,7 +122,7 @@ export class Regex {
     let readCount = 0;
     let ends: Int32Array | undefined;
     return (start) => {
-      if (readCount > REREAD_MAX * length + 1000)
+      if (readCount > REREAD_MAX.value * length + FREE_READS.value)
         ends ??= allEnds(this.#matcher, subject, this.#root.prefers);
       if (ends !== undefined) return ends[start] ?? start;
       let end = start;

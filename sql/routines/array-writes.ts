@@ -32,7 +32,7 @@ export function appendArray(activation: Activation, slot: number, tail: ArrayVal
   }
   const bytes = datumBytes(array) + datumBytes(tail);
   noteBytes(bytes);
-  if (bytes >= LARGE_BYTES) requireHeap(2 * bytes);
+  if (bytes >= LARGE_BYTES.value) requireHeap(2 * bytes);
   replace(activation, slot, concatenate(array, tail));
 }
 

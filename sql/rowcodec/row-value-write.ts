@@ -13,15 +13,16 @@ import { rangeLayoutOf } from '../types/type-registry.ts';
 import { moduleOf } from '../types/modules/all-modules.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { dateToInteger } from '../types/modules/datetimes.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Writes the tag and payload of a non-null datum. */
 export type PayloadWriter = (out: RowScratch, idDelta: number, datum: Datum) => void;
 
 /** For strings longer than this many UTF-16 units, the native UTF-8 encoder is faster than a loop. */
-const SHORT_TEXT = 24;
+const SHORT_TEXT = threshold('row-value-write.SHORT_TEXT', 24, 1);
 const TAG_BYTES_MAX = 8;
-const INITIAL_BYTES = 4096;
-const MAX_KEPT_BYTES = 1 << 20;
+const INITIAL_BYTES = threshold('row-value-write.INITIAL_BYTES', 4096, 16);
+const MAX_KEPT_BYTES = threshold('row-value-write.MAX_KEPT_BYTES', 1 << 20, 64);
 
 export const DECIMAL_FLAG = {
   positive: 0,
@@ -34,7 +35,7 @@ export const DECIMAL_FLAG = {
 const int64 = new DataView(new ArrayBuffer(8));
 
 export class RowScratch {
-  #buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
+  #buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES.value);
   #length = 0;
 
   get length(): number {
@@ -55,7 +56,8 @@ export class RowScratch {
   finish(): Buffer {
     const out = Buffer.allocUnsafe(this.#length);
     copyBytes(this.#buffer, 0, this.#length, out, 0);
-    if (this.#buffer.length > MAX_KEPT_BYTES) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
+    if (this.#buffer.length > MAX_KEPT_BYTES.value)
+      this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES.value);
     return out;
   }
 
@@ -110,7 +112,7 @@ export class RowScratch {
 
   text(idDelta: number, value: string): void {
     const units = value.length;
-    if (units <= SHORT_TEXT && this.#shortAscii(idDelta, value)) return;
+    if (units <= SHORT_TEXT.value && this.#shortAscii(idDelta, value)) return;
     const size = Buffer.byteLength(value, 'utf8');
     this.#writeTagAndLength(idDelta, size);
     this.#buffer.utf8Write(value, this.#length);

@@ -23,6 +23,7 @@ import type { TableMaintenance } from './table-maintenance.ts';
 import { readAllMaintenance, readJson, maintenanceOf, writeJson } from './table-maintenance.ts';
 import type { SessionTimer } from '../exec/session-env.ts';
 import { type UpkeepPorts, VectorUpkeep } from './vector-upkeep.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 interface AutoAnalyzePorts extends UpkeepPorts {
   readonly catalogCache: Pick<CatalogCache, 'byId' | 'statistics'> & UpkeepPorts['catalogCache'];
@@ -51,9 +52,9 @@ const PAUSE_FACTOR = 4;
  */
 const PIECE_MS_MAX = 100;
 /** Number of tables whose change counts are written in one transaction. */
-const TABLES_AT_ONCE = 100;
+const TABLES_AT_ONCE = threshold('auto-analyze.TABLES_AT_ONCE', 100, 1);
 /** Number of settled tables whose descriptors one round reads again, to notice drops and new thresholds. */
-const RECHECKED_AT_ONCE = 100;
+const RECHECKED_AT_ONCE = threshold('auto-analyze.RECHECKED_AT_ONCE', 100, 1);
 const TXN_BYTES = 1 << 24;
 /** Maximum attempts for a transaction that conflicts with those of other nodes. */
 const ATTEMPTS_MAX = 5;
@@ -105,7 +106,7 @@ export class AutoAnalyze {
     const wasBusy = this.#isBusy;
     const all = await readAllMaintenance(kv, signal);
     await this.#loadStatistics(all);
-    for (const id of [...this.#settled.keys()].slice(0, RECHECKED_AT_ONCE))
+    for (const id of [...this.#settled.keys()].slice(0, RECHECKED_AT_ONCE.value))
       this.#settled.delete(id);
     if (wasBusy || all.size === 0) return;
     const [range] = await kv.listRanges(MAINTENANCE_SPAN, signal);
@@ -116,7 +117,7 @@ export class AutoAnalyze {
     const { changes } = this.#ports;
     const all = [...changes.byTable];
     while (all.length > 0) {
-      const some = all.splice(0, TABLES_AT_ONCE);
+      const some = all.splice(0, TABLES_AT_ONCE.value);
       await this.#inTxn(async (txn) => {
         for (const [tableId, rows] of some) {
           const table = await this.#table(tableId);

@@ -5,13 +5,14 @@
  */
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { isTemporaryId } from '../catalog/temporary/temporary-ids.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** At this many tables, all counts of tables and indexes start over. */
 const COUNTED_MAX = 50_000;
 /** The estimated size of the counts of a table and its indexes. */
 const TABLE_BYTES = 400;
 /** One search for dropped tables ends after it has looked up this many that still exist. */
-const LOOKUPS_MAX = 100;
+const LOOKUPS_MAX = threshold('usage-counts.LOOKUPS_MAX', 100, 1);
 
 export interface ScanCount {
   readonly oid: number;
@@ -135,7 +136,7 @@ export class UsageCounts {
       const exists = (await lookUp(id)) !== undefined || counts.insert !== written;
       if (this.#tables.delete(id) && exists) this.#tables.set(id, counts);
       this.#charge();
-      if (exists && ++lookups >= LOOKUPS_MAX) return;
+      if (exists && ++lookups >= LOOKUPS_MAX.value) return;
     }
   }
 

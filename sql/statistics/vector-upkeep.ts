@@ -13,11 +13,12 @@ import { isBeingLoaded } from '../objects/table/indexes/load-records.ts';
 import { NO_SESSION } from '../programs/no-session.ts';
 import type { SessionEnv } from '../exec/session-env.ts';
 import type { TableMaintenance } from './table-maintenance.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** An index is measured again after this many changes, or this share of its rows if that is more. */
-const CHANGES_MIN = 200;
+const CHANGES_MIN = threshold('vector-upkeep.CHANGES_MIN', 200, 2);
 const CHANGED_SHARE = 0.2;
-const SORT_BYTES = 16 << 20;
+const SORT_BYTES = threshold('vector-upkeep.SORT_BYTES', 16 << 20, 1024);
 
 export interface UpkeepPorts {
   readonly kv: KvClient;
@@ -57,7 +58,7 @@ export class VectorUpkeep {
     }
     const steps = indexes.map(({ id, training }) => [
       id,
-      Math.floor(changes / Math.max(CHANGES_MIN, CHANGED_SHARE * (training?.rows ?? 0))),
+      Math.floor(changes / Math.max(CHANGES_MIN.value, CHANGED_SHARE * (training?.rows ?? 0))),
     ]);
     const summary = [afterCount, analyses?.count, steps].join();
     if (this.#measured.get(table.id) === summary) return;
@@ -89,7 +90,7 @@ export class VectorUpkeep {
       sleep,
       memory: new StatementMemory(memory, () => 'superusers'),
       signal: this.#signal,
-      workMemBytes: SORT_BYTES,
+      workMemBytes: SORT_BYTES.value,
       // Only the errors of unique indexes show values.
       format: NO_SESSION,
       slice: { spentMs: () => env.clock.monotonicMs() - sinceMs },

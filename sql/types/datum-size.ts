@@ -3,12 +3,13 @@ import type { Datum, Row } from './datum.ts';
 import type { Decimal } from './numeric/decimal.ts';
 import type { SqlType } from './sql-type.ts';
 import { typeLength } from './type-registry.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 const ROW_BYTES = 48;
 /** Arrays with more elements than this have their size cached, because a join or a loop may ask for it once per row. */
-const SHORT_ARRAY_LENGTH = 256;
+const SHORT_ARRAY_LENGTH = threshold('datum-size.SHORT_ARRAY_LENGTH', 256, 1);
 /** A lower limit applies to elements that have parts of their own, as in a multirange. */
-const SHORT_NESTED_LENGTH = 16;
+const SHORT_NESTED_LENGTH = threshold('datum-size.SHORT_NESTED_LENGTH', 16, 1);
 
 const SHORT_NUMBER_MAX = 10n ** 64n;
 const SHORT_NUMBER_MIN = -SHORT_NUMBER_MAX;
@@ -50,10 +51,10 @@ function extraDigits({ unscaled, scale }: Decimal): number {
 
 function elementsBytes(elements: Row): number {
   const { length } = elements;
-  if (length <= SHORT_NESTED_LENGTH) return rowBytes(elements);
+  if (length <= SHORT_NESTED_LENGTH.value) return rowBytes(elements);
   const [first = null] = elements;
   const isNested = typeof first === 'object' && first !== null && 'elements' in first;
-  if (length <= SHORT_ARRAY_LENGTH && !isNested) return rowBytes(elements);
+  if (length <= SHORT_ARRAY_LENGTH.value && !isNested) return rowBytes(elements);
   const known = arraySizes.get(elements);
   // The length is compared because PL/pgSQL appends to its arrays in place.
   if (known?.length === length) return known.bytes;

@@ -17,10 +17,11 @@ import { boundTypeOf, elementOf, fieldsOf, isScalarType } from './sql-type.ts';
 import type { SqlType } from './sql-type.ts';
 import { delimiterOf } from './type-registry.ts';
 import { fetched } from './unfetched-value.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Heap bytes to reserve per character of input that may be parsed into many elements. */
 const PARSING_BYTES = 24;
-const LONG_INPUT_LENGTH = 1 << 16;
+const LONG_INPUT_LENGTH = threshold('text-format.LONG_INPUT_LENGTH', 1 << 16, 4);
 
 /**
  * Parses the text form of a value, such as a literal, a text parameter or a COPY field. The type modifier applies as in
@@ -28,7 +29,7 @@ const LONG_INPUT_LENGTH = 1 << 16;
  */
 export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum {
   const format = textFormatOf(type);
-  if (text.length > LONG_INPUT_LENGTH) requireHeapToParse(type, text);
+  if (text.length > LONG_INPUT_LENGTH.value) requireHeapToParse(type, text);
   const datum = format.read(text, ctx, type);
   if (type.modifier < 0 || format.modifier === undefined) return datum;
   return format.modifier.fit(datum, type.modifier, false);
@@ -43,7 +44,7 @@ export function textDecoderFor(
   const { read } = format;
   const modifier = type.modifier < 0 ? undefined : format.modifier;
   return (text, ctx) => {
-    if (text.length > LONG_INPUT_LENGTH) requireHeapToParse(type, text);
+    if (text.length > LONG_INPUT_LENGTH.value) requireHeapToParse(type, text);
     const datum = read(text, ctx, type);
     return modifier === undefined ? datum : modifier.fit(datum, type.modifier, isExplicit);
   };

@@ -70,11 +70,11 @@ it('shows the progress of COPY on all nodes, with details only for roles that ma
   );
   const filtered = await during(
     'COPY t (n) FROM STDIN (ON_ERROR ignore) WHERE n > 0',
-    `x\n0\n0\n${'1\n'.repeat(WRITE_BATCH.rows - 3)}`,
+    `x\n0\n0\n${'1\n'.repeat(WRITE_BATCH.rows.usual - 3)}`,
     `SET quorate.server_version = 18;
      SELECT tuples_processed, tuples_excluded, tuples_skipped FROM pg_stat_progress_copy`,
   );
-  expect(filtered).toBe(`SET; SELECT 1 ${WRITE_BATCH.rows - 3} 2 1`);
+  expect(filtered).toBe(`SET; SELECT 1 ${WRITE_BATCH.rows.usual - 3} 2 1`);
 });
 
 it('warns of a leadership transfer to a node that is down', async () => {

@@ -36,6 +36,7 @@ import { writtenAsParameter } from '../written-forms.ts';
 import { signatureOf } from './routine-scalars.ts';
 import { hasQuery } from '../../parser/ast/nodes.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface BodyStatement {
   readonly text: string;
@@ -268,10 +269,10 @@ function canSubstitute(arg: Scalar, times: number): boolean {
 }
 
 /** Maximum size, in terms, of an argument that is copied. Nested calls would otherwise grow exponentially. */
-const COPIED_TERMS_MAX = 40;
+const COPIED_TERMS_MAX = threshold('inlining.COPIED_TERMS_MAX', 40, 1);
 
 export function canCopyArgument(arg: Scalar): boolean {
-  const isSmall = termCount(arg, COPIED_TERMS_MAX) <= COPIED_TERMS_MAX;
+  const isSmall = termCount(arg, COPIED_TERMS_MAX.value) <= COPIED_TERMS_MAX.value;
   const mustStay = (part: Scalar): boolean =>
     part.kind === 'tested' || (part.kind === 'call' && part.body !== undefined);
   return isSmall && !isVolatile(arg) && !mayWait(arg) && !someScalar(arg, mustStay);

@@ -63,6 +63,7 @@ import { withUserOperators } from '../calls/user-aggregates-operators.ts';
 import { orderedType } from '../../types/text/collation.ts';
 import { withCollation } from '../../algebra/collated.ts';
 import { signedNumber } from '../../parser/ast/nodes.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const NO_SUBQUERIES: ReadonlyMap<string, string> = new Map([
   ['check constraints', 'check constraint'],
@@ -294,7 +295,8 @@ export class ExpressionBinder implements ExprBinder {
       if (first.operator === '#=') break;
       chain.push(first);
     }
-    if (chain.length < CHAIN_MIN) return bindComparison(this, expr.operator, expr, expr.position);
+    if (chain.length < CHAIN_MIN.value)
+      return bindComparison(this, expr.operator, expr, expr.position);
     return this.#chain(chain.reverse());
   }
 
@@ -379,7 +381,7 @@ export class ExpressionBinder implements ExprBinder {
 }
 
 /** This many consecutive left-associative operators become a flat `ChainScalar` instead of a tree. */
-const CHAIN_MIN = 50;
+const CHAIN_MIN = threshold('expression-binder.CHAIN_MIN', 50, 2);
 
 /** Kinds of expression that are cheap to evaluate repeatedly and have no side effects. */
 const PLAIN: ReadonlySet<Scalar['kind']> = new Set(['constant', 'parameter', 'column']);

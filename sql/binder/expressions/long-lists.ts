@@ -9,12 +9,13 @@ import type { Scalar } from '../../algebra/scalar.ts';
 import { operandsOf } from '../../algebra/walk.ts';
 import type { Expr } from '../../parser/ast/ast.ts';
 import type { BindContext } from '../bind-context.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Minimum number of VALUES rows or IN items in a long list. */
-export const LONG_LIST_LENGTH = 512;
+export const LONG_LIST_LENGTH = threshold('long-lists.LONG_LIST_LENGTH', 512, 2);
 
 /** Limit on the lists that are bound ahead, because each one costs another attempt at binding the whole statement. */
-const LISTS_AHEAD_MAX = 16;
+const LISTS_AHEAD_MAX = threshold('long-lists.LISTS_AHEAD_MAX', 16, 1);
 
 export class LongListFound extends Error {
   override readonly name = 'LongListFound';
@@ -40,10 +41,10 @@ export function boundAhead<T>(
   const { longLists } = ctx;
   // Lists under AS OF SYSTEM TIME are not bound ahead. The historical catalog is no longer in effect once the exception
   // leaves the clause.
-  if (longLists === undefined || list.length < LONG_LIST_LENGTH || ctx.asOf !== undefined) {
+  if (longLists === undefined || list.length < LONG_LIST_LENGTH.value || ctx.asOf !== undefined) {
     return undefined;
   }
-  if (!longLists.has(list) && longLists.size < LISTS_AHEAD_MAX) {
+  if (!longLists.has(list) && longLists.size < LISTS_AHEAD_MAX.value) {
     throw new LongListFound(list, bind());
   }
   return longLists.get(list) as T | undefined;
@@ -74,7 +75,7 @@ export function isBoundLiteral(scalar: Scalar): boolean {
  * one with columns, subqueries or unusual expressions.
  */
 export function* samplesOf(rows: readonly (readonly Scalar[])[]): Work<Scalar[] | undefined> {
-  if (rows.length < LONG_LIST_LENGTH) return undefined;
+  if (rows.length < LONG_LIST_LENGTH.value) return undefined;
   const byShape = new Map<string, Scalar>();
   for (const row of rows) {
     for (const value of row) {

@@ -105,7 +105,7 @@ function* representatives<Row, Value>(
   valueOf: (row: Row) => Value,
   scalarOf: (value: Value) => Scalar,
 ): Work<Value[]> {
-  if (rows.length < LONG_LIST_LENGTH) return rows.map(valueOf);
+  if (rows.length < LONG_LIST_LENGTH.value) return rows.map(valueOf);
   const seen = new Set<SqlType>();
   const values: Value[] = [];
   for (const row of rows) {

@@ -14,9 +14,10 @@ import { codecOf } from '../tables/table-codec.ts';
 import type { ForeignKeyLink } from './foreign-key-link.ts';
 import type { ReferentialPorts } from './referential-ports.ts';
 import { constraintFence } from '../tables/needed-values.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A foreign key with more events is left to the runahead of its own search. */
-const EVENTS_MAX = 256;
+const EVENTS_MAX = threshold('action-prefetch.EVENTS_MAX', 256, 1);
 
 interface Action {
   readonly link: ForeignKeyLink;
@@ -57,8 +58,8 @@ export class ActionPrefetch {
     for (const action of this.#actions) {
       const { isIndexed, from, key } = action.link;
       if (!isIndexed || isPartitioned(from) || key.hasPeriod || key.timing !== undefined) continue;
-      const rows = yield* action.upcomingRows(EVENTS_MAX + 1);
-      if (rows.length > 0 && rows.length <= EVENTS_MAX) due.push({ action, rows });
+      const rows = yield* action.upcomingRows(EVENTS_MAX.value + 1);
+      if (rows.length > 0 && rows.length <= EVENTS_MAX.value) due.push({ action, rows });
     }
     if (due.length < 2) return;
     const tasks = due.flatMap(({ action: { link, isRestricting }, rows }) => {

@@ -36,6 +36,7 @@ import { extentOf, limitsOf } from '../../types/ranges/extents.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { Runahead } from '../runahead.ts';
 import { constraintFence } from '../tables/needed-values.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * The keys of two rows that together violate the constraint. The newer row comes first, if it is known which that is.
@@ -58,9 +59,9 @@ interface Term {
  * When at least `SWEPT_ROWS_MIN` rows are checked, one index scan replaces the per-row lookups. The scan gives up after
  * `SWEPT_PER_ROW` entries per checked row.
  */
-const SWEPT_ROWS_MIN = 50;
-const SWEPT_PER_ROW = 50;
-const SCANNED_ENTRIES_MAX = 64;
+const SWEPT_ROWS_MIN = threshold('exclusion.SWEPT_ROWS_MIN', 50, 1);
+const SWEPT_PER_ROW = threshold('exclusion.SWEPT_PER_ROW', 50, 1);
+const SCANNED_ENTRIES_MAX = threshold('exclusion.SCANNED_ENTRIES_MAX', 64, 1);
 
 const known = new WeakMap<IndexCodec, Exclusion>();
 
@@ -125,12 +126,12 @@ class Exclusion {
   ): Steps<Conflict | undefined> {
     const { txn } = ports;
     const all = rows.map((row) => this.#valuesOf(row)).filter((values) => values !== undefined);
-    if (this.#neighborsSuffice && all.length >= SWEPT_ROWS_MIN) {
+    if (this.#neighborsSuffice && all.length >= SWEPT_ROWS_MIN.value) {
       const groups = all.map((values) => this.#prefixOf(values, this.#equalityColumnCount));
       const start = groups.reduce((least, group) => (group < least ? group : least));
       const last = groups.reduce((most, group) => (group > most ? group : most));
       const span = { start, end: this.#endOf(last) };
-      const found = yield* this.#sweep(txn, span, all.length * SWEPT_PER_ROW, yielder);
+      const found = yield* this.#sweep(txn, span, all.length * SWEPT_PER_ROW.value, yielder);
       if (found !== 'too many') return found;
     }
     const runahead = new Runahead<Row>(txn, ports, (values, { prefetch }) =>
@@ -140,7 +141,7 @@ class Exclusion {
       for (const [at, values] of all.entries()) {
         const found = yield* runahead.during(this.#conflictAt(txn, values), all, at);
         if (found !== undefined) return found;
-        yield* yielder.after(SWEPT_PER_ROW);
+        yield* yielder.after(SWEPT_PER_ROW.value);
       }
       return undefined;
     } finally {
@@ -163,7 +164,7 @@ class Exclusion {
             ? undefined
             : yield* this.#findConflictingRow(txn, values, key);
           if (other !== undefined) return [key, other.key];
-          yield* yielder.after(SWEPT_PER_ROW);
+          yield* yielder.after(SWEPT_PER_ROW.value);
         }
       }
       return undefined;
@@ -239,8 +240,9 @@ class Exclusion {
     if (this.#intervals !== undefined && isRewriteOn('interval search')) {
       // A search takes a request for each length class, which does not pay for a few entries.
       let count = 0;
-      const isLast = (entry: Entry): boolean => ++count === SCANNED_ENTRIES_MAX || isWanted(entry);
-      const last = yield* this.#findIn(txn, spans, { limit: SCANNED_ENTRIES_MAX }, isLast);
+      const isLast = (entry: Entry): boolean =>
+        ++count === SCANNED_ENTRIES_MAX.value || isWanted(entry);
+      const last = yield* this.#findIn(txn, spans, { limit: SCANNED_ENTRIES_MAX.value }, isLast);
       if (last === undefined || isWanted(last)) return last;
       spans = this.#touching(this.#intervals, values);
     }

@@ -25,12 +25,13 @@ import { codecOf, indexSpan } from '../tables/table-codec.ts';
 import type { EventHandler } from '../triggers/event-queue.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { Runahead } from '../runahead.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The most queued rows that are examined to choose the row that an exclusion violation reports. */
 const BLAMED_ROWS_MAX = 5000;
 
 /** The set of keys that are known to be unique is cleared when their length adds up to this many bytes. */
-const UNIQUE_BYTES_MAX = 64 << 10;
+const UNIQUE_BYTES_MAX = threshold('key-rechecks.UNIQUE_BYTES_MAX', 64 << 10, 8);
 
 export class KeyRecheck implements EventHandler {
   readonly deferral: Deferral;
@@ -161,7 +162,7 @@ export class KeyRecheck implements EventHandler {
     if (this.#unique.has(key)) return false;
     const found = yield* countWithKey(this.#context.ports.txn, index, row, count + 1);
     if (found > 1) return found > count;
-    if (this.#uniqueBytes > UNIQUE_BYTES_MAX) this.#forgetUnique();
+    if (this.#uniqueBytes > UNIQUE_BYTES_MAX.value) this.#forgetUnique();
     this.#unique.add(key);
     this.#uniqueBytes += key.length;
     return false;

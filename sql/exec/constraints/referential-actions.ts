@@ -35,9 +35,10 @@ import { hasDeleteTriggers, rowOfRoot } from '../triggers/statement-triggers.ts'
 import { checkNotRefused } from '../tables/refused-writes.ts';
 import { hasParentLock } from '../../catalog/partitions/partition-groups.ts';
 import { UpcomingKeys, claimOfUpdate } from '../tables/upcoming-keys.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The most removed keys that one request locks. */
-const LOCKED_AT_ONCE = 200;
+const LOCKED_AT_ONCE = threshold('referential-actions.LOCKED_AT_ONCE', 200, 1);
 
 /** The referencing table and the objects built for it, valid for one version of the schema. */
 interface Target {
@@ -140,7 +141,7 @@ export class ReferentialActionHandler implements EventHandler {
     const keys = new Set<Key>();
     yield* context.queue.readAhead(this, (event) => {
       const key = link.keyOf(referencedRow(link, event, 0));
-      return key === undefined || keys.add(key).size < LOCKED_AT_ONCE;
+      return key === undefined || keys.add(key).size < LOCKED_AT_ONCE.value;
     });
     const lock = context.constraintLock(this.deferral?.constraint, 'update');
     const isLocked = yield* wait(link.lockKeys(context.ports.txn, [...keys], lock));

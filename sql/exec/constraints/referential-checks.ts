@@ -23,6 +23,7 @@ import type { EventHandler } from '../triggers/event-queue.ts';
 import { isLeaseTable } from '../../catalog/tables/lease-table.ts';
 import { referencedRow } from './presumed-constraints.ts';
 import { constraintFence } from '../tables/needed-values.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * A queued foreign key check: the key of the written row, the key that it references (null if no row can match), and a
@@ -37,9 +38,9 @@ type CheckEvent = readonly [
 ];
 
 /** The most referenced keys that are looked up in one request. */
-const KEYS_AT_ONCE = 5000;
+const KEYS_AT_ONCE = threshold('referential-checks.KEYS_AT_ONCE', 5000, 1);
 /** The cache of looked-up keys is cleared when their length adds up to this many bytes. */
-const CACHED_BYTES_MAX = 4 << 20;
+const CACHED_BYTES_MAX = threshold('referential-checks.CACHED_BYTES_MAX', 4 << 20, 8);
 
 export class ReferenceCheck implements EventHandler {
   /** The name by which the check is ordered among the triggers of a row (row-events.ts). */
@@ -212,7 +213,7 @@ export class ReferenceCheck implements EventHandler {
       let count = 0;
       yield* this.#context.queue.readAhead(this, (event) => {
         keys.add((event as CheckEvent)[1]);
-        return ++count < KEYS_AT_ONCE;
+        return ++count < KEYS_AT_ONCE.value;
       });
     }
     yield* this.#lookUp(keys);
@@ -226,7 +227,7 @@ export class ReferenceCheck implements EventHandler {
 
   /** Brings the `#exists` cache up to date for `keys`, in one batched read. */
   #lookUp(keys: ReadonlySet<Key | null>): Steps<void> {
-    if (this.#cachedBytes > CACHED_BYTES_MAX) {
+    if (this.#cachedBytes > CACHED_BYTES_MAX.value) {
       this.#exists.clear();
       this.#cachedBytes = 0;
     }

@@ -28,6 +28,7 @@ import { prefetchSpan } from '../operators/prefetch-span.ts';
 import { Runahead, prefetcherOf } from '../runahead.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { constraintFence } from '../tables/needed-values.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A table that holds referencing rows: the table of the foreign key, or one of its partitions. */
 interface ReferencingTable {
@@ -69,11 +70,11 @@ interface Wanted {
 export type UpcomingRows = (visit: (row: Row) => boolean) => Steps<void>;
 
 /** One search looks up at most this many referenced rows in the index. A search for more scans the table. */
-const SEARCHES_MAX = 1000;
+const SEARCHES_MAX = threshold('referrers.SEARCHES_MAX', 1000, 1);
 /** The rows of several spans are fetched together, once there are this many. */
-const GATHERED_ROWS = 128;
+const GATHERED_ROWS = threshold('referrers.GATHERED_ROWS', 128, 1);
 /** The most cached rows that are checked without yielding. */
-const UNYIELDING_ROWS_MAX = 200;
+const UNYIELDING_ROWS_MAX = threshold('referrers.UNYIELDING_ROWS_MAX', 200, 0);
 /** The number of scanned rows that cost as much as one lookup. */
 const ROWS_PER_LOOKUP = 10;
 
@@ -135,7 +136,7 @@ export class Referrers {
   cached(key: Key): readonly Referrer[] | undefined {
     if (this.#isOutdated()) this.#dropCache(1);
     const cached = this.#cache.get(key);
-    if (cached === undefined || cached.length > UNYIELDING_ROWS_MAX) return undefined;
+    if (cached === undefined || cached.length > UNYIELDING_ROWS_MAX.value) return undefined;
     // This also excludes a list that `noteWritten` has appended to.
     return cached.some(this.#isWritten) ? undefined : cached;
   }
@@ -184,15 +185,15 @@ export class Referrers {
         if (key === undefined || this.#cache.get(key) !== undefined) return true;
         if (!this.#budget.tryAdd(datumBytes(key))) return false;
         this.#cache.set(key, []);
-        if (rows.length <= SEARCHES_MAX) rows.push(row);
+        if (rows.length <= SEARCHES_MAX.value) rows.push(row);
         return ++count < this.#window;
       });
       if (count < 2) {
         this.#dropCache(this.#window);
         return;
       }
-      if (count > SEARCHES_MAX && this.#areLookupsCheaper(count)) {
-        this.#dropCache((this.#windowMax = SEARCHES_MAX));
+      if (count > SEARCHES_MAX.value && this.#areLookupsCheaper(count)) {
+        this.#dropCache((this.#windowMax = SEARCHES_MAX.value));
         continue;
       }
       const isWanted = (key: Key): boolean => this.#cache.get(key) !== undefined;
@@ -261,12 +262,12 @@ export class Referrers {
       isWanted,
       visit,
       first: holders[0],
-      isBulk: rows.length > SEARCHES_MAX,
+      isBulk: rows.length > SEARCHES_MAX.value,
       entries: [],
     };
     // With runahead, the rows of each span are prefetched together with it.
     const mayGather = isRewriteOn('gathered row fetches') && prefetcherOf(ports.txn) === undefined;
-    const tablesAtOnce = Math.ceil(SEARCHES_MAX / rows.length);
+    const tablesAtOnce = Math.ceil(SEARCHES_MAX.value / rows.length);
     try {
       for (let from = 0; from < holders.length; from += tablesAtOnce) {
         const searches = holders
@@ -291,7 +292,7 @@ export class Referrers {
     const { link } = holder;
     const { ctx } = this.#context.ports;
     const codec = codecOf(link.from);
-    const usesIndex = link.isIndexed && rows.length <= SEARCHES_MAX;
+    const usesIndex = link.isIndexed && rows.length <= SEARCHES_MAX.value;
     const spans = usesIndex ? rows.map((row) => link.spanFor(row, ctx)) : [codec.span];
     const fetchesRows = usesIndex && link.secondaryIndex !== undefined;
     const options = this.#scanOptions(link, rows, limit);
@@ -322,7 +323,7 @@ export class Referrers {
         const batch = isPromise(next) ? yield* wait(next) : next;
         if (batch === undefined) break;
         for (const entry of batch) entries.push(entry);
-        if (gathers && entries.length < GATHERED_ROWS) continue;
+        if (gathers && entries.length < GATHERED_ROWS.value) continue;
         if (!(yield* this.#visitEntries(search, wanted))) return false;
       }
     } finally {
@@ -361,7 +362,7 @@ export class Referrers {
    */
   #partitionsFor(rows: readonly Row[]): readonly ReferencingTable[] | undefined {
     const tree = this.#tree;
-    if (tree === undefined || rows.length > SEARCHES_MAX) return undefined;
+    if (tree === undefined || rows.length > SEARCHES_MAX.value) return undefined;
     const { from, fromOrdinals } = this.#link;
     const isKnown = (member: Member): boolean =>
       must(member.table.family?.key).columns.every(({ columnId }) =>
@@ -384,7 +385,7 @@ export class Referrers {
 
   /** Unless its span holds only referencing rows, a scan has a read filter, so that other rows cause no conflict. */
   #scanOptions(link: ForeignKeyLink, rows: readonly Row[], limit: 1 | undefined): ScanOptions {
-    if (rows.length > SEARCHES_MAX) return {};
+    if (rows.length > SEARCHES_MAX.value) return {};
     if (link.isCovered) return limit === undefined ? {} : { limit };
     const { tables, ctx } = this.#context.ports;
     return { filter: tables.referrerFilter(link, rows, ctx) };

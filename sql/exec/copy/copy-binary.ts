@@ -14,6 +14,7 @@ import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
 import { RECORD_BYTES_MAX, tooLong } from './copy-lines.ts';
 import type { BinaryCopyFormat } from './copy-options.ts';
 import type { CopyOutput } from './copy-writer.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const SIGNATURE = Buffer.from('PGCOPY\n\xff\r\n\0', 'latin1');
 const FLAGS_AT = SIGNATURE.length;
@@ -24,12 +25,12 @@ const HEADER_BYTES = LENGTH_AT + 4;
 const HAS_OIDS = 1 << 16;
 /** The header flags that a reader must reject if it does not understand them. */
 const CRITICAL = 0xffff0000;
-const FIRST_BYTES = 1 << 16;
+const FIRST_BYTES = threshold('copy-binary.FIRST_BYTES', 1 << 16, 8);
 
 export class BinaryCopyInput implements CopyInput {
   readonly #source: CopySource;
   readonly #decoders: readonly ReturnType<typeof binaryDecoderFor>[];
-  #buffer = Buffer.allocUnsafe(FIRST_BYTES);
+  #buffer = Buffer.allocUnsafe(FIRST_BYTES.value);
   /** The unread bytes of `#buffer` are those from `#start` to `#end`. */
   #start = 0;
   #end = 0;

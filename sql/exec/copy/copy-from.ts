@@ -233,7 +233,7 @@ function* insertRows(inserter: Inserter, yielder: Yielder): Steps<void> {
   try {
     while (inserter.fill()) {
       yield* inserter.flush();
-      yield* yielder.after(WRITE_BATCH.rows);
+      yield* yielder.after(WRITE_BATCH.rows.value);
     }
   } catch (error) {
     // Insert the earlier rows first. One of them may fail too, and the first error must be the one reported.

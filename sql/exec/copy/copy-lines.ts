@@ -12,21 +12,22 @@ import { SqlError, badCopyFormat } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import type { TextCopyFormat } from './copy-options.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type LineEnd = 'LF' | 'CRLF' | 'CR';
 
 /** Some programs write a byte order mark at the start of a file. */
 export const BYTE_ORDER_MARK = '\ufeff';
 export const RECORD_BYTES_MAX = 64 * 1024 * 1024;
-const INITIAL_BYTES = 64 * 1024;
+const INITIAL_BYTES = threshold('copy-lines.INITIAL_BYTES', 64 * 1024, 4);
 const LF = 0x0a;
 const CR = 0x0d;
 const DOT = 0x2e;
 const BACKSLASH = 0x5c;
 const NONE = -1;
 /** After this many ordinary bytes in a row, the next `SEARCH_BYTES` are searched natively. */
-const LONG_TEXT_BYTES = 200;
-const SEARCH_BYTES = 4096;
+const LONG_TEXT_BYTES = threshold('copy-lines.LONG_TEXT_BYTES', 200, 1);
+const SEARCH_BYTES = threshold('copy-lines.SEARCH_BYTES', 4096, 2);
 
 export class CopyLines {
   readonly #isCsv: boolean;
@@ -37,7 +38,7 @@ export class CopyLines {
    */
   readonly #escape: number;
   readonly #encoding: TextEncoding;
-  #buffer = Buffer.allocUnsafe(INITIAL_BYTES);
+  #buffer = Buffer.allocUnsafe(INITIAL_BYTES.value);
   /** The end of the received bytes in `#buffer`. */
   #end = 0;
   /** `#start` is the offset of the current record, and `#at` is how far it has been scanned. */
@@ -140,7 +141,7 @@ export class CopyLines {
     for (let at = this.#at, plain = 0; at < this.#end; at++) {
       const c = buffer[at];
       if (c !== LF && c !== CR && c !== BACKSLASH) {
-        if (++plain > LONG_TEXT_BYTES) at = this.#endOfPlainText(at) - 1;
+        if (++plain > LONG_TEXT_BYTES.value) at = this.#endOfPlainText(at) - 1;
         continue;
       }
       plain = 0;
@@ -160,7 +161,7 @@ export class CopyLines {
 
   /** Skips bytes other than line endings and backslashes, with the native search. */
   #endOfPlainText(from: number): number {
-    let plain = this.#buffer.subarray(from, Math.min(this.#end, from + SEARCH_BYTES));
+    let plain = this.#buffer.subarray(from, Math.min(this.#end, from + SEARCH_BYTES.value));
     for (const byte of [LF, BACKSLASH, CR]) {
       const at = plain.indexOf(byte);
       if (at >= 0) plain = plain.subarray(0, at);

@@ -6,12 +6,13 @@ import { PackedRows } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';
 import { copyWords } from '../../../base/words.ts';
 import { LENGTH_BYTES } from '../key-sort.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Padding at the end of the buffer, because the radix sort may read a 4-byte word past the last key. */
 const SLACK_BYTES = 4;
 /** Strings longer than this are copied faster by `latin1Write` than by a loop. */
-const SHORT_BYTES = 64;
-const MANY_BYTES = 1 << 20;
+const SHORT_BYTES = threshold('entry-list.SHORT_BYTES', 64, 2);
+const MANY_BYTES = threshold('entry-list.MANY_BYTES', 1 << 20, 64);
 
 /** A `Buffer` and a `DataView` over the same bytes. */
 export interface Memory {
@@ -137,7 +138,7 @@ export class EntryList {
     this.sizeBytes += size;
     if (this.sizeBytes + SLACK_BYTES > this.memory.bytes.length) {
       const grown = allocate(
-        this.sizeBytes < MANY_BYTES
+        this.sizeBytes < MANY_BYTES.value
           ? this.sizeBytes * 2
           : Math.max(this.sizeBytes * 2, this.#expectedBytes),
       );
@@ -159,7 +160,7 @@ function write(text: string, { bytes, view }: Memory, at: number): number {
   const { length } = text;
   const start = at + LENGTH_BYTES;
   view.setInt32(at, length);
-  if (length > SHORT_BYTES) bytes.latin1Write(text, start);
+  if (length > SHORT_BYTES.value) bytes.latin1Write(text, start);
   else for (let i = 0; i < length; i++) bytes[start + i] = text.charCodeAt(i);
   return start + length;
 }

@@ -15,13 +15,14 @@ import { EntryList, endOf, memoryOf } from './entry-list.ts';
 import { LENGTH_BYTES, sortKeys } from '../key-sort.ts';
 import type { ExecPorts } from '../operator.ts';
 import { BATCH_ROWS, Yielder } from '../operator.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Memory overhead per entry: its offset and the working arrays of the radix sort. */
 const ENTRY_BYTES = 16;
 /**
  * Minimum size of a run, in blocks. The merge keeps one block of each run in memory, so tiny runs would save nothing.
  */
-const RUN_BLOCKS_MIN = 16;
+const RUN_BLOCKS_MIN = threshold('entry-sorter.RUN_BLOCKS_MIN', 16, 1);
 
 export class EntrySorter {
   readonly #prefix: Key;
@@ -38,7 +39,7 @@ export class EntrySorter {
     this.#prefix = prefix;
     this.#ports = ports;
     this.#yielder = new Yielder(ports);
-    const least = RUN_BLOCKS_MIN * bulkSizes.sortBlockBytes.value;
+    const least = RUN_BLOCKS_MIN.value * bulkSizes.sortBlockBytes.value;
     this.#runBytes = Math.min(bulkSizes.sortRunBytesMax.value, Math.max(ports.workMemBytes, least));
     this.#entries = new EntryList(this.#runBytes);
   }
@@ -65,7 +66,7 @@ export class EntrySorter {
       this.#file.append(bytes);
       this.#fileBytes += bytes.length;
       sizes.push(bytes.length);
-      yield* this.#yielder.after(BATCH_ROWS / 4);
+      yield* this.#yielder.after(BATCH_ROWS.value / 4);
     }
     this.#runs.push(new Run(fileBlocks(this.#file, start, sizes)));
     entries.clear();

@@ -31,8 +31,9 @@ import { IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { piecesIn } from './entry-values.ts';
 import { storableKeyCheck } from '../tables/storable-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BATCH_ROWS_MAX = 4000;
+const BATCH_ROWS_MAX = threshold('index-filler.BATCH_ROWS_MAX', 4000, 2);
 const TXN_BYTES = 64 << 20;
 
 /** Identifies an index that needs a backfill. */
@@ -97,7 +98,7 @@ function* fillRest(ports: EntryPorts, build: IndexBuild, rest: Key): Steps<boole
   let known = yield* findIndex(ports, build);
   let from: Key | undefined;
   let rowCount = 0;
-  for (let rows = BATCH_ROWS_MAX; known !== undefined;) {
+  for (let rows = BATCH_ROWS_MAX.value; known !== undefined;) {
     const { table, index } = known;
     const { start, end } = prefixSpan(indexPrefix(storageIdOf(table), table.primary.id));
     const span: Span = { start: from ?? start, end };
@@ -107,7 +108,7 @@ function* fillRest(ports: EntryPorts, build: IndexBuild, rest: Key): Steps<boole
       if (last === undefined) return true;
       from = keyAfter(last);
       rowCount += count;
-      rows = Math.min(rows * 2, BATCH_ROWS_MAX);
+      rows = Math.min(rows * 2, BATCH_ROWS_MAX.value);
     } catch (error) {
       if (error instanceof SchemaMismatch) {
         const now = yield* findIndex(ports, build);

@@ -18,6 +18,7 @@ import type { ExecPorts } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 import { Runahead } from '../runahead.ts';
 import type { Speculation } from '../speculation.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * All rows of a posting list from some position up to `end`, exclusive. `end` is undefined if the list has no more
@@ -50,14 +51,14 @@ export interface PostingPorts {
 }
 
 /** The number of rows read from each list to estimate which is the rarest. */
-export const PROBE_ROWS = 32;
+export const PROBE_ROWS = threshold('postings.PROBE_ROWS', 32, 1);
 /** Fetching one row costs about as much as reading this many index entries. */
 const ENTRIES_PER_ROW = 8;
 /** An intersection stops reading a list that contains this many of its first rows. */
-const SAMPLE_ROWS = 16;
+const SAMPLE_ROWS = threshold('postings.SAMPLE_ROWS', 16, 1);
 /** The most lists that are intersected. Further conditions are checked only on the fetched rows. */
-const INTERSECTED_MAX = 24;
-const ENTRIES_AT_ONCE = 10_000;
+const INTERSECTED_MAX = threshold('postings.INTERSECTED_MAX', 24, 1);
+const ENTRIES_AT_ONCE = threshold('postings.ENTRIES_AT_ONCE', 10_000, 2);
 /** Memory overhead of a buffered row, in addition to its key. */
 const ROW_BYTES = 48;
 
@@ -179,7 +180,7 @@ export class SpanPostings implements Postings {
       if (ports.room < 0) this.#gathered = undefined;
       if (left <= 0 || ports.room < 0) return undefined;
       const span = must(this.#spans.pop());
-      const limit = Math.min(left, ENTRIES_AT_ONCE);
+      const limit = Math.min(left, ENTRIES_AT_ONCE.value);
       const entries = yield* entriesIn(ports, span, limit);
       for (const entry of entries) {
         gathered.add(this.#rowOf(entry));
@@ -224,7 +225,7 @@ export class SomePostings implements Postings {
   }
 
   *read(from: string, count: number, isNeeded: boolean): Steps<Window | undefined> {
-    const each = Math.max(PROBE_ROWS, Math.ceil((count * this.#least) / this.#lists.length));
+    const each = Math.max(PROBE_ROWS.value, Math.ceil((count * this.#least) / this.#lists.length));
     const windows: Window[] = [];
     let end: string | undefined;
     const runahead = listsRunahead(this.#ports, from, each);
@@ -272,19 +273,19 @@ export class AllPostings implements Postings {
     this.#ports = ports;
     this.isUnordered = lists.every((list) => list.isUnordered);
     const sorted = lists.toSorted((a, b) => Number(a.isUnordered) - Number(b.isUnordered));
-    this.#lists = sorted.slice(0, INTERSECTED_MAX);
+    this.#lists = sorted.slice(0, INTERSECTED_MAX.value);
   }
 
   *read(from: string, count: number, isNeeded: boolean): Steps<Window | undefined> {
     const probed: Probed[] = [];
-    const runahead = listsRunahead(this.#ports, from, PROBE_ROWS);
+    const runahead = listsRunahead(this.#ports, from, PROBE_ROWS.value);
     try {
       for (const [at, list] of this.#lists.entries()) {
-        const asked = list.isUnordered ? count : PROBE_ROWS;
+        const asked = list.isUnordered ? count : PROBE_ROWS.value;
         const probe = list.read(from, asked, isNeeded && probed.length === 0);
         const window = yield* runahead.during(probe, this.#lists, at);
         if (window === undefined) continue;
-        if (window.end === undefined && window.rows.length < PROBE_ROWS) return window;
+        if (window.end === undefined && window.rows.length < PROBE_ROWS.value) return window;
         probed.push({ list, window });
       }
     } finally {
@@ -308,7 +309,7 @@ export class AllPostings implements Postings {
 function* narrowed(rows: readonly string[], list: Postings): Steps<readonly string[]> {
   const kept: string[] = [];
   let at = 0;
-  for (let count = PROBE_ROWS; (rows.length - at) * ENTRIES_PER_ROW > PROBE_ROWS;) {
+  for (let count = PROBE_ROWS.value; (rows.length - at) * ENTRIES_PER_ROW > PROBE_ROWS.value;) {
     const seen = yield* list.read(must(rows[at]), count, false);
     if (seen === undefined) break;
     const there = new Set(seen.rows);
@@ -317,9 +318,9 @@ function* narrowed(rows: readonly string[], list: Postings): Steps<readonly stri
     at += covered.length;
     const density = seen.rows.length / covered.length;
     const keepsAll = kept.length === at && isRewriteOn('skip unselective postings');
-    if (density > ENTRIES_PER_ROW || (keepsAll && at >= SAMPLE_ROWS)) break;
-    const wanted = keepsAll ? Math.min(SAMPLE_ROWS, rows.length) : rows.length;
-    count = Math.min(PROBE_ROWS + Math.ceil((wanted - at) * density), ENTRIES_AT_ONCE);
+    if (density > ENTRIES_PER_ROW || (keepsAll && at >= SAMPLE_ROWS.value)) break;
+    const wanted = keepsAll ? Math.min(SAMPLE_ROWS.value, rows.length) : rows.length;
+    count = Math.min(PROBE_ROWS.value + Math.ceil((wanted - at) * density), ENTRIES_AT_ONCE.value);
   }
   return kept.concat(rows.slice(at));
 }

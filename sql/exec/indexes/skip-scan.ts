@@ -12,11 +12,12 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { SKIP_GROUPS_MAX } from '../../optimize/key-search.ts';
 import type { Yielder } from '../operator.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** After this many probes, the statistics were wrong, and the remaining entries are read without skipping. */
-const PROBES_MAX = 2 * SKIP_GROUPS_MAX;
+const PROBES_MAX = threshold('skip-scan.PROBES_MAX', 2 * SKIP_GROUPS_MAX.usual, 1);
 /** Limit on the keys of the spans that skipping adds, with the same fallback. */
-const SPAN_BYTES_MAX = 1 << 20;
+const SPAN_BYTES_MAX = threshold('skip-scan.SPAN_BYTES_MAX', 1 << 20, 16);
 
 /** Opens a read of the first entry of a span. */
 export type Probe = (span: Span) => KvCursor;
@@ -41,7 +42,7 @@ export function* skipScanSpans(
   for (const whole of inner.length === 0 ? [] : outer) {
     let { start } = whole;
     const { end } = whole;
-    while (start < end && probes++ < PROBES_MAX) {
+    while (start < end && probes++ < PROBES_MAX.value) {
       const key = yield* firstKey(probe({ start, end }));
       if (key === undefined) {
         start = end;
@@ -49,7 +50,7 @@ export function* skipScanSpans(
       }
       const group = groupOf(key);
       bytes += innerBytes + 2 * group.length * inner.length;
-      if (bytes > SPAN_BYTES_MAX) break;
+      if (bytes > SPAN_BYTES_MAX.value) break;
       for (const part of inner) {
         const span = intersectSpans(whole, {
           start: (group + part.start) as Key,

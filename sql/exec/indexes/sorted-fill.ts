@@ -25,6 +25,7 @@ import type { EntryPorts } from './index-entries.ts';
 import { eachSortedEntries } from './index-entries.ts';
 import type { IndexCodec } from '../tables/table-codec.ts';
 import { codecOf } from '../tables/table-codec.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Target size of a batch's keys and values, as a fraction of `partBytes`. With their length fields they then fill about
@@ -32,7 +33,7 @@ import { codecOf } from '../tables/table-codec.ts';
  */
 const BATCH_SHARE = 0.75;
 /** The most batches in flight at a time. They overlap because each waits for two disk syncs. */
-const IN_FLIGHT_MAX = 3;
+const IN_FLIGHT_MAX = threshold('sorted-fill.IN_FLIGHT_MAX', 3, 1);
 /** The most consecutive failed commits before giving up. The batch has shrunk to a single entry long before that. */
 const CONFLICTS_MAX = 16;
 /** Factor by which the batch size grows after a successful commit. */
@@ -109,7 +110,7 @@ class Batches {
   *send(): Steps<void> {
     const last = this.#gathered.at(-1);
     if (last === undefined) return;
-    yield* this.settle(IN_FLIGHT_MAX - 1);
+    yield* this.settle(IN_FLIGHT_MAX.value - 1);
     const done = this.#commitAll(this.#gathered);
     // Avoid an unhandled rejection. `settle` reports the error later.
     done.catch(() => undefined);

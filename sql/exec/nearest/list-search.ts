@@ -143,7 +143,7 @@ export class ListSearch {
 function* loadablePieces(part: PackedPart): Iterable<PackedPart> {
   const { rows, from, to } = part;
   const bytes = (rows.valueStarts[to] ?? 0) - (rows.valueStarts[from] ?? 0);
-  if (bytes <= CODE_BYTES_MAX || to - from === 1) yield part;
+  if (bytes <= CODE_BYTES_MAX.value || to - from === 1) yield part;
   else {
     yield* loadablePieces({ rows, from, to: (from + to) >> 1 });
     yield* loadablePieces({ rows, from: (from + to) >> 1, to });

@@ -19,11 +19,12 @@ import { MemoryBudget } from '../memory-budget.ts';
 import { type Batch, type ExecPorts, type Operator, Yielder } from '../operator.ts';
 import { FilterOperator } from '../operators/row-operators.ts';
 import { ListSearch, type SearchRequest } from './list-search.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A filter that finds at most this many rows gives the nearest ones as fast as a vector index, and exactly. */
-export const EXACT_ROWS_MAX = 1000;
+export const EXACT_ROWS_MAX = threshold('nearest-scan.EXACT_ROWS_MAX', 1000, 1);
 /** A search in a larger index costs more. Its first round is worth fetching this many rows for each of its lists. */
-const EXACT_ROWS_PER_LIST = 10;
+const EXACT_ROWS_PER_LIST = threshold('nearest-scan.EXACT_ROWS_PER_LIST', 10, 1);
 /** The rows that the first round searches for. Fewer would end the search too early. */
 const FIRST_COUNT = 20;
 /** An index without centroids has coarser codes. This count also makes the results of small tables exact. */
@@ -106,7 +107,7 @@ export class NearestScan implements Operator {
     if (expected > candidatesMax || this.#radius === Infinity)
       return this.#lastRound(inputs.instead());
     const matches = yield* this.#matchesUpTo(
-      Math.max(EXACT_ROWS_MAX, EXACT_ROWS_PER_LIST * lists) + expected,
+      Math.max(EXACT_ROWS_MAX.value, EXACT_ROWS_PER_LIST.value * lists) + expected,
     );
     if (matches !== undefined) return this.#lastRound(inputs.fetch(matches));
     const found = yield* this.#search.candidates(this.#count);

@@ -11,16 +11,17 @@ import { eachPart } from '../tables/packed-parts.ts';
 import { type IndexCodec, codecOf } from '../tables/table-codec.ts';
 import { emptyRow } from '../tables/table-writer.ts';
 import { Centroids, meanOf } from './centroids.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** An index with fewer vectors keeps them in one list. */
-export const TRAINING_ROWS_MIN = 1000;
-const VECTOR_LISTS_MAX = 4096;
+export const TRAINING_ROWS_MIN = threshold('training.TRAINING_ROWS_MIN', 1000, 4);
+const VECTOR_LISTS_MAX = threshold('training.VECTOR_LISTS_MAX', 4096, 2);
 /** Reading a shorter list costs hardly less. */
-const LIST_ROWS_MIN = 100;
+const LIST_ROWS_MIN = threshold('training.LIST_ROWS_MIN', 100, 2);
 const TRAINING_BYTES_MAX = 32 << 20;
-const SAMPLES_PER_LIST = 32;
-const SAMPLES_PER_LIST_MIN = 8;
-const BATCHES_MAX = 3;
+const SAMPLES_PER_LIST = threshold('training.SAMPLES_PER_LIST', 32, 2);
+const SAMPLES_PER_LIST_MIN = threshold('training.SAMPLES_PER_LIST_MIN', 8, 1);
+const BATCHES_MAX = threshold('training.BATCHES_MAX', 3, 1);
 const ROUNDS = 6;
 /** A list with this many times the points of another takes over that one's centroid. */
 const IMBALANCE = 5;
@@ -42,10 +43,10 @@ export function* train(
   try {
     const { points, rows } = yield* sample(cursor, index, budget, yielder);
     const count = Math.floor(
-      Math.min(listCountFor(rows, width), points.length / SAMPLES_PER_LIST_MIN),
+      Math.min(listCountFor(rows, width), points.length / SAMPLES_PER_LIST_MIN.value),
     );
-    if (rows < TRAINING_ROWS_MIN || count < 2) return undefined;
-    const batches = Math.max(1, Math.round(points.length / count / SAMPLES_PER_LIST));
+    if (rows < TRAINING_ROWS_MIN.value || count < 2) return undefined;
+    const batches = Math.max(1, Math.round(points.length / count / SAMPLES_PER_LIST.value));
     let means = points.slice(0, count);
     for (let round = 1; ; round++) {
       const centroids = new Centroids(width, Centroids.encode(width, means));
@@ -77,8 +78,8 @@ export function* train(
 function listCountFor(rows: number, width: number): number {
   return Math.min(
     Math.sqrt(rows),
-    rows / LIST_ROWS_MIN,
-    VECTOR_LISTS_MAX,
+    rows / LIST_ROWS_MIN.value,
+    VECTOR_LISTS_MAX.value,
     MATRIX_BYTES_MAX / width,
   );
 }
@@ -129,7 +130,7 @@ function* sample(
     }),
   );
   return {
-    points: points.slice(0, listCountFor(rows, width) * SAMPLES_PER_LIST * BATCHES_MAX),
+    points: points.slice(0, listCountFor(rows, width) * SAMPLES_PER_LIST.value * BATCHES_MAX.value),
     rows,
   };
 }

@@ -6,9 +6,10 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { EntrySorter } from '../indexes/entry-sorter.ts';
 import { Yielder } from '../operator.ts';
 import type { CopyPorts } from './copy-ports.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The most spans of one feed, because every pull lists them all. */
-const SPANS_MAX = 128;
+const SPANS_MAX = threshold('changed-keys.SPANS_MAX', 128, 1);
 
 export class ChangedKeys {
   /** The number of changes. A key counts as often as it was written. */
@@ -33,8 +34,8 @@ export class ChangedKeys {
 
   /** Adds the changes in `(after, upTo]`. The spans must be in key order, and `upTo` must be published. */
   *collect(spans: readonly Span[], after: Timestamp, upTo: Timestamp): Steps<void> {
-    for (let at = 0; at < spans.length; at += SPANS_MAX)
-      yield* this.#follow(spans.slice(at, at + SPANS_MAX), after, upTo);
+    for (let at = 0; at < spans.length; at += SPANS_MAX.value)
+      yield* this.#follow(spans.slice(at, at + SPANS_MAX.value), after, upTo);
   }
 
   *#follow(spans: readonly Span[], after: Timestamp, upTo: Timestamp): Steps<void> {

@@ -203,7 +203,7 @@ export class AggregateOperator implements Operator {
       const only = this.#newGroup([]);
       let all: readonly Group[] | undefined;
       const takeAll: Narrow = (selection) => {
-        all ??= new Array<Group>(SELECTION_ROWS).fill(only);
+        all ??= new Array<Group>(SELECTION_ROWS.value).fill(only);
         this.#addLeading(all, selection, selection.count);
       };
       yield* visitRows(this.#input, (row) => this.#add(only, row), this.#yielder, takeAll);

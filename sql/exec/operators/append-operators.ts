@@ -92,7 +92,7 @@ export class TableMergeAppendOperator implements Operator {
       if (batch !== undefined) this.#put(input, batch, 0);
     }
     const rows: Batch = [];
-    while (this.#empty.length === 0 && rows.length < BATCH_ROWS) {
+    while (this.#empty.length === 0 && rows.length < BATCH_ROWS.value) {
       const head = this.#heads.pop();
       if (head === undefined) break;
       const { input, batch, at } = head;

@@ -9,6 +9,7 @@ import { mergeSort } from '../../../base/collections/merge-sort.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface BitmapInputs {
   /** Produces the encoded primary keys of the matches, as one-column rows. */
@@ -18,7 +19,7 @@ export interface BitmapInputs {
   instead(): Operator;
 }
 
-const KEYS_AT_ONCE = 500;
+const KEYS_AT_ONCE = threshold('bitmap-scan.KEYS_AT_ONCE', 500, 1);
 
 export class BitmapScan implements Operator {
   readonly #inputs: BitmapInputs;
@@ -46,7 +47,7 @@ export class BitmapScan implements Operator {
       const batch = this.#rows && (yield* this.#rows.next());
       if (batch !== undefined || this.#pieces.length === 0) return batch;
       this.#rows?.close();
-      this.#rows = this.#inputs.fetch(this.#pieces.splice(0, KEYS_AT_ONCE));
+      this.#rows = this.#inputs.fetch(this.#pieces.splice(0, KEYS_AT_ONCE.value));
     }
   }
 
@@ -97,7 +98,8 @@ function* bitmapOf(keys: Operator, { workMemBytes }: ExecPorts): Steps<Bitmap> {
   const budget = new MemoryBudget('bitmap scan', { workMemBytes });
   const named = new Set<string>();
   for (let b = yield* keys.next(); b !== undefined; b = yield* keys.next()) {
-    if (named.size > BITMAP_ROWS_MAX || !budget.tryAddRows(b)) return { named, isComplete: false };
+    if (named.size > BITMAP_ROWS_MAX.value || !budget.tryAddRows(b))
+      return { named, isComplete: false };
     for (const row of b) named.add(row[0] as string);
   }
   return { named, isComplete: true };

@@ -7,9 +7,10 @@ import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import { Yielder, visitRows } from '../operator.ts';
 import type { Narrow } from '../vectors/selection.ts';
 import type { JoinKeyOf } from './join-operators.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Reading ahead ends after this many rows, or at `work_mem`. */
-export const READ_AHEAD_ROWS_MAX = 4000;
+export const READ_AHEAD_ROWS_MAX = threshold('few-keys-operator.READ_AHEAD_ROWS_MAX', 4000, 1);
 
 export class FewKeysOperator implements Operator {
   readonly #input: Operator;
@@ -36,7 +37,7 @@ export class FewKeysOperator implements Operator {
     this.#hasStarted = true;
     const keys = new NumberedKeys();
     const found: Row[] = [];
-    for (let rows = 0; rows <= READ_AHEAD_ROWS_MAX && found.length <= this.#keysMax;) {
+    for (let rows = 0; rows <= READ_AHEAD_ROWS_MAX.value && found.length <= this.#keysMax;) {
       const batch = yield* this.#input.next();
       if (batch === undefined) return (this.#rowPerKey = found);
       this.#batches.push(batch);

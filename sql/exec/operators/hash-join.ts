@@ -126,7 +126,7 @@ export class HashJoinOperator extends JoinBase {
   }
 
   protected override hasFewCandidatesPerRow(): boolean {
-    return this.#table.most <= FEW_ROWS;
+    return this.#table.most <= FEW_ROWS.value;
   }
 
   protected seek(left: Row): number {

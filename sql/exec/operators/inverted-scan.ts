@@ -10,6 +10,7 @@ import { BATCH_ROWS } from '../operator.ts';
 import type { Postings } from '../indexes/postings.ts';
 import { PROBE_ROWS, countBelow } from '../indexes/postings.ts';
 import type { BitmapInputs } from './bitmap-scan.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A posting list, and the range of encoded primary keys to read from it. */
 export interface Search {
@@ -18,7 +19,7 @@ export interface Search {
   readonly to: string | undefined;
 }
 
-const WINDOW_ROWS_MAX = 4096;
+const WINDOW_ROWS_MAX = threshold('inverted-scan.WINDOW_ROWS_MAX', 4096, 1);
 
 /**
  * Returns the encoded primary keys of a posting list in order, as one-column rows. A single NULL means that every row
@@ -29,7 +30,7 @@ export class PostingsOperator implements Operator {
   #search: Search | undefined;
   /** The position from which to continue reading. Undefined once the scan has ended. */
   #from: string | undefined;
-  #count = PROBE_ROWS * 4;
+  #count = PROBE_ROWS.value * 4;
 
   /** `open` may throw an `EvaluationWait`. */
   constructor(open: () => Search) {
@@ -49,7 +50,7 @@ export class PostingsOperator implements Operator {
       if (read === undefined && isFirst) return [[null]];
       const { rows, end } = must(read, 'a posting list disappeared after its first read');
       if (end !== undefined && (to === undefined || end < to)) this.#from = end;
-      this.#count = Math.min(this.#count * 4, WINDOW_ROWS_MAX);
+      this.#count = Math.min(this.#count * 4, WINDOW_ROWS_MAX.value);
       const wanted = rows.slice(0, countBelow(rows, to));
       if (wanted.length > 0) return wanted.map((pieces) => [pieces]);
     }
@@ -70,7 +71,7 @@ export interface InvertedInputs extends BitmapInputs {
 }
 
 /** With more matches than this, sorting them does not pay: the ordered fallback scan finds the first rows quickly. */
-const SORTED_ROWS_MAX = 5000;
+const SORTED_ROWS_MAX = threshold('inverted-scan.SORTED_ROWS_MAX', 5000, 1);
 
 export class InvertedScan implements Operator {
   readonly #inputs: InvertedInputs;
@@ -90,7 +91,7 @@ export class InvertedScan implements Operator {
       this.#rows?.close();
       this.#rows = undefined;
       if (this.#pieces.length > 0) {
-        this.#rows = this.#inputs.fetch(this.#pieces.splice(0, BATCH_ROWS));
+        this.#rows = this.#inputs.fetch(this.#pieces.splice(0, BATCH_ROWS.value));
       } else if (this.#hasMore) yield* this.#readKeys();
       else return undefined;
     }
@@ -109,7 +110,7 @@ export class InvertedScan implements Operator {
       const batch = yield* keys.next();
       this.#hasMore = batch !== undefined;
       for (const [pieces] of batch ?? []) this.#pieces.push(pieces as string);
-      const isTooMany = sorted !== undefined && this.#pieces.length > SORTED_ROWS_MAX;
+      const isTooMany = sorted !== undefined && this.#pieces.length > SORTED_ROWS_MAX.value;
       if (isTooMany || batch?.[0]?.[0] === null) {
         this.close();
         this.#rows = this.#inputs.instead();

@@ -16,6 +16,7 @@ import type { RowKey } from '../row-keys.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { BatchMeter } from '../batch-meter.ts';
 import type { Runahead } from '../runahead.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type JoinKind =
   | 'inner'
@@ -48,10 +49,10 @@ export interface JoinShape {
 export type JoinKeyOf = (row: Row) => RowKey | undefined;
 
 /** A left row with at most this many candidates is joined in one synchronous step, without yielding. */
-export const FEW_ROWS = 8;
+export const FEW_ROWS = threshold('join-operators.FEW_ROWS', 8, 1);
 
 /** The candidates of one left row for which subqueries are prefetched. */
-const PEEKED_ROWS_MAX = 128;
+const PEEKED_ROWS_MAX = threshold('join-operators.PEEKED_ROWS_MAX', 128, 1);
 
 export interface JoinKeys {
   readonly left: JoinKeyOf;
@@ -95,10 +96,12 @@ export abstract class JoinBase implements Operator {
     this.shape = shape;
     this.yielder = new Yielder(ports);
     this.#meter = new BatchMeter(ports);
-    this.#batchRows = Math.max(1, Math.min(shape.limit ?? BATCH_ROWS, BATCH_ROWS));
+    this.#batchRows = Math.max(1, Math.min(shape.limit ?? BATCH_ROWS.value, BATCH_ROWS.value));
     this.#needsRight = NEEDS_RIGHT.has(shape.kind);
     this.#marksRight = shape.kind === 'full' || shape.kind.startsWith('right');
-    this.#runahead = shape.runahead?.((row) => this.peekCandidates?.(row, PEEKED_ROWS_MAX) ?? []);
+    this.#runahead = shape.runahead?.(
+      (row) => this.peekCandidates?.(row, PEEKED_ROWS_MAX.value) ?? [],
+    );
     this.#pair = nulls(shape.leftSlots.length + shape.rightSlots.length);
   }
 
@@ -131,7 +134,7 @@ export abstract class JoinBase implements Operator {
 
   *next(): Steps<Batch | undefined> {
     const limit = this.#batchRows;
-    this.#batchRows = Math.min(2 * limit, BATCH_ROWS);
+    this.#batchRows = Math.min(2 * limit, BATCH_ROWS.value);
     const out: Batch = [];
     const meter = this.#meter;
     meter.reset();
@@ -216,7 +219,7 @@ export abstract class JoinBase implements Operator {
       }
       let count = this.seek(left);
       for (; count === undefined; count = this.seek(left)) yield* must(this.fetch?.(left));
-      const isQuick = count === 0 || (isDirect && count <= FEW_ROWS);
+      const isQuick = count === 0 || (isDirect && count <= FEW_ROWS.value);
       if (isQuick) this.#joinNow(left, visit);
       else this.#probe = { left, isMatched: false };
       if (this.yielder.isDue(isQuick ? count + 1 : 1)) yield* this.yielder.yieldNow();

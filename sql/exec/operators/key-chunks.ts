@@ -5,11 +5,12 @@
 import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
 import { isVariableSize } from '../../types/datum-size.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const REQUEST_BYTES = 4 << 20;
-const KEYS_MAX = 1000;
+const REQUEST_BYTES = threshold('key-chunks.REQUEST_BYTES', 4 << 20, 64);
+const KEYS_MAX = threshold('key-chunks.KEYS_MAX', 1000, 1);
 /** Number of keys in the first request to a table whose rows may be wide. */
-const FIRST_KEYS = 32;
+const FIRST_KEYS = threshold('key-chunks.FIRST_KEYS', 32, 1);
 
 const rowWidths = new WeakMap<TableCodec, number>();
 
@@ -17,8 +18,10 @@ const rowWidths = new WeakMap<TableCodec, number>();
 export function keysPerRequest(codec: TableCodec, wanted: number): number {
   if (wanted <= 1) return 1;
   const width = rowWidths.get(codec);
-  if (width !== undefined) return Math.min(KEYS_MAX, Math.ceil(REQUEST_BYTES / width));
-  return codec.table.columns.some(({ type }) => isVariableSize(type)) ? FIRST_KEYS : KEYS_MAX;
+  if (width !== undefined) return Math.min(KEYS_MAX.value, Math.ceil(REQUEST_BYTES.value / width));
+  return codec.table.columns.some(({ type }) => isVariableSize(type))
+    ? FIRST_KEYS.value
+    : KEYS_MAX.value;
 }
 
 export function noteFetchedRows(codec: TableCodec, rows: Iterable<Pick<KvRow, 'value'>>): void {

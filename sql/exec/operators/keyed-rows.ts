@@ -11,6 +11,7 @@ import { ABSENT, NumberedKeys } from '../numbered-keys.ts';
 import { type Batch, type ExecPorts, type Operator, BATCH_ROWS, Yielder } from '../operator.ts';
 import type { RowKey } from '../row-keys.ts';
 import { isSameKey } from '../../types/compare.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Stands for a key that cannot be computed. A row with this key goes to every reader, and a reader with it gets every
@@ -34,7 +35,7 @@ export interface Probe {
 }
 
 /** The first batch is small, because many readers need only one row. */
-const FIRST_BATCH_ROWS = 16;
+const FIRST_BATCH_ROWS = threshold('keyed-rows.FIRST_BATCH_ROWS', 16, 1);
 
 export class KeyedRows {
   readonly #source: KeyedSource;
@@ -199,7 +200,7 @@ function cursorsOf(probes: readonly Probe[]): Cursor[] {
 
 function nextKept({ rows, chains }: Kept, reading: Reading): Batch {
   const { cursors, given } = reading;
-  const most = Math.min(FIRST_BATCH_ROWS + given, BATCH_ROWS);
+  const most = Math.min(FIRST_BATCH_ROWS.value + given, BATCH_ROWS.value);
   const batch = cursors === undefined ? rows.slice(given, given + most) : [];
   while (cursors !== undefined && batch.length < most) {
     const place = advance(cursors, chains);

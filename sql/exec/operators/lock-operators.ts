@@ -25,8 +25,9 @@ import { keysToLockAfter } from './failed-locks.ts';
 import { sortStrings } from '../../../base/collections/merge-sort.ts';
 import { decodeRow, type ScanInput, type ScanSpec } from './scan-operators.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const LOCKS_AT_ONCE = 2048;
+const LOCKS_AT_ONCE = threshold('lock-operators.LOCKS_AT_ONCE', 2048, 1);
 
 /**
  * Locks rows by primary key and then reads them. The statement thus sees the newest version, and waits for a row that
@@ -69,9 +70,9 @@ export class LockedPointsOperator implements Operator {
     // Return a single batch, so that all rows are read before the statement writes any. An update could otherwise move
     // a row to one of the later keys.
     const batch: Batch = [];
-    for (let at = 0; at < access.keys.length; at += LOCKS_AT_ONCE) {
+    for (let at = 0; at < access.keys.length; at += LOCKS_AT_ONCE.value) {
       if (at > 0) yield* this.#yielder.yieldNow();
-      yield* this.#lockAndRead(access.keys.slice(at, at + LOCKS_AT_ONCE), batch);
+      yield* this.#lockAndRead(access.keys.slice(at, at + LOCKS_AT_ONCE.value), batch);
     }
     return batch.length === 0 ? undefined : batch;
   }
@@ -182,12 +183,12 @@ export class LockOperator implements Operator {
   /** Takes span locks from now on, in larger requests. The caller knows that the input skips no row of its span. */
   useSpanLocks(): void {
     this.#inSpans = true;
-    this.#chunk = LOCKS_AT_ONCE;
+    this.#chunk = LOCKS_AT_ONCE.value;
   }
 
   *next(): Steps<Batch | undefined> {
     if (this.#chunk === 0) {
-      this.#chunk = Math.max(1, Math.min(yield* evaluating(this.#limit), CHUNK_MAX));
+      this.#chunk = Math.max(1, Math.min(yield* evaluating(this.#limit), CHUNK_MAX.value));
     }
     for (;;) {
       if (this.#batch.length === 0) {
@@ -208,7 +209,7 @@ export class LockOperator implements Operator {
 
   /** These rows are not returned, so they can fill whole requests even if the input yields them one by one. */
   *#lockRest(moved: KvError): Steps<void> {
-    const size = Math.max(this.#chunk, CHUNK_MAX);
+    const size = Math.max(this.#chunk, CHUNK_MAX.value);
     let rest = this.#batch.splice(0);
     for (let isEnded = false; !isEnded || rest.length > 0;) {
       if (isEnded || rest.length >= size)
@@ -264,7 +265,7 @@ export class LockOperator implements Operator {
   }
 }
 
-const CHUNK_MAX = 500;
+const CHUNK_MAX = threshold('lock-operators.CHUNK_MAX', 500, 1);
 
 export function unwrittenRows(
   rows: Batch,

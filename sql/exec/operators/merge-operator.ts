@@ -33,7 +33,7 @@ export class MergeOperator implements Operator {
   *next(): Steps<Batch | undefined> {
     const heap = (this.#heap ??= yield* this.#open());
     const out: Batch = [];
-    for (let bytes = 0; out.length < BATCH_ROWS && bytes < BATCH_BYTES;) {
+    for (let bytes = 0; out.length < BATCH_ROWS.value && bytes < BATCH_BYTES.value;) {
       const [source] = heap;
       if (source === undefined) break;
       const row = must(source.batch[source.at]);

@@ -354,7 +354,7 @@ export class IterableOperator implements Operator {
   readonly #batchRows: number;
   #isDone = false;
 
-  constructor(rows: Iterable<Row>, ports: ExecPorts, batchRows = BATCH_ROWS) {
+  constructor(rows: Iterable<Row>, ports: ExecPorts, batchRows = BATCH_ROWS.value) {
     this.#batchRows = batchRows;
     this.#meter = new BatchMeter(ports);
     this.#iterator = rows[Symbol.iterator]();
@@ -423,8 +423,8 @@ export class RowsOperator implements Operator {
   *next(): Steps<Batch | undefined> {
     if (this.#at >= this.#rows.length) return undefined;
     const from = this.#at;
-    const to = Math.min(from + BATCH_ROWS, this.#rows.length);
-    for (let bytes = 0; this.#at < to && bytes < BATCH_BYTES; this.#at++) {
+    const to = Math.min(from + BATCH_ROWS.value, this.#rows.length);
+    for (let bytes = 0; this.#at < to && bytes < BATCH_BYTES.value; this.#at++) {
       bytes += rowBytes(must(this.#rows[this.#at]));
     }
     return this.#rows.slice(from, this.#at);

@@ -31,6 +31,7 @@ import { PackedRows } from '../../../base/packed-rows.ts';
 import { mayHaveReferences } from '../../../base/kv/whole-rows.ts';
 import { type LargeSlot, LateRows } from '../tables/unfetched-values.ts';
 import { type RuntimeFilter, adaptiveFilter } from '../vectors/row-tests.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The read methods of a transaction. A latest read provides them without a transaction. */
 export interface RowSource extends Pick<KvTxn, 'get' | 'getMany' | 'scan' | 'prefetcher'> {
@@ -110,11 +111,11 @@ export interface ScanLength {
 }
 
 /** A span that is expected to have at least this many rows is read in packed form from the start. */
-const PACKED_ROWS_MIN = 256;
+const PACKED_ROWS_MIN = threshold('scan-operators.PACKED_ROWS_MIN', 256, 1);
 /** A secondary index is read in packed form from fewer entries on, because only their values are needed. */
-const PACKED_ENTRIES_MIN = 64;
-const ENTRIES_AT_ONCE = 500;
-const GATHERED_BYTES_MAX = 16 << 10;
+const PACKED_ENTRIES_MIN = threshold('scan-operators.PACKED_ENTRIES_MIN', 64, 1);
+const ENTRIES_AT_ONCE = threshold('scan-operators.ENTRIES_AT_ONCE', 500, 1);
+const GATHERED_BYTES_MAX = threshold('scan-operators.GATHERED_BYTES_MAX', 16 << 10, 16);
 
 export class ScanOperator implements Operator {
   readonly #spec: ScanSpec;
@@ -317,7 +318,7 @@ export class ScanOperator implements Operator {
         rows.push(row);
         bytes += row.key.length + row.value.length;
       }
-      const isFull = rows.length >= ENTRIES_AT_ONCE || bytes >= GATHERED_BYTES_MAX;
+      const isFull = rows.length >= ENTRIES_AT_ONCE.value || bytes >= GATHERED_BYTES_MAX.value;
       if (isFull || this.#isDone || this.#cursor !== undefined) return rows;
       if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
     }
@@ -326,7 +327,7 @@ export class ScanOperator implements Operator {
   /** Adds the keys of further spans, so that one request fetches the rows of all. */
   *#withLaterKeys(first: readonly Key[]): Steps<readonly Key[]> {
     const keys = [...first];
-    while (keys.length < ENTRIES_AT_ONCE && !this.#isDone) {
+    while (keys.length < ENTRIES_AT_ONCE.value && !this.#isDone) {
       for (const key of (yield* this.#nextKeys()) ?? []) keys.push(key);
       if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
     }
@@ -377,7 +378,7 @@ export class ScanOperator implements Operator {
     if (access.kind === 'spans') return this.#nextOfSpans(access.spans);
     if (access.kind === 'points') return this.#nextPoints(access.keys);
     const from = this.#nextEntry;
-    this.#nextEntry += ENTRIES_AT_ONCE;
+    this.#nextEntry += ENTRIES_AT_ONCE.value;
     const entries = access.entries.slice(from, this.#nextEntry);
     return wait(entries.length === 0 ? undefined : entries);
   }
@@ -421,7 +422,7 @@ export class ScanOperator implements Operator {
       !isReverse &&
       readsAll &&
       (source.noteEntries ?? entryFilter) === undefined;
-    const isShort = expectedRows !== undefined && expectedRows < PACKED_ROWS_MIN;
+    const isShort = expectedRows !== undefined && expectedRows < PACKED_ROWS_MIN.value;
     for (;;) {
       if (this.#cursor === undefined) {
         const at = isReverse ? spans.length - 1 - this.#nextSpan : this.#nextSpan;
@@ -437,14 +438,14 @@ export class ScanOperator implements Operator {
         if (spans.length > 1 && this.#ahead === undefined) this.#planRunahead(spans, options);
         this.#cursor = source.scan(span, this.#fence, options);
         this.#spanRows = 0;
-        this.#isLong = mayPack && !isShort && (length?.rows ?? 0) >= PACKED_ROWS_MIN;
-        this.#hasManyEntries = mayPackEntries && (length?.rows ?? 0) >= PACKED_ENTRIES_MIN;
+        this.#isLong = mayPack && !isShort && (length?.rows ?? 0) >= PACKED_ROWS_MIN.value;
+        this.#hasManyEntries = mayPackEntries && (length?.rows ?? 0) >= PACKED_ENTRIES_MIN.value;
         if (this.#isLong || this.#hasManyEntries) return [];
       }
       const rows = yield* this.#inSpan(batchOf(this.#cursor));
       this.#spanRows += rows?.length ?? 0;
       const hasMore = rows !== undefined && this.#cursor.isExhausted !== true;
-      this.#isLong = hasMore && mayPack && (!isShort || this.#spanRows >= PACKED_ROWS_MIN);
+      this.#isLong = hasMore && mayPack && (!isShort || this.#spanRows >= PACKED_ROWS_MIN.value);
       if (hasMore) return rows;
       if (length !== undefined) length.rows = this.#spanRows;
       this.#cursor.close();
@@ -580,7 +581,7 @@ export class ScanOperator implements Operator {
     let isPartlyVisited = false;
     return this.#visitInSubranges(part, (from, to) => {
       if (!isPartlyVisited) {
-        selection.select(part, from, Math.min(to, from + SELECTION_ROWS));
+        selection.select(part, from, Math.min(to, from + SELECTION_ROWS.value));
         for (const narrow of own) if (selection.count > 0) narrow(selection);
         if (isTested) this.#passed += selection.count;
         if (isTested && selection.count > 0) first?.(selection);

@@ -26,6 +26,7 @@ import { endOfTable, lockRowsAt, unwrittenRows } from './lock-operators.ts';
 import { must } from '../../../base/assert.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A table whose rows are locked. */
 export interface SkipLockedTarget {
@@ -76,8 +77,8 @@ const CONTENTION_DECAY = 0.9;
  * Extra candidates in the first request, beyond the rows wanted. Each further request is four times as large, up to
  * `REQUEST_ROWS_MAX`.
  */
-const FIRST_REQUEST_ROWS = 32;
-const REQUEST_ROWS_MAX = 500;
+const FIRST_REQUEST_ROWS = threshold('skip-locked-operator.FIRST_REQUEST_ROWS', 32, 0);
+const REQUEST_ROWS_MAX = threshold('skip-locked-operator.REQUEST_ROWS_MAX', 500, 1);
 
 export class SkipLockedOperator implements Operator {
   readonly #input: Operator;
@@ -115,8 +116,8 @@ export class SkipLockedOperator implements Operator {
         this.#at = 0;
       }
       this.#requestRows = Math.min(
-        REQUEST_ROWS_MAX,
-        this.#requestRows === 0 ? FIRST_REQUEST_ROWS + left : this.#requestRows * 4,
+        REQUEST_ROWS_MAX.value,
+        this.#requestRows === 0 ? FIRST_REQUEST_ROWS.value + left : this.#requestRows * 4,
       );
       const rows = yield* this.#take(left);
       this.#noteReturned(rows);

@@ -23,6 +23,7 @@ import type { ScratchFiles } from '../../../base/scratch.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
 import { RowStore } from '../spill/row-store.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 interface Entry {
   readonly row: Row;
@@ -38,16 +39,16 @@ interface Run {
 }
 
 /** Up to this limit, a top-N sort copies only the rows that it keeps, and inserts each at its sorted position. */
-const SMALL_LIMIT_MAX = 500;
+const SMALL_LIMIT_MAX = threshold('sort-operator.SMALL_LIMIT_MAX', 500, 0);
 /** A top-N sort collects at least this many rows before it drops any. */
-const TOP_ROWS_MIN = 64;
+const TOP_ROWS_MIN = threshold('sort-operator.TOP_ROWS_MIN', 64, 1);
 /**
  * This many runs of one level are merged into one run of the next. Each run needs a file, and a block of memory while
  * it is read.
  */
-const MERGED_RUNS = 64;
+const MERGED_RUNS = threshold('sort-operator.MERGED_RUNS', 64, 2);
 /** Fewer runs are merged at a time if holding one row of each would take more than this. */
-const MERGE_BYTES = 4 << 20;
+const MERGE_BYTES = threshold('sort-operator.MERGE_BYTES', 4 << 20, 256);
 
 export class SortOperator implements Operator {
   readonly #input: Operator;
@@ -96,7 +97,7 @@ export class SortOperator implements Operator {
 
   *#sort(): Steps<Operator> {
     const yielder = this.#yielder;
-    yield* this.#limit <= SMALL_LIMIT_MAX ? this.#takeFew() : this.#takeMany(this.#input);
+    yield* this.#limit <= SMALL_LIMIT_MAX.value ? this.#takeFew() : this.#takeMany(this.#input);
     const rows = new Array<Row>(this.#entries.length);
     yield* yielder.each(this.#entries, ({ row }, i) => (rows[i] = row));
     this.#entries = [];
@@ -180,7 +181,7 @@ export class SortOperator implements Operator {
   }
 
   #tryAdd(entry: Entry): boolean {
-    const isFull = this.#entries.length >= Math.max(this.#limit * 2, TOP_ROWS_MIN);
+    const isFull = this.#entries.length >= Math.max(this.#limit * 2, TOP_ROWS_MIN.value);
     if (isFull || !this.#budget.tryAdd(entry.bytes)) return false;
     this.#entries.push(entry);
     return true;
@@ -222,7 +223,10 @@ export class SortOperator implements Operator {
 
   *#mergeRuns(): Steps<void> {
     const runs = this.#runs;
-    const count = Math.max(2, Math.min(MERGED_RUNS, Math.floor(MERGE_BYTES / this.#widestBytes)));
+    const count = Math.max(
+      2,
+      Math.min(MERGED_RUNS.value, Math.floor(MERGE_BYTES.value / this.#widestBytes)),
+    );
     for (let level = 0; runs.at(-count)?.level === level; level++) {
       const merged = this.#merged(runs.slice(-count));
       const file = new RowFile(must(this.#scratch));

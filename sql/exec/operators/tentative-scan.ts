@@ -12,11 +12,12 @@ import { Yielder, visitRows } from '../operator.ts';
 import type { Narrow } from '../vectors/selection.ts';
 import type { ScanInput, ScanSpec } from './scan-operators.ts';
 import { ScanOperator } from './scan-operators.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Limit for using the index. Reading this many entries and discarding them is cheap compared with the full table scan.
  */
-const ENTRIES_MAX = 5000;
+const ENTRIES_MAX = threshold('tentative-scan.ENTRIES_MAX', 5000, 1);
 
 export class TentativeScan implements Operator {
   readonly #spec: ScanSpec;
@@ -68,7 +69,7 @@ export class TentativeScan implements Operator {
     const wanted = predicate === undefined ? rowsWanted : Infinity;
     const entries: KvRow[] = [];
     for (const span of access.kind === 'spans' ? access.spans : []) {
-      const limit = Math.min(wanted, ENTRIES_MAX + 1) - entries.length;
+      const limit = Math.min(wanted, ENTRIES_MAX.value + 1) - entries.length;
       if (limit <= 0) break;
       if (yielder.isDue()) yield* yielder.yieldNow();
       const cursor = this.#input.source.scan(span, this.#spec.codec.keyFence, { limit, filter });
@@ -76,7 +77,7 @@ export class TentativeScan implements Operator {
         for (let rows = yield* wait(cursor.next()); rows !== undefined;) {
           entries.push(...rows);
           if (entries.length >= wanted) return entries;
-          if (entries.length > ENTRIES_MAX) return undefined;
+          if (entries.length > ENTRIES_MAX.value) return undefined;
           rows = yield* wait(cursor.next());
         }
       } finally {

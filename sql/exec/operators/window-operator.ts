@@ -23,6 +23,7 @@ import type { AggregateCall } from './aggregate-operator.ts';
 import { compareKeys, evaluateKeys } from '../key-order.ts';
 import type { SortKey } from '../key-order.ts';
 import { BatchMeter } from '../batch-meter.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type WindowCall =
   | { readonly kind: 'aggregate'; readonly call: AggregateCall; readonly shape: number }
@@ -39,9 +40,9 @@ export interface WindowOrder {
 }
 
 /** A batch ends after this many units of work, even if it has few rows. */
-const WORK_MAX = 50000;
+const WORK_MAX = threshold('window-operator.WORK_MAX', 50000, 1);
 /** Buffered rows that are no longer needed are released at intervals of this many output rows. */
-const RELEASE_ROWS = 256;
+const RELEASE_ROWS = threshold('window-operator.RELEASE_ROWS', 256, 1);
 
 export class WindowOperator implements Operator {
   readonly #input: Operator;
@@ -136,7 +137,7 @@ export class WindowOperator implements Operator {
   /** Produces output rows until the batch is full or the buffered input is used up. */
   #fill(out: Batch): void {
     const partition = this.#partition;
-    while (out.length === 0 || (!this.#meter.isFull && partition.work < WORK_MAX)) {
+    while (out.length === 0 || (!this.#meter.isFull && partition.work < WORK_MAX.value)) {
       if (this.#isReady()) out.push(this.#meter.add(this.#evaluate()));
       else if (this.#at < this.#batch.length) this.#take();
       else return;
@@ -169,7 +170,7 @@ export class WindowOperator implements Operator {
     for (; this.#resultCount < this.#results.length; this.#resultCount++) {
       row[first + this.#resultCount] = must(this.#results[this.#resultCount])();
     }
-    if (!this.#keepsAll && (partition.row + 1) % RELEASE_ROWS === 0)
+    if (!this.#keepsAll && (partition.row + 1) % RELEASE_ROWS.value === 0)
       partition.release(this.#oldest());
     this.#outputRow = undefined;
     this.#resultCount = 0;

@@ -4,8 +4,9 @@
  */
 import { must } from '../../../base/assert.ts';
 import { ScratchError, type ScratchFile, type ScratchFiles } from '../../../base/scratch.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const MEMORY_BYTES_MAX = 256 << 10;
+const MEMORY_BYTES_MAX = threshold('byte-spool.MEMORY_BYTES_MAX', 256 << 10, 16);
 
 export type SpooledBlock = Uint8Array | { readonly offset: number; readonly length: number };
 
@@ -24,7 +25,7 @@ export class ByteSpool {
   /** Calls must not overlap, and the caller must not modify the bytes afterwards. */
   async add(bytes: Uint8Array): Promise<SpooledBlock> {
     const { length } = bytes;
-    if (this.#memoryBytes + length <= MEMORY_BYTES_MAX) {
+    if (this.#memoryBytes + length <= MEMORY_BYTES_MAX.value) {
       this.#memoryBytes += length;
       return bytes;
     }

@@ -8,8 +8,9 @@ import type { Row } from '../../types/datum.ts';
 import type { RowKey } from '../row-keys.ts';
 import { RowFile } from './row-file.ts';
 import { hashOf } from '../row-keys.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const PARTS = 32;
+const PARTS = threshold('partitions.PARTS', 32, 4);
 /** The deepest level of recursive partitioning. A partition that is still too large then has very few distinct keys. */
 export const LEVELS_MAX = 5;
 
@@ -19,7 +20,7 @@ export class Partitions {
   #keyless = 0;
 
   constructor(scratch: ScratchFiles, level: number) {
-    this.files = Array.from({ length: PARTS }, () => new RowFile(scratch));
+    this.files = Array.from({ length: PARTS.value }, () => new RowFile(scratch));
     this.#level = level;
   }
 
@@ -28,7 +29,7 @@ export class Partitions {
    */
   add(key: RowKey | undefined, row: Row): void {
     const part = key === undefined ? this.#keyless++ : hashOf(key, this.#level);
-    must(this.files[part % PARTS]).add(row);
+    must(this.files[part % PARTS.value]).add(row);
   }
 
   close(): void {

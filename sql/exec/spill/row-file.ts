@@ -12,8 +12,9 @@ import type { Row } from '../../types/datum.ts';
 import type { Batch, Operator } from '../operator.ts';
 import { readRow, writeRow } from './datum-codec.ts';
 import { scratchFileError } from '../../errors/from-kv.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BLOCK_BYTES = 32 << 10;
+const BLOCK_BYTES = threshold('row-file.BLOCK_BYTES', 32 << 10, 32);
 
 export class RowFile {
   readonly #scratch: ScratchFiles;
@@ -31,7 +32,7 @@ export class RowFile {
   add(row: Row): void {
     writeRow(this.#block, row);
     this.count++;
-    if (this.#block.length >= BLOCK_BYTES) this.#flush();
+    if (this.#block.length >= BLOCK_BYTES.value) this.#flush();
   }
 
   /**
@@ -83,7 +84,7 @@ export class RowFile {
     this.#file.append(this.#block.copy());
     this.#ends.push((this.#ends.at(-1) ?? 0) + this.#block.length);
     // A buffer that grew for a wide row is dropped: an operator may have many files open.
-    if (this.#block.length > 2 * BLOCK_BYTES) this.#block = new ByteWriter(1 << 10);
+    if (this.#block.length > 2 * BLOCK_BYTES.value) this.#block = new ByteWriter(1 << 10);
     else this.#block.reset();
   }
 }

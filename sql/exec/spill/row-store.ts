@@ -11,8 +11,9 @@ import { rowBytes } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { RowFile } from './row-file.ts';
 import { appended } from '../../../base/short-list.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BLOCK_BYTES = 48 << 10;
+const BLOCK_BYTES = threshold('row-store.BLOCK_BYTES', 48 << 10, 128);
 
 interface Block {
   /** Position of the block's first row in the store. */
@@ -61,7 +62,7 @@ export class RowStore {
     block.rows = appended(must(block.rows), row);
     block.count = block.rows.length;
     block.bytes += rowBytes(row);
-    if (block.bytes < BLOCK_BYTES) return;
+    if (block.bytes < BLOCK_BYTES.value) return;
     if (!this.#budget.tryAdd(block.bytes, block.count)) this.#spill(block);
     this.#blocks.push(block);
     this.#open = emptyBlock(this.count);

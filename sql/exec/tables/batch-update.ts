@@ -20,6 +20,7 @@ import { type PackedPart, type PackedValues, packRows } from '../../../base/pack
 import { keepingLargeValues, mayRepeatLargeValue, writeKeepingValues } from './needed-values.ts';
 import { hasUnfetched } from '../../types/unfetched-value.ts';
 import { fetchingOnDemand } from './unfetched-values.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface RowUpdate {
   /** The primary key before the update. */
@@ -38,7 +39,7 @@ export interface BatchUpdatePorts {
 }
 
 /** Index entries are written once there are this many. One row can have thousands in an inverted index. */
-const PENDING_WRITES_MAX = 2000;
+const PENDING_WRITES_MAX = threshold('batch-update.PENDING_WRITES_MAX', 2000, 1);
 
 export function* updateBatch(ports: BatchUpdatePorts, updates: readonly RowUpdate[]): Steps<void> {
   const { codec, yielder } = ports;
@@ -65,7 +66,7 @@ export function* updateBatch(ports: BatchUpdatePorts, updates: readonly RowUpdat
     pending.push({ row: update.after, unused: writes.unused, writes: writes.writes });
     count += writes.writes.length;
     const isDue = yielder.isDue();
-    if (count < PENDING_WRITES_MAX && !isDue) continue;
+    if (count < PENDING_WRITES_MAX.value && !isDue) continue;
     yield* checkAndWrite(ports, pending);
     [pending, count] = [[], 0];
     if (isDue) yield* yielder.yieldNow();

@@ -66,9 +66,10 @@ import { uniqueKeysOf } from './row-entries.ts';
 import { UpcomingKeys } from './upcoming-keys.ts';
 import { fetchInto, fetchingOnDemand, slotsOf } from './unfetched-values.ts';
 import { hasUnfetched } from '../../types/unfetched-value.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A batch for at most this many partitions is checked in one after another, without prefetching. */
-const FEW_PARTITIONS = 2;
+const FEW_PARTITIONS = threshold('inheritance-writer.FEW_PARTITIONS', 2, 0);
 
 /** `checks` holds the WITH CHECK OPTION conditions of views, which are evaluated on rows in the parent's layout. */
 export interface InheritanceWriterPorts extends Omit<WriterPorts, 'watcher' | 'written'> {
@@ -261,7 +262,7 @@ export class InheritanceWriter implements RowWriter {
   /** Each partition checks its own foreign keys, which would take a round trip for each. */
   *#prefetchReferenced(rows: readonly Routed[]): Steps<void> {
     const { txn } = this.#ports;
-    if (this.#writers.size <= FEW_PARTITIONS || prefetcherOf(txn) === undefined) return;
+    if (this.#writers.size <= FEW_PARTITIONS.value || prefetcherOf(txn) === undefined) return;
     const keys = attempt(() => rows.flatMap(({ writer, row }) => writer.referencedKeys([row])));
     yield* wait(txn.lookAhead?.(keys ?? []));
   }
@@ -317,7 +318,7 @@ export class InheritanceWriter implements RowWriter {
     // A CHECK may call a routine that writes, so all of them run before the first key is read.
     for (const share of all) failure = (yield* checkConstraints(share, failure)) ?? failure;
     if (failure !== undefined || !this.#presumes(ordered)) {
-      const keys = all.length > FEW_PARTITIONS ? this.#upcomingKeysOf(all) : undefined;
+      const keys = all.length > FEW_PARTITIONS.value ? this.#upcomingKeysOf(all) : undefined;
       for (const [at, share] of all.entries()) {
         if (keys !== undefined) yield* keys.before(at);
         failure = (yield* checkUniqueKeys(share, locks, failure, keys?.locks)) ?? failure;

@@ -14,14 +14,15 @@ import type { Key } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The size at which a batch is committed, in staged parts (`bulkSizes.partBytes`). */
-const BATCH_PARTS = 3;
+const BATCH_PARTS = threshold('load-batches.BATCH_PARTS', 3, 1);
 /** The most indexes in a batch, which bounds the schema fences that its commit checks. */
-const BATCH_INDEXES_MAX = 256;
-const IN_FLIGHT_MAX = 3;
+const BATCH_INDEXES_MAX = threshold('load-batches.BATCH_INDEXES_MAX', 256, 1);
+const IN_FLIGHT_MAX = threshold('load-batches.IN_FLIGHT_MAX', 3, 1);
 /** The size after which the load continues in a new range, in staged parts. It is half of the default range size. */
-const RANGE_PARTS = 32;
+const RANGE_PARTS = threshold('load-batches.RANGE_PARTS', 32, 1);
 /** A partition group stays in one range up to this many times that size. */
 const GROUP_FACTOR = 16;
 /** The memory that an unpacked row takes beyond its key and value. */
@@ -80,7 +81,7 @@ export class LoadBatches {
   *addPacked(tableId: number, rows: PackedRows): Steps<void> {
     const bytes = rows.sizeOf(0, rows.count);
     this.#count(tableId, bytes);
-    const bytesMax = this.#maySplit ? RANGE_PARTS * bulkSizes.partBytes.value : Infinity;
+    const bytesMax = this.#maySplit ? RANGE_PARTS.value * bulkSizes.partBytes.value : Infinity;
     const group = groupStartOf(tablePrefix(tableId));
     if (group !== undefined && group !== this.#group && this.#rangeBytes >= bytesMax)
       yield* this.#continueAt(group);
@@ -141,7 +142,7 @@ export class LoadBatches {
 
   *#sendIfFull(): Steps<void> {
     const { bytes, packed } = this.#next;
-    const isLarge = bytes >= BATCH_PARTS * bulkSizes.partBytes.value;
+    const isLarge = bytes >= BATCH_PARTS.value * bulkSizes.partBytes.value;
     if (isLarge && this.#isFirst && this.#maySplit) {
       // A large load gets its own range, so that it does not delay the writes to live tables.
       this.#isFirst = false;
@@ -150,12 +151,12 @@ export class LoadBatches {
       for (const key of group === undefined ? this.#ports.boundsOf(this.#next) : [group])
         yield* this.#splitAt(key);
     }
-    if (isLarge || packed.length >= BATCH_INDEXES_MAX) yield* this.#send();
+    if (isLarge || packed.length >= BATCH_INDEXES_MAX.value) yield* this.#send();
   }
 
   *#send(): Steps<void> {
     if (this.#next.bytes === 0) return;
-    yield* this.#settle(IN_FLIGHT_MAX - 1);
+    yield* this.#settle(IN_FLIGHT_MAX.value - 1);
     const done = this.#ports.commit(this.#next);
     // Avoid an unhandled rejection. `#settle` reports the error.
     done.catch(() => undefined);

@@ -11,8 +11,9 @@ import type { TableCodec, IndexEntry } from './table-codec.ts';
 import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Yielder } from '../operator.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const ROWS_MIN = 32;
+const ROWS_MIN = threshold('packed-insert.ROWS_MIN', 32, 1);
 
 /**
  * Writes the rows in packed form, along with their index entries. Returns false, having written nothing, if they cannot
@@ -24,7 +25,7 @@ export function* tryPutPacked(
   rows: readonly Row[],
   yielder: Yielder | undefined,
 ): Steps<boolean> {
-  if (rows.length < ROWS_MIN || txn.putPacked === undefined) return false;
+  if (rows.length < ROWS_MIN.value || txn.putPacked === undefined) return false;
   const pieces = rows.map((row) => codec.primaryPieces(row));
   const part = codec.tryPack(rows, pieces);
   if (part === undefined) return false;

@@ -21,26 +21,27 @@ import { encodeText } from '../../types/text-format.ts';
 import { categoryOf } from '../../types/type-registry.ts';
 import { scramble } from '../scramble.ts';
 import { boundsOf } from './sample-statistics.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** In a smaller table, the estimates make little difference. */
-const VALUES_MIN = 32;
-const VALUES_MAX = 2048;
-const VALUE_BYTES_MAX = 32 << 10;
-const QUANTILES = 101;
-const ELEMENTS_MAX = 100;
+const VALUES_MIN = threshold('sample-details.VALUES_MIN', 32, 2);
+const VALUES_MAX = threshold('sample-details.VALUES_MAX', 2048, 4);
+const VALUE_BYTES_MAX = threshold('sample-details.VALUE_BYTES_MAX', 32 << 10, 16);
+const QUANTILES = threshold('sample-details.QUANTILES', 101, 2);
+const ELEMENTS_MAX = threshold('sample-details.ELEMENTS_MAX', 100, 1);
 /** Further keys are counted as occurring once. */
-const COUNTED_KEYS_MAX = 20_000;
+const COUNTED_KEYS_MAX = threshold('sample-details.COUNTED_KEYS_MAX', 20_000, 1);
 
 export function* describeDetails(
   type: SqlType,
   all: readonly Datum[],
   basic: ColumnStatistics,
 ): Work<ValueDetails> {
-  if (all.length < VALUES_MIN || basic.bounds !== undefined || !isComparable(type)) return {};
+  if (all.length < VALUES_MIN.value || basic.bounds !== undefined || !isComparable(type)) return {};
   const present = all.filter((value) => value !== null);
-  const step = Math.ceil(present.length / VALUES_MAX);
+  const step = Math.ceil(present.length / VALUES_MAX.value);
   const values = present.filter(
-    (value, i) => scramble(i) % step === 0 && datumBytes(value) <= VALUE_BYTES_MAX,
+    (value, i) => scramble(i) % step === 0 && datumBytes(value) <= VALUE_BYTES_MAX.value,
   );
   if (values.length === 0) return {};
   // The fraction of the table's rows that each value stands for.
@@ -81,7 +82,7 @@ function* quantilesOf(
   }
   const compare = comparatorFor(type);
   yield* mergeSort(others, (a, b) => compare(a.value, b.value));
-  const length = Math.min(QUANTILES, others.length);
+  const length = Math.min(QUANTILES.value, others.length);
   const step = (others.length - 1) / Math.max(1, length - 1);
   return Array.from({ length }, (_, i) => must(others[Math.round(i * step)]).text);
 }
@@ -96,7 +97,7 @@ function* elementsOf(
   for (const value of values) {
     for (const key of new Set(keysOf(value))) {
       const count = counts.get(key) ?? 0;
-      if (count > 0 || counts.size < COUNTED_KEYS_MAX) counts.set(key, count + 1);
+      if (count > 0 || counts.size < COUNTED_KEYS_MAX.value) counts.set(key, count + 1);
       else uncounted++;
       yield 0;
     }
@@ -104,7 +105,7 @@ function* elementsOf(
   const repeated = [...counts].filter(([, count]) => count > 1);
   const once = uncounted + counts.size - repeated.length;
   yield* mergeSort(repeated, (a, b) => b[1] - a[1]);
-  const others = repeated.splice(ELEMENTS_MAX);
+  const others = repeated.splice(ELEMENTS_MAX.value);
   // A key that was seen once is probably much rarer than that, so it adds no rows.
   const rows = others.reduce((sum, [, count]) => sum + count, 1);
   return {

@@ -15,15 +15,16 @@ import { rowKeyFor } from '../row-keys.ts';
 import { datumBytes } from '../../types/datum-size.ts';
 import type { Work } from '../../../base/work.ts';
 import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const BUCKETS = 32;
 /** The most sample values that are used to compute a correlation. */
-const CORRELATED_MAX = 2048;
-const SORTED_BYTES_MAX = 1024;
+const CORRELATED_MAX = threshold('sample-statistics.CORRELATED_MAX', 2048, 2);
+const SORTED_BYTES_MAX = threshold('sample-statistics.SORTED_BYTES_MAX', 1024, 16);
 
 /** As in PostgreSQL, wide values are not sorted, which could take long. */
 function isWide(value: Datum): boolean {
-  return datumBytes(value) > SORTED_BYTES_MAX;
+  return datumBytes(value) > SORTED_BYTES_MAX.value;
 }
 
 export function* describeColumn(
@@ -81,7 +82,7 @@ export function* distinctRows(
 
 /** Computes Spearman's rank correlation between the physical order of the values and their sort order. */
 function* correlationOf(all: readonly Datum[], type: SqlType): Work<number> {
-  const step = Math.ceil(all.length / CORRELATED_MAX);
+  const step = Math.ceil(all.length / CORRELATED_MAX.value);
   const values = all.filter((value, i) => i % step === 0 && !isWide(value));
   if (values.length < 2) return 0;
   const compare = comparatorFor(type);
@@ -97,8 +98,8 @@ interface ValueCount {
 }
 
 /** Limits on the list of most common values: their number, and the total length of their text. */
-const COMMON_MAX = 100;
-const COMMON_CHARS_MAX = 4000;
+const COMMON_MAX = threshold('sample-statistics.COMMON_MAX', 100, 1);
+const COMMON_CHARS_MAX = threshold('sample-statistics.COMMON_CHARS_MAX', 4000, 4);
 
 /**
  * Chooses the most common values as PostgreSQL does. If the sample is the whole table, or probably contains every
@@ -115,11 +116,11 @@ function* commonOf(
   const compare = comparatorFor(type);
   const most = met.filter(({ count, value }) => count > 1 && !isWide(value));
   yield* mergeSort(most, (a, b) => b.count - a.count || compare(a.value, b.value));
-  most.splice(COMMON_MAX);
+  most.splice(COMMON_MAX.value);
   let chars = 0;
   const fitting = most.findIndex(({ value }) => {
     chars += encodeText(type, value, DEFAULT_FORMAT).length;
-    return chars > COMMON_CHARS_MAX;
+    return chars > COMMON_CHARS_MAX.value;
   });
   if (fitting >= 0) most.length = fitting;
   if (sampled === rows || most.length === met.length) return most;

@@ -56,6 +56,7 @@ import {
   hasUnfetched,
   referencesIn,
 } from '../../types/unfetched-value.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface IndexEntry {
   readonly key: Key;
@@ -74,8 +75,8 @@ export interface RowReader {
 }
 
 /** The most cached readers per table. Each distinct set of columns needs its own reader. */
-const READERS_MAX = 1024;
-const LARGE_ROW_BYTES = 1 << 20;
+const READERS_MAX = threshold('table-codec.READERS_MAX', 1024, 1);
+const LARGE_ROW_BYTES = threshold('table-codec.LARGE_ROW_BYTES', 1 << 20, 16);
 /**
  * The number of copies of a written row that are made on its way through the transaction, the Raft log and the
  * memtable.
@@ -83,7 +84,7 @@ const LARGE_ROW_BYTES = 1 << 20;
 const WRITE_COPIES = 5;
 
 function requireHeapToWrite({ length }: Uint8Array): void {
-  if (length > LARGE_ROW_BYTES) requireHeap(length * WRITE_COPIES);
+  if (length > LARGE_ROW_BYTES.value) requireHeap(length * WRITE_COPIES);
 }
 
 const codecs = new WeakMap<TableDescriptor, TableCodec>();
@@ -277,7 +278,7 @@ export class TableCodec {
   #readerFor(id: string, make: () => RowReader): RowReader {
     let reader = this.#readers.get(id);
     if (reader === undefined) {
-      if (this.#readers.size === READERS_MAX) this.#readers.clear();
+      if (this.#readers.size >= READERS_MAX.value) this.#readers.clear();
       this.#readers.set(id, (reader = make()));
     }
     return reader;

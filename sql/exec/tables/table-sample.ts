@@ -33,19 +33,20 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { describeDetails } from './sample-details.ts';
 import { referencesOf, wholeSize } from '../../../base/kv/value-references.ts';
 import { presentRows } from '../operators/scan-operators.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limits on the size of the sample. */
-const SAMPLE_ROWS_MAX = 16_384;
-const SAMPLE_BYTES_MAX = 16 << 20;
-const KEYS_MAX = 16;
-const EXPRESSIONS_MAX = 16;
+const SAMPLE_ROWS_MAX = threshold('table-sample.SAMPLE_ROWS_MAX', 16_384, 4);
+const SAMPLE_BYTES_MAX = threshold('table-sample.SAMPLE_BYTES_MAX', 16 << 20, 256);
+const KEYS_MAX = threshold('table-sample.KEYS_MAX', 16, 1);
+const EXPRESSIONS_MAX = threshold('table-sample.EXPRESSIONS_MAX', 16, 1);
 /** An expression can be costly, so it is evaluated for about this many of the sampled rows. */
-const EVALUATED_ROWS = 4096;
+const EVALUATED_ROWS = threshold('table-sample.EVALUATED_ROWS', 4096, 2);
 /** Limit on the `ValueDetails` of a table, as JSON. Further columns get none. */
-const DETAIL_CHARS_MAX = 64 << 10;
+const DETAIL_CHARS_MAX = threshold('table-sample.DETAIL_CHARS_MAX', 64 << 10, 64);
 /** The number of rows read per snapshot, and the number read between two yields to the event loop. */
-const SNAPSHOT_ROWS = 100_000;
-const PAUSE_ROWS = 2000;
+const SNAPSHOT_ROWS = threshold('table-sample.SNAPSHOT_ROWS', 100_000, 4);
+const PAUSE_ROWS = threshold('table-sample.PAUSE_ROWS', 2000, 2);
 const TWO_32 = 2 ** 32;
 
 interface SamplePorts extends Pick<ExecPorts, 'signal' | 'pause' | 'slice'> {
@@ -86,10 +87,10 @@ export function* statisticsOf(
   function* describe(declared: SqlType, values: readonly Datum[]): Work<ColumnStatistics> {
     const type = keyTypeOf(declared, { collation: naturalCollation(table, declared) });
     const basic = yield* describeColumn(type, values, count);
-    if (detailChars > DETAIL_CHARS_MAX) return basic;
+    if (detailChars > DETAIL_CHARS_MAX.value) return basic;
     const details = yield* describeDetails(type, values, basic);
     detailChars += JSON.stringify(details).length;
-    return detailChars > DETAIL_CHARS_MAX ? basic : { ...basic, ...details };
+    return detailChars > DETAIL_CHARS_MAX.value ? basic : { ...basic, ...details };
   }
   let expressions: Record<string, ColumnStatistics> | undefined;
   for (const { sql, type } of expressionsOf(table)) {
@@ -109,7 +110,7 @@ export function* statisticsOf(
     // Count the columns as work too, because compiling the reader takes time for each column of the table.
     sincePause += rows.length + table.columns.length;
     yield* yieldIfDue(ports, sincePause);
-    sincePause %= PAUSE_ROWS;
+    sincePause %= PAUSE_ROWS.value;
   }
   const keys: KeyStatistics[] = [];
   for (const columnIds of keysOf(table)) {
@@ -130,7 +131,7 @@ function* wholeSample({ kv, signal }: SamplePorts, rows: Sample['rows']): Steps<
   let bytes = 0;
   for (const { key, value } of rows.toSorted((a, b) => a.place - b.place)) {
     bytes += wholeSize(key, value);
-    if (bytes > SAMPLE_BYTES_MAX && keys.length > 0) break;
+    if (bytes > SAMPLE_BYTES_MAX.value && keys.length > 0) break;
     keys.push(key);
   }
   keys.sort();
@@ -147,13 +148,13 @@ function expressionsOf({ indexes }: TableDescriptor): IndexExpression[] {
   const all = indexes
     .filter(({ where, isBuilding }) => where === undefined && isBuilding !== true)
     .flatMap(({ columns }) => columns.flatMap(({ expression }) => expression ?? []));
-  return [...new Map(all.map((each) => [each.sql, each])).values()].slice(0, EXPRESSIONS_MAX);
+  return [...new Map(all.map((each) => [each.sql, each])).values()].slice(0, EXPRESSIONS_MAX.value);
 }
 
 /** Returns no values if they are too large, or if the expression fails. */
 function* evaluated(table: TableDescriptor, sql: string, rows: readonly KvRow[]): Work<Datum[]> {
   const { readRow } = codecOf(table);
-  const step = Math.ceil(rows.length / EVALUATED_ROWS);
+  const step = Math.ceil(rows.length / EVALUATED_ROWS.value);
   const values: Datum[] = [];
   let bytes = 0;
   try {
@@ -162,7 +163,7 @@ function* evaluated(table: TableDescriptor, sql: string, rows: readonly KvRow[])
       if (scramble(i) % step !== 0) continue;
       const value = valueOf(readRow(row));
       bytes += datumBytes(value);
-      if (bytes > SAMPLE_BYTES_MAX) return [];
+      if (bytes > SAMPLE_BYTES_MAX.value) return [];
       values.push(value);
       yield 0;
     }
@@ -185,7 +186,7 @@ function* readPart(
 ): Steps<Key | undefined> {
   const txn = ports.kv.begin({ txnMaxBytes: 1, signal: ports.signal });
   const cursor = open(txn);
-  const end = sample.count + SNAPSHOT_ROWS;
+  const end = sample.count + SNAPSHOT_ROWS.value;
   let sincePause = 0;
   try {
     for (let parts = yield* nextParts(cursor); parts; parts = yield* nextParts(cursor)) {
@@ -193,7 +194,7 @@ function* readPart(
         for (let row = from; row < to; row++) sample.add(rows, row);
         sincePause += to - from;
         yield* yieldIfDue(ports, sincePause);
-        sincePause %= PAUSE_ROWS;
+        sincePause %= PAUSE_ROWS.value;
         if (sample.count >= end && from < to) return keyAfter(rows.key(to - 1));
       }
     }
@@ -205,7 +206,7 @@ function* readPart(
 }
 
 function* yieldIfDue(ports: SamplePorts, rows: number): Steps<void> {
-  if (rows >= PAUSE_ROWS) yield* wait(ports.pause());
+  if (rows >= PAUSE_ROWS.value) yield* wait(ports.pause());
   ports.signal.throwIfAborted();
 }
 
@@ -228,7 +229,7 @@ function keysOf({
   const sets = keys
     .flatMap((ids) => ids.map((_, i) => [...new Set(ids.slice(0, i + 1))].sort((a, b) => a - b)))
     .filter((ids) => ids.length > 1);
-  return [...new Map(sets.map((ids) => [ids.join(), ids])).values()].slice(0, KEYS_MAX);
+  return [...new Map(sets.map((ids) => [ids.join(), ids])).values()].slice(0, KEYS_MAX.value);
 }
 
 /**
@@ -251,7 +252,7 @@ class Sample {
     const copy = Buffer.from(key, 'latin1').toString('latin1') as Key;
     this.rows.push({ key: copy, value: Buffer.from(value), place });
     this.#bytes += key.length + value.length;
-    if (this.rows.length <= SAMPLE_ROWS_MAX && this.#bytes <= SAMPLE_BYTES_MAX) return;
+    if (this.rows.length <= SAMPLE_ROWS_MAX.value && this.#bytes <= SAMPLE_BYTES_MAX.value) return;
     this.#share /= 2;
     this.rows = this.rows.filter((row) => row.place < this.#share);
     this.#bytes = this.rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0);

@@ -61,11 +61,12 @@ import {
 } from './needed-values.ts';
 import { fetchInto, fetchingOnDemand, slotsOf } from './unfetched-values.ts';
 import { hasUnfetched } from '../../types/unfetched-value.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The referenced rows of a larger batch are read with one request for each foreign key. */
-const PREFETCHED_ROWS_MAX = 32;
+const PREFETCHED_ROWS_MAX = threshold('table-writer.PREFETCHED_ROWS_MAX', 32, 1);
 /** A statement with more new unique keys is a bulk write. */
-const LOCKED_KEYS_MAX = 100;
+const LOCKED_KEYS_MAX = threshold('table-writer.LOCKED_KEYS_MAX', 100, 1);
 
 /** The ids of the indexes in which ON CONFLICT looks for a conflict, or undefined for all. */
 export type Arbiters = ReadonlySet<number> | undefined;
@@ -321,7 +322,7 @@ export class TableWriter {
     const { lock, watcher } = this.#ports;
     // If further rows follow, the foreign key checks read the referenced rows of all in one request.
     const mayPrefetch =
-      watcher !== undefined && upcoming === undefined && rows.length <= PREFETCHED_ROWS_MAX;
+      watcher !== undefined && upcoming === undefined && rows.length <= PREFETCHED_ROWS_MAX.value;
     const prefetch = mayPrefetch ? () => this.referencedKeys(rows) : undefined;
     return {
       strength: lock.strength,
@@ -523,7 +524,9 @@ export class TableWriter {
     const { txn, reads } = this.#ports;
     if (reads !== undefined || length === 0) return false;
     this.#newKeyCount += length;
-    return (isWanted && this.#newKeyCount <= LOCKED_KEYS_MAX) || txn.mayCatchErrors?.() === true;
+    return (
+      (isWanted && this.#newKeyCount <= LOCKED_KEYS_MAX.value) || txn.mayCatchErrors?.() === true
+    );
   }
 
   #readUpdatedKeys(

@@ -16,15 +16,16 @@ import { prefetcherOf } from '../runahead.ts';
 import { conflictAmong, uniqueKeysOf, updateWrites } from './row-entries.ts';
 import type { TableCodec } from './table-codec.ts';
 import type { Arbiters, RowWriter } from './table-writer.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The window is the run of rows whose keys are announced together. */
-const WINDOW_KEYS_MAX = 1024;
+const WINDOW_KEYS_MAX = threshold('upcoming-keys.WINDOW_KEYS_MAX', 1024, 2);
 /** An upsert starts with a smaller window, because it may find wide rows. */
-const FIRST_UPSERT_KEYS = 128;
+const FIRST_UPSERT_KEYS = threshold('upcoming-keys.FIRST_UPSERT_KEYS', 128, 1);
 /** The intended size of a window's stored rows. The transaction keeps twice as much (known-rows.ts). */
-const WINDOW_BYTES = 512 << 10;
+const WINDOW_BYTES = threshold('upcoming-keys.WINDOW_BYTES', 512 << 10, 64);
 /** A window ends after this many consecutive rows without keys. */
-const KEYLESS_ROWS_MAX = 16;
+const KEYLESS_ROWS_MAX = threshold('upcoming-keys.KEYLESS_ROWS_MAX', 16, 1);
 
 /** The keys that one row needs in one table. */
 export interface Claim {
@@ -74,7 +75,8 @@ export class UpcomingKeys {
   constructor(txn: KvTxn, claims: Claims) {
     this.#txn = txn;
     this.#claims = claims;
-    this.#keysMax = claims.onConflict === undefined ? WINDOW_KEYS_MAX : FIRST_UPSERT_KEYS;
+    this.#keysMax =
+      claims.onConflict === undefined ? WINDOW_KEYS_MAX.value : FIRST_UPSERT_KEYS.value;
   }
 
   /** Call this before each row is written. */
@@ -120,7 +122,7 @@ export class UpcomingKeys {
       const length = claim?.keys.length ?? 0;
       count += length;
       keyless = length === 0 ? keyless + 1 : 0;
-      if (count > this.#keysMax || keyless > KEYLESS_ROWS_MAX) break;
+      if (count > this.#keysMax || keyless > KEYLESS_ROWS_MAX.value) break;
       claims.push(length === 0 ? undefined : claim);
     }
     return claims;
@@ -150,7 +152,7 @@ export class UpcomingKeys {
     let bytes = 0;
     for (const { key } of keys) bytes += key.length;
     for (const value of values.concat(rows ?? [])) bytes += value?.length ?? 0;
-    this.#keysMax = Math.min(WINDOW_KEYS_MAX, (keys.length * WINDOW_BYTES) / bytes);
+    this.#keysMax = Math.min(WINDOW_KEYS_MAX.value, (keys.length * WINDOW_BYTES.value) / bytes);
   }
 
   /** Adjusts the window's locks to the values of its keys. Returns the further rows that will be updated. */

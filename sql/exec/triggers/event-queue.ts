@@ -21,6 +21,7 @@ import { MemoryBudget, rowBytes } from '../memory-budget.ts';
 import type { ExecPorts } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 import { RowStore } from '../spill/row-store.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Handles one kind of event for one constraint or trigger. An event is a list of values, whose layout the handler
@@ -45,8 +46,8 @@ export interface EventHandler {
 }
 
 /** New events are passed to `select` once there are this many of them, or they take `NEW_BYTES_MAX` bytes. */
-const NEW_EVENTS_MAX = 5000;
-const NEW_BYTES_MAX = 4 << 20;
+const NEW_EVENTS_MAX = threshold('event-queue.NEW_EVENTS_MAX', 5000, 1);
+const NEW_BYTES_MAX = threshold('event-queue.NEW_BYTES_MAX', 4 << 20, 128);
 
 export class EventQueue {
   readonly yielder: Yielder;
@@ -84,7 +85,8 @@ export class EventQueue {
       this.#numbers.set(handler, (number = this.#handlers.push(handler) - 1));
     event.push(number);
     this.#newBytes += rowBytes(event);
-    const isFull = this.#new.push(event) >= NEW_EVENTS_MAX || this.#newBytes >= NEW_BYTES_MAX;
+    const isFull =
+      this.#new.push(event) >= NEW_EVENTS_MAX.value || this.#newBytes >= NEW_BYTES_MAX.value;
     this.#isSelectionDue ||= isFull || handler.selectsAtOnce === true;
   }
 

@@ -5,6 +5,7 @@ import type { Narrow, Selection } from './selection.ts';
 import type { ColumnCodes } from './vector.ts';
 import { CODES_MAX } from './vector.ts';
 import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A deterministic predicate: the same column values always give the same result. */
 export interface RowTest {
@@ -52,7 +53,7 @@ function endsAt(selection: Selection, place: number, endSteps: number): boolean 
  */
 export function narrowingBy({ slots, passes }: RowTest): Narrow {
   const [only] = slots;
-  const answers = new Uint8Array(slots.length === 1 ? CODES_MAX : 0);
+  const answers = new Uint8Array(slots.length === 1 ? CODES_MAX.value : 0);
   let answered: ColumnCodes | undefined;
   const byCodes = (selection: Selection, coded: ColumnCodes): void => {
     if (coded !== answered) answers.fill(UNTESTED);
@@ -97,8 +98,8 @@ export function narrowingBy({ slots, passes }: RowTest): Narrow {
  * A runtime filter is tried on `TRIAL_ROWS` rows. If more than half of them pass, it is skipped for the next
  * `REST_ROWS`.
  */
-const TRIAL_ROWS = 256;
-const REST_ROWS = 16 * TRIAL_ROWS;
+const TRIAL_ROWS = threshold('row-tests.TRIAL_ROWS', 256, 1);
+const REST_ROWS = threshold('row-tests.REST_ROWS', 16 * TRIAL_ROWS.usual, 1);
 
 export function adaptiveFilter(sieve: RuntimeFilter): Narrow {
   const narrow = narrowingBy(sieve);
@@ -111,8 +112,8 @@ export function adaptiveFilter(sieve: RuntimeFilter): Narrow {
     tried += selection.count;
     narrow(selection);
     passed += selection.count;
-    if (tried < TRIAL_ROWS) return;
-    if (passed * 2 > tried) resting = REST_ROWS;
+    if (tried < TRIAL_ROWS.value) return;
+    if (passed * 2 > tried) resting = REST_ROWS.value;
     [tried, passed] = [0, 0];
   };
 }

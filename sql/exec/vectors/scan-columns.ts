@@ -18,16 +18,17 @@ import { formOf } from '../../functions/math/exact-floats.ts';
 import { isPlainText } from './texts.ts';
 import { Vector } from './vector.ts';
 import { hasUnfetched } from '../../types/unfetched-value.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A column is decoded once scans need as many of its values as this fraction of the page's rows. */
 const WORTH_DECODING = 1 / 4;
 /** If a vector did not fit in memory, this many scans of the column go by before the next try. */
-const SCANS_BEFORE_RETRY = 16;
+const SCANS_BEFORE_RETRY = threshold('scan-columns.SCANS_BEFORE_RETRY', 16, 1);
 /** When the cache is full, a vector is dropped if this many scans of its page have not used it. */
-const SCANS_BEFORE_STALE = 3;
+const SCANS_BEFORE_STALE = threshold('scan-columns.SCANS_BEFORE_STALE', 3, 1);
 /** The vectors of a scan may replace the rows of a page if they take at most this fraction of their memory. */
 const REPLACING_SHARE = 2 / 3;
-const READERS_MAX = 256;
+const READERS_MAX = threshold('scan-columns.READERS_MAX', 256, 1);
 
 /** The cached vectors of one page, indexed by column ordinal. They are discarded when the table descriptor changes. */
 class PageVectors {
@@ -57,7 +58,7 @@ class PageVectors {
 
   dropStale(annex: CacheAllowance): void {
     const isStale = (ordinal: number): boolean =>
-      this.scans - (this.usedAt[ordinal] ?? 0) >= SCANS_BEFORE_STALE;
+      this.scans - (this.usedAt[ordinal] ?? 0) >= SCANS_BEFORE_STALE.value;
     this.vectors = this.vectors.map((vector, ordinal) => (isStale(ordinal) ? undefined : vector));
     annex.resize(bytesOf(this.vectors));
   }
@@ -101,7 +102,7 @@ export class ScanColumns {
     if (read === undefined) {
       const some = this.#ordinals.map((ordinal, slot) => (slots.includes(slot) ? ordinal : -1));
       read = this.#readerOf(some).readPacked;
-      if (this.#readers.size === READERS_MAX) this.#readers.clear();
+      if (this.#readers.size >= READERS_MAX.value) this.#readers.clear();
       this.#readers.set(id, read);
     }
     return read;
@@ -146,7 +147,7 @@ export class ScanColumns {
     }
     // Offer the rows first, because theirs may be the only space that the vectors can get.
     if (bytesOf(vectors) <= rows.bytes * REPLACING_SHARE) annex.offerRows();
-    else page.replaceAt = page.scans + SCANS_BEFORE_RETRY;
+    else page.replaceAt = page.scans + SCANS_BEFORE_RETRY.value;
     for (const [slot, vector] of vectors.entries()) {
       const ordinal = must(this.#ordinals[slot]);
       if (page.vectors[ordinal] === undefined && !page.tryAdd(annex, ordinal, vector)) return;
@@ -179,7 +180,7 @@ export class ScanColumns {
     if (page === undefined || annex === undefined) return vector;
     if (vector === undefined) page.asked[ordinal] = -Infinity;
     else if (page.tryAdd(annex, ordinal, vector)) page.asked[ordinal] = 0;
-    else page.asked[ordinal] = -rows.count * SCANS_BEFORE_RETRY;
+    else page.asked[ordinal] = -rows.count * SCANS_BEFORE_RETRY.value;
     return vector;
   }
 

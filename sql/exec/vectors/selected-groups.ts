@@ -7,6 +7,7 @@ import type { Numbers } from '../../functions/aggregates/aggregate-steps.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Load, Selection } from './selection.ts';
 import type { ColumnCodes } from './vector.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The grouping keys, if none of them is volatile. */
 export interface GroupColumns {
@@ -25,7 +26,7 @@ interface Groups<G> {
 }
 
 /** The most combinations of dictionary codes for which the groups are cached per page. */
-const COMBINATIONS_MAX = 1024;
+const COMBINATIONS_MAX = threshold('selected-groups.COMBINATIONS_MAX', 1024, 1);
 
 export class SelectedGroups<G> {
   /** After `find`, the groups of the leading rows. */
@@ -73,7 +74,11 @@ export class SelectedGroups<G> {
     const { slots } = this.#columns;
     const coded = slots.flatMap((slot) => selection.vector(slot)?.coded ?? []);
     const combinations = coded.reduce((product, each) => product * each.dictionary.length, 1);
-    if (coded.length === 0 || coded.length < slots.length || combinations > COMBINATIONS_MAX) {
+    if (
+      coded.length === 0 ||
+      coded.length < slots.length ||
+      combinations > COMBINATIONS_MAX.value
+    ) {
       const load = selection.loader(slots);
       return (place) => this.#groups.byValues(load(place)) ?? ofRow(place);
     }

@@ -9,8 +9,9 @@ import type { Datum, Row } from '../../types/datum.ts';
 import type { ScanColumns } from './scan-columns.ts';
 import type { Vector } from './vector.ts';
 import { BULK_STEPS, stepsDone } from '../../../base/work-budget.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-export const SELECTION_ROWS = 256;
+export const SELECTION_ROWS = threshold('selection.SELECTION_ROWS', 256, 2);
 
 /** Removes rows from a selection. */
 export type Narrow = (selection: Selection) => void;
@@ -20,7 +21,7 @@ export type Load = (place: number) => Row;
 
 export class Selection {
   /** Positions of the selected rows in their page, in ascending order. Only the first `count` are valid. */
-  readonly places = new Int32Array(SELECTION_ROWS);
+  readonly places = new Int32Array(SELECTION_ROWS.usual);
   count = 0;
   /** The position at which the scan continues. An expensive filter lowers it, to leave rows for later. */
   end = 0;

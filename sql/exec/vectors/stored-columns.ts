@@ -145,12 +145,12 @@ export function storedTexts(rows: PackedRows, column: ValueColumn): ColumnTexts 
     }
     if (kind !== SHORT && kind !== LONG) return undefined;
     const start = finder.start + (kind === SHORT ? 1 : 4);
-    if (finder.end - start > TEXT_BYTES_MAX) return undefined;
+    if (finder.end - start > TEXT_BYTES_MAX.value) return undefined;
     from[row] = start;
     to[row] = finder.end;
     total += finder.end - start;
   }
-  if (total > count * MEAN_TEXT_BYTES_MAX) return undefined;
+  if (total > count * MEAN_TEXT_BYTES_MAX.value) return undefined;
   const bytes = Buffer.allocUnsafeSlow(total);
   const starts = newStarts(count, total);
   const [source, target] = [viewOf(rows.values), viewOf(bytes)];

@@ -5,6 +5,7 @@
 import { utf8Text } from '../../../base/bytes.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface ColumnTexts {
   readonly bytes: Buffer;
@@ -15,9 +16,9 @@ export interface ColumnTexts {
 }
 
 /** Wider columns get no vector: copying them would take much memory, and native code searches long strings faster. */
-export const MEAN_TEXT_BYTES_MAX = 200;
+export const MEAN_TEXT_BYTES_MAX = threshold('texts.MEAN_TEXT_BYTES_MAX', 200, 2);
 /** A longer value needs the heap checks and the offloading of row-by-row evaluation (see large-values.ts). */
-export const TEXT_BYTES_MAX = 2000;
+export const TEXT_BYTES_MAX = threshold('texts.TEXT_BYTES_MAX', 2000, 2);
 
 export function isPlainText({ name }: SqlType): boolean {
   return name === 'text' || name === 'varchar';
@@ -32,8 +33,8 @@ export function newStarts(count: number, bytes: number): ColumnTexts['starts'] {
 export function textsOf(datums: readonly Datum[]): ColumnTexts | undefined {
   const sizes = datums.map((datum) => Buffer.byteLength((datum as string | null) ?? ''));
   const total = sizes.reduce((sum, size) => sum + size, 0);
-  if (total > sizes.length * MEAN_TEXT_BYTES_MAX) return undefined;
-  if (sizes.some((size) => size > TEXT_BYTES_MAX)) return undefined;
+  if (total > sizes.length * MEAN_TEXT_BYTES_MAX.value) return undefined;
+  if (sizes.some((size) => size > TEXT_BYTES_MAX.value)) return undefined;
   const bytes = Buffer.allocUnsafeSlow(total);
   bytes.write((datums as readonly (string | null)[]).join(''));
   const starts = newStarts(sizes.length, total);

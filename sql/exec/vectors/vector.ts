@@ -17,6 +17,7 @@ import { numberAt, packNumbers } from './numbers.ts';
 import { storedDecimals, storedNumbers, storedTexts } from './stored-columns.ts';
 import type { ColumnTexts } from './texts.ts';
 import { compareTextRows, hashBytes, isPlainText, textAt, textsOf } from './texts.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface ColumnCodes {
   /** For each row, the index of its value in `dictionary`. */
@@ -24,10 +25,10 @@ export interface ColumnCodes {
   readonly dictionary: readonly Datum[];
 }
 
-export const CODES_MAX = 256;
+export const CODES_MAX = threshold('vector.CODES_MAX', 256, 2);
 /** A dictionary pays off only if each value occurs about this many times on average. */
-const ROWS_PER_CODE = 8;
-const CODED_TEXT_MAX = 100;
+const ROWS_PER_CODE = threshold('vector.ROWS_PER_CODE', 8, 1);
+const CODED_TEXT_MAX = threshold('vector.CODED_TEXT_MAX', 100, 1);
 /** Memory overhead of a typed array and the objects that wrap it. */
 const ARRAY_BYTES = 250;
 
@@ -130,7 +131,7 @@ function numbersOf(form: NumberForm, datums: readonly Datum[]): ColumnNumbers | 
 
 function codesOfDatums(datums: readonly Datum[]): ColumnCodes | undefined {
   const isKey = (datum: Datum): boolean => {
-    if (typeof datum === 'string') return datum.length <= CODED_TEXT_MAX;
+    if (typeof datum === 'string') return datum.length <= CODED_TEXT_MAX.value;
     return datum === null || typeof datum !== 'object';
   };
   if (!datums.every(isKey)) return undefined;
@@ -151,7 +152,7 @@ function codesOfTexts(texts: ColumnTexts): ColumnCodes | undefined {
     if (compareTextRows(texts, row, firsts[codes[row] ?? 0] ?? 0) !== 0) return undefined;
   }
   const dictionary = firsts.map((row) => textAt(texts, row));
-  const areShort = dictionary.every((text) => (text?.length ?? 0) <= CODED_TEXT_MAX);
+  const areShort = dictionary.every((text) => (text?.length ?? 0) <= CODED_TEXT_MAX.value);
   return areShort ? { codes, dictionary } : undefined;
 }
 
@@ -163,7 +164,7 @@ function codesOf(
   count: number,
   keyAt: (row: number) => Datum,
 ): { readonly codes: Uint8Array; readonly firsts: readonly number[] } | undefined {
-  const most = Math.min(CODES_MAX, 2 + count / ROWS_PER_CODE);
+  const most = Math.min(CODES_MAX.value, 2 + count / ROWS_PER_CODE.value);
   const known = new Map<Datum, number>();
   const firsts: number[] = [];
   // The array is allocated only after a repeated value, which a column of distinct values never has.

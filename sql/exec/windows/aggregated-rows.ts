@@ -3,6 +3,7 @@ import type { ResolvedAggregate } from '../../functions/function-types.ts';
 import type { AggregateCall } from '../operators/aggregate-operator.ts';
 import type { Partition } from './partition.ts';
 import { HighWaterMark, datumBytes } from '../memory-budget.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** An aggregate state that includes the rows up to position `to`, exclusive. */
 export interface Running {
@@ -92,7 +93,7 @@ const FLOAT_ROW_BYTES = 24;
 const FLOATS_PER_STEP = 32;
 
 /** Cached values that have left the frame are dropped in batches of at least this many rows. */
-const DROPPED_MIN = 1000;
+const DROPPED_MIN = threshold('aggregated-rows.DROPPED_MIN', 1000, 1);
 
 /** Caches the arguments of a floating-point aggregate, which has to add up all rows again for each frame. */
 class FloatRows implements AggregatedRows {
@@ -131,7 +132,7 @@ class FloatRows implements AggregatedRows {
 
   #drop(from: number): void {
     const count = Math.min(from - this.#first, this.#places.length - 1);
-    if (count < DROPPED_MIN || count * 2 < this.#places.length) return;
+    if (count < DROPPED_MIN.value || count * 2 < this.#places.length) return;
     const place = this.#places[count] ?? 0;
     this.#values = this.#values.map((values) => values.slice(place));
     this.#places = this.#places.slice(count).map((each) => each - place);

@@ -6,11 +6,12 @@ import type { KeyQuery, KeyRules } from '../../functions/inverted/key-query.ts';
 import { allOf, anyOf, hasKey, hasPrefix, textKey } from '../../functions/inverted/key-query.ts';
 import type { Side } from './type.ts';
 import { boundsOf } from './type.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const AXES = ['x', 'y', 'z'];
 const DEPTH = 8;
 /** A search descends until the next level would need more cells than this. */
-const CELLS_MAX = 12;
+const CELLS_MAX = threshold('index-keys.CELLS_MAX', 12, 1);
 
 const bits = new DataView(new ArrayBuffer(4));
 
@@ -21,7 +22,7 @@ function leafOf(value: number): number {
 }
 
 /** Returns the cells that a side touches, for each level from the root down, while there are at most `max`. */
-function levelsOf(axis: string, [low, high]: Side = [NaN, NaN], max = CELLS_MAX): string[][] {
+function levelsOf(axis: string, [low, high]: Side = [NaN, NaN], max = CELLS_MAX.value): string[][] {
   const levels = [[axis]];
   // A missing side and NaN can match anything, so they stay at the root.
   for (let depth = 1; depth <= DEPTH && low <= high; depth++) {

@@ -9,9 +9,10 @@ import type { TypeModule } from '../../types/modules/type-module.ts';
 import { withRecentResults } from '../../types/recent-values.ts';
 import { foldQuery, parseBooleanQuery, printBooleanQuery } from '../boolean-query.ts';
 import { extensionType } from '../extension.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A longer query does not narrow an index search, which nests as deeply as the query. */
-const SEARCH_ITEMS_MAX = 500;
+const SEARCH_ITEMS_MAX = threshold('query-int.SEARCH_ITEMS_MAX', 500, 1);
 
 export const parseIntQuery = withRecentResults(
   (text: string) =>
@@ -49,7 +50,7 @@ export const INTEGER_KEYS: KeyRules = {
     const keysOf = ELEMENT_KEYS.keysFor(type);
     return (text) => {
       const query = parseIntQuery(text as string);
-      if (query.length > SEARCH_ITEMS_MAX) return ANY_VALUE;
+      if (query.length > SEARCH_ITEMS_MAX.value) return ANY_VALUE;
       return foldQuery(
         query,
         (element) => hasAllKeys(keysOf(listArray([element]))),

@@ -4,6 +4,7 @@
  */
 import { lazy } from '../../../base/lazy.ts';
 import assembled from './data/vector-kernels.json' with { type: 'json' };
+import { threshold } from '../../../base/thresholds.ts';
 
 type FloatLoop = 'product' | 'squares' | 'differences';
 
@@ -22,7 +23,7 @@ declare const WebAssembly: {
 /** The integer loops take arrays whose length is a multiple of this. */
 export const BLOCK = 32;
 export const MATRIX_BYTES_MAX = 1 << 20;
-export const CODE_BYTES_MAX = 512 << 10;
+export const CODE_BYTES_MAX = threshold('kernels.CODE_BYTES_MAX', 512 << 10, 64);
 /** The largest magnitude of a word. With 4,000 dimensions, its products with bytes still add up to less than 2^31. */
 const WORD_MAX = 4095;
 

@@ -27,6 +27,7 @@ import { must } from '../../../base/assert.ts';
 import { optional } from '../signature.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import { datumBytes } from '../../types/datum-size.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type MaybeArray = ArrayValue | null;
 
@@ -77,7 +78,7 @@ const DIMENSION_FUNCTIONS: readonly FunctionEntry[] = [
 // -- elements -----------------------------------------------------------------------------------------------------
 
 /** A larger value is found by its hash key, because each comparison might read all of it. */
-const COMPARED_BYTES_MAX = 256;
+const COMPARED_BYTES_MAX = threshold('array-functions.COMPARED_BYTES_MAX', 256, 0);
 
 /** Returns a matcher for array elements with IS NOT DISTINCT FROM semantics: NULL matches NULL. */
 function finder(array: SqlType): (wanted: Datum) => (element: Datum) => boolean {
@@ -85,7 +86,7 @@ function finder(array: SqlType): (wanted: Datum) => (element: Datum) => boolean 
   const keyOf = groupKeyFor(elementOf(array));
   return (wanted) => {
     if (wanted === null) return (element) => element === null;
-    if (datumBytes(wanted) < COMPARED_BYTES_MAX)
+    if (datumBytes(wanted) < COMPARED_BYTES_MAX.value)
       return (element) => element !== null && compare(element, wanted) === 0;
     const key = keyOf(wanted);
     return (element) => element !== null && keyOf(element) === key;

@@ -2,13 +2,14 @@
  * The bcrypt password hash (Provos and Mazieres, 1999): Blowfish with a key schedule that is repeated many times. It is
  * slow by design, so it runs in steps of a few milliseconds, between which the caller can yield to the event loop.
  */
+import { threshold } from '../../../base/thresholds.ts';
 
 const ROUNDS = 16;
 const SUBKEYS = ROUNDS + 2;
 const BOX_WORDS = 4 * 256;
 const KEY_BYTES_MAX = 72;
 /** The number of key schedules between two yields. They take a few milliseconds. */
-const SCHEDULES_PER_STEP = 32;
+const SCHEDULES_PER_STEP = threshold('bcrypt.SCHEDULES_PER_STEP', 32, 2);
 const DIGITS = './ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
 
 /** A computation that yields between its steps and finally returns a result. */
@@ -62,7 +63,7 @@ export function* bcrypt(password: Uint8Array, salt: Uint8Array, cost: number): S
   for (let i = 0; i < 2 ** cost; i++) {
     schedule(cipher, key, nothing);
     schedule(cipher, saltKey, nothing);
-    if (i % (SCHEDULES_PER_STEP / 2) === 0) yield;
+    if (i % (SCHEDULES_PER_STEP.value / 2) === 0) yield;
   }
   const text = wordsOf(Buffer.from('OrpheanBeholderScryDoubt', 'latin1'), 6);
   const out = Buffer.alloc(24);

@@ -4,9 +4,10 @@
  * salts, and has a variable iteration count.
  */
 import type { Stepwise } from './bcrypt.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The number of encryptions between two yields. They take a few milliseconds. */
-const TIMES_PER_STEP = 1000;
+const TIMES_PER_STEP = threshold('des-crypt.TIMES_PER_STEP', 1000, 4);
 
 // The tables of the DES standard, starting with permuted choice 1. Bits are numbered from 1, the most significant.
 const KEY_BITS = [
@@ -86,7 +87,7 @@ function* encrypted(
       b = next;
     }
     [a, b] = [b, a];
-    if (time % TIMES_PER_STEP === 0) yield;
+    if (time % TIMES_PER_STEP.value === 0) yield;
   }
   return { left: a, right: b };
 }

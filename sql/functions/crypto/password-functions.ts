@@ -13,6 +13,7 @@ import { entry } from '../function-entry.ts';
 import type { FunctionEntry } from '../function-entry.ts';
 import { md5Hex } from './md5.ts';
 import { optional } from '../signature.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const COST_MAX = 15;
 const COST_DEFAULT = 6;
@@ -20,7 +21,7 @@ const DES_TIMES = 25;
 const DES_TIMES_DEFAULT = 29 * 25;
 const DES_TIMES_MAX = 4_000_000;
 const MD5_ROUNDS = 1000;
-const MD5_ROUNDS_PER_STEP = 250;
+const MD5_ROUNDS_PER_STEP = threshold('password-functions.MD5_ROUNDS_PER_STEP', 250, 16);
 /** Base-64 alphabet of the DES and MD5 schemes. bcrypt uses a different one. */
 const DIGITS = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
 /** Matches bcrypt's cost and its 16-byte salt (22 characters). In a stored password, the hash follows. */
@@ -101,7 +102,7 @@ function* md5Crypt(password: Uint8Array, salt: Uint8Array): Stepwise<string> {
     const [first, last] = i % 2 === 1 ? [password, digest] : [digest, password];
     const between = [...(i % 3 === 0 ? [] : [salt]), ...(i % 7 === 0 ? [] : [password])];
     digest = md5(first, ...between, last);
-    if (i % MD5_ROUNDS_PER_STEP === 0) yield;
+    if (i % MD5_ROUNDS_PER_STEP.value === 0) yield;
   }
   const at = (i: number): number => digest[i] ?? 0;
   let out = '';

@@ -12,6 +12,7 @@ import type { RandomContext, WaitContext } from '../eval-context.ts';
 import type { CipherName } from './block-ciphers.ts';
 import { cryptoError } from './block-ciphers.ts';
 import type { PacketReader } from './pgp-packets.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface PgpCipher {
   readonly code: number;
@@ -47,8 +48,8 @@ const OTHER_CIPHERS = new Map([
   [3, 'cast5'],
 ]);
 /** The number of bytes hashed between two yields. They take a few milliseconds. */
-const STEP_BYTES = 256 * 1024;
-const PIECE_BYTES = 4096;
+const STEP_BYTES = threshold('pgp-keys.STEP_BYTES', 256 * 1024, 1024);
+const PIECE_BYTES = threshold('pgp-keys.PIECE_BYTES', 4096, 64);
 
 export function cipherWithCode(code: number): PgpCipher {
   const found = CIPHERS.find((cipher) => cipher.code === code);
@@ -96,7 +97,7 @@ export function deriveKey(
   const saltBytes = recipe.mode === 0 ? 0 : SALT_BYTES;
   const work = (): Stepwise<string> => hashed(wanted, salt ?? ctx.randomBytes(saltBytes));
   let found: string;
-  if (recipe.mode === 3 && countOf(recipe.coded) > STEP_BYTES) {
+  if (recipe.mode === 3 && countOf(recipe.coded) > STEP_BYTES.value) {
     const name = Buffer.concat([encodeS2k(recipe, salt ?? Buffer.of()), password]);
     found = ctx.inSteps(`key ${keyBytes} ${salt?.length} ${name.toString('hex')}`, work);
   } else found = atOnce(work());
@@ -113,14 +114,14 @@ function* hashed({ password, recipe, keyBytes }: KeyRequest, salt: Uint8Array): 
   if (digest === undefined) throw cryptoError('Unsupported digest algorithm');
   const once = Buffer.concat([salt, password]);
   const total = recipe.mode === 3 ? Math.max(countOf(recipe.coded), once.length) : once.length;
-  const piece = Buffer.alloc(once.length * Math.ceil(PIECE_BYTES / once.length), once);
+  const piece = Buffer.alloc(once.length * Math.ceil(PIECE_BYTES.value / once.length), once);
   const parts = [salt];
   // If one digest is too short for the key, each further hash is preloaded with one more zero byte.
   for (let zeros = 0; zeros * digest.outputLen < keyBytes; zeros++) {
     const hash = digest.create().update(new Uint8Array(zeros));
     for (let done = 0; done < total; done += piece.length) {
       hash.update(piece.subarray(0, total - done));
-      if (done % STEP_BYTES < piece.length) yield;
+      if (done % STEP_BYTES.value < piece.length) yield;
     }
     parts.push(hash.digest());
   }

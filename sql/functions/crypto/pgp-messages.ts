@@ -16,6 +16,7 @@ import { cipherWithCode, countOf, deriveKey, readS2k, encodeS2k } from './pgp-ke
 import type { PgpOptions } from './pgp-options.ts';
 import type { Packet } from './pgp-packets.ts';
 import { PacketReader, TAG, corrupt, packetOf, packetsIn } from './pgp-packets.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface Plain {
   readonly data: Buffer;
@@ -38,7 +39,7 @@ const UNIX_2000_SECONDS = 946_684_800;
  * thousandfold at most.
  */
 const UNPACKED_BYTES_MAX = 64 << 20;
-const PACKED_PIECE_BYTES = 4096;
+const PACKED_PIECE_BYTES = threshold('pgp-messages.PACKED_PIECE_BYTES', 4096, 4);
 
 export type PgpContext = ClockContext & RandomContext & WaitContext;
 
@@ -200,7 +201,7 @@ function decompress(reader: PacketReader): Buffer {
     size += piece.length;
   });
   while (reader.left > 0 && size <= UNPACKED_BYTES_MAX) {
-    const piece = reader.take(Math.min(reader.left, PACKED_PIECE_BYTES));
+    const piece = reader.take(Math.min(reader.left, PACKED_PIECE_BYTES.value));
     try {
       stream.push(piece, reader.left === 0);
     } catch {

@@ -9,6 +9,7 @@ import { encodeKeyText } from '../../rowcodec/key-texts.ts';
 import type { Datum } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import type { SettingsContext } from '../eval-context.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type KeyQuery =
   /** Matches every value: the index cannot narrow the search. */
@@ -44,7 +45,7 @@ export function allOf(operands: readonly KeyQuery[]): KeyQuery {
 }
 
 /** Limit on the alternatives of one query. The index scan reads each alternative and buffers some of its entries. */
-const ALTERNATIVES_MAX = 10_000;
+const ALTERNATIVES_MAX = threshold('key-query.ALTERNATIVES_MAX', 10_000, 1);
 
 export function anyOf(operands: readonly KeyQuery[]): KeyQuery {
   return someOf(operands, 1);
@@ -52,7 +53,7 @@ export function anyOf(operands: readonly KeyQuery[]): KeyQuery {
 
 export function someOf(operands: readonly KeyQuery[], least: number): KeyQuery {
   const matchesAnything = least < 1 || operands.some(({ kind }) => kind === 'any');
-  if (matchesAnything || operands.length > ALTERNATIVES_MAX) return ANY_VALUE;
+  if (matchesAnything || operands.length > ALTERNATIVES_MAX.value) return ANY_VALUE;
   return least === operands.length ? allOf(operands) : { kind: 'some', least, operands };
 }
 

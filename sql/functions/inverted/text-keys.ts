@@ -21,6 +21,7 @@ import { optionsOf, readDirectives } from '../../regex/options.ts';
 import { parseRegex } from '../../regex/parser.ts';
 import { partsOf } from '../../regex/prefix.ts';
 import type { Node } from '../../regex/syntax.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 function lexemesNeeded(query: Query | undefined): KeyQuery {
   if (query === undefined) return anyOf([]);
@@ -46,11 +47,11 @@ function trigramKeys(trigrams: Iterable<number>): string[] {
 const byPattern = (pattern: Datum): KeyQuery =>
   hasAllKeys(trigramKeys(trigramsOfPattern(pattern as string)));
 
-const REGEX_LENGTH_MAX = 2048;
+const REGEX_LENGTH_MAX = threshold('text-keys.REGEX_LENGTH_MAX', 2048, 2);
 
 /** Trigrams ignore case, so the same keys serve `~*`. The recheck reports an invalid expression. */
 function byRegex(regex: Datum): KeyQuery {
-  if ((regex as string).length > REGEX_LENGTH_MAX) return ANY_VALUE;
+  if ((regex as string).length > REGEX_LENGTH_MAX.value) return ANY_VALUE;
   const query = attempt(() => {
     const { source, options } = readDirectives(regex as string, optionsOf(''));
     return trigramsNeeded(parseRegex(source, { ...options, isFolded: false }).node);

@@ -8,6 +8,7 @@ import { jsonbKey } from '../../types/json/jsonb-order.ts';
 import { StepCounter, countNodes } from './step-counter.ts';
 import { spend } from '../../../base/work-budget.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export function containsJsonb(whole: JsonbNode, part: JsonbNode): boolean {
   const isElement = whole.kind === 'array' && !part.isContainer;
@@ -96,7 +97,7 @@ class Contents {
 }
 
 /** Size up to which an array is searched linearly. In a larger array, an equal element is first looked up by hash. */
-const LINEAR_SEARCH_MAX = 16;
+const LINEAR_SEARCH_MAX = threshold('jsonb-containment.LINEAR_SEARCH_MAX', 16, 0);
 
 class Search {
   readonly #steps = new StepCounter('@>');
@@ -107,8 +108,11 @@ class Search {
     const { kind, count } = part;
     if (whole.kind !== kind) return false;
     if (!part.isContainer) return isSameScalar(whole, part);
-    if (kind === 'array' && count * whole.count > LINEAR_SEARCH_MAX * LINEAR_SEARCH_MAX) {
-      const few = count <= LINEAR_SEARCH_MAX ? [...part.elements()] : undefined;
+    if (
+      kind === 'array' &&
+      count * whole.count > LINEAR_SEARCH_MAX.value * LINEAR_SEARCH_MAX.value
+    ) {
+      const few = count <= LINEAR_SEARCH_MAX.value ? [...part.elements()] : undefined;
       if (few?.some((each) => each.isContainer) === false) {
         return few.every((each) => hasScalar(whole, each));
       }
@@ -139,7 +143,8 @@ class Search {
     if (kind === 'object') return count >= part.node.count && this.#hasMembers(whole, part);
     if (kind !== 'array') return whole.key === part.key;
     for (const key of part.scalars) if (!whole.scalars.has(key) && key !== '') return false;
-    const equals = whole.containers.length > LINEAR_SEARCH_MAX ? whole.containerKeys : undefined;
+    const equals =
+      whole.containers.length > LINEAR_SEARCH_MAX.value ? whole.containerKeys : undefined;
     return part.containers.every((each) => {
       const exists = equals?.has(each.key) === true;
       return exists || whole.containers.some((other) => this.contains(other, each));

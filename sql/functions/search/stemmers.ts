@@ -3,10 +3,11 @@ import { createRequire } from 'node:module';
 import type * as Orama from '@orama/stemmers/greek';
 import type * as Snowball from 'snowball-stemmers';
 import { notSupported } from '../../errors/sql-error.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Maximum number of cached stems per language. */
-const CACHED_STEMS_MAX = 50_000;
-const CACHED_LENGTH_MAX = 40;
+const CACHED_STEMS_MAX = threshold('stemmers.CACHED_STEMS_MAX', 50_000, 1);
+const CACHED_LENGTH_MAX = threshold('stemmers.CACHED_LENGTH_MAX', 40, 2);
 
 type Stemmer = (word: string) => string;
 
@@ -44,8 +45,8 @@ function memoized(stemmer: Stemmer): Stemmer {
     // Copy the word, because V8 may represent a substring as a slice that keeps the whole document in memory.
     const own = Buffer.from(word).toString();
     const stem = stemmer(own) || own;
-    if (kept.size === CACHED_STEMS_MAX) kept.clear();
-    if (own.length <= CACHED_LENGTH_MAX) kept.set(own, stem);
+    if (kept.size >= CACHED_STEMS_MAX.value) kept.clear();
+    if (own.length <= CACHED_LENGTH_MAX.value) kept.set(own, stem);
     return stem;
   };
 }

@@ -3,6 +3,7 @@
  * piece is searched for once, from left to right. ILIKE is supported only for ASCII text.
  */
 import { foldedPiecesOf } from './like.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Tests the text in `bytes[from, to)`. */
 type ByteMatcher = (bytes: Buffer, from: number, to: number) => boolean;
@@ -16,7 +17,7 @@ type Piece = Int16Array;
 const ANY = -1;
 const NO_MATCH = -1;
 /** The search is naive, so its time grows with the length of a piece. */
-const PIECE_BYTES_MAX = 64;
+const PIECE_BYTES_MAX = threshold('like-bytes.PIECE_BYTES_MAX', 64, 1);
 
 const SAME = Uint8Array.from({ length: 256 }, (_, byte) => byte);
 const LOWER = SAME.map((byte) => (byte >= 65 && byte <= 90 ? byte + 32 : byte));
@@ -28,7 +29,7 @@ export function bufferMatcherOf(pattern: string, isFolded: boolean): BufferMatch
   const pieces = units.map((piece) => {
     return Int16Array.from(piece.flatMap((unit) => (unit ? [...Buffer.from(unit)] : [ANY])));
   });
-  if (pieces.some((piece) => piece.length > PIECE_BYTES_MAX)) return undefined;
+  if (pieces.some((piece) => piece.length > PIECE_BYTES_MAX.value)) return undefined;
   const matches = matcherOf(pieces, units.at(-1)?.length ?? 0, isFolded ? LOWER : SAME);
   // A mismatch in the first or last piece is found at once, so only an inner piece is worth a search.
   const literal = longestLiteral(pieces.slice(1, -1));

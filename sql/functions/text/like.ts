@@ -8,6 +8,7 @@ import { mapPieces } from '../../types/text/characters.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import { registerWorkCache, spend } from '../../../base/work-budget.ts';
 import { findText } from '../../types/text/find-text.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Matcher = (text: string) => boolean;
 
@@ -121,7 +122,8 @@ function endOfPiece(text: string, piece: Piece, at: number): number | undefined 
 }
 
 function findPiece(text: string, piece: Piece, from: number): number | undefined {
-  if (piece.length > SHORT_PIECE && !piece.includes(null)) return findLongPiece(text, piece, from);
+  if (piece.length > SHORT_PIECE.value && !piece.includes(null))
+    return findLongPiece(text, piece, from);
   for (let at = from; at <= text.length; at++) {
     if ((at & 1023) === 1023) spend(piece.length * 100);
     const end = endOfPiece(text, piece, at);
@@ -134,7 +136,7 @@ function findPiece(text: string, piece: Piece, from: number): number | undefined
  * Longest piece that is searched for naively. A naive search takes time proportional to the text length times the piece
  * length.
  */
-const SHORT_PIECE = 16;
+const SHORT_PIECE = threshold('like.SHORT_PIECE', 16, 1);
 
 /**
  * Searches for a piece with the shift-and algorithm. Bit i of the state is set if the piece's first i + 1 units match

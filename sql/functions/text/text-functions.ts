@@ -31,6 +31,7 @@ import type { ReadContext } from '../../types/format-context.ts';
 import { must } from '../../../base/assert.ts';
 import { findText, splitText } from '../../types/text/find-text.ts';
 import { simplyCapitalized } from './letter-case.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Maximum length of a result in characters. At four bytes per character, this is PostgreSQL's 1 GB limit on a value.
@@ -90,13 +91,13 @@ export function latin1(bytes: Uint8Array): string {
 
 type Side = 'both' | 'left' | 'right';
 
-const SHORT_SET_LENGTH = 64;
+const SHORT_SET_LENGTH = threshold('text-functions.SHORT_SET_LENGTH', 64, 0);
 
 function trimSet(value: string, set: string, side: Side): string {
   let start = 0;
   let end = value.length;
   // `includes` is safe here: both strings are well-formed UTF-16, so a character cannot match half of a surrogate pair.
-  const members = set.length > SHORT_SET_LENGTH ? new Set(set) : undefined;
+  const members = set.length > SHORT_SET_LENGTH.value ? new Set(set) : undefined;
   const has = (char: string): boolean => members?.has(char) ?? set.includes(char);
   while (side !== 'right' && start < end) {
     const width = (value.codePointAt(start) ?? 0) > 0xffff ? 2 : 1;
@@ -182,12 +183,12 @@ function repeat(value: string, count: number): string {
  * Maximum number of parts that `replace` splits off at a time. Splitting a long text all at once could exhaust the
  * heap.
  */
-const PARTS_MAX = 1 << 16;
+const PARTS_MAX = threshold('text-functions.PARTS_MAX', 1 << 16, 1);
 
 function replace(value: string, what: string, by: string): string {
   let done = '';
   for (let rest = value; ;) {
-    const parts = splitText(rest, what, PARTS_MAX);
+    const parts = splitText(rest, what, PARTS_MAX.value);
     requireHeap((parts.length - 1) * by.length);
     done += parts.join(by);
     const taken = parts.reduce((sum, part) => sum + part.length + what.length, 0);

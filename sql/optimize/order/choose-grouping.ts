@@ -93,7 +93,7 @@ function streamedAggregate(
     return order && overOrdered(search, grouping, order);
   }
   if (keys.length > 0) return overOrdered(search, grouping, below);
-  const candidates = search.isExhausted ? [] : grouping.by.slice(0, LEADING_KEYS_MAX);
+  const candidates = search.isExhausted ? [] : grouping.by.slice(0, LEADING_KEYS_MAX.value);
   return cheapest(
     candidates.map((expr) =>
       overOrdered(search, grouping, [{ expr, isDescending: false, isNullsFirst: false }]),

@@ -40,7 +40,7 @@ function merged(
   keys: readonly SortKeyRel[],
   { columns, goal }: PlanRequest,
 ): Costed | undefined {
-  if (!isRewriteOn('merge union branches') || rel.inputs.length > MERGED_INPUTS_MAX)
+  if (!isRewriteOn('merge union branches') || rel.inputs.length > MERGED_INPUTS_MAX.value)
     return undefined;
   if (!keys.every(isColumnKey) || !canRepeat(rel)) return undefined;
   const inputs = rel.inputs.map((input) => {

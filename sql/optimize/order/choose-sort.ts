@@ -73,7 +73,11 @@ export function chooseOrder(
     return unsorted;
   const alternatives = [unsorted, full];
   if (goal < all.rows && isRewriteOn('incremental sort') && !projectsSideEffects(rel)) {
-    for (let n = Math.min(keys.length - 1, LEADING_KEYS_MAX); n > 0 && !search.isExhausted; n--)
+    for (
+      let n = Math.min(keys.length - 1, LEADING_KEYS_MAX.value);
+      n > 0 && !search.isExhausted;
+      n--
+    )
       alternatives.push(incremental(search, rel, keys.slice(0, n), { columns, goal }));
   }
   return cheapest(alternatives, goal) ?? full;

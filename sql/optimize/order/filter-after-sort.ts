@@ -20,11 +20,12 @@ import { filtered, hasCorrelatedSubquery } from '../push-filters.ts';
 import { isRewriteOn } from '../rewrites.ts';
 import { isPassedThrough } from '../substitution.ts';
 import { essentialKeys } from './sort-orders.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The sort must be expected to have this many rows for each one that the limit reads. */
-const ROWS_PER_RESULT_MIN = 10;
+const ROWS_PER_RESULT_MIN = threshold('filter-after-sort.ROWS_PER_RESULT_MIN', 10, 1);
 /** A larger sort would probably spill. */
-const SORTED_ROWS_MAX = 50_000;
+const SORTED_ROWS_MAX = threshold('filter-after-sort.SORTED_ROWS_MAX', 50_000, 16);
 
 export function filterAfterSort(rel: LimitRel): LimitRel {
   const visit = (part: Rel): Rel => {
@@ -53,7 +54,7 @@ function filteredLast(sort: SortRel, limit: LimitRel): Rel | undefined {
   const early = found.conjuncts.filter((each) => !late.includes(each));
   const candidates = filtered(found.scan, early);
   const [rows, wanted] = [rowsOf(candidates), expectedRows(limit) ?? Infinity];
-  if (rows < wanted * ROWS_PER_RESULT_MIN || rows > SORTED_ROWS_MAX) return undefined;
+  if (rows < wanted * ROWS_PER_RESULT_MIN.value || rows > SORTED_ROWS_MAX.value) return undefined;
   // An index that has the order stops early without any sort.
   const order = { keys: essentialKeys(input, keys).slice(0, 1), limit: wanted };
   if (chooseAccess(found.scan, early, order).isOrdered) return undefined;

@@ -22,13 +22,14 @@ import { countOf } from '../default-selectivity.ts';
 import { filtered } from '../push-filters.ts';
 import { isRewriteOn } from '../rewrites.ts';
 import { isRepeatable } from './sort-orders.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** All inputs of a merge are open at once, and each has a batch of rows in memory. */
-export const MERGED_INPUTS_MAX = 100;
+export const MERGED_INPUTS_MAX = threshold('merged-scans.MERGED_INPUTS_MAX', 100, 2);
 /** The outer column through which a scan gets its value. No other column has this id. */
 export const LIST_VALUE_ID = -(2 ** 30);
-const LISTS_MAX = 3;
-const FIRST_BATCH_MIN = 8;
+const LISTS_MAX = threshold('merged-scans.LISTS_MAX', 3, 1);
+const FIRST_BATCH_MIN = threshold('merged-scans.FIRST_BATCH_MIN', 8, 1);
 
 interface ValueList {
   readonly conjunct: Scalar;
@@ -50,7 +51,7 @@ export interface MergedScans extends Costed {
 
 /** Returns how many rows each of `count` scans reads at first, if `goal` rows are wanted of them together. */
 export function rowsPerScan(goal: number, count: number): number {
-  return Math.min(goal, Math.max(FIRST_BATCH_MIN, Math.ceil((2 * goal) / count)));
+  return Math.min(goal, Math.max(FIRST_BATCH_MIN.value, Math.ceil((2 * goal) / count)));
 }
 
 export function chooseMergedScans(
@@ -63,12 +64,12 @@ export function chooseMergedScans(
   const scan = rel.input;
   if (scan.tree !== undefined || isSystemRelation(scan.table)) return undefined;
   const conjuncts = conjunctsOf(rel.condition);
-  const lists = conjuncts.flatMap((each) => listIn(each, scan) ?? []).slice(0, LISTS_MAX);
+  const lists = conjuncts.flatMap((each) => listIn(each, scan) ?? []).slice(0, LISTS_MAX.value);
   if (lists.length === 0 || !isRewriteOn('merge scans of a list')) return undefined;
   if (!keys.every(isRepeatable) || !canRepeat(rel)) return undefined;
   const alternatives = lists.map((list) => {
     const count = countOf(list);
-    if (count > MERGED_INPUTS_MAX) return undefined;
+    if (count > MERGED_INPUTS_MAX.value) return undefined;
     const limit = rowsPerScan(goal, count);
     const conditions = conjuncts.map((c) => (c === list.conjunct ? list.equality : c));
     const path = chooseAccess(scan, conditions, { keys, limit }, columns);

@@ -12,9 +12,10 @@ import { isRewriteOn } from '../rewrites.ts';
 import { matchesAtMostOne } from '../unique-keys.ts';
 import { skippedRows } from './place-limits.ts';
 import { isRepeatable } from './sort-orders.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Joining fewer rows costs less than checking the schema fences of the joined tables. */
-const SKIPPED_ROWS_MIN = 200;
+const SKIPPED_ROWS_MIN = threshold('offset-before-joins.SKIPPED_ROWS_MIN', 200, 1);
 
 /** Adds the joined tables to `unread`, because an empty page depends on their unique keys without reading them. */
 export function offsetBeforeJoins(given: Rel, unread: Set<TableDescriptor>): Rel {
@@ -24,7 +25,7 @@ export function offsetBeforeJoins(given: Rel, unread: Set<TableDescriptor>): Rel
   const passed: Rel[] = [];
   const moved = belowSort(rel.input, rel, passed);
   if (passed.length === 0 || !canRepeat(rel) || mayBeObservedRel(rel)) return rel;
-  if (skippedRows(rel) < SKIPPED_ROWS_MIN) return rel;
+  if (skippedRows(rel) < SKIPPED_ROWS_MIN.value) return rel;
   for (const side of passed) noteUnread(side, unread);
   return moved;
 }

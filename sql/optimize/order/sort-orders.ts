@@ -25,9 +25,10 @@ import { conjunctsOf, isEquality } from '../conditions.ts';
 import { orderBelow } from '../order-preservation.ts';
 import { isRewriteOn } from '../rewrites.ts';
 import { isUniqueOn } from '../unique-keys.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Only this many leading keys are examined, which bounds the planning time for a long ORDER BY. */
-export const LEADING_KEYS_MAX = 6;
+export const LEADING_KEYS_MAX = threshold('sort-orders.LEADING_KEYS_MAX', 6, 1);
 
 /** Returns true if rows in the order of `given` are also in the order of `wanted`. */
 export function startsWith(given: readonly SortKeyRel[], wanted: readonly SortKeyRel[]): boolean {
@@ -112,7 +113,7 @@ export function essentialKeys(rel: Rel, keys: readonly SortKeyRel[]): readonly S
   const kept: SortKeyRel[] = [];
   const sorted = new Set<ColumnId>();
   for (const [i, key] of keys.entries()) {
-    if (i === LEADING_KEYS_MAX) return [...kept, ...keys.slice(i)];
+    if (i === LEADING_KEYS_MAX.value) return [...kept, ...keys.slice(i)];
     const mayEnd = sorted.size > 0 && keys.slice(i).every(isColumnKey);
     if (mayEnd && isUniqueOn(rel, sorted, { withNulls: true })) break;
     const isRepeated = kept.some(({ expr }) => comparesAlike(expr, key.expr));

@@ -16,9 +16,10 @@ import * as T from '../lexer/tokens.ts';
 import type { Expr } from '../ast/ast.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { LongList, ParserInput } from './long-lists.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Number of tokens to parse between opportunities to yield. */
-export const STEP_TOKENS = 512;
+export const STEP_TOKENS = threshold('grammar.STEP_TOKENS', 512, 4);
 
 export class Grammar extends Parser {
   readonly #statement: Rule<Statement> = this.use(dispatchGrammar).statement;
@@ -40,7 +41,7 @@ export class Grammar extends Parser {
   parseSomeStatements(input: ParserInput, start: number, found: ParsedStatement[]): number {
     this.open(input, start);
     try {
-      while (!this.isAtEnd() && this.exportLexerState() < start + STEP_TOKENS) {
+      while (!this.isAtEnd() && this.exportLexerState() < start + STEP_TOKENS.value) {
         if (this.isNext(T.Semicolon)) this.importLexerState(this.exportLexerState() + 1);
         else found.push(this.#parseStatement());
       }
@@ -69,7 +70,7 @@ export class Grammar extends Parser {
    */
   parseSomeItems(input: ParserInput, list: LongList): boolean {
     this.open(input, list.next);
-    const end = list.next + STEP_TOKENS;
+    const end = list.next + STEP_TOKENS.value;
     try {
       return list.isOfRows
         ? this.extendList(list, list.rows, () => this.#valuesRow(), end)

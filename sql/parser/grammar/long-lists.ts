@@ -9,8 +9,9 @@ import type { Expr } from '../ast/ast.ts';
 import type { SqlToken } from '../lexer/tokens.ts';
 import * as T from '../lexer/tokens.ts';
 import { K } from '../lexer/tokens.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const LONG_ITEMS = 64;
+const LONG_ITEMS = threshold('long-lists.LONG_ITEMS', 64, 2);
 
 export interface LongList {
   /** Index of the first token of the first item. */
@@ -58,7 +59,7 @@ export function* findLongLists(tokens: readonly SqlToken[]): Work<LongList[]> {
     } else if (type === T.RightParen || type === T.RightBracket) level = around.pop() ?? level;
     else if (type === K.values) level = { start: at + 1, isOfRows: true, commas: 0 };
     else if (type === T.Semicolon || type === K.select) level.start = -1;
-    else if (type === T.Comma && ++level.commas === LONG_ITEMS && level.start >= 0) {
+    else if (type === T.Comma && ++level.commas === LONG_ITEMS.value && level.start >= 0) {
       const { start, isOfRows } = level;
       lists.push({
         start,

@@ -29,6 +29,7 @@ import { DeferredParts } from './deferred-parts.ts';
 import { Comma, Invalid, LeftParen, RightBracket } from '../lexer/tokens.ts';
 import type { SqlToken } from '../lexer/tokens.ts';
 import type { LongList, ParserInput } from './long-lists.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Chevrotain = InstanceType<typeof EmbeddedActionsParser>;
 
@@ -51,7 +52,7 @@ export const NESTING_MAX = 1500;
 /** Maximum nesting depth within one recursive descent. Each level takes several JavaScript stack frames. */
 const RECURSION_DEPTH_MAX = 200;
 /** Nesting depth from which the contents of parentheses are deferred and parsed later. See `DeferredParts`. */
-const DEFERRAL_DEPTH = 80;
+const DEFERRAL_DEPTH = threshold('parser.DEFERRAL_DEPTH', 80, 1);
 /** The wire protocol stores the parameter count in 16 bits. */
 const PARAMETER_INDEX_MAX = 65535;
 
@@ -312,7 +313,7 @@ export class Parser extends EmbeddedActionsParser {
    * contents now. With `isOne`, a comma-separated list is never deferred.
    */
   deferIfDeep<T extends object>(parse: () => T, standIn: T, isOne: boolean): T | undefined {
-    const isShallow = this.#nesting - this.#nestingBefore < DEFERRAL_DEPTH;
+    const isShallow = this.#nesting - this.#nestingBefore < DEFERRAL_DEPTH.value;
     if (isShallow || this.RECORDING_PHASE || this.LA(0).tokenType !== LeftParen) return undefined;
     const opening = this.exportLexerState();
     const closing = this.#deferredParts.closingOf(this.input as SqlToken[], opening);

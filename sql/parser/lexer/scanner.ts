@@ -14,6 +14,7 @@ import { noteBuilt } from '../statement-size.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
 import type { Work } from '../../../base/work.ts';
 import { runToCompletion } from '../../../base/work.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Identifiers are truncated to this many bytes, as in PostgreSQL (NAMEDATALEN - 1). */
 const IDENTIFIER_BYTES_MAX = 63;
@@ -27,7 +28,7 @@ const OPERATOR = 8;
 const TREE_BYTES = 64;
 const PLANNING_BYTES = 200;
 /** Number of tokens to scan between opportunities to yield. */
-const STEP_TOKENS = 512;
+const STEP_TOKENS = threshold('scanner.STEP_TOKENS', 512, 2);
 
 /** Matches UESCAPE as a whole word. */
 const UESCAPE = /^uescape(?![\w$\x80-\uffff])/i;
@@ -90,7 +91,7 @@ export function* scanInParts(
   hasStandardStrings = true,
 ): Work<SqlToken[]> {
   const scanner = new Scanner(text, onCut, hasStandardStrings);
-  while (scanner.scanSome()) yield STEP_TOKENS;
+  while (scanner.scanSome()) yield STEP_TOKENS.value;
   requireHeap(scanner.tokens.length * PLANNING_BYTES);
   return scanner.tokens;
 }
@@ -127,9 +128,9 @@ class Scanner {
   /** Scans up to `STEP_TOKENS` tokens. Returns false at the end of the text or after an error. */
   scanSome(): boolean {
     let count = 0;
-    while (count < STEP_TOKENS && this.#skipBlanks() && this.#next()) count++;
+    while (count < STEP_TOKENS.value && this.#skipBlanks() && this.#next()) count++;
     noteBuilt(count * TREE_BYTES);
-    return count === STEP_TOKENS;
+    return count === STEP_TOKENS.value;
   }
 
   /** Skips whitespace and comments. Returns false at the end of the text and after an unterminated comment. */

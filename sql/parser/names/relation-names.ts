@@ -5,6 +5,7 @@ import type { Expr, StringLiteral } from '../ast/ast.ts';
 import { splitNames } from './name-lists.ts';
 import { quoteIdentifier } from '../print/print.ts';
 import { ProcessCache } from '../../../base/cache/process-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The functions whose first argument names a sequence. */
 export const SEQUENCE_FUNCTIONS: ReadonlySet<string> = new Set(['nextval', 'currval', 'setval']);
@@ -30,12 +31,12 @@ export function relationOfText(
   return { schema, name };
 }
 
-const CACHED_LENGTH_MAX = 256;
+const CACHED_LENGTH_MAX = threshold('relation-names.CACHED_LENGTH_MAX', 256, 2);
 /** Every insert into a table with a serial column parses the name of its sequence. */
 const parsed = new ProcessCache<readonly string[]>();
 
 function partsOf(text: string): readonly string[] {
-  if (text.length > CACHED_LENGTH_MAX) return splitNames(text, '.') ?? [];
+  if (text.length > CACHED_LENGTH_MAX.value) return splitNames(text, '.') ?? [];
   let parts = parsed.get(text);
   if (parts === undefined) {
     // The text may be a slice that keeps a long statement alive, so the cache gets a copy.

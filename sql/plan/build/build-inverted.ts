@@ -38,6 +38,7 @@ import { compileCountedAccess } from '../scans/counted-access.ts';
 import type { PlanNode } from '../plan-node.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 interface InvertedParts {
   readonly scan: ScanRel;
@@ -168,7 +169,7 @@ function rowOfEntry(entry: KvRow): string {
  * Maximum number of values whose posting lists are merged as streams. With more values, the entries are collected in
  * one list.
  */
-const VALUES_MAX = 100;
+const VALUES_MAX = threshold('build-inverted.VALUES_MAX', 100, 1);
 
 function compilePath(
   path: AccessPath,
@@ -191,7 +192,8 @@ function compilePath(
     const spans = spansOf(access(frame)).map((span) => {
       return { start: marked(span.start), end: marked(span.end) };
     });
-    if (!areRowsInOrder || spans.length > VALUES_MAX) return new SpanPostings(spans, rowOf, ports);
+    if (!areRowsInOrder || spans.length > VALUES_MAX.value)
+      return new SpanPostings(spans, rowOf, ports);
     const lists = spans.map((span) => new KeyPostings(span.start, ports));
     return lists.length === 1 ? lists[0] : new SomePostings(lists, 1, ports);
   };

@@ -225,7 +225,7 @@ function* findEach(
     // A frame's values may replace the cache by one that is not yet filled.
     const rows = kept.rowsIn(frame, budgetOf);
     if (rows.isWhole === undefined) yield* rows.fill();
-    const found = rows.isWhole === true ? kept.find(rows, frame, FRAME_ROWS_MAX) : undefined;
+    const found = rows.isWhole === true ? kept.find(rows, frame, FRAME_ROWS_MAX.value) : undefined;
     batch.charge(0, found?.length ?? 0);
     answers.push(found);
     if (batch.yielder.isDue()) yield* batch.yielder.yieldNow();

@@ -67,7 +67,7 @@ export function buildMergedScans(
     const found = items.map((item) => item(NO_ROW, frame));
     const values = list.isArray ? ((found[0] as ArrayValue | null)?.elements ?? []) : found;
     const sortKeys = compiledKeys.map((key) => key(frame));
-    if (values.length > MERGED_INPUTS_MAX) {
+    if (values.length > MERGED_INPUTS_MAX.value) {
       const all = new ProjectOperator(must(unordered).open(frame), picks, 'never');
       return new SortOperator(all, sortKeys, execution, goal.isExact ? goal.at(frame) : Infinity);
     }

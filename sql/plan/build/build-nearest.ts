@@ -27,13 +27,14 @@ import { formatScalar } from '../explain/format-scalar.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { buildBitmap } from './build-bitmap.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The value of `hnsw.ef_search` that stands for the default effort. */
 const DEFAULT_EF_SEARCH = 40;
 /** Fetching one candidate costs about as much as scanning this many rows, counting the earlier rounds. */
 const CANDIDATE_COST = 8;
 /** This many candidates are always tried, because the estimated size of the table may be outdated. */
-const CANDIDATES_MIN = 500;
+const CANDIDATES_MIN = threshold('build-nearest.CANDIDATES_MIN', 500, 1);
 
 interface NearestParts {
   readonly scan: ScanRel;
@@ -157,7 +158,7 @@ function limitsOf(
   const isHnsw = index.method === 'hnsw';
   // Without statistics, the size of the table at the index's last build is the better estimate.
   const scanCost = isAnalyzed(scan) ? exactCost : (index.training?.rows ?? 0);
-  const worthwhile = Math.max(CANDIDATES_MIN, scanCost / CANDIDATE_COST);
+  const worthwhile = Math.max(CANDIDATES_MIN.value, scanCost / CANDIDATE_COST);
   return {
     effort: isHnsw ? setting('hnsw.ef_search') / DEFAULT_EF_SEARCH : 1,
     listsMin: isHnsw ? 1 : setting('ivfflat.probes'),

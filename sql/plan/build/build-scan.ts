@@ -34,6 +34,7 @@ import { openRows, openScan, sourceOf } from '../scans/open-scan.ts';
 import { nameWithAlias, titleOf, detailsOf } from '../explain/explain-scan.ts';
 import { FRAME_ROWS_MAX } from '../lookups/batch.ts';
 import { scanLookUps } from '../lookups/scan-look-ups.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A scan node, with the properties that the rest of the planner needs. */
 export interface ScanNode extends PlanNode {
@@ -51,7 +52,7 @@ export interface ScanNode extends PlanNode {
 }
 
 /** A latest read cannot stop early, so it serves a scan that may do so only up to this many expected rows. */
-const LATEST_SPARE_ROWS_MAX = 100;
+const LATEST_SPARE_ROWS_MAX = threshold('build-scan.LATEST_SPARE_ROWS_MAX', 100, 1);
 
 export function buildScan(
   scan: ScanRel,
@@ -71,7 +72,7 @@ export function buildScan(
   // One partition without the order would take it away from all others.
   const isSmall =
     isBounded(path) &&
-    path.rows <= EXACT_ROWS_MAX &&
+    path.rows <= EXACT_ROWS_MAX.value &&
     isAnalyzed(scan) &&
     scan.table.family === undefined;
   // A row may be tested in several rounds, so the conditions must be repeatable.
@@ -154,18 +155,19 @@ function buildExactScan(
   const isNow = scan.asOf === undefined && scan.isInPolicy !== true;
   const isByKey = path.isPoint && path.isPrimary && isOne && !isSystem && isNow;
   const isWaiting = [...path.covered].some(mayWait);
-  const isShort = !isAnalyzed(scan) || Math.min(path.rows, goal?.rows ?? limit) < FRAME_ROWS_MAX;
+  const isShort =
+    !isAnalyzed(scan) || Math.min(path.rows, goal?.rows ?? limit) < FRAME_ROWS_MAX.value;
   const isShortSpan = isShort && !mayCoverNone && !isSystem && isOneSpan(path);
   const isBatched = isInSubplan && (path.isPoint || isShortSpan) && !isRowWise && !isWaiting;
-  const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS;
+  const readsMany = isLarge(scan) && Math.min(path.rows, compiled.limit) > MANY_ROWS.value;
   const passing = fractionOf(scan, unserved(path, rest));
-  const stopsEarly = goal !== undefined && goal.rows / passing <= MANY_ROWS;
+  const stopsEarly = goal !== undefined && goal.rows / passing <= MANY_ROWS.value;
   const isLimited = compiled.goal?.isExact === true;
   const readsTooMuch =
     goal !== undefined &&
     !isLimited &&
     goal.rows / passing < path.rows &&
-    path.rows > LATEST_SPARE_ROWS_MAX;
+    path.rows > LATEST_SPARE_ROWS_MAX.value;
   const mayFit = (!readsMany || isBounded(path) || stopsEarly) && !readsTooMuch;
   const isPlainScan =
     path.isPrimary && !path.isPoint && !path.isReverse && !mayCoverNone && path.skip === undefined;

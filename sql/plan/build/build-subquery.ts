@@ -63,6 +63,7 @@ import type { BatchedSubquery, CompiledSubquery } from '../lookups/subquery-look
 import { preparedRows } from '../lookups/subquery-look-ups.ts';
 import { DeferredOperator } from '../../exec/operators/deferred-operator.ts';
 import { PAIR_COST } from '../../optimize/cost.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A separately planned query, with the outer columns that it references. */
 export interface Subplan {
@@ -75,8 +76,8 @@ export interface Subplan {
 
 /** Cost of storing one hashed result. It is below that of caching a row, so that a table is not read for both. */
 const RESULT_COST = 1.5;
-const RESULTS_MAX = 1000;
-const ANY_FIRST_ROWS = 8;
+const RESULTS_MAX = threshold('build-subquery.RESULTS_MAX', 1000, 1);
+const ANY_FIRST_ROWS = threshold('build-subquery.ANY_FIRST_ROWS', 8, 1);
 
 /** The cached results of a subquery, by the identity of its outer values. */
 class Results<T> extends Map<IdentityKey, T> {
@@ -85,7 +86,7 @@ class Results<T> extends Map<IdentityKey, T> {
   keep(key: IdentityKey, result: T, bytesMax: number): void {
     const keyBytes = typeof key === 'string' ? key.length : 0;
     const bytes = keyBytes + (result instanceof Compared ? result.bytes : 0);
-    if (this.size >= RESULTS_MAX || this.#bytes + bytes > bytesMax) {
+    if (this.size >= RESULTS_MAX.value || this.#bytes + bytes > bytesMax) {
       this.clear();
       this.#bytes = 0;
     }
@@ -168,7 +169,11 @@ function goalOf(scalar: SubqueryScalar): RowGoal | undefined {
   if (!stopsAtMatch(scalar) || relsIn(scalar.query).some(({ kind }) => kind === 'sort'))
     return undefined;
   // The plan is chosen for all rows, because none may match.
-  return { rows: Math.max(1, rowsOf(scalar.query)), at: () => ANY_FIRST_ROWS, isExact: false };
+  return {
+    rows: Math.max(1, rowsOf(scalar.query)),
+    at: () => ANY_FIRST_ROWS.value,
+    isExact: false,
+  };
 }
 
 /** A correlated ANY can stop at its first match, if its left side is safe to evaluate before the query ends. */
@@ -225,7 +230,7 @@ export function compileSubquery(
 /** Returns how many rows usually determine the result. It is finite only if duplicates do not affect the result. */
 function decidingRows(scalar: SubqueryScalar): number {
   if (scalar.mode === 'exists') return 1;
-  return orderIn(scalar.comparisons) && stopsAtMatch(scalar) ? ANY_FIRST_ROWS : Infinity;
+  return orderIn(scalar.comparisons) && stopsAtMatch(scalar) ? ANY_FIRST_ROWS.value : Infinity;
 }
 
 function compileMode(

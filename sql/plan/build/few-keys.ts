@@ -47,9 +47,10 @@ import { subplanFrames } from './build-subquery.ts';
 import { lookUpIn } from './look-up.ts';
 import type { Driven } from './range-matches.ts';
 import { planRangeMatches } from './range-matches.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Lookups must be expected to be this many times cheaper, because a few keys may have most of the rows. */
-const SAVING_MIN = 2;
+const SAVING_MIN = threshold('few-keys.SAVING_MIN', 2, 1);
 
 interface StoredJoin {
   /** The sides are in the order of execution, and `kind` is the kind for that order. */
@@ -78,7 +79,7 @@ export function planFewKeys(builder: PlanBuilder, join: StoredJoin): FewKeys | u
   const [byLeft, byRight] = [mayLeftDrive(join), mayRightDrive(join)];
   if (!(byLeft || byRight) || !isRewriteOn('lookups for few keys')) return undefined;
   if (equalities.some(isVolatile) || isVarying(rel, builder.found)) return undefined;
-  const isLong = byLeft && rowsOf(rel.right) > READ_AHEAD_ROWS_MAX && canRepeat(rel.right);
+  const isLong = byLeft && rowsOf(rel.right) > READ_AHEAD_ROWS_MAX.value && canRepeat(rel.right);
   const left = byRight ? planDriven(builder, join, 'left') : undefined;
   const indexed = !byRight || isLong ? planDriven(builder, join, 'right') : undefined;
   const right = indexed ?? (isLong && equalities.length > 0 ? SKIPPED : undefined);
@@ -108,7 +109,7 @@ export function planFewKeys(builder: PlanBuilder, join: StoredJoin): FewKeys | u
       }
       // Narrowing assumes that the right side is read first. Lookups take its place, and must serve as many keys.
       const { execution } = frame;
-      const most = Math.max(indexed.keysMax, JOIN_VALUES_MAX);
+      const most = Math.max(indexed.keysMax, JOIN_VALUES_MAX.value);
       const driver = new FewKeysOperator(sides.left.open(frame, sieve), keys.left, most, execution);
       return { left: driver, right: drivenBy(driver, indexed, sides.right.open(frame), frame) };
     },
@@ -134,7 +135,7 @@ function planDriven(
   const request = { columns: wanted, goal: Infinity };
   const lookUp = planLookUp(search, rel[side], equalities, request);
   if (lookUp === undefined) return undefined;
-  const worth = Math.floor(search.best(rel[side], request).total / lookUp.each / SAVING_MIN);
+  const worth = Math.floor(search.best(rel[side], request).total / lookUp.each / SAVING_MIN.value);
   const subplan =
     worth < 1 ? undefined : builder.fallback(() => builder.subplan(lookUp.rel, wanted));
   if (subplan === undefined) return undefined;
@@ -152,7 +153,7 @@ function planDriven(
   };
   return {
     node,
-    keysMax: Math.min(worth, READ_AHEAD_ROWS_MAX),
+    keysMax: Math.min(worth, READ_AHEAD_ROWS_MAX.value),
     matchesOf: (rows, frame) => {
       const find = lookUpIn(options, frame);
       return new LookupJoinOperator(new RowsOperator(rows), find, shape, frame.execution);
@@ -189,7 +190,7 @@ function rightFirst(
   frame: Frame,
 ): Sides<Operator> {
   const { execution } = frame;
-  const most = driven.left?.keysMax ?? JOIN_VALUES_MAX;
+  const most = driven.left?.keysMax ?? JOIN_VALUES_MAX.value;
   const right = new FewKeysOperator(inputs.right, keys.right, most, execution);
   const left = driven.left
     ? drivenBy(right, driven.left, inputs.left, frame, budgets.left)
@@ -217,7 +218,7 @@ function drivenBy(
   const matchesOf = (rows: Row[]): Operator => {
     const instead = (): Operator => driven.matchesOf(rows, frame);
     if (budget === undefined) return instead();
-    budget.reset(FEW_ROWS + rows.length * SEEK_COST * SAVING_MIN);
+    budget.reset(FEW_ROWS.value + rows.length * SEEK_COST * SAVING_MIN.value);
     return budgetedRead({ input: whole, instead }, frame.execution);
   };
   return new DeferredOperator(() => chosen(driver, matchesOf, whole), frame.execution, whole);

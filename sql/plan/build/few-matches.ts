@@ -21,11 +21,12 @@ import type { PlanNode } from '../plan-node.ts';
 import type { RowGoal } from '../row-goal.ts';
 import { MANY_ROWS } from '../row-goal.ts';
 import { hashCost } from './hashed-subquery.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A switch pays for both plans, so it gains only if the ordered one can cost more than this many times the other. */
-const RISK_MIN = 2;
+const RISK_MIN = threshold('few-matches.RISK_MIN', 2, 1);
 /** Below this cost, a switch would save little, and would widen the reads that can conflict. */
-const BUDGET_MIN = 5000;
+const BUDGET_MIN = threshold('few-matches.BUDGET_MIN', 5000, 1);
 /** Decoding one value and passing it through a join. */
 const VALUE_COST = 0.3;
 const VALUES_RATIO_MAX = 1.5;
@@ -43,13 +44,17 @@ export function withSortForFewMatches(
   { rel, cost, request, goal }: OrderedPlan,
   buildSorted: () => PlanNode,
 ): PlanNode {
-  if (goal?.isExact !== true || goal.rows > MANY_ROWS || cost.total < RISK_MIN * BUDGET_MIN)
+  if (
+    goal?.isExact !== true ||
+    goal.rows > MANY_ROWS.value ||
+    cost.total < RISK_MIN.value * BUDGET_MIN.value
+  )
     return ordered;
   if (builder.mayRepeat || !isRewriteOn('sort for few matches')) return ordered;
   if (!mayDiscard(rel.input) || !canRestart(rel)) return ordered;
   const all = builder.search.best(rel.input, { columns: request.columns, goal: Infinity });
-  const planned = Math.max(BUDGET_MIN, sorting(all, request.goal).startup);
-  const sorted = cost.total > RISK_MIN * planned ? builder.fallback(buildSorted) : undefined;
+  const planned = Math.max(BUDGET_MIN.value, sorting(all, request.goal).startup);
+  const sorted = cost.total > RISK_MIN.value * planned ? builder.fallback(buildSorted) : undefined;
   if (sorted === undefined) return ordered;
   // The replacing plan may look up a large table instead of reading it, so the addition is limited.
   const values = joinedValuesCost(rel.input, request.columns);

@@ -26,6 +26,7 @@ import type { PlanNode } from '../plan-node.ts';
 import { SEEK_COST } from '../../optimize/cost.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { isIntegerType } from '../../types/sql-type.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface HashedPlan {
   readonly node: PlanNode;
@@ -70,13 +71,13 @@ export const RUN_COST = 100;
  * Minimum cost charged for the decorrelated run. A full scan conflicts with every writer of the table, however small
  * the table is.
  */
-const ALL_COST_MIN = 5000;
+const ALL_COST_MIN = threshold('hashed-subquery.ALL_COST_MIN', 5000, 1);
 /** Any key but a single integer is hashed as a string. */
 const STRING_KEY_COST = 3;
 
 /** Returns how many per-row runs cost as much as one run for all rows. Both costs are in units of one row read. */
 export function breakEvenRuns(costOfAll: number, costOfOne: number): number {
-  return Math.max(costOfAll, ALL_COST_MIN) / (RUN_COST + costOfOne);
+  return Math.max(costOfAll, ALL_COST_MIN.value) / (RUN_COST + costOfOne);
 }
 
 /** Returns the cost of a run within a batch, as a fraction of a per-row run. */

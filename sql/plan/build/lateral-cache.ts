@@ -10,10 +10,11 @@ import type { Row } from '../../types/datum.ts';
 import type { IdentityKey } from '../../types/identity.ts';
 import type { Frame } from '../frame.ts';
 import { canBatch } from '../lookups/batch.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The cache is dropped when it has more misses than this, plus `MISSES_PER_HIT` for each hit. */
-const FREE_MISSES = 1000;
-const MISSES_PER_HIT = 20;
+const FREE_MISSES = threshold('lateral-cache.FREE_MISSES', 1000, 1);
+const MISSES_PER_HIT = threshold('lateral-cache.MISSES_PER_HIT', 20, 1);
 
 /** Returns true if the subquery reads a table, and its outer values alone determine its rows. */
 export function canReuseRows(rel: Rel): boolean {
@@ -24,7 +25,7 @@ export function canReuseRows(rel: Rel): boolean {
 export class LateralCache {
   readonly #rows = new Map<IdentityKey, readonly Row[]>();
   readonly #budget: MemoryBudget;
-  #missesLeft = FREE_MISSES;
+  #missesLeft = FREE_MISSES.value;
 
   private constructor(budget: MemoryBudget) {
     this.#budget = budget;
@@ -45,7 +46,7 @@ export class LateralCache {
   get(key: IdentityKey): readonly Row[] | undefined {
     if (this.#missesLeft === 0) return undefined;
     const rows = this.#rows.get(key);
-    this.#missesLeft += rows === undefined ? -1 : MISSES_PER_HIT;
+    this.#missesLeft += rows === undefined ? -1 : MISSES_PER_HIT.value;
     if (this.#missesLeft === 0) {
       this.#rows.clear();
       this.#budget.reset();

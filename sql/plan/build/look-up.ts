@@ -25,9 +25,10 @@ import { LookUpBatch, NO_ROWS } from '../lookups/batch.ts';
 import { BatchPace, FRAMES_MIN } from '../lookups/batch-pace.ts';
 import type { RightSide } from '../lookups/match-look-ups.ts';
 import { matchesOf } from '../lookups/match-look-ups.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Point reads are batched for this many left rows even if the join may stop earlier. */
-const POINT_READS_MIN = 128;
+const POINT_READS_MIN = threshold('look-up.POINT_READS_MIN', 128, 1);
 /** Under a row goal, other plans may run for this fraction of needless left rows. */
 const SPARE_FRACTION = 1 / 8;
 
@@ -37,7 +38,7 @@ export function lookUpIn(right: RightSide, frame: Frame): LookUp {
   const task = (row: Row, copy: Frame): Steps<void> =>
     isAsked !== undefined && isAsked(row, copy) !== true
       ? NO_STEPS
-      : skipRows(node.open(right.frames(row, copy)), right.isFirstOnly ? 1 : BATCH_ROWS);
+      : skipRows(node.open(right.frames(row, copy)), right.isFirstOnly ? 1 : BATCH_ROWS.value);
   return {
     find: (row) => lookUp(row, right, frame),
     runahead: (expected) => runaheadIn(frame, task, expected),
@@ -61,13 +62,13 @@ class MatchBatches implements LookUpBatches {
     if (this.#pace.skips(1)) return 0;
     const size = Math.min(available, this.#pace.sizeIn(this.#frame));
     if (this.#right.node.isPointRead === true)
-      return Math.min(size, Math.max(POINT_READS_MIN, (goal ?? BATCH_ROWS) + 3 * done));
+      return Math.min(size, Math.max(POINT_READS_MIN.value, (goal ?? BATCH_ROWS.value) + 3 * done));
     if (this.#frame.execution.needsExactReads === true) return 0;
-    if (goal === undefined) return size < FRAMES_MIN ? 0 : size;
+    if (goal === undefined) return size < FRAMES_MIN.value ? 0 : size;
     // Runahead can look further ahead, because it adds nothing to the read set.
     if (mayReadRemotely(this.#frame)) return 0;
     const count = Math.floor(Math.min(size, Math.max(needed, done * SPARE_FRACTION)));
-    return count < FRAMES_MIN ? 0 : count;
+    return count < FRAMES_MIN.value ? 0 : count;
   }
 
   find(lefts: readonly Row[], { available, goal }: JoinProgress): Steps<readonly Answer[]> {
@@ -84,7 +85,7 @@ class MatchBatches implements LookUpBatches {
 }
 
 /** The matches of a left row are streamed once this many have been collected. */
-const COLLECTED_ROWS = 100;
+const COLLECTED_ROWS = threshold('look-up.COLLECTED_ROWS', 100, 1);
 
 function* lookUp(
   left: Row,
@@ -110,7 +111,7 @@ function* lookUp(
       // The newest batch is counted by the operator that made it.
       for (; counted < rows.length; counted++) budget.addRow(must(rows[counted]));
       for (const row of b) rows.push(row);
-      if (rows.length < COLLECTED_ROWS) continue;
+      if (rows.length < COLLECTED_ROWS.value) continue;
       rest = operator;
       break;
     }

@@ -18,6 +18,7 @@ import { elementOf } from '../../types/sql-type.ts';
 import { keyType } from './equi-keys.ts';
 import { formatScalar } from '../explain/format-scalar.ts';
 import { COMPARISONS } from '../../types/comparisons.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface OuterEquality {
   readonly inner: Scalar;
@@ -44,7 +45,7 @@ export interface OuterKeys {
 }
 
 /** Maximum number of alternative keys. Each one takes memory for every cached row. */
-const LOOKUP_KEYS_MAX = 8;
+const LOOKUP_KEYS_MAX = threshold('outer-keys.LOOKUP_KEYS_MAX', 8, 1);
 
 /**
  * Extracts lookup keys from the conditions on a relation. `own` contains the relation's columns. All other columns are
@@ -65,7 +66,7 @@ export function outerKeysIn(conjuncts: readonly Scalar[], own: ReadonlySet<Colum
   if (ties.length > 0) return { ways: [ties], covered };
   const found = conjuncts.map((conjunct) => alternativesOf(conjunct, own));
   return {
-    ways: found.find(({ length }) => length > 0 && length <= LOOKUP_KEYS_MAX) ?? [],
+    ways: found.find(({ length }) => length > 0 && length <= LOOKUP_KEYS_MAX.value) ?? [],
     covered,
   };
 }
@@ -88,7 +89,7 @@ function alternativesOf(scalar: Scalar, own: ReadonlySet<ColumnId>): readonly Lo
     case 'or':
       return ofAll(scalar.operands.map((operand) => outerKeysIn(conjunctsOf(operand), own).ways));
     case 'in': {
-      if (scalar.negated || scalar.items.length > LOOKUP_KEYS_MAX) return [];
+      if (scalar.negated || scalar.items.length > LOOKUP_KEYS_MAX.value) return [];
       const { operand, items } = scalar;
       const tie = (item: Scalar): OuterEquality | undefined =>
         outerEqualityBetween(operand, item, 'equal', own) ??

@@ -37,9 +37,10 @@ import type { ScanNeeds } from '../scans/compile-scan.ts';
 import type { ScanNode } from './build-scan.ts';
 import { compileSortKeys } from './sort-keys.ts';
 import { chooseNearest } from '../../optimize/nearest-path.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limit on the partial indexes among which one scan chooses when it runs. */
-const PARTIAL_CHOICES_MAX = 4;
+const PARTIAL_CHOICES_MAX = threshold('partial-index-scans.PARTIAL_CHOICES_MAX', 4, 1);
 
 interface ChoiceBuilder {
   readonly build: (scan: ScanRel, needs: ScanNeeds) => ScanNode;
@@ -125,7 +126,7 @@ function choicesOf(
     }
   }
   const choices: Choice[] = [];
-  while (open.size > 0 && choices.length < PARTIAL_CHOICES_MAX) {
+  while (open.size > 0 && choices.length < PARTIAL_CHOICES_MAX.value) {
     const assumed = { ...scan, provenIndexes: new Set(open.keys()) };
     const path = chooseAccess(assumed, conjuncts, order, columns);
     const inverted = path.isPoint ? undefined : chooseInverted(assumed, all);

@@ -11,13 +11,14 @@ import { SortOperator } from '../../exec/operators/sort-operator.ts';
 import type { GroupingChoice } from '../../optimize/order/choose-grouping.ts';
 import type { Frame } from '../frame.ts';
 import { goalOfInput } from '../row-goal.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Counts how often a relation was built for an order and turned out unordered. It is then built again, including all
  * nested sorts, so without a limit the planning work would double with each level of nesting.
  */
 const failedOrders = new WeakMap<Rel, number>();
-const ORDER_ATTEMPTS_MAX = 4;
+const ORDER_ATTEMPTS_MAX = threshold('presorted-input.ORDER_ATTEMPTS_MAX', 4, 1);
 
 /** Returns undefined if the plan lacks the order that the search has expected of it. */
 export function buildPresorted(
@@ -28,7 +29,7 @@ export function buildPresorted(
 ): PlanNode | undefined {
   if (keys.length === 0) return builder.buildFor(rel, needs);
   const failures = failedOrders.get(rel) ?? 0;
-  if (failures >= ORDER_ATTEMPTS_MAX) return undefined;
+  if (failures >= ORDER_ATTEMPTS_MAX.value) return undefined;
   const known = builder.found.scans.length;
   const order = { keys, limit: inputGoal < Infinity ? inputGoal : undefined };
   const input = builder.buildFor(rel, { ...needs, order });

@@ -78,7 +78,7 @@ export function planRangeMatches(
   const picks = whole.columns.map((_, slot) => (row: Row) => row[slot] ?? null);
   return {
     node,
-    keysMax: Math.min(Math.floor(costMax / RUN_COST), READ_AHEAD_ROWS_MAX),
+    keysMax: Math.min(Math.floor(costMax / RUN_COST), READ_AHEAD_ROWS_MAX.value),
     matchesOf: (rows, frame) => {
       const { execution } = frame;
       const costBudget = new CostBudget(costMax, frame.costBudget);

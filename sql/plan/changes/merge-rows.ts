@@ -47,6 +47,7 @@ import {
 } from './later-rows.ts';
 import { must } from '../../../base/assert.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface MergeWork {
   /** The slots of the target row. The key is NULL in source rows that have no match. */
@@ -80,7 +81,7 @@ export type CaseStep =
   | { readonly kind: 'insert'; readonly values: InsertWork['values'] };
 
 /** Number of source rows whose targets are locked in one batch. */
-const BATCH_ROWS = 500;
+const BATCH_ROWS = threshold('merge-rows.BATCH_ROWS', 500, 1);
 
 export function mergeRows(
   source: Operator,
@@ -100,8 +101,8 @@ function* mergeAll(source: Operator, merger: Merger, frame: Frame): Steps<Change
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
-      for (let at = 0; at < batch.length; at += BATCH_ROWS) {
-        const rows = batch.slice(at, at + BATCH_ROWS);
+      for (let at = 0; at < batch.length; at += BATCH_ROWS.value) {
+        const rows = batch.slice(at, at + BATCH_ROWS.value);
         yield* merger.add(rows);
         yield* yielder.after(rows.length);
       }

@@ -39,12 +39,13 @@ import { lazy } from '../../../base/lazy.ts';
 import { contentUsesOf } from '../../algebra/content-uses.ts';
 import { contentReaderFor } from '../../rowcodec/row-value-read.ts';
 import { UnfetchedValue, hasUnfetched } from '../../types/unfetched-value.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const FORMAT = 1;
-const READ_FILTER_BYTES_MAX = 16 << 10;
-const CACHED_SHAPES_MAX = 256;
+const READ_FILTER_BYTES_MAX = threshold('filter-codec.READ_FILTER_BYTES_MAX', 16 << 10, 64);
+const CACHED_SHAPES_MAX = threshold('filter-codec.CACHED_SHAPES_MAX', 256, 1);
 /** The steps (work-budget.ts) that testing one row may take. */
-const ROW_STEPS_MAX = 60_000;
+const ROW_STEPS_MAX = threshold('filter-codec.ROW_STEPS_MAX', 60_000, 4);
 /** The bytes of a filter that cost one step to decode. They are charged even if the shape is cached. */
 const DECODED_BYTES_PER_STEP = 2;
 
@@ -85,14 +86,15 @@ export function encodeFilter(shape: string, parameters: Row, cutoff: Row): Buffe
   for (const datum of parameters) size += datumBytes(datum);
   for (const datum of cutoff) size += datumBytes(datum);
   // Sizes in memory exceed encoded sizes. This check only avoids encoding a huge value.
-  if (size > 16 * READ_FILTER_BYTES_MAX || shape.length > READ_FILTER_BYTES_MAX) return undefined;
+  if (size > 16 * READ_FILTER_BYTES_MAX.value || shape.length > READ_FILTER_BYTES_MAX.value)
+    return undefined;
   out.reset();
   out.u8(FORMAT);
   out.u8(FRAGMENT_FORMAT);
   out.text(shape);
   writeRow(out, parameters);
   writeRow(out, cutoff);
-  return out.length > READ_FILTER_BYTES_MAX ? undefined : out.copy();
+  return out.length > READ_FILTER_BYTES_MAX.value ? undefined : out.copy();
 }
 
 type Instantiate = (
@@ -117,7 +119,7 @@ export function filterDecoder(ctx: EvalContext): FilterDecoder {
     let instantiate = compiled.get(text);
     if (instantiate === undefined) {
       instantiate = compileShape(JSON.parse(text, meteredReviver) as FilterShape, ctx);
-      if (compiled.size >= CACHED_SHAPES_MAX) compiled.clear();
+      if (compiled.size >= CACHED_SHAPES_MAX.value) compiled.clear();
       compiled.set(text, instantiate);
     }
     return instantiate(readRow(reader), readRow(reader), budget, read);
@@ -198,7 +200,7 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
       matches: (key, value) => {
         if (budget.stepsLeft <= 0) return undefined;
         try {
-          return withinBudget(holds, key, value, Math.min(budget.stepsLeft, ROW_STEPS_MAX));
+          return withinBudget(holds, key, value, Math.min(budget.stepsLeft, ROW_STEPS_MAX.value));
         } finally {
           budget.stepsLeft -= lastSpentSteps();
         }

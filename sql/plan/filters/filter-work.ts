@@ -19,6 +19,7 @@ import { isVariableSize } from '../../types/datum-size.ts';
 import { COMPARISONS } from '../../types/comparisons.ts';
 import { jsonReviver } from '../../compile/scalar-codec.ts';
 import { activeCollation } from '../../types/text/collation.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The bytes that cost one step: to copy or compare them, to process them as characters, and to parse them. */
 export const COPIED_BYTES_PER_STEP = 32;
@@ -27,8 +28,8 @@ const PARSED_BYTES_PER_STEP = 1;
 /** For an operation that may compare each byte of one argument with each byte of another. */
 const BYTE_PAIRS_PER_STEP = 128;
 /** A `numeric` with more digits than this is not processed, because its arithmetic and its text take quadratic time. */
-const NUMERIC_DIGITS_MAX = 300;
-const NUMERIC_END = 10n ** BigInt(NUMERIC_DIGITS_MAX);
+const NUMERIC_DIGITS_MAX = threshold('filter-work.NUMERIC_DIGITS_MAX', 300, 2);
+const NUMERIC_END = 10n ** BigInt(NUMERIC_DIGITS_MAX.usual);
 const NUMERIC_START = -NUMERIC_END;
 
 const FLAT_TYPES: ReadonlySet<string> = new Set(['text', 'varchar', 'bpchar', 'bytea', 'numeric']);
@@ -44,7 +45,7 @@ export function checkedBytes(value: Datum): number {
     else if ('unscaled' in value) {
       const { unscaled, scale } = value;
       const isShort =
-        scale <= NUMERIC_DIGITS_MAX && unscaled > NUMERIC_START && unscaled < NUMERIC_END;
+        scale <= NUMERIC_DIGITS_MAX.value && unscaled > NUMERIC_START && unscaled < NUMERIC_END;
       if (!isShort) spend(Number.MAX_SAFE_INTEGER);
     }
   }

@@ -19,10 +19,11 @@ import type { IdentityKey } from '../../types/identity.ts';
 import { identityKey } from '../../types/identity.ts';
 import type { Frame } from '../frame.ts';
 import type { Narrowing } from './narrowing.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limits on the distinct values of one join. Beyond them, the read depends on the rows of all values. */
-export const JOIN_VALUES_MAX = 128;
-const JOIN_VALUE_BYTES_MAX = 8 << 10;
+export const JOIN_VALUES_MAX = threshold('join-values.JOIN_VALUES_MAX', 128, 1);
+const JOIN_VALUE_BYTES_MAX = threshold('join-values.JOIN_VALUE_BYTES_MAX', 8 << 10, 16);
 
 /** The values of one execution of a join. They must be added before any row that is joined with them is used. */
 export class JoinValues {
@@ -57,12 +58,12 @@ export class JoinValues {
       for (const each of values) {
         if (each === null) continue;
         const bytes = datumBytes(each);
-        if (bytes > JOIN_VALUE_BYTES_MAX) return this.widen();
+        if (bytes > JOIN_VALUE_BYTES_MAX.value) return this.widen();
         const key = identityKey([each]);
         if (list.has(key)) continue;
         if (this.#isSealed) return this.widen();
         this.#bytes += bytes;
-        if (++this.#count > JOIN_VALUES_MAX || this.#bytes > JOIN_VALUE_BYTES_MAX) {
+        if (++this.#count > JOIN_VALUES_MAX.value || this.#bytes > JOIN_VALUE_BYTES_MAX.value) {
           return this.widen();
         }
         list.set(key, each);

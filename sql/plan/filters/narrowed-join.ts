@@ -57,7 +57,8 @@ export function planSides(
   const leftRows = rowsOf(rel.left);
   const mayReadAhead =
     NEEDS_LEFT.has(kind) &&
-    leftRows <= (NEEDS_RIGHT.has(kind) ? Math.min(rowsOf(rel.right), BATCH_ROWS) : BATCH_ROWS) &&
+    leftRows <=
+      (NEEDS_RIGHT.has(kind) ? Math.min(rowsOf(rel.right), BATCH_ROWS.value) : BATCH_ROWS.value) &&
     (canRepeat(rel.left) || (!NEEDS_RIGHT.has(kind) && isLimited(rel.left))) &&
     !mayBeObservedRel(rel.left);
   const ofRight = mayReadAhead
@@ -158,12 +159,12 @@ class ReadAhead implements Operator {
         this.#rows.push(row);
         bytes += rowBytes(row);
       }
-      if (this.#rows.length >= BATCH_ROWS || bytes >= BATCH_BYTES) this.#values.widen();
+      if (this.#rows.length >= BATCH_ROWS.value || bytes >= BATCH_BYTES.value) this.#values.widen();
     }
   }
 
   *next(): Steps<Batch | undefined> {
-    if (this.#rows.length > 0) return this.#rows.splice(0, BATCH_ROWS);
+    if (this.#rows.length > 0) return this.#rows.splice(0, BATCH_ROWS.value);
     return this.#hasEnded ? undefined : yield* this.#input.next();
   }
 

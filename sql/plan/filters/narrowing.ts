@@ -32,9 +32,10 @@ import { attempt } from '../../../base/kv/read-filter.ts';
 import { BOOL } from '../../types/sql-type.ts';
 import { staysSmall, substitution } from '../../optimize/substitution.ts';
 import { isNondeterministic } from '../../types/text/collation.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limit on the comparisons of one join that are weakened. Further ones are left out. */
-const OPERANDS_MAX = 16;
+const OPERANDS_MAX = threshold('narrowing.OPERANDS_MAX', 16, 1);
 
 export interface Narrowing {
   /** Identifies the narrowing among those of its plan. */
@@ -106,7 +107,7 @@ function weakened(
     value: Scalar,
     isArray = false,
   ): Scalar | undefined => {
-    if (operator?.isStrict !== true || operands.length >= OPERANDS_MAX) return undefined;
+    if (operator?.isStrict !== true || operands.length >= OPERANDS_MAX.value) return undefined;
     if (!isOver(inner, own) || usesAny(value, own) || !isPlain(value)) return undefined;
     // The leader does not look at the type of the array.
     const index = -operands.push({ value, isArray });

@@ -41,9 +41,10 @@ import { encodeFilter, shapeText } from './filter-codec.ts';
 import type { JoinValues } from './join-values.ts';
 import type { Narrowing } from './narrowing.ts';
 import { operandOf } from './narrowing.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limit on the expression nodes of a filter. Conditions beyond it are left out. */
-const TERMS_MAX = 500;
+const TERMS_MAX = threshold('scan-filter.TERMS_MAX', 500, 2);
 
 /** The operators and functions that a leader evaluates. Their time and results are small if their arguments are. */
 const CHEAP_OPERATORS: ReadonlySet<string> = new Set(
@@ -262,7 +263,7 @@ class ShapeBuilder {
   readonly #parameters: Compiled[] = [];
   readonly #joined: JoinedParameter[] = [];
   #slots = new Set<number>();
-  #termsLeft = TERMS_MAX;
+  #termsLeft = TERMS_MAX.value;
   #hasWholeGuard = false;
 
   constructor(scan: FilteredScan, allowsStable: boolean) {

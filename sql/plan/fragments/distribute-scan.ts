@@ -22,11 +22,12 @@ import { FragmentScalars, scalarsOfReduction } from './fragment.ts';
 import { openFragment } from './open-fragment.ts';
 import type { ScanSite } from '../../exec/scan-tally.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A smaller scan finishes at the gateway within the time of a few round trips. */
-const READ_ROWS_MIN = 50_000;
+const READ_ROWS_MIN = threshold('distribute-scan.READ_ROWS_MIN', 50_000, 1);
 /** Minimum number of rows read for each row returned. */
-const READ_FOR_EACH_MIN = 20;
+const READ_FOR_EACH_MIN = threshold('distribute-scan.READ_FOR_EACH_MIN', 20, 1);
 
 const TITLES = { rows: 'Filter', first: 'Top-N Sort', groups: 'Partial Aggregate' };
 
@@ -63,7 +64,8 @@ export function planDistributedScan(scan: DistributableScan): OpenDistributedSca
   return (frame, pushed) => {
     const { execution } = frame;
     const { txn, reads, isInterleaved, spreading } = execution;
-    const isWorthIt = readRows >= Math.max(READ_ROWS_MIN, pushed.rows * READ_FOR_EACH_MIN);
+    const isWorthIt =
+      readRows >= Math.max(READ_ROWS_MIN.value, pushed.rows * READ_FOR_EACH_MIN.value);
     const isWanted = spreading === 'always' || (spreading === 'where it pays' && isWorthIt);
     if (!isWanted || isInterleaved === true || txn?.atLeaders?.maySpread(whole) !== true)
       return undefined;

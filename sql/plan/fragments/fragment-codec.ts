@@ -14,10 +14,11 @@ import { readRow, writeRow } from '../../exec/spill/datum-codec.ts';
 import { jsonReplacer, jsonReviver } from '../../compile/scalar-codec.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Fragment } from './fragment.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export const FRAGMENT_FORMAT = 1;
 /** The size is limited because the program is sent with every scan step. */
-const PROGRAM_BYTES_MAX = 64 << 10;
+const PROGRAM_BYTES_MAX = threshold('fragment-codec.PROGRAM_BYTES_MAX', 64 << 10, 128);
 
 export interface ScanProgram {
   readonly table: TableFence;
@@ -42,7 +43,7 @@ export function encodeProgram({
     throw error;
   }
   writeRow(out, parameters);
-  return out.length > PROGRAM_BYTES_MAX ? undefined : out.copy();
+  return out.length > PROGRAM_BYTES_MAX.value ? undefined : out.copy();
 }
 
 /** Throws `SqlError` if the program uses a format or an object that this release does not know. */

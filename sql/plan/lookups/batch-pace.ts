@@ -5,11 +5,12 @@ import { BATCH_ROWS } from '../../exec/operator.ts';
 import type { Frame } from '../frame.ts';
 import { mayReadRemotely } from '../speculative-frames.ts';
 import type { LookUpBatch } from './batch.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Fewer outer rows run one by one, which gives each scan a read filter with its outer values. */
-export const FRAMES_MIN = 8;
+export const FRAMES_MIN = threshold('batch-pace.FRAMES_MIN', 8, 1);
 /** Larger batches are worth their memory only if they save round trips. */
-const LOCAL_FRAMES_MAX = 128;
+const LOCAL_FRAMES_MAX = threshold('batch-pace.LOCAL_FRAMES_MAX', 128, 2);
 /** A batch aims at this fraction of its memory limit, because later outer rows may have more matches. */
 const MEMORY_FRACTION = 0.25;
 const BACKOFF = 4;
@@ -18,10 +19,10 @@ const BACKOFF = 4;
 const STATEMENT_ERRORS = /^(08|25|40|5[578]|72|XX)/;
 
 export class BatchPace {
-  #size = BATCH_ROWS;
+  #size = BATCH_ROWS.value;
   /** The outer rows that run one by one before the next attempt. */
   #pause = 0;
-  #nextPause = FRAMES_MIN;
+  #nextPause = FRAMES_MIN.value;
 
   static of(place: object, { memo }: Frame): BatchPace {
     let pace = memo.get(place) as BatchPace | undefined;
@@ -31,7 +32,7 @@ export class BatchPace {
 
   /** Returns the most outer rows for the next batch. */
   sizeIn(frame: Frame): number {
-    return mayReadRemotely(frame) ? this.#size : Math.min(this.#size, LOCAL_FRAMES_MAX);
+    return mayReadRemotely(frame) ? this.#size : Math.min(this.#size, LOCAL_FRAMES_MAX.value);
   }
 
   /** Returns true if the next `count` outer rows have to run one by one. */
@@ -46,7 +47,10 @@ export class BatchPace {
     let answers: readonly T[] = [];
     try {
       answers = yield* steps;
-      this.#size = Math.min(BATCH_ROWS, Math.ceil((count * MEMORY_FRACTION) / batch.usedFraction));
+      this.#size = Math.min(
+        BATCH_ROWS.value,
+        Math.ceil((count * MEMORY_FRACTION) / batch.usedFraction),
+      );
     } catch (error) {
       if (!(error instanceof SqlError) || STATEMENT_ERRORS.test(error.sqlState)) throw error;
       batch.reset();
@@ -55,7 +59,7 @@ export class BatchPace {
     let answered = 0;
     for (const answer of answers) if (answer !== undefined) answered++;
     if (2 * answered < count) this.#pause = this.#nextPause *= BACKOFF;
-    else this.#nextPause = Math.max(FRAMES_MIN, this.#nextPause / 2);
+    else this.#nextPause = Math.max(FRAMES_MIN.value, this.#nextPause / 2);
     return answers;
   }
 }

@@ -16,6 +16,7 @@ import { MemoryBudget, rowBytes } from '../../exec/memory-budget.ts';
 import { Yielder } from '../../exec/operator.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Frame } from '../frame.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The rows that `open` would return for one frame, or undefined if the frame was declined. */
 export type Answer = readonly Row[] | undefined;
@@ -30,10 +31,10 @@ export type LookUps = (
 export const NO_ROWS: readonly Row[] = [];
 
 /** A scan declines a frame with more rows. Its operator is then as fast, and does not hold them all. */
-export const FRAME_ROWS_MAX = 256;
+export const FRAME_ROWS_MAX = threshold('batch.FRAME_ROWS_MAX', 256, 2);
 
 /** The limit on the rows of all nodes in one batch. `work_mem` applies if it is lower. */
-const BYTES_MAX = 16 << 20;
+const BYTES_MAX = threshold('batch.BYTES_MAX', 16 << 20, 512);
 
 /** Returns true if the outer values alone determine the rows, and nothing can observe when they are computed. */
 export function canBatch(rel: Rel): boolean {
@@ -52,7 +53,7 @@ export class LookUpBatch {
   #published: object[] | undefined;
 
   constructor({ execution, memo }: Frame) {
-    const workMemBytes = Math.min(execution.workMemBytes, BYTES_MAX);
+    const workMemBytes = Math.min(execution.workMemBytes, BYTES_MAX.value);
     this.yielder = new Yielder(execution);
     this.#bytesMax = workMemBytes;
     this.#budget = new MemoryBudget('batch of lookups', { workMemBytes, memory: execution.memory });

@@ -18,9 +18,10 @@ import { indexFilterOf, sourceOf } from '../scans/open-scan.ts';
 import type { Answer, LookUpBatch, LookUps } from './batch.ts';
 import { FRAME_ROWS_MAX } from './batch.ts';
 import { filterLookUps } from './row-look-ups.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The remaining frames are declined once the long spans outnumber the others by this many. */
-const LONG_SPANS_MAX = 4;
+const LONG_SPANS_MAX = threshold('scan-look-ups.LONG_SPANS_MAX', 4, 1);
 
 /** If the filter has rejected the first entries of a span, a second round reads this many times as many. */
 const SECOND_ROUND_FACTOR = 8;
@@ -83,7 +84,7 @@ function* lookUp(
   const undecided = reading.unfinished.filter((at) => must(answers[at]).length < most);
   if (undecided.length === 0) return answers;
   const second = { scan, isPoint, factor: SECOND_ROUND_FACTOR };
-  const mayGrow = factor === 1 && entriesWanted(scan, first, most) < FRAME_ROWS_MAX;
+  const mayGrow = factor === 1 && entriesWanted(scan, first, most) < FRAME_ROWS_MAX.value;
   const again = mayGrow ? undecided.map((at) => must(frames[at])) : [];
   const found = yield* lookUp(second, again, batch, most);
   undecided.forEach((at, i) => (answers[at] = found[i]));
@@ -135,7 +136,7 @@ function* readSpans(
   const { scan, source, filter, batch } = reading;
   const first = must(frames[0]);
   const { spec } = scan;
-  const limit = Math.min(factor * entriesWanted(scan, first, most), FRAME_ROWS_MAX);
+  const limit = Math.min(factor * entriesWanted(scan, first, most), FRAME_ROWS_MAX.value);
   const options = { reverse: spec.isReverse, limit, filter };
   const spans: (Span | undefined)[] = [];
   yield* batch.yielder.each(frames, (frame) => spans.push(onlySpan(scan, frame)));
@@ -144,7 +145,7 @@ function* readSpans(
   );
   const fetched: Fetched = frames.map(() => undefined);
   try {
-    for (let at = 0, long = 0; at < spans.length && 2 * long - at < LONG_SPANS_MAX; at++) {
+    for (let at = 0, long = 0; at < spans.length && 2 * long - at < LONG_SPANS_MAX.value; at++) {
       const read = entriesOf(scan, source, spans[at], options, batch);
       const entries = yield* runahead.during(read, spans, at);
       if (entries.length === limit && limit < most) long++;

@@ -20,6 +20,7 @@ import { BatchPace, FRAMES_MIN } from './batch-pace.ts';
 import type { Answer, LookUps } from './batch.ts';
 import { LookUpBatch, canBatch } from './batch.ts';
 import { datumBytes } from '../../exec/memory-budget.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface BatchedSubquery {
   readonly lookUps: LookUps;
@@ -50,7 +51,7 @@ export interface Subqueries {
 const NO_SUBQUERIES: Subqueries = { uses: [], isComplete: true };
 const UNBATCHED: Subqueries = { uses: [], isComplete: false };
 /** Limits the nesting of tests, each of which is compiled and evaluated once more. */
-const TESTS_MAX = 16;
+const TESTS_MAX = threshold('subquery-look-ups.TESTS_MAX', 16, 1);
 
 const isTrue: Passes = (value) => value === true;
 /** For the values of an operand, whether the next operand is evaluated. */
@@ -78,7 +79,7 @@ export function subqueriesOf(scalars: readonly Scalar[], env: RowEnv): Subquerie
     });
   const behind = (test: Scalar, passes: Passes, rest: Scalar, depth: number): Use[] => {
     if (!hasCorrelatedSubquery(rest)) return [];
-    if (depth === TESTS_MAX || !canTest(test)) return leaveOut();
+    if (depth === TESTS_MAX.value || !canTest(test)) return leaveOut();
     const uses = usesOf(rest, depth + 1);
     return uses.length === 0 ? [] : [{ test: env.compileAgain(test), passes, uses }];
   };
@@ -187,7 +188,7 @@ class PreparingOperator implements Operator {
     this.#batch?.reset();
     if (this.#pending.length === 0) {
       const rows = yield* this.#input.next();
-      if (rows === undefined || rows.length < FRAMES_MIN) return rows;
+      if (rows === undefined || rows.length < FRAMES_MIN.value) return rows;
       this.#pending = rows;
     }
     const pace = BatchPace.of(this.#subqueries, frame);

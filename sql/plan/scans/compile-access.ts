@@ -38,6 +38,7 @@ import type { Yielder } from '../../exec/operator.ts';
 import type { PendingAccess, ScanAccess } from '../../exec/operators/scan-operators.ts';
 import { IntervalKeys, endOfOrderedEntries } from '../../exec/indexes/interval-keys.ts';
 import { extentOf, limitsOf } from '../../types/ranges/extents.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The index entries to read, in index order. Each point matches at most one entry. */
 export type Access =
@@ -55,7 +56,7 @@ export interface CompiledAccess<F = ScalarFrame> {
 }
 
 /** Maximum number of keys that are encoded, sorted or turned into spans without yielding. */
-const KEYS_AT_ONCE = 1024;
+const KEYS_AT_ONCE = threshold('compile-access.KEYS_AT_ONCE', 1024, 1);
 
 const NOTHING: Access = { kind: 'points', keys: [] };
 
@@ -122,7 +123,10 @@ function compileUnion(
     (sum, { equal }) => sum + equal.reduce((product, part) => product * combinationsOf(part), 1),
     0,
   );
-  if (count <= KEYS_AT_ONCE && !branches.some(({ equal }) => equal.some(({ isArray }) => isArray)))
+  if (
+    count <= KEYS_AT_ONCE.value &&
+    !branches.some(({ equal }) => equal.some(({ isArray }) => isArray))
+  )
     return atOnce;
   const yielding = (frame: ScalarFrame): PendingAccess => ({
     kind: 'pending',
@@ -192,7 +196,7 @@ function compileIntervals(
   });
   const compiled = target.compile(value);
   const narrowed = <T extends Access | PendingAccess>(found: T, frame: ScalarFrame): T | Access => {
-    if (found.kind !== 'spans' || found.spans.length > KEYS_AT_ONCE) return found;
+    if (found.kind !== 'spans' || found.spans.length > KEYS_AT_ONCE.value) return found;
     const other = compiled(NO_ROW, frame);
     if (other === null) return NOTHING;
     const limits = limitsOf(operator, extentOf(value.type, other));
@@ -280,7 +284,7 @@ function compileRange(range: KeyRange, isPoint: boolean, target: Target): Compil
   const yielding = (frame: ScalarFrame): Access | PendingAccess => {
     const lists = listsOf(frame);
     const count = lists.reduce((product, { length }) => product * Math.max(1, length), 1);
-    if (count <= KEYS_AT_ONCE) return atOnceOf(lists, frame);
+    if (count <= KEYS_AT_ONCE.value) return atOnceOf(lists, frame);
     const finish = (yielder: Yielder): Steps<Access> =>
       accessInParts(lists, (texts) => toAccess(texts, frame), yielder);
     return { kind: 'pending', finish };
@@ -296,11 +300,11 @@ function* accessInParts(
   const texts = yield* yielder.through(manyCombinations(lists));
   const keys: Key[] = [];
   const spans: Span[] = [];
-  for (let at = 0; at < texts.length; at += KEYS_AT_ONCE) {
-    const part = yield* evaluating(() => toAccess(texts.slice(at, at + KEYS_AT_ONCE)));
+  for (let at = 0; at < texts.length; at += KEYS_AT_ONCE.value) {
+    const part = yield* evaluating(() => toAccess(texts.slice(at, at + KEYS_AT_ONCE.value)));
     if (part.kind === 'points') keys.push(...part.keys);
     else spans.push(...part.spans);
-    yield* yielder.after(KEYS_AT_ONCE);
+    yield* yielder.after(KEYS_AT_ONCE.value);
   }
   return spans.length === 0 ? { kind: 'points', keys } : { kind: 'spans', spans };
 }
@@ -358,7 +362,7 @@ function piecesOf(
       return listOf(elements.length, (index) => placed(type, elements[index] ?? null, frame));
     };
   }
-  if (values.length > KEYS_AT_ONCE && values.every((value) => value?.kind === 'constant')) {
+  if (values.length > KEYS_AT_ONCE.value && values.every((value) => value?.kind === 'constant')) {
     chargeRetainedScalars(values);
     return (frame) =>
       listOf(values.length, (index) => {

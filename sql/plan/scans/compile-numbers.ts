@@ -26,6 +26,7 @@ import { comparedOperand } from '../../algebra/lossless-casts.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { Between, placerFor } from '../../types/casts/key-placement.ts';
 import { TIMESTAMP } from '../../types/sql-type.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Evaluates an expression for a selection, or returns undefined if these rows cannot be vectorized. The result is valid
@@ -58,11 +59,11 @@ const registers: Register[] = [];
 
 function registerAt(depth: number): Register {
   return (registers[depth] ??= {
-    values: new Float64Array(SELECTION_ROWS),
+    values: new Float64Array(SELECTION_ROWS.usual),
     scale: 0,
     scales: undefined,
     bound: 0,
-    scaleSpace: new Uint8Array(SELECTION_ROWS),
+    scaleSpace: new Uint8Array(SELECTION_ROWS.usual),
   });
 }
 
@@ -74,7 +75,7 @@ const BOUNDS: Readonly<Partial<Record<TypeName, number>>> = {
   numeric: Number.MAX_SAFE_INTEGER,
 };
 /** Maximum decimal scale. It is far below the scale at which numeric multiplication starts to round. */
-const SCALE_MAX = 100;
+const SCALE_MAX = threshold('compile-numbers.SCALE_MAX', 100, 1);
 /** Up to this dividend, a floating-point quotient is never rounded up to the next integer. */
 const DIVIDEND_MAX = 2 ** 52;
 const MICROS_PER_DAY = 86_400_000_000;
@@ -281,7 +282,7 @@ function multiply(a: Register, b: Register, count: number): boolean {
   for (let i = 0; i < count; i++) x[i] = (x[i] ?? NaN) * (y[i] ?? NaN);
   a.bound *= b.bound;
   a.scale += b.scale;
-  return a.scale <= SCALE_MAX;
+  return a.scale <= SCALE_MAX.value;
 }
 
 /** Integer division, or its remainder. A division by zero is left to row-by-row evaluation, which reports it. */

@@ -17,6 +17,7 @@ import type { Datum } from '../../types/datum.ts';
 import type { Frame } from '../frame.ts';
 import { COMPARISONS, EQUAL, GREATER, LESS } from './compile-numbers.ts';
 import { isNondeterministic } from '../../types/text/collation.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Prepares a condition for one execution. The resulting function removes the rows for which the condition is not true.
@@ -30,7 +31,7 @@ type TextTest = (row: number) => boolean;
 type Prepare = (values: readonly string[]) => ((texts: ColumnTexts) => TextTest) | undefined;
 
 /** Longer operands are left to row-by-row evaluation, which can check the heap and offload the call. */
-const OPERAND_UNITS_MAX = 256;
+const OPERAND_UNITS_MAX = threshold('compile-texts.OPERAND_UNITS_MAX', 256, 1);
 const NOT_ASCII = /[\x80-\xff]/;
 const LIKE = /^(!?)~~(\*?)$/;
 
@@ -118,7 +119,7 @@ function likeTest(isNegated: boolean, isFolded: boolean): Prepare {
 }
 
 /** A longer IN list is looked up in a set by the row-by-row code, which builds that set only once per plan. */
-const OPERANDS_MAX = 1000;
+const OPERANDS_MAX = threshold('compile-texts.OPERANDS_MAX', 1000, 1);
 
 function conditionOf(
   column: Scalar,
@@ -127,7 +128,7 @@ function conditionOf(
   prepare: Prepare,
 ): CompiledTextCondition | undefined {
   const slot = textSlotOf(column, env);
-  if (slot === undefined || others.length > OPERANDS_MAX) return undefined;
+  if (slot === undefined || others.length > OPERANDS_MAX.value) return undefined;
   if (!others.every((other) => isSameForAllRows(other, env))) return undefined;
   const operands: readonly Compiled[] = others.map((other) => env.compile(other));
   return (frame) => {
@@ -154,7 +155,7 @@ function isSameForAllRows(scalar: Scalar, env: RowEnv): boolean {
 }
 
 function isShortText(value: Datum): value is string {
-  return typeof value === 'string' && value.length <= OPERAND_UNITS_MAX;
+  return typeof value === 'string' && value.length <= OPERAND_UNITS_MAX.value;
 }
 
 function keepWhere(selection: Selection, { nulls }: ColumnTexts, test: TextTest): void {

@@ -28,9 +28,10 @@ import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { abandonTask } from '../../exec/speculation.ts';
 import type { CompiledScan, ScanTime } from './compile-scan.ts';
 import { preparing } from '../lookups/subquery-look-ups.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Maximum expected number of rows for which a latest read is attempted. */
-const LATEST_ROWS_MAX = 5000;
+const LATEST_ROWS_MAX = threshold('open-scan.LATEST_ROWS_MAX', 5000, 1);
 
 /** Opens a read of the rows with the given encoded primary keys, using the compiled full-table scan. */
 export function openRows(whole: CompiledScan, pieces: readonly string[], frame: Frame): Operator {
@@ -72,7 +73,7 @@ export function openScan(
   let operator: Operator;
   if (lock === undefined) {
     const source = sourceOf(scan, frame);
-    if (source instanceof LatestSource && Math.min(length.rows, limit) > LATEST_ROWS_MAX) {
+    if (source instanceof LatestSource && Math.min(length.rows, limit) > LATEST_ROWS_MAX.value) {
       throw new NeedsSnapshot('the last span was too long for one request');
     }
     const own = scan.filters.ofRows(frame);
@@ -93,7 +94,7 @@ export function openScan(
       sieve,
     };
     operator =
-      whole === undefined || (expectedRows !== undefined && expectedRows <= MANY_ROWS)
+      whole === undefined || (expectedRows !== undefined && expectedRows <= MANY_ROWS.value)
         ? new ScanOperator(spec, input, execution)
         : new TentativeScan(spec, input, execution, () => openScan(whole, frame));
     operator = reportingClose(operator, indexFilter);

@@ -42,7 +42,7 @@ export function compileSelectionOrder(
         const last = unit === undefined ? undefined : numberOf(form, cutoff);
         // A product that is too large to be exact still compares correctly with the values, which are all smaller.
         if (last !== undefined) {
-          (own ??= new Float64Array(SELECTION_ROWS)).set(numbers.values);
+          (own ??= new Float64Array(SELECTION_ROWS.usual)).set(numbers.values);
           return byNumbers(key, own, last * (unit ?? 1));
         }
       }
@@ -78,7 +78,7 @@ function byTexts(
   const sign = key.isDescending ? -1 : 1;
   const { nulls } = texts;
   // No row is as long as this prefix, so the rest of the cutoff cannot affect a comparison.
-  const last = Buffer.from(cutoff?.slice(0, TEXT_BYTES_MAX + 2) ?? '');
+  const last = Buffer.from(cutoff?.slice(0, TEXT_BYTES_MAX.value + 2) ?? '');
   return (a, b) => {
     const x = places[a] ?? 0;
     const y = b === CUTOFF ? 0 : (places[b] ?? 0);

@@ -90,7 +90,7 @@ export function rowRouteOf(
     // The leader commits before the row is sent, so converting it to the client's encoding must not fail.
     if (columns !== undefined && encoding !== UTF8) return undefined;
     // The leader applies its own limit to the size of the writes.
-    if (txnMaxBytes < WRITE_BYTES_MAX) return 'row in its own transaction';
+    if (txnMaxBytes < WRITE_BYTES_MAX.value) return 'row in its own transaction';
     const isTried = rowPrograms === 'always' || shared.leaderRuns.isWorthTrying(write);
     return isTried ? 'row at its leader' : 'row in its own transaction';
   }

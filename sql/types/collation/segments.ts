@@ -18,6 +18,7 @@ import {
 } from './weight-tables.ts';
 import type { WeightTable, Weights } from './weight-tables.ts';
 import { ProcessCache } from '../../../base/cache/process-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface Element {
   /** The encoded primary weight. It is empty for an accent and for a shifted character. */
@@ -46,7 +47,7 @@ interface Continuation {
 
 /** Characters below this code, which include the European alphabets, are cached in an array. */
 const LOW_CODES = 0x800;
-const CACHED_LENGTH_MAX = 4;
+const CACHED_LENGTH_MAX = threshold('segments.CACHED_LENGTH_MAX', 4, 0);
 /** A contraction is continued across at most this many accents. */
 const SKIPPED_MAX = 30;
 /** A longer number is compared in parts, as in ICU. */
@@ -96,7 +97,7 @@ export class Segments {
     if (end === start + 1 && code < LOW_CODES)
       return (this.#low[code] ??= this.#segmentOf(text.charAt(start)));
     const part = text.slice(start, end);
-    if (part.length > CACHED_LENGTH_MAX) return this.#segmentOf(part);
+    if (part.length > CACHED_LENGTH_MAX.value) return this.#segmentOf(part);
     let segment = this.#cached.get(part);
     if (segment === undefined) {
       this.#cached.set(part, (segment = this.#segmentOf(part)));
@@ -106,7 +107,7 @@ export class Segments {
 
   #segmentOf(text: string): Segment {
     // Cached segments cost nothing, so that a budget does not depend on the state of the cache.
-    if (text.length > CACHED_LENGTH_MAX) spend(text.length * STEPS_PER_CHARACTER);
+    if (text.length > CACHED_LENGTH_MAX.value) spend(text.length * STEPS_PER_CHARACTER);
     const pending = decompose(text).reverse();
     const classes = pending.map(combiningClassOf);
     const elements: Element[] = [];

@@ -10,6 +10,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { JsonProblem } from './json-errors.ts';
 import { jsonError } from './json-errors.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export const MAX_JSON_DEPTH = 1000;
 
@@ -117,7 +118,7 @@ export function parseJson(text: string, isRead = true): JsonDocument {
 }
 
 let scratch = new Int32Array(1024);
-const SCRATCH_KEPT = 1 << 18;
+const SCRATCH_KEPT = threshold('json-document.SCRATCH_KEPT', 1 << 18, 16);
 
 class Reader {
   readonly #text: string;
@@ -143,7 +144,7 @@ class Reader {
     } while (open.length > 0);
     if (this.#token !== NONE) throw this.#unexpected('end of input');
     const nodes = this.#nodes.slice(0, this.#count * NODE);
-    if (this.#nodes.length <= SCRATCH_KEPT) scratch = this.#nodes;
+    if (this.#nodes.length <= SCRATCH_KEPT.value) scratch = this.#nodes;
     return new JsonDocument(this.#text, nodes);
   }
 

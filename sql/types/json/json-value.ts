@@ -6,6 +6,7 @@ import type { SqlType } from '../sql-type.ts';
 import type { JsonDocument, JsonKind, JsonValue } from './json-document.ts';
 import { parseJson } from './json-document.ts';
 import { JsonbNode } from './jsonb-node.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A value inside a `json` text. */
 class JsonTextValue implements JsonValue {
@@ -75,11 +76,11 @@ class JsonTextValue implements JsonValue {
 
 /** The most recently parsed document. It is cached because a statement often applies several operators to one value. */
 let last: JsonDocument | undefined;
-const KEPT_LENGTH = 1 << 20;
+const KEPT_LENGTH = threshold('json-value.KEPT_LENGTH', 1 << 20, 4);
 
 function readText(text: string): JsonValue {
   const document = last?.text === text ? last : parseJson(text);
-  last = text.length <= KEPT_LENGTH ? document : undefined;
+  last = text.length <= KEPT_LENGTH.value ? document : undefined;
   return new JsonTextValue(document, 0);
 }
 

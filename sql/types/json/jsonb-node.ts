@@ -26,6 +26,7 @@ import { compareDecimals, parseDecimal } from '../numeric/decimal.ts';
 import type { JsonKind, JsonValue } from './json-document.ts';
 import { plainNumber } from './json-number.ts';
 import { formatJsonb } from './jsonb-text.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export const JSONB_KINDS: readonly JsonKind[] = [
   'null',
@@ -40,10 +41,10 @@ export const JSONB_KINDS: readonly JsonKind[] = [
 export const EXTENDED_DEPTH = 7;
 
 /** A value extracted from a document of up to this many bytes shares the document's buffer and is never copied. */
-const SHARED_BYTES = 1024;
+const SHARED_BYTES = threshold('jsonb-node.SHARED_BYTES', 1024, 4);
 const EXACT_LENGTH = 15;
 /** Up to this length, a key is encoded without allocating, and a text is compared faster by a loop than natively. */
-const SHORT_LENGTH = 64;
+const SHORT_LENGTH = threshold('jsonb-node.SHORT_LENGTH', 64, 1);
 const shortKey = new ByteWriter();
 
 /** Floats distinguish all numbers of up to 15 digits. A number with an exponent may overflow or underflow, however. */
@@ -120,7 +121,8 @@ export class JsonbNode implements JsonValue {
    */
   get datum(): Buffer {
     const { bytes } = this;
-    const isSmall = bytes.length < this.#bytes.length / 2 && this.#bytes.length > SHARED_BYTES;
+    const isSmall =
+      bytes.length < this.#bytes.length / 2 && this.#bytes.length > SHARED_BYTES.value;
     return isSmall ? Buffer.from(bytes) : bytes;
   }
 
@@ -176,7 +178,7 @@ export class JsonbNode implements JsonValue {
   /** Returns the index of a key in an object, or -1 if the key is missing. */
   indexOfKey(key: string): number {
     if (this.kind !== 'object') return -1;
-    if (key.length <= SHORT_LENGTH) {
+    if (key.length <= SHORT_LENGTH.value) {
       shortKey.length = 0;
       shortKey.utf8(key);
       return this.#searchKey(shortKey.buffer, 0, shortKey.length);
@@ -253,7 +255,7 @@ export class JsonbNode implements JsonValue {
 
   #compare(from: number, to: number, other: JsonbNode, start: number, end: number): number {
     const length = Math.min(to - from, end - start);
-    if (length > SHORT_LENGTH) return this.#bytes.compare(other.#bytes, start, end, from, to);
+    if (length > SHORT_LENGTH.value) return this.#bytes.compare(other.#bytes, start, end, from, to);
     let order = 0;
     for (let i = 0; order === 0 && i < length; i++) {
       order = (this.#bytes[from + i] ?? 0) - (other.#bytes[start + i] ?? 0);

@@ -4,6 +4,7 @@
  */
 import type { JsonbNode } from './jsonb-node.ts';
 import { requireHeap } from '../../errors/out-of-memory.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Matches a string with nothing to escape. Almost all strings match, and the test is faster than `JSON.stringify`. */
 const PLAIN = /^[ !#-[\]-~\u0080-\ud7ff]*$/;
@@ -38,7 +39,7 @@ export function formatJsonb(node: JsonbNode): string {
   }
 }
 
-const PART_BYTES = 4096;
+const PART_BYTES = threshold('jsonb-text.PART_BYTES', 4096, 4);
 
 /** Yields the text of `formatJsonb` in parts of a few thousand characters. */
 export function* jsonbTextParts(node: JsonbNode): Iterable<string> {
@@ -53,7 +54,7 @@ export function* jsonbTextParts(node: JsonbNode): Iterable<string> {
     text += `${i === 0 ? '' : ', '}${isObject ? `${quoted(node.keyAt(i))}: ` : ''}`;
     const isOwn = isLarge(member);
     if (!isOwn) text += formatJsonb(member);
-    if (!isOwn && text.length < PART_BYTES) continue;
+    if (!isOwn && text.length < PART_BYTES.value) continue;
     yield text;
     text = '';
     if (isOwn) yield* jsonbTextParts(member);
@@ -62,7 +63,7 @@ export function* jsonbTextParts(node: JsonbNode): Iterable<string> {
 }
 
 function isLarge(node: JsonbNode): boolean {
-  return node.isContainer && node.bytes.length > PART_BYTES;
+  return node.isContainer && node.bytes.length > PART_BYTES.value;
 }
 
 const INDENT = '    ';

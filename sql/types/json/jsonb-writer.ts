@@ -15,10 +15,11 @@ import { MAX_JSON_DEPTH, parseJson, tooDeep } from './json-document.ts';
 import { compactNumber } from './json-number.ts';
 import { EXTENDED_DEPTH, JSONB_KINDS } from './jsonb-node.ts';
 import type { JsonbNode } from './jsonb-node.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** PostgreSQL's size limit for a `jsonb` value. */
 const MAX_BYTES = 2 ** 28 - 1;
-const KEPT_BYTES = 1 << 20;
+const KEPT_BYTES = threshold('jsonb-writer.KEPT_BYTES', 1 << 20, 8);
 
 /** Writes one value and returns its depth. */
 export type WriteJsonb = (out: JsonbWriter) => number;
@@ -89,7 +90,7 @@ export class JsonbWriter {
   }
 
   #finish(): Buffer {
-    if (this.#out.length > KEPT_BYTES) return this.#out.view();
+    if (this.#out.length > KEPT_BYTES.value) return this.#out.view();
     if (free.length === 0) free.push(this);
     return this.#out.copy();
   }

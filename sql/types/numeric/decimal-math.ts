@@ -34,6 +34,7 @@ import {
 } from './decimal.ts';
 import type { Decimal } from './decimal.ts';
 import { registerWorkCache, spend } from '../../../base/work-budget.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const GUARD_DIGITS = 12;
 /**
@@ -291,6 +292,7 @@ function lnFixed(x: bigint, working: number): bigint {
 }
 
 const lnTenCache = new Map<number, bigint>();
+const CACHED_MAX = threshold('decimal-math.CACHED_MAX', 64, 1);
 registerWorkCache(() => lnTenCache.clear());
 
 function lnTen(working: number): bigint {
@@ -298,7 +300,7 @@ function lnTen(working: number): bigint {
   if (known !== undefined) return known;
   const extra = working + 6;
   const value = divideRounded(lnFixed(10n * pow10(extra), extra), pow10(6));
-  if (lnTenCache.size > 64) lnTenCache.clear();
+  if (lnTenCache.size > CACHED_MAX.value) lnTenCache.clear();
   lnTenCache.set(working, value);
   return value;
 }

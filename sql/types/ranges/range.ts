@@ -15,6 +15,7 @@ import { boundTypeOf } from '../sql-type.ts';
 import { displayName } from '../type-registry.ts';
 import type { SqlType } from '../sql-type.ts';
 import { addDays } from '../datetime/temporal.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface Bound {
   /** The bound's value, or null if this side is unbounded. */
@@ -60,13 +61,13 @@ export function rangeOf(span: Span | undefined): ArrayValue {
 }
 
 /** The spans of longer multiranges are cached, because a constant or a parameter is tested once for each row. */
-const FEW_SPANS = 4;
+const FEW_SPANS = threshold('range.FEW_SPANS', 4, 0);
 const knownSpans = new WeakMap<ArrayValue['elements'], readonly Span[]>();
 
 export function spansOf(type: SqlType, datum: Datum): readonly Span[] {
   if (type.name === 'multirange') {
     const { elements } = datum as ArrayValue;
-    const isLong = elements.length > FEW_SPANS;
+    const isLong = elements.length > FEW_SPANS.value;
     let spans = isLong ? knownSpans.get(elements) : undefined;
     if (spans === undefined) {
       spans = elements.map((range) => must(spanOf(range)));

@@ -3,13 +3,14 @@
  * conversion, padding and code point order.
  */
 import { noteBytes } from '../../../base/work-budget.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * Longer strings are first searched for surrogates with a regular expression, which is many times faster than a loop.
  */
-const SHORT_LENGTH = 256;
+const SHORT_LENGTH = threshold('characters.SHORT_LENGTH', 256, 1);
 const SURROGATE = /[\ud800-\udfff]/;
-const PIECE_LENGTH = 1 << 14;
+const PIECE_LENGTH = threshold('characters.PIECE_LENGTH', 1 << 14, 1);
 
 /**
  * Applies `change` to consecutive pieces of a string, without splitting a character. This keeps temporary data small
@@ -18,7 +19,7 @@ const PIECE_LENGTH = 1 << 14;
 export function mapPieces(text: string, change: (piece: string) => string): string[] {
   const pieces: string[] = [];
   for (let from = 0; from < text.length;) {
-    const last = from + PIECE_LENGTH - 1;
+    const last = from + PIECE_LENGTH.value - 1;
     const to = last + ((text.codePointAt(last) ?? 0) > 0xffff ? 2 : 1);
     pieces.push(change(text.slice(from, to)));
     from = to;
@@ -28,7 +29,7 @@ export function mapPieces(text: string, change: (piece: string) => string): stri
 
 /** Returns the number of code points. */
 export function characterCount(text: string): number {
-  if (text.length > SHORT_LENGTH && !SURROGATE.test(text)) return text.length;
+  if (text.length > SHORT_LENGTH.value && !SURROGATE.test(text)) return text.length;
   let count = text.length;
   for (let i = 0; i < text.length; i++) {
     if ((text.charCodeAt(i) & 0xfc00) === 0xdc00) count--;
@@ -45,7 +46,7 @@ function convertCase(value: string, change: (text: string) => string): string {
   const whole = change(value);
   // JavaScript lowercases a sigma at the end of a word to a special form, so strings with a sigma take the slow path.
   if (whole.length === value.length && !value.includes('Σ')) return whole;
-  if (value.length > PIECE_LENGTH + 1)
+  if (value.length > PIECE_LENGTH.value + 1)
     return mapPieces(value, (piece) => convertCase(piece, change)).join('');
   return Array.from(value, (unit) => {
     const changed = change(unit);
@@ -67,7 +68,7 @@ export function lowerCase(text: string): string {
  * Returns the UTF-16 offset of the character at a 0-based index, or the string's length if the index is past the end.
  */
 export function offsetOfCharacter(text: string, index: number): number {
-  if (index > SHORT_LENGTH && !SURROGATE.test(text.slice(0, index)))
+  if (index > SHORT_LENGTH.value && !SURROGATE.test(text.slice(0, index)))
     return Math.min(index, text.length);
   let offset = 0;
   for (let rest = index; rest > 0 && offset < text.length; rest--) {

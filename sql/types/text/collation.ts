@@ -13,6 +13,7 @@ import type { LocaleRules } from '../collation/locale-rules.ts';
 import type { Collation, CollationDefinition, SqlType, TypeCollation } from '../sql-type.ts';
 import { compareText } from './characters.ts';
 import { noteBytes } from '../../../base/work-budget.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type { Collation, CollationDefinition, TypeCollation };
 
@@ -27,7 +28,7 @@ export function isSameCollation(a: Collation | undefined, b: Collation | undefin
   );
 }
 
-const COLLATORS_MAX = 32;
+const COLLATORS_MAX = threshold('collation.COLLATORS_MAX', 32, 1);
 const STRINGS: ReadonlySet<string> = new Set([
   'text',
   'varchar',
@@ -151,7 +152,7 @@ function collatorOf(collation: CollationDefinition): Collator | Intl.Collator {
   let collator = collators.get(name);
   if (collator === undefined) {
     const rules = rulesOf(collation);
-    if (collators.size >= COLLATORS_MAX) collators.clear();
+    if (collators.size >= COLLATORS_MAX.value) collators.clear();
     collators.set(
       name,
       (collator = rules === undefined ? must(nodeCollator(locale)) : new Collator(rules)),

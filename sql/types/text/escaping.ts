@@ -4,8 +4,9 @@
  */
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const PIECE_LENGTH = 1 << 16;
+const PIECE_LENGTH = threshold('escaping.PIECE_LENGTH', 1 << 16, 1);
 const ADDED_MAX = 1 << 24;
 
 /**
@@ -18,10 +19,10 @@ export function escaped(
   escape: (run: string) => string,
   addedMax = ADDED_MAX,
 ): string {
-  if (text.length <= PIECE_LENGTH) return text.replace(special, escape);
+  if (text.length <= PIECE_LENGTH.value) return text.replace(special, escape);
   let done = '';
   for (let from = 0; from < text.length;) {
-    const last = from + PIECE_LENGTH - 1;
+    const last = from + PIECE_LENGTH.value - 1;
     const to = last + ((text.codePointAt(last) ?? 0) > 0xffff ? 2 : 1);
     done += text.slice(from, to).replace(special, escape);
     from = to;

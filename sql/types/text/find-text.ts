@@ -1,12 +1,13 @@
 /** Substring search in linear time. */
+import { threshold } from '../../../base/thresholds.ts';
 
 /** V8 preprocesses only this much of a pattern. With a longer one, its search can take quadratic time. */
-const NATIVE_LENGTH_MAX = 250;
+const NATIVE_LENGTH_MAX = threshold('find-text.NATIVE_LENGTH_MAX', 250, 1);
 
 /** Like `text.indexOf(part, from)`. A long part is searched for with the Knuth-Morris-Pratt algorithm. */
 export function findText(text: string, part: string, from = 0): number {
-  if (part.length <= NATIVE_LENGTH_MAX) return text.indexOf(part, from);
-  const start = text.indexOf(part.slice(0, NATIVE_LENGTH_MAX), from);
+  if (part.length <= NATIVE_LENGTH_MAX.value) return text.indexOf(part, from);
+  const start = text.indexOf(part.slice(0, NATIVE_LENGTH_MAX.value), from);
   if (start < 0 || start + part.length > text.length) return -1;
   // For each prefix of `part`, the length of the longest shorter prefix that is also its suffix.
   const borders = new Int32Array(part.length);
@@ -26,7 +27,7 @@ export function findText(text: string, part: string, from = 0): number {
 
 /** Like `text.split(delimiter, countMax)`. */
 export function splitText(text: string, delimiter: string, countMax: number): string[] {
-  if (delimiter.length <= NATIVE_LENGTH_MAX) return text.split(delimiter, countMax);
+  if (delimiter.length <= NATIVE_LENGTH_MAX.value) return text.split(delimiter, countMax);
   const parts: string[] = [];
   for (let from = 0, to = 0; to >= 0 && parts.length < countMax; from = to + delimiter.length) {
     to = findText(text, delimiter, from);
@@ -36,6 +37,6 @@ export function splitText(text: string, delimiter: string, countMax: number): st
 }
 
 export function findBytes(bytes: Buffer, part: Buffer): number {
-  if (part.length <= NATIVE_LENGTH_MAX) return bytes.indexOf(part);
+  if (part.length <= NATIVE_LENGTH_MAX.value) return bytes.indexOf(part);
   return findText(bytes.latin1Slice(), part.latin1Slice());
 }

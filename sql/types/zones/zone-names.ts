@@ -9,10 +9,11 @@ import { parsePosixZone } from './posix-zone.ts';
 import { UTC_ZONE, fixedZone, formatOffset, offsetAtLocal, offsetZone } from './time-zone.ts';
 import type { TimeZone } from './time-zone.ts';
 import { ProcessCache } from '../../../base/cache/process-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const UNIX_2000 = 946684800;
 const OFFSET_BYTES = 64;
-const MAX_CACHED_ZONES = 64;
+const MAX_CACHED_ZONES = threshold('zone-names.MAX_CACHED_ZONES', 64, 1);
 const QUARTER_HOUR = 900;
 /** The offset cache assumes that no change since 1972 (`FIRST_BY_PERIOD`) was reversed within this many seconds. */
 const PERIOD_SECONDS = 4 * 86400;
@@ -35,7 +36,7 @@ export function zoneByName(name: string): TimeZone | undefined {
   if (cached !== undefined) return cached;
   const zone = makeZone(name);
   if (zone === undefined) return undefined;
-  if (zones.size >= MAX_CACHED_ZONES) zones.clear();
+  if (zones.size >= MAX_CACHED_ZONES.value) zones.clear();
   zones.set(name, zone);
   return zone;
 }

@@ -50,7 +50,9 @@ export async function retrainIfDue(
 ): Promise<void> {
   const codec = new IndexCodec(table, index);
   const trained = codec.lists?.centroids.count === 1 ? 0 : (index.training?.listRows ?? 0);
-  if ((await listRowsOf(ports, codec)) < Math.max(TRAINING_ROWS_MIN, trained * LIST_GROWTH_MAX))
+  if (
+    (await listRowsOf(ports, codec)) < Math.max(TRAINING_ROWS_MIN.value, trained * LIST_GROWTH_MAX)
+  )
     return;
   const training = await scanning(ports, codecOf(table).span, (rows) => train(rows, codec, ports));
   if (training === undefined) return;

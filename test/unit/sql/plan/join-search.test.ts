@@ -93,7 +93,7 @@ describe('the number of join search steps is bounded for', () => {
       const nodes = Array.from({ length: n }, (_, i) => table(1000 + i));
       return searchOrder({ nodes, equalities: equalities(n), ties: [] }).steps;
     };
-    expect(steps(EXHAUSTIVE_PARTS_MAX)).toBeLessThan(few);
+    expect(steps(EXHAUSTIVE_PARTS_MAX.usual)).toBeLessThan(few);
     expect(steps(64)).toBeLessThan(many);
   });
 });
