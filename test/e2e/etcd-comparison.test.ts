@@ -1,6 +1,6 @@
 /**
  * Sends the same random requests to a real etcd and to a cluster, and compares the answers. Revisions are compared by
- * their order. `ETCD_STEPS` sets the number of requests, and `ETCD_SEED` the seed.
+ * their order. `ETCD_STEPS` sets the number of requests.
  */
 import { once } from 'node:events';
 import http2 from 'node:http2';
@@ -12,9 +12,9 @@ import { GrpcClient, type GrpcStream } from '../support/etcd-wire.ts';
 import { freePorts } from '../support/free-ports.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import { RealEtcd, wantsEtcd } from '../support/real-etcd.ts';
+import { PROPERTY_SEED } from '../support/property-runs.ts';
 
 const STEPS = Number(process.env.ETCD_STEPS ?? 500);
-const SEED = Number(process.env.ETCD_SEED ?? 1);
 const WATCH_STEPS = 50;
 const NOT_COMPARED = new Set(['clusterId', 'memberId', 'raftTerm']);
 const SENTINEL = { key: bytesOf('z') };
@@ -139,7 +139,7 @@ describe.runIf(wantsEtcd())('compared with etcd', () => {
   });
 
   it(
-    `answers ${STEPS} random requests alike (seed ${SEED})`,
+    `answers ${STEPS} random requests alike (seed ${PROPERTY_SEED})`,
     { timeout: 60_000 + STEPS * 100 },
     async () => {
       const real = await RealEtcd.start();
@@ -157,7 +157,7 @@ describe.runIf(wantsEtcd())('compared with etcd', () => {
         () => quorate.close(),
       );
 
-      const operations = new EtcdOperations(seededRandom(SEED));
+      const operations = new EtcdOperations(seededRandom(PROPERTY_SEED));
       const writtenTwice = new Set<number>();
       let compacted = 0;
       const compare = async (method: string, request: Message): Promise<void> => {

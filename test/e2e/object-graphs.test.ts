@@ -12,11 +12,12 @@ import { startLocalServer } from '../support/local-server.ts';
 import type { Difference } from './object-graphs-comparison.ts';
 import { GraphComparison, summarize } from './object-graphs-comparison.ts';
 import { Observer } from './object-graphs-observer.ts';
+import { shiftedSeed } from '../support/property-runs.ts';
 
 const VERSION = '15';
 const DATABASE = 'object_graphs';
 const SEED_TIMEOUT_MS = 120_000;
-const { GRAPH_SEEDS = '4', GRAPH_EXAMPLES = '10', GRAPH_POSTGRES } = process.env;
+const { GRAPH_SEEDS = `${shiftedSeed(4)}`, GRAPH_EXAMPLES = '10', GRAPH_POSTGRES } = process.env;
 
 const seeds = GRAPH_SEEDS.split(',').flatMap((range) => {
   const [first = 0, last = first] = range.split('..').map(Number);

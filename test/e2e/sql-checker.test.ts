@@ -13,7 +13,7 @@ import {
 import { Connection } from '../sql-checker/connection.ts';
 import { PATTERNS } from '../sql-checker/patterns/patterns.ts';
 import { type Server, playSchedule } from '../sql-checker/patterns/schedule.ts';
-import { scaledRuns } from '../support/property-runs.ts';
+import { PROPERTY_SEED, scaledRuns, scaledSeeds } from '../support/property-runs.ts';
 
 /** These do not depend on timing, or occur many times in such a run. */
 const USED = [
@@ -31,7 +31,12 @@ const USED = [
 describe.runIf(wantsProgram('the SQL checker', whyNoPostgres('15')))('the SQL checker', () => {
   it('finds a serial order of every round in PostgreSQL', { timeout: 600_000 }, async () => {
     const coverage = new Coverage();
-    const options = { seed: 1, rounds: scaledRuns(80), shrinksMax: 20, untilUsed: USED };
+    const options = {
+      seed: PROPERTY_SEED,
+      rounds: scaledRuns(80),
+      shrinksMax: 20,
+      untilUsed: USED,
+    };
     expect(await checkProcesses(options, coverage)).toBeUndefined();
     expect(coverage.missing(USED)).toEqual([]);
   });
@@ -39,7 +44,7 @@ describe.runIf(wantsProgram('the SQL checker', whyNoPostgres('15')))('the SQL ch
   it('has only patterns whose invariants PostgreSQL keeps', () =>
     withPostgres('15', async (server) => {
       for (const pattern of PATTERNS) {
-        for (let seed = 1; seed <= scaledRuns(8); seed++)
+        for (const seed of scaledSeeds(8))
           expect((await playSchedule(server, pattern, seed)).failure).toBeUndefined();
       }
     }));

@@ -54,6 +54,6 @@ it('arbitrary binary input of any type is rejected or round-trips', () => {
       expect(encodeText(type, again, DEFAULT_FORMAT)).toBe(encodeText(type, value, DEFAULT_FORMAT));
       expect(encoded(type, again ?? '').equals(sent)).toBe(true);
     }),
-    { seed: 7, numRuns: 3000 },
+    { numRuns: 3000 },
   );
 });

@@ -28,7 +28,6 @@ import { Transport } from '../../cluster/transport/transport.ts';
 import { CUTS, mutationsOf, piecesOf } from '../support/mutations.ts';
 import { call } from '../../cluster/transport/peer-message.ts';
 
-const SEED = 7;
 const A = nodeId(1);
 const B = nodeId(2);
 const ECHO = call<unknown, unknown>({
@@ -63,7 +62,7 @@ it('connection strings', () => {
   ]);
   fc.assert(
     fc.property(urls, (url) => inWords(() => parseConnectionString(url))),
-    { seed: SEED, numRuns: 2000 },
+    { numRuns: 2000 },
   );
 });
 
@@ -72,7 +71,7 @@ it('certificates', () => {
   const files = texts([certificate, certificate + certificate]);
   fc.assert(
     fc.property(files, (text) => inWords(() => certificatesIn(text, 'ca.crt'))),
-    { seed: SEED, numRuns: 500 },
+    { numRuns: 500 },
   );
 });
 
@@ -95,7 +94,7 @@ describe('between nodes', () => {
           else if (helloProblem(decoded, own) === undefined) expect(decoded.from).toBe('1');
         }
       }),
-      { seed: SEED, numRuns: 2000 },
+      { numRuns: 2000 },
     );
   });
 
@@ -145,7 +144,7 @@ describe('between nodes', () => {
     ];
     fc.assert(
       fc.property(mutationsOf(samples), (frame) => handlers[1]!.onFrame(A, frame)),
-      { seed: SEED, numRuns: 2000 },
+      { numRuns: 2000 },
     );
     expect(await ask()).toMatchObject({ rows: body.rows });
   });

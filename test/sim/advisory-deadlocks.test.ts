@@ -5,6 +5,7 @@ import { RangeRouter } from '../../cluster/gateway/routing/range-router.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
 
 /** The sessions run on the two nodes that do not lead at first. Session `i` has the process id `i + 1`. */
 class Sessions {
@@ -182,57 +183,54 @@ it('a refused upgrade keeps the shared lock in the graph', async () => {
   expect(await sessions.blockersOf(2)).toBe('SELECT 2 1 2');
 });
 
-const FIRST_SEED = Number(process.env['SIM_SEED'] ?? 10);
-const SEEDS = Array.from(
-  { length: Number(process.env['SIM_COUNT'] ?? 2) },
-  (_, i) => FIRST_SEED + i,
-);
-
-it.each(SEEDS)('sessions that lock in any order all finish under faults, seed %i', async (seed) => {
-  const sessions = await Sessions.start(seed);
-  const { world, cluster, leader } = sessions.setting;
-  const { random } = world;
-  await sessions.run(0, 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)');
-  const held = new Set<{ session: number; key: number; isShared: boolean }>();
-  const [violations, results] = [[] as string[], new Set<string>()];
-  const work = async (client: Client, session: number): Promise<void> => {
-    for (let round = 0; round < 8; round++) {
-      await client.run('BEGIN');
-      for (let steps = 3; steps > 0; steps--) {
-        const own = { session, key: random.int(0, 2), isShared: random.next() < 0.6 };
-        const result = await client.run(
-          own.key === 0 ? ROW : (own.isShared ? shared : exclusive)(own.key),
-        );
-        results.add(result);
-        if (!result.startsWith('SELECT')) break;
-        for (const other of held)
-          if (
-            other.session !== session &&
-            other.key === own.key &&
-            !(other.isShared && own.isShared)
-          )
-            violations.push(`key ${own.key} at ${world.nowMs}`);
-        if (own.key > 0) held.add(own);
-        await new Promise<void>((resolve) => void world.after(random.next() * 200, resolve));
+it.each(scaledSeeds(2, 10))(
+  'sessions that lock in any order all finish under faults, seed %i',
+  async (seed) => {
+    const sessions = await Sessions.start(seed);
+    const { world, cluster, leader } = sessions.setting;
+    const { random } = world;
+    await sessions.run(0, 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)');
+    const held = new Set<{ session: number; key: number; isShared: boolean }>();
+    const [violations, results] = [[] as string[], new Set<string>()];
+    const work = async (client: Client, session: number): Promise<void> => {
+      for (let round = 0; round < 8; round++) {
+        await client.run('BEGIN');
+        for (let steps = 3; steps > 0; steps--) {
+          const own = { session, key: random.int(0, 2), isShared: random.next() < 0.6 };
+          const result = await client.run(
+            own.key === 0 ? ROW : (own.isShared ? shared : exclusive)(own.key),
+          );
+          results.add(result);
+          if (!result.startsWith('SELECT')) break;
+          for (const other of held)
+            if (
+              other.session !== session &&
+              other.key === own.key &&
+              !(other.isShared && own.isShared)
+            )
+              violations.push(`key ${own.key} at ${world.nowMs}`);
+          if (own.key > 0) held.add(own);
+          await new Promise<void>((resolve) => void world.after(random.next() * 200, resolve));
+        }
+        for (const each of held) if (each.session === session) held.delete(each);
+        await client.run('ROLLBACK; SELECT pg_advisory_unlock_all()');
       }
-      for (const each of held) if (each.session === session) held.delete(each);
-      await client.run('ROLLBACK; SELECT pg_advisory_unlock_all()');
+    };
+    const all = Promise.all(sessions.clients.map(work));
+    for (let round = 0; round < 6; round++) {
+      await world.run(random.int(100, 900));
+      const fault = random.int(0, 3);
+      if (fault === 0) await must(EVENTS['the loss of all entries'])(sessions.setting);
+      else if (fault === 1)
+        must(cluster.at(random.int(1, 3)).node).store.transferLeaderships(() => true);
+      else {
+        if (fault === 2) cluster.crash(leader);
+        else await cluster.stop(leader);
+        await cluster.boot(leader);
+      }
     }
-  };
-  const all = Promise.all(sessions.clients.map(work));
-  for (let round = 0; round < 6; round++) {
-    await world.run(random.int(100, 900));
-    const fault = random.int(0, 3);
-    if (fault === 0) await must(EVENTS['the loss of all entries'])(sessions.setting);
-    else if (fault === 1)
-      must(cluster.at(random.int(1, 3)).node).store.transferLeaderships(() => true);
-    else {
-      if (fault === 2) cluster.crash(leader);
-      else await cluster.stop(leader);
-      await cluster.boot(leader);
-    }
-  }
-  await world.settle(all, 60_000);
-  expect([violations, cluster.fatal]).toEqual([[], []]);
-  expect(results).toContain('40P01');
-});
+    await world.settle(all, 60_000);
+    expect([violations, cluster.fatal]).toEqual([[], []]);
+    expect(results).toContain('40P01');
+  },
+);

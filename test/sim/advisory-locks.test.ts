@@ -11,6 +11,7 @@ import { AdvisoryLockAnnouncer } from '../../cluster/gateway/locks/advisory-lock
 import { WITNESSED_MAX } from '../../cluster/gateway/locks/announced-locks.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { Setting } from './setting.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
 
 const NAME = '\x01advisory';
 const OTHER = '\x01another!';
@@ -496,8 +497,8 @@ describe('an announced lock', () => {
     expect(await world.settle(rows)).toBeUndefined();
   });
 
-  it.each([14, 15])('is exclusive under random faults, seed %i', async (seed) => {
-    const setting = await Setting.start(seed + Number(process.env['SIM_SEED'] ?? 0));
+  it.each(scaledSeeds(2, 14))('is exclusive under random faults, seed %i', async (seed) => {
+    const setting = await Setting.start(seed);
     const { world, cluster } = setting;
     const { random } = world;
     const held = new Map<Holder, { node: number; name: string; strength: string }>();

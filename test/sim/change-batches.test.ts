@@ -76,8 +76,8 @@ const change = fc
   );
 
 const PAIRS = [
-  ...fc.sample(fc.tuple(change, change), { seed: 1, numRuns: 30 }),
-  ...fc.sample(fc.tuple(insert, insert), { seed: 1, numRuns: 3 }),
+  ...fc.sample(fc.tuple(change, change), { numRuns: 30 }),
+  ...fc.sample(fc.tuple(insert, insert), { numRuns: 3 }),
 ];
 
 /** Returns the results, or the error with its detail, which names the row that failed. */

@@ -6,10 +6,9 @@ import { diagnose } from '../../src/app/admin/diagnose.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
+import { PROPERTY_SEED } from '../support/property-runs.ts';
 
 const HOUR_MS = 3_600_000;
-const SEED = Number(process.env.SIM_SEED ?? 1);
-
 class Site {
   readonly world: SimWorld;
   readonly cluster: EmbeddedCluster;
@@ -17,7 +16,7 @@ class Site {
 
   /** With `from`, the cluster sees that one's backups and has its wall time. */
   constructor(size: number, from?: Site) {
-    this.world = new SimWorld(from === undefined ? SEED : SEED + 100);
+    this.world = new SimWorld(from === undefined ? PROPERTY_SEED : PROPERTY_SEED + 100);
     this.cluster = new EmbeddedCluster(this.world, {
       size,
       ...(from && { stores: from.cluster.stores }),

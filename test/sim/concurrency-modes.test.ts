@@ -5,7 +5,7 @@ import { SeededRandom } from '../../bench/driver/random.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
-import { scaledSample } from '../support/property-runs.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
 
 const SERIAL = 'ALTER DATABASE postgres SET concurrency_mode = serial';
 const modeOf = (table: string, mode = 'serial'): string =>
@@ -326,14 +326,11 @@ describe('random transactions on split tables', () => {
     return failures;
   }
 
-  it.each(scaledSample([1, 2, 3]))(
-    'never fail in a serial database, with seed %i',
-    async (seed) => {
-      expect(await failuresOf(seed, SERIAL, ['ann'])).toEqual([]);
-    },
-  );
+  it.each(scaledSeeds(3))('never fail in a serial database, with seed %i', async (seed) => {
+    expect(await failuresOf(seed, SERIAL, ['ann'])).toEqual([]);
+  });
 
-  it.each(scaledSample([4, 5, 6]))(
+  it.each(scaledSeeds(3, 4))(
     'never fail on serial tables that three roles share, with seed %i',
     async (seed) => {
       const setup = ['a', 'b', 'ledger', 'tags'].map((table) => modeOf(table)).join(';');

@@ -4,6 +4,7 @@ import { withBroken } from '../../src/app/sim/mutants.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { Stage, increment } from './mutants/stage.ts';
 import { RIGHT } from './reshaping.ts';
+import { PROPERTY_SEED } from '../support/property-runs.ts';
 
 /** A query during which the writers commit several times. */
 const SLOW = 'SELECT id, n FROM t WHERE pg_sleep(0.1) IS NOT NULL';
@@ -390,7 +391,7 @@ it.each(['RESET ALL', 'SET backdate_commits = off', HISTORICAL])(
   'random blocks store the rows of their commit, or one snapshot: %s',
   async (setup) => {
     const stage = await start();
-    const random = seededRandom(Number(process.env['SIM_SEED'] ?? 1));
+    const random = seededRandom(PROPERTY_SEED);
     const client = await stage.connect(3, setup);
     const steps = Object.entries({
       c: COPY,

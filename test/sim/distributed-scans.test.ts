@@ -10,7 +10,7 @@ import type { Workload } from '../../src/app/sim/workload.ts';
 import { bank } from '../../src/app/sim/workloads/bank.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
-import { scaledSample } from '../support/property-runs.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
 
 const FORCE = 'SET force_parallel_mode = on';
 const SUM = 'SELECT sum(v) FROM t';
@@ -116,7 +116,7 @@ it('falls back to a normal scan for a node that does not respond', async () => {
   expect(later.length).toBeGreaterThan(0);
 });
 
-it.each(scaledSample([1, 4]))('balances add up under the faults of seed %i', async (seed) => {
+it.each(scaledSeeds(2))('balances add up under the faults of seed %i', async (seed) => {
   const asked = vi.spyOn(LeaderScans.prototype, 'requestStep');
   const plain = bank();
   const spread: Workload = {

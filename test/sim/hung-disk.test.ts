@@ -7,13 +7,14 @@ import type { NodeSettings } from '../../src/app/node/config.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimClient } from '../../src/app/sim/client.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
+import { PROPERTY_SEED } from '../support/property-runs.ts';
 
 const HANG_MS = 60_000;
 const UPDATE = 'UPDATE t SET n = n + 1';
 
 /** Node 1 is the preferred leader of the table, and the client uses node 2. */
 async function start(settings: Partial<NodeSettings> = {}) {
-  const world = new SimWorld(Number(process.env.SIM_SEED ?? 1));
+  const world = new SimWorld(PROPERTY_SEED);
   const cluster = new EmbeddedCluster(world, {
     size: 3,
     settings,

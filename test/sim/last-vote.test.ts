@@ -8,7 +8,7 @@ import { withBroken } from '../../src/app/sim/mutants.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { Stage, increment, read } from './mutants/stage.ts';
 import { LEFT, RIGHT } from './reshaping.ts';
-import { scaledSample } from '../support/property-runs.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
 
 const insert = (id: number): string => `INSERT INTO t VALUES (${id}, 1, 'x')`;
 /** Writes a new row in `RIGHT`, and the hot row in `LEFT`. */
@@ -141,7 +141,7 @@ async function runBlocks(seed: number, shortcutsOff: Shortcut[]) {
   };
 }
 
-const SEEDS = scaledSample([1, 2, 3]);
+const SEEDS = scaledSeeds(3);
 
 it.each(SEEDS)('gives the results of locking while leaders move (seed %i)', async (seed) => {
   const [on, off] = [await runBlocks(seed, []), await runBlocks(seed, ['last-vote'])];

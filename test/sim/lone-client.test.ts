@@ -10,7 +10,7 @@ import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
-import { scaledSample } from '../support/property-runs.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
 
 const TABLES = `CREATE TABLE a (id int PRIMARY KEY, n int NOT NULL);
   CREATE TABLE b (id serial PRIMARY KEY, a int REFERENCES a, u int UNIQUE);
@@ -229,7 +229,7 @@ function injectFault({ world, cluster }: Setting, random: Random, onHealed: () =
   });
 }
 
-const SEEDS = scaledSample([1, 2, 3]);
+const SEEDS = scaledSeeds(3);
 
 it.each(SEEDS)('never reports a concurrent update under faults (seed %i)', async (seed) => {
   const at = await Setting.start(seed);

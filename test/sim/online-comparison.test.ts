@@ -12,11 +12,10 @@ import { withProbes } from '../../src/app/sim/probes.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { Setting } from './setting.ts';
-import { scaledRuns } from '../support/property-runs.ts';
+import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
 
 /** Three seeds cover all of `TABLES`. */
-const SEED_COUNT = Number(process.env['SEEDS'] ?? 3 * scaledRuns(2));
-const SEEDS = Array.from({ length: SEED_COUNT }, (_, i) => i + 1);
+const SEEDS = Array.from({ length: 3 * scaledRuns(2) }, (_, i) => shiftedSeed(i + 1));
 const STATEMENTS = 14;
 const COLUMNS = '(id int PRIMARY KEY, a int CHECK (a < 500), b text, c int, r int4range)';
 

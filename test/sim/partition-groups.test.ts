@@ -11,7 +11,7 @@ import { SimWorld } from '../../src/app/sim/world.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
-import { scaledSample } from '../support/property-runs.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
 
 const TABLES = ['customer', 'orders'];
 const partitions = (tenant: number): string =>
@@ -247,7 +247,7 @@ function script(seed: number): readonly (readonly ['owner' | 'stale', string])[]
   });
 }
 
-it.each(scaledSample([1, 2]))(
+it.each(scaledSeeds(2))(
   'gives the same results with and without the shortcut, for seed %i',
   async (seed) => {
     const results = async (settings: Partial<NodeSettings>): Promise<string[]> => {

@@ -1,4 +1,7 @@
-/** Runs the progress checker on a few seeds, and on the mutant of each promise. `npm run progress` runs more. */
+/**
+ * Runs the progress checker on a few seeds, and on the mutant of each promise. `npm run progress` runs more. The seeds
+ * ignore `PROPERTY_SEED`, because about one seed in a hundred fails (docs/internals/testing.md).
+ */
 import { expect, it } from 'vitest';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { checkProgress, reportOf } from '../progress/checker.ts';

@@ -7,6 +7,7 @@ import type { Rule } from '../../base/sim-hooks/mutant.ts';
 import { SeededRandom } from '../../bench/driver/random.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { SequenceCluster } from './sequence-cluster.ts';
+import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
 
 it.each<[string, string, Rule]>([
   ['ORDER', 'reachable', 'TXN-51'],
@@ -45,7 +46,8 @@ it.each<[string, string, Rule]>([
 
 /** `setval` jumps by this much, which is more than the nodes can allocate in between. */
 const JUMP = 10_000_000;
-const SEEDS = Number(process.env['SEQUENCE_SEEDS'] ?? 2);
+/** Odd and even seeds use different protocols. */
+const SEEDS = 2 * scaledRuns(1);
 
 /** Returns the violations of uniqueness and order. Only `setval` raises the floor of the unordered sequence `u`. */
 async function drawUnderFaults(seed: number): Promise<string[]> {
@@ -110,7 +112,7 @@ async function drawUnderFaults(seed: number): Promise<string[]> {
   return violations;
 }
 
-it.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
+it.each(Array.from({ length: SEEDS }, (_, i) => shiftedSeed(i + 1)))(
   'values are unique and in order under the faults of seed %i',
   async (seed) => {
     // With odd seeds, these few nodes are a crowd.

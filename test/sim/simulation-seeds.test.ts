@@ -4,11 +4,8 @@ import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
 import { drawWorkloads, simulate } from '../../src/app/sim/simulation.ts';
 import { WORKLOADS } from '../../src/app/sim/workloads/index.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
-import { scaledRuns } from '../support/property-runs.ts';
+import { scaledSeeds, shiftedSeed } from '../support/property-runs.ts';
 
-const COUNT = Number(process.env['SIM_COUNT'] ?? scaledRuns(4));
-/** Seed 12 always runs, because it has the short-lived settings. */
-const FROM = Number(process.env['SIM_SEED'] ?? Math.max(1, 13 - COUNT));
 /** The clients think long, because several workloads run at once, some with dozens of clients. */
 const RUN = { minutes: 0.25, calmMs: 3000, thinkMs: 1500 };
 /** In one of this many runs, old versions are collected within seconds. */
@@ -25,9 +22,8 @@ async function expectOk(options: SimulationOptions): Promise<void> {
   expect(failure, `seed ${options.seed}: ${setting}\n${story.join('\n')}`).toBeUndefined();
 }
 
-it.each(Array.from({ length: COUNT }, (_, i) => FROM + i))(
-  'the simulator finds no violation with seed %i',
-  (seed) => expectOk({ seed, ...RUN, settings: seed % SHORT_LIVED_EVERY === 0 ? SHORT_LIVED : {} }),
+it.each(scaledSeeds(8, 12))('the simulator finds no violation with seed %i', (seed) =>
+  expectOk({ seed, ...RUN, settings: seed % SHORT_LIVED_EVERY === 0 ? SHORT_LIVED : {} }),
 );
 
 it('seeds choose every workload', () => {
@@ -47,5 +43,12 @@ it('all workloads can create their objects in one database', async () => {
 it('the checks of feeds and backups leave leases, watches, slots and subscriptions intact', async () => {
   const names = ['coord', 'etcd', 'slots', 'subscription'];
   const workloads = names.flatMap((name) => WORKLOADS[name]?.() ?? []);
-  await expectOk({ seed: 2, ...RUN, minutes: 0.1, workloads, hasFeeds: true, hasBackups: true });
+  await expectOk({
+    seed: shiftedSeed(2),
+    ...RUN,
+    minutes: 0.1,
+    workloads,
+    hasFeeds: true,
+    hasBackups: true,
+  });
 });

@@ -1,4 +1,4 @@
-/** Runs the simulator with selected workloads and fixed seeds. No checker may find a violation. */
+/** Runs the simulator with selected workloads. No checker may find a violation. */
 import { describe, expect, it } from 'vitest';
 import type { Probe } from '../../base/sim-hooks/probe.ts';
 import { PROBES } from '../../base/sim-hooks/probe.ts';
@@ -11,7 +11,7 @@ import { loads } from '../../src/app/sim/workloads/loads.ts';
 import { slots } from '../../src/app/sim/workloads/slots.ts';
 import { tableChanges } from '../../src/app/sim/workloads/table-changes.ts';
 import { deferredUpdates } from '../../src/app/sim/workloads/deferred-updates.ts';
-import { PROPERTY_SCALE } from '../support/property-runs.ts';
+import { PROPERTY_SCALE, shiftedSeed } from '../support/property-runs.ts';
 
 const DURATION = { minutes: 0.25, calmMs: 3000 };
 const SCALED_DURATION = { minutes: 0.25 * PROPERTY_SCALE, calmMs: 3000 * PROPERTY_SCALE };
@@ -20,7 +20,7 @@ const THINK_MS = 300;
 /** Think time in the runs with feeds or backups, which cost much for each write. */
 const LONG_THINK_MS = 1500;
 /** A search ends as soon as it has reached its probes. About one seed in ten reaches the rarest. */
-const BULK_SEEDS_MAX = 40;
+const SEARCH_SEEDS_MAX = 40;
 /**
  * Settings that cause frequent checkpoints, each followed by garbage collection of versions replaced a few seconds
  * earlier.
@@ -32,10 +32,17 @@ const SHORT_LIVED = {
   retentionMs: 5_000,
 };
 
+/** Only the first seed is shifted, so that the length of a search hardly depends on `PROPERTY_SEED`. */
+function searchSeeds(first: number): Set<number> {
+  const fixed = Array.from({ length: SEARCH_SEEDS_MAX }, (_, i) => first + i);
+  return new Set([shiftedSeed(first), ...fixed]);
+}
+
 describe('the simulator', () => {
   it('finds no violation while nodes join and leave, and ranges move and merge', async () => {
     const missed = new Set<Probe>(['move: done', 'merge: applied', 'replica: discarded']);
-    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+    for (const seed of searchSeeds(1)) {
+      if (missed.size === 0) break;
       const workloads = ['bank', 'lists'].flatMap((name) => WORKLOADS[name]?.() ?? []);
       const options = { seed, ...DURATION, thinkMs: 1500, workloads, reshapes: RESHAPES };
       const { failure, story, reached } = await simulate(options);
@@ -46,7 +53,12 @@ describe('the simulator', () => {
   });
 
   it.each(Object.entries(WORKLOADS))('runs %s', async (_name, create) => {
-    const options = { seed: 7001, ...SCALED_DURATION, workloads: [create()], thinkMs: THINK_MS };
+    const options = {
+      seed: shiftedSeed(7001),
+      ...SCALED_DURATION,
+      workloads: [create()],
+      thinkMs: THINK_MS,
+    };
     const { failure, setting, story, steps } = await simulate(options);
     expect(failure, `${setting}\n${story.join('\n')}`).toBeUndefined();
     expect(steps).toBeGreaterThan(0);
@@ -54,7 +66,8 @@ describe('the simulator', () => {
 
   it('finds no violation with any kind of fault', async () => {
     const missed = new Set<Fault>([...FAULTS, ...LASTING_FAULTS]);
-    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+    for (const seed of searchSeeds(1)) {
+      if (missed.size === 0) break;
       const losesData = [...missed].some((kind) => LOSSES.includes(kind));
       const kinds = [...missed].filter((kind) => !losesData || kind !== 'flipped value');
       const workloads = ['bank', 'lists'].flatMap((name) => WORKLOADS[name]?.() ?? []);
@@ -70,7 +83,8 @@ describe('the simulator', () => {
 
   it('finds no violation on ten nodes, with delegates and row leases', async () => {
     const missed = new Set(['clock: a delegate ran a round', 'row lease: spared a second request']);
-    for (let seed = 3; seed < 10 && missed.size > 0; seed++) {
+    for (const seed of searchSeeds(3)) {
+      if (missed.size === 0) break;
       const { failure, story, reached } = await simulate({
         seed,
         minutes: 0.08,
@@ -93,7 +107,8 @@ describe('the simulator', () => {
   it('reaches every bulk write and index build coverage probe with few rows', async () => {
     const missed = new Set(PROBES.filter((probe) => /^(bulk|index):/.test(probe)));
     // The first seed has reached every probe in a small run. A change of the product only makes the search longer.
-    for (let seed = 12; seed <= 12 + BULK_SEEDS_MAX && missed.size > 0; seed++) {
+    for (const seed of searchSeeds(12)) {
+      if (missed.size === 0) break;
       const workloads = [loads()];
       const size = PROPERTY_SCALE < 1 ? { minutes: 0.1, calmMs: 1000, nodes: 3 } : DURATION;
       const options = { seed, ...size, thinkMs: THINK_MS, workloads, reshapes: [] };
@@ -106,7 +121,8 @@ describe('the simulator', () => {
 
   it('finds no violation in feeds, with ties, transactions that span batches, and reads from disk', async () => {
     const missed = new Set(PROBES.filter((probe) => probe.startsWith('feed:')));
-    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+    for (const seed of searchSeeds(1)) {
+      if (missed.size === 0) break;
       const { failure, story, reached } = await simulate({
         seed,
         minutes: 0.15,
@@ -124,7 +140,7 @@ describe('the simulator', () => {
 
   it('finds no violation in slots that are read at different nodes, through crashes and splits', async () => {
     const { failure, story } = await simulate({
-      seed: 4,
+      seed: shiftedSeed(4),
       minutes: 0.15,
       calmMs: 3000,
       thinkMs: THINK_MS,
@@ -138,7 +154,8 @@ describe('the simulator', () => {
 
   it('finds no violation in backups, with takeovers, expiry and all kinds of restores', async () => {
     const missed = new Set(PROBES.filter((probe) => /^backup: (a job|old|restored)/.test(probe)));
-    for (let seed = 1; seed <= BULK_SEEDS_MAX && missed.size > 0; seed++) {
+    for (const seed of searchSeeds(1)) {
+      if (missed.size === 0) break;
       const { failure, story, reached } = await simulate({
         seed,
         minutes: 0.3,

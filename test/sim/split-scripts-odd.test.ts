@@ -1,7 +1,7 @@
 /** Runs the odd half of the golden SQL scripts on a cluster in which every table is split into several ranges. */
 import { clusterHost } from '../support/cluster-host.ts';
-import { clusterScriptsOfShard, describeSqlScripts } from '../support/script-shards.ts';
+import { scriptsOfShard, describeSqlScripts } from '../support/script-shards.ts';
 
-describeSqlScripts('sql scripts over many ranges', clusterScriptsOfShard('odd'), () =>
+describeSqlScripts('sql scripts over many ranges', scriptsOfShard('odd'), () =>
   clusterHost({ at: 'other', isSplit: true }),
 );

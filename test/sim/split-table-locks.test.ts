@@ -5,12 +5,13 @@ import { withBroken } from '../../src/app/sim/mutants.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { shiftedSeed } from '../support/property-runs.ts';
 
 let setting: Setting;
 let schemas = 0;
 
 beforeAll(async () => {
-  setting = await Setting.start(Number(process.env['SIM_SEED'] ?? 49));
+  setting = await Setting.start(shiftedSeed(49));
 });
 
 const add = (table: string, id: number): string => `UPDATE ${table} SET n = n + 1 WHERE id = ${id}`;

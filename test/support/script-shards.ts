@@ -2,11 +2,10 @@
  * Divides the golden SQL scripts into shards. Vitest runs each test file in one worker, so a long suite needs several
  * files.
  */
-import { readFileSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { ROOT } from './project-root.ts';
-import { scaledSample } from './property-runs.ts';
 import type { ScriptHost } from './script-host.ts';
 import { runGolden } from './sql-golden.ts';
 
@@ -60,17 +59,6 @@ export function scriptsOfShard(shard: 'even' | 'odd'): readonly string[] {
 
 export function shortScriptsOfShard(shard: 'even' | 'odd'): readonly string[] {
   return scriptsOfShard(shard).filter((name) => !LONG_SCRIPTS.includes(name));
-}
-
-/** Returns every script with several sessions, whose conflicts depend on the cluster, and a sample of the rest. */
-export function clusterScriptsOfShard(shard: 'even' | 'odd'): readonly string[] {
-  const hasSessions = (name: string): boolean =>
-    /^[\w@]+:!?>/m.test(readFileSync(path.join(SCRIPTS_DIR, name), 'utf8'));
-  const scripts = scriptsOfShard(shard);
-  return [
-    ...scripts.filter(hasSessions),
-    ...scaledSample(scripts.filter((name) => !hasSessions(name))),
-  ];
 }
 
 const PROGRAM_ROUTES = [

@@ -5,7 +5,7 @@ import { answerOf } from '../../../bench/plans/execution.ts';
 import { sqlStateOf } from '../../../bench/driver/database.ts';
 import { REWRITES, withoutRewrites } from '../../../sql/optimize/rewrites.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
+import { scaledRuns, scaledSeeds } from '../../support/property-runs.ts';
 import { REFUSED } from '../answer.ts';
 import { queryOf, randomScript } from './queries.ts';
 import { schemaOf } from './schema.ts';
@@ -21,7 +21,7 @@ it('no rewrite changes the answer of a random query', async () => {
   const { sql } = await simulated.run(simulated.connect(0));
   for (const text of schemaOf(ROWS)) await simulated.run(sql(text));
   let refused = 0;
-  for (let seed = 1; seed <= scaledRuns(200); seed++) {
+  for (const seed of scaledSeeds(200)) {
     const random = seededRandom(seed);
     const query = queryOf(randomScript(random), random.next() < 0.5);
     const answer = () => simulated.run(answerOf(sql, query));

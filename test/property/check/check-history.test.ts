@@ -6,7 +6,7 @@ import { TransactionCollector } from '../../../src/app/check/history.ts';
 import type { Shape } from '../../support/history-generator.ts';
 import { makeHistory, makeCorruptedHistory } from '../../support/history-generator.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
+import { scaledRuns, scaledSeeds } from '../../support/property-runs.ts';
 
 const TINY: Shape = {
   kind: 'list',
@@ -71,7 +71,7 @@ function execute(
 describe('a history', () => {
   it('of lists gets the same verdict as a brute-force search of all orders', () => {
     const counts = { right: 0, wrong: 0 };
-    for (let seed = 1; seed <= scaledRuns(30_000); seed++) {
+    for (const seed of scaledSeeds(30_000)) {
       const random = seededRandom(seed);
       const shape = { ...TINY, transactions: random.int(2, 6), keys: random.int(1, 3) };
       const events = makeCorruptedHistory(random, shape);
@@ -87,7 +87,7 @@ describe('a history', () => {
 
   it('of registers is never rejected if valid, and is usually rejected if invalid', () => {
     const counts = { right: 0, wrong: 0, found: 0 };
-    for (let seed = 1; seed <= scaledRuns(30_000); seed++) {
+    for (const seed of scaledSeeds(30_000)) {
       const random = seededRandom(seed);
       const events = makeCorruptedHistory(random, {
         ...TINY,
@@ -109,7 +109,7 @@ describe('a history', () => {
   it.each(['list', 'register'] as const)(
     'of %ss that is long and valid shows no anomalies',
     (kind) => {
-      for (let seed = 1; seed <= scaledRuns(20); seed++) {
+      for (const seed of scaledSeeds(20)) {
         const shape: Shape = {
           kind,
           transactions: 2000,

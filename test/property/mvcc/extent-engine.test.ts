@@ -84,7 +84,7 @@ it('reads match a plain engine, even through old cursors, and no data is leaked'
       expect(await shown(below.iterate('', '\xff'))).toEqual([]);
       await compareCursors();
     }),
-    { numRuns: 300, seed: 1 },
+    { numRuns: 300 },
   );
   expect(addedCount).toBeGreaterThan(500);
 });

@@ -219,7 +219,7 @@ it('gives the same reads as a checkpoint of single rows, and leaks nothing', asy
       const sizes = { replacedRowsMin: 2, partBytes: 150, turnWrites: 2, extentBytesMin: 0 };
       expect(await withBulkSizes(sizes, () => play(changes))).toEqual(expected);
     }),
-    { numRuns: scaledRuns(60), seed: 1 },
+    { numRuns: scaledRuns(60) },
   );
   expect(replacedCount).toBeGreaterThan(scaledRuns(50));
   expect(receivedCount).toBeGreaterThan(scaledRuns(100));

@@ -15,8 +15,6 @@ import { RawClient } from '../../e2e/raw-client.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 
-const SEED = 7;
-
 it('arbitrary authentication rules are parsed or rejected line by line', () => {
   const words =
     'local host hostssl all "all" +a a,b , " # \\ @x ::/0 10.0.0.0/8 255.0.0.0 samenet trust cert reject ' +
@@ -34,7 +32,7 @@ it('arbitrary authentication rules are parsed or rejected line by line', () => {
       for (const at of lineNumbers)
         expect(at).toBeLessThanOrEqual(lines.join('\n').split('\n').length);
     }),
-    { seed: SEED, numRuns: 1000 },
+    { numRuns: 1000 },
   );
 });
 
@@ -111,7 +109,7 @@ describe('a SCRAM exchange', () => {
         }
         expect(answer !== undefined).toBe(isRight);
       }),
-      { seed: SEED, numRuns: 500 },
+      { numRuns: 500 },
     );
   });
 });
@@ -156,7 +154,7 @@ describe('garbage input', () => {
         witness.send(serialize.query('SELECT 1'));
         expect(await witness.until('Z')).toHaveLength(4);
       }),
-      { seed: SEED, numRuns: 60 },
+      { numRuns: 60 },
     );
   });
 });

@@ -11,7 +11,6 @@ import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
 import { CUTS, mutationsOf, piecesOf } from '../../support/mutations.ts';
 
-const SEED = 7;
 /** Matches the type bytes of the messages that a server may send. */
 const OF_SERVER = /^[123CDEGHIKNRSTWZcdnstv]$/;
 
@@ -74,7 +73,7 @@ it('mutated messages after login cause no internal error and do not affect other
       client.destroy();
       await othersGoOn();
     }),
-    { seed: SEED, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 
@@ -107,7 +106,7 @@ describe('COPY', () => {
           expect(whole).not.toMatch(/\0CXX/);
           expect(await load(format, piecesOf(bytes, cuts))).toBe(whole);
         }),
-        { seed: SEED, numRuns: 60 },
+        { numRuns: 60 },
       );
     },
   );

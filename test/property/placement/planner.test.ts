@@ -17,7 +17,7 @@ import { nodeId, rangeId } from '../../../base/ids.ts';
 import { key } from '../../../base/span.ts';
 
 const LIMITS = { rangeBytes: 1000, busyRequests: 1000 };
-const SEED = { seed: 27, numRuns: 150, endOnFailure: true };
+const RUNS = { numRuns: 150, endOnFailure: true };
 const ROUNDS_MAX = 1000;
 
 function nodeOf(id: number, given: Partial<NodeView> = {}): NodeView {
@@ -175,7 +175,7 @@ describe('the planner', () => {
         if (others.length > 0) expect(stayingOf(view, replicas)).toHaveLength(copies);
       }
     });
-    fc.assert(property, SEED);
+    fc.assert(property, RUNS);
   });
 
   it('never places two replicas of a range on one host if there are enough hosts', () => {
@@ -187,7 +187,7 @@ describe('the planner', () => {
         expect(new Set(descriptor.replicas.map((id) => nodeIn(view, id)?.host)).size).toBe(3);
       }
     });
-    fc.assert(property, { ...SEED, numRuns: 20 });
+    fc.assert(property, { ...RUNS, numRuns: 20 });
   });
 
   it('does nothing when every node has every range and the load is low', () => {

@@ -65,7 +65,7 @@ describe('a large range', () => {
       expect(Math.max(...sizes)).toBeLessThanOrEqual(751);
       expect(Math.max(...sizes) - Math.min(...sizes)).toBeLessThanOrEqual(1);
     });
-    fc.assert(property, { seed: 27, numRuns: 10 });
+    fc.assert(property, { numRuns: 10 });
     expect(evenCuts(contentsOf(1000), 1000)).toEqual([]);
   });
 

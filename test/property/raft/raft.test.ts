@@ -14,7 +14,7 @@ import { withBroken } from '../../../src/app/sim/mutants.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import type { ClusterOptions } from '../../../src/app/sim/raft-cluster.ts';
 import { RaftCluster, encodeConfigChange } from '../../../src/app/sim/raft-cluster.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
+import { scaledRuns, shiftedSeed } from '../../support/property-runs.ts';
 
 /**
  * The relative frequency of each event. Weights are drawn for each run, so that rare events are common in some runs.
@@ -249,7 +249,7 @@ function runMany(count: number, run: (seed: number) => RaftCluster): RaftCluster
     changes: 0,
   };
   for (let seed = 1; seed <= count; seed++) {
-    const { seen } = run(seed);
+    const { seen } = run(shiftedSeed(seed));
     for (const name of Object.keys(total) as (keyof typeof total)[]) total[name] += seen[name];
   }
   return total;

@@ -14,7 +14,7 @@ import { SEGMENT_HEADER_BYTES } from '../../../storage/raftlog/segment-header.ts
 import { SimDisk } from '../../../src/app/sim/disk.ts';
 import { nodeClock } from '../../../base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../src/app/sim/world.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
+import { scaledSeeds } from '../../support/property-runs.ts';
 
 const OPTIONS: Partial<LogOptions> = { segmentBytes: 2048, segmentsMax: 3 };
 const ports = {
@@ -220,7 +220,7 @@ function prefixesOf(base: Model, steps: readonly LogAppend[]): Model[] {
 
 describe('raft log', () => {
   it('recovers every acknowledged write after any crash', async () => {
-    for (let seed = 1; seed <= scaledRuns(150); seed++) await runRandom(seed);
+    for (const seed of scaledSeeds(150)) await runRandom(seed);
   });
 
   const one = (index: number): LogAppend => ({

@@ -39,7 +39,7 @@ it('keeps the configuration of a session equal to a newly resolved one', () => {
       expect(kept).toEqual(settings.config);
     }
   });
-  fc.assert(property, { seed: 1, numRuns: scaledRuns(30) });
+  fc.assert(property, { numRuns: scaledRuns(30) });
 });
 
 const SCHEMA = `
@@ -89,5 +89,5 @@ it('checks foreign keys with cached partition trees as a node with empty caches 
       expect(await outcomeOf(isSecond ? second : first, text), text).toEqual(expected);
     }
   });
-  await fc.assert(property, { seed: 1, numRuns: scaledRuns(5), endOnFailure: true });
+  await fc.assert(property, { numRuns: scaledRuns(5), endOnFailure: true });
 });

@@ -86,7 +86,7 @@ it('gives the results and errors of a new plan', async () => {
       'ARRAY[v]',
     ),
   );
-  for (const [text, place, value] of fc.sample(cases, { seed: 1, numRuns: scaledRuns(20) })) {
+  for (const [text, place, value] of fc.sample(cases, { numRuns: scaledRuns(20) })) {
     const query = `SELECT run($q$${text.split('@').join(place)}$q$, ${value}) FROM t ORDER BY id`;
     expect(await ask(query), query).toBe(
       await withoutRewrites(['share dynamic plans'], () => ask(query)),

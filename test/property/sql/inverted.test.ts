@@ -94,7 +94,7 @@ it('returns the same rows as a full scan', async () => {
         );
       expect(await from('indexed')).toEqual(await from('plain'));
     }),
-    { seed: 3, numRuns: 100 },
+    { numRuns: 100 },
   );
   session.close();
 });

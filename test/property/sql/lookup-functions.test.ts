@@ -148,6 +148,6 @@ it('returns the same rows as calls', async () => {
     fc.constantFrom(...Object.keys(INLINED)),
     fc.constantFrom('id', 'n', 'n + 1', 'coalesce(n, id)'),
   );
-  for (const [query, name, arg] of fc.sample(queries, { seed: 1, numRuns: scaledRuns(25) }))
+  for (const [query, name, arg] of fc.sample(queries, { numRuns: scaledRuns(25) }))
     await expectSame(query.replaceAll('@', `${name}(${arg})`));
 });

@@ -158,7 +158,7 @@ const RANDOM = fc.sample(
     sql`SELECT * FROM t WHERE id % 5 = 0 AND ${exact} ${order} ${constant} ${any('', 'ORDER BY id LIMIT 400')}`,
     sql`SELECT count(*), sum(a.p) FROM t a JOIN (SELECT ${exact} k FROM t WHERE id < 30) few ON a.${exact} = k`,
   ),
-  { seed: 1, numRuns: RUNS },
+  { numRuns: RUNS },
 );
 
 /** This zone skips the hour after noon on 20 January. */

@@ -90,7 +90,7 @@ const QUERIES = fc.sample(
     sql`SELECT b.id FROM b WHERE ${subquery('b')} ${any('AND', 'OR')} ${condition('b')}`,
     sql`SELECT a.id, b.id FROM b LEFT JOIN a ON a.id = b.id AND ${subquery('b')}`,
   ),
-  { seed: 1, numRuns: RUNS },
+  { numRuns: RUNS },
 );
 
 async function ask(session: Session, text: string): Promise<string> {

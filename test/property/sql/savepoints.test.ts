@@ -192,7 +192,7 @@ describe('savepoints', () => {
     const host = await makeHost();
     await fc.assert(
       fc.asyncProperty(steps, fc.boolean(), (script, isKept) => check(host, script, isKept)),
-      { numRuns: scaledRuns(numRuns), seed: 1 },
+      { numRuns: scaledRuns(numRuns) },
     );
   });
 });

@@ -13,7 +13,7 @@ import { seededRandom } from '../../../src/app/sim/world.ts';
 import { harnessOver, linesOf, makeHarness } from '../../support/sql-harness.ts';
 import { DUPLICATE_KEYS, randomCatalogQuery } from './catalog-queries.ts';
 import { NodeMemory } from '../../../sql/exec/node-memory.ts';
-import { scaledRuns, scaledSample } from '../../support/property-runs.ts';
+import { scaledRuns, scaledSeeds } from '../../support/property-runs.ts';
 
 /** Every second round is a transaction block. */
 const ROUNDS = 2 * scaledRuns(2);
@@ -130,9 +130,7 @@ async function withoutShortcuts<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-const SEEDS = process.env.CATALOG_SEEDS?.split(' ').map(Number) ?? scaledSample([1, 2]);
-
-it.each(SEEDS)('equals a rebuild after random schema changes (seed %i)', async (seed) => {
+it.each(scaledSeeds(2))('equals a rebuild after random schema changes (seed %i)', async (seed) => {
   const random = seededRandom(seed);
   const pick = <T>(from: readonly T[]): T => must(from[random.int(0, from.length - 1)]);
   const node = makeHarness();

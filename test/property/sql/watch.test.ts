@@ -6,8 +6,8 @@ import { must } from '../../../base/assert.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import { settle } from '../../support/manual-scheduler.ts';
 import { harnessOver, linesOf, makeHarness } from '../../support/sql-harness.ts';
+import { PROPERTY_SEED } from '../../support/property-runs.ts';
 
-const SEED = Number(process.env['PROPERTY_SEED'] ?? 1);
 const PARTITIONS = ['a', 'b', 'c'];
 
 async function setUp(batchRows?: number, memory = new NodeMemory()) {
@@ -50,7 +50,7 @@ function apply(mirror: Mirror, lines: readonly string[]): void {
 }
 
 it.each([0, 1])('a listing plus its watch equals a later listing (run %i)', async (run) => {
-  const random = seededRandom(SEED * 100 + run);
+  const random = seededRandom(PROPERTY_SEED * 100 + run);
   const pick = <T>(items: readonly T[]): T => must(items[Math.floor(random.next() * items.length)]);
   const { time, sql, watch } = await setUp(1 + run * 2);
   await sql('CREATE TABLE t (p text, k text, v int, PRIMARY KEY (p, k)) PARTITION BY LIST (p)');

@@ -23,6 +23,7 @@ import { withBroken } from '../../../src/app/sim/mutants.ts';
 import { CALM_LINKS } from '../../../src/app/sim/switch.ts';
 import type { SimWorld } from '../../../src/app/sim/world.ts';
 import { LEFT, RIGHT, Reshaping, SYSTEM } from '../reshaping.ts';
+import { PROPERTY_SEED } from '../../support/property-runs.ts';
 
 export interface Scenario {
   /** What goes wrong without the rule. */
@@ -85,7 +86,7 @@ export class Stage {
 
   static async start(nodes: number, settings = {}): Promise<Stage> {
     const founders = Math.min(nodes, 3);
-    const seed = Number(process.env['SIM_SEED'] ?? 1);
+    const seed = PROPERTY_SEED;
     const at = await Reshaping.start({
       seed,
       founders,

@@ -29,7 +29,7 @@ describe('an address', () => {
       fc.property(fc.oneof(text, fc.ipV4(), fc.ipV6(), fc.string()), (each) => {
         expect(parseIp(each) !== undefined, each).toBe(net.isIP(each) !== 0);
       }),
-      { seed: 1, numRuns: 2000 },
+      { numRuns: 2000 },
     );
   });
 
@@ -43,7 +43,6 @@ describe('an address', () => {
         const isIn = list.check(other, family);
         expect(contains(`${one}/${bits}`, other)).toBe(isIn);
       }),
-      { seed: 1 },
     );
   });
 
@@ -57,7 +56,7 @@ describe('an address', () => {
           net.isIPv4(text) ? text : new URL(`http://[${text}]`).hostname.slice(1, -1),
         );
       }),
-      { seed: 1, numRuns: 1000 },
+      { numRuns: 1000 },
     );
   });
 

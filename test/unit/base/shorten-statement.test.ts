@@ -55,6 +55,6 @@ it('respects the limit, and never turns the contents of a constant into SQL', ()
       expect(short.length).toBeLessThanOrEqual(lengthMax);
       expect(shapeOf(short).shown).not.toContain('secret');
     }),
-    { numRuns: 300, seed: 1 },
+    { numRuns: 300 },
   );
 });

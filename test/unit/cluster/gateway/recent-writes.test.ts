@@ -46,7 +46,7 @@ it.each([
   { sortedWrites: 50, partBytes: 9000, runBytes: 40_000, writePageBytes: 500 },
 ])('returns the newest writes with %o', (sizes) =>
   withBulkSizes(sizes, () => {
-    for (const steps of fc.sample(fc.array(step, { minLength: 15 }), { seed: 1, numRuns: 15 })) {
+    for (const steps of fc.sample(fc.array(step, { minLength: 15 }), { numRuns: 15 })) {
       const buffer = new WriteBuffer(IN_MEMORY);
       const views: [WriteBuffer, Logged[]][] = [];
       let log: Logged[] = [];

@@ -95,7 +95,7 @@ it('reads, lists and stages the newest write of each key, even after rollbacks',
       expect(scratch.openCount).toBe(0);
       spilledBytes += scratch.bytes;
     }),
-    { numRuns: 15, seed: 3 },
+    { numRuns: 15 },
   );
   expect(spilledBytes).toBeGreaterThan(50 << 20);
 });

@@ -36,10 +36,7 @@ describe('the neighbors', () => {
 
   it('connect the nodes that are up, whichever are down', () => {
     const downs = fc.uniqueArray(fc.integer({ min: 1, max: 30 }), { maxLength: 29, size: 'max' });
-    fc.assert(
-      fc.property(downs, (down) => hopsOf(30, new Set(down)) < Infinity),
-      { seed: 1 },
-    );
+    fc.assert(fc.property(downs, (down) => hopsOf(30, new Set(down)) < Infinity));
   });
 });
 
@@ -128,7 +125,7 @@ describe('gossip', () => {
       expect(line.nodes.map(({ seen }) => seen)).toEqual([loads, loads, loads]);
       expect(line.exchange()).toBe(0);
     });
-    fc.assert(property, { seed: 1, numRuns: 300 });
+    fc.assert(property, { numRuns: 300 });
   });
 
   it('divides a large backlog among several batches', () => {

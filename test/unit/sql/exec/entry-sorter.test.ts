@@ -9,7 +9,7 @@ import { MemoryScratch } from '../../../../src/app/sim/memory-scratch.ts';
 /** Many of these keys are equal or are prefixes of each other. */
 const KEYS = fc.sample(
   fc.string({ unit: fc.constantFrom('\0', 'a', '\x80', '\xff'), maxLength: 9 }),
-  { numRuns: 25_000, seed: 1 },
+  { numRuns: 25_000 },
 );
 
 it.each([

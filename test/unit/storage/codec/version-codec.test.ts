@@ -26,7 +26,7 @@ describe('version codec', () => {
   });
 
   it('rejects truncated input and trailing bytes', () => {
-    const bytes = encodeVersions(fc.sample(version, { numRuns: 5, seed: 1 }));
+    const bytes = encodeVersions(fc.sample(version, { numRuns: 5 }));
     for (let end = 0; end < bytes.length; end++) {
       expect(() => decodeVersions(bytes.subarray(0, end))).toThrow(ByteDecodeError);
     }
