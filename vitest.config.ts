@@ -1,54 +1,19 @@
 /**
- * The test tiers (docs/internals/testing.md). Every test file is in exactly one. Tests with real
- * processes run last, and at least two at a time because they often wait.
- * All others give the same result however busy the machine is.
+ * One project for each test tier (test/ci/tiers.ts). Tests with real processes run last, and at least two at a time
+ * because they often wait.
  */
 import { availableParallelism } from 'node:os';
-import { configDefaults, defineConfig } from 'vitest/config';
+import { defineConfig } from 'vitest/config';
 import type { TestSpecification } from 'vitest/node';
 import { BaseSequencer } from 'vitest/node';
+import { FileCosts } from './test/ci/file-costs.ts';
+import RepeatCommands from './test/ci/repeat-commands.ts';
+import { DETERMINISTIC, TIERS } from './test/ci/tiers.ts';
 import { productImports } from './test/support/bundle/product-imports.ts';
 import { directExports } from './test/support/direct-exports.ts';
-import { FileCosts } from './test/support/file-costs.ts';
-import { IS_FULL_SIZE } from './test/support/property-runs.ts';
 
 // A script in package.json cannot set a variable in a way that every shell understands.
 if (process.env['npm_lifecycle_event'] === 'golden:update') process.env['GOLDEN_UPDATE'] = '1';
-
-/** Files in the folders of the quick tier that are too slow for it. `quick-budget.ts` names new ones. */
-const TOO_SLOW = [
-  'test/golden/sql/{local-long,waiting-*}.test.ts',
-  'test/unit/bench/**/*.test.ts',
-  'test/unit/{base/sorted-map,migrate/migrate,sql/types/json,storage/engine/damage}.test.ts',
-  'test/unit/cluster/{gateway/write-buffer,gateway/write-spill,replica/outcome-table}.test.ts',
-  'test/unit/console/prompt.test.ts',
-  'test/unit/history/metrics-history.test.ts',
-  'test/unit/import/{ambiguity,import-file,text-forms,xlsx}.test.ts',
-  'test/unit/sql/exec/{copy,index-filler,large-cascades,node-memory,offloaded-calls,spilling}.test.ts',
-  'test/unit/sql/{introspection/{catalog-work,system-catalog},parser/parse,replication/subscription-worker}.test.ts',
-  'test/unit/sql/plan/{complexity,correlated,index-searches,rows-read}.test.ts',
-  'test/unit/sql-checker/oracle.test.ts',
-  'test/unit/sql/session/{access-matrix,large-statements,long-texts,privileges}.test.ts',
-  'test/unit/sql/{additions,backup/restore,monitoring/index-suggestions}.test.ts',
-  'test/unit/storage/mvcc/{live-size,memtable,mvcc-level,version-rows}.test.ts',
-  'test/unit/storage/raftlog/raft-log-recovery.test.ts',
-  'test/unit/testing/{cluster,explore}.test.ts',
-];
-const QUICK = [
-  'test/{unit,golden,compliance}/**/*.test.ts',
-  'test/docs/generated/**/*.test.ts',
-  'test/tidy.test.ts',
-  'test/thresholds/**/*.test.ts',
-  'test/e2e/smoke.test.ts',
-];
-const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];
-/** The files of the quick tier that depend most on Node.js itself: on its sockets, files, heap, crypto and ICU. */
-const VERSION_SENSITIVE = [
-  'test/unit/{base,bin,client,env,etcd,host,node,pgwire,sql/types,testing,transport}/**/*.test.ts',
-  'test/compliance/engine.test.ts',
-  'test/e2e/smoke.test.ts',
-];
-const SIM = ['test/sim/**/*.test.ts'];
 
 /**
  * By default, every 64 MB of buffers cause a full garbage collection, which makes tests with large rows several times
@@ -94,23 +59,21 @@ const SHARED = {
 /** In CI these tiers get only the CPU time that the tests with real processes leave. */
 const LOW_PRIORITY = { testTimeout: 900_000, hookTimeout: 900_000 };
 
-function tier(name: string, include: string[], exclude: string[]) {
-  return { ...SHARED, name, include, exclude: [...configDefaults.exclude, ...exclude] };
+function tier(name: string, include: string[]) {
+  return { ...SHARED, name, include };
 }
 
 /**
  * Vitest starts new workers for each project, and V8 optimizes the product again in each worker.
- * `MERGE_TIERS=1` therefore replaces these three projects with one. CI has already run the quick tier on another
- * version of Node.js, so a reduced run repeats only a part of it. The rest remains in `quick`.
+ * `MERGE_TIERS=1` therefore replaces these three projects with one.
  */
-const MERGED = [...(IS_FULL_SIZE ? QUICK : VERSION_SENSITIVE), ...SLOW, ...SIM];
 const DETERMINISTIC_TIERS =
   process.env['MERGE_TIERS'] === '1'
-    ? [{ ...tier('merged', MERGED, []), ...LOW_PRIORITY }, tier('quick', QUICK, MERGED)]
+    ? [{ ...tier('merged', DETERMINISTIC), ...LOW_PRIORITY }]
     : [
-        tier('quick', QUICK, TOO_SLOW),
-        { ...tier('slow', SLOW, []), ...LOW_PRIORITY },
-        { ...tier('sim', SIM, []), ...LOW_PRIORITY },
+        tier('quick', TIERS.quick),
+        { ...tier('slow', TIERS.slow), ...LOW_PRIORITY },
+        { ...tier('sim', TIERS.sim), ...LOW_PRIORITY },
       ];
 
 const LONG =
@@ -136,7 +99,11 @@ class LongFirst extends BaseSequencer {
 
 export default defineConfig({
   test: {
-    reporters: process.env['CI'] === undefined ? ['default'] : ['default', new FileCosts()],
+    reporters: [
+      'default',
+      ...(process.env['CI'] === undefined ? [] : [new FileCosts()]),
+      new RepeatCommands(),
+    ],
     globalSetup: 'test/support/bundle/build-bundle.ts',
     maxWorkers: '100%',
     sequence: { sequencer: LongFirst },
@@ -144,7 +111,7 @@ export default defineConfig({
       ...DETERMINISTIC_TIERS.map((test) => ({ test })),
       {
         test: {
-          ...tier('e2e', ['test/**/*.test.ts'], [...QUICK, ...SLOW, ...SIM, 'test/windows/**']),
+          ...tier('e2e', TIERS.e2e),
           maxWorkers: Math.max(2, availableParallelism() - 1),
           sequence: { groupOrder: 2 },
         },

@@ -1,6 +1,6 @@
 /**
  * Runs the packed `quorate/testing` with other test runners, environments and runtimes. Each must see exactly what plain
- * Node.js sees. Bun and Deno run only if they are on the `PATH`.
+ * Node.js sees. Bun and Deno run only if they are on the `PATH`, where `.ci/full` puts them.
  */
 import { execFile, spawnSync } from 'node:child_process';
 import fs from 'node:fs';

@@ -1,7 +1,7 @@
 /**
  * `npm run clients` runs a small application for each real driver or ORM against a three-node cluster. By default it
  * runs the Node.js clients, and `--all` adds those of other languages. The results are written to the manual's table of
- * clients. The exit code is 1 if a client failed.
+ * clients. The exit code is 1 if a client failed, or with `CI=true` if one could not be installed.
  *
  * `--applications` drives complete applications with concurrent users instead, `--count` times per operation. With
  * `--only TEXT`, an operation whose title lacks that text runs once per client, to create what later ones need.
@@ -155,6 +155,7 @@ for (const [{ name, from }, packages] of missing) {
   const source = from === 'debian' ? 'Debian' : from;
   print(`${name}: left out, because ${source}'s ${packages.join(', ')} must be installed`);
 }
+if (missing.size > 0 && process.env['CI'] === 'true') process.exit(1);
 const clients = chosen.clients.filter((client) => !missing.has(client));
 const applications = chosen.applications.filter(
   (application) => !requirementsOf(application).some((each) => missing.has(each)),

@@ -143,6 +143,7 @@ export const FOLDERS: Readonly<Record<string, string>> = {
 
   test: 'The [tests](testing.md), and the tools that maintain generated files.',
   'test/chaos': 'real nodes under faults',
+  'test/ci': 'the tiers, and what each of the two CI scripts runs',
   'test/clients': 'real drivers, ORMs and applications',
   'test/compliance': 'suites that every implementation of an interface must pass',
   'test/data-files': 'the generators of the data files',
@@ -162,6 +163,7 @@ export const FOLDERS: Readonly<Record<string, string>> = {
   'test/soak': 'long runs on fresh seeds',
   'test/sql-checker': 'the checker of strict serializability at the SQL level',
   'test/support': 'shared test code',
+  'test/thresholds': 'the check that the simulator can shrink every size',
   'test/unit': 'unit tests',
   'test/windows': 'the tests on Windows',
 };

@@ -1,6 +1,12 @@
-/** A Vitest reporter that ends a run with the CPU time of its test files, largest first. */
+/**
+ * A Vitest reporter that ends a run with the CPU time of its test files, largest first. With `RECORD_COSTS=1` it also
+ * records them, for the division of the tests into samples and parts.
+ */
 import path from 'node:path';
+import process from 'node:process';
 import type { Reporter, TestModule } from 'vitest/node';
+import { IS_FULL_SIZE } from '../support/property-runs.ts';
+import { recordCosts } from './recorded-costs.ts';
 
 /** Cheaper files count only toward the total. */
 const SHOWN_SECONDS_MIN = 2;
@@ -14,6 +20,14 @@ export class FileCosts implements Reporter {
       const elapsed = module.diagnostic().duration / 1000;
       return { name, cpu: cpuSeconds + children, children, elapsed };
     });
+    if (process.env['RECORD_COSTS'] === '1') {
+      // A file that waits for real processes occupies its worker for longer than it computes.
+      const seconds = costs.map(({ name, cpu, elapsed }, i): [string, number] => [
+        name,
+        modules[i]?.project.name === 'e2e' ? Math.max(cpu, elapsed) : cpu,
+      ]);
+      recordCosts(IS_FULL_SIZE ? 'full' : 'reduced', seconds);
+    }
     const total = { name: `all ${costs.length} files`, cpu: 0, children: 0, elapsed: 0 };
     for (const cost of costs) for (const column of COLUMNS) total[column] += cost[column];
     const shown = costs.filter(({ cpu }) => cpu >= SHOWN_SECONDS_MIN).sort((a, b) => b.cpu - a.cpu);

@@ -23,7 +23,7 @@ export default class QuickBudget implements Reporter {
       if (seconds <= budget || EXEMPT.test(file)) continue;
       console.log(
         `${path.relative('.', file)} took ${seconds.toFixed(1)} s of CPU time, but a file of the quick tier may take ` +
-          `${budget.toFixed(1)} s. Add it to TOO_SLOW in vitest.config.ts.`,
+          `${budget.toFixed(1)} s. Add it to TOO_SLOW in test/ci/tiers.ts.`,
       );
     }
   }

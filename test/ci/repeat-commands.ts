@@ -1,0 +1,20 @@
+/** A Vitest reporter that ends a run with the command that repeats each failed file, with its seed and size. */
+import path from 'node:path';
+import process from 'node:process';
+import type { Reporter, TestModule } from 'vitest/node';
+
+const VARIABLES = ['PROPERTY_SEED', 'PROPERTY_SCALE'];
+
+export default class RepeatCommands implements Reporter {
+  onTestRunEnd(modules: readonly TestModule[]): void {
+    const settings = VARIABLES.flatMap((name) =>
+      process.env[name] === undefined ? [] : `${name}=${process.env[name]} `,
+    );
+    const [major] = process.versions.node.split('.');
+    // The whole file runs again, because its tests can share a cluster.
+    for (const { moduleId } of modules.filter((module) => !module.ok())) {
+      const file = path.relative('.', moduleId).replaceAll(path.sep, '/');
+      console.log(`To repeat with Node.js ${major}: ${settings.join('')}npx vitest run ${file}`);
+    }
+  }
+}
