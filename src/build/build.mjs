@@ -37,8 +37,12 @@ export async function buildAll(root) {
 function sourcesIn(root) {
   const { include } = JSON.parse(readFileSync(path.join(root, 'tsconfig.build.json'), 'utf8'));
   return include
-    .flatMap((dir) =>
-      readdirSync(path.join(root, dir), { recursive: true }).map((name) => path.join(dir, name)),
+    .flatMap((entry) =>
+      entry.endsWith('.ts')
+        ? entry
+        : readdirSync(path.join(root, entry), { recursive: true }).map((name) =>
+            path.join(entry, name),
+          ),
     )
     .filter((file) => /(?<!\.d)\.ts$/.test(file))
     .filter((file) => !file.startsWith(path.normalize('src/app/console/page/')));
