@@ -4,6 +4,7 @@
  * one small array, and has to read only the keys whose abbreviation equals that of the wanted key.
  */
 import type { Key } from './span.ts';
+import { threshold } from './thresholds.ts';
 
 /** The memory of the index, per key. */
 export const ABBREVIATION_BYTES = 4;
@@ -12,13 +13,13 @@ export const ABBREVIATION_BYTES = 4;
 const SIGN_BIT = 1 << 31;
 /** Building the index costs about as much as one search for every this many keys. */
 const KEYS_PER_SEARCH = 16;
-const SHARED_BYTES_MAX = 128;
+const SHARED_BYTES_MAX = threshold('abbreviated-keys.SHARED_BYTES_MAX', 128, 1);
 /** Fewer keys are searched fast enough without an index. */
-const KEYS_MIN = 32;
+const KEYS_MIN = threshold('abbreviated-keys.KEYS_MIN', 32, 2);
 
 /** Returns whether `count` keys have been searched often enough to build their index. */
 export function isWorthAbbreviating(count: number, searches: number): boolean {
-  return count >= KEYS_MIN && searches * KEYS_PER_SEARCH >= count;
+  return count >= KEYS_MIN.value && searches * KEYS_PER_SEARCH >= count;
 }
 
 export class AbbreviatedKeys {
@@ -45,7 +46,11 @@ export class AbbreviatedKeys {
     const first = keyOf(0);
     const last = keyOf(count - 1);
     let shared = 0;
-    while (shared < first.length && shared < SHARED_BYTES_MAX && first[shared] === last[shared])
+    while (
+      shared < first.length &&
+      shared < SHARED_BYTES_MAX.value &&
+      first[shared] === last[shared]
+    )
       shared++;
     this.#prefix = Array.from({ length: shared }, (_, at) => first.charCodeAt(at));
     this.sharedBytes = shared;

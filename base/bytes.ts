@@ -5,6 +5,7 @@
  */
 import { assert } from './assert.ts';
 import type { Key } from './span.ts';
+import { threshold } from './thresholds.ts';
 
 declare global {
   /** Node's undocumented encoding-specific forms of `write` and `toString`, which skip the lookup of the encoding. */
@@ -21,11 +22,11 @@ export class ByteDecodeError extends Error {
 }
 
 /** Up to this many bytes or code units, a JavaScript loop is faster than the native encoders and decoders. */
-const SHORT_TEXT = 16;
+const SHORT_TEXT = threshold('bytes.SHORT_TEXT', 16, 1);
 
 /** Up to this many bytes, a loop is faster than the native copy, which first has to create a view. */
-const SHORT_COPY = 128;
-const LARGE_BYTES = 64 << 10;
+const SHORT_COPY = threshold('bytes.SHORT_COPY', 128, 2);
+const LARGE_BYTES = threshold('bytes.LARGE_BYTES', 64 << 10, 32);
 const NO_BYTES = Buffer.alloc(0);
 
 /** Views the bytes as a `Buffer`, without copying them. */
@@ -54,7 +55,8 @@ export function copyOf(bytes: Uint8Array): Buffer {
  * nearly fill their buffer, so nothing may write to that buffer again.
  */
 export function retained(bytes: Uint8Array): Buffer {
-  const isWhole = bytes.length >= LARGE_BYTES && bytes.length >= bytes.buffer.byteLength * 0.9;
+  const isWhole =
+    bytes.length >= LARGE_BYTES.value && bytes.length >= bytes.buffer.byteLength * 0.9;
   return isWhole ? asBuffer(bytes) : copyOf(bytes);
 }
 
@@ -86,7 +88,7 @@ export function copyBytes(
   target: Buffer,
   at: number,
 ): number {
-  if (to - from > SHORT_COPY) return at + source.copy(target, at, from, to);
+  if (to - from > SHORT_COPY.value) return at + source.copy(target, at, from, to);
   let next = at;
   for (let i = from; i < to; i++) target[next++] = source[i] ?? 0;
   return next;
@@ -99,13 +101,13 @@ function copyOfPart(source: Buffer, from: number, to: number): Buffer {
 }
 
 /** A reusable argument list for each length. One call creates a flat string, whereas `+=` would create one per byte. */
-const CODE_LISTS = Array.from({ length: SHORT_TEXT + 1 }, (_, length) =>
+const CODE_LISTS = Array.from({ length: SHORT_TEXT.usual + 1 }, (_, length) =>
   Array.from({ length }, () => 0),
 );
 
 /** Decodes `bytes[from, to)` as UTF-8, with a fast path for short ASCII text. */
 export function utf8Text(bytes: Buffer, from: number, to: number): string {
-  if (to - from > SHORT_TEXT) return bytes.utf8Slice(from, to);
+  if (to - from > SHORT_TEXT.value) return bytes.utf8Slice(from, to);
   const codes = CODE_LISTS[to - from] ?? [];
   for (let i = 0; i < codes.length; i++) {
     const byte = bytes[from + i] ?? 0;
@@ -117,7 +119,7 @@ export function utf8Text(bytes: Buffer, from: number, to: number): string {
 
 /** Returns the first `length` bytes as a flat binary string. */
 export function latin1Text(bytes: Buffer, length: number): string {
-  if (length > SHORT_TEXT) return bytes.latin1Slice(0, length);
+  if (length > SHORT_TEXT.value) return bytes.latin1Slice(0, length);
   const codes = CODE_LISTS[length] ?? [];
   for (let i = 0; i < length; i++) codes[i] = bytes[i] ?? 0;
   return String.fromCharCode.apply(undefined, codes);
@@ -223,7 +225,7 @@ export class ByteWriter {
     if (this.length + length > this.#buffer.length) this.#grow(length);
     const buffer = this.#buffer;
     const at = this.length;
-    if (length > SHORT_TEXT) buffer.latin1Write(value, at);
+    if (length > SHORT_TEXT.value) buffer.latin1Write(value, at);
     else for (let i = 0; i < length; i++) buffer[at + i] = value.charCodeAt(i);
     this.length = at + length;
   }
@@ -237,7 +239,7 @@ export class ByteWriter {
   utf8(value: string): void {
     const units = value.length;
     this.#reserve(units * 3);
-    if (units <= SHORT_TEXT) {
+    if (units <= SHORT_TEXT.value) {
       // For short ASCII text, a loop is faster than the native encoder.
       let i = 0;
       for (; i < units; i++) {
@@ -367,7 +369,7 @@ export class ByteReader {
   /** Like `bytes`, for a result that is kept (see `retained`). */
   retainedBytes(): Buffer {
     const length = this.varint();
-    if (length >= LARGE_BYTES) return retained(this.raw(length));
+    if (length >= LARGE_BYTES.value) return retained(this.raw(length));
     this.skip(length);
     return copyOfPart(this.#buffer, this.#offset - length, this.#offset);
   }

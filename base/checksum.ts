@@ -1,9 +1,10 @@
 /** CRC-32, the checksum of the Raft log and of stored values. */
 import zlib from 'node:zlib';
+import { threshold } from './thresholds.ts';
 
 export const POLYNOMIAL = 0xedb88320;
 /** From this length on, zlib's CRC is faster despite the cost of a subarray and a native call. */
-const LONG_BYTES = 256;
+const LONG_BYTES = threshold('checksum.LONG_BYTES', 256, 8);
 
 /** The entries are signed, so that V8 computes with small integers. */
 type Tables4 = [Int32Array, Int32Array, Int32Array, Int32Array];
@@ -34,7 +35,7 @@ const [T0, T1, T2, T3] = makeTables(POLYNOMIAL, 4) as Tables4;
  * as a key.
  */
 export function crc32(bytes: Uint8Array, start: number, end: number, seed = 0): number {
-  if (end - start >= LONG_BYTES) return zlib.crc32(bytes.subarray(start, end), seed >>> 0);
+  if (end - start >= LONG_BYTES.value) return zlib.crc32(bytes.subarray(start, end), seed >>> 0);
   let crc = ~seed;
   let i = start;
   const wordsEnd = end - 3;

@@ -3,6 +3,7 @@
  * heap and thus one global gauge, which the node installs at startup. Simulations install none, so every check passes
  * there.
  */
+import { threshold } from './thresholds.ts';
 
 export interface HeapGauge {
   /** Returns whether `bytes` more can be allocated safely. It may run a garbage collection to find out. */
@@ -17,7 +18,7 @@ export interface HeapGauge {
 }
 
 /** The gauge is read only once per this many requested bytes, so that a small request costs one addition. */
-const CHECK_EVERY_BYTES = 1 << 20;
+const CHECK_EVERY_BYTES = threshold('heap-gauge.CHECK_EVERY_BYTES', 1 << 20, 1000);
 
 let gauge: HeapGauge | undefined;
 let uncheckedBytes = 0;
@@ -28,7 +29,7 @@ export function installHeapGauge(installed: HeapGauge | undefined): void {
 
 export function heapHasRoomFor(bytes: number): boolean {
   uncheckedBytes += bytes;
-  if (uncheckedBytes < CHECK_EVERY_BYTES) return true;
+  if (uncheckedBytes < CHECK_EVERY_BYTES.value) return true;
   uncheckedBytes = 0;
   return gauge?.hasRoomFor(bytes) !== false;
 }

@@ -10,13 +10,14 @@
  * Statements and background jobs take turns, and each class is served in FIFO order. A checkpoint therefore does not
  * wait behind hundreds of long statements. The queue has at most one entry for each operator tree or job.
  */
+import { threshold } from './thresholds.ts';
 
 /** A statement yields after running this long. */
 export const SLICE_MS = 1;
 /** One task is resumed for each such period since the last ones were. */
 const MS_PER_RESUME = 3 * SLICE_MS;
 /** Without this limit, a stall would resume all tasks at once, and so cause the next stall. */
-const RESUMES_MAX = 4;
+const RESUMES_MAX = threshold('run-queue.RESUMES_MAX', 4, 1);
 /** Once statements have run for this long in one event-loop iteration, further ones yield at their first chance. */
 const ITERATION_MS = 20;
 
@@ -85,7 +86,11 @@ export class RunQueue {
     const due = Math.floor((nowMs - this.#resumedMs) / MS_PER_RESUME);
     this.#resumedMs = nowMs;
     const { statement, background } = this.#waiting;
-    for (let left = Math.min(Math.max(1, due), RESUMES_MAX); left > 0 && !this.#isEmpty; left--) {
+    for (
+      let left = Math.min(Math.max(1, due), RESUMES_MAX.value);
+      left > 0 && !this.#isEmpty;
+      left--
+    ) {
       const isBackground =
         statement.length === 0 || (this.#isBackgroundNext && background.length > 0);
       this.#isBackgroundNext = !isBackground;

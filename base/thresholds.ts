@@ -20,11 +20,29 @@ export interface Threshold {
 /** Returns the value that a threshold should have. */
 export type ThresholdChoice = (threshold: Threshold) => number;
 
-const registry: { -readonly [Field in keyof Threshold]: Threshold[Field] }[] = [];
+/**
+ * V8 first sets the fields of a class to undefined, and so keeps small integers in them unboxed. In an object literal, one
+ * fractional value would make every read of every threshold a floating-point number.
+ */
+class Declared implements Threshold {
+  readonly name: string;
+  readonly usual: number;
+  readonly least: number;
+  value: number;
+
+  constructor(name: string, usual: number, least: number) {
+    this.name = name;
+    this.usual = usual;
+    this.least = least;
+    this.value = usual;
+  }
+}
+
+const registry: Declared[] = [];
 let choice: ThresholdChoice = ({ usual }) => usual;
 
 export function threshold(name: string, usual: number, least: number): Threshold {
-  const declared = { name, usual, least, value: usual };
+  const declared = new Declared(name, usual, least);
   // A module can load in the middle of a simulation.
   declared.value = choice(declared);
   registry.push(declared);

@@ -2,9 +2,10 @@
  * Copies short byte ranges one 32-bit word at a time. In loops over rows, the setup of a native copy would cost more
  * than the copying.
  */
+import { threshold } from './thresholds.ts';
 
 /** Above this size, the native copy is faster. */
-const SHORT_BYTES = 128;
+const SHORT_BYTES = threshold('words.SHORT_BYTES', 128, 4);
 
 export function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, length);
@@ -19,7 +20,7 @@ export function copyWords(
   at: number,
 ): number {
   const size = to - from;
-  if (size > SHORT_BYTES) bytesOf(target, at, size).set(bytesOf(source, from, size));
+  if (size > SHORT_BYTES.value) bytesOf(target, at, size).set(bytesOf(source, from, size));
   else if (size < 4)
     for (let i = 0; i < size; i++) target.setUint8(at + i, source.getUint8(from + i));
   else {

@@ -4,17 +4,18 @@
  * - Loops over rows watch `stepsDone`, so that they can yield right after an expensive row or comparison.
  * - `withinBudget` aborts a call that turns out to be long, so that the caller can offload it to a worker process.
  */
+import { threshold } from './thresholds.ts';
 
 /** After this much work, a loop reads the clock. */
-export const NOTABLE_STEPS = 500;
+export const NOTABLE_STEPS = threshold('work-budget.NOTABLE_STEPS', 500, 8);
 /** After this much work, a bulk operation that cannot yield gives up, and leaves the rest to one that can. */
-export const BULK_STEPS = 50_000;
+export const BULK_STEPS = threshold('work-budget.BULK_STEPS', 50_000, 100);
 /** The cost of smaller values is covered by counting rows. */
 const NOTABLE_BYTES = 512;
 const BYTES_PER_STEP = 16;
 
 /** The default budget, which corresponds to about 15 ms. */
-const BUDGET_STEPS = 150_000;
+const BUDGET_STEPS = threshold('work-budget.BUDGET_STEPS', 150_000, 200);
 
 const BUDGET_SPENT = new Error('the work budget is exhausted');
 
@@ -30,7 +31,7 @@ export function stepsDone(): number {
 
 /** Counts work without charging it to the budget. A caller may pass any upper bound, so the count is capped. */
 export function noteSteps(steps: number): void {
-  total.steps += steps < BUDGET_STEPS ? Math.ceil(steps) : BUDGET_STEPS;
+  total.steps += steps < BUDGET_STEPS.value ? Math.ceil(steps) : BUDGET_STEPS.value;
 }
 
 /** Counts `passes` simple passes over a value, such as copying, comparing or hashing it. */
@@ -55,7 +56,7 @@ export function withinBudget<A, B, Result>(
   compute: (a: A, b: B) => Result,
   a: A,
   b: B,
-  budgetSteps = BUDGET_STEPS,
+  budgetSteps = BUDGET_STEPS.value,
 ): Result | undefined {
   stepsLeft = budgetSteps;
   try {

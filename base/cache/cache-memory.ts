@@ -3,15 +3,16 @@
  * the other kinds. Together they use only the part of the SQL budget that nothing else needs (node-memory.ts).
  */
 import { CachePool, type Charge } from './cache-pool.ts';
+import { threshold } from '../thresholds.ts';
 
 /** Limits as fractions of the SQL budget. The first is for all pools together. */
 const CACHES_FRACTION = 3 / 4;
 const STATEMENTS_FRACTION = 1 / 4;
 const DESCRIPTORS_FRACTION = 1 / 4;
 const STATISTICS_FRACTION = 1 / 8;
-const FAILURES_BYTES_MAX = 4 << 20;
+const FAILURES_BYTES_MAX = threshold('cache-memory.FAILURES_BYTES_MAX', 4 << 20, 2000);
 /** Outdated plans are evicted whenever descriptors of this total size have left the catalog caches. */
-const REMOVED_BYTES_MAX = 2 << 20;
+const REMOVED_BYTES_MAX = threshold('cache-memory.REMOVED_BYTES_MAX', 2 << 20, 500);
 
 export class CacheMemory {
   /** Syntax trees, plans and row programs. */
@@ -34,7 +35,7 @@ export class CacheMemory {
     this.descriptors = new CachePool(budgetBytes * DESCRIPTORS_FRACTION, onGrowth);
     this.catalogs = new CachePool(budgetBytes * CACHES_FRACTION, onGrowth);
     this.statistics = new CachePool(budgetBytes * STATISTICS_FRACTION, onGrowth);
-    this.failures = new CachePool(FAILURES_BYTES_MAX, onGrowth);
+    this.failures = new CachePool(FAILURES_BYTES_MAX.value, onGrowth);
     this.#pools.push(
       this.statements,
       this.descriptors,
@@ -70,7 +71,7 @@ export class CacheMemory {
   /** A plan is not charged for its descriptors, but keeps them alive after they have left their cache. */
   noteRemovedDescriptor(bytes: number): void {
     this.#removedBytes += bytes;
-    if (this.#removedBytes < REMOVED_BYTES_MAX) return;
+    if (this.#removedBytes < REMOVED_BYTES_MAX.value) return;
     this.#removedBytes = 0;
     this.statements.evictOutdated();
   }

@@ -14,15 +14,22 @@ export interface Evictable {
 }
 
 export class CachePool {
-  readonly bytesMax: number;
+  readonly #bytesMax: number | (() => number);
   readonly #onGrowth: (charge: Charge) => void;
   /** Oldest first. */
   readonly #charges = new Set<Charge>();
   #bytes = 0;
 
-  constructor(bytesMax = Infinity, onGrowth: (charge: Charge) => void = () => undefined) {
-    this.bytesMax = bytesMax;
+  constructor(
+    bytesMax: number | (() => number) = Infinity,
+    onGrowth: (charge: Charge) => void = () => undefined,
+  ) {
+    this.#bytesMax = bytesMax;
     this.#onGrowth = onGrowth;
+  }
+
+  get bytesMax(): number {
+    return typeof this.#bytesMax === 'number' ? this.#bytesMax : this.#bytesMax();
   }
 
   get bytes(): number {

@@ -2,8 +2,9 @@
  * Remembers a function's results for its last few arguments. A plain `WeakMap` would keep a result for every descriptor
  * of a catalog, as long as the catalog is cached.
  */
+import { threshold } from '../thresholds.ts';
 
-const RESULTS_MAX = 256;
+const RESULTS_MAX = threshold('recent-memo.RESULTS_MAX', 256, 2);
 
 export class RecentMemo<K extends object, V> {
   #results = new WeakMap<K, V>();
@@ -14,7 +15,7 @@ export class RecentMemo<K extends object, V> {
   }
 
   set(key: K, value: V): void {
-    if (++this.#count % RESULTS_MAX === 0) this.#results = new WeakMap();
+    if (++this.#count % RESULTS_MAX.value === 0) this.#results = new WeakMap();
     this.#results.set(key, value);
   }
 }

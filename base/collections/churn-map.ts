@@ -9,7 +9,8 @@
  * An iteration may miss changes once an entry has been added. While iterating, do not add entries or remove any but the
  * current one.
  */
-const CHANGES_MAX = 64;
+import { threshold } from '../thresholds.ts';
+const CHANGES_MAX = threshold('churn-map.CHANGES_MAX', 64, 1);
 
 export class ChurnMap<K, V> {
   #map = new Map<K, V>();
@@ -30,7 +31,7 @@ export class ChurnMap<K, V> {
 
   set(key: K, value: V): void {
     // Copying takes time proportional to the size, so wait for as many changes to keep the amortized cost constant.
-    if (++this.#changes > CHANGES_MAX + this.#map.size) {
+    if (++this.#changes > CHANGES_MAX.value + this.#map.size) {
       this.#changes = 0;
       this.#map = new Map(this.#map);
     }

@@ -4,22 +4,23 @@
  */
 import type { Work } from '../work.ts';
 import { BULK_STEPS, NOTABLE_STEPS, stepsDone } from '../work-budget.ts';
+import { threshold } from '../thresholds.ts';
 
 /** Number of items that are sorted or merged between two yields. */
-const STEP_ITEMS = 256;
+const STEP_ITEMS = threshold('merge-sort.STEP_ITEMS', 256, 2);
 
 type Compare<T> = (a: T, b: T) => number;
 
 /** Sorts the array in place. */
 export function mergeSort<T>(items: T[], compare: Compare<T>, from = 0, to = items.length): Work {
-  return sortPart(items, from, to, { compare, runItems: STEP_ITEMS });
+  return sortPart(items, from, to, { compare, runItems: STEP_ITEMS.value });
 }
 
-const INSERTION_SORT_MAX = 16;
+const INSERTION_SORT_MAX = threshold('merge-sort.INSERTION_SORT_MAX', 16, 1);
 
 /** Sorts strings in place, without yielding. `Array.prototype.sort` allocates about a kilobyte however few they are. */
 export function sortStrings<T extends string>(items: T[]): T[] {
-  if (items.length > INSERTION_SORT_MAX) return items.sort();
+  if (items.length > INSERTION_SORT_MAX.value) return items.sort();
   for (let next = 1; next < items.length; next++) {
     const item = items[next] as T;
     let at = next;
@@ -37,8 +38,8 @@ interface Sort<T> {
 
 /** Sorts without yielding. Returns false if the comparisons are too expensive. Equal items always keep their order. */
 export function trySortRun<T>(items: T[], from: number, to: number, compare: Compare<T>): boolean {
-  const endSteps = stepsDone() + BULK_STEPS;
-  if (to - from <= INSERTION_SORT_MAX) return tryInsertionSort(items, from, to, compare);
+  const endSteps = stepsDone() + BULK_STEPS.value;
+  if (to - from <= INSERTION_SORT_MAX.value) return tryInsertionSort(items, from, to, compare);
   const run = items.slice(from, to).sort((a, b) => (stepsDone() < endSteps ? compare(a, b) : 0));
   if (stepsDone() >= endSteps) return false;
   for (let i = 0; i < run.length; i++) items[from + i] = run[i] as T;
@@ -46,7 +47,7 @@ export function trySortRun<T>(items: T[], from: number, to: number, compare: Com
 }
 
 function tryInsertionSort<T>(items: T[], from: number, to: number, compare: Compare<T>): boolean {
-  const endSteps = stepsDone() + BULK_STEPS;
+  const endSteps = stepsDone() + BULK_STEPS.value;
   for (let next = from + 1; next < to; next++) {
     const item = items[next] as T;
     for (let at = next; at > from; at--) {
@@ -71,17 +72,17 @@ function* sortPart<T>(items: T[], from: number, to: number, sort: Sort<T>): Work
   yield* sortPart(items, from, middle, sort);
   yield* sortPart(items, middle, to, sort);
   yield 0;
-  let yieldAtSteps = stepsDone() + NOTABLE_STEPS;
+  let yieldAtSteps = stepsDone() + NOTABLE_STEPS.value;
   if (compare(items[middle - 1] as T, items[middle] as T) <= 0) return;
   const first = items.slice(from, middle);
   // Once the first half is used up, the rest of the second half is already in place.
   for (let a = 0, b = middle, at = from; a < first.length; at++) {
     const isSecond = b < to && compare(items[b] as T, first[a] as T) < 0;
     items[at] = (isSecond ? items[b++] : first[a++]) as T;
-    if (at % STEP_ITEMS === 0) yield STEP_ITEMS;
+    if (at % STEP_ITEMS.value === 0) yield STEP_ITEMS.value;
     else if (stepsDone() >= yieldAtSteps) {
       yield 0;
-      yieldAtSteps = stepsDone() + NOTABLE_STEPS;
+      yieldAtSteps = stepsDone() + NOTABLE_STEPS.value;
     }
   }
 }

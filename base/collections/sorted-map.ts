@@ -2,9 +2,10 @@
  * A sorted map with string keys and copy-on-write snapshots. Taking a snapshot (`state`) costs nothing. The first
  * change after it copies the list of leaves, and each leaf is copied before it is first modified.
  */
-const LEAF_MAX = 128;
+import { threshold } from '../thresholds.ts';
+const LEAF_MAX = threshold('sorted-map.LEAF_MAX', 128, 2);
 /** Inserting fewer entries than this into a leaf is cheaper than rebuilding it. */
-const MERGED_MIN = 12;
+const MERGED_MIN = threshold('sorted-map.MERGED_MIN', 12, 1);
 
 interface Leaf<V> {
   readonly keys: string[];
@@ -78,7 +79,7 @@ export class SortedMap<V> {
       keys.splice(index, 0, key);
       values.splice(index, 0, value);
     }
-    if (keys.length <= LEAF_MAX) return undefined;
+    if (keys.length <= LEAF_MAX.value) return undefined;
     const half = keys.length >>> 1;
     const upper = { keys: keys.splice(half), values: values.splice(half), era: this.#era };
     leaves.splice(at + 1, 0, upper);
@@ -93,12 +94,12 @@ export class SortedMap<V> {
     type Keyed = (typeof sorted)[number];
     for (let from = 0; from < sorted.length;) {
       const leaves = this.#own();
-      const isFew = sorted.length - from < MERGED_MIN;
+      const isFew = sorted.length - from < MERGED_MIN.value;
       const at = isFew ? leaves.length : leafFor(leaves, (sorted[from] as Keyed).key);
       const limit = leaves[at + 1]?.keys[0];
       let to = from + 1;
       while (to < sorted.length && (limit === undefined || (sorted[to] as Keyed).key < limit)) to++;
-      if (to - from >= MERGED_MIN) {
+      if (to - from >= MERGED_MIN.value) {
         this.#replaceLeaf(at, mergedLeaf(leaves[at], sorted.slice(from, to), onReplace));
         from = to;
       }
@@ -112,7 +113,7 @@ export class SortedMap<V> {
 
   /** Replaces a leaf by as many as the entries need. */
   #replaceLeaf(at: number, { keys, values }: Entries<V>): void {
-    const size = Math.ceil(keys.length / Math.ceil(keys.length / LEAF_MAX));
+    const size = Math.ceil(keys.length / Math.ceil(keys.length / LEAF_MAX.value));
     const parts: Leaf<V>[] = [];
     for (let i = 0; i < keys.length; i += size)
       parts.push({

@@ -11,6 +11,7 @@ import { ByteReader, ByteWriter } from '../bytes.ts';
 import type { ScratchFile, ScratchFiles } from '../scratch.ts';
 import { KEY_MAX, type Key } from '../span.ts';
 import { KeyHeap } from './key-heap.ts';
+import { threshold } from '../thresholds.ts';
 
 export interface SpoolFormat<T> {
   /** Returns the item's sort key, which must be below `KEY_MAX`. Items with equal keys come out in any order. */
@@ -39,7 +40,7 @@ interface Entry<T> {
   readonly item: T;
 }
 
-const FAN_IN = 32;
+const FAN_IN = threshold('sorted-spool.FAN_IN', 32, 2);
 /** The memory of a spool divided by the size of a block. */
 const BLOCKS_IN_MEMORY = 256;
 /** The estimated memory of an item, apart from `sizeOf`. */
@@ -106,8 +107,8 @@ export class SortedSpool<T> {
     if (this.#isClosed || this.#bytes < memoryBytes / 2) return;
     await this.#mergeInto(scratch, [this.#inMemory], 0);
     this.#bytes = 0;
-    for (let level = 0; this.#spilled.at(-FAN_IN)?.level === level; level++) {
-      await this.#mergeInto(scratch, this.#spilled.slice(-FAN_IN), level + 1);
+    for (let level = 0; this.#spilled.at(-FAN_IN.value)?.level === level; level++) {
+      await this.#mergeInto(scratch, this.#spilled.slice(-FAN_IN.value), level + 1);
     }
   }
 

@@ -30,9 +30,10 @@ import {
 import type { FormerCrowd } from './hot-rows.ts';
 import { CROWDED_MS, HotRows } from './hot-rows.ts';
 import type { Mechanism } from './mechanisms.ts';
+import { threshold } from '../thresholds.ts';
 
 /** The limit on the sites, and also on the tables. The least recently used is forgotten. */
-export const SITES_MAX = 4096;
+export const SITES_MAX = threshold('contention-tracker.SITES_MAX', 4096, 2);
 /** The kinds of evidence that release 5 tells apart, each with the kind that it counts as. */
 const OLDER_EVIDENCE: Readonly<Record<string, Evidence>> = {
   writer: 'write',
@@ -48,7 +49,7 @@ const MISSES_WRITTEN_MIN = 0.3;
 const CYCLIC_SHARE = 0.3;
 const CYCLIC_RUNS = 8;
 /** So many open blocks on one node are a burst. */
-const BURST_BLOCKS = 4;
+const BURST_BLOCKS = threshold('contention-tracker.BURST_BLOCKS', 4, 1);
 const WAITS_WINDOW_MS = 1000;
 
 /** A table's own evidence is sent and stored as a site with this statement. */
@@ -113,10 +114,10 @@ export class ContentionTracker {
   readonly hotRows: HotRows;
   readonly #env: TrackerEnv;
   readonly #settings: ContentionSettings;
-  readonly #tables = new LruCache<number, Table>(SITES_MAX);
-  readonly #sites = new LruCache<string, Site>(SITES_MAX);
+  readonly #tables = new LruCache<number, Table>(SITES_MAX.value);
+  readonly #sites = new LruCache<string, Site>(SITES_MAX.value);
   /** For each site, its lookups that found no row, and the share of them whose transaction then wrote the key. */
-  readonly #misses = new LruCache<string, Pick<Site, 'runs' | 'written'>>(SITES_MAX);
+  readonly #misses = new LruCache<string, Pick<Site, 'runs' | 'written'>>(SITES_MAX.value);
   readonly #unsent = new Set<ReadSite>();
   /** Resolves when the other nodes have the evidence that was added last. */
   #sending: Promise<unknown> = Promise.resolve();
@@ -142,7 +143,7 @@ export class ContentionTracker {
   }
 
   get isBurst(): boolean {
-    return this.openBlocks >= BURST_BLOCKS;
+    return this.openBlocks >= BURST_BLOCKS.value;
   }
 
   /** Blocks that have run one at a time have not shown whether they conflict, so their first burst takes trials again. */

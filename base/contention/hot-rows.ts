@@ -10,6 +10,7 @@
 import type { Clock, Scheduler } from '../env/env.ts';
 import { LruCache } from '../lru-cache.ts';
 import type { Key } from '../span.ts';
+import { threshold } from '../thresholds.ts';
 
 /** How long a row stays hot, and a table crowded. Either is renewed when a quarter of that time has passed. */
 const HOT_MS = 5000;
@@ -18,10 +19,10 @@ const RENEWED_SHARE = 0.75;
 /** How long a node remembers that a table was crowded. */
 const REMEMBERED_MS = 3_600_000;
 /** The least recently used table is forgotten. Further or longer keys do not become hot. */
-const COUNTED_TABLES_MAX = 1024;
-const HOT_TABLES_MAX = 64;
-const HOT_KEYS_MAX = 128;
-const HOT_KEY_BYTES_MAX = 256;
+const COUNTED_TABLES_MAX = threshold('hot-rows.COUNTED_TABLES_MAX', 1024, 1);
+const HOT_TABLES_MAX = threshold('hot-rows.HOT_TABLES_MAX', 64, 1);
+const HOT_KEYS_MAX = threshold('hot-rows.HOT_KEYS_MAX', 128, 1);
+const HOT_KEY_BYTES_MAX = threshold('hot-rows.HOT_KEY_BYTES_MAX', 256, 8);
 /** The weight of a transaction halves in this time. */
 const HALF_LIFE_MS = 700;
 /** The share of conflicting transactions above which a node proposes a crowd, and that which all nodes together need. */
@@ -99,11 +100,11 @@ export class HotRows {
   askTallies: (tableId: number) => Promise<readonly Tally[]> = () => Promise.resolve([]);
   readonly #deciding = new Set<number>();
   readonly #env: HotRowsEnv;
-  readonly #tables = new LruCache<number, HotTable>(HOT_TABLES_MAX);
+  readonly #tables = new LruCache<number, HotTable>(HOT_TABLES_MAX.value);
   readonly #formerCrowds = new LruCache<number, { queueId: number; untilMs: number }>(
-    HOT_TABLES_MAX,
+    HOT_TABLES_MAX.value,
   );
-  readonly #tallies = new LruCache<number, OwnTally>(COUNTED_TABLES_MAX);
+  readonly #tallies = new LruCache<number, OwnTally>(COUNTED_TABLES_MAX.value);
   readonly #unsent: HotReport[] = [];
 
   constructor(env: HotRowsEnv) {
@@ -192,7 +193,7 @@ export class HotRows {
       const table = this.#table(tableId);
       const keys = used.filter((key) => {
         const untilMs = table?.keys.get(key) ?? 0;
-        return key.length <= HOT_KEY_BYTES_MAX && untilMs < now + RENEWED_SHARE * HOT_MS;
+        return key.length <= HOT_KEY_BYTES_MAX.value && untilMs < now + RENEWED_SHARE * HOT_MS;
       });
       if (keys.length > 0 || queueId < (table?.queueId ?? 0))
         this.#share({ tableId, queueId, keys });
@@ -290,7 +291,8 @@ export class HotRows {
     }
     for (const [key, untilMs] of table.keys) if (untilMs <= now) table.keys.delete(key);
     for (const key of keys)
-      if (table.keys.size < HOT_KEYS_MAX || table.keys.has(key)) table.keys.set(key, now + HOT_MS);
+      if (table.keys.size < HOT_KEYS_MAX.value || table.keys.has(key))
+        table.keys.set(key, now + HOT_MS);
     this.#tables.set(tableId, table);
   }
 

@@ -5,15 +5,16 @@
 import { makeTables } from '../checksum.ts';
 import { lazy } from '../lazy.ts';
 import assembled from './data/crc32c-fold.json' with { type: 'json' };
+import { threshold } from '../thresholds.ts';
 
 const POLYNOMIAL = 0x82f63b78;
 /** Folding leaves at least this many bytes, and removes a multiple of `LANE_BYTES`. */
 const REST_BYTES = 209;
 const LANE_BYTES = 16;
-const FOLDED_BYTES_MIN = 384;
+const FOLDED_BYTES_MIN = threshold('crc32c.FOLDED_BYTES_MIN', 384, 225);
 /** The place of the input in the module's memory. */
 const INPUT = 512;
-const INPUT_BYTES_MAX = 64 << 10;
+const INPUT_BYTES_MAX = threshold('crc32c.INPUT_BYTES_MAX', 64 << 10, 512);
 
 interface Folder {
   readonly fold: (at: number, size: number) => void;
@@ -51,12 +52,12 @@ const fillTables = lazy(() => {
 /** Returns the CRC-32C of `bytes[start, end)`. With `mayFold` false, it uses only the tables. */
 export function crc32c(bytes: Uint8Array, start: number, end: number, mayFold = true): number {
   fillTables();
-  const folder = mayFold && end - start >= FOLDED_BYTES_MIN ? loadFolder().folder : undefined;
+  const folder = mayFold && end - start >= FOLDED_BYTES_MIN.value ? loadFolder().folder : undefined;
   let crc = -1;
   let at = start;
   if (folder !== undefined) {
-    for (; end - at >= FOLDED_BYTES_MIN; at += INPUT_BYTES_MAX) {
-      const length = Math.min(end - at, INPUT_BYTES_MAX);
+    for (; end - at >= FOLDED_BYTES_MIN.value; at += INPUT_BYTES_MAX.value) {
+      const length = Math.min(end - at, INPUT_BYTES_MAX.value);
       crc = byFolding(folder, crc, new Uint8Array(bytes.buffer, bytes.byteOffset + at, length));
     }
   }

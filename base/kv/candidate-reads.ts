@@ -14,11 +14,12 @@ import { keyAfter, prefixSpan, spanContains } from '../span.ts';
 import type { Timestamp } from '../timestamp.ts';
 import { indexPrefixOf } from './keyspace.ts';
 import type { FilteredRead } from './read-filter.ts';
+import { threshold } from '../thresholds.ts';
 
 /** Beyond this many reads, those of each index become one span without a filter. */
-const READS_MAX = 5000;
+const READS_MAX = threshold('candidate-reads.READS_MAX', 5000, 2);
 /** The limit on the remembered keys. Forgetting a key can cause a false conflict, but never hides a real one. */
-const KEY_BYTES_MAX = 8 << 20;
+const KEY_BYTES_MAX = threshold('candidate-reads.KEY_BYTES_MAX', 8 << 20, 200);
 const KEY_OVERHEAD_BYTES = 48;
 
 /** `changed` is a candidate that no longer qualified when it was tried. */
@@ -34,13 +35,13 @@ export class CandidateReads {
   /** The candidates of the lock request in progress. They are rechecked, so a change to them is no conflict. */
   asked: readonly Key[] = [];
   #reads: FilteredRead[] = [];
-  #mergeAbove = READS_MAX;
+  #mergeAbove = READS_MAX.value;
   readonly #outcomes = new Map<Key, CandidateOutcome>();
   /** The secondary index entry through which each row was found. */
   readonly #entries = new Map<Key, Key>();
   /** The key prefixes of the rows of the scanned tables. */
   readonly #tables = new Set<Key>();
-  #bytesLeft = KEY_BYTES_MAX;
+  #bytesLeft = KEY_BYTES_MAX.value;
   #hasTaken = false;
 
   get hasTaken(): boolean {
@@ -59,7 +60,7 @@ export class CandidateReads {
     this.#reads.push({ start, end, filter });
     if (this.#reads.length <= this.#mergeAbove) return;
     this.#reads = coversOf(this.#reads);
-    this.#mergeAbove = Math.max(READS_MAX, 2 * this.#reads.length);
+    this.#mergeAbove = Math.max(READS_MAX.value, 2 * this.#reads.length);
   }
 
   dropFilters(): void {
@@ -68,7 +69,7 @@ export class CandidateReads {
 
   noteEntry(row: Key, entry: Key): void {
     // Half of the room is kept for the outcomes, which matter more.
-    if (this.#bytesLeft < KEY_BYTES_MAX / 2) return;
+    if (this.#bytesLeft < KEY_BYTES_MAX.value / 2) return;
     this.#bytesLeft -= row.length + entry.length + 2 * KEY_OVERHEAD_BYTES;
     this.#entries.set(row, entry);
   }

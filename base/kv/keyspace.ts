@@ -22,6 +22,7 @@
  */
 import type { Key, Span } from '../span.ts';
 import { prefixSpan } from '../span.ts';
+import { threshold } from '../thresholds.ts';
 
 export const SYSTEM_SPAN: Span = { start: '\x01' as Key, end: '\x02' as Key };
 export const CATALOG_SPAN: Span = { start: '\x02' as Key, end: '\x03' as Key };
@@ -74,14 +75,14 @@ export function tableIdOf(key: Key): number | undefined {
 }
 
 /** Capacity of the cache of table spans. They are cached because every request needs its table's span. */
-const SPANS_MAX = 4096;
+const SPANS_MAX = threshold('keyspace.SPANS_MAX', 4096, 2);
 const spans = new Map<number, Span>();
 
 export function tableSpan(tableId: number): Span {
   let span = spans.get(tableId);
   if (span === undefined) {
     span = prefixSpan(('\x10' + encodeId(tableId)) as Key);
-    if (spans.size >= SPANS_MAX) spans.clear();
+    if (spans.size >= SPANS_MAX.value) spans.clear();
     spans.set(tableId, span);
   }
   return span;

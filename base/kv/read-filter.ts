@@ -10,6 +10,7 @@ import type { Key, Span } from '../span.ts';
 import { readOutside, readWithin } from '../span.ts';
 import type { CandidateReads } from './candidate-reads.ts';
 import type { LargeValue } from './value-references.ts';
+import { threshold } from '../thresholds.ts';
 
 export interface ReadFilter {
   /**
@@ -55,7 +56,7 @@ export interface FilteredRead extends Span {
 }
 
 /** The work that a leader does for all filters in one synchronous step, in the steps of work-budget.ts. */
-export const FILTER_STEPS_MAX = 300_000;
+export const FILTER_STEPS_MAX = threshold('read-filter.FILTER_STEPS_MAX', 300_000, 50);
 
 /** The work that is left for some filters. Decoding one and testing a row both reduce it. */
 export interface FilterBudget {

@@ -17,6 +17,7 @@ import {
   totalSize,
   withContents,
 } from './value-references.ts';
+import { threshold } from '../thresholds.ts';
 
 export interface LargeValueReader {
   /** Returns the contents. They never change, so this needs no snapshot. Throws `too_old` if one has been collected. */
@@ -24,7 +25,7 @@ export interface LargeValueReader {
 }
 
 /** A scan, or one request, fetches large values of about this size together, and at least those of one row. */
-export const FETCHED_BYTES = 1 << 20;
+export const FETCHED_BYTES = threshold('whole-rows.FETCHED_BYTES', 1 << 20, 100);
 
 /** Names the columns whose large values a read needs. The default is all. */
 export type WantedValues = Pick<TableFence, 'largeColumns'>;
@@ -122,7 +123,7 @@ export class UnfetchedRows {
       [this.#rows, this.#next] = [unpacked(part), 0];
     }
     let end = this.#next;
-    for (let bytes = 0, row; bytes < FETCHED_BYTES && (row = this.#rows[end]); end++)
+    for (let bytes = 0, row; bytes < FETCHED_BYTES.value && (row = this.#rows[end]); end++)
       bytes += totalSize(wantedOf(row.key, row.value, this.#table));
     return thenMaybe(wholeRows(reader, this.#rows.slice(this.#next, end), this.#table), (rows) => {
       this.#next = end;

@@ -42,6 +42,7 @@ import { allAcceptors, isQuorum } from './acceptors.ts';
 import type { ClockCeiling } from './clock-ceiling.ts';
 import type { Hlc } from './hlc.ts';
 import type { RoundAnswer, RoundRequest } from '../protocol/bodies/clock-rounds.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface ClockPeers {
   sendRound(to: NodeId, request: RoundRequest): void;
@@ -95,7 +96,7 @@ interface Round {
  * waits at most this long for its round to begin.
  */
 const OVERLAP_MS = 5;
-const IN_FLIGHT_MAX = 64;
+const IN_FLIGHT_MAX = threshold('quorum-clock.IN_FLIGHT_MAX', 64, 1);
 const FIRST_ROUND_MAX = 2 ** 20;
 /**
  * A round is slow if it takes twice as long as the last one, within these bounds. It is then sent to all acceptors that
@@ -161,7 +162,7 @@ export class QuorumClock {
     this.#peers = ports.peers;
     this.#self = self;
     this.#acceptors = acceptors;
-    this.#inFlightMax = ports.shortcuts['overlapping-rounds'] ? IN_FLIGHT_MAX : 1;
+    this.#inFlightMax = ports.shortcuts['overlapping-rounds'] ? IN_FLIGHT_MAX.value : 1;
     this.#lastBegun = Math.floor(ports.env.random.next() * FIRST_ROUND_MAX);
     this.#peersByLastReply = peersOf(self, acceptors);
   }

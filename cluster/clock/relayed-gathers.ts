@@ -20,11 +20,12 @@ import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
 import { isQuorum } from './acceptors.ts';
 import type { QuorumClock } from './quorum-clock.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A gateway counts as busy if it wanted its previous relay less than this long ago. */
 const BUSY_MS = 5;
 /** How many relays a leader remembers. Their clocks may arrive before the request. */
-const RELAYS_MAX = 1024;
+const RELAYS_MAX = threshold('relayed-gathers.RELAYS_MAX', 1024, 2);
 const FIRST_TICKET_MAX = 2 ** 52;
 
 export interface RelayPorts {
@@ -119,7 +120,7 @@ export class RelayedGathers {
   #arrivalsOf(ticket: number): Arrivals {
     let arrivals = this.#arrivals.get(ticket);
     if (arrivals === undefined) {
-      const [oldest = 0] = this.#arrivals.size < RELAYS_MAX ? [] : this.#arrivals.keys();
+      const [oldest = 0] = this.#arrivals.size < RELAYS_MAX.value ? [] : this.#arrivals.keys();
       this.#arrivals.delete(oldest);
       arrivals = { generation: undefined, acceptors: [], waiters: new Set() };
       this.#arrivals.set(ticket, arrivals);

@@ -5,8 +5,9 @@
  * changed since the lease began.
  */
 import type { Clock } from '../../base/env/env.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const SAMPLES_MAX = 64;
+const SAMPLES_MAX = threshold('suspend-detector.SAMPLES_MAX', 64, 2);
 
 interface Sample {
   readonly monotonicMs: number;
@@ -31,7 +32,8 @@ export class SuspendDetector {
   sample(): void {
     const monotonicMs = this.#clock.monotonicMs();
     this.#samples.push({ monotonicMs, distanceMs: this.#clock.bootMs() - monotonicMs });
-    if (this.#samples.length > SAMPLES_MAX) this.#samples = this.#samples.slice(SAMPLES_MAX / 2);
+    if (this.#samples.length > SAMPLES_MAX.value)
+      this.#samples = this.#samples.slice(SAMPLES_MAX.value / 2);
   }
 
   /** Returns whether the machine may have been suspended, or its wall clock set, since the given monotonic time. */

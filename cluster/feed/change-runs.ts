@@ -22,6 +22,7 @@ import {
   skipChange,
   type FeedSection,
 } from '../protocol/bodies/feeds.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface ChangeRun {
   readonly ts: Timestamp;
@@ -44,7 +45,7 @@ interface OpenRun {
 /** The size that a decoded change counts for, apart from its bytes. It bounds the number of changes in a batch. */
 const CHANGE_BYTES = 128;
 /** A batch ends after a run, so runs are a fraction of its size. */
-const RUNS_PER_BATCH = 8;
+const RUNS_PER_BATCH = threshold('change-runs.RUNS_PER_BATCH', 8, 1);
 
 export const IN_COMMIT_ORDER: SpoolFormat<ChangeRun> = {
   keyOf: ({ ts, rank, bytes }) => `${timestampBytes(ts)}${rank}${keyOfChange(bytes, 0)}` as Key,
@@ -90,7 +91,7 @@ export class SectionReader {
   takeRuns(end: Key, after: Timestamp, out: ChangeRun[]): void {
     const reader = this.#reader;
     const isToEnd = end >= this.section.end;
-    const runBytes = bulkSizes.feedBatchBytes.value / RUNS_PER_BATCH;
+    const runBytes = bulkSizes.feedBatchBytes.value / RUNS_PER_BATCH.value;
     const opens = Object.values(RANK).map(() => new Map<Timestamp, OpenRun>());
     while (reader.remaining > 0 && (isToEnd || keyOfChange(this.#page, reader.offset) < end)) {
       const start = reader.offset;

@@ -34,6 +34,7 @@ import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
 import { decodeRuns, IN_COMMIT_ORDER, SectionReader, type ChangeRun } from './change-runs.ts';
 import { Frontier } from './frontier.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface FeedReaderPorts {
   readonly env: Pick<Env, 'clock' | 'scheduler'>;
@@ -78,7 +79,7 @@ const DOUBT_MS = 1500;
 const RETRY_MS = 5;
 const STALLED_MS = 5000;
 /** With this many bytes waiting, only the spans that hold the feed back are pulled. */
-const READ_AHEAD_BYTES = 2 * 2 ** 30;
+const READ_AHEAD_BYTES = threshold('feed-reader.READ_AHEAD_BYTES', 2 * 2 ** 30, 2000);
 const NO_ANSWER: FeedAnswer = { sections: [], hasMore: false };
 
 export class FeedReader implements KvFeed {
@@ -237,7 +238,7 @@ export class FeedReader implements KvFeed {
 
   #spansFor(to: NodeId, live: readonly NodeId[], now: number): PulledSpan[] {
     const { pieces, lowest } = this.#frontier;
-    const isFull = this.#spooledBytes >= READ_AHEAD_BYTES;
+    const isFull = this.#spooledBytes >= READ_AHEAD_BYTES.value;
     if (isFull && lowest > this.#resolved) return [];
     const spans: PulledSpan[] = [];
     const doubtMs = DOUBT_MS + this.#pollMs - POLL_MS;

@@ -28,6 +28,7 @@ import type { Transport } from '../transport/transport.ts';
 import { resolvedAt } from './resolved-timestamp.ts';
 import { run } from '../../base/steps.ts';
 import { wholeChanges } from '../../storage/mvcc/large/read-values.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface FeedServerPorts {
   readonly env: Pick<Env, 'clock' | 'log' | 'scheduler'>;
@@ -49,9 +50,9 @@ interface Part extends Span {
 }
 
 /** A scan of the disk pins the memtables, so a node runs only this many at once. */
-const DISK_SCANS_MAX = 2;
+const DISK_SCANS_MAX = threshold('feed-server.DISK_SCANS_MAX', 2, 1);
 /** The most ranges that one pull scans on disk. It goes on to another range only if the last one fit into a page. */
-const SCANS_PER_PULL = 16;
+const SCANS_PER_PULL = threshold('feed-server.SCANS_PER_PULL', 16, 1);
 /** The minimum time between two rounds of heartbeats on demand. */
 const CLOSING_MS = 1;
 
@@ -63,7 +64,7 @@ export class FeedServer {
   readonly #toConfirm = new Set<RaftGroup>();
   #lastRoundMs = Number.NEGATIVE_INFINITY;
   #lastDemandMs = Number.NEGATIVE_INFINITY;
-  readonly #diskScans = new Slots(DISK_SCANS_MAX);
+  readonly #diskScans = new Slots(DISK_SCANS_MAX.value);
 
   constructor(ports: FeedServerPorts) {
     this.#ports = ports;
@@ -232,7 +233,8 @@ export class FeedServer {
       hasMore ||= isCut;
       const bytes = section.changes?.length ?? 0;
       if (!isScan) roomBytes -= bytes;
-      else scanRoomBytes = isCut || ++scanCount === SCANS_PER_PULL ? 0 : scanRoomBytes - bytes;
+      else
+        scanRoomBytes = isCut || ++scanCount === SCANS_PER_PULL.value ? 0 : scanRoomBytes - bytes;
     }
     return { sections: sections.sort((a, b) => (a.start < b.start ? -1 : 1)), hasMore };
   }

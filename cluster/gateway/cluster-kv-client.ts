@@ -80,10 +80,11 @@ import {
 } from '../../base/kv/whole-rows.ts';
 import { fetchLargeValues } from './reads/large-value-reads.ts';
 import type { ValueReader } from '../../base/kv/read-filter.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A latest scan must fit in one batch of this size. A larger scan is repeated as a snapshot read. */
-const LATEST_ROWS = 1000;
-const LATEST_BYTES = 512 * 1024;
+const LATEST_ROWS = threshold('cluster-kv-client.LATEST_ROWS', 1000, 2);
+const LATEST_BYTES = threshold('cluster-kv-client.LATEST_BYTES', 512 * 1024, 100);
 const SYSTEM_TXN_BYTES = 1 << 20;
 /** How far the closed timestamp is assumed to lag behind the clock until the real one is known. */
 const ASSUMED_CLOSED_LAG_MS = 5000;
@@ -299,8 +300,8 @@ export class ClusterKvClient implements KvClient {
       span,
       ts: TS_ZERO,
       reverse: options.reverse ?? false,
-      limitRows: Math.min(limit, LATEST_ROWS),
-      limitBytes: LATEST_BYTES,
+      limitRows: Math.min(limit, LATEST_ROWS.value),
+      limitBytes: LATEST_BYTES.value,
       fences: table === undefined ? [] : [table],
       isPacked: options.isPacked,
     };

@@ -63,11 +63,12 @@ import { Protection } from './reservations/protection.ts';
 import { InvariantViolation, assert } from '../../base/assert.ts';
 import type { TxnState } from './txn-lifecycle.ts';
 import { wholeRows } from '../../base/kv/whole-rows.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Locking scans that follow this many reads do not prepare for backdating, which looks at every read. */
-const BACKDATED_READS_MAX = 2000;
+const BACKDATED_READS_MAX = threshold('cluster-txn.BACKDATED_READS_MAX', 2000, 1);
 /** A transaction with this many locks is a bulk load, and no longer waits for each key after a savepoint. */
-const CATCHING_LOCKS_MAX = 10_000;
+const CATCHING_LOCKS_MAX = threshold('cluster-txn.CATCHING_LOCKS_MAX', 10_000, 2);
 
 export class ClusterTxn extends ReadingTxn implements SessionTxn {
   readonly snapshot: TxnSnapshot = new TxnSnapshot(this);
@@ -216,7 +217,10 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   noteLockingScan(): void {
     const { ts } = this.snapshot;
     if (ts === undefined || this.lifecycle.isEnded) return;
-    if (this.footprint.reads.count > BACKDATED_READS_MAX || this.options.mayBackdate?.() !== true)
+    if (
+      this.footprint.reads.count > BACKDATED_READS_MAX.value ||
+      this.options.mayBackdate?.() !== true
+    )
       return;
     // A further opening round closes ranges above the snapshot, which could rule out a backdated commit.
     this.followerReads.mayJoinFurtherRounds = false;
@@ -235,7 +239,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   mayCatchErrors(): boolean {
     return (
       this.options.hasSavepoints?.() === true &&
-      this.footprint.grants.locks.size < CATCHING_LOCKS_MAX
+      this.footprint.grants.locks.size < CATCHING_LOCKS_MAX.value
     );
   }
 

@@ -29,6 +29,7 @@ import type { SnapshotReadings } from './reads/snapshot-time.ts';
 import type { TxnContext } from './txn.ts';
 import type { DeferringTxn } from './programs/deferred-programs.ts';
 import type { PresumingTxn } from './writes/presumed-checks.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 type Txn = TxnContext<'census' | 'shortcuts' | 'writeRoom'> &
   DeferringTxn &
@@ -47,7 +48,7 @@ type Txn = TxnContext<'census' | 'shortcuts' | 'writeRoom'> &
   };
 
 /** How many locks are looked up in the write buffer before yielding to the event loop. */
-const LOCKS_PER_YIELD = 1000;
+const LOCKS_PER_YIELD = threshold('footprint.LOCKS_PER_YIELD', 1000, 1);
 const START: KvMark = {
   writeSeq: 0,
   readCount: 0,
@@ -163,7 +164,7 @@ export class Footprint {
     locks = this.grants.locks.entries(),
     found: Key[] = [],
   ): MaybePromise<readonly Key[]> {
-    for (let count = 0; count < LOCKS_PER_YIELD; count++) {
+    for (let count = 0; count < LOCKS_PER_YIELD.value; count++) {
       const next = locks.next();
       if (next.done === true) return found;
       const [key, strength] = next.value;

@@ -368,7 +368,7 @@ export abstract class ReadingTxn {
     keys: readonly Key[],
     table: TableFence | undefined,
   ): (() => MaybePromise<Values>) | undefined {
-    if (table === undefined || keys.length > KEPT_KEYS_MAX) return undefined;
+    if (table === undefined || keys.length > KEPT_KEYS_MAX.value) return undefined;
     const { ts } = this.snapshot;
     const isRemote = (key: Key): boolean =>
       ts === undefined ||
@@ -416,7 +416,7 @@ export abstract class ReadingTxn {
     const maySaveRequests = this.snapshot.ts === undefined || !this.footprint.rows.isEmpty;
     return maySaveRequests &&
       keys.length > 1 &&
-      keys.length <= KEPT_KEYS_MAX &&
+      keys.length <= KEPT_KEYS_MAX.value &&
       this.hasSeveralRanges
       ? this.#valuesOfSeveral(keys, table)
       : this.#readKeys(keys, table, false);

@@ -16,9 +16,10 @@ import type { TableFence } from '../../base/kv/kv-txn.ts';
 import type { Transport } from '../transport/transport.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import { LruCache } from '../../base/lru-cache.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Number of recently changed objects that are remembered for `changedSince`. */
-const RECENT_MAX = 1000;
+const RECENT_MAX = threshold('schema-invalidations.RECENT_MAX', 1000, 1);
 /** A peer that loses this many invalidations in a row is soon reported as down, and refreshes when it is back. */
 const SENDS_MAX = 5;
 
@@ -33,7 +34,7 @@ export class SchemaInvalidations {
   readonly #listeners: SchemaListener[] = [];
   readonly #now: () => Timestamp;
   /** When this node last learned of a change to each object, by id, oldest first. */
-  readonly #recent = new LruCache<number, { id: number; learnedAt: Timestamp }>(RECENT_MAX);
+  readonly #recent = new LruCache<number, { id: number; learnedAt: Timestamp }>(RECENT_MAX.value);
 
   constructor(transport: Transport, peers: () => readonly NodeId[], now: () => Timestamp) {
     this.#now = now;

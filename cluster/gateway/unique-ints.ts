@@ -3,10 +3,11 @@ import type { Scheduler } from '../../base/env/env.ts';
 import type { NodeId } from '../../base/ids.ts';
 import { TICKS_PER_MS } from '../../base/timestamp.ts';
 import type { Hlc } from '../clock/hlc.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 const IDS_PER_MS = 1024;
 /** Reading the clock costs more than the rest. After this many ids, it is not read again in that event-loop iteration. */
-const BURST_IDS = 32;
+const BURST_IDS = threshold('unique-ints.BURST_IDS', 32, 1);
 
 export class UniqueInts {
   readonly #nodeId: NodeId;
@@ -27,7 +28,7 @@ export class UniqueInts {
     if (ms > this.#ms || ++this.#counter === IDS_PER_MS) {
       this.#ms = Math.max(ms, this.#ms + 1);
       this.#counter = 0;
-    } else if (this.#counter >= BURST_IDS && !this.#isInBurst) {
+    } else if (this.#counter >= BURST_IDS.value && !this.#isInBurst) {
       this.#isInBurst = true;
       this.#scheduler.defer(() => (this.#isInBurst = false));
     }

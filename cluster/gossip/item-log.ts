@@ -8,11 +8,12 @@
 import { must } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { GossipItem, ItemBatch, ItemVersion, LogCursor } from '../protocol/bodies/gossip.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The limit for each topic, so that range hints cannot crowd out a node's oldest snapshot. Further keys are ignored. */
 const ITEMS_MAX = 100_000;
 /** A batch ends once its values reach this size. The following pings carry the rest. */
-const BATCH_BYTES_MAX = 64 * 1024;
+const BATCH_BYTES_MAX = threshold('item-log.BATCH_BYTES_MAX', 64 * 1024, 200);
 const NO_CURSOR: LogCursor = { epoch: 0, seq: 0 };
 
 interface Entry extends GossipItem {
@@ -90,7 +91,7 @@ export class ItemLog {
       if (!entry.isLive || entry.source === received.epoch) continue;
       items.push(entry);
       bytes += entry.value.length;
-      if (bytes < BATCH_BYTES_MAX) continue;
+      if (bytes < BATCH_BYTES_MAX.value) continue;
       seq = entry.seq;
       break;
     }

@@ -14,8 +14,9 @@ import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Command } from '../replica/command.ts';
 import type { RangeState } from '../replica/range-state.ts';
 import type { Write } from '../protocol/requests.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const CACHED_TABLES_MAX = 4096;
+const CACHED_TABLES_MAX = threshold('fence-cache.CACHED_TABLES_MAX', 4096, 1);
 
 export interface Fence {
   /** The fence's key in this range, as a read. */
@@ -134,7 +135,7 @@ export class FenceCache {
   }
 
   #load(tableId: number): Fence {
-    if (this.#newest.size >= CACHED_TABLES_MAX) this.#newest.clear();
+    if (this.#newest.size >= CACHED_TABLES_MAX.value) this.#newest.clear();
     const span = pointSpan(this.keyOf(tableId));
     const newest = this.#mvcc.newest(span.start);
     const cached =

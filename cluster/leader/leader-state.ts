@@ -37,9 +37,10 @@ import { KeyLeases } from './reads/key-leases.ts';
 import { SparseReads } from './reads/sparse-reads.ts';
 import type { LeaderWait } from './leader-waits.ts';
 import { hasHolderBeside } from './locks/lock-reports.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** How many transactions a leader remembers in order to ignore their late lock requests. The census finds the rest. */
-const LATE_LOCKERS_MAX = 256;
+const LATE_LOCKERS_MAX = threshold('leader-state.LATE_LOCKERS_MAX', 256, 1);
 
 export interface Proposal {
   readonly index: number;
@@ -162,7 +163,7 @@ export class LeaderState {
 
   /** From now on, the optimistic locks that the transaction has sent earlier must not be granted (TXN-34). */
   closeToLateLocks(txnId: TxnId): void {
-    (this.#lateLockers ??= new LruCache(LATE_LOCKERS_MAX)).set(txnId, true);
+    (this.#lateLockers ??= new LruCache(LATE_LOCKERS_MAX.value)).set(txnId, true);
   }
 
   isClosedToLateLocks(txnId: TxnId): boolean {

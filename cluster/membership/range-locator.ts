@@ -11,9 +11,10 @@ import type { Store } from '../store/store.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { LocatedReplica } from '../protocol/bodies/placement.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The maximum number of descriptors in one node's reply. */
-const DESCRIPTORS_MAX = 1000;
+const DESCRIPTORS_MAX = threshold('range-locator.DESCRIPTORS_MAX', 1000, 1);
 
 export class RangeLocator {
   readonly #transport: Transport;
@@ -65,7 +66,7 @@ export class RangeLocator {
   }
 
   #localDescriptors(span: Span): readonly RangeDescriptor[] {
-    return this.#store.descriptorsIn(span, DESCRIPTORS_MAX);
+    return this.#store.descriptorsIn(span, DESCRIPTORS_MAX.value);
   }
 
   #localReports(keys: readonly Key[]): (LocatedReplica | undefined)[] {

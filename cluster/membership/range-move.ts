@@ -12,6 +12,7 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { ReplicaSet } from '../protocol/range-descriptor.ts';
 import type { LedRange } from './led-range.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface MovePorts {
   readonly self: NodeId;
@@ -24,7 +25,7 @@ export interface MovePorts {
 }
 
 /** Maximum number of log entries that a node may be behind when commits start to depend on it. */
-const LAG_MAX = 1000;
+const LAG_MAX = threshold('range-move.LAG_MAX', 1000, 8);
 /** A learner is sent at most `SNAPSHOTS_MAX` snapshots. After each, it has `FOLLOW_MS` to catch up with the log. */
 const SNAPSHOTS_MAX = 8;
 const FOLLOW_MS = 1000;
@@ -69,7 +70,7 @@ async function enterJoint(
   // remove it from the cluster.
   const leaving = learners.find(ports.isLeaving);
   if (leaving !== undefined) return `node ${leaving} is leaving`;
-  const able = [ports.self, ...range.group.followers(LAG_MAX)];
+  const able = [ports.self, ...range.group.followers(LAG_MAX.value)];
   if (voters.filter((node) => able.includes(node)).length * 2 <= voters.length) {
     return 'a majority of the new voters has not caught up';
   }
@@ -90,7 +91,7 @@ async function catchUp(
 ): Promise<boolean> {
   const { group } = range;
   const follows = (): boolean =>
-    group.followers(Math.min(LAG_MAX, group.raft.lastIndex - since)).includes(learner);
+    group.followers(Math.min(LAG_MAX.value, group.raft.lastIndex - since)).includes(learner);
   const isFree = (): boolean => !isSendingTo(learner);
   for (let count = 0; count < SNAPSHOTS_MAX && isUp(learner); count++) {
     if (!(await range.until(isFree, SNAPSHOT_MAX_MS))) return false;
@@ -110,7 +111,7 @@ export async function settleReplicas(ports: MovePorts, range: LedRange): Promise
   if (range.isOver || range.leader.change !== undefined) return;
   if (!replicas.includes(ports.self)) {
     reached('move: the outgoing leader transferred leadership');
-    const able = range.group.followers(LAG_MAX).filter((node) => replicas.includes(node));
+    const able = range.group.followers(LAG_MAX.value).filter((node) => replicas.includes(node));
     ports.transferLeadership(range, able);
   } else if (outgoing.length + learners.length > 0) {
     const isDone = await change(range, { replicas, outgoing: [], learners: [] });

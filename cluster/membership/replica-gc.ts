@@ -12,9 +12,10 @@ import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import type { RangeLocator } from './range-locator.ts';
 import type { LocatedReplica } from '../protocol/bodies/placement.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Maximum number of ranges checked in one pass. Later passes check the rest. */
-const RANGES_MAX = 256;
+const RANGES_MAX = threshold('replica-gc.RANGES_MAX', 256, 1);
 
 export class ReplicaGc {
   readonly #self: NodeId;
@@ -36,7 +37,7 @@ export class ReplicaGc {
       ({ raft, state }) => raft.isLeaderless || state.merges.frozenBy > 0,
     );
     const from = this.#passedCount < inDoubt.length ? this.#passedCount : 0;
-    const asked = inDoubt.slice(from, from + RANGES_MAX);
+    const asked = inDoubt.slice(from, from + RANGES_MAX.value);
     this.#passedCount = from + asked.length;
     if (asked.length === 0) return;
     this.#isPolling = true;

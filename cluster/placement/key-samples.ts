@@ -4,6 +4,7 @@
  */
 import type { Key, Span } from '../../base/span.ts';
 import { groupStartOf } from '../../base/kv/keyspace.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The lowest and the highest key of a request. */
 export interface KeyBounds {
@@ -19,7 +20,7 @@ export interface Sample {
   readonly touches: readonly KeyBounds[];
 }
 
-const SAMPLES_MAX = 256;
+const SAMPLES_MAX = threshold('key-samples.SAMPLES_MAX', 256, 8);
 
 export class KeySamples {
   #count = 0;
@@ -49,7 +50,7 @@ export class KeySamples {
     let ownLow = high;
     for (const key of keys) if (key < ownLow) ownLow = key;
     for (const { start } of spans) if (start < ownLow && groupStartOf(start)) ownLow = start;
-    if (this.#samples.push({ low, high, ownLow }) < SAMPLES_MAX) return;
+    if (this.#samples.push({ low, high, ownLow }) < SAMPLES_MAX.value) return;
     this.#samples = this.#samples.filter((_, i) => i % 2 === 0);
     this.#stride *= 2;
   }

@@ -20,6 +20,7 @@ import { betterLeader, nextLeader } from './leader-choice.ts';
 import type { LeaderStats, RequestCounts } from './leader-stats.ts';
 import type { RangeRules } from './range-rules.ts';
 import { preferenceOf } from './range-rules.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface LeaderManagerPorts {
   readonly env: Env;
@@ -45,11 +46,11 @@ const STEADY_MS = 5000;
  * Maximum number of log entries that a transfer target may be behind. The range serves nothing while the target catches
  * up.
  */
-const LAG_MAX = 1000;
+const LAG_MAX = threshold('leader-manager.LAG_MAX', 1000, 4);
 /** A target whose log is this far behind in time may have a hung disk, and could then not win its election. */
 const LAG_MAX_MS = 1000;
 /** Maximum number of leadership transfers started in one pass. */
-const MOVES_MAX = 32;
+const MOVES_MAX = threshold('leader-manager.MOVES_MAX', 32, 1);
 
 /** Length of the period over which requests are counted. */
 const PERIOD_MS = 10_000;
@@ -98,7 +99,7 @@ export class LeaderManager {
       const { watch } = leader;
       watch.sinceMs ??= now;
       if (isPeriodOver) watch.endPeriod();
-      if (now - watch.sinceMs < STEADY_MS || moves === MOVES_MAX) continue;
+      if (now - watch.sinceMs < STEADY_MS || moves === MOVES_MAX.value) continue;
       // Without a leader preference only traffic matters, and its counts change only at the end of a period.
       if (!isPeriodOver && this.#preferenceOf(group).length === 0) continue;
       const choice = this.#betterLeader(group, now);
@@ -170,7 +171,7 @@ export class LeaderManager {
       now - (this.#upSinceMs.get(peer) ?? now) >= STEADY_MS;
     const lagging = group.laggingFor(LAG_MAX_MS);
     return group
-      .followers(LAG_MAX)
+      .followers(LAG_MAX.value)
       .filter((peer) => isSteady(peer) && !lagging.includes(peer) && isFit(peer));
   }
 

@@ -12,6 +12,7 @@ import { KeySamples } from './key-samples.ts';
 import type { Traffic } from './split-choice.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import { CommitPartners } from './commit-partners.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface RequestCounts {
   /** Number of requests per gateway node. */
@@ -26,7 +27,7 @@ export interface RequestCounts {
  * Commits that write more rows are not sampled. A second commit phase adds little to their cost, so they should not
  * influence the split key.
  */
-const SAMPLED_ROWS_MAX = 100;
+const SAMPLED_ROWS_MAX = threshold('leader-stats.SAMPLED_ROWS_MAX', 100, 2);
 
 export class LeaderStats {
   /** Monotonic time at which leader placement first saw this leadership. */
@@ -57,7 +58,8 @@ export class LeaderStats {
       if (!isOnlyParticipant(request)) this.#shared++;
       if (request.participants) this.partners.note(request.span, request.participants);
     } else if (request.kind === 'get' || request.kind === 'lock') {
-      if (this.#readKeys.isDue()) this.#readKeys.note(request.keys.slice(0, SAMPLED_ROWS_MAX));
+      if (this.#readKeys.isDue())
+        this.#readKeys.note(request.keys.slice(0, SAMPLED_ROWS_MAX.value));
     } else if (request.kind === 'scan' && this.#readKeys.isDue()) {
       this.#readKeys.note([], [request.span]);
     }
@@ -87,7 +89,8 @@ export class LeaderStats {
   noteCommit(writes: readonly Write[], reads: readonly Span[]): void {
     this.proposed++;
     for (const { key, value } of writes) this.writtenBytes += key.length + (value?.length ?? 0);
-    const isSmall = writes.length <= SAMPLED_ROWS_MAX && reads.length <= 10 * SAMPLED_ROWS_MAX;
+    const isSmall =
+      writes.length <= SAMPLED_ROWS_MAX.value && reads.length <= 10 * SAMPLED_ROWS_MAX.value;
     if (!isSmall || !this.#commitKeys.isDue()) return;
     const keys = writes.map(({ key }) => key);
     this.#commitKeys.note(keys, reads);

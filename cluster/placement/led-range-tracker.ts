@@ -22,6 +22,7 @@ import type { Contents } from './split-choice.ts';
 import { withScatteredRowsApart } from './split-choice.ts';
 import type { SplitLimits } from './split-decider.ts';
 import { OVERSIZE, SplitDecider, spreadLoadOf } from './split-decider.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface LedRangeTrackerPorts {
   readonly env: Env;
@@ -68,7 +69,7 @@ interface TrackedRange {
 
 export const PERIOD_MS = 5000;
 /** Maximum number of size estimates requested from the store per period. The oldest estimates are refreshed first. */
-const SIZES_MAX = 200;
+const SIZES_MAX = threshold('led-range-tracker.SIZES_MAX', 200, 2);
 /**
  * Garbage collection can shrink a range that has no writes. The size of such a range is estimated again if it is at
  * least this fraction of the split size.
@@ -80,9 +81,13 @@ const SHRINKING_SHARE = 1 / 8;
  */
 const TARGET_LOAD_RATIO = 0.8;
 /** A split between partition groups makes at most this many ranges per node. */
-const PARTS_PER_NODE = 4;
+const PARTS_PER_NODE = threshold('led-range-tracker.PARTS_PER_NODE', 4, 1);
 /** With this many nodes for each replica of a range, further leaders gain more than two-phase commit costs. */
-const TWO_PHASE_NODES_PER_REPLICA = 3;
+const TWO_PHASE_NODES_PER_REPLICA = threshold(
+  'led-range-tracker.TWO_PHASE_NODES_PER_REPLICA',
+  3,
+  1,
+);
 /** How long a split waits for large commits to end, and how long it lets new ones in after it has waited in vain. */
 const DRAIN_MAX_MS = 15_000;
 const DRAIN_PAUSE_MS = 30_000;
@@ -194,7 +199,7 @@ export class LedRangeTracker {
         return mayShrink && atMs - size.atMs > settings.mergeAfterMs / 4;
       })
       .sort((a, b) => (a.known.size?.atMs ?? 0) - (b.known.size?.atMs ?? 0));
-    for (const each of due.slice(0, SIZES_MAX)) {
+    for (const each of due.slice(0, SIZES_MAX.value)) {
       if (!this.#isStillLed(each)) continue;
       const { appliedIndex: index, descriptor } = each.group.state;
       const bytes = await store.sizeOf(descriptor);
@@ -214,7 +219,7 @@ export class LedRangeTracker {
     const isReported = this.#ports.reportsPartners;
     known.periodSinceMs = now;
     const nodesPerReplica = this.#ports.memberIds().length / group.state.descriptor.replicas.length;
-    const isLarge = nodesPerReplica >= TWO_PHASE_NODES_PER_REPLICA;
+    const isLarge = nodesPerReplica >= TWO_PHASE_NODES_PER_REPLICA.value;
     known.splits.noteTraffic(isLarge ? withScatteredRowsApart(traffic) : traffic, load, now);
     if (known.size === undefined) return;
     const { proposed, atMs = now } = known.counted ?? {};
@@ -311,7 +316,7 @@ export class LedRangeTracker {
     const targets = hasSpareNodes ? members : facts.heirs;
     return known.splits.cutsByGroups(
       spreadLoadOf(settings, hasSpareNodes),
-      members.length * PARTS_PER_NODE,
+      members.length * PARTS_PER_NODE.value,
       () => this.#isAnyLessLoaded(targets, facts),
     );
   }

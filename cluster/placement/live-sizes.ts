@@ -22,9 +22,10 @@ import type { RangeDescriptor } from '../protocol/range-descriptor.ts';
 import type { RaftGroup } from '../store/raft-group.ts';
 import type { Store } from '../store/store.ts';
 import { wholeSize } from '../../base/kv/value-references.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The cache is cleared when it has this many measurements. */
-const CACHED_MAX = 200_000;
+const CACHED_MAX = threshold('live-sizes.CACHED_MAX', 200_000, 2);
 /** Sorts before any time, and unlike `-Infinity` can be subtracted from itself. */
 const NEVER_MS = -Number.MAX_SAFE_INTEGER;
 const REQUEST_MAX_MS = 600;
@@ -34,7 +35,8 @@ const BUDGET_MAX = 500_000;
 const BUDGET_PER_MS = 20;
 const WORK_PER_SCAN = 100;
 /** The size of a read that runs past the end of a span, so that one read can serve many small tables. */
-const READ_AHEAD: MvccScanOptions = { limitRows: 600, limitBytes: 64 << 10 };
+const READ_AHEAD_ROWS = threshold('live-sizes.READ_AHEAD_ROWS', 600, 2);
+const READ_AHEAD_BYTES = threshold('live-sizes.READ_AHEAD_BYTES', 64 << 10, 100);
 /** How long a request waits for writes that may already have been acknowledged to be applied. */
 const SETTLE_MAX_MS = 200;
 const SETTLE_STEP_MS = 4;
@@ -194,7 +196,7 @@ export class LiveSizes {
     const refilled = this.#budget + (atMs - this.#refilledMs) * BUDGET_PER_MS;
     this.#budget = Math.min(BUDGET_MAX, Math.max(0, refilled)) + FREE_WORK;
     this.#refilledMs = atMs;
-    if (Math.max(this.#cache.size, this.#large.size) >= CACHED_MAX) {
+    if (Math.max(this.#cache.size, this.#large.size) >= CACHED_MAX.value) {
       this.#cache.clear();
       this.#large.clear();
     }
@@ -239,7 +241,10 @@ export class LiveSizes {
     if (ahead?.version.descriptor !== descriptor || !spanCovers(ahead, span)) {
       const version = versionOf(group);
       const asked = { start: span.start, end: hasNext ? descriptor.end : end };
-      const { rows, resume = asked.end } = await this.#scan(part, asked, READ_AHEAD);
+      const { rows, resume = asked.end } = await this.#scan(part, asked, {
+        limitRows: READ_AHEAD_ROWS.value,
+        limitBytes: READ_AHEAD_BYTES.value,
+      });
       ahead = this.#readAhead = { start: span.start, end: resume, rows, version };
     }
     if (!spanCovers(ahead, span)) return 'large';

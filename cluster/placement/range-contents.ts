@@ -23,6 +23,7 @@ import { cutBefore } from './split-choice.ts';
 import { must } from '../../base/assert.ts';
 import { decodeFence } from '../leader/fence-cache.ts';
 import { referencesOf, totalSize } from '../../base/kv/value-references.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface ContentPorts {
   readonly mvcc: Pick<Mvcc, 'scan' | 'readPages'>;
@@ -31,10 +32,11 @@ export interface ContentPorts {
   readonly isReplicaUnchanged: () => boolean;
 }
 
-const FEW_ROWS = { limitRows: 16, limitBytes: 16 << 10 };
+const PROBED_ROWS = threshold('range-contents.PROBED_ROWS', 16, 1);
+const PROBED_BYTES = threshold('range-contents.PROBED_BYTES', 16 << 10, 100);
 const PAUSE_MS = 2;
 /** Maximum number of candidate split keys. Above it, every second candidate is dropped. */
-const CUTS_MAX = 4096;
+const CUTS_MAX = threshold('range-contents.CUTS_MAX', 4096, 4);
 
 /**
  * Returns true for the schema fence of a user's live table. A table counts even while it is empty, because a database
@@ -60,7 +62,10 @@ export async function hasSeveralTables(
   const isOneGroup = which === 'one group';
   const isCountedFence = which === 'any' ? isLiveFence : isGroupMember;
   const scan = async (start: Key): Promise<MvccScanResult> =>
-    mvcc.scan({ start, end: range.end }, TS_MAX, FEW_ROWS);
+    mvcc.scan({ start, end: range.end }, TS_MAX, {
+      limitRows: PROBED_ROWS.value,
+      limitBytes: PROBED_BYTES.value,
+    });
   let group: Key | undefined;
   let tables = 0;
   let start: Key | undefined = range.start > TABLES_SPAN.start ? range.start : TABLES_SPAN.start;
@@ -108,13 +113,13 @@ export class CutCollector {
     const isNewGroup = at !== undefined && isNewTable && this.#enterTable(at);
     if (at !== undefined && isDue && !isNewGroup) this.#cuts.push({ at, bytesBefore: this.bytes });
     this.bytes += bytes;
-    if (this.#cuts.length <= CUTS_MAX) return;
+    if (this.#cuts.length <= CUTS_MAX.value) return;
     // The starts of groups stay, as long as they are a minority.
     const starts = this.#cuts.filter(isGroupStart).length;
     this.#cuts = this.#cuts.filter(
-      (cut, i) => i % 2 === 0 || (starts < CUTS_MAX / 2 && isGroupStart(cut)),
+      (cut, i) => i % 2 === 0 || (starts < CUTS_MAX.value / 2 && isGroupStart(cut)),
     );
-    this.#stepBytes = (2 * this.bytes) / CUTS_MAX;
+    this.#stepBytes = (2 * this.bytes) / CUTS_MAX.value;
   }
 
   finish(): Contents {

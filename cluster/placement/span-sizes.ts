@@ -16,6 +16,7 @@ import type { Store } from '../store/store.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
 import type { Transport } from '../transport/transport.ts';
 import { LiveSizes } from './live-sizes.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface SizePorts {
   readonly env: Env;
@@ -26,7 +27,7 @@ export interface SizePorts {
 }
 
 /** Limits the size of a message, and the time that it takes to encode one. */
-const SPANS_AT_ONCE = 5000;
+const SPANS_AT_ONCE = threshold('span-sizes.SPANS_AT_ONCE', 5000, 1);
 /** Retries for a span without a measurement, which bridge a split or a leadership transfer. */
 const RETRIES_MAX = 2;
 const RETRY_MS = 200;
@@ -74,9 +75,12 @@ export class SpanSizes {
 
   async measure(spans: readonly Span[], waitedMs?: number): Promise<readonly SpanMeasure[]> {
     const measures: SpanMeasure[] = [];
-    for (let at = 0; at < spans.length; at += SPANS_AT_ONCE)
+    for (let at = 0; at < spans.length; at += SPANS_AT_ONCE.value)
       measures.push(
-        ...(await this.#measureSome({ spans: spans.slice(at, at + SPANS_AT_ONCE), waitedMs })),
+        ...(await this.#measureSome({
+          spans: spans.slice(at, at + SPANS_AT_ONCE.value),
+          waitedMs,
+        })),
       );
     return measures;
   }

@@ -6,6 +6,7 @@
 import type { Key, Span } from '../../base/span.ts';
 import { ROW_END, groupStartOf, indexPrefixOf, isFenceKey } from '../../base/kv/keyspace.ts';
 import type { Sample, KeyBounds } from './key-samples.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Summary of a range's current rows, excluding old versions. */
 export interface Contents {
@@ -28,7 +29,7 @@ export interface Traffic {
 /** Target size of each part as a fraction of the split size, which leaves room to grow. */
 const FILL = 0.75;
 /** Maximum number of parts in one split decision. Parts that are still too large are split again later. */
-const PARTS_MAX = 256;
+const PARTS_MAX = threshold('split-choice.PARTS_MAX', 256, 2);
 /** Minimum fraction of the load that each half must get. */
 const HALF_MIN = 0.25;
 /** Maximum fraction of requests, or of commits, that may span a cut. */
@@ -55,7 +56,7 @@ export function cutBefore(row: Key, range: Span): Key | undefined {
  */
 export function evenCuts({ bytes, cuts }: Contents, rangeBytes: number): readonly Key[] {
   if (bytes <= rangeBytes) return [];
-  const parts = Math.min(PARTS_MAX, Math.ceil(bytes / (rangeBytes * FILL)));
+  const parts = Math.min(PARTS_MAX.value, Math.ceil(bytes / (rangeBytes * FILL)));
   const inner = cuts.filter(({ bytesBefore }) => bytesBefore >= bytes / parts / 2);
   const found = new Set<Key>();
   for (let part = 1; part < parts; part++) {

@@ -7,9 +7,10 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ByteDecodeError } from '../../base/bytes.ts';
 import type { Span } from '../../base/span.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Once a request has this many bytes of filters, further filters are left out. */
-const FILTER_BYTES_MAX = 768 << 10;
+const FILTER_BYTES_MAX = threshold('filter-codec.FILTER_BYTES_MAX', 768 << 10, 50);
 
 export function hasFilters(reads: readonly FilteredRead[]): boolean {
   for (const { filter } of reads) if (filter !== undefined) return true;
@@ -18,7 +19,7 @@ export function hasFilters(reads: readonly FilteredRead[]): boolean {
 
 export function writeFilters(out: ByteWriter, reads: readonly FilteredRead[]): void {
   const numbers = new Map<FilteredRead['filter'], number>();
-  let room = FILTER_BYTES_MAX;
+  let room = FILTER_BYTES_MAX.value;
   for (const { filter } of reads) {
     const known = numbers.get(filter);
     const bytes = known === undefined && room > 0 ? filter?.encode() : undefined;

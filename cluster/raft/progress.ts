@@ -10,11 +10,12 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { NodeId } from '../../base/ids.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
 /** Bounds the appends that a peer which is catching up has ahead of its heartbeats and of other ranges' messages. */
-const INFLIGHT_BYTES_MAX = 4 << 20;
+const INFLIGHT_BYTES_MAX = threshold('progress.INFLIGHT_BYTES_MAX', 4 << 20, 1000);
 
 export class Progress {
   readonly peer: NodeId;
@@ -85,7 +86,7 @@ export class Progress {
   }
 
   isWindowFull(inflightMax: number): boolean {
-    return this.inflight.length >= inflightMax || this.#inflightBytes >= INFLIGHT_BYTES_MAX;
+    return this.inflight.length >= inflightMax || this.#inflightBytes >= INFLIGHT_BYTES_MAX.value;
   }
 
   /** Stops counting the oldest append as being in flight. */

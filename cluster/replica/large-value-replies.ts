@@ -93,7 +93,7 @@ function fillerOf(
   let bytes = 0;
   return (key, value) => {
     // A read without a fence does not say which values it needs.
-    if (key === undefined || bytes >= FETCHED_BYTES || fences.length !== 1) return value;
+    if (key === undefined || bytes >= FETCHED_BYTES.value || fences.length !== 1) return value;
     const wanted = wantedOf(key, value, fences[0]);
     try {
       const contents = readLiveValues(mvcc, wanted);

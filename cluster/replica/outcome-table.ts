@@ -19,6 +19,7 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Span } from '../../base/span.ts';
 import { type Timestamp, TICKS_PER_MS } from '../../base/timestamp.ts';
 import { writeSpans, readSpans } from '../../base/kv/field-codec.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface Outcome {
   /** The commit timestamp, or 0 if the attempt aborted. */
@@ -183,7 +184,7 @@ function secondOf(time: Timestamp): number {
 /** Each row has three numbers: the attempt's time, the rest of its id, and its commit timestamp. */
 const COLUMNS = 3;
 const ROW_BYTES = COLUMNS * 8;
-const ROWS_MIN = 8;
+const ROWS_MIN = threshold('outcome-table.ROWS_MIN', 8, 1);
 /** Multiplier that packs an attempt id's node and 32-bit counter into one number. */
 const COUNTERS = 2 ** 32;
 
@@ -198,8 +199,8 @@ class PlainOutcomes {
   isShared = false;
   count = 0;
 
-  constructor(rowsMin = ROWS_MIN) {
-    let capacity = ROWS_MIN;
+  constructor(rowsMin = ROWS_MIN.value) {
+    let capacity = ROWS_MIN.value;
     while (capacity < rowsMin) capacity *= 2;
     this.#rows = new Float64Array(capacity * COLUMNS);
     this.#index = new Int32Array(capacity * 2);

@@ -24,6 +24,7 @@ import type { VersionInfo } from '../../storage/mvcc/mvcc-types.ts';
 import type { PendingWrites } from '../leader/commit/pending-writes.ts';
 import type { Write } from '../protocol/requests.ts';
 import type { Command, CommitCommand, PrepareCommand, RowPatch } from './command.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 type Writing = CommitCommand | PrepareCommand;
 type Store = Pick<Mvcc, 'newest' | 'versionAt'>;
@@ -34,7 +35,7 @@ interface Base {
 }
 
 /** A shorter run of equal bytes costs less than its copy. */
-const COPY_BYTES_MIN = 6;
+const COPY_BYTES_MIN = threshold('row-patches.COPY_BYTES_MIN', 6, 1);
 
 /** Returns the command to log. It must be proposed in the same synchronous step, and `pending` must not include it. */
 export function withPatches(
@@ -89,7 +90,7 @@ function difference(base: Buffer, row: Buffer): Uint8Array | undefined {
     if (last?.to === from && last.shift === shift) last.to = to;
     else copies.push({ from, to, shift });
   });
-  const useful = copies.filter(({ from, to }) => to - from >= COPY_BYTES_MIN);
+  const useful = copies.filter(({ from, to }) => to - from >= COPY_BYTES_MIN.value);
   if (useful.length === 0) return undefined;
   const out = new ByteWriter(256);
   out.u32(crc32(row, 0, row.length));

@@ -15,9 +15,10 @@ import { encodeVersioned } from '../protocol/versioned-values.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import type { Mvcc } from '../../storage/mvcc/mvcc.ts';
 import type { Replica } from './replica.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** With at least this many keys, a single scan first checks whether all of them are absent. */
-const MANY_KEYS = 32;
+const MANY_KEYS = threshold('state-read.MANY_KEYS', 32, 2);
 
 export interface ReadAt {
   readonly ts: Timestamp;
@@ -128,7 +129,7 @@ function* versionsOf(
 }
 
 function valuesOf(replica: Replica, keys: readonly Key[], at: ReadAt): MaybePromise<RangeReply> {
-  if (keys.length < MANY_KEYS) return readEachKey(replica, keys, at);
+  if (keys.length < MANY_KEYS.value) return readEachKey(replica, keys, at);
   return thenMaybe(
     areAbsent(replica.host.mvcc, keys, at.ts),
     (areNew): MaybePromise<RangeReply> => {

@@ -8,9 +8,10 @@ import { pointSpan, spansOverlap } from '../../base/span.ts';
 import type { InFlightWrites } from '../protocol/bodies/opening-rounds.ts';
 import type { GetRequest, ScanRequest, Unrouted, Write } from '../protocol/requests.ts';
 import type { Replica } from './replica.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** While a prepare record has more locked keys than this, all reads go to the leader. The keys are not sorted. */
-const SEARCHED_LOCKS_MAX = 256;
+const SEARCHED_LOCKS_MAX = threshold('undecided-writes.SEARCHED_LOCKS_MAX', 256, 0);
 
 export function meetsUndecidedWrite(
   replica: Replica,
@@ -29,7 +30,7 @@ export function meetsUndecidedWrite(
     if (ts > request.ts || isBroken('TXN-16 prepared')) continue;
     for (const read of reads) if (writesInto(writes, read)) return true;
     // Validation counts a locked row as written (TXN-6), so a read that did not wait for it would fail at COMMIT.
-    if (lockedKeys.length > SEARCHED_LOCKS_MAX || hasAnyKey(reads, lockedKeys)) return true;
+    if (lockedKeys.length > SEARCHED_LOCKS_MAX.value || hasAnyKey(reads, lockedKeys)) return true;
     if (stagedParts > 0 && overlapsAny(reads, staged.get(attemptId)?.spans ?? [])) return true;
   }
   return false;

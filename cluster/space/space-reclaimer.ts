@@ -20,6 +20,7 @@ import type { RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import type { Store } from '../store/store.ts';
 import type { DiskMonitor } from './disk-monitor.ts';
 import type { DroppedSpans } from './dropped-spans.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface ReclaimerPorts {
   readonly env: Env;
@@ -43,7 +44,7 @@ const BUSY_PAUSE_MS = 75_000;
  */
 const DELETIONS_WAIT_MS = 20_000;
 /** A memtable, or the log's growth between two checks, counts as idle below this size. */
-const IDLE_TABLE_BYTES = 1 << 20;
+const IDLE_TABLE_BYTES = threshold('space-reclaimer.IDLE_TABLE_BYTES', 1 << 20, 2000);
 const IDLE_LOG_BYTES = 16 << 10;
 const CHECK_INTERVAL_MS = 1000;
 const POLL_MS = 20;
@@ -156,7 +157,7 @@ export class SpaceReclaimer {
     if (!this.#hasPaused(now, PAUSE_MS)) return false;
     if ((hasPassed && (haveAllPassed || isOverdue)) || dropped.ready().length > 0) return true;
     if (this.#hasMemtablePassed(lowest)) return true;
-    const pauseMs = bytes < IDLE_TABLE_BYTES ? PAUSE_MS : BUSY_PAUSE_MS;
+    const pauseMs = bytes < IDLE_TABLE_BYTES.value ? PAUSE_MS : BUSY_PAUSE_MS;
     return this.#hasPaused(now, pauseMs) && this.#hasDueLists(highest);
   }
 
@@ -165,7 +166,7 @@ export class SpaceReclaimer {
    * the log's copy of that data.
    */
   #isMemtableLarge(roomBytes: number): boolean {
-    return this.#ports.mvcc.unflushed().bytes > Math.max(IDLE_TABLE_BYTES, roomBytes / 2);
+    return this.#ports.mvcc.unflushed().bytes > Math.max(IDLE_TABLE_BYTES.value, roomBytes / 2);
   }
 
   /**

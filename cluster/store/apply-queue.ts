@@ -3,8 +3,9 @@
  * are also in Raft's log, whose backlog is bounded in bytes (`RaftNode.backlogBytes`).
  */
 import type { Entry } from '../raft/messages.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const TAKEN_MAX = 10_000;
+const TAKEN_MAX = threshold('apply-queue.TAKEN_MAX', 10_000, 1);
 
 export class ApplyQueue {
   /**
@@ -27,7 +28,7 @@ export class ApplyQueue {
     }
     this.#next++;
     // Drop the taken entries periodically, in case the queue never becomes empty.
-    if (this.#next > TAKEN_MAX) {
+    if (this.#next > TAKEN_MAX.value) {
       this.#entries.splice(0, this.#next);
       this.#next = 0;
     }

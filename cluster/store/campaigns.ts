@@ -4,8 +4,9 @@
  * elections.
  */
 import type { RaftGroup } from './raft-group.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const CAMPAIGNS_MAX = 40;
+const CAMPAIGNS_MAX = threshold('campaigns.CAMPAIGNS_MAX', 40, 1);
 
 /**
  * Returns the ranges that are most overdue for an election. Timeouts are randomized, so the replicas of a range are
@@ -14,5 +15,5 @@ const CAMPAIGNS_MAX = 40;
 export function nextCampaigners(groups: Iterable<RaftGroup>): Set<RaftGroup> {
   const due = [...groups].filter(({ data, raft }) => !data.needsSnapshot && raft.overdueTicks >= 0);
   due.sort((a, b) => b.raft.overdueTicks - a.raft.overdueTicks);
-  return new Set(due.slice(0, CAMPAIGNS_MAX));
+  return new Set(due.slice(0, CAMPAIGNS_MAX.value));
 }

@@ -16,6 +16,7 @@ import { RangeState } from '../replica/range-state.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { ApplyQueue } from './apply-queue.ts';
 import type { DataCondition } from './data-condition.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface ApplierPorts {
   readonly replica: Replica;
@@ -34,7 +35,7 @@ export interface ApplierPorts {
 }
 
 /** Maximum number of one range's entries that are applied without yielding to the event loop. */
-const APPLIED_ENTRIES_MAX = 2000;
+const APPLIED_ENTRIES_MAX = threshold('entry-applier.APPLIED_ENTRIES_MAX', 2000, 1);
 
 export class EntryApplier {
   readonly #ports: ApplierPorts;
@@ -64,7 +65,7 @@ export class EntryApplier {
 
   /** Applies committed entries until the queue is empty, an entry has to wait, or it is time to yield. */
   applyCommitted(): void {
-    let left = APPLIED_ENTRIES_MAX;
+    let left = APPLIED_ENTRIES_MAX.value;
     while (!this.#isApplying && !this.#data.isInstalling && !this.#data.needsSnapshot) {
       if (left-- === 0) {
         this.#ports.schedule();

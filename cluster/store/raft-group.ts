@@ -43,6 +43,7 @@ import { DataCondition } from './data-condition.ts';
 import type { ApplierPorts } from './entry-applier.ts';
 import { EntryApplier } from './entry-applier.ts';
 import { AppendTimes } from './replication-lag.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface GroupPorts {
   readonly env: Env;
@@ -108,7 +109,7 @@ interface Quiescence {
 }
 
 /** Maximum number of already checkpointed entries that are kept in the log for lagging peers. */
-const RETAINED_ENTRIES_MAX = 50_000;
+const RETAINED_ENTRIES_MAX = threshold('raft-group.RETAINED_ENTRIES_MAX', 50_000, 8);
 
 export class RaftGroup {
   readonly rangeId: RangeId;
@@ -449,7 +450,7 @@ export class RaftGroup {
     // A peer that is installing a snapshot does not reply, so it looks inactive. Also keep the snapshot's last entry,
     // whose term the next append needs.
     for (const last of this.#receivers.values()) needed = Math.min(needed, last - 1);
-    const keep = Math.max(needed, index - RETAINED_ENTRIES_MAX);
+    const keep = Math.max(needed, index - RETAINED_ENTRIES_MAX.value);
     this.#ports.log.compact(this.rangeId, keep + 1);
     this.#raft.compact(keep, this.#ports.log.firstIndex(this.rangeId) ?? keep + 1);
   }

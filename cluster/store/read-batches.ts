@@ -8,9 +8,10 @@ import { replyBytes } from '../protocol/bodies/read-batches.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import type { CallContext } from '../transport/transport.ts';
 import type { Store } from './store.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The event loop gets a turn after this many reads. */
-const READS_PER_TURN = 64;
+const READS_PER_TURN = threshold('read-batches.READS_PER_TURN', 64, 1);
 
 export function* answerReadBatch(
   store: Pick<Store, 'answer'>,
@@ -27,7 +28,7 @@ export function* answerReadBatch(
     const reply = yield* wait(store.answer(read, undefined, context.from));
     bytes += replyBytes(reply);
     if (bytes > bytesMax || cancellation.isCancelled) break;
-    if (replies.push(reply) % READS_PER_TURN === 0)
+    if (replies.push(reply) % READS_PER_TURN.value === 0)
       yield* wait(new Promise<void>((resolve) => scheduler.defer(resolve)));
   }
   return replies;

@@ -5,6 +5,7 @@
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { RaftNode } from '../raft/raft-node.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface ReplicaLag {
   readonly nodeId: NodeId;
@@ -20,12 +21,12 @@ interface Mark {
 const RESOLUTION_MS = 5;
 /** Older marks are thinned out until they are about this share of their age apart. */
 const THINNED_SHARE = 1 / 4;
-const MARKS_MIN = 16;
+const MARKS_MIN = threshold('replication-lag.MARKS_MIN', 16, 2);
 
 /** Remembers when a leader appended its entries, in memory that grows with the logarithm of the largest lag. */
 export class AppendTimes {
   #marks: Mark[] = [];
-  #thinAtLength = MARKS_MIN;
+  #thinAtLength = MARKS_MIN.value;
 
   /** Notes that the entries from `index` on are appended now or later. */
   note(index: number, nowMs: number, raft: Pick<RaftNode, 'status'>): void {
@@ -64,6 +65,6 @@ export class AppendTimes {
       if (isNeeded && spanMs > (nowMs - mark.atMs) * THINNED_SHARE) kept.push(mark);
     }
     this.#marks = kept;
-    this.#thinAtLength = Math.max(MARKS_MIN, 2 * kept.length);
+    this.#thinAtLength = Math.max(MARKS_MIN.value, 2 * kept.length);
   }
 }

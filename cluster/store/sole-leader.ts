@@ -9,6 +9,7 @@ import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../base/span.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { LeaderState } from '../leader/leader-state.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 interface LedRange {
   readonly state: { readonly descriptor: Span };
@@ -18,10 +19,10 @@ interface LedRange {
   };
 }
 
-const RANGES_MAX = 16;
+const RANGES_MAX = threshold('sole-leader.RANGES_MAX', 16, 1);
 
 export function leadsEverything(ranges: ReadonlyMap<unknown, LedRange>): boolean {
-  if (ranges.size > RANGES_MAX) return false;
+  if (ranges.size > RANGES_MAX.value) return false;
   for (const { replica } of ranges.values()) {
     const { leaderState: leader } = replica;
     if (leader === undefined) return false;

@@ -52,6 +52,7 @@ import { lockQueues } from '../leader/locks/lock-reports.ts';
 import type { LargeValue } from '../../base/kv/value-references.ts';
 import { run } from '../../base/steps.ts';
 import { localLargeValues, withLargeValues } from '../replica/large-value-replies.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface StorePorts {
   readonly env: Env;
@@ -93,9 +94,9 @@ const SHUTDOWN_TRANSFER_MAX_MS = 1000;
 const LEADER_TICK_MS = 1000;
 /** How long to wait for a local split to create an unknown range before requesting a snapshot of that range. */
 const UNKNOWN_RANGE_MS = 2000;
-const UNKNOWN_RANGES_MAX = 10_000;
+const UNKNOWN_RANGES_MAX = threshold('store.UNKNOWN_RANGES_MAX', 10_000, 1);
 /** Maximum number of descriptors in the reply to a request for a range that this node does not have. */
-const DESCRIPTORS_MAX = 100;
+const DESCRIPTORS_MAX = threshold('store.DESCRIPTORS_MAX', 100, 1);
 const ALL_KEYS: Span = { start: KEY_MIN, end: KEY_MAX };
 
 export interface StoreOptions extends GroupOptions {
@@ -331,7 +332,7 @@ export class Store {
   ): MaybePromise<RangeReply> {
     const group = this.#groups.get(rangeId(request.rangeId));
     if (group === undefined) {
-      return { kind: 'moved', descriptors: this.descriptorsIn(ALL_KEYS, DESCRIPTORS_MAX) };
+      return { kind: 'moved', descriptors: this.descriptorsIn(ALL_KEYS, DESCRIPTORS_MAX.value) };
     }
     const { role, wakes } = REQUEST_TRAITS[request.kind];
     const { mvcc } = this.#ports;
@@ -485,7 +486,7 @@ export class Store {
     const now = this.#ports.env.clock.monotonicMs();
     const sinceMs = this.#unknown.get(range);
     if (sinceMs === undefined) {
-      if (this.#unknown.size < UNKNOWN_RANGES_MAX) this.#unknown.set(range, now);
+      if (this.#unknown.size < UNKNOWN_RANGES_MAX.value) this.#unknown.set(range, now);
     } else if (now - sinceMs >= UNKNOWN_RANGE_MS) {
       this.#unknown.delete(range);
       this.#ports.requestSnapshot(range, from);

@@ -9,9 +9,10 @@
  * the `EPOCHS` most recently discovered epochs are kept.
  */
 import { reached } from '../../base/sim-hooks/probe.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const WINDOW = 1024;
-const EPOCHS = 8;
+const WINDOW = threshold('frame-window.WINDOW', 1024, 16);
+const EPOCHS = threshold('frame-window.EPOCHS', 8, 2);
 
 interface Epoch {
   readonly epoch: number;
@@ -33,8 +34,8 @@ export class FrameWindow {
         reached('transport: frames from two incarnations of a peer were interleaved');
       this.#last = of;
     }
-    if (seq <= of.newest - WINDOW || of.seen[seq % WINDOW] === seq) return false;
-    of.seen[seq % WINDOW] = seq;
+    if (seq <= of.newest - WINDOW.value || of.seen[seq % WINDOW.value] === seq) return false;
+    of.seen[seq % WINDOW.value] = seq;
     if (seq > of.newest) of.newest = seq;
     return true;
   }
@@ -45,8 +46,8 @@ export class FrameWindow {
   }
 
   #begin(epoch: number): Epoch {
-    const begun = { epoch, newest: 0, seen: new Float64Array(WINDOW) };
-    if (this.#epochs.push(begun) > EPOCHS) this.#epochs.shift();
+    const begun = { epoch, newest: 0, seen: new Float64Array(WINDOW.value) };
+    if (this.#epochs.push(begun) > EPOCHS.value) this.#epochs.shift();
     return begun;
   }
 }

@@ -14,6 +14,7 @@ import { ByteWriter } from '../../base/bytes.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export const KIND_GENERATION = 8;
 
@@ -26,12 +27,12 @@ export const KIND_GENERATION = 8;
 export type Urgency = 'urgent' | keyof typeof DELAY_MAX_MS;
 
 /** A node of three has two peers, so only its late frames wait. */
-const FEW_FRAMES = 2;
+const FEW_FRAMES = threshold('outgoing-frames.FEW_FRAMES', 2, 1);
 /** A frame that has waited this long leaves at the end of the iteration, however many others do. */
 const DELAY_MAX_MS = { prompt: 10, idle: 20, late: 50 };
 /** A frame that reaches this size is sent at once, without waiting for the end of the event-loop iteration. */
-const FRAME_BYTES_HIGH = 1 << 20;
-const INITIAL_BYTES = 4096;
+const FRAME_BYTES_HIGH = threshold('outgoing-frames.FRAME_BYTES_HIGH', 1 << 20, 300);
+const INITIAL_BYTES = threshold('outgoing-frames.INITIAL_BYTES', 4096, 16);
 /** Space for the frame header: HLC, wall clock, epoch and sequence number, eight bytes each. */
 const BLANK_STAMP = new Uint8Array(32);
 
@@ -83,7 +84,7 @@ export class OutgoingFrames {
     if (frame === undefined) {
       frame = {
         to,
-        out: new ByteWriter(INITIAL_BYTES),
+        out: new ByteWriter(INITIAL_BYTES.value),
         sentCount: 0,
         urgency: undefined,
         deadlineMs: Infinity,
@@ -103,14 +104,15 @@ export class OutgoingFrames {
   }
 
   end(frame: Frame, urgency: Urgency = 'prompt'): void {
-    if (frame.out.length >= FRAME_BYTES_HIGH) {
+    if (frame.out.length >= FRAME_BYTES_HIGH.value) {
       this.#sendEarly([frame]);
       return;
     }
     if (urgency === 'urgent') frame.deadlineMs = -Infinity;
     const before = frame.urgency;
     if (before === 'prompt' || before === urgency) return;
-    const mayWait = urgency === 'late' || (urgency === 'idle' && this.#frames.size > FEW_FRAMES);
+    const mayWait =
+      urgency === 'late' || (urgency === 'idle' && this.#frames.size > FEW_FRAMES.value);
     if (!mayWait || !this.#ports.mayDelay) {
       frame.urgency = 'prompt';
       this.#prompt.push(frame);
@@ -158,7 +160,7 @@ export class OutgoingFrames {
 
   readonly #sendDue = (): void => {
     let due = this.#prompt;
-    if (this.#idle.length > 0 || (due.length > FEW_FRAMES && this.#ports.mayDelay))
+    if (this.#idle.length > 0 || (due.length > FEW_FRAMES.value && this.#ports.mayDelay))
       due = this.#takeOldest();
     else this.#prompt = [];
     this.#isScheduled = this.#prompt.length + this.#idle.length > 0;
@@ -175,7 +177,7 @@ export class OutgoingFrames {
     const due =
       this.#env.scheduler.runQueue?.hasLongWork(nowMs) === true
         ? this.#prompt.splice(0).concat(idle.splice(0))
-        : first.splice(0, first.length > FEW_FRAMES ? 1 : FEW_FRAMES);
+        : first.splice(0, first.length > FEW_FRAMES.value ? 1 : FEW_FRAMES.value);
     const mayStay = (frame: Frame): boolean => {
       frame.deadlineMs = Math.min(frame.deadlineMs, nowMs + DELAY_MAX_MS[must(frame.urgency)]);
       if (frame.deadlineMs <= nowMs) due.push(frame);
@@ -203,9 +205,9 @@ export class OutgoingFrames {
       counters.netFramesSent++;
       counters.netBytesSent += length;
       // The buffer of a large frame is not used again, so it needs no copy.
-      const isLarge = length > FRAME_BYTES_HIGH;
+      const isLarge = length > FRAME_BYTES_HIGH.value;
       const bytes = isLarge ? out.view() : out.copy();
-      if (isLarge) frame.out = new ByteWriter(INITIAL_BYTES);
+      if (isLarge) frame.out = new ByteWriter(INITIAL_BYTES.value);
       else out.reset();
       this.#ports.send(frame.to, bytes);
     }

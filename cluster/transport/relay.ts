@@ -19,9 +19,10 @@ import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Envelope } from './envelope.ts';
 import { decodeEnvelope, decodeGreeting, encodeEnvelope, encodeGreeting } from './envelope.ts';
 import type { PeerMonitor } from './peer-monitor.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The probes that one tick sends for one peer. A larger cluster tries its nodes in rotation. */
-const PROBES_MAX = 4;
+const PROBES_MAX = threshold('relay.PROBES_MAX', 4, 1);
 /** The consecutive ticks in which a direct link must answer before it replaces a route. */
 const STEADY_TICKS = 4;
 /** A check is larger than a jumbo frame, so that a link that drops only large packets does not pass it. */
@@ -103,7 +104,7 @@ export class Relay {
     const missing = peers.filter((peer) => !monitor.isUp(peer));
     if (missing.length === 0) return;
     const hops = peers.filter((peer) => this.#isDirect(peer));
-    for (let i = 0; i < Math.min(PROBES_MAX, hops.length); i++) {
+    for (let i = 0; i < Math.min(PROBES_MAX.value, hops.length); i++) {
       const via = must(hops[this.#rotation++ % hops.length]);
       for (const to of missing) this.#greet('probe', to, via);
     }

@@ -150,7 +150,7 @@ function areEqual(items: readonly Keyed[], { from, to, column }: Run, key: SortK
 function* pass(from: number, to: number, visit: (at: number) => boolean): Work<boolean> {
   for (let at = from; at < to;) {
     const end = Math.min(to, at + STEP_ITEMS.value);
-    const endSteps = stepsDone() + NOTABLE_STEPS;
+    const endSteps = stepsDone() + NOTABLE_STEPS.value;
     for (; at < end && stepsDone() < endSteps; at++) if (!visit(at)) return false;
     yield STEP_ROWS;
   }

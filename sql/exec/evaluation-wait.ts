@@ -196,7 +196,7 @@ export function* evaluatingEach<T>(
   let waits = 0;
   const record = new EvaluationRecord(() => items.length - at);
   const evaluateRest = (): void => {
-    const endSteps = stepsDone() + BULK_STEPS;
+    const endSteps = stepsDone() + BULK_STEPS.value;
     for (; at < items.length && stepsDone() < endSteps; at++) {
       evaluate(items[at] as T);
       record.clear();

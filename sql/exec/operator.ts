@@ -116,7 +116,7 @@ export class Yielder {
   /** How much of the time slice had been used at the last clock check. */
   #spentMs = 0;
   /** The clock is also checked once `stepsDone` reaches this. */
-  #checkAtSteps = stepsDone() + NOTABLE_STEPS;
+  #checkAtSteps = stepsDone() + NOTABLE_STEPS.value;
 
   /** `weight` is the cost of one row. Operators that write pass `ROWS_PER_WRITE`. */
   constructor(ports: YielderPorts, weight = 1) {
@@ -182,7 +182,7 @@ export class Yielder {
     handle: (item: T, index: number) => void,
   ): number {
     const to = Math.min(from + this.#stride, items.length);
-    const endSteps = stepsDone() + NOTABLE_STEPS;
+    const endSteps = stepsDone() + NOTABLE_STEPS.value;
     let at = from;
     for (; at < to && stepsDone() < endSteps; at++) handle(items[at] as T, at);
     return at - from;
@@ -205,7 +205,7 @@ export class Yielder {
   }
 
   #isSliceOver(): boolean {
-    this.#checkAtSteps = stepsDone() + NOTABLE_STEPS;
+    this.#checkAtSteps = stepsDone() + NOTABLE_STEPS.value;
     const spentMs = this.#ports.slice?.spentMs() ?? 0;
     // A negative difference means that a new slice has begun, so there is no measurement and the stride is kept.
     const tookMs = spentMs - this.#spentMs;

@@ -21,13 +21,14 @@ import type { BlockEntry, FileEntry, Header } from './manifest.ts';
 import { encodeManifest } from './manifest.ts';
 import { dataName, receiptName } from './names.ts';
 import { forEachAtOnce } from './prefetch.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The number of blocks that may be in compression at once. */
-const COMPRESSING_MAX = 3;
+const COMPRESSING_MAX = threshold('file-writer.COMPRESSING_MAX', 3, 1);
 /** A file of highly compressible data ends at this many blocks. */
-const FILE_BLOCKS_MAX = 256;
+const FILE_BLOCKS_MAX = threshold('file-writer.FILE_BLOCKS_MAX', 256, 1);
 /** Manifests record at most this many bytes of a block's first and last key. */
-const BOUND_BYTES = 128;
+const BOUND_BYTES = threshold('file-writer.BOUND_BYTES', 128, 4);
 
 /** The chain that a writer adds to. */
 export interface ChainTarget {
@@ -91,7 +92,7 @@ export class FileWriter {
     this.#manifest = manifest;
     this.#attempt = randomName(archive);
     this.#dataKey = target.key && archive.randomBytes(KEY_BYTES);
-    this.#countBlock = bufferMeter(archive, 2 * COMPRESSING_MAX * archive.sizes.blockBytes);
+    this.#countBlock = bufferMeter(archive, 2 * COMPRESSING_MAX.value * archive.sizes.blockBytes);
     this.#countStored = bufferMeter(archive, 2 * archive.sizes.fileBytes);
   }
 
@@ -104,8 +105,8 @@ export class FileWriter {
     const result = ports.deflate(block);
     result.catch(() => undefined);
     this.#compressing.push({ span: boundsOf(first, last), rawBytes: block.length, result });
-    const isHuge = block.length > COMPRESSING_MAX * sizes.blockBytes;
-    await this.#drain(isHuge ? 0 : COMPRESSING_MAX - 1);
+    const isHuge = block.length > COMPRESSING_MAX.value * sizes.blockBytes;
+    await this.#drain(isHuge ? 0 : COMPRESSING_MAX.value - 1);
     await pause();
   }
 
@@ -186,7 +187,10 @@ export class FileWriter {
       this.#countStored(compressed.length);
       const file = (this.#file ??= this.#newFile());
       append(file, compressed, span, rawBytes);
-      if (file.bytes >= this.#archive.sizes.fileBytes || file.blocks.length >= FILE_BLOCKS_MAX)
+      if (
+        file.bytes >= this.#archive.sizes.fileBytes ||
+        file.blocks.length >= FILE_BLOCKS_MAX.value
+      )
         await this.#endFile();
     }
   }
@@ -234,8 +238,8 @@ function append(file: OpenFile, compressed: Buffer, span: Span, rawBytes: number
 function boundsOf(first: Key, last: Key): Span {
   // A slice of a string would keep the keys of the whole batch alive.
   const cut = (key: Key): Key =>
-    Buffer.from(key.slice(0, BOUND_BYTES), 'latin1').latin1Slice() as Key;
-  const end = last.length > BOUND_BYTES ? prefixEnd(cut(last)) : keyAfter(cut(last));
+    Buffer.from(key.slice(0, BOUND_BYTES.value), 'latin1').latin1Slice() as Key;
+  const end = last.length > BOUND_BYTES.value ? prefixEnd(cut(last)) : keyAfter(cut(last));
   return { start: cut(first), end };
 }
 

@@ -1,7 +1,8 @@
 /** Overlaps the reads of a sequence, with a bound on their number and on their memory. */
+import { threshold } from '../../base/thresholds.ts';
 
-const READS_MAX = 8;
-const BYTES_MAX = 4 << 20;
+const READS_MAX = threshold('prefetch.READS_MAX', 8, 1);
+const BYTES_MAX = threshold('prefetch.BYTES_MAX', 4 << 20, 500);
 
 /** Yields the result of `load` for each item, in order. A single item may be larger than the memory bound. */
 export async function* prefetch<Item, Result>(
@@ -17,7 +18,7 @@ export async function* prefetch<Item, Result>(
     result.catch(() => undefined);
     pending.push({ result, size });
     bytes += size;
-    while (pending.length >= READS_MAX || bytes >= BYTES_MAX) {
+    while (pending.length >= READS_MAX.value || bytes >= BYTES_MAX.value) {
       const first = pending.shift();
       if (first === undefined) break;
       bytes -= first.size;

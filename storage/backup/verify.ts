@@ -31,9 +31,10 @@ import type { RestorePoint } from './restore-point.ts';
 import { Snapshot, notConsecutive } from './snapshot.ts';
 import type { OwnChains } from './stored-settings.ts';
 import { warnOfPlaintext } from './stored-settings.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** The location is listed again after about this many damaged files, to see whether they have expired. */
-const SUSPECTS_MAX = 1000;
+const SUSPECTS_MAX = threshold('verify.SUSPECTS_MAX', 1000, 1);
 const DROPPED_INDEX_BYTES = 100;
 
 export interface Verification extends Pick<VerifyOptions, 'isDeep' | 'key' | 'onWarning'> {
@@ -151,7 +152,7 @@ class Verifier {
   }
 
   async #checkFiles(manifest: Manifest | undefined): Promise<void> {
-    if (this.#suspects.length >= SUSPECTS_MAX) await this.reportSuspects();
+    if (this.#suspects.length >= SUSPECTS_MAX.value) await this.reportSuspects();
     if (manifest === undefined) return;
     const first = (this.#first ??= manifest);
     if (manifest.key?.name !== first.key?.name)
@@ -167,7 +168,7 @@ class Verifier {
         readList(this.#archive, manifest, list),
       );
       await checkAll((await files.catch(this.#report)) ?? []);
-      if (this.#suspects.length >= SUSPECTS_MAX) await this.reportSuspects();
+      if (this.#suspects.length >= SUSPECTS_MAX.value) await this.reportSuspects();
     }
     await checkAll(manifest.files);
   }

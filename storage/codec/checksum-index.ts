@@ -9,8 +9,9 @@
  */
 import { lazy } from '../../base/lazy.ts';
 import { POLYNOMIAL, crc32 } from '../../base/checksum.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const STEP = 256;
+const STEP = threshold('checksum-index.STEP', 256, 8);
 /** Entry `i` is x^(2^i) modulo the CRC polynomial. Bits are reflected, so the most significant bit stands for x^0. */
 const powersOfX = lazy(makePowers);
 
@@ -80,16 +81,16 @@ export class ChecksumIndex {
   }
 
   #prefix(end: number): number {
-    const i = Math.floor(end / STEP);
-    return crc32(this.#bytes, i * STEP, end, this.#prefixes?.[i] ?? 0);
+    const i = Math.floor(end / STEP.value);
+    return crc32(this.#bytes, i * STEP.value, end, this.#prefixes?.[i] ?? 0);
   }
 }
 
 function prefixesOf(bytes: Uint8Array): Uint32Array {
-  const prefixes = new Uint32Array(Math.floor(bytes.length / STEP) + 1);
+  const prefixes = new Uint32Array(Math.floor(bytes.length / STEP.value) + 1);
   let crc = 0;
   for (let i = 1; i < prefixes.length; i++) {
-    crc = crc32(bytes, (i - 1) * STEP, i * STEP, crc);
+    crc = crc32(bytes, (i - 1) * STEP.value, i * STEP.value, crc);
     prefixes[i] = crc;
   }
   return prefixes;

@@ -8,8 +8,9 @@ import { PackedRows } from '../../base/packed-rows.ts';
 import type { Key } from '../../base/span.ts';
 import { copyWords, viewOf } from '../../base/words.ts';
 import { ChunkBuilder, encodeWrite, isBelow, keyAt } from './write-chunk.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const STRIDE_ROWS = 8;
+const STRIDE_ROWS = threshold('row-block.STRIDE_ROWS', 8, 1);
 
 interface BlockRow {
   readonly key: Key;
@@ -22,7 +23,7 @@ export function findInBlock(block: Buffer, key: Key): Buffer | null | undefined 
   const reader = new ByteReader(block);
   // Skipping a row is much cheaper than comparing its key, so the search first takes long strides.
   for (const ahead = new ByteReader(block); ;) {
-    for (let i = 0; i < STRIDE_ROWS && ahead.remaining > 0; i++) skipRow(ahead);
+    for (let i = 0; i < STRIDE_ROWS.value && ahead.remaining > 0; i++) skipRow(ahead);
     if (ahead.remaining === 0 || !isBelow(block, ahead.offset, key)) break;
     reader.skip(ahead.offset - reader.offset);
   }

@@ -19,17 +19,18 @@ import { keyAfter } from '../../base/span.ts';
 import { copyWords, viewOf } from '../../base/words.ts';
 import type { MvccWrite } from '../mvcc/mvcc-types.ts';
 import { isLargeRow } from '../../base/kv/value-references.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const INITIAL_BYTES = 4 << 10;
+const INITIAL_BYTES = threshold('write-chunk.INITIAL_BYTES', 4 << 10, 16);
 /** Encoded writes of at least this size are copied only once, when their chunk is finished. */
-const PIECE_BYTES_MIN = 2 << 10;
+const PIECE_BYTES_MIN = threshold('write-chunk.PIECE_BYTES_MIN', 2 << 10, 16);
 const LENGTH_BYTES_MAX = 5;
 
 export class ChunkBuilder {
   /** The writes before those in `#writes`. */
   readonly #pieces: Uint8Array[] = [];
   #pieceBytes = 0;
-  readonly #writes = new ByteWriter(INITIAL_BYTES);
+  readonly #writes = new ByteWriter(INITIAL_BYTES.value);
   #last: Key | undefined;
   count = 0;
 
@@ -48,7 +49,7 @@ export class ChunkBuilder {
    * not change before `finish`.
    */
   addPacked(writes: Uint8Array, count: number, last: Key): void {
-    if (writes.length < PIECE_BYTES_MIN) this.#writes.raw(writes);
+    if (writes.length < PIECE_BYTES_MIN.value) this.#writes.raw(writes);
     else {
       this.#pieces.push(this.#writes.copy(), writes);
       this.#pieceBytes += this.#writes.length + writes.length;

@@ -3,11 +3,12 @@
  * it, so the size of a piece bounds how long a node takes to stop.
  */
 import type { Engine } from './engine.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Each piece also rewrites the files that cross its ends, so much smaller pieces would waste work. */
-const PIECE_BYTES = 128 << 20;
+const PIECE_BYTES = threshold('compact-in-pieces.PIECE_BYTES', 128 << 20, 4000);
 /** The end of a piece is searched for within this many bytes after the common prefix of the span. */
-const SEARCH_KEY_BYTES = 64;
+const SEARCH_KEY_BYTES = threshold('compact-in-pieces.SEARCH_KEY_BYTES', 64, 4);
 
 interface SizedSpan {
   readonly start: string;
@@ -23,7 +24,7 @@ export async function compactInPieces(
   const { end } = span;
   let { start, sizeBytes } = span;
   while (!isStopped()) {
-    const pieceEnd = sizeBytes <= PIECE_BYTES ? end : await endOfPiece(engine, start, end);
+    const pieceEnd = sizeBytes <= PIECE_BYTES.value ? end : await endOfPiece(engine, start, end);
     await engine.compact?.(start, pieceEnd);
     if (pieceEnd === end) return;
     start = pieceEnd;
@@ -45,19 +46,19 @@ async function endOfPiece(engine: Engine, start: string, end: string): Promise<s
     const middle = (low + high) / 2n;
     const key = start.slice(0, common) + bytesOf(middle);
     const sizeBytes = await engine.approximateSize(start, key);
-    if (sizeBytes < PIECE_BYTES / 2) low = middle;
-    else if (sizeBytes <= PIECE_BYTES) return key;
+    if (sizeBytes < PIECE_BYTES.value / 2) low = middle;
+    else if (sizeBytes <= PIECE_BYTES.value) return key;
     else [high, found] = [middle, key];
   }
   return found;
 }
 
 function numberOf(bytes: string): bigint {
-  const padded = bytes.slice(0, SEARCH_KEY_BYTES).padEnd(SEARCH_KEY_BYTES, '\0');
+  const padded = bytes.slice(0, SEARCH_KEY_BYTES.value).padEnd(SEARCH_KEY_BYTES.value, '\0');
   return BigInt(`0x${Buffer.from(padded, 'latin1').toString('hex')}`);
 }
 
 function bytesOf(number: bigint): string {
-  const hex = number.toString(16).padStart(2 * SEARCH_KEY_BYTES, '0');
+  const hex = number.toString(16).padStart(2 * SEARCH_KEY_BYTES.value, '0');
   return Buffer.from(hex, 'hex').toString('latin1');
 }

@@ -42,13 +42,14 @@ import { RowPages } from './cache/row-pages.ts';
 import type { MemVersion } from './memtable/version-rows.ts';
 import { readChanges } from './scan/changes.ts';
 import { isPieceKey, pieceSpanOf, rowKeyOf } from './large/piece-keys.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** A scan with a larger limit is background work, such as measuring a range, and does not load pages. */
-const SHORT_SCAN_ROWS = 1000;
+const SHORT_SCAN_ROWS = threshold('mvcc-reader.SHORT_SCAN_ROWS', 1000, 4);
 /** A read of fewer keys loads no pages for single heads. Short transactions would soon outdate those pages. */
-const BATCH_KEYS_MIN = 32;
+const BATCH_KEYS_MIN = threshold('mvcc-reader.BATCH_KEYS_MIN', 32, 1);
 /** The most old versions that one batch looks up concurrently. */
-const HISTORY_READS_MAX = 8;
+const HISTORY_READS_MAX = threshold('mvcc-reader.HISTORY_READS_MAX', 8, 1);
 const NO_HEAD_CACHE = new HeadCache(0);
 
 export interface StartState {
@@ -126,7 +127,7 @@ export abstract class MvccReader {
     for (let i = 0; i < keys.length; i++) {
       if (pages[i] !== undefined) continue;
       const key = keys[i] as Key;
-      const value = this.#getUncached(key, ts, keys.length >= BATCH_KEYS_MIN);
+      const value = this.#getUncached(key, ts, keys.length >= BATCH_KEYS_MIN.value);
       if (isPromise(value)) return this.#getRest(keys, ts, values.slice(0, i), value);
       values[i] = value;
     }
@@ -152,7 +153,10 @@ export abstract class MvccReader {
         at = keys.length;
       }
     };
-    const readers = Array.from({ length: Math.min(HISTORY_READS_MAX, keys.length - at) }, read);
+    const readers = Array.from(
+      { length: Math.min(HISTORY_READS_MAX.value, keys.length - at) },
+      read,
+    );
     // No cursor may stay open after a failure.
     await Promise.allSettled(readers);
     await Promise.all(readers);
@@ -201,7 +205,7 @@ export abstract class MvccReader {
   scan(span: Span, ts: Timestamp, options: MvccScanOptions = {}): MaybePromise<MvccScanResult> {
     const inPage = this.options.copiesPages ? scanPage(this.pages, span, ts, options) : undefined;
     if (inPage !== undefined) return inPage;
-    const isShort = (options.limitRows ?? Infinity) <= SHORT_SCAN_ROWS;
+    const isShort = (options.limitRows ?? Infinity) <= SHORT_SCAN_ROWS.value;
     const layers = this.#scanLayers(this.pages, this.heads, isShort ? this.#loader : undefined);
     return scanLayers(layers, span, ts, options);
   }

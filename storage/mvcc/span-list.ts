@@ -4,8 +4,9 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Key, Span } from '../../base/span.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const BLOCK_MAX = 128;
+const BLOCK_MAX = threshold('span-list.BLOCK_MAX', 128, 2);
 
 export class SpanList<T extends Span> {
   /** The items, in key order. No block is empty. */
@@ -74,7 +75,8 @@ export class SpanList<T extends Span> {
     }
     const index = firstStartingFrom(block, item.start);
     block.splice(index, 0, item);
-    if (block.length > BLOCK_MAX) this.#blocks.splice(at + 1, 0, block.splice(BLOCK_MAX >>> 1));
+    if (block.length > BLOCK_MAX.value)
+      this.#blocks.splice(at + 1, 0, block.splice(BLOCK_MAX.value >>> 1));
   }
 
   remove(item: T): void {

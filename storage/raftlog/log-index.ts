@@ -7,6 +7,7 @@
  */
 import { assert, must } from '../../base/assert.ts';
 import type { Segment } from './segment.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 interface Run {
   segment: Segment;
@@ -20,7 +21,7 @@ export interface EntryPlace {
   readonly offset: number;
 }
 
-const RUN_CAPACITY_MIN = 16;
+const RUN_CAPACITY_MIN = threshold('log-index.RUN_CAPACITY_MIN', 16, 1);
 
 export class LogIndex {
   readonly #runs: Run[] = [];
@@ -45,7 +46,7 @@ export class LogIndex {
     else if (last !== undefined && index <= last) this.truncate(index);
     let run = this.#runs.at(-1);
     if (run?.segment !== segment) {
-      run = { segment, first: index, count: 0, offsets: new Uint32Array(RUN_CAPACITY_MIN) };
+      run = { segment, first: index, count: 0, offsets: new Uint32Array(RUN_CAPACITY_MIN.value) };
       this.#runs.push(run);
     }
     push(run, offset);
@@ -134,7 +135,7 @@ export class LogIndex {
 
 function push(run: Run, offset: number): void {
   if (run.count === run.offsets.length) {
-    const grown = new Uint32Array(Math.max(RUN_CAPACITY_MIN, run.count * 2));
+    const grown = new Uint32Array(Math.max(RUN_CAPACITY_MIN.value, run.count * 2));
     grown.set(run.offsets);
     run.offsets = grown;
   }

@@ -13,10 +13,11 @@ import { RECORD_HEADER_BYTES, readRecord } from './record.ts';
 import { LogCorruption } from './recovery.ts';
 import { segmentName } from './segment.ts';
 import type { Segment } from './segment.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** Read-ahead for each requested entry, and the limit for one read. */
-const ENTRY_WINDOW_BYTES = 4 * 1024;
-const WINDOW_BYTES_MAX = 128 * 1024;
+const ENTRY_WINDOW_BYTES = threshold('log-reader.ENTRY_WINDOW_BYTES', 4 * 1024, 16);
+const WINDOW_BYTES_MAX = threshold('log-reader.WINDOW_BYTES_MAX', 128 * 1024, 64);
 
 export interface ReadEntry {
   readonly index: number;
@@ -87,7 +88,7 @@ function covers({ segment, start, bytes }: Window, place: EntryPlace): boolean {
 
 /** Reads a window that contains the given entry, with read-ahead for the entries that probably follow it. */
 async function readWindow({ segment, offset }: EntryPlace, entryCount: number): Promise<Window> {
-  const size = Math.min(WINDOW_BYTES_MAX, entryCount * ENTRY_WINDOW_BYTES);
+  const size = Math.min(WINDOW_BYTES_MAX.value, entryCount * ENTRY_WINDOW_BYTES.value);
   const window = { segment, start: offset, bytes: await segment.file.read(offset, size) };
   if (covers(window, { segment, offset }) || window.bytes.length < RECORD_HEADER_BYTES)
     return window;

@@ -37,6 +37,7 @@ import type { Checkpointed } from './recovery.ts';
 import type { RecoveredRange } from './range-builder.ts';
 import { SegmentPool } from './segment.ts';
 import type { Segment } from './segment.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 export interface LogEntry {
   readonly index: number;
@@ -92,19 +93,20 @@ export class LogError extends QuorateError<'log_failed' | 'log_closed'> {
   override readonly name = 'LogError';
 }
 
-const DEFAULTS: LogOptions = {
+const SEGMENTS_MAX = threshold('raft-log-store.SEGMENTS_MAX', 4, 1);
+
+const DEFAULTS: Omit<LogOptions, 'segmentsMax'> = {
   segmentBytes: 64 << 20,
   segmentBytesMax: () => Infinity,
   isGroupCommit: true,
   syncEntriesMax: Number.POSITIVE_INFINITY,
-  segmentsMax: 4,
 };
 
 /**
  * Maximum number of bytes copied forward to free one segment. The copy shares a flush with other appends and delays
  * them.
  */
-const COPY_BYTES_MAX = 1 << 20;
+const COPY_BYTES_MAX = threshold('raft-log-store.COPY_BYTES_MAX', 1 << 20, 200);
 
 /** Records to copy forward out of an old segment. Each is written only if it is still live at the time of the flush. */
 interface CopyForward {
@@ -204,7 +206,7 @@ export class RaftLogStore {
     ports: LogPorts,
     checkpointed?: Checkpointed,
   ): Promise<OpenedLog> {
-    const full = { ...DEFAULTS, ...options };
+    const full = { ...DEFAULTS, segmentsMax: SEGMENTS_MAX.value, ...options };
     const recovered = await recoverLog(disk, checkpointed);
     const segmentBytes = (): number => Math.min(full.segmentBytes, full.segmentBytesMax());
     const segments = await SegmentPool.open(disk, segmentBytes, recovered.segments);
@@ -660,7 +662,7 @@ export class RaftLogStore {
    * copying.
    */
   async #entriesToCopy(segment: Segment): Promise<EntryCopy[] | undefined> {
-    const bytesMax = Math.min(segment.sizeBytes / 8, COPY_BYTES_MAX);
+    const bytesMax = Math.min(segment.sizeBytes / 8, COPY_BYTES_MAX.value);
     const copies: EntryCopy[] = [];
     let bytes = 0;
     for (const [rangeId, { index, needed }] of this.#ranges) {

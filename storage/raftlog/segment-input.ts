@@ -4,8 +4,9 @@
  * memory would dominate the cost.
  */
 import type { DiskFile } from '../../base/env/disk.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const PIECE_BYTES = 1 << 20;
+const PIECE_BYTES = threshold('segment-input.PIECE_BYTES', 1 << 20, 512);
 const ZEROS = Buffer.alloc(1 << 16);
 
 export interface SegmentBytes {
@@ -24,7 +25,7 @@ export class SegmentReader {
   async read(file: DiskFile, size: number): Promise<SegmentBytes> {
     if (size > this.#bytes.length) {
       this.#bytes = Buffer.alloc(size);
-      this.#piece = Buffer.alloc(Math.min(size, PIECE_BYTES));
+      this.#piece = Buffer.alloc(Math.min(size, PIECE_BYTES.value));
       this.#dataEnd = 0;
     }
     const dataEnd = await this.#endOfData(file, size);
@@ -38,7 +39,7 @@ export class SegmentReader {
 
   async #endOfData(file: DiskFile, size: number): Promise<number> {
     for (let end = size; end > 0;) {
-      const start = Math.max(0, end - PIECE_BYTES);
+      const start = Math.max(0, end - PIECE_BYTES.value);
       const piece = this.#piece.subarray(0, end - start);
       const filled = await file.readInto(start, piece);
       const length = lengthWithoutTrailingZeros(piece.subarray(0, filled));

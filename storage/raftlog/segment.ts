@@ -14,13 +14,14 @@ import type { Disk, DiskFile } from '../../base/env/disk.ts';
 import { RECORD_HEADER_BYTES } from './record.ts';
 import { SEGMENT_HEADER_BYTES, encodeSegmentHeader } from './segment-header.ts';
 import type { LogPosition } from './segment-header.ts';
+import { threshold } from '../../base/thresholds.ts';
 
-const SPARES_MAX = 2;
+const SPARES_MAX = threshold('segment.SPARES_MAX', 2, 0);
 /**
  * Every start begins a new segment, and the node cannot serve until that file is filled with zeros. Later starts also
  * read the whole file. The first segment of a process is therefore small, unless a spare exists.
  */
-const FIRST_SEGMENT_BYTES_MAX = 8 << 20;
+const FIRST_SEGMENT_BYTES_MAX = threshold('segment.FIRST_SEGMENT_BYTES_MAX', 8 << 20, 4096);
 const SPARE_NAME = /^spare-(\d+)$/;
 
 export function segmentName(number: number): string {
@@ -123,7 +124,7 @@ export class SegmentPool {
   }
 
   #isWorthKeeping(sizeBytes: number): boolean {
-    return this.#spares.length < SPARES_MAX && sizeBytes === this.#segmentBytes();
+    return this.#spares.length < SPARES_MAX.value && sizeBytes === this.#segmentBytes();
   }
 
   private constructor(disk: Disk, segmentBytes: () => number, segments: Segment[]) {
@@ -148,7 +149,7 @@ export class SegmentPool {
     const name = segmentName(number);
     await this.#making;
     const isCached = (this.#spares[0]?.sizeBytes ?? 0) >= neededBytes;
-    const bytesMax = this.#isFirstSegment ? FIRST_SEGMENT_BYTES_MAX : Infinity;
+    const bytesMax = this.#isFirstSegment ? FIRST_SEGMENT_BYTES_MAX.value : Infinity;
     this.#isFirstSegment = false;
     const spare = isCached
       ? must(this.#spares.shift())

@@ -476,7 +476,7 @@ describe('an announced lock', () => {
     const { world, leader, others } = setting;
     await world.settle(holder(setting, leader).hold.acquire('update', NOW));
     await world.run(1100);
-    const more = Array.from({ length: WITNESSED_MAX }, (_, i) =>
+    const more = Array.from({ length: WITNESSED_MAX.usual }, (_, i) =>
       holder(setting, leader, `\x02${String(i).padStart(8)}`).hold.acquire('update', NOW),
     );
     await world.settle(Promise.all(more));

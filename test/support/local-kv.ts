@@ -427,7 +427,7 @@ export class LocalKv implements KvClient, LocalStore {
       if (key >= read.end) break;
       if (newer(key).length === 0) continue;
       const bytes = read.filter?.encode();
-      const matcher = bytes && this.#decodeFilter?.(bytes, { stepsLeft: FILTER_STEPS_MAX });
+      const matcher = bytes && this.#decodeFilter?.(bytes, { stepsLeft: FILTER_STEPS_MAX.usual });
       if (!matcher || !isUnaffected(matcher, key as Key, versionsOf, indexedRows))
         return key as Key;
     }

@@ -10,6 +10,7 @@ import type { KeyedChange, SourcePorts, Timer } from './change-source.ts';
 import { LINGER_MS } from './change-source.ts';
 import { FeedBuffer } from './feed-buffer.ts';
 import { Subscription, type SubscriptionHost } from './subscription.ts';
+import { threshold } from '../../thresholds.ts';
 
 export interface SharedFeedPorts<C> extends SourcePorts<C> {
   now(): Timestamp;
@@ -22,7 +23,7 @@ export interface SharedFeedPorts<C> extends SourcePorts<C> {
 /** A new buffer starts at its first subscriber's position, but at most this far in the past. */
 const RECENT_MS = 2000;
 /** The number of private feeds at one time. Further subscribers that are behind wait for their turn. */
-const PRIVATE_FEEDS_MAX = 16;
+const PRIVATE_FEEDS_MAX = threshold('shared-feed.PRIVATE_FEEDS_MAX', 16, 1);
 
 export class SharedFeed<C extends KeyedChange> {
   readonly #ports: SharedFeedPorts<C>;
@@ -35,7 +36,7 @@ export class SharedFeed<C extends KeyedChange> {
     this.#ports = ports;
     this.#host = {
       ports,
-      privateFeeds: new Slots(Math.min(PRIVATE_FEEDS_MAX, ports.privateFeedsMax ?? Infinity)),
+      privateFeeds: new Slots(Math.min(PRIVATE_FEEDS_MAX.value, ports.privateFeedsMax ?? Infinity)),
       buffer: (position) => this.#bufferFor(position),
       onClose: (subscription) => this.#remove(subscription),
     };

@@ -9,10 +9,11 @@ import { intersectSpans, isPoint, spanContains } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The most ranges that one transaction asks, and the most spans that it names to each. */
-const RANGES_MAX = 16;
-const SPANS_MAX = 16;
+const RANGES_MAX = threshold('backdating.RANGES_MAX', 16, 1);
+const SPANS_MAX = threshold('backdating.SPANS_MAX', 16, 1);
 
 export class Backdating {
   readonly #router: RangeRouter;
@@ -39,10 +40,10 @@ export class Backdating {
         ? this.#router.covering(read)
         : [this.#router.find(read.start)];
       for (const range of ranges) {
-        if (this.#asked.size >= RANGES_MAX) return;
+        if (this.#asked.size >= RANGES_MAX.value) return;
         if (this.#asked.has(range.rangeId)) continue;
         const here = reads.filter(isTableScan).flatMap((scan) => intersectSpans(scan, range) ?? []);
-        this.#ask(range, here.slice(-SPANS_MAX), readTs);
+        this.#ask(range, here.slice(-SPANS_MAX.value), readTs);
       }
     }
   }
@@ -62,7 +63,7 @@ export class Backdating {
   }
 
   #ask({ rangeId }: RangeDescriptor, spans: readonly Span[], readTs: Timestamp): void {
-    if (this.#asked.has(rangeId) || this.#asked.size >= RANGES_MAX) return;
+    if (this.#asked.has(rangeId) || this.#asked.size >= RANGES_MAX.value) return;
     this.#asked.add(rangeId);
     const txnId = this.#txnId;
     this.#router.cast({ kind: 'recordReads', rangeId, generation: 0, txnId, spans, readTs });

@@ -33,6 +33,7 @@ import type { RevalidatingTxn } from '../reads/revalidation.ts';
 import type { AttemptingTxn } from './attempt.ts';
 import type { Protection } from '../reservations/protection.ts';
 import { sessionWait } from '../../../base/waits.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = {
   readonly footprint: Pick<Footprint, 'assumptions' | 'presumed' | 'unwrittenLocks'>;
@@ -55,7 +56,7 @@ const KEPT_AGE_MAX_MS = 10_000;
  * the 60 s outcome horizon. An attempt with more parts gets an id dated in the future (TXN-12).
  */
 const STAGING_PART_MS = 250;
-const PARTS_WITHIN_HORIZON = 120;
+const PARTS_WITHIN_HORIZON = threshold('commit.PARTS_WITHIN_HORIZON', 120, 8);
 
 /** Resolves to the commit timestamp. Throws `conflict`, `ambiguous`, `unavailable` or `overloaded`. */
 export async function commitWrites(txn: Txn): Promise<Timestamp> {
@@ -129,7 +130,7 @@ async function waitForBlocker(txn: Txn, refusal: Refusal, repeats: number): Prom
 
 function newAttemptId({ footprint, services }: Txn): AttemptId {
   const parts = Math.floor(footprint.writes.sizeBytes / bulkSizes.partBytes.value);
-  return services.ids.next(Math.max(0, parts - PARTS_WITHIN_HORIZON) * STAGING_PART_MS);
+  return services.ids.next(Math.max(0, parts - PARTS_WITHIN_HORIZON.value) * STAGING_PART_MS);
 }
 
 /** A bulk write waits for room in the window. The parts of a large transaction pass it one by one instead. */

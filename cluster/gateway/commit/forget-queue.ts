@@ -6,10 +6,11 @@
 import type { Scheduler } from '../../../base/env/env.ts';
 import type { AttemptId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const FORGET_DELAY_MS = 1000;
 /** The queue is sent at once when it holds this many commits. */
-const QUEUED_COMMITS_MAX = 1000;
+const QUEUED_COMMITS_MAX = threshold('forget-queue.QUEUED_COMMITS_MAX', 1000, 1);
 
 export interface Forgettable {
   /** The span of a participant. */
@@ -38,7 +39,7 @@ export class ForgetQueue {
       if (batch !== undefined) batch.others.push(attemptId);
       else this.#queued.set(span.start, [...batches, { span, attemptId, others: [] }]);
     }
-    if (++this.#commitCount >= QUEUED_COMMITS_MAX) this.flush();
+    if (++this.#commitCount >= QUEUED_COMMITS_MAX.value) this.flush();
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#scheduler.after(FORGET_DELAY_MS, () => {

@@ -26,6 +26,7 @@ import type { RangeReply, VoteReply } from '../../protocol/replies.ts';
 import type { Urgency } from '../../transport/outgoing-frames.ts';
 import { ForgetQueue, type Forgettable } from './forget-queue.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface Attempt {
   readonly attemptId: AttemptId;
@@ -46,15 +47,15 @@ export type RecoveryResult =
   | { readonly kind: 'unknown' };
 
 const TIMEOUT_MS = 8000;
-const RUNNING_MAX = 1000;
-const ABORTED_MAX = 1000;
+const RUNNING_MAX = threshold('recovery.RUNNING_MAX', 1000, 1);
+const ABORTED_MAX = threshold('recovery.ABORTED_MAX', 1000, 1);
 
 export class Recovery {
   readonly #env: Env;
   readonly #router: RangeRouter;
   readonly #clock: QuorumClock;
   readonly #running = new Map<AttemptId, Promise<RecoveryResult>>();
-  readonly #aborted = new LruCache<AttemptId, true>(ABORTED_MAX);
+  readonly #aborted = new LruCache<AttemptId, true>(ABORTED_MAX.value);
   readonly #mayBatch: boolean;
   readonly #forgets: ForgetQueue;
 
@@ -75,7 +76,7 @@ export class Recovery {
   recover(attemptId: AttemptId, anchor: Key): Promise<RecoveryResult> {
     const running = this.#running.get(attemptId);
     if (running !== undefined) return running;
-    if (this.#running.size >= RUNNING_MAX) return Promise.resolve({ kind: 'unknown' });
+    if (this.#running.size >= RUNNING_MAX.value) return Promise.resolve({ kind: 'unknown' });
     const recovering = this.#recover(attemptId, anchor)
       .catch((error: unknown): RecoveryResult => {
         if (!(error instanceof KvError)) throw error;

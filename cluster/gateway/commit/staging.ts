@@ -13,13 +13,14 @@ import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import { sessionWait } from '../../../base/waits.ts';
 import { Cancellation } from '../../../base/cancellation.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type StagingTxn = TxnContext<'env' | 'router' | 'bulkWindow'> & {
   readonly footprint: Pick<Footprint, 'writes'>;
 };
 
 /** The maximum number of stage requests in flight. */
-const STAGING_MAX = 3;
+const STAGING_MAX = threshold('staging.STAGING_MAX', 3, 1);
 /** The pause before a part is sent again to a range that is about to split. The leader limits that state in time. */
 const SPLIT_PAUSE_MS = 250;
 
@@ -78,7 +79,7 @@ async function stageParts(
     // If an earlier part fails, this promise is never awaited. Avoid an unhandled rejection.
     answer.catch(() => undefined);
     sent.push({ request, answer });
-    const refusal = await settle(STAGING_MAX - 1);
+    const refusal = await settle(STAGING_MAX.value - 1);
     if (refusal !== undefined) return refusal;
     await (pacer.pause() ?? yieldToEventLoop(env.scheduler));
   }

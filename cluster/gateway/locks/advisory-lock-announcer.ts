@@ -27,6 +27,7 @@ import { partitionedError } from './advisory-lock-monitor.ts';
 import type { AdvisoryLockRecords, Claim } from './advisory-lock-records.ts';
 import { AdvisoryLockWitness } from './advisory-lock-witness.ts';
 import { AnnouncedLocks, WITNESSED_MAX } from './announced-locks.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Services = Pick<
   TxnServices,
@@ -53,7 +54,7 @@ const ROUND_RETRY_MS = 50;
 /** How long a waiter stays announced. If its node fails meanwhile, the lock is taken until that node is presumed dead. */
 const EARLY_MS = 100;
 /** If more locks have records when a node registers, all its locks get records. */
-const RECORDED_NAMES_MAX = 1000;
+const RECORDED_NAMES_MAX = threshold('advisory-lock-announcer.RECORDED_NAMES_MAX', 1000, 0);
 
 interface Registration {
   readonly id: TxnId;
@@ -297,7 +298,7 @@ export class AdvisoryLockAnnouncer {
       const names = new Set(locks.map(({ name }) => name));
       this.#registration = {
         id,
-        recordedNames: names.size > RECORDED_NAMES_MAX ? 'all' : names,
+        recordedNames: names.size > RECORDED_NAMES_MAX.value ? 'all' : names,
         locks: new AnnouncedLocks(),
         tokens: new Map(),
         lastNumber: 0,
@@ -368,7 +369,7 @@ export class AdvisoryLockAnnouncer {
 
   async #sendList(registration: Registration, node: NodeId, mayRepeat: boolean): Promise<void> {
     const { id, locks, tokens, lastNumber } = registration;
-    if (locks.size > WITNESSED_MAX || registration !== this.#registration) return;
+    if (locks.size > WITNESSED_MAX.value || registration !== this.#registration) return;
     const token = tokens.get(node) ?? null;
     const list = { registration: id, token, lastNumber, locks: locks.all().map(plain) };
     const wanted = await this.#services.transport.ask(node, MESSAGES.holdRenew, list);

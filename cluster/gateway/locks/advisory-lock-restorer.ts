@@ -5,9 +5,10 @@
  */
 import type { Scheduler } from '../../../base/env/env.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const CHECK_MS = 1000;
-const PARALLEL_MAX = 64;
+const PARALLEL_MAX = threshold('advisory-lock-restorer.PARALLEL_MAX', 64, 1);
 
 export interface HeldLock {
   /** Returns whether the entry had been lost, or undefined if the leader has not answered. */
@@ -40,8 +41,10 @@ export class AdvisoryLockRestorer {
     if (!(await this.#restoreOne(lock)) || this.#isRestoringAll) return;
     this.#isRestoringAll = true;
     const others = [...this.#locks.keys()].filter((each) => each !== lock);
-    for (let at = 0; at < others.length; at += PARALLEL_MAX)
-      await Promise.all(others.slice(at, at + PARALLEL_MAX).map((each) => this.#restoreOne(each)));
+    for (let at = 0; at < others.length; at += PARALLEL_MAX.value)
+      await Promise.all(
+        others.slice(at, at + PARALLEL_MAX.value).map((each) => this.#restoreOne(each)),
+      );
     this.#isRestoringAll = false;
   }
 

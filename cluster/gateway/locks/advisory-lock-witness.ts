@@ -24,11 +24,12 @@ import type { TxnServices } from '../txn-services.ts';
 import type { AdvisoryLockRecords } from './advisory-lock-records.ts';
 import type { SavedWitness } from './witness-storage.ts';
 import { AnnouncedLocks, WITNESSED_MAX } from './announced-locks.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Services = Pick<TxnServices, 'clock' | 'ids' | 'transport' | 'witnessStorage'>;
 
 /** A node has one registration, but the end of an earlier one may have been missed. The witness forgets all beyond this. */
-const REGISTRATIONS_MAX = 4096;
+const REGISTRATIONS_MAX = threshold('advisory-lock-witness.REGISTRATIONS_MAX', 4096, 1);
 
 interface Witnessed {
   readonly token: string;
@@ -96,7 +97,7 @@ export class AdvisoryLockWitness {
   async #onAnnouncement({ registration, lock }: LockAnnouncement): Promise<WitnessReply | null> {
     const memory = this.#currentMemory();
     // It is stored before the wait, so that its withdrawal cannot overtake it.
-    if (this.#entryOf(memory, registration).locks.size >= WITNESSED_MAX)
+    if (this.#entryOf(memory, registration).locks.size >= WITNESSED_MAX.value)
       memory.registrations.delete(registration);
     this.#entryOf(memory, registration).locks.add(lock);
     if (!(await this.load()) || memory !== this.#memory) return null;
@@ -125,7 +126,7 @@ export class AdvisoryLockWitness {
   #currentMemory(): Memory {
     const { generation } = this.#services.clock.acceptors;
     const memory = this.#memory;
-    if (memory?.generation === generation && memory.registrations.size <= REGISTRATIONS_MAX)
+    if (memory?.generation === generation && memory.registrations.size <= REGISTRATIONS_MAX.value)
       return memory;
     return (this.#memory = {
       generation,

@@ -1,9 +1,10 @@
 /** The announced advisory locks of one registration, by number and by name. */
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { AnnouncedLock } from '../../protocol/bodies/advisory-locks.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A witness keeps no more locks of one registration. Beyond that, other nodes must ask its node about every lock. */
-export const WITNESSED_MAX = 2048;
+export const WITNESSED_MAX = threshold('announced-locks.WITNESSED_MAX', 2048, 1);
 
 export class AnnouncedLocks<Lock extends AnnouncedLock> {
   readonly #byNumber = new ChurnMap<number, Lock>();

@@ -30,6 +30,7 @@ import { ignoreNotAvailable } from './lock-client.ts';
 import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { Values } from '../reads/known-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<'shortcuts' | 'router' | 'contention'> & {
   readonly snapshot: SnapshotView;
@@ -44,14 +45,14 @@ type Txn = TxnContext<'shortcuts' | 'router' | 'contention'> & {
 };
 
 /** The limit on a transaction's constraint locks, unless a savepoint could catch the error. */
-const LOCKS_MAX = 256;
+const LOCKS_MAX = threshold('constraint-locks.LOCKS_MAX', 256, 1);
 /** With more reads, only a wait advances the snapshot. A loop of deletions would otherwise take quadratic time. */
-const REVALIDATED_READS_MAX = 500;
+const REVALIDATED_READS_MAX = threshold('constraint-locks.REVALIDATED_READS_MAX', 500, 1);
 /**
  * The maximum number of times that `#waitWithout` releases its constraint locks. It prevents a livelock between two
  * transactions that delete the same row, where each keeps releasing the lock that the other waits for.
  */
-const BACK_OFFS_MAX = 3;
+const BACK_OFFS_MAX = threshold('constraint-locks.BACK_OFFS_MAX', 3, 0);
 
 interface Unconfirmed extends RowLock {
   readonly timeoutMs: number;
@@ -90,7 +91,7 @@ export class ConstraintLocks implements Assumptions {
     const txn = this.#txn;
     const { strength, timeoutMs, isDeferred } = options;
     const isCaught = !isDeferred && txn.mayCatchErrors();
-    const isFull = this.#unconfirmed.size + this.#granted.size + keys.length > LOCKS_MAX;
+    const isFull = this.#unconfirmed.size + this.#granted.size + keys.length > LOCKS_MAX.value;
     if ((isFull && !isCaught) || txn.footprint.grants.needsSpans(keys)) return false;
     const wanted = filtered(keys, (key) => {
       // The transaction's own row lock already blocks a deletion.
@@ -155,7 +156,10 @@ export class ConstraintLocks implements Assumptions {
     if (strength === 'update') {
       const hasWaited = await this.#lockExclusively(lockKeys, timeoutMs);
       // The referencing rows may lie in any range, so the reply cannot tell whether there are new ones.
-      if (hasWaited || (txn.mayCatchErrors() && txn.footprint.reads.count <= REVALIDATED_READS_MAX))
+      if (
+        hasWaited ||
+        (txn.mayCatchErrors() && txn.footprint.reads.count <= REVALIDATED_READS_MAX.value)
+      )
         await txn.catchUp(hasWaited);
     } else {
       await this.#locks.confirmBefore([]);
@@ -204,7 +208,7 @@ export class ConstraintLocks implements Assumptions {
     for (let backOffs = 0; ; backOffs++) {
       await grants.unlock({ keys });
       await this.#request(lockKeys, options);
-      const keepsLocks = backOffs === BACK_OFFS_MAX || (await this.#tryRows(keys));
+      const keepsLocks = backOffs === BACK_OFFS_MAX.value || (await this.#tryRows(keys));
       if (!keepsLocks) await grants.unlock({ keys: lockKeys });
       await this.#request(keys, options);
       if (keepsLocks || (await this.#tryExclusively(lockKeys, timeoutMs))) return;

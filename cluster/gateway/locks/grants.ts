@@ -45,6 +45,7 @@ import { unlock } from './unlock.ts';
 import type { LockCensus } from './lock-census.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { SendOptions } from '../routing/range-sender.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface GrantPorts {
   readonly router: RangeRouter;
@@ -55,7 +56,7 @@ export interface GrantPorts {
  * The limit on the total key bytes of a transaction's row locks. Further rows get span locks. The limit is below what a
  * leadership transfer can preserve.
  */
-const KEY_BYTES_MAX = 3 << 20;
+const KEY_BYTES_MAX = threshold('grants.KEY_BYTES_MAX', 3 << 20, 50);
 
 type Downgrade = UnlockRequest['weakened'][number];
 
@@ -190,7 +191,7 @@ export class Grants {
    */
   needsSpans(keys: readonly Key[]): boolean {
     const isFull = this.locks.size + keys.length > bulkSizes.rowLocks.value;
-    if (!isFull && this.#spans === undefined && this.#keyBytes <= KEY_BYTES_MAX) return false;
+    if (!isFull && this.#spans === undefined && this.#keyBytes <= KEY_BYTES_MAX.value) return false;
     return keys.length > 0 && spanHasAll(TABLES_SPAN, keys);
   }
 

@@ -12,9 +12,10 @@ import { spanHasAll } from '../../../base/span.ts';
 import type { TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A request takes no further statements once it has this many keys. */
-const KEYS_MAX = 48;
+const KEYS_MAX = threshold('lock-ahead.KEYS_MAX', 48, 2);
 
 /**
  * Returns the keys to lock with their tables, in statement order and starting with `own`. It stops at the first
@@ -25,7 +26,7 @@ export function keysWithUpcoming(
   upcoming: Iterable<UpcomingLock>,
   range: Span,
   held: ReadonlyMap<Key, LockStrength>,
-  keysMax = KEYS_MAX,
+  keysMax = KEYS_MAX.value,
 ): ReadonlyMap<Key, TableFence> | undefined {
   const tables = new Map(own.keys.map((key) => [key, own.table]));
   const ownCount = tables.size;

@@ -17,9 +17,10 @@ import { MESSAGES } from '../../protocol/peer-messages.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { Transport } from '../../transport/transport.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The maximum number of transactions in one census message. The rest are checked once these have ended. */
-const TXNS_MAX = 1000;
+const TXNS_MAX = threshold('lock-census.TXNS_MAX', 1000, 1);
 
 interface CensusPorts {
   readonly self: NodeId;
@@ -80,7 +81,7 @@ export class LockCensus {
 
   /** Called on a leader: asks the gateway to release the locks of those transactions that have ended. */
   sendCensus(gateway: NodeId, range: RangeId, txnIds: readonly TxnId[]): void {
-    const body: CensusBody = { rangeId: range, lockIds: txnIds.slice(0, TXNS_MAX) };
+    const body: CensusBody = { rangeId: range, lockIds: txnIds.slice(0, TXNS_MAX.value) };
     if (gateway === this.#ports.self) this.#onCensus(gateway, body);
     else this.#ports.transport.cast(gateway, MESSAGES.lockCensus, body);
   }

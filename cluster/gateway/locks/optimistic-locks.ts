@@ -35,6 +35,7 @@ import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { LockRequests } from './lock-client.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type OptimisticTxn = TxnContext<
   'self' | 'env' | 'shortcuts' | 'router' | 'replicas' | 'contention'
@@ -49,7 +50,7 @@ export type OptimisticTxn = TxnContext<
 };
 
 /** The limit on a transaction's unconfirmed locks. It keeps the prepare small, and the leader's check short. */
-const OPTIMISTIC_LOCKS_MAX = 256;
+const OPTIMISTIC_LOCKS_MAX = threshold('optimistic-locks.OPTIMISTIC_LOCKS_MAX', 256, 1);
 /**
  * An older transaction waits for its locks. Its snapshot is more likely to be outdated, a round trip adds little to its
  * duration, and its client may be a person who expects to see the wait.
@@ -146,7 +147,7 @@ export class OptimisticLocks implements Assumptions {
     if ((options.isClaim === true || options.isUpsert === true) && this.#txn.mayCatchErrors())
       return false;
     if (!this.isAllowed) return false;
-    if ((this.#unconfirmed?.size ?? 0) + keys.length > OPTIMISTIC_LOCKS_MAX) return false;
+    if ((this.#unconfirmed?.size ?? 0) + keys.length > OPTIMISTIC_LOCKS_MAX.value) return false;
     // Releasing an optimistic lock must not release one that the transaction already had.
     const isUpgrade = (key: Key): boolean =>
       grants.locks.has(key) && !includes(this.#unconfirmed?.get(key)?.strength, options.strength);

@@ -32,6 +32,7 @@ import { atKey } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { GatewayLockPorts } from './deadlock.ts';
 import type { Grants } from './grants.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 interface Txn {
   readonly txnId: TxnId;
@@ -47,7 +48,7 @@ interface Txn {
 const ANNOUNCED_MS = 2000;
 const TRY_OPTIONS = { timeoutMs: MESSAGES.parentLock.timeoutMs };
 /** With this many parents, a gateway forgets those that need no more than a new probe. */
-const PARENTS_MAX = 10_000;
+const PARENTS_MAX = threshold('parent-locks.PARENTS_MAX', 10_000, 1);
 
 interface FastPath {
   isOpen: boolean;
@@ -107,7 +108,7 @@ export class ParentLocks {
   #pathOf(tableId: number): FastPath {
     let path = this.#paths.get(tableId);
     if (path !== undefined) return path;
-    if (this.#paths.size >= PARENTS_MAX) {
+    if (this.#paths.size >= PARENTS_MAX.value) {
       for (const [id, { probe }] of this.#paths) if (probe === undefined) this.#paths.delete(id);
     }
     path = { isOpen: false, notices: 0, announcedUntilMs: -Infinity, probe: undefined };

@@ -29,6 +29,7 @@ import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import { PARALLEL_RANGES_MAX, atKey, byRange, placeSpan } from '../routing/by-range.ts';
 import type { TxnContext } from '../txn.ts';
 import type { TxnLocks } from './txn-locks.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<'env' | 'router' | 'parentLocks' | 'contention'> & {
   readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned'>;
@@ -41,7 +42,7 @@ const TRY_MS = 1;
 /** The timeout of step 4. It doubles after each failure, so that it comes to cover a slow network. */
 const RELEASE_MS = 50;
 /** After this many failures of step 4, the request waits range by range. */
-const FAILURES_MAX = 4;
+const FAILURES_MAX = threshold('table-locks.FAILURES_MAX', 4, 1);
 
 interface LockedFence {
   readonly range: RangeDescriptor;
@@ -167,7 +168,8 @@ export class TableLocks {
       for (let failures = 0; ; failures++) {
         if (announces) await services.parentLocks.notify({ tableId, txnId, isGranted: false });
         const first = await this.#lockFirst(tableId, options());
-        if (failures === FAILURES_MAX) return await this.#lockInOrder(tableId, first, options);
+        if (failures === FAILURES_MAX.value)
+          return await this.#lockInOrder(tableId, first, options);
         const timeoutMs = RELEASE_MS * 2 ** failures;
         const busy: Key[] = [];
         const locked = await this.#lockOthers(tableId, first, { ...asked, timeoutMs }, busy);
@@ -216,7 +218,7 @@ export class TableLocks {
       return true;
     };
     if (rest.start < rest.end)
-      await byRange(this.#txn.services.router, [rest], placeSpan, visit, PARALLEL_RANGES_MAX);
+      await byRange(this.#txn.services.router, [rest], placeSpan, visit, PARALLEL_RANGES_MAX.value);
     return busy.length === 0 ? newest : undefined;
   }
 

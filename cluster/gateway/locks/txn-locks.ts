@@ -58,6 +58,7 @@ import type { AccessPlan, WriteAccess } from '../access/access-plan.ts';
 import type { FirstReply } from '../access/validity.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<'clock' | 'openingRounds'> &
   LockOwner &
@@ -83,7 +84,7 @@ type Txn = TxnContext<'clock' | 'openingRounds'> &
  * The largest read set, in spans, that is sent along with each lock request. A larger one is validated separately, and
  * only when the snapshot has to advance.
  */
-const SENT_READS_MAX = 16;
+const SENT_READS_MAX = threshold('txn-locks.SENT_READS_MAX', 16, 0);
 
 /** One call of `lock`. */
 interface LockCall {
@@ -578,7 +579,7 @@ export class TxnLocks implements LockRequests {
     const { keys, fences, options, opening } = wanted;
     const { reads, grants } = this.#txn.footprint;
     const readTs = opening ?? this.#txn.snapshot.ts ?? TS_ZERO;
-    this.#hasSentReads = reads.spans().length <= SENT_READS_MAX;
+    this.#hasSentReads = reads.spans().length <= SENT_READS_MAX.value;
     const revalidate = this.#hasSentReads ? reads.within(range) : [];
     return thenMaybe(this.client.send(range, wanted, readTs, revalidate), (answer) => {
       this.#txn.check(answer);

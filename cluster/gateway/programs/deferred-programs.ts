@@ -30,6 +30,7 @@ import type { TxnContext } from '../txn.ts';
 import type { ReadSet } from '../reads/read-set.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
 import type { TxnFences } from '../txn-fences.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type DeferringTxn = TxnContext<'env' | 'router' | 'replicas' | 'contention'> &
   RowTxn & {
@@ -45,8 +46,8 @@ export type DeferringTxn = TxnContext<'env' | 'router' | 'replicas' | 'contentio
  * Limits on the number of deferred programs per transaction, and on the size of each. They keep the commit request
  * small, and the leader's synchronous step short.
  */
-const PROGRAMS_MAX = 32;
-const PROGRAM_BYTES_MAX = 4096;
+const PROGRAMS_MAX = threshold('deferred-programs.PROGRAMS_MAX', 32, 1);
+const PROGRAM_BYTES_MAX = threshold('deferred-programs.PROGRAM_BYTES_MAX', 4096, 100);
 
 interface Deferred extends DeferredProgram {
   /** The program's sequence number among the transaction's writes. */
@@ -114,7 +115,9 @@ export class DeferredPrograms implements Assumptions {
   }
 
   mayAdd({ tableId }: TableFence): boolean {
-    return this.#list.length < PROGRAMS_MAX && this.#txn.services.contention.defersUpdates(tableId);
+    return (
+      this.#list.length < PROGRAMS_MAX.value && this.#txn.services.contention.defersUpdates(tableId)
+    );
   }
 
   /** Returns false if the program's result cannot be predicted, or the transaction has already used its row. */
@@ -127,7 +130,7 @@ export class DeferredPrograms implements Assumptions {
     const value = replicas.newestLocal(rangeId, key);
     if (value === undefined || !program.wouldChange(value)) return false;
     const bytes = program.encode(router.leaderOf(rangeId));
-    if (bytes === undefined || bytes.length > PROGRAM_BYTES_MAX) return false;
+    if (bytes === undefined || bytes.length > PROGRAM_BYTES_MAX.value) return false;
     if (fences.notePlanned(program.table, writes.seq)) reads.addTable(program.table.tableId);
     const seq = writes.takeSeq();
     this.#list = [...this.#list, { key, seq, program, run: (txn) => program.run(txn), bytes }];

@@ -17,15 +17,16 @@ import { meterStep } from '../routing/metering.ts';
 import type { TxnServices } from '../txn-services.ts';
 import type { ScanStep, StepAnswer } from '../../protocol/bodies/scans.ts';
 import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const FIRST_STEP_BYTES = 64 << 10;
-const STEP_BYTES_MAX = 8 << 20;
-const STEP_GROWTH = 8;
+const FIRST_STEP_BYTES = threshold('distributed-scan.FIRST_STEP_BYTES', 64 << 10, 100);
+const STEP_BYTES_MAX = threshold('distributed-scan.STEP_BYTES_MAX', 8 << 20, 400);
+const STEP_GROWTH = threshold('distributed-scan.STEP_GROWTH', 8, 1);
 /**
  * The limit on buffered results that wait for earlier ranges. Above it, only the range that the consumer is waiting for
  * makes progress.
  */
-const AHEAD_BYTES_MAX = 4 << 20;
+const AHEAD_BYTES_MAX = threshold('distributed-scan.AHEAD_BYTES_MAX', 4 << 20, 50);
 
 type Services = Pick<TxnServices, 'self' | 'router' | 'leaderScans'>;
 
@@ -116,7 +117,7 @@ export class DistributedScan implements ScanPieces {
   #laneOf(node: NodeId): Lane {
     let lane = this.#lanes.get(node);
     if (lane === undefined) {
-      lane = { node, parts: [], stepBytes: FIRST_STEP_BYTES, isBusy: false };
+      lane = { node, parts: [], stepBytes: FIRST_STEP_BYTES.value, isBusy: false };
       this.#lanes.set(node, lane);
     }
     return lane;
@@ -129,7 +130,7 @@ export class DistributedScan implements ScanPieces {
       if (part === undefined || lane.isBusy) continue;
       const isWaitedFor = part === first && part.pieces.length === 0;
       if (this.#cancellation.isCancelled) abandonLane(lane);
-      else if (isWaitedFor || this.#aheadBytes < AHEAD_BYTES_MAX) void this.#step(lane, part);
+      else if (isWaitedFor || this.#aheadBytes < AHEAD_BYTES_MAX.value) void this.#step(lane, part);
     }
   }
 
@@ -169,7 +170,7 @@ export class DistributedScan implements ScanPieces {
     this.#aheadBytes += bytes.length;
     part.left = resume !== null && resume < end ? { start: resume, end } : undefined;
     if (part.left === undefined) lane.parts.pop();
-    lane.stepBytes = Math.min(lane.stepBytes * STEP_GROWTH, STEP_BYTES_MAX);
+    lane.stepBytes = Math.min(lane.stepBytes * STEP_GROWTH.value, STEP_BYTES_MAX.value);
   }
 }
 

@@ -30,6 +30,7 @@ import type { AccessExecutor } from '../access/access-executor.ts';
 import { must, assert } from '../../../base/assert.ts';
 import type { ReadAccess } from '../access/access-plan.ts';
 import type { ReadBuffer } from './read-buffer.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<
   'self' | 'env' | 'hlc' | 'router' | 'replicas' | 'openingRounds' | 'closedTimes' | 'contention'
@@ -41,7 +42,7 @@ interface ClosedPosition extends ClosedAt, LogPosition {
   isAwaited: boolean;
 }
 
-const FIRST_BYTES = 16 << 10;
+const FIRST_BYTES = threshold('follower-reads.FIRST_BYTES', 16 << 10, 100);
 
 export class FollowerReads {
   readonly #services: Txn['services'];
@@ -350,7 +351,7 @@ export class FollowerReads {
     if (request.kind === 'get' || this.isRemote(range)) return request;
     if (router.leaderOf(rangeId) === self || this.#scanned?.has(rangeId) === true) return request;
     (this.#scanned ??= new Set()).add(rangeId);
-    return { ...request, limitBytes: FIRST_BYTES };
+    return { ...request, limitBytes: FIRST_BYTES.value };
   }
 
   #noteClosed(

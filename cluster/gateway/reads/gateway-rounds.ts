@@ -12,15 +12,16 @@ import { OpeningRound } from './opening-round.ts';
 import { ReplyTimes } from './reply-times.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 import type { Trace } from '../../../base/trace.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * The most ranges that a round closes in advance. A node with more replicas than this names those that it has read most
  * recently.
  */
-const LIKELY_RANGES_MAX = 64;
+const LIKELY_RANGES_MAX = threshold('gateway-rounds.LIKELY_RANGES_MAX', 64, 1);
 /** A range that its leader has refused to close is read at the leader for this long. A round would only add a delay. */
 const REFUSED_MS = 1000;
-const REFUSED_RANGES_MAX = 1024;
+const REFUSED_RANGES_MAX = threshold('gateway-rounds.REFUSED_RANGES_MAX', 1024, 1);
 /** How long a cluster with one range uses rounds after a read has left that range open. */
 const LEFT_OPEN_MS = 2000;
 
@@ -32,7 +33,7 @@ export class OpeningRounds {
   readonly earlyLocks = new EarlyRequests();
   readonly #ports: RoundPorts;
   /** The most recently read ranges. Only a node with many replicas keeps this. */
-  readonly #recent = new LruCache<RangeId, RangeId>(LIKELY_RANGES_MAX);
+  readonly #recent = new LruCache<RangeId, RangeId>(LIKELY_RANGES_MAX.value);
   /** The monotonic time of each range's last refusal. */
   readonly #refusedMs = new Map<RangeId, number>();
   #next: OpeningRound | undefined;
@@ -99,7 +100,7 @@ export class OpeningRounds {
 
   /** Records that a leader has replied without closing a range that a transaction was about to read. */
   noteRefused(range: RangeId): void {
-    if (this.#refusedMs.size >= REFUSED_RANGES_MAX) this.#refusedMs.clear();
+    if (this.#refusedMs.size >= REFUSED_RANGES_MAX.value) this.#refusedMs.clear();
     this.#refusedMs.set(range, this.#ports.env.clock.monotonicMs());
   }
 
@@ -108,6 +109,6 @@ export class OpeningRounds {
   }
 
   get #hasManyRanges(): boolean {
-    return this.#ports.closer.localRanges.length > LIKELY_RANGES_MAX;
+    return this.#ports.closer.localRanges.length > LIKELY_RANGES_MAX.value;
   }
 }

@@ -15,18 +15,19 @@ import { appended } from '../../../base/short-list.ts';
 import type { SpillOptions } from '../writes/page-store.ts';
 import type { Validity } from '../access/validity.ts';
 import { isValidAt } from '../access/validity.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The values of some keys, with undefined for a key that has no row. */
 export type Values = readonly (Uint8Array | undefined)[];
 
 /** The limits on the rows that one transaction keeps. The oldest rows are dropped first. */
-const ROWS_MAX = 128;
-const BYTES_MAX = 64 << 10;
+const ROWS_MAX = threshold('known-rows.ROWS_MAX', 128, 1);
+const BYTES_MAX = threshold('known-rows.BYTES_MAX', 64 << 10, 100);
 /** The limits once the transaction has fetched or locked rows ahead of their use. */
-const AHEAD_ROWS_MAX = 4096;
-const AHEAD_BYTES_MAX = 1 << 20;
+const AHEAD_ROWS_MAX = threshold('known-rows.AHEAD_ROWS_MAX', 4096, 2);
+const AHEAD_BYTES_MAX = threshold('known-rows.AHEAD_BYTES_MAX', 1 << 20, 200);
 /** The rows of a larger request are not kept, because they would displace the others. */
-export const KEPT_KEYS_MAX = 64;
+export const KEPT_KEYS_MAX = threshold('known-rows.KEPT_KEYS_MAX', 64, 1);
 const ROW_OVERHEAD_BYTES = 200;
 
 type Room = SpillOptions['shared'];
@@ -53,7 +54,7 @@ export class KnownRows {
 
   /** Whether rows that are fetched or locked ahead of their use can be kept. */
   get mayEnlarge(): boolean {
-    return this.#room === undefined || this.#room.freeBytes >= AHEAD_BYTES_MAX;
+    return this.#room === undefined || this.#room.freeBytes >= AHEAD_BYTES_MAX.value;
   }
 
   get isEmpty(): boolean {
@@ -72,9 +73,9 @@ export class KnownRows {
     until = since,
     strength?: LockStrength,
   ): void {
-    if (keys.length > KEPT_KEYS_MAX) return;
+    if (keys.length > KEPT_KEYS_MAX.value) return;
     const isEnlarged = this.#isEnlarged && (this.#room === undefined || this.#room.freeBytes > 0);
-    const bytesMax = isEnlarged ? AHEAD_BYTES_MAX : BYTES_MAX;
+    const bytesMax = isEnlarged ? AHEAD_BYTES_MAX.value : BYTES_MAX.value;
     const rows = (this.#rows ??= new Map<Key, KnownRow>());
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
@@ -90,7 +91,7 @@ export class KnownRows {
       rows.set(key, { value, table, since, until, strength });
       this.#bytes += bytes;
     }
-    const rowsMax = isEnlarged ? AHEAD_ROWS_MAX : ROWS_MAX;
+    const rowsMax = isEnlarged ? AHEAD_ROWS_MAX.value : ROWS_MAX.value;
     if (rows.size > rowsMax || this.#bytes > bytesMax) this.#evict(rows, rowsMax, bytesMax);
     if (this.#isEnlarged) this.#charge(this.#bytes + rows.size * ROW_OVERHEAD_BYTES);
   }

@@ -50,7 +50,7 @@ async function askLeaders(
     }
     return true;
   };
-  await byRange(router, references, placeByKey, ask, PARALLEL_RANGES_MAX);
+  await byRange(router, references, placeByKey, ask, PARALLEL_RANGES_MAX.value);
   return found;
 }
 
@@ -60,7 +60,7 @@ function* inRequests(references: readonly LargeValue[]): Generator<LargeValue[]>
   for (const reference of references) {
     some.push(reference);
     bytes += reference.size;
-    if (bytes < FETCHED_BYTES) continue;
+    if (bytes < FETCHED_BYTES.value) continue;
     yield some;
     [some, bytes] = [[], 0];
   }

@@ -8,23 +8,24 @@
  */
 import type { NodeId } from '../../../base/ids.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A leader or a further read is expected until this many transactions in a row have not needed it. */
-const UNNEEDED_MAX = 16;
+const UNNEEDED_MAX = threshold('leader-forecast.UNNEEDED_MAX', 16, 1);
 /** The most first ranges, and the most tables, that are tracked. */
-const FORECASTS_MAX = 4096;
+const FORECASTS_MAX = threshold('leader-forecast.FORECASTS_MAX', 4096, 1);
 
 /** The history of the transactions that began with one range. They are numbered from 1. */
 export class LeaderForecast {
   #count = 0;
   readonly #lastNeeded = new Map<NodeId, number>();
-  #lastNeededAny = -UNNEEDED_MAX;
+  #lastNeededAny = -UNNEEDED_MAX.value;
   /** Stands in for a leader that has never been needed. */
   #never = 0;
 
   noteTransaction(mayGuess: boolean): void {
     this.#count++;
-    if (!mayGuess) this.#never = -UNNEEDED_MAX;
+    if (!mayGuess) this.#never = -UNNEEDED_MAX.value;
   }
 
   noteNeeded(leader: NodeId): void {
@@ -33,23 +34,23 @@ export class LeaderForecast {
   }
 
   isLikely(leader: NodeId): boolean {
-    return this.#count - (this.#lastNeeded.get(leader) ?? this.#never) <= UNNEEDED_MAX;
+    return this.#count - (this.#lastNeeded.get(leader) ?? this.#never) <= UNNEEDED_MAX.value;
   }
 
   /** Returns what `isAnyLikely` will be after `noteTransaction`. */
   isAnyLikelyNext(mayGuess: boolean): boolean {
-    const never = mayGuess ? this.#never : -UNNEEDED_MAX;
-    return this.#count + 1 - Math.max(this.#lastNeededAny, never) <= UNNEEDED_MAX;
+    const never = mayGuess ? this.#never : -UNNEEDED_MAX.value;
+    return this.#count + 1 - Math.max(this.#lastNeededAny, never) <= UNNEEDED_MAX.value;
   }
 
   get isAnyLikely(): boolean {
-    return this.#count - Math.max(this.#lastNeededAny, this.#never) <= UNNEEDED_MAX;
+    return this.#count - Math.max(this.#lastNeededAny, this.#never) <= UNNEEDED_MAX.value;
   }
 }
 
 export class LeaderForecasts {
-  readonly #byFirstRange = new LruCache<number | undefined, LeaderForecast>(FORECASTS_MAX);
-  readonly #byLockedTable = new LruCache<number, { unneeded: number }>(FORECASTS_MAX);
+  readonly #byFirstRange = new LruCache<number | undefined, LeaderForecast>(FORECASTS_MAX.value);
+  readonly #byLockedTable = new LruCache<number, { unneeded: number }>(FORECASTS_MAX.value);
 
   /**
    * Counts a new transaction, and returns its forecast. `firstRange` is undefined if it takes its snapshot without a
@@ -69,7 +70,7 @@ export class LeaderForecasts {
   }
 
   expectsReadsAfterLock(tableId: number): boolean {
-    return (this.#byLockedTable.get(tableId)?.unneeded ?? 0) < UNNEEDED_MAX;
+    return (this.#byLockedTable.get(tableId)?.unneeded ?? 0) < UNNEEDED_MAX.value;
   }
 
   noteFirstLock(tableId: number, hasFurtherReads: boolean): void {

@@ -21,15 +21,16 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { ScanStep, StepAnswer } from '../../protocol/bodies/scans.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * The maximum number of concurrent steps on a node. Further steps are declined, and the requester scans those rows
  * itself.
  */
-const STEPS_MAX = 16;
+const STEPS_MAX = threshold('leader-scans.STEPS_MAX', 16, 1);
 const STEP_MS = 200;
 /** A step with a larger result is declined, because pushing it down does not save enough traffic. */
-const ANSWER_BYTES_MAX = 1 << 20;
+const ANSWER_BYTES_MAX = threshold('leader-scans.ANSWER_BYTES_MAX', 1 << 20, 100);
 
 interface Running {
   readonly kv: Pick<KvClient, 'begin'>;
@@ -64,7 +65,7 @@ export class LeaderScans {
   }
 
   async #run(step: ScanStep, cancellation: Cancellation): Promise<StepAnswer | null> {
-    if (this.#running === undefined || this.#steps >= STEPS_MAX) return null;
+    if (this.#running === undefined || this.#steps >= STEPS_MAX.value) return null;
     const { kv, runner } = this.#running;
     const abort = new AbortController();
     const onCancel = (): void =>
@@ -78,7 +79,7 @@ export class LeaderScans {
     cancellation.onCancel(onCancel);
     try {
       const result = await runner(step.program, rows, abort.signal);
-      if (result === undefined || result.bytes.length > ANSWER_BYTES_MAX) return null;
+      if (result === undefined || result.bytes.length > ANSWER_BYTES_MAX.value) return null;
       this.#env.counters.scanSteps++;
       return { ...result, readBytes: rows.readBytes, resume: rows.resume };
     } catch (error) {

@@ -7,11 +7,12 @@ import { LruCache } from '../../../base/lru-cache.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Values } from './known-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The heap memory of an entry apart from its key and value. */
 const ENTRY_BYTES = 160;
 /** A row that would take a larger share of the cache is not kept. */
-const ROW_SHARE_MAX = 1 / 1000;
+const ROW_SHARE_MAX = threshold('leased-rows.ROW_SHARE_MAX', 1 / 1000, 0.00001);
 
 /** A snapshot read of a table, with the interval of a lease that contains the snapshot. */
 export interface LeasedRead {
@@ -55,7 +56,7 @@ export class LeasedRows extends LruCache<Key, Row> {
     for (const [i, key] of keys.entries()) {
       const found = values[i];
       const bytes = ENTRY_BYTES + key.length + (found?.length ?? 0);
-      if (bytes > this.#bytesMax * ROW_SHARE_MAX) continue;
+      if (bytes > this.#bytesMax * ROW_SHARE_MAX.value) continue;
       const value =
         found && Buffer.from(found.buffer, found.byteOffset, found.length).toString('latin1');
       this.set(key, { ts, version, value, bytes });

@@ -26,6 +26,7 @@ import type { LeaderForecast } from './leader-forecast.ts';
 import type { ReplyTimes } from './reply-times.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
 import type { Trace } from '../../../base/trace.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** What a round needs of `OpeningRounds`. */
 interface RoundOwner {
@@ -35,7 +36,7 @@ interface RoundOwner {
 }
 
 /** The most ranges that transactions may add to one round. Further ranges are read at their leaders. */
-const NEEDED_RANGES_MAX = 64;
+const NEEDED_RANGES_MAX = threshold('opening-round.NEEDED_RANGES_MAX', 64, 1);
 
 export interface RoundPorts {
   readonly self: NodeId;
@@ -129,7 +130,7 @@ export class OpeningRound {
    */
   awaitRange(range: RangeId): Promise<void> | undefined {
     if (this.#sent === undefined) return this.#closings.get(range)?.answered;
-    if (this.#needed.size < NEEDED_RANGES_MAX) this.#needed.add(range);
+    if (this.#needed.size < NEEDED_RANGES_MAX.value) this.#needed.add(range);
     return this.#sent.then(() => this.awaitRange(range));
   }
 

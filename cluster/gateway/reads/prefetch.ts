@@ -46,7 +46,7 @@ export function prefetch(txn: Txn, wanted: () => readonly FencedKey[]): Promise<
       return false;
     return footprint.rows.find([key], table, ts) === undefined;
   });
-  if (remote.length === 0 || remote.length > KEPT_KEYS_MAX) return undefined;
+  if (remote.length === 0 || remote.length > KEPT_KEYS_MAX.value) return undefined;
   const fetch = async (
     range: RangeDescriptor,
     table: TableFence,

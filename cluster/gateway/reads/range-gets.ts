@@ -73,6 +73,6 @@ async function getAcrossRanges(
     if (values !== undefined) here.forEach((key, i) => found.set(key, values[i]));
     return values !== undefined;
   };
-  await byRange(txn.services.router, new Set(keys), placeKey, visit, PARALLEL_RANGES_MAX);
+  await byRange(txn.services.router, new Set(keys), placeKey, visit, PARALLEL_RANGES_MAX.value);
   return keys.map((key) => found.get(key));
 }

@@ -8,9 +8,10 @@ import { isPromise } from '../../../base/maybe-promise.ts';
 import type { Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The maximum number of read-ahead requests. Each buffers at most one batch. */
-const AHEAD_MAX = 16;
+const AHEAD_MAX = threshold('read-ahead.AHEAD_MAX', 16, 1);
 
 interface Prefetch {
   readonly span: Span;
@@ -25,7 +26,7 @@ export class ReadAhead {
 
   /** Doubles the read-ahead window if a range fit in one batch, and otherwise resets it to 0. */
   note(isWhole: boolean): void {
-    this.#width = isWhole ? Math.min(AHEAD_MAX, Math.max(1, 2 * this.#width)) : 0;
+    this.#width = isWhole ? Math.min(AHEAD_MAX.value, Math.max(1, 2 * this.#width)) : 0;
   }
 
   /** Returns the reply for exactly this span if it is the next one that was read ahead, and otherwise undefined. */

@@ -15,11 +15,12 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import type { SnapshotRead } from '../../replica/closed-read.ts';
 import type { TxnContext } from '../txn.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The limit on the replies of one node in one round. */
-const MESSAGE_BYTES_MAX = 1 << 20;
+const MESSAGE_BYTES_MAX = threshold('read-buffer.MESSAGE_BYTES_MAX', 1 << 20, 300);
 /** The limit on all replies of a round, which are charged only when they arrive. */
-const ROUND_BYTES_MAX = 8 << 20;
+const ROUND_BYTES_MAX = threshold('read-buffer.ROUND_BYTES_MAX', 8 << 20, 1000);
 
 interface QueuedRead {
   readonly range: RangeDescriptor;
@@ -86,7 +87,10 @@ export class ReadBuffer {
     this.#queue = new Map();
     if (this.#isStopped) return;
     const byNode = groupBy(reads, ({ range }) => router.nodeFor(range));
-    const bytesMax = Math.min(MESSAGE_BYTES_MAX, Math.floor(ROUND_BYTES_MAX / byNode.size));
+    const bytesMax = Math.min(
+      MESSAGE_BYTES_MAX.value,
+      Math.floor(ROUND_BYTES_MAX.value / byNode.size),
+    );
     await Promise.all(Array.from(byNode, ([node, here]) => this.#ask(node, here, bytesMax)));
   }
 

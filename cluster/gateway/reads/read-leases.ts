@@ -24,6 +24,7 @@ import type { RangeRouter } from '../routing/range-router.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import { type LeasedRead, LeasedRows } from './leased-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A lease is renewed when this much of it is left, and no commit relies on it in its last moments. */
 const RENEW_MS = 0.6 * READ_LEASE_MS;
@@ -31,7 +32,7 @@ const MARGIN_MS = 0.2 * READ_LEASE_MS;
 /** The shortest time between two requests for one lease. */
 const REQUEST_PAUSE_MS = 200;
 /** The most pairs of a range and a table for which a gateway keeps a read lease, or waits for one. */
-const READ_LEASES_MAX = 10_000;
+const READ_LEASES_MAX = threshold('read-leases.READ_LEASES_MAX', 10_000, 1);
 
 /** The range's part of the table, with its schema fence, has no version above `since` and at or below `until`. */
 interface ReadLease {
@@ -54,7 +55,7 @@ interface LeasePorts {
 export class ReadLeases {
   readonly rows: LeasedRows;
   readonly #ports: LeasePorts;
-  readonly #leases = new LruCache<string, ReadLease>(READ_LEASES_MAX);
+  readonly #leases = new LruCache<string, ReadLease>(READ_LEASES_MAX.value);
 
   constructor(ports: LeasePorts) {
     this.#ports = ports;

@@ -37,29 +37,30 @@ import { filteredWithin } from '../../../base/kv/read-filter.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { appended } from '../../../base/short-list.ts';
 import type { SpillOptions } from '../writes/page-store.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * The number of spans above which neighbors are merged. It is large enough that inserting a few thousand rows does not
  * conflict with writes between their keys.
  */
-export const SPANS_MAX = 5000;
+export const SPANS_MAX = threshold('read-set.SPANS_MAX', 5000, 2);
 /**
  * The number of existence checks above which they become ordinary reads of their rows, and are merged with the other
  * spans.
  */
-const EXISTENCE_CHECKS_MAX = 50_000;
+const EXISTENCE_CHECKS_MAX = threshold('read-set.EXISTENCE_CHECKS_MAX', 50_000, 1);
 /** A buffered key takes a fraction of the memory of a span. */
-const BUFFERED_KEYS_MAX = 5 * SPANS_MAX;
+const BUFFERED_KEYS_MAX = threshold('read-set.BUFFERED_KEYS_MAX', 25_000, 4);
 const KEY_OVERHEAD_BYTES = 32;
 /** A merge keeps this many reads with filters. */
-const MERGED_FILTERS_MAX = 1000;
+const MERGED_FILTERS_MAX = threshold('read-set.MERGED_FILTERS_MAX', 1000, 1);
 /** The size of all key lists of a transaction. Further keys are point reads, and are merged. */
-const KEY_LIST_BYTES_MAX = 512 << 10;
-const LISTED_KEYS_MIN = 4;
+const KEY_LIST_BYTES_MAX = threshold('read-set.KEY_LIST_BYTES_MAX', 512 << 10, 50);
+const LISTED_KEYS_MIN = threshold('read-set.LISTED_KEYS_MIN', 4, 1);
 /** Up to this many spans, duplicate point reads are found by a linear search. Beyond that, a set is used. */
-const FEW_SPANS = 16;
+const FEW_SPANS = threshold('read-set.FEW_SPANS', 16, 1);
 /** Once the SKIP LOCKED scans of a transaction have this many reads together, further scans are ordinary reads. */
-const CANDIDATE_READS_MAX = 50_000;
+const CANDIDATE_READS_MAX = threshold('read-set.CANDIDATE_READS_MAX', 50_000, 2);
 
 /** A span or an existence check, with the statement that read it first (`SessionTxn.beginStatement`). */
 interface Read extends Span {
@@ -97,7 +98,7 @@ export class ReadSet {
   #chargedBytes = 0;
   #keyListBytes = 0;
   /** The number of spans that triggers the next merge. It exceeds `SPANS_MAX` if many spans cannot be merged. */
-  #mergeAbove = SPANS_MAX;
+  #mergeAbove = SPANS_MAX.value;
   /** The latest point read of each key that has one. Created once there are more than `FEW_SPANS` spans. */
   #points: Map<Key, Read> | undefined;
   #existenceChecks: Set<Key> | undefined;
@@ -213,7 +214,7 @@ export class ReadSet {
 
   #mayBuffer(count: number, filter: ReadFilter | undefined): boolean {
     return (
-      this.#count + this.#bufferedCount + count > FEW_SPANS &&
+      this.#count + this.#bufferedCount + count > FEW_SPANS.value &&
       count > 0 &&
       filter?.candidates === undefined
     );
@@ -223,8 +224,9 @@ export class ReadSet {
     if (read.filter?.predicateRead !== undefined) this.hasPredicateReads = true;
     this.#buffered.push(read);
     this.#bufferedCount += count;
-    if (this.#bufferedCount <= SPANS_MAX) return;
-    const isFew = this.#buffered.length <= SPANS_MAX && this.#bufferedCount <= BUFFERED_KEYS_MAX;
+    if (this.#bufferedCount <= SPANS_MAX.value) return;
+    const isFew =
+      this.#buffered.length <= SPANS_MAX.value && this.#bufferedCount <= BUFFERED_KEYS_MAX.value;
     if (isFew && this.#tryCharge(read)) return;
     if (this.#isQuery) this.#buffered = widenedToTables(this.#buffered);
     this.#addBuffered();
@@ -250,11 +252,12 @@ export class ReadSet {
    * Returns false if the caller must add them.
    */
   tryAddList(keys: readonly Key[]): boolean {
-    if (keys.length < LISTED_KEYS_MIN || this.#keyListBytes > KEY_LIST_BYTES_MAX) return false;
+    if (keys.length < LISTED_KEYS_MIN.value || this.#keyListBytes > KEY_LIST_BYTES_MAX.value)
+      return false;
     if (this.#count + this.#bufferedCount < bulkSizes.unlistedReads.value) return false;
     const bytes = encodeKeyList(keys);
     this.#keyListBytes += bytes.length;
-    if (this.#keyListBytes > KEY_LIST_BYTES_MAX) return false;
+    if (this.#keyListBytes > KEY_LIST_BYTES_MAX.value) return false;
     this.addSpan(coveringSpan(keys), { encode: () => bytes, forReservation: () => undefined });
     return true;
   }
@@ -273,7 +276,8 @@ export class ReadSet {
 
   /** If the read set is so large that the points would be merged anyway, adds one covering span per index instead. */
   #addPoints(keys: readonly Key[], filter: ReadFilter | undefined): void {
-    const isSmall = this.#count < 2 * SPANS_MAX || this.#mergedAt === 0 || keys.length <= FEW_SPANS;
+    const isSmall =
+      this.#count < 2 * SPANS_MAX.value || this.#mergedAt === 0 || keys.length <= FEW_SPANS.value;
     if (isSmall || filter?.candidates !== undefined) {
       for (const key of keys) this.addPoint(key, filter);
       return;
@@ -346,7 +350,7 @@ export class ReadSet {
     const known = this.#skipping?.get(candidates);
     if (known !== undefined) known.isResumed ||= known.statement !== this.#statement;
     else {
-      if (this.#candidateReads >= CANDIDATE_READS_MAX) return false;
+      if (this.#candidateReads >= CANDIDATE_READS_MAX.value) return false;
       const scan = { at: this.#count++, isResumed: false, statement: this.#statement };
       (this.#skipping ??= new Map()).set(candidates, scan);
     }
@@ -512,28 +516,28 @@ export class ReadSet {
     this.#spans.push(read);
     this.#count++;
     if (read.filter?.predicateRead !== undefined) this.hasPredicateReads = true;
-    if (this.#spans.length > FEW_SPANS && this.#points === undefined) {
+    if (this.#spans.length > FEW_SPANS.value && this.#points === undefined) {
       const points = this.#spans.filter(isPoint);
       this.#points = new Map(points.map((span) => [span.start, span]));
     }
     const checks = this.#existenceChecks?.size ?? 0;
-    if (this.#spans.length - checks > this.#mergeAbove || checks > EXISTENCE_CHECKS_MAX)
+    if (this.#spans.length - checks > this.#mergeAbove || checks > EXISTENCE_CHECKS_MAX.value)
       this.#merge();
   }
 
   #merge(): void {
     const filtered = keptWithFilters(this.#spans);
     this.#spans = this.#spans.filter(({ filter }) => filter === undefined);
-    const keepsChecks = (this.#existenceChecks?.size ?? 0) <= EXISTENCE_CHECKS_MAX;
+    const keepsChecks = (this.#existenceChecks?.size ?? 0) <= EXISTENCE_CHECKS_MAX.value;
     const checks = keepsChecks ? this.#spans.filter(isExistenceCheck) : [];
     const spans = keepsChecks
       ? this.#spans.filter((span) => !isExistenceCheck(span))
       : this.#spans.map((span) =>
           isExistenceCheck(span) ? { ...span, end: keyAfter(span.start) } : span,
         );
-    const merged = coarsened(spans, SPANS_MAX / 2);
+    const merged = coarsened(spans, SPANS_MAX.value / 2);
     this.#spans = [...merged, ...filtered, ...checks];
-    this.#mergeAbove = Math.max(SPANS_MAX, 2 * merged.length);
+    this.#mergeAbove = Math.max(SPANS_MAX.value, 2 * merged.length);
     this.#points?.clear();
     if (!keepsChecks) this.#existenceChecks = undefined;
     this.#mergedAt = this.#count;
@@ -547,7 +551,7 @@ function widenedToTables(reads: readonly BufferedRead[]): BufferedRead[] {
   for (const read of reads) {
     const span = read.span ?? coveringSpan(read.keys);
     if (tables.some((table) => spanCovers(table, span))) continue;
-    const id = tables.length < FEW_SPANS ? tableIdOf(span.start) : undefined;
+    const id = tables.length < FEW_SPANS.value ? tableIdOf(span.start) : undefined;
     if (id !== undefined && spanCovers(tableSpan(id), span)) tables.push(tableSpan(id));
     else others.push(read);
   }
@@ -568,10 +572,10 @@ function keptWithFilters(reads: readonly Read[]): Read[] {
   for (const [filter, group] of groupBy(new Set(reads), (read) => read.filter)) {
     const { statement } = must(group[0]);
     const fewer =
-      filter.predicateRead !== undefined && group.length > FEW_SPANS
+      filter.predicateRead !== undefined && group.length > FEW_SPANS.value
         ? coversOf(group).map(({ start, end }) => ({ start, end, statement, filter }))
         : group;
-    if (kept.length + fewer.length <= MERGED_FILTERS_MAX) kept.push(...fewer);
+    if (kept.length + fewer.length <= MERGED_FILTERS_MAX.value) kept.push(...fewer);
     else for (const read of group) read.filter = undefined;
   }
   return kept;

@@ -7,6 +7,7 @@ import { PARALLEL_RANGES_MAX, byRange, placeSpan } from '../routing/by-range.ts'
 import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { SendOptions } from '../routing/range-sender.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type RevalidatingTxn = TxnContext<'router' | 'readLeases' | 'shortcuts'> & {
   readonly snapshot: SnapshotView;
@@ -15,7 +16,7 @@ export type RevalidatingTxn = TxnContext<'router' | 'readLeases' | 'shortcuts'> 
 };
 
 /** How often one validation is repeated with predicate reads. */
-const PREDICATE_ROUNDS_MAX = 16;
+const PREDICATE_ROUNDS_MAX = threshold('revalidation.PREDICATE_ROUNDS_MAX', 16, 1);
 
 /** A change that has invalidated a read. `key` lies in that read, and is undefined if the leader did not report one. */
 export interface Change {
@@ -43,7 +44,7 @@ export async function revalidate(
     if (reply.kind === 'revalidated' && !reply.isUnchanged) change = { key: reply.changedKey };
     return reply.kind === 'revalidated' || reply.kind === 'tooOld';
   };
-  await byRange(router, spans, placeSpan, visit, PARALLEL_RANGES_MAX);
+  await byRange(router, spans, placeSpan, visit, PARALLEL_RANGES_MAX.value);
   return change;
 }
 
@@ -62,7 +63,7 @@ export async function revalidateReads(
         )
       : reads.spans();
     const change = await revalidate(txn, spans, from, to, selection && true);
-    if (change === undefined || round === PREDICATE_ROUNDS_MAX) return change;
+    if (change === undefined || round === PREDICATE_ROUNDS_MAX.value) return change;
     if (!(await tryPredicateReads(txn, change.key, from))) return change;
   }
 }

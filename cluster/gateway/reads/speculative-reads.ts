@@ -33,6 +33,7 @@ import { replyBytes } from '../../protocol/bodies/read-batches.ts';
 import { must } from '../../../base/assert.ts';
 import { type LargeValue, totalSize } from '../../../base/kv/value-references.ts';
 import { wholeValues } from '../../../base/kv/whole-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<'env' | 'router' | 'readLeases' | 'replicas'> & {
   readonly snapshot: SnapshotView;
@@ -41,11 +42,11 @@ type Txn = TxnContext<'env' | 'router' | 'readLeases' | 'replicas'> & {
 };
 
 /** A speculative scan ends after this many rows. A longer one spends its time on rows, and not on round trips. */
-const SCAN_ROWS_MAX = 1000;
+const SCAN_ROWS_MAX = threshold('speculative-reads.SCAN_ROWS_MAX', 1000, 2);
 /** The rows that all reads may return together, which bounds the work that is done twice. */
-const ROWS_MAX = 50_000;
+const ROWS_MAX = threshold('speculative-reads.ROWS_MAX', 50_000, 4);
 /** The rounds that one read may take, because its leader has changed or the message was full. */
-const ROUNDS_MAX = 4;
+const ROUNDS_MAX = threshold('speculative-reads.ROUNDS_MAX', 4, 1);
 
 const ignore = (): undefined => undefined;
 
@@ -161,7 +162,7 @@ class SpeculativeReads implements KvPrefetch {
     return {
       next: () => {
         this.#spend(1);
-        return thenMaybe(count < SCAN_ROWS_MAX ? cursor.next() : undefined, (rows) => {
+        return thenMaybe(count < SCAN_ROWS_MAX.value ? cursor.next() : undefined, (rows) => {
           count += rows?.length ?? 0;
           this.#rows += rows?.length ?? 0;
           return rows;
@@ -174,7 +175,7 @@ class SpeculativeReads implements KvPrefetch {
   #spend(rows: number): void {
     this.#txn.checkActive();
     this.#rows += rows;
-    if (this.#rows > ROWS_MAX || this.isStale) giveUp();
+    if (this.#rows > ROWS_MAX.value || this.isStale) giveUp();
   }
 
   #send(range: RangeDescriptor, request: SnapshotRead, rounds: number): MaybePromise<RangeReply> {
@@ -184,7 +185,7 @@ class SpeculativeReads implements KvPrefetch {
     const found = this.#buffer.find(request);
     if (found !== undefined) return found;
     if (rounds > 0 && !services.router.has(range)) return { kind: 'moved', descriptors: [] };
-    const round = rounds < ROUNDS_MAX ? this.#buffer.fetch(range, request) : undefined;
+    const round = rounds < ROUNDS_MAX.value ? this.#buffer.fetch(range, request) : undefined;
     this.remoteReads++;
     return round?.then(() => this.#send(range, request, rounds + 1)) ?? giveUp();
   }

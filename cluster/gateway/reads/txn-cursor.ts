@@ -32,6 +32,7 @@ import type { Protection } from '../reservations/protection.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { LargeValueReader, RowBatch, WantedValues } from '../../../base/kv/whole-rows.ts';
 import { UnfetchedRows } from '../../../base/kv/whole-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type ScanningTxn = TxnContext<'router'> &
   LargeValueReader & {
@@ -45,12 +46,12 @@ export type ScanningTxn = TxnContext<'router'> &
     readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
   };
 
-const BATCH_ROWS = 1000;
-const BATCH_BYTES = 512 * 1024;
+const BATCH_ROWS = threshold('txn-cursor.BATCH_ROWS', 1000, 4);
+const BATCH_BYTES = threshold('txn-cursor.BATCH_BYTES', 512 * 1024, 200);
 /** After a small first batch, each batch may be this many times as large as the one before. */
-const BATCH_GROWTH = 4;
+const BATCH_GROWTH = threshold('txn-cursor.BATCH_GROWTH', 4, 1);
 /** Under a LIMIT, a rerun reserves this many batches one by one (TXN-43). Any other scan reserves its whole span. */
-const FIRM_BATCHES_MAX = 100;
+const FIRM_BATCHES_MAX = threshold('txn-cursor.FIRM_BATCHES_MAX', 100, 1);
 
 export class TxnCursor implements KvCursor {
   isExhausted: boolean;
@@ -94,8 +95,11 @@ export class TxnCursor implements KvCursor {
     this.#wanted = table ?? options;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
     const isLimited = (options.expectedRows ?? this.#limit) < Infinity;
-    this.#firmBatchesLeft = isLimited ? FIRM_BATCHES_MAX : 0;
-    this.#batchRows = Math.max(1, Math.min(BATCH_ROWS, options.expectedRows ?? BATCH_ROWS));
+    this.#firmBatchesLeft = isLimited ? FIRM_BATCHES_MAX.value : 0;
+    this.#batchRows = Math.max(
+      1,
+      Math.min(BATCH_ROWS.value, options.expectedRows ?? BATCH_ROWS.value),
+    );
   }
 
   next(): MaybePromise<readonly KvRow[] | undefined> {
@@ -104,7 +108,7 @@ export class TxnCursor implements KvCursor {
 
   nextPacked(decodedOf?: DecodedColumns): MaybePromise<readonly PackedPart[] | undefined> {
     this.#decodedOf = decodedOf;
-    this.#batchRows = Math.max(this.#batchRows, BATCH_ROWS);
+    this.#batchRows = Math.max(this.#batchRows, BATCH_ROWS.value);
     this.#isPacked = !this.#isReverse && this.#limit === Number.POSITIVE_INFINITY;
     return thenMaybe(this.#next(), (batch) => {
       if (batch === undefined || 'parts' in batch) return batch?.parts;
@@ -188,7 +192,11 @@ export class TxnCursor implements KvCursor {
       throw new KvError('unavailable', 'no known range contains the keys to scan');
     const reply = this.#ahead?.take(span, ts) ?? this.#send(span, ts, range);
     // Read ahead only in a long scan, because a short one may never reach the next ranges.
-    if (this.#ahead !== undefined && this.#limit === Infinity && this.#batchRows >= BATCH_ROWS) {
+    if (
+      this.#ahead !== undefined &&
+      this.#limit === Infinity &&
+      this.#batchRows >= BATCH_ROWS.value
+    ) {
       const partAfter = (part: Span): Span | undefined => this.#partOf(this.#remainderAfter(part));
       this.#ahead.prefetch(span, ts, partAfter, (part) => this.#send(part, ts));
     }
@@ -249,7 +257,7 @@ export class TxnCursor implements KvCursor {
       reverse: this.#isReverse,
       // The transaction's own deletions may hide some rows, so request a few extra.
       limitRows: Math.min(this.#batchRows, this.#limit + (hasWrites ? 16 : 0)),
-      limitBytes: BATCH_BYTES,
+      limitBytes: BATCH_BYTES.value,
       fences: this.#txn.footprint.fences.fencesToCheck(this.#table),
       isPacked: this.#isPacked,
       // A first read overwrites this field in a copy, which is much faster than adding it.
@@ -266,7 +274,7 @@ export class TxnCursor implements KvCursor {
     const covered = coveredPart(span, reply.resume, this.#isReverse);
     const wanted = this.#firmBatchesLeft > 0 ? covered : this.#remaining;
     const isLong =
-      reply.resume !== undefined && Math.min(this.#batchRows, this.#limit) >= BATCH_ROWS;
+      reply.resume !== undefined && Math.min(this.#batchRows, this.#limit) >= BATCH_ROWS.value;
     const reserving = this.#txn.protection?.beforeScan(wanted, this.#filter, { isLong });
     if (reserving !== undefined) {
       this.#firmBatchesLeft--;
@@ -291,8 +299,8 @@ export class TxnCursor implements KvCursor {
     this.#remaining = this.#remainderAfter(covered);
     this.isExhausted = this.#remaining.start >= this.#remaining.end;
     const mayGrow = isLong && this.#txn.followerReads.isRemote(this.#rangeOf(span));
-    const rowsMax = mayGrow ? bulkSizes.remoteBatchRows.value : BATCH_ROWS;
-    this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH);
+    const rowsMax = mayGrow ? bulkSizes.remoteBatchRows.value : BATCH_ROWS.value;
+    this.#batchRows = Math.min(rowsMax, this.#batchRows * BATCH_GROWTH.value);
     if (!this.isExhausted) (this.#ahead ??= new ReadAhead()).note(reply.resume === undefined);
     const isEmpty = 'parts' in batch ? batch.parts.length === 0 : batch.length === 0;
     this.#unfetched = UnfetchedRows.of(batch, this.#wanted);

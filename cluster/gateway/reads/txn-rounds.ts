@@ -14,11 +14,12 @@ import type { LeaderForecast } from './leader-forecast.ts';
 import type { OpeningRound } from './opening-round.ts';
 import type { OpeningRounds } from './gateway-rounds.ts';
 import type { TxnContext } from '../txn.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<'self' | 'openingRounds'>;
 
 /** The most further rounds for one snapshot. Other ranges are then read at their leaders. */
-const FURTHER_ROUNDS_MAX = 8;
+const FURTHER_ROUNDS_MAX = threshold('txn-rounds.FURTHER_ROUNDS_MAX', 8, 0);
 
 export class TxnRounds {
   readonly forecast: LeaderForecast;
@@ -107,7 +108,7 @@ export class TxnRounds {
       const answered = round.awaitRange(range);
       if (answered !== undefined || round.wasRefused(range)) return answered;
     }
-    if (!mayJoin || this.#missed.includes(range) || this.#missed.length >= FURTHER_ROUNDS_MAX)
+    if (!mayJoin || this.#missed.includes(range) || this.#missed.length >= FURTHER_ROUNDS_MAX.value)
       return undefined;
     reached('opening round: a read needed a further round');
     this.#missed.push(range);

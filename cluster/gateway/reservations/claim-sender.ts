@@ -134,7 +134,7 @@ export class ClaimSender {
       if (reply.kind !== 'moved') all.push({ here, reply });
       return reply.kind !== 'moved';
     };
-    await byRange(router, claims, placeClaim, visit, PARALLEL_RANGES_MAX);
+    await byRange(router, claims, placeClaim, visit, PARALLEL_RANGES_MAX.value);
     this.#txn.checkActive();
     return all;
   }

@@ -14,16 +14,17 @@ import type { FirmClaim } from '../../protocol/reservations.ts';
 import { SPANS_MAX } from '../reads/read-set.ts';
 import type { SpillOptions } from '../writes/page-store.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The keys and claims in one index that are reserved exactly. Beyond either, one span covers them all. */
-export const EXACT_KEYS_MAX = 1000;
-const EXACT_CLAIMS_MAX = 128;
+export const EXACT_KEYS_MAX = threshold('firm-claims.EXACT_KEYS_MAX', 1000, 1);
+const EXACT_CLAIMS_MAX = threshold('firm-claims.EXACT_CLAIMS_MAX', 128, 1);
 /** The span may grow until there are this many claims. The next one covers the whole index. */
-const CLAIMS_MAX = 160;
+const CLAIMS_MAX = threshold('firm-claims.CLAIMS_MAX', 160, 2);
 /** The limit on the exact claims of a run in all indexes, and on the reads that a session keeps for its next run. */
-const EXACT_BYTES_MAX = 2 << 20;
+const EXACT_BYTES_MAX = threshold('firm-claims.EXACT_BYTES_MAX', 2 << 20, 200);
 /** The limit while the node's memory for transactions is exhausted. */
-const EXACT_BYTES_MIN = 64 << 10;
+const EXACT_BYTES_MIN = threshold('firm-claims.EXACT_BYTES_MIN', 64 << 10, 100);
 /** The memory for a key or a span, apart from its text. */
 const ENTRY_BYTES = 48;
 
@@ -69,7 +70,7 @@ export class FirmClaims {
 
   #fits(bytes: number): boolean {
     const hasRoom = bytes <= (this.#room?.freeBytes ?? Infinity);
-    return this.#bytes + bytes <= (hasRoom ? EXACT_BYTES_MAX : EXACT_BYTES_MIN);
+    return this.#bytes + bytes <= (hasRoom ? EXACT_BYTES_MAX.value : EXACT_BYTES_MIN.value);
   }
 
   /** Returns the claims that the reads still need, in key order. With `areLocked`, row locks protect the keys themselves. */
@@ -101,8 +102,10 @@ export class FirmClaims {
     const keys = claims.flatMap((claim) => claim.keys);
     const fits = this.#fits(bytesOfKeys(keys) + bytesOfSpans(claims));
     const hasFewKeys =
-      fits && index.keys.size + keys.length <= (this.#isOnlyRun ? SPANS_MAX : EXACT_KEYS_MAX);
-    const isExact = hasFewKeys && (areLocked || index.count + claims.length <= EXACT_CLAIMS_MAX);
+      fits &&
+      index.keys.size + keys.length <= (this.#isOnlyRun ? SPANS_MAX.value : EXACT_KEYS_MAX.value);
+    const isExact =
+      hasFewKeys && (areLocked || index.count + claims.length <= EXACT_CLAIMS_MAX.value);
     const isSkipped = !isExact && hasFewKeys && this.#isOnlyRun;
     if (isExact || isSkipped) {
       for (const key of keys) index.keys.add(key);
@@ -112,7 +115,7 @@ export class FirmClaims {
     if (!isExact) {
       // A wider span could contain hidden rows.
       if (rule.policyRole !== undefined) return [];
-      const span = index.count < CLAIMS_MAX ? index.hull : prefixSpan(prefix);
+      const span = index.count < CLAIMS_MAX.value ? index.hull : prefixSpan(prefix);
       this.#charge(-bytesOfSpans(index.spans.splice(0)));
       claims = [{ mode: rule.mode, span, keys: [], filter: undefined }];
     }
@@ -125,7 +128,7 @@ export class FirmClaims {
 
 /** Replaces the reads of each index by one span if there are too many, and leaves out those outside tables. */
 export function compacted(reads: readonly FailedRead[]): FailedRead[] {
-  let bytesLeft = EXACT_BYTES_MAX;
+  let bytesLeft = EXACT_BYTES_MAX.value;
   const tryKeep = (some: readonly FailedRead[]): boolean => {
     const bytes = some.reduce((sum, read) => sum + bytesOf(read, read.rows), 0);
     if (bytes > bytesLeft) return false;
@@ -134,9 +137,9 @@ export function compacted(reads: readonly FailedRead[]): FailedRead[] {
   };
   return [...groupBy(reads, indexOf).values()].flatMap((all) => {
     const here = distinct(all);
-    if (here.length <= EXACT_KEYS_MAX && tryKeep(here)) return here;
+    if (here.length <= EXACT_KEYS_MAX.value && tryKeep(here)) return here;
     const scans = here.filter((read) => read.rows !== undefined && !isPoint(read));
-    const kept = scans.slice(0, EXACT_CLAIMS_MAX).filter((scan) => tryKeep([scan]));
+    const kept = scans.slice(0, EXACT_CLAIMS_MAX.value).filter((scan) => tryKeep([scan]));
     return [{ ...hullOf(here), rows: undefined }, ...kept];
   });
 }
@@ -162,7 +165,7 @@ function distinct(reads: FailedRead[]): FailedRead[] {
   for (const read of reads) {
     const known = byStart.get(read.start) ?? [];
     if (known.some(({ end, rows }) => end === read.end && rows?.id === read.rows?.id)) continue;
-    if (++count > EXACT_KEYS_MAX) return reads;
+    if (++count > EXACT_KEYS_MAX.value) return reads;
     known.push(read);
     byStart.set(read.start, known);
   }

@@ -22,13 +22,14 @@ import type { Footprint } from '../footprint.ts';
 import { revalidate } from '../reads/revalidation.ts';
 import type { SnapshotView, TxnContext } from '../txn.ts';
 import type { ReadTracker, TrackedRead } from './read-tracker.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The most reads whose changes a transaction asks for. */
-const PROBED_READS_MAX = 64;
+const PROBED_READS_MAX = threshold('hot-queue.PROBED_READS_MAX', 64, 1);
 /** The overlap of two blocks makes no crowd. */
 const CROWD_OVERLAPS_MIN = 2;
 /** A block with more scans does not queue after an overlap, because those ahead of it would change their rows. */
-const EXPOSED_SCANS_MAX = 1;
+const EXPOSED_SCANS_MAX = threshold('hot-queue.EXPOSED_SCANS_MAX', 1, 0);
 const NO_KEYS: readonly Key[] = [];
 
 export type QueueingTxn = TxnContext<
@@ -129,7 +130,8 @@ export class HotQueue {
       this.#txn.services.contention.isBurst || this.#hot.formerQueueOf(tableId) !== undefined;
     if (!isUntried && !(isLikely && this.#hot.wasIdleSince(tableId, this.#beganMs))) return false;
     if (read === reads[0] || lockedKeys.length > 0 || this.seemsReadOnly) return false;
-    if (reads.filter((each) => each.spans.length > 0).length > EXPOSED_SCANS_MAX) return false;
+    if (reads.filter((each) => each.spans.length > 0).length > EXPOSED_SCANS_MAX.value)
+      return false;
     return !this.#hot.isCalm(tableId) && advisor.mayQueue(tableId) && advisor.mayHeat(tableId);
   }
 
@@ -235,7 +237,7 @@ export class HotQueue {
     const asker = { services, sendOptions: () => ({ timeoutMs }), check: () => undefined };
     this.#wouldConflict = revalidate(
       asker,
-      spans.slice(0, PROBED_READS_MAX),
+      spans.slice(0, PROBED_READS_MAX.value),
       from,
       snapshot.ts,
       true,

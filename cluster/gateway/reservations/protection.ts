@@ -125,7 +125,7 @@ export class Protection implements TxnReruns {
 
   get isLarge(): boolean {
     const { reads, grants, writes } = this.#txn.footprint;
-    const isMany = Math.max(reads.count, grants.locks.size) > EXACT_KEYS_MAX;
+    const isMany = Math.max(reads.count, grants.locks.size) > EXACT_KEYS_MAX.value;
     return isMany || writes.isLarge || this.#run?.failed.isLarge === true;
   }
 

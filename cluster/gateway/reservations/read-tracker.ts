@@ -10,12 +10,13 @@ import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { ReadAdvisor, ReservationMode } from '../../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Only the first reads of a transaction are tracked, and only the first keys and spans of each. */
-const READS_MAX = 256;
-const KEYS_MAX = 256;
-const SPANS_MAX = 16;
-const LOCKED_KEYS_MAX = 16;
+const READS_MAX = threshold('read-tracker.READS_MAX', 256, 1);
+const KEYS_MAX = threshold('read-tracker.KEYS_MAX', 256, 1);
+const SPANS_MAX = threshold('read-tracker.SPANS_MAX', 16, 1);
+const LOCKED_KEYS_MAX = threshold('read-tracker.LOCKED_KEYS_MAX', 16, 1);
 
 export interface TrackedRead {
   readonly advisor: ReadAdvisor;
@@ -61,7 +62,7 @@ export class ReadTracker {
   /** Returns the record of a statement's reads in a table, or undefined if too many are tracked. */
   readOf(advisor: ReadAdvisor, tableId: number): TrackedRead | undefined {
     const known = this.#find(advisor, tableId);
-    if (known !== undefined || this.#reads.length >= READS_MAX) return known;
+    if (known !== undefined || this.#reads.length >= READS_MAX.value) return known;
     const read: TrackedRead = {
       advisor,
       tableId,
@@ -93,7 +94,7 @@ export class ReadTracker {
   }
 
   noteKeys(read: TrackedRead, keys: readonly Key[]): void {
-    for (const key of keys.slice(0, KEYS_MAX - read.keys.size)) read.keys.add(key);
+    for (const key of keys.slice(0, KEYS_MAX.value - read.keys.size)) read.keys.add(key);
   }
 
   noteSpan({ spans }: TrackedRead, span: Span): void {
@@ -101,7 +102,7 @@ export class ReadTracker {
     if (last?.end === span.start) spans[spans.length - 1] = { start: last.start, end: span.end };
     else if (last?.start === span.end)
       spans[spans.length - 1] = { start: span.start, end: last.end };
-    else if (spans.length < SPANS_MAX) spans.push(span);
+    else if (spans.length < SPANS_MAX.value) spans.push(span);
   }
 
   /** Records that a scanned span contains the transaction's own writes. Two such scans of one list must not overlap. */
@@ -130,7 +131,7 @@ export class ReadTracker {
     if (table === undefined || !excludes(strength, 'share')) return;
     for (const key of keys) {
       this.noteWrite(advisor, table.tableId, key);
-      if (this.lockedKeys.length < LOCKED_KEYS_MAX) this.lockedKeys.push(key);
+      if (this.lockedKeys.length < LOCKED_KEYS_MAX.value) this.lockedKeys.push(key);
     }
   }
 

@@ -38,6 +38,7 @@ import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
 import type { FollowerReads } from '../reads/follower-reads.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 import { routed } from '../../protocol/range-codec.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = QueueingTxn &
   TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'shortcuts'> & {
@@ -50,11 +51,11 @@ type Txn = QueueingTxn &
   };
 
 /** The limits on a transaction's reservations, on the keys of each, and on the bytes of a key. */
-const RESERVATIONS_MAX = 192;
-const KEYS_MAX = 64;
-const KEY_BYTES_MAX = 512;
+const RESERVATIONS_MAX = threshold('txn-reservations.RESERVATIONS_MAX', 192, 1);
+const KEYS_MAX = threshold('txn-reservations.KEYS_MAX', 64, 1);
+const KEY_BYTES_MAX = threshold('txn-reservations.KEY_BYTES_MAX', 512, 8);
 /** Only the first reads of a transaction take trials, because each may cost a round trip. */
-const TRIALS_MAX = 32;
+const TRIALS_MAX = threshold('txn-reservations.TRIALS_MAX', 32, 1);
 
 /** The request that the ordinary read path is about to send. Its `ts` is not set yet. */
 export interface NextRead {
@@ -113,7 +114,7 @@ export class TxnReservations {
     if (read === undefined) return undefined;
     const isFirst = keys.length > 0 && read.keys.size === 0 && read.scan === undefined;
     this.tracker.noteKeys(read, keys);
-    if (keys.length > KEYS_MAX || this.hotQueue.protects(read)) return undefined;
+    if (keys.length > KEYS_MAX.value || this.hotQueue.protects(read)) return undefined;
     const trial = isFirst ? this.#trialOf(read, reader) : undefined;
     const ahead =
       this.#enterQueue(read, trial) ?? (trial && this.#reserveKeys(trial, keys, reader.table));
@@ -179,7 +180,7 @@ export class TxnReservations {
 
   #trialOf(read: TrackedRead, { filter }: Reader): Wanted | undefined {
     const advice = read.advisor.adviceForTrial(read.tableId);
-    if (advice === undefined || this.#trialCount++ >= TRIALS_MAX) return undefined;
+    if (advice === undefined || this.#trialCount++ >= TRIALS_MAX.value) return undefined;
     return wantedBy(read, filter, advice);
   }
 
@@ -274,9 +275,9 @@ export class TxnReservations {
   }
 
   #isNeeded(request: SnapshotRead, { advice, filter }: Wanted): boolean {
-    if (this.#requestCount >= RESERVATIONS_MAX) return false;
+    if (this.#requestCount >= RESERVATIONS_MAX.value) return false;
     const spans = spansOf(request);
-    if (spans.some(({ start, end }) => Math.max(start.length, end.length) > KEY_BYTES_MAX))
+    if (spans.some(({ start, end }) => Math.max(start.length, end.length) > KEY_BYTES_MAX.value))
       return false;
     const held = this.#held.filter(({ mode, filterId }) => {
       const isAsStrong = mode === 'exclusive' || mode === advice.mode;

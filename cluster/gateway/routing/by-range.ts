@@ -19,12 +19,13 @@ import type { DescribeReply, RangeReply } from '../../protocol/replies.ts';
 import type { RangeRouter } from './range-router.ts';
 import type { SendOptions } from './range-sender.ts';
 import { sessionWait } from '../../../base/waits.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** How often one item is routed again. Each `moved` reply has brought a newer descriptor, so no pause is needed. */
 const MOVES_MAX = 200;
 const LOOKUP_PAUSE_MS = 10;
 /** The ranges that one read asks at once. It bounds the replies that are in flight. */
-export const PARALLEL_RANGES_MAX = 32;
+export const PARALLEL_RANGES_MAX = threshold('by-range.PARALLEL_RANGES_MAX', 32, 1);
 
 export const MOVED_TOO_OFTEN = 'ranges were split, merged or moved too often during the request';
 

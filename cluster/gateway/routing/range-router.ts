@@ -27,6 +27,7 @@ import { waitsForLocks } from '../../protocol/request-traits.ts';
 import type { Trace } from '../../../base/trace.ts';
 import { sessionWait } from '../../../base/waits.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** How long a statement looks for a leader before it fails with `unavailable`. */
 export const FIND_LEADER_MS = 4000;
@@ -35,7 +36,7 @@ export const FIND_LEADER_MS = 4000;
  * queue.
  */
 const LEADER_ANSWERS_MS = 1000;
-const SOLE_LEADER_RANGES_MAX = 16;
+const SOLE_LEADER_RANGES_MAX = threshold('range-router.SOLE_LEADER_RANGES_MAX', 16, 1);
 const RETRY_MS = 20;
 const RETRY_MAX_MS = 200;
 
@@ -136,7 +137,7 @@ export class RangeRouter extends RangeDirectory {
    * Returns whether the node seems to lead all of a few ranges, so that it needs no clock round to gather (CLOCK-5).
    */
   isSoleLeader(node: NodeId): boolean {
-    if (this.#leaders.size > SOLE_LEADER_RANGES_MAX) return false;
+    if (this.#leaders.size > SOLE_LEADER_RANGES_MAX.value) return false;
     for (const leader of this.#leaders.values()) if (leader !== node) return false;
     return true;
   }

@@ -6,6 +6,7 @@
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { ScratchFile, ScratchFiles } from '../../../base/scratch.ts';
 import { WritePage } from './write-page.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface SpillOptions {
   /** How many bytes of pages each transaction keeps in memory before it spills. */
@@ -18,7 +19,7 @@ export interface SpillOptions {
   readonly scratch: ScratchFiles | undefined;
 }
 
-const CACHED_PAGES = 16;
+const CACHED_PAGES = threshold('page-store.CACHED_PAGES', 16, 1);
 
 export class PageStore {
   readonly #spill: SpillOptions;
@@ -68,7 +69,7 @@ export class PageStore {
   ): WritePage {
     let page = this.#cached.get(place.offset);
     if (page === undefined) {
-      if (this.#cached.size === CACHED_PAGES) this.#cached.clear();
+      if (this.#cached.size === CACHED_PAGES.value) this.#cached.clear();
       page = WritePage.decode(file.readSync(place.offset, place.length), place.count);
       this.#cached.set(place.offset, page);
     }

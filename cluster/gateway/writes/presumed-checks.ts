@@ -20,6 +20,7 @@ import { byTable } from '../txn-fences.ts';
 import type { TxnContext, SnapshotView } from '../txn.ts';
 import type { Values } from '../reads/known-rows.ts';
 import type { WriteBuffer } from './write-buffer.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export type PresumingTxn = TxnContext<
   'self' | 'clock' | 'router' | 'commits' | 'nodes' | 'parentLocks'
@@ -31,7 +32,7 @@ export type PresumingTxn = TxnContext<
   };
 
 /** Further checks are made by reading, so that the leader's synchronous step stays short. */
-const PRESUMED_MAX = 500;
+const PRESUMED_MAX = threshold('presumed-checks.PRESUMED_MAX', 500, 1);
 
 export class PresumedChecks implements Presumptions, Assumptions {
   readonly #txn: PresumingTxn;
@@ -55,7 +56,7 @@ export class PresumedChecks implements Presumptions, Assumptions {
     const { writes } = this.#txn.footprint;
     const { parentLocks } = this.#txn.services;
     this.#isOpen &&=
-      this.#checks.length + checks.length <= PRESUMED_MAX &&
+      this.#checks.length + checks.length <= PRESUMED_MAX.value &&
       checks.every(
         ({ key, table, expects }) =>
           expects === 'row' ||

@@ -12,11 +12,12 @@ import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { KEY_MIN, prefixSpan } from '../../../base/span.ts';
 import type { WriteSource } from './write-merge.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The estimated memory overhead of a write, in addition to its key and value. */
 const WRITE_OVERHEAD_BYTES = 120;
 /** Every scan looks at all backlogs. The writes of further indexes go directly to the map. */
-const BACKLOGS_MAX = 64;
+const BACKLOGS_MAX = threshold('recent-writes.BACKLOGS_MAX', 64, 1);
 
 export class Version {
   readonly key: Key;
@@ -180,7 +181,7 @@ export class RecentWrites {
     if (!prefix) return undefined;
     const backlogs = (this.#backlogs ??= new Map<Key | undefined, Backlog>());
     let backlog = backlogs.get(prefix);
-    if (backlog === undefined && backlogs.size < BACKLOGS_MAX) {
+    if (backlog === undefined && backlogs.size < BACKLOGS_MAX.value) {
       backlog = { prefix, writes: [], isSorted: true, last: this.upperBound(prefix) };
       backlogs.set(prefix, backlog);
     }

@@ -16,12 +16,13 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { ignoreDamagedEntry } from '../../../storage/engine/engine.ts';
 import type { Mvcc } from '../../../storage/mvcc/mvcc.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * The limit on changed keys per batch. Each adds a span to the read set, which must stay well below the size at which
  * its spans are merged.
  */
-const CHANGED_MAX = 2000;
+const CHANGED_MAX = threshold('unchanged-rows.CHANGED_MAX', 2000, 2);
 
 export type LocalVersions = Pick<Mvcc, 'versions' | 'hasNewer'>;
 
@@ -74,7 +75,7 @@ async function changedKeys(own: LocalVersions, span: Span, ts: Timestamp): Promi
   try {
     for (let versions = await stream.next(); versions; versions = await stream.next()) {
       for (const { key } of versions) if (key !== keys.at(-1) && key < span.end) keys.push(key);
-      if (keys.length > CHANGED_MAX)
+      if (keys.length > CHANGED_MAX.value)
         throw new KvError('conflict', 'too many rows changed during the index build');
     }
     return keys;

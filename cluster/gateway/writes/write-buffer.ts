@@ -29,16 +29,17 @@ import { RecentWrites, type Version } from './recent-writes.ts';
 import type { WriteSource } from './write-merge.ts';
 import { mergedChunks, mergedWrites } from './write-merge.ts';
 import { RunSource, WriteRun } from './write-run.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The maximum number of indexes that have a tail (an open run for writes in key order). */
-const TAILS_MAX = 8;
+const TAILS_MAX = threshold('write-buffer.TAILS_MAX', 8, 1);
 /**
  * This many initial runs are searched without consulting the buffer's Bloom filter. So a load in key order, which
  * creates no more runs, never builds that filter.
  */
-const UNFILTERED_RUNS = 1 + TAILS_MAX;
+const unfilteredRuns = (): number => 1 + TAILS_MAX.value;
 /** The initial capacity of the buffer's Bloom filter, in keys. */
-const FILTER_KEYS = 1 << 20;
+const FILTER_KEYS = threshold('write-buffer.FILTER_KEYS', 1 << 20, 2);
 
 interface Tail {
   readonly prefix: Key;
@@ -56,7 +57,7 @@ export class WriteBuffer {
   #runs: WriteRun[] = [];
   #runBytes = 0;
   /**
-   * A Bloom filter over the keys of all runs after the first `UNFILTERED_RUNS`, including keys that were rolled back. It
+   * A Bloom filter over the keys of all runs after the first `unfilteredRuns`, including keys that were rolled back. It
    * lets the lookup of a new key skip those runs.
    */
   #packedKeys: KeyFilter | undefined;
@@ -135,9 +136,9 @@ export class WriteBuffer {
     const hash = hashOf(key);
     const { length } = this.#runs;
     const count =
-      length <= UNFILTERED_RUNS || this.#packedKeys?.mayHave(hash) === true
+      length <= unfilteredRuns() || this.#packedKeys?.mayHave(hash) === true
         ? length
-        : UNFILTERED_RUNS;
+        : unfilteredRuns();
     for (let i = count - 1; i >= 0; i--) {
       const run = must(this.#runs[i]);
       const found = run.filter?.mayHave(hash) === false ? undefined : run.get(key);
@@ -276,15 +277,15 @@ export class WriteBuffer {
 
   /**
    * Returns whether keys in tails must be added to the Bloom filter, because a tail could end up after the first
-   * `UNFILTERED_RUNS` runs when it is closed.
+   * `unfilteredRuns` runs when it is closed.
    */
   #areTailsFiltered(): boolean {
-    return this.#runs.length + TAILS_MAX > UNFILTERED_RUNS;
+    return this.#runs.length + TAILS_MAX.value > unfilteredRuns();
   }
 
   #tailOf(key: Key): Tail | undefined {
     for (const tail of this.#tails) if (hasPrefix(key, tail.prefix)) return tail;
-    const prefix = this.#tails.length < TAILS_MAX ? indexPrefixOf(key) : undefined;
+    const prefix = this.#tails.length < TAILS_MAX.value ? indexPrefixOf(key) : undefined;
     if (!prefix) return undefined;
     this.#store ??= new PageStore(this.#spill);
     const tail = { prefix, run: new WriteRun(this.#store), floor: this.#recent.upperBound(prefix) };
@@ -300,7 +301,7 @@ export class WriteBuffer {
     for (const { values } of this.#recent.all()) {
       for (const newest of values) {
         const hash = hashOf(newest.key);
-        if (this.#runs.length >= UNFILTERED_RUNS) this.#notePacked(hash);
+        if (this.#runs.length >= unfilteredRuns()) this.#notePacked(hash);
         filter.add(hash);
         if (newest.older === undefined) run.append(newest.key, newest.value, newest.seq);
         else appendVersions(run, newest);
@@ -312,7 +313,7 @@ export class WriteBuffer {
   }
 
   #notePacked(hash: number): void {
-    this.#packedKeys ??= new KeyFilter(FILTER_KEYS);
+    this.#packedKeys ??= new KeyFilter(FILTER_KEYS.value);
     this.#packedKeys.add(hash);
   }
 

@@ -8,10 +8,11 @@ import { ByteWriter } from '../../../base/bytes.ts';
 import type { Key } from '../../../base/span.ts';
 import type { ChunkBuilder, EncodedRows } from '../../../storage/codec/write-chunk.ts';
 import { encodeWrite, firstAtOrAbove, keyAt, valueAt } from '../../../storage/codec/write-chunk.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The bytes per write for its sequence number (8) and its offset (4). */
 const WRITE_OVERHEAD_BYTES = 12;
-const INITIAL_WRITES = 64;
+const INITIAL_WRITES = threshold('write-page.INITIAL_WRITES', 64, 1);
 
 export class WritePage {
   readonly #bytes: Buffer;
@@ -92,8 +93,8 @@ export class WritePage {
 
 export class PageBuilder {
   readonly #out = new ByteWriter();
-  #offsets = new Uint32Array(INITIAL_WRITES);
-  #seqs = new Float64Array(INITIAL_WRITES);
+  #offsets = new Uint32Array(INITIAL_WRITES.value);
+  #seqs = new Float64Array(INITIAL_WRITES.value);
   count = 0;
   seqMin = Infinity;
   seqMax = 0;

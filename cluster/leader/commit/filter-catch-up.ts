@@ -15,13 +15,14 @@ import { yieldToEventLoop } from '../../../storage/mvcc/maintenance/batch-writer
 import type { KeyVersion } from '../../../storage/mvcc/mvcc-types.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The changes that are tested in one step. */
-const PAGE_BYTES = 64 << 10;
+const PAGE_BYTES = threshold('filter-catch-up.PAGE_BYTES', 64 << 10, 200);
 /** Each page and each change adds this to the budget, so that only costly filters exhaust it. */
 const CHANGE_STEPS = 400;
 /** Limits for one request, which keep it within the gateway's timeout. Beyond them, any change is a conflict. */
-const PASSES_MAX = 4;
+const PASSES_MAX = threshold('filter-catch-up.PASSES_MAX', 4, 1);
 const CATCH_UP_MAX_MS = 3000;
 
 /** The progress of one request at one leader. */
@@ -35,8 +36,8 @@ export class FilterCatchUp {
   readonly #snapshot: Timestamp;
   readonly #generation: number;
   readonly #deadlineMs: number;
-  readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
-  #passesLeft = PASSES_MAX;
+  readonly #budget = { stepsLeft: FILTER_STEPS_MAX.value };
+  #passesLeft = PASSES_MAX.value;
 
   constructor(replica: Replica, leader: LeaderState, snapshot: Timestamp) {
     this.#replica = replica;
@@ -100,10 +101,10 @@ export class FilterCatchUp {
         ...next,
         upTo,
         wantsOld: true,
-        limitBytes: PAGE_BYTES,
+        limitBytes: PAGE_BYTES.value,
       });
       const earned = CHANGE_STEPS * (1 + page.changes.length);
-      budget.stepsLeft = Math.min(budget.stepsLeft + earned, FILTER_STEPS_MAX);
+      budget.stepsLeft = Math.min(budget.stepsLeft + earned, FILTER_STEPS_MAX.value);
       this.changedKey = page.changes.find(matters)?.key;
       if (this.changedKey !== undefined) return false;
       const { start, end } = next.span;

@@ -28,9 +28,10 @@ import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { FilterCatchUp } from './filter-catch-up.ts';
 import type { PendingWrites } from './pending-writes.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The limit on the size of the row versions that one step examines. */
-const FILTERED_BYTES_MAX = 4 << 20;
+const FILTERED_BYTES_MAX = threshold('filtered-reads.FILTERED_BYTES_MAX', 4 << 20, 100);
 
 /** By leader and request. Another leader has other pending writes, and starts again. */
 const catchUps = new WeakMap<LeaderState, WeakMap<object, FilterCatchUp>>();
@@ -129,10 +130,10 @@ class FilterCheck {
   fromTs: Timestamp;
   readonly #indexedRows: Set<Key> | undefined;
   #matchers: Map<FilteredRead['filter'], RowMatcher | undefined> | undefined;
-  readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
+  readonly #budget = { stepsLeft: FILTER_STEPS_MAX.value };
   #versionsLeft = bulkSizes.filteredVersions.value;
   #needsDisk = false;
-  #bytesLeft = FILTERED_BYTES_MAX;
+  #bytesLeft = FILTERED_BYTES_MAX.value;
 
   constructor(
     replica: Replica,
@@ -149,7 +150,9 @@ class FilterCheck {
   /** True if a reported conflict may be due to the limits of one step. */
   get isExhausted(): boolean {
     return (
-      this.#needsDisk || this.#versionsLeft <= 0 || this.#budget.stepsLeft < FILTER_STEPS_MAX / 2
+      this.#needsDisk ||
+      this.#versionsLeft <= 0 ||
+      this.#budget.stepsLeft < FILTER_STEPS_MAX.value / 2
     );
   }
 

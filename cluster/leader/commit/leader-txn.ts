@@ -164,7 +164,7 @@ export class LeaderTxn implements RowTxn {
   #whole(key: Key, value: Uint8Array, table: TableFence | undefined): Uint8Array {
     const wanted = wantedOf(key, value, table);
     const contents =
-      totalSize(wanted) > FETCHED_BYTES
+      totalSize(wanted) > FETCHED_BYTES.value
         ? undefined
         : readLiveValues(this.#replica.host.mvcc, wanted);
     if (contents === undefined) throw STOPPED;

@@ -61,6 +61,7 @@ import type { Replica } from '../../replica/replica.ts';
 import { leaderWait } from '../leader-waits.ts';
 import { leaseRows } from './row-leases.ts';
 import { waitsOf } from './lock-reports.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * The reply to a request that was cancelled, or whose gateway has been silent for a while. If that gateway is back and
@@ -80,7 +81,7 @@ const REFUSALS = {
  */
 const LOCKS_PER_TXN_MAX = 200_000;
 /** A look-ahead request is refused if its rows are larger than this. Its gateway could not keep them. */
-const AHEAD_BYTES_MAX = 960 << 10;
+const AHEAD_BYTES_MAX = threshold('eval-lock.AHEAD_BYTES_MAX', 960 << 10, 50);
 
 export function lockRows(
   replica: Replica,
@@ -386,7 +387,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
       rows.push({ value: newest?.value, isGranted: false, isChanged: true });
     else rows = appended(rows, { value: newest?.value, isGranted: true });
     bytes += key.length + (newest?.value?.length ?? 0);
-    if (request.isAhead === true && bytes > AHEAD_BYTES_MAX) return refuseNowait(job);
+    if (request.isAhead === true && bytes > AHEAD_BYTES_MAX.value) return refuseNowait(job);
   }
   for (const key of request.alsoRead) {
     const newest = mvcc.newestValue(key, seenTs);

@@ -11,11 +11,12 @@ import type {
 import { areSharedBySplit, namesAfterSplit } from './epoch-names.ts';
 import { spansRightOf } from './span-locks.ts';
 import type { LockState } from './lock-state.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The limit on key bytes passed to the next leader. A transaction that does not fit loses its locks and cannot commit. */
-const TRANSFERRED_BYTES_MAX = 4 << 20;
+const TRANSFERRED_BYTES_MAX = threshold('lock-export.TRANSFERRED_BYTES_MAX', 4 << 20, 50);
 /** The maximum number of queue positions passed to the next leader. Further waiters rejoin their queues at the end. */
-const TRANSFERRED_WAITERS_MAX = 1000;
+const TRANSFERRED_WAITERS_MAX = threshold('lock-export.TRANSFERRED_WAITERS_MAX', 1000, 1);
 
 /**
  * The schema fence of a table that straddles a range boundary. `key` is its key in this range, and `as` is its key in
@@ -88,7 +89,7 @@ function heldLocks(
       keys.push([name, strength]);
       ownBytes += name.length;
     }
-    if (bytes + ownBytes > TRANSFERRED_BYTES_MAX) continue;
+    if (bytes + ownBytes > TRANSFERRED_BYTES_MAX.value) continue;
     bytes += ownBytes;
     const spans = spansThere(txnId);
     found.push(spans.length === 0 ? { txnId, names, keys } : { txnId, names, keys, spans });
@@ -109,5 +110,5 @@ function queuePositions(
       if (!but.has(txnId)) found.push({ key, txnId, strength });
     }
   }
-  return found.slice(0, TRANSFERRED_WAITERS_MAX);
+  return found.slice(0, TRANSFERRED_WAITERS_MAX.value);
 }

@@ -38,12 +38,13 @@ import { Lock, compatible, isPlaceOf } from './row-lock.ts';
 import type { SpanLocks } from './span-locks.ts';
 import type { LockEpoch } from './lock-state.ts';
 import { LockState } from './lock-state.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * From this many locks on, `release` tries to clear the whole table at once, because releasing them one by one would
  * block the event loop.
  */
-const MANY_LOCKS = 1000;
+const MANY_LOCKS = threshold('lock-table.MANY_LOCKS', 1000, 1);
 
 export interface Wait {
   /** Removes the request from the queue. Its callback will not run. */
@@ -281,7 +282,7 @@ export class LockTable {
     if (epoch === undefined) return;
     this.state.txns.delete(txnId);
     if (!this.state.spans.isEmpty) this.state.spans.release(txnId);
-    if (epoch.keys.size >= MANY_LOCKS && this.#isUnused()) {
+    if (epoch.keys.size >= MANY_LOCKS.value && this.#isUnused()) {
       this.state.locks.clear();
       return;
     }
@@ -456,7 +457,7 @@ export class LockTable {
     const writers: TxnId[] = [];
     let count = 0;
     for (const key of keys ?? this.state.locks.keys()) {
-      if (++count > MANY_LOCKS) break;
+      if (++count > MANY_LOCKS.value) break;
       const holders = this.state.locks.get(key)?.holders;
       if (holders === undefined || isConstraintLockKey(key) || !isWanted(key)) continue;
       for (const [txnId, held] of holders) if (excludes(held, 'share')) writers.push(txnId);

@@ -16,6 +16,7 @@ import { adoptClaims } from '../reservations/eval-reserve.ts';
 import { exportAll, exportRightHalf } from './lock-export.ts';
 import { adoptLocks, joinLocks, dropPlaces } from './lock-import.ts';
 import { txnsUpTo } from './lock-reports.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * How long the new leader reserves a waiter's queue position for it to resend its request. A waiter that never returns
@@ -23,7 +24,7 @@ import { txnsUpTo } from './lock-reports.ts';
  */
 const QUEUE_PLACE_MS = 1000;
 /** The limit on the firm reservations that are passed on. The others are lost. */
-const CLAIM_BYTES_MAX = 1 << 20;
+const CLAIM_BYTES_MAX = threshold('lock-transfer.CLAIM_BYTES_MAX', 1 << 20, 100);
 
 export function locksForSuccessor(leader: LeaderState): TransferredLocks {
   return withClaims(leader, exportAll(leader.locks.state, endingTxns(leader)));
@@ -60,7 +61,7 @@ function withClaims(
     if (span.end <= from || ending.has(txnId)) return false;
     for (const key of [span.start, span.end, ...keys]) bytes += key.length;
     if (filter !== undefined) bytes += filter.bytes.length + 2 * filter.id.length;
-    return bytes <= CLAIM_BYTES_MAX;
+    return bytes <= CLAIM_BYTES_MAX.value;
   });
   return claims.length === 0 ? locks : { ...locks, claims };
 }

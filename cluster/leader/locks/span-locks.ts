@@ -21,12 +21,13 @@ import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { SpanLock } from '../../replica/transferred-locks.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * The maximum number of span locks per transaction and index. A transaction needs a further span only for another
  * strength, or where a conflicting span keeps its existing one from growing.
  */
-const SPANS_MAX = 64;
+const SPANS_MAX = threshold('span-locks.SPANS_MAX', 64, 1);
 
 interface OwnedSpan {
   readonly txnId: TxnId;
@@ -87,7 +88,7 @@ export class SpanLocks {
       span.end = wider.end;
       return true;
     }
-    if (own.length >= SPANS_MAX || !isClear(keys)) return false;
+    if (own.length >= SPANS_MAX.value || !isClear(keys)) return false;
     this.add(txnId, { start, end, strength });
     return true;
   }

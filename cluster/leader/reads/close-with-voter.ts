@@ -17,11 +17,12 @@ import type { ClosedRange, InFlightWrites } from '../../protocol/bodies/opening-
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A commit with more keys is named by one span, from its first key to its last. */
-const LISTED_KEYS_MAX = 32;
+const LISTED_KEYS_MAX = threshold('close-with-voter.LISTED_KEYS_MAX', 32, 1);
 /** A range is not closed if the keys in flight take more room than this. */
-const IN_FLIGHT_BYTES_MAX = 8 << 10;
+const IN_FLIGHT_BYTES_MAX = threshold('close-with-voter.IN_FLIGHT_BYTES_MAX', 8 << 10, 30);
 const NOTHING_IN_FLIGHT: InFlightWrites = { keys: [], spans: [] };
 
 /** Returns whether `voter` and any one other voter are a majority of the range. */
@@ -93,12 +94,12 @@ function inFlightWrites({ state }: Replica, { pending }: LeaderState): InFlightW
   const spans: Span[] = [];
   for (const holder of pending.values()) {
     if (state.prepared.has(holder.attemptId)) continue;
-    if (holder.keys.length <= LISTED_KEYS_MAX) keys.push(...holder.keys);
+    if (holder.keys.length <= LISTED_KEYS_MAX.value) keys.push(...holder.keys);
     else spans.push({ start: must(holder.keys[0]), end: keyAfter(must(holder.keys.at(-1))) });
     for (const span of holder.spans) spans.push(span);
   }
   let bytes = 0;
   for (const key of keys) bytes += key.length;
   for (const { start, end } of spans) bytes += start.length + end.length;
-  return bytes > IN_FLIGHT_BYTES_MAX ? undefined : { keys, spans };
+  return bytes > IN_FLIGHT_BYTES_MAX.value ? undefined : { keys, spans };
 }

@@ -31,6 +31,7 @@ import type { ReadAt } from '../../replica/state-read.ts';
 import { ifStillReadable, keysAt, rowsAt } from '../../replica/state-read.ts';
 import type { RangeRequest } from '../../protocol/requests.ts';
 import { leaderWait } from '../leader-waits.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 type Read = GetRequest | ScanRequest;
 
@@ -181,7 +182,7 @@ function isUnchanged(
 }
 
 /** A validation on disk fails if checkpoints overtake it this often. */
-const DISK_PASSES_MAX = 3;
+const DISK_PASSES_MAX = threshold('eval-read.DISK_PASSES_MAX', 3, 1);
 
 /**
  * Continues a validation that has to read the disk, and then rechecks the memtables for writes applied meanwhile.
@@ -200,7 +201,8 @@ async function isUnchangedSlow(
   // Heavy writes to other keys can replace both memtables meanwhile, which is no reason to report a conflict.
   for (let passes = 1; !memtablesHaveAllSince(mvcc, freezes); passes++) {
     freezes = mvcc.freezeCount();
-    if (passes === DISK_PASSES_MAX || (await mvcc.hasNewerInAny(ranges, fromTs))) return false;
+    if (passes === DISK_PASSES_MAX.value || (await mvcc.hasNewerInAny(ranges, fromTs)))
+      return false;
   }
   return spans.every((span) => isUnchangedInMemory(mvcc, span, fromTs));
 }

@@ -20,6 +20,7 @@ import type { FrameSender } from '../../transport/frame-senders.ts';
 import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface GuardedKeys {
   readonly keys: readonly Key[];
@@ -42,7 +43,7 @@ interface UncoveredRead {
 }
 
 /** The most keys and spans in the list of uncovered reads. Beyond that, they count as one read of the whole range. */
-const UNCOVERED_MAX = 256;
+const UNCOVERED_MAX = threshold('latest-read-guard.UNCOVERED_MAX', 256, 1);
 const EVERYTHING: ReadKeys = { span: { start: KEY_MIN, end: KEY_MAX } };
 
 export class LatestReadGuard {
@@ -61,7 +62,7 @@ export class LatestReadGuard {
   noteRead(read: ReadKeys, clock: GuardClock): void {
     this.dropCovered(clock);
     this.#uncoveredKeys += sizeOf(read);
-    const isFull = this.#uncoveredKeys > UNCOVERED_MAX;
+    const isFull = this.#uncoveredKeys > UNCOVERED_MAX.value;
     if (isFull) [this.#uncovered, this.#uncoveredKeys] = [[], sizeOf(EVERYTHING)];
     this.#uncovered.push({
       read: isFull ? EVERYTHING : read,

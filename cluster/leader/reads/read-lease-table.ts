@@ -21,13 +21,14 @@ import type { ReadLeaseReply } from '../../protocol/replies.ts';
 import { READ_LEASE_MS } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** How long a table must be unwritten before its first lease, and the factor and limit by which that grows. */
 const UNWRITTEN_MS = 5000;
 const UNWRITTEN_FACTOR = 4;
 const UNWRITTEN_MAX_MS = 3_600_000;
 /** The most tables that a leader watches for read leases. Further tables get none. */
-const WATCHED_TABLES_MAX = 1000;
+const WATCHED_TABLES_MAX = threshold('read-lease-table.WATCHED_TABLES_MAX', 1000, 1);
 
 interface Watched {
   /** The table has no version above this timestamp, and no pending write. Undefined after a write. */
@@ -48,7 +49,7 @@ export class ReadLeaseTable {
     const { readLeaseAfterMs = UNWRITTEN_MS } = settings;
     let table = this.#tables.get(tableId);
     if (table === undefined) {
-      if (this.#tables.size >= WATCHED_TABLES_MAX) return refusal(UNWRITTEN_MAX_MS);
+      if (this.#tables.size >= WATCHED_TABLES_MAX.value) return refusal(UNWRITTEN_MAX_MS);
       table = { since: undefined, sinceMs: 0, unwrittenMs: readLeaseAfterMs, until: TS_ZERO };
       this.#tables.set(tableId, table);
     }

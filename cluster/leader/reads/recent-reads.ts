@@ -12,13 +12,14 @@ import type { Key, Span } from '../../../base/span.ts';
 import { lowerBound } from '../../../base/collections/sorted-map.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_MAX, addMs, maxTimestamp } from '../../../base/timestamp.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** At this size, the older half of the record is folded into the floor. */
-const RECORD_BYTES_MAX = 512 << 10;
+const RECORD_BYTES_MAX = threshold('recent-reads.RECORD_BYTES_MAX', 512 << 10, 300);
 const READ_OVERHEAD_BYTES = 96;
 /** How long, and for how many transactions at once, a leader holds back closing its range. */
 const HOLD_MS = 2000;
-const HOLDS_MAX = 32;
+const HOLDS_MAX = threshold('recent-reads.HOLDS_MAX', 32, 1);
 /**
  * A hold arrives only after its scan. So once a commit has needed backdating, its scans are expected to recur for
  * `RECURS_MS`, and each write to them holds back closing for `EARLY_HOLD_MS`.
@@ -79,7 +80,7 @@ export class RecentReads {
     this.#reads.push(read);
     if (number > 0) this.#uncovered.push(read);
     this.#bytes += bytesOf(read);
-    while (this.#bytes > RECORD_BYTES_MAX) this.#forgetOlderHalf();
+    while (this.#bytes > RECORD_BYTES_MAX.value) this.#forgetOlderHalf();
   }
 
   #forgetOlderHalf(): void {
@@ -136,7 +137,7 @@ export class RecentReads {
 
   hold(txnId: TxnId, { spans, readTs, writtenAt }: Omit<Hold, 'untilMs'>, nowMs: number): void {
     this.#dropExpired(nowMs);
-    if (this.#holds.size >= HOLDS_MAX) return;
+    if (this.#holds.size >= HOLDS_MAX.value) return;
     this.#holds.set(txnId, { spans, readTs, writtenAt, untilMs: nowMs + HOLD_MS });
   }
 

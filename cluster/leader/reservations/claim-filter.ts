@@ -18,17 +18,18 @@ import { attempt, isUnaffected } from '../../../base/kv/read-filter.ts';
 import type { Reservation } from '../../protocol/requests.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { Claim, ClaimFilter } from './reservation-claims.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * The work of a claim's filter in its whole life, because waiters test the same rows again and again. Each test adds
  * `CHEAP_STEPS`, so an ordinary filter never runs out, however many other rows are written.
  */
-const CLAIM_STEPS_MAX = 200_000;
+const CLAIM_STEPS_MAX = threshold('claim-filter.CLAIM_STEPS_MAX', 200_000, 20);
 const CHEAP_STEPS = 200;
 /** This many updates of a row predict which columns the next one changes. */
-const RECENT_UPDATES = 8;
+const RECENT_UPDATES = threshold('claim-filter.RECENT_UPDATES', 8, 1);
 /** A claim makes that prediction for at most this many rows. */
-const PREDICTED_ROWS_MAX = 16;
+const PREDICTED_ROWS_MAX = threshold('claim-filter.PREDICTED_ROWS_MAX', 16, 1);
 
 /** `scanned` is the span that the scan has asked for, if the claim may shrink to a part of it. */
 export function claimFilterOf(
@@ -36,7 +37,7 @@ export function claimFilterOf(
   { id, bytes, isRestricted }: NonNullable<Reservation['filter']>,
   scanned?: Span,
 ): ClaimFilter {
-  const own = { stepsLeft: CLAIM_STEPS_MAX };
+  const own = { stepsLeft: CLAIM_STEPS_MAX.value };
   const decoded = lazy(() => ({ matcher: attempt(() => replica.host.decodeFilter(bytes, own)) }));
   const inDoubt = !isRestricted;
 
@@ -58,7 +59,11 @@ export function claimFilterOf(
     if (mode !== 'shared' || isFirm === true || isRestricted) return false;
     const { matcher } = decoded();
     predictions ??= new Map();
-    if (matcher !== undefined && !predictions.has(key) && predictions.size < PREDICTED_ROWS_MAX)
+    if (
+      matcher !== undefined &&
+      !predictions.has(key) &&
+      predictions.size < PREDICTED_ROWS_MAX.value
+    )
       predictions.set(key, attempt(() => hasOnlyOtherUpdates(replica, matcher, key)) === true);
     return predictions.get(key) === true;
   };
@@ -106,9 +111,9 @@ export function claimFilterOf(
       passesAll ??= inDoubt && decoded().matcher?.matchesAll === true && !judgesAllAtCommit(claim);
       if (passesAll) return !expectsOtherColumns(claim, key);
     }
-    const before = (own.stepsLeft = Math.min(own.stepsLeft + CHEAP_STEPS, CLAIM_STEPS_MAX));
+    const before = (own.stepsLeft = Math.min(own.stepsLeft + CHEAP_STEPS, CLAIM_STEPS_MAX.value));
     const isMatch = test(claim, key, written);
-    budget.stepsLeft -= 1 + Math.min(before - own.stepsLeft, CLAIM_STEPS_MAX);
+    budget.stepsLeft -= 1 + Math.min(before - own.stepsLeft, CLAIM_STEPS_MAX.value);
     return isMatch;
   };
   return { id, isRestricted, judgesAtCommit, matches };
@@ -144,7 +149,7 @@ function hasOnlyOtherUpdates(replica: Replica, matcher: RowMatcher, key: Key): b
   if (!replica.owns(rowKey)) return false;
   let newer = mvcc.newest(rowKey);
   let updates = 0;
-  for (; newer?.value !== undefined && updates < RECENT_UPDATES; updates++) {
+  for (; newer?.value !== undefined && updates < RECENT_UPDATES.value; updates++) {
     if (newer.ts <= mvcc.windowFloor()) break;
     const older = mvcc.versionAt(rowKey, (newer.ts - 1) as Timestamp);
     if (isPromise(older)) abandon(older);

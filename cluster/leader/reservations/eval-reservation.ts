@@ -23,9 +23,10 @@ import { claimFilterOf } from './claim-filter.ts';
 import type { Claim, ClaimedKeys } from './reservation-claims.ts';
 import { claimedKeys, hasKey } from './reservation-claims.ts';
 import { acquireClaim } from './reservation-waits.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A scan with at most this limit finds out how far it reaches before it waits. */
-const SHORT_SCAN_ROWS = 512;
+const SHORT_SCAN_ROWS = threshold('eval-reservation.SHORT_SCAN_ROWS', 512, 1);
 /** The holder of a trial may be idle for this part of the timeout, and busy for all of it. */
 const TRIAL_IDLE_SHARE = 0.5;
 
@@ -54,7 +55,7 @@ export async function reserveAndRead(
     if (request.kind === 'scan') reservations.narrow(claim, await reachOf(replica, request));
     return { kind: 'done' };
   }
-  const isShort = request.kind === 'scan' && request.limitRows <= SHORT_SCAN_ROWS;
+  const isShort = request.kind === 'scan' && request.limitRows <= SHORT_SCAN_ROWS.value;
   const isRefused = (): boolean => reservation.ifTaken === 'refuse' && reservations.overlaps(claim);
   if (isShort && !reservation.isWholeTable && (reservations.wouldWait(claim) || isRefused())) {
     claim.span = await reachOf(replica, request);

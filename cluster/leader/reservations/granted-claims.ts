@@ -1,9 +1,10 @@
 /** The granted claims of a range, and the memory that those of all ranges of a node use. */
 import type { RankedClaim as Claim } from './claim-ranks.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The part of the node's memory for transactions that claims may use, unless it is less than `BYTES_MIN`. */
 const MEMORY_FRACTION = 1 / 2;
-const BYTES_MIN = 4 << 20;
+const BYTES_MIN = threshold('granted-claims.BYTES_MIN', 4 << 20, 1000);
 /** The memory of a claim and of each key, apart from their text. */
 const CLAIM_BYTES = 512;
 const KEY_BYTES = 64;
@@ -15,7 +16,7 @@ export class ClaimMemory {
   /** `room` is the node's memory for transactions, still unused. Write buffers spill when it is exhausted. */
   constructor(room = { freeBytes: Infinity }) {
     this.#room = room;
-    this.#bytesLeft = Math.max(BYTES_MIN, room.freeBytes * MEMORY_FRACTION);
+    this.#bytesLeft = Math.max(BYTES_MIN.value, room.freeBytes * MEMORY_FRACTION);
   }
 
   get isFull(): boolean {

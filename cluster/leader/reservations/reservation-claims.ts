@@ -4,9 +4,10 @@ import type { Key, Span } from '../../../base/span.ts';
 import { spanContains, spanCovers, spansOverlap, coveringSpan } from '../../../base/span.ts';
 import type { FilterBudget } from '../../../base/kv/read-filter.ts';
 import type { AdvisedMode } from '../../../base/kv/read-advisor.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Two claims that share more keys than this conflict whatever their filters say, unless one is restricted. */
-const FILTERED_KEYS_MAX = 256;
+const FILTERED_KEYS_MAX = threshold('reservation-claims.FILTERED_KEYS_MAX', 256, 1);
 
 /** The filter of a reserved read. Reads with the same condition and parameters have the same `id`. */
 export interface ClaimFilter {
@@ -97,7 +98,7 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
     if (!hasKey(larger, key)) continue;
     if (writer.isLocked?.(key) === true && reader.filter?.judgesAtCommit(reader, key) !== true)
       continue;
-    if (++tested > FILTERED_KEYS_MAX) return !isRestricted;
+    if (++tested > FILTERED_KEYS_MAX.value) return !isRestricted;
     // A scan's filter rejects most rows, while that of a lookup seldom does.
     if (passesFilter(larger, key, budget, written) && passesFilter(smaller, key, budget, written))
       return true;

@@ -45,15 +45,16 @@ import {
 } from './reservation-claims.ts';
 import { type ClaimMemory, GrantedClaims } from './granted-claims.ts';
 import { WaitGraph } from './wait-graph.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The limits on the claims of a range, which bound the work of a request. Firm claims are counted apart. */
-const CLAIMS_MAX = 1024;
-const FIRM_CLAIMS_MAX = 8192;
+const CLAIMS_MAX = threshold('reservation-table.CLAIMS_MAX', 1024, 2);
+const FIRM_CLAIMS_MAX = threshold('reservation-table.FIRM_CLAIMS_MAX', 8192, 2);
 /**
  * A waiter records only this many of the claims that block it, which bounds the work of a check. It has to outwait
  * those anyway, and then finds the others.
  */
-const HOLDERS_MAX = 8;
+const HOLDERS_MAX = threshold('reservation-table.HOLDERS_MAX', 8, 1);
 /** The interval at which waiters check their timeouts. */
 const CHECK_MS = 25;
 /** A transaction that is idle for this long loses its reservations even if no other one waits for them. */
@@ -90,7 +91,7 @@ export class ReservationTable {
   /** The monotonic time of the last progress of each transaction that has a claim or has blocked one. */
   readonly #activeMs = new Map<TxnId, number>();
   /** The work that is left for filters. It is renewed for each new claim and each check of the queue. */
-  readonly #budget = { stepsLeft: FILTER_STEPS_MAX };
+  readonly #budget = { stepsLeft: FILTER_STEPS_MAX.value };
   #timer: Timer | undefined;
 
   constructor(env: ReservationEnv, locks: LockTable, memory: ClaimMemory) {
@@ -134,9 +135,9 @@ export class ReservationTable {
   #hasRoomFor({ mode, isFirm, held }: Claim): boolean {
     const { size, firmCount, memory } = this.#granted;
     if (mode !== 'write' && memory.isFull) return false;
-    if (isFirm === true) return firmCount < FIRM_CLAIMS_MAX;
+    if (isFirm === true) return firmCount < FIRM_CLAIMS_MAX.value;
     // A refused commit that did not wait would be refused again at once.
-    return held !== undefined || size - firmCount + this.#queue.length < CLAIMS_MAX;
+    return held !== undefined || size - firmCount + this.#queue.length < CLAIMS_MAX.value;
   }
 
   blockersOf(claim: Claim): readonly TxnId[] {
@@ -150,7 +151,7 @@ export class ReservationTable {
   }
 
   overlaps(scan: Claim): boolean {
-    this.#budget.stepsLeft = FILTER_STEPS_MAX;
+    this.#budget.stepsLeft = FILTER_STEPS_MAX.value;
     return overlapsOthers(scan, [...this.#granted], this.#budget);
   }
 
@@ -162,7 +163,7 @@ export class ReservationTable {
   firmObstacle(claim: Claim): Key | undefined {
     const held = this.#blocking(this.#waiterOf(claim, 0)).find(({ isFirm }) => isFirm);
     if (held === undefined) return undefined;
-    if ((held.refused ??= new Set()).size < CLAIMS_MAX) held.refused.add(claim.txnId);
+    if ((held.refused ??= new Set()).size < CLAIMS_MAX.value) held.refused.add(claim.txnId);
     const keys = [...((claim.keys ?? held.keys)?.keys() ?? [])].filter(
       (key) => hasKey(held, key) && hasKey(claim, key),
     );
@@ -184,7 +185,7 @@ export class ReservationTable {
   }
 
   #waiterOf(claim: Claim, sinceMs: number): Waiter {
-    this.#budget.stepsLeft = FILTER_STEPS_MAX;
+    this.#budget.stepsLeft = FILTER_STEPS_MAX.value;
     const waiter: Waiter = {
       claim,
       sinceMs,
@@ -303,7 +304,7 @@ export class ReservationTable {
   recheck(): void {
     if (this.#queue.length === 0) return;
     const now = this.#env.clock.monotonicMs();
-    this.#budget.stepsLeft = FILTER_STEPS_MAX;
+    this.#budget.stepsLeft = FILTER_STEPS_MAX.value;
     const isUrgent = (waiter: Waiter): boolean => isUrgentAt(waiter, now);
     if (this.#queue.some(isUrgent)) {
       this.#queue = [...this.#queue.filter(isUrgent), ...this.#queue.filter((w) => !isUrgent(w))];
@@ -371,7 +372,8 @@ export class ReservationTable {
       return claimsConflict(claim, held, this.#budget);
     if (held.isFirm !== true) return false;
     // A refused commit has passed the filter with values that its request does not repeat.
-    const isMet = held.refused?.has(claim.txnId) === true || held.refused?.size === CLAIMS_MAX;
+    const isMet =
+      held.refused?.has(claim.txnId) === true || held.refused?.size === CLAIMS_MAX.value;
     return claimsConflict(claim, isMet ? { ...held, filter: undefined } : held, this.#budget);
   }
 
@@ -416,7 +418,7 @@ export class ReservationTable {
     waiter.isBehindFirm = false;
     const holders: TxnId[] = [];
     for (const held of rivals) {
-      if (holders.length === HOLDERS_MAX) break;
+      if (holders.length === HOLDERS_MAX.value) break;
       if (!this.#granted.has(held)) {
         rivals.delete(held);
         continue;

@@ -14,6 +14,7 @@ import { planReplicasForLeaders } from './replica-balance.ts';
 import type { Plan } from './plan.ts';
 import { STEPS_MAX, bestOf, isFirstRange } from './plan.ts';
 import { isInLocation } from './spread.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * An idle range is transferred only if the two nodes' leader counts differ by more than one plus this fraction of the
@@ -22,7 +23,7 @@ import { isInLocation } from './spread.ts';
 const COUNT_MARGIN = 0.05;
 
 /** Maximum number of ranges for which one plan looks for a swap. */
-const SWAP_SEARCHES_MAX = 32;
+const SWAP_SEARCHES_MAX = threshold('leader-balance.SWAP_SEARCHES_MAX', 32, 1);
 
 /** Plans the transfers of ranges that have traffic, and the moves that make such transfers possible. */
 export function planBusyLeaders(plan: Plan): void {
@@ -48,7 +49,7 @@ function planSwaps(plan: Plan, busy: readonly RangeView[]): void {
   for (const range of busy) {
     for (const to of plan.affinities.nodesOf(range)) {
       if (to === range.leader || !canTransfer(plan, range, to)) continue;
-      if (++searches > SWAP_SEARCHES_MAX || plan.countOf('lead') + 2 > STEPS_MAX.lead) return;
+      if (++searches > SWAP_SEARCHES_MAX.value || plan.countOf('lead') + 2 > STEPS_MAX.lead) return;
       const gainOf = (other: RangeView): number => affinityGain(plan, range, to, other);
       const others = busy.filter(
         (other) =>

@@ -10,6 +10,7 @@ import type { ClusterView, NodeView, RangeView, Step } from './cluster-view.ts';
 import { hasDiskSpace, isStaying, rangesOf } from './cluster-view.ts';
 import { spreadLoadOf } from '../split-decider.ts';
 import { Affinities } from './affinities.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Projected usage of one node. */
 export interface NodeUsage {
@@ -24,7 +25,7 @@ export interface NodeUsage {
 
 /** Maximum number of concurrent steps of each kind. */
 export const STEPS_MAX = { move: 6, lead: 8, merge: 2 } as const;
-export const ARRIVALS_MAX = 3;
+export const ARRIVALS_MAX = threshold('plan.ARRIVALS_MAX', 3, 1);
 /** A load below this fraction of the busy threshold is treated as zero. */
 const NOISE = 0.02;
 /**
@@ -159,7 +160,7 @@ export class Plan {
   }
 
   isAtArrivalLimit(id: NodeId): boolean {
-    return this.usageOf(id).arrivals >= ARRIVALS_MAX;
+    return this.usageOf(id).arrivals >= ARRIVALS_MAX.value;
   }
 
   add(step: Step): void {

@@ -11,9 +11,10 @@ import type { Plan } from './plan.ts';
 import { bestOf, isFirstRange, without } from './plan.ts';
 import { crowding } from './spread.ts';
 import { isBetterLeader } from './leader-gains.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** No rebalancing move starts while this many moves of any kind are in progress. */
-const MOVES_MAX = 2;
+const MOVES_MAX = threshold('replica-balance.MOVES_MAX', 2, 1);
 /**
  * A replica moves only if the two nodes' weights differ by more than its own weight plus a margin. The margin is
  * `MARGIN` of the replica's weight or `NODE_MARGIN` of the heavier node's weight, whichever is larger.
@@ -22,7 +23,7 @@ const MARGIN = 0.5;
 const NODE_MARGIN = 0.05;
 
 export function canAddRebalanceMove(plan: Plan): boolean {
-  return plan.countOf('move') < MOVES_MAX;
+  return plan.countOf('move') < MOVES_MAX.value;
 }
 
 export function planSpread(plan: Plan): void {

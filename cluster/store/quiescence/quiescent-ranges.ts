@@ -17,6 +17,7 @@ import type { HeartbeatPorts } from './coalesced-heartbeats.ts';
 import { QuiescentFollowers } from './quiescent-followers.ts';
 import { QuiescentLeaders } from './quiescent-leaders.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface QuiescencePorts extends HeartbeatPorts {
   readonly transport: Pick<Transport, 'cast' | 'isUp' | 'register' | 'onPeerChange'>;
@@ -37,10 +38,10 @@ const RETRY_TICKS = 5;
  * With more awake ranges than this, as after a restart or a node failure, heartbeats are a significant load. Ranges
  * then quiesce sooner and elections are rate limited.
  */
-const MANY_AWAKE_RANGES = 500;
+const MANY_AWAKE_RANGES = threshold('quiescent-ranges.MANY_AWAKE_RANGES', 500, 1);
 const CROWDED_IDLE_TICKS = 2;
 /** Maximum number of ranges that quiesce in one tick. */
-const OFFERS_MAX = 1000;
+const OFFERS_MAX = threshold('quiescent-ranges.OFFERS_MAX', 1000, 1);
 /** Quiescent ranges get leader maintenance only once per this many rounds. */
 const QUIESCENT_MAINTENANCE_ROUNDS = 5;
 
@@ -144,13 +145,13 @@ export class QuiescentRanges {
 
   /** A tick that is not counted sends heartbeats, but does not add to the silence of a peer that is up (NODE-3). */
   tick(isCounted: boolean): void {
-    const isCrowded = this.#awake.size > MANY_AWAKE_RANGES;
+    const isCrowded = this.#awake.size > MANY_AWAKE_RANGES.value;
     const idleTicks = Math.min(this.#ports.idleTicks, isCrowded ? CROWDED_IDLE_TICKS : Infinity);
     const campaigners = isCrowded ? nextCampaigners(this.#awake.keys()) : undefined;
     let offers = 0;
     for (const [group, idleness] of this.#awake) {
       const overdue = countIdle(idleness, group) - idleTicks;
-      const isDue = overdue >= 0 && overdue % RETRY_TICKS === 0 && offers < OFFERS_MAX;
+      const isDue = overdue >= 0 && overdue % RETRY_TICKS === 0 && offers < OFFERS_MAX.value;
       if (isDue && this.#leaders.offer(group)) offers++;
       else group.tick(campaigners?.has(group) ?? true, isCounted || this.#lacksLeader(group));
       if (group.hasWork()) this.#ports.schedule(group);

@@ -83,7 +83,7 @@ export function visitEntries(
   const codec = codecOf(index.table);
   const { readPacked } = codec.readerOf(index.ordinals);
   const row = emptyRow(index.table);
-  const endSteps = stepsDone() + BULK_STEPS;
+  const endSteps = stepsDone() + BULK_STEPS.value;
   let i = from;
   for (; i < to && stepsDone() < endSteps; i++) {
     readPacked(rows, i, row);

@@ -564,7 +564,7 @@ export class ScanOperator implements Operator {
     if (columns === undefined) {
       const row = new Array<Datum>(read.width).fill(null);
       return this.#visitInSubranges(part, (from, to) => {
-        const endSteps = stepsDone() + NOTABLE_STEPS;
+        const endSteps = stepsDone() + NOTABLE_STEPS.value;
         for (let place = from; place < to && stepsDone() < endSteps; place++) {
           read.readPacked(part.rows, place, row);
           show(row);

@@ -113,7 +113,7 @@ export class SortOperator implements Operator {
   *#takeFew(): Steps<void> {
     const take = (row: Row): void => {
       const keys = evaluateKeys(this.#keys, row);
-      const endSteps = stepsDone() + BULK_STEPS;
+      const endSteps = stepsDone() + BULK_STEPS.value;
       if (!this.#isWanted(keys)) return;
       const entry = entryOf(row.slice(), keys);
       const place = this.#postponed === undefined ? this.#placeOf(entry, endSteps) : undefined;

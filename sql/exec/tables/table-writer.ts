@@ -270,7 +270,7 @@ export class TableWriter {
   #presumes(rows: readonly Row[]): boolean {
     const { txn, format, lock } = this.#ports;
     if (txn.presumptions === undefined) return false;
-    const endSteps = stepsDone() + BULK_STEPS;
+    const endSteps = stepsDone() + BULK_STEPS.value;
     try {
       for (const row of rows) {
         if (stepsDone() >= endSteps) return false;

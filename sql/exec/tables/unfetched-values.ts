@@ -108,7 +108,7 @@ export class LateRows {
 
   *take(): Steps<Row[]> {
     const taken: Row[] = [];
-    for (let bytes = 0; bytes < FETCHED_BYTES && !this.isEmpty;) {
+    for (let bytes = 0; bytes < FETCHED_BYTES.value && !this.isEmpty;) {
       const row = must(this.#rows[this.#next]).slice();
       this.#rows[this.#next++] = undefined;
       taken.push(row);

@@ -115,7 +115,7 @@ export class UpcomingKeys {
   #predict(): (Claim | undefined)[] {
     const { rowCount, claimAt } = this.#claims;
     const claims: (Claim | undefined)[] = [];
-    const endSteps = stepsDone() + BULK_STEPS;
+    const endSteps = stepsDone() + BULK_STEPS.value;
     let [count, keyless] = [0, 0];
     for (let at = this.#current; at < rowCount && stepsDone() < endSteps; at++) {
       const claim = attempt(() => claimAt(at));

@@ -61,7 +61,7 @@ export function narrowingBy({ slots, passes }: RowTest): Narrow {
     const { places, count } = selection;
     const { codes } = coded;
     const load = selection.loader(slots);
-    const endSteps = stepsDone() + BULK_STEPS;
+    const endSteps = stepsDone() + BULK_STEPS.value;
     let kept = 0;
     for (let i = 0; i < count; i++) {
       const place = places[i] ?? 0;
@@ -77,7 +77,7 @@ export function narrowingBy({ slots, passes }: RowTest): Narrow {
   const byRows = (selection: Selection): void => {
     const { places, count } = selection;
     const load = selection.loader(slots);
-    const endSteps = stepsDone() + BULK_STEPS;
+    const endSteps = stepsDone() + BULK_STEPS.value;
     let kept = 0;
     for (let i = 0; i < count; i++) {
       const place = places[i] ?? 0;

@@ -51,7 +51,7 @@ export class Selection {
     if (part !== this.#part) this.#vectors.fill(undefined);
     this.#part = part;
     this.end = to;
-    this.#endSteps = stepsDone() + BULK_STEPS;
+    this.#endSteps = stepsDone() + BULK_STEPS.value;
     this.count = this.#initialCount = to - from;
     for (let i = 0; i < this.count; i++) this.places[i] = from + i;
   }
@@ -71,7 +71,7 @@ export class Selection {
     const { places, count } = this;
     if (count === 0) return;
     const load = this.loader();
-    const endSteps = stepsDone() + BULK_STEPS;
+    const endSteps = stepsDone() + BULK_STEPS.value;
     let at = 0;
     while (at < count && stepsDone() < endSteps) visit(load(places[at++] ?? 0));
     this.remove(0, at);

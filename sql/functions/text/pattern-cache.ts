@@ -15,7 +15,7 @@ const COMPILING_STEPS = 10;
 const INLINE_LENGTH_MAX = threshold('pattern-cache.INLINE_LENGTH_MAX', 40_000, 2);
 
 export class PatternCache<T> {
-  readonly #entries = new ProcessCache<T>(WEIGHT_MAX.value * COMPILING_BYTES);
+  readonly #entries = new ProcessCache<T>(() => WEIGHT_MAX.value * COMPILING_BYTES);
 
   constructor() {
     registerWorkCache(() => this.#entries.clear());

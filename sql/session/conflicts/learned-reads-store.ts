@@ -14,7 +14,7 @@ import { SITES_MAX } from '../../../base/contention/contention-tracker.ts';
 /** The delay before a write or a retry, and the minimum time between two writes. */
 const DELAY_MS = 2000;
 const INTERVAL_MS = 60_000;
-const TXN_BYTES = 1024 * SITES_MAX;
+const TXN_BYTES = 1024 * SITES_MAX.usual;
 
 interface StorePorts {
   readonly kv: KvClient;

@@ -34,7 +34,7 @@ export class SessionOffloader implements Offloader {
   }
 
   yieldIfDue(): void {
-    if (stepsDone() - this.#checkedSteps < NOTABLE_STEPS) return;
+    if (stepsDone() - this.#checkedSteps < NOTABLE_STEPS.value) return;
     const record = evaluationRecord();
     if (record?.hasYielded === true) return;
     if ((this.#session.slice?.spentMs() ?? 0) >= OVERDUE_MS) {

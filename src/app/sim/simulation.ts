@@ -5,6 +5,7 @@
  * trace.
  */
 import process from 'node:process';
+import { PROCESS_CACHES } from '../../../base/cache/process-cache.ts';
 import type { Probe } from '../../../base/sim-hooks/probe.ts';
 import type { Random } from '../../../base/env/env.ts';
 import { nameOf } from '../check/anomaly.ts';
@@ -307,6 +308,8 @@ class Simulation {
     // An unhandled rejection fails the run, because it would terminate a real node's process.
     const onRejection = (error: unknown): void => this.#fail(error);
     process.on('unhandledRejection', onRejection);
+    // A shrunk pool evicts entries, and which ones must not depend on earlier runs.
+    PROCESS_CACHES.shrinkTo(0);
     try {
       await withProbes(this.#reached, () =>
         withThresholds(
@@ -592,8 +595,14 @@ function pick<T>(random: Random, from: readonly T[]): T {
 }
 
 function drawSettings(random: Random): Partial<NodeSettings> {
-  // Very small limits, which cause constant checkpoints and immediate log truncation.
-  const tight = { memoryTableBytes: 20_000, raftTailBytes: 2_000, logSegmentBytes: 16_384 };
+  // Very small limits, which cause constant checkpoints, immediate log truncation and evictions.
+  const tight = {
+    memoryTableBytes: 20_000,
+    raftTailBytes: 2_000,
+    logSegmentBytes: 16_384,
+    pageBytes: 16_000,
+    headCacheBytes: 64_000,
+  };
   return {
     ...(random.next() < 0.4 ? tight : {}),
     reads: random.next() < 0.8 ? 'lease' : 'quorum',

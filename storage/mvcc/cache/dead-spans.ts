@@ -26,12 +26,13 @@ import { maxTimestamp, minTimestamp, TS_ZERO } from '../../../base/timestamp.ts'
 import type { Memtable } from '../memtable/memtable.ts';
 import type { MvccWrite } from '../mvcc-types.ts';
 import { SpanList } from '../span-list.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BYTES_MAX = 2 << 20;
+const BYTES_MAX = threshold('dead-spans.BYTES_MAX', 2 << 20, 400);
 /** Estimated heap bytes of a span without its keys. */
 const SPAN_BYTES = 150;
 /** Renewals keep the gaps between at most this many times `deadRunKeys` new rows of a span. */
-const SPLITS_FACTOR = 16;
+const SPLITS_FACTOR = threshold('dead-spans.SPLITS_FACTOR', 16, 1);
 
 interface DeadSpan extends Span {
   ts: Timestamp;
@@ -60,7 +61,7 @@ export class DeadSpans {
   #highestTs = TS_ZERO;
   #generation = 0;
 
-  constructor(recent: RecentVersions, bytesMax = BYTES_MAX) {
+  constructor(recent: RecentVersions, bytesMax = BYTES_MAX.value) {
     this.#recent = recent;
     this.#bytesMax = bytesMax;
   }
@@ -169,7 +170,7 @@ export class DeadSpans {
   #split(dead: DeadSpan, part: Span, rows: readonly Key[], ts: Timestamp): void {
     const splits = (dead.splits += rows.length);
     const holes =
-      rows.length > 0 && splits > SPLITS_FACTOR * bulkSizes.deadRunKeys.value
+      rows.length > 0 && splits > SPLITS_FACTOR.value * bulkSizes.deadRunKeys.value
         ? [{ start: must(rows[0]), end: keyAfter(must(rows.at(-1))) }]
         : rows.map(pointSpan);
     this.#cutOut(part);

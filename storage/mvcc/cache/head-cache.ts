@@ -39,6 +39,7 @@ import {
   keyOfHead,
 } from '../mvcc-key.ts';
 import { SpanList } from '../span-list.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The newest version of a key in the engine. `value` is undefined for a tombstone. */
 export interface Head {
@@ -59,7 +60,7 @@ interface Run extends HeadRun {
 }
 
 /** Maximum number of heads in a run. One write invalidates a whole run. */
-const RUN_HEADS = 128;
+const RUN_HEADS = threshold('head-cache.RUN_HEADS', 128, 1);
 /** A scan result that is larger than this fraction of the cache is not cached. */
 const SHARE_MAX = 1 / 64;
 /**
@@ -217,7 +218,7 @@ export function firstHeadFrom(heads: readonly Head[], key: Key): number {
 /** Returns the two runs joined into one, or undefined if they are not adjacent or would be too large. */
 function joined(a: Run | undefined, b: Run | undefined): Run | undefined {
   if (a === undefined || b === undefined || a.end !== b.start) return undefined;
-  if (a.heads.length + b.heads.length > RUN_HEADS) return undefined;
+  if (a.heads.length + b.heads.length > RUN_HEADS.value) return undefined;
   return {
     start: a.start,
     end: b.end,
@@ -229,9 +230,9 @@ function joined(a: Run | undefined, b: Run | undefined): Run | undefined {
 
 function runsOf({ start, end }: Span, heads: readonly Head[]): Run[] {
   const runs: Run[] = [];
-  for (let from = 0, at = start; at < end; from += RUN_HEADS) {
-    const next = heads[from + RUN_HEADS]?.key ?? end;
-    runs.push(runOf({ start: at, end: next }, heads.slice(from, from + RUN_HEADS)));
+  for (let from = 0, at = start; at < end; from += RUN_HEADS.value) {
+    const next = heads[from + RUN_HEADS.value]?.key ?? end;
+    runs.push(runOf({ start: at, end: next }, heads.slice(from, from + RUN_HEADS.value)));
     at = next;
   }
   return runs;

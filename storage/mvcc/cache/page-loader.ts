@@ -19,6 +19,7 @@ import { yieldToForeground } from '../../../base/run-queue.ts';
 import type { PageSources } from '../scan/packed-scan.ts';
 import { bulkStartAt } from '../scan/bulk-scan.ts';
 import { readPages, rowsOf } from '../scan/packed-scan.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Costs, in units of one row that is loaded from an extent. */
 const POINT_READ_COST = 64;
@@ -30,9 +31,9 @@ const START_PAGES = 4;
 /** A load that the cache has no space for is charged this many times its cost. */
 const REFUSED_FACTOR = 16;
 /** One request for many scattered rows can earn this many loads. */
-const WANTED_MAX = 8;
+const WANTED_MAX = threshold('page-loader.WANTED_MAX', 8, 1);
 /** A load starts at most this many bytes before the key, so that its batch of a megabyte includes the key. */
-const BEFORE_BYTES_MAX = 256 << 10;
+const BEFORE_BYTES_MAX = threshold('page-loader.BEFORE_BYTES_MAX', 256 << 10, 100);
 
 export interface LoaderPorts {
   readonly scheduler: Scheduler;
@@ -73,7 +74,7 @@ export class PageLoader {
   }
 
   #earn(key: Key, cost: number): void {
-    if (this.#wanted.length === WANTED_MAX) return;
+    if (this.#wanted.length === WANTED_MAX.value) return;
     this.#credit += cost;
     if (this.#credit < 0) return;
     this.#credit = -this.#startCost;
@@ -130,7 +131,7 @@ export class PageLoader {
   /** Starting at the key itself would leave ever smaller gaps before it, and fill them with ever smaller pages. */
   async #pageStartBefore(key: Key, { start }: Span, ts: Timestamp): Promise<Key> {
     const { sources, pageRows } = this.#ports;
-    const options = { reverse: true, limitRows: pageRows, limitBytes: BEFORE_BYTES_MAX };
+    const options = { reverse: true, limitRows: pageRows, limitBytes: BEFORE_BYTES_MAX.value };
     return (await sources().versions.scan({ start, end: key }, ts, options)).resume ?? start;
   }
 }

@@ -35,14 +35,15 @@ import { TS_MAX, maxTimestamp, minTimestamp } from '../../../base/timestamp.ts';
 import type { MvccOptions, MvccWrite } from '../mvcc-types.ts';
 import { RowOutline, ownKey } from './row-outline.ts';
 import { SpanList } from '../span-list.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /**
  * A page is dropped instead of patched when it has more changes than rows. A small page may still have up to this many
  * changes.
  */
-const CHANGES_MIN = 100;
+const CHANGES_MIN = threshold('row-pages.CHANGES_MIN', 100, 1);
 /** Maximum number of pages that the eviction hand passes over for one insertion. */
-const HAND_STEPS = 4;
+const HAND_STEPS = threshold('row-pages.HAND_STEPS', 4, 1);
 /** A page may be evicted once it has gone unread for this many page reads per cached page. */
 const EVICTION_AGE_FACTOR = 3;
 const PAGE_BYTES = 500;
@@ -322,7 +323,7 @@ export class RowPages {
       page.changeBytes += bytes;
       this.#bytes += bytes;
       page.changedFrom = minTimestamp(page.changedFrom, ts);
-      const isFew = changes.size <= Math.max(CHANGES_MIN, page.rows.count);
+      const isFew = changes.size <= Math.max(CHANGES_MIN.value, page.rows.count);
       if (isFew && this.#bytes <= this.#bytesMax) continue;
       this.#remove(page);
       page = undefined;
@@ -364,7 +365,7 @@ export class RowPages {
 
   #makeRoom(bytes: number, mayDropRows: boolean): boolean {
     const isFull = (): boolean => this.#bytes + bytes > this.#bytesMax;
-    for (let step = 0; step < HAND_STEPS && isFull();) {
+    for (let step = 0; step < HAND_STEPS.value && isFull();) {
       const page = this.#pages.endingAbove(this.#hand) ?? this.#pages.first;
       if (page === undefined) break;
       this.#hand = page.end;

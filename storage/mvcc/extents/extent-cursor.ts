@@ -24,11 +24,12 @@ import {
   headKey,
   historyKey,
 } from '../mvcc-key.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Estimated number of rows in a block, used to decide how many blocks to read. */
 const BLOCK_ROWS = 64;
 /** A batch ends at this size even if more entries were requested, because one row can be megabytes wide. */
-const BATCH_BYTES = 1 << 20;
+const BATCH_BYTES = threshold('extent-cursor.BATCH_BYTES', 1 << 20, 100);
 
 /** Stands for a tombstone until its entry is encoded. */
 const TOMBSTONE = Buffer.alloc(0);
@@ -72,7 +73,7 @@ export class ExtentCursor implements EngineCursor {
   async nextBatch(count: number): Promise<readonly EngineEntry[]> {
     const wanted = Math.min(count, this.#left);
     const entries: EngineEntry[] = [];
-    for (let bytes = 0; entries.length < wanted && bytes < BATCH_BYTES;) {
+    for (let bytes = 0; entries.length < wanted && bytes < BATCH_BYTES.value;) {
       for (const source of this.#sources) if (source.isSpent) await source.fill(wanted);
       const next = this.#take();
       if (next === undefined) break;

@@ -71,9 +71,10 @@ import {
   keyOfVersion,
 } from '../mvcc-key.ts';
 import type { MvccOptions } from '../mvcc-types.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Size of the cache of block indexes. This is enough for about a gigabyte of rows. */
-const INDEX_BYTES_MAX = 4 << 20;
+const INDEX_BYTES_MAX = threshold('extent-engine.INDEX_BYTES_MAX', 4 << 20, 200);
 
 /**
  * Maximum number of individually stored rows within a new extent's span, as a fraction of the extent's rows. They are
@@ -82,7 +83,7 @@ const INDEX_BYTES_MAX = 4 << 20;
 const BETWEEN_SHARE = 1 / 8;
 
 /** Maximum number of hidden rows that one batch removes from an extent. */
-const HIDDEN_AT_ONCE = 2000;
+const HIDDEN_AT_ONCE = threshold('extent-engine.HIDDEN_AT_ONCE', 2000, 2);
 
 type ExtentSizes = Pick<MvccOptions, 'blockBytes' | 'extentBytesMin'>;
 
@@ -260,7 +261,7 @@ export class ExtentEngine implements Engine {
     const cursor = this.loose.iterate(start, end);
     try {
       while (extent.rowCount > 0) {
-        const heads = await cursor.nextBatch(HIDDEN_AT_ONCE);
+        const heads = await cursor.nextBatch(HIDDEN_AT_ONCE.value);
         if (heads.length === 0) break;
         const writes: EngineWrite[] = [];
         const rest = this.#removeRows(
@@ -417,7 +418,7 @@ export class ExtentEngine implements Engine {
     const stored = this.loose.getSync(blockIndexKey(number));
     if (stored === undefined) return undefined;
     for (const [oldest, { sizeBytes }] of this.#indexes) {
-      if (this.#indexBytes <= INDEX_BYTES_MAX) break;
+      if (this.#indexBytes <= INDEX_BYTES_MAX.value) break;
       this.#indexes.delete(oldest);
       this.#indexBytes -= sizeBytes;
     }

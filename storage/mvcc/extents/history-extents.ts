@@ -7,9 +7,10 @@
 import type { Key, Span } from '../../../base/span.ts';
 import type { Extent } from './extent.ts';
 import { extentAt, extentsIn, withExtent } from './extent.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Rows that would need a further layer are stored individually, because every layer slows down reads of the history. */
-const LAYERS_MAX = 16;
+const LAYERS_MAX = threshold('history-extents.LAYERS_MAX', 16, 1);
 
 /** Immutable, because snapshots keep a reference to it. */
 export class HistoryExtents {
@@ -28,7 +29,7 @@ export class HistoryExtents {
   }
 
   hasRoomFor(span: Span): boolean {
-    return this.layers.length < LAYERS_MAX || this.#freeLayer(span) >= 0;
+    return this.layers.length < LAYERS_MAX.value || this.#freeLayer(span) >= 0;
   }
 
   with(extent: Extent): HistoryExtents {

@@ -22,11 +22,12 @@ import { partOfChunk, sliceOfPart, spanOfPart } from '../memtable/bulk-rows.ts';
 import { blockIndexKey, blockKey, decodeHead, headSpan, keyOfHead } from '../mvcc-key.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
 import type { ExtentEngine, ExtentSwap } from './extent-engine.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limits on the loose heads that one replacement reads or creates: as a share of its rows, and in total. */
 const LOOSE_SHARE = 1 / 4;
-const LOOSE_MAX = 4000;
-const LOOSE_BYTES_MAX = 4 << 20;
+const LOOSE_MAX = threshold('replace-rows.LOOSE_MAX', 4000, 1);
+const LOOSE_BYTES_MAX = threshold('replace-rows.LOOSE_BYTES_MAX', 4 << 20, 100);
 
 export interface Replacement extends ExtentSwap {
   /** Rows between the part's keys, which become loose heads. */
@@ -65,7 +66,7 @@ export async function planReplacement(
   if (count < bulkSizes.replacedRowsMin.value || dropped.length === 0) return undefined;
   if (dropped.some(({ ts }) => ts >= part.id.ts) || !engine.hasRoomInHistory(span))
     return undefined;
-  const looseMax = Math.min(LOOSE_MAX, Math.ceil(count * LOOSE_SHARE));
+  const looseMax = Math.min(LOOSE_MAX.value, Math.ceil(count * LOOSE_SHARE));
   const loose = await looseHeadsIn(engine.loose, span, looseMax);
   if (loose === undefined) return undefined;
   const replacedLoose = new Map([...loose].filter(([key]) => part.writes.indexOf(key) >= 0));
@@ -92,7 +93,7 @@ async function looseHeadsIn(
   const cursor = loose.iterate(start, end, { limit: countMax + 1 });
   const heads = new Map<Key, VersionInfo>();
   try {
-    for (let bytes = 0; heads.size <= countMax && bytes <= LOOSE_BYTES_MAX;) {
+    for (let bytes = 0; heads.size <= countMax && bytes <= LOOSE_BYTES_MAX.value;) {
       const entries = await cursor.nextBatch(countMax + 1);
       if (entries.length === 0) return heads;
       for (const [engineKey, head] of entries) {

@@ -6,9 +6,10 @@ import { ChunkBuilder } from '../../codec/write-chunk.ts';
 import type { BulkPart } from '../memtable/bulk-rows.ts';
 import { partOfChunk } from '../memtable/bulk-rows.ts';
 import type { VersionRecord } from '../mvcc-types.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The rows of an extent must be at least this share of the heads in its span. */
-const DENSITY_MIN = 1 / 2;
+const DENSITY_MIN = threshold('snapshot-extents.DENSITY_MIN', 1 / 2, 0.05);
 
 export interface ExtentCandidate {
   readonly part: BulkPart;
@@ -31,7 +32,7 @@ export function extentsAmong(heads: readonly VersionRecord[]): ExtentCandidate[]
   return [...commits.values()].flatMap(({ first: { ts, attemptId }, places, bytes }) => {
     const spanned = must(places.at(-1)) - must(places[0]) + 1;
     const isWorthwhile = places.length > 1 && bytes >= bulkSizes.extentBytesMin.value;
-    if (!isWorthwhile || places.length < spanned * DENSITY_MIN) return [];
+    if (!isWorthwhile || places.length < spanned * DENSITY_MIN.value) return [];
     const chunk = new ChunkBuilder();
     for (const place of places) {
       const { key, value } = must(heads[place]);

@@ -9,8 +9,10 @@ import type { MvccScanResult } from '../mvcc-types.ts';
 import { isPieceKey, pieceKeysOf, rowKeyOf, withPieces } from './piece-keys.ts';
 
 type Store = Pick<Mvcc, 'newest' | 'scan'>;
+import { threshold } from '../../../base/thresholds.ts';
 
-const BATCH = { limitRows: 2000, limitBytes: 1 << 20 };
+const BATCH_ROWS = threshold('check-values.BATCH_ROWS', 2000, 2);
+const BATCH_BYTES = threshold('check-values.BATCH_BYTES', 1 << 20, 100);
 
 /** A piece is `missing` if its row references it, and `orphaned` if it is stored although its row does not. */
 export function faultOf(store: Store, piece: Key): 'missing' | 'orphaned' | undefined {
@@ -35,7 +37,10 @@ export function* faultyPieces(
   for (const { start, end } of withPieces(span)) {
     for (let from: Key | undefined = start; from !== undefined && found.size < rowsMax;) {
       const { rows, resume }: MvccScanResult = yield* wait(
-        store.scan({ start: from, end }, TS_MAX, BATCH),
+        store.scan({ start: from, end }, TS_MAX, {
+          limitRows: BATCH_ROWS.value,
+          limitBytes: BATCH_BYTES.value,
+        }),
       );
       for (const { key, value } of rows) {
         const pieces = isPieceKey(key) ? [key] : referencesOf(key, value).flatMap(pieceKeysOf);

@@ -13,22 +13,23 @@ import { compactInPieces } from '../../engine/compact-in-pieces.ts';
 import { readEntries } from '../../engine/read-entries.ts';
 import { headSpan, historySpan, isVersionKey, stagedToEngine } from '../mvcc-key.ts';
 import type { CompactionEffort } from '../mvcc-types.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const PREFIX_BYTES = 7;
 /** Beyond this number of regions, new keys are grouped by their first byte. */
-const REGIONS_MAX = 256;
+const REGIONS_MAX = threshold('compaction-debt.REGIONS_MAX', 256, 1);
 /**
  * A region up to `CHEAP_BYTES` is always compacted. A larger one is compacted if that frees about `DEAD_SHARE_MIN` of
  * it or more.
  */
-const CHEAP_BYTES = 16 << 20;
+const CHEAP_BYTES = threshold('compaction-debt.CHEAP_BYTES', 16 << 20, 500);
 const DEAD_SHARE_MIN = 1 / 4;
 /**
  * An idle node rewrites up to this many bytes for each deleted entry, because the deleted entries may have been much
  * larger than the remaining ones.
  */
 const IDLE_BYTES_PER_ENTRY = 64 << 10;
-const SAMPLE_ENTRIES = 32;
+const SAMPLE_ENTRIES = threshold('compaction-debt.SAMPLE_ENTRIES', 32, 2);
 
 interface Region {
   first: string;
@@ -47,7 +48,8 @@ export class CompactionDebt {
   /** Records that the entry at `key` was deleted or may have been overwritten. */
   note(key: string): void {
     let prefix = key.slice(0, isVersionKey(key) ? PREFIX_BYTES : 1);
-    if (this.#regions.size >= REGIONS_MAX && !this.#regions.has(prefix)) prefix = key.slice(0, 1);
+    if (this.#regions.size >= REGIONS_MAX.value && !this.#regions.has(prefix))
+      prefix = key.slice(0, 1);
     const region = this.#regions.get(prefix);
     if (region === undefined) {
       this.#regions.set(prefix, { first: key, last: key, deletedCount: 1 });
@@ -92,13 +94,13 @@ export class CompactionDebt {
     sizeBytes: number,
     effort: CompactionEffort,
   ): Promise<boolean> {
-    if (sizeBytes <= CHEAP_BYTES) return true;
+    if (sizeBytes <= CHEAP_BYTES.value) return true;
     if (effort === 'idle' && sizeBytes <= deletedCount * IDLE_BYTES_PER_ENTRY) return true;
-    const cursor = this.#engine.iterate(first, last + '\0', { limit: SAMPLE_ENTRIES });
+    const cursor = this.#engine.iterate(first, last + '\0', { limit: SAMPLE_ENTRIES.value });
     const sample = await readEntries(cursor).catch(ignoreDamagedEntry);
     if (sample === undefined) return false;
-    if (sample.length < SAMPLE_ENTRIES) return true;
+    if (sample.length < SAMPLE_ENTRIES.value) return true;
     const sampleBytes = sample.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
-    return (deletedCount * sampleBytes) / SAMPLE_ENTRIES >= sizeBytes * DEAD_SHARE_MIN;
+    return (deletedCount * sampleBytes) / SAMPLE_ENTRIES.value >= sizeBytes * DEAD_SHARE_MIN;
   }
 }

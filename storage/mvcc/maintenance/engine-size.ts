@@ -3,9 +3,10 @@ import type { Span } from '../../../base/span.ts';
 import { ignoreDamagedEntry } from '../../engine/engine.ts';
 import type { ExtentEngine } from '../extents/extent-engine.ts';
 import { headSpan, historySpan } from '../mvcc-key.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** A number of rows that typically exceeds one block of the engine's files. */
-const SMALL_ROWS = 200;
+const SMALL_ROWS = threshold('engine-size.SMALL_ROWS', 200, 2);
 
 export async function engineBytesIn(engine: ExtentEngine, span: Span): Promise<number> {
   const heads = headSpan(span);
@@ -23,9 +24,9 @@ async function smallSize(
   engine: ExtentEngine,
   { start, end }: ReturnType<typeof headSpan>,
 ): Promise<number> {
-  const cursor = engine.iterate(start, end, { limit: SMALL_ROWS, expected: 1 });
+  const cursor = engine.iterate(start, end, { limit: SMALL_ROWS.value, expected: 1 });
   try {
-    const entries = (await cursor.nextBatch(SMALL_ROWS).catch(ignoreDamagedEntry)) ?? [];
+    const entries = (await cursor.nextBatch(SMALL_ROWS.value).catch(ignoreDamagedEntry)) ?? [];
     return entries.reduce((bytes, [key, value]) => bytes + key.length + value.length, 0);
   } finally {
     await cursor.close();

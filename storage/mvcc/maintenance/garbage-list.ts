@@ -30,6 +30,7 @@ import {
   LISTS_SPAN,
   writeHeadKey,
 } from '../mvcc-key.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 const LENGTH_BYTES = 4;
 const DUE_BYTES = 7;
@@ -47,8 +48,8 @@ export interface DueLists {
 }
 
 /** A step reads lists until it has this many bytes or entries. */
-const STEP_BYTES = 256 << 10;
-const STEP_ENTRIES = 4096;
+const STEP_BYTES = threshold('garbage-list.STEP_BYTES', 256 << 10, 200);
+const STEP_ENTRIES = threshold('garbage-list.STEP_ENTRIES', 4096, 4);
 
 /**
  * Assigns list numbers and reads the lists back. Each engine has one instance. It keeps the due timestamp of each list
@@ -110,7 +111,7 @@ export class GarbageLists {
     let next = Math.max(from, this.#first);
     for (
       let bytes = 0, count = 0;
-      next < end && bytes < STEP_BYTES && count < STEP_ENTRIES;
+      next < end && bytes < STEP_BYTES.value && count < STEP_ENTRIES.value;
       next++
     ) {
       const isUnread = next >= this.#unread.from && next < this.#unread.end;

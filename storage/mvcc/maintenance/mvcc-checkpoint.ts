@@ -45,12 +45,13 @@ import { stagedWrites } from '../staged-parts.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
 import type { MemVersion, VersionId } from '../memtable/version-rows.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const GROUP_KEYS = 256;
+const GROUP_KEYS = threshold('mvcc-checkpoint.GROUP_KEYS', 256, 1);
 /** A cursor is used for a group of keys if their span contains at most this many heads per key. */
 const DENSE_FACTOR = 2;
 /** After a group whose keys were too sparse for a cursor, this many further groups use point lookups. */
-const SPARSE_GROUPS = 15;
+const SPARSE_GROUPS = threshold('mvcc-checkpoint.SPARSE_GROUPS', 15, 0);
 
 const DAMAGED = 'damaged';
 
@@ -127,7 +128,7 @@ function* groupsOf(table: Memtable, parts: BulkPart[]): Generator<MemEntry[]> {
     const cursor = table.cursorWith(start, parts);
     for (;;) {
       const group: MemEntry[] = [];
-      while (group.length < GROUP_KEYS) {
+      while (group.length < GROUP_KEYS.value) {
         const { key } = cursor;
         const newest = cursor.newest();
         if (key === undefined || key >= end || newest === undefined) break;
@@ -239,7 +240,7 @@ class HeadReader {
     } else {
       const dense = await this.#readDense(group);
       if (dense !== undefined) return dense;
-      this.#sparseGroupsLeft = SPARSE_GROUPS;
+      this.#sparseGroupsLeft = SPARSE_GROUPS.value;
     }
     const values = await this.#engine.getMany(group.map(({ key }) => headKey(key)));
     const found = new Map<Key, VersionInfo>();

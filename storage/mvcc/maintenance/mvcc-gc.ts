@@ -29,9 +29,10 @@ import {
   listKey,
 } from '../mvcc-key.ts';
 import type { CollectCursor, CollectStep, Thresholds } from '../mvcc-types.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Number of heads that are read at a time. It is limited because each head contains a whole row. */
-const HEADS_AT_ONCE = 256;
+const HEADS_AT_ONCE = threshold('mvcc-gc.HEADS_AT_ONCE', 256, 1);
 
 export interface CollectInput {
   readonly thresholds: Thresholds;
@@ -113,8 +114,8 @@ async function classify(engine: Engine, listed: readonly ListedEntry[]): Promise
     const isDue = entry.due <= entry.threshold && !isHeadKey(entry.engineKey);
     (isDue ? sorted.replaced : doubtful).push(entry);
   }
-  for (let from = 0; from < doubtful.length; from += HEADS_AT_ONCE) {
-    await classifyByHeads(engine, doubtful.slice(from, from + HEADS_AT_ONCE), sorted);
+  for (let from = 0; from < doubtful.length; from += HEADS_AT_ONCE.value) {
+    await classifyByHeads(engine, doubtful.slice(from, from + HEADS_AT_ONCE.value), sorted);
   }
   return sorted;
 }

@@ -37,8 +37,9 @@ import { headSpan, historySpan, isNewer, localToEngine } from '../mvcc-key.ts';
 import { stagedWrites } from '../staged-parts.ts';
 import type { Installation, LocalWrite, VersionRecord } from '../mvcc-types.ts';
 import { rowKeyOf } from '../large/piece-keys.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const DELETE_ENTRIES = 1_000;
+const DELETE_ENTRIES = threshold('mvcc-install.DELETE_ENTRIES', 1_000, 4);
 
 /** The parts of the MVCC store that an installation needs. */
 export interface InstallHost {
@@ -156,7 +157,7 @@ export async function deleteEntries(
     const cursor = engine.iterate(start, end);
     try {
       for (;;) {
-        const entries = await cursor.nextBatch(DELETE_ENTRIES);
+        const entries = await cursor.nextBatch(DELETE_ENTRIES.value);
         if (entries.length === 0) break;
         for (const [engineKey] of entries) {
           out.delete(engineKey);

@@ -7,10 +7,11 @@ import { keyAfter, spanCovers } from '../../../base/span.ts';
 import type { BatchWriter } from './batch-writer.ts';
 import type { ExtentEngine } from '../extents/extent-engine.ts';
 import { headSpan, historySpan, keyOfHead } from '../mvcc-key.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limits on how much one step reads. */
-const STEP_ENTRIES = 4096;
-const STEP_BYTES = 8 << 20;
+const STEP_ENTRIES = threshold('mvcc-purge.STEP_ENTRIES', 4096, 4);
+const STEP_BYTES = threshold('mvcc-purge.STEP_BYTES', 8 << 20, 200);
 
 /** Runs one step. Returns the key at which the next step starts, or undefined if nothing is left. */
 export async function purgeStep(
@@ -39,10 +40,10 @@ async function firstKeys(
   { start, end }: ReturnType<typeof headSpan>,
 ): Promise<string[]> {
   const keys: string[] = [];
-  const cursor = engine.iterate(start, end, { limit: STEP_ENTRIES });
+  const cursor = engine.iterate(start, end, { limit: STEP_ENTRIES.value });
   try {
-    for (let bytes = 0; bytes < STEP_BYTES;) {
-      const entries = await cursor.nextBatch(STEP_ENTRIES);
+    for (let bytes = 0; bytes < STEP_BYTES.value;) {
+      const entries = await cursor.nextBatch(STEP_ENTRIES.value);
       if (entries.length === 0) break;
       for (const [key, value] of entries) {
         keys.push(key);

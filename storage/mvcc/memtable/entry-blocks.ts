@@ -18,11 +18,12 @@ import { TS_MAX } from '../../../base/timestamp.ts';
 import type { MemEntries } from './mem-entries.ts';
 import type { MemVersion } from './version-rows.ts';
 import { RowVersion } from './version-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Up to this many split blocks are replaced in place. After more splits, the list of blocks is rebuilt. */
-const FEW_SPLITS = 8;
+const FEW_SPLITS = threshold('entry-blocks.FEW_SPLITS', 8, 0);
 /** The buffered entries that are sorted together as one run would fill this many blocks. */
-const RUN_BLOCKS = 16;
+const RUN_BLOCKS = threshold('entry-blocks.RUN_BLOCKS', 16, 1);
 /**
  * The buffer is merged when it exceeds this fraction of the entries in blocks. This bounds the amortized copying per
  * entry, whatever the table size.
@@ -49,7 +50,7 @@ export class EntryBlocks {
   readonly #entries: MemEntries;
   readonly #blockMax = bulkSizes.memtableBlockKeys.value;
   readonly #sectionBlocks = bulkSizes.memtableSectionBlocks.value;
-  readonly #runLength = RUN_BLOCKS * this.#blockMax;
+  readonly #runLength = RUN_BLOCKS.value * this.#blockMax;
   /** The blocks, in key order. No block is empty. */
   #blocks: Block[] = [];
   /** The block of each entry, by entry number. It is undefined while the entry is buffered. */
@@ -213,7 +214,7 @@ export class EntryBlocks {
       if (pieces !== undefined) cuts.push([at, pieces]);
       from = to;
     }
-    if (cuts.length <= FEW_SPLITS) {
+    if (cuts.length <= FEW_SPLITS.value) {
       // A workload that scans between its writes merges a few entries at a time, and must not touch every block.
       for (const [place, pieces] of cuts.reverse()) this.#replace(place, pieces);
       return;

@@ -17,6 +17,7 @@ import { ATTEMPT_ID_LENGTH } from '../../../base/ids.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { isNewer } from '../mvcc-key.ts';
 import type { VersionInfo } from '../mvcc-types.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The null row number, which also ends a version chain. */
 export const NO_ROW = -1;
@@ -26,12 +27,12 @@ export interface VersionId {
   readonly attemptId: AttemptId;
 }
 
-const CHUNK_BYTES = 256 << 10;
+const CHUNK_BYTES = threshold('version-rows.CHUNK_BYTES', 256 << 10, 256);
 /** A value above this size gets its own buffer instead of sharing a chunk. */
-const CHUNKED_VALUE_MAX = 16 << 10;
+const CHUNKED_VALUE_MAX = threshold('version-rows.CHUNKED_VALUE_MAX', 16 << 10, 16);
 
-const PAGE_BITS = 12;
-const PAGE_ROWS = 1 << PAGE_BITS;
+/** A power of two. */
+const PAGE_ROWS = threshold('version-rows.PAGE_ROWS', 4096, 2);
 const FLOATS = 5;
 const INTS = FLOATS * 2;
 const ROW_BYTES = FLOATS * 8;
@@ -52,6 +53,8 @@ interface Page {
 }
 
 export class VersionRows {
+  readonly #pageBits = 31 - Math.clz32(PAGE_ROWS.value);
+  readonly #pageMask = (1 << this.#pageBits) - 1;
   readonly #pages: Page[] = [];
   readonly #chunks: Buffer[] = [];
   /** Index of the chunk that is being filled, and the number of bytes used in it. */
@@ -67,9 +70,9 @@ export class VersionRows {
   /** Appends a version and returns its row number. The value is copied. A `null` value is a tombstone. */
   add(value: Uint8Array | null, id: VersionId, isHistorical: boolean, older: number): number {
     const row = this.#count++;
-    const at = row & (PAGE_ROWS - 1);
-    if (at === 0) this.#pages.push(newPage());
-    const { floats, ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
+    const at = row & this.#pageMask;
+    if (at === 0) this.#pages.push(newPage(this.#pageMask + 1));
+    const { floats, ints } = this.#pages[row >>> this.#pageBits] ?? missingRow();
     floats[at * FLOATS] = id.ts;
     const start = at * INTS;
     ints[start + OLDER] = older;
@@ -88,13 +91,13 @@ export class VersionRows {
   #store(value: Uint8Array, ints: Int32Array, start: number): void {
     const { length } = value;
     ints[start + LENGTH] = length;
-    if (length > CHUNKED_VALUE_MAX) {
+    if (length > CHUNKED_VALUE_MAX.value) {
       ints[start + CHUNK] = this.#chunks.push(Buffer.from(value)) - 1;
       ints[start + OFFSET] = 0;
       return;
     }
-    if (this.#filling < 0 || this.#used + length > CHUNK_BYTES) {
-      this.#filling = this.#chunks.push(Buffer.allocUnsafeSlow(CHUNK_BYTES)) - 1;
+    if (this.#filling < 0 || this.#used + length > CHUNK_BYTES.value) {
+      this.#filling = this.#chunks.push(Buffer.allocUnsafeSlow(CHUNK_BYTES.value)) - 1;
       this.#used = 0;
     }
     this.#chunks[this.#filling]?.set(value, this.#used);
@@ -104,8 +107,8 @@ export class VersionRows {
   }
 
   tsOf(row: number): Timestamp {
-    const { floats } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
-    return floats[(row & (PAGE_ROWS - 1)) * FLOATS] as Timestamp;
+    const { floats } = this.#pages[row >>> this.#pageBits] ?? missingRow();
+    return floats[(row & this.#pageMask) * FLOATS] as Timestamp;
   }
 
   olderThan(row: number): number {
@@ -113,13 +116,13 @@ export class VersionRows {
   }
 
   linkOlder(row: number, older: number): void {
-    const { ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
-    ints[(row & (PAGE_ROWS - 1)) * INTS + OLDER] = older;
+    const { ints } = this.#pages[row >>> this.#pageBits] ?? missingRow();
+    ints[(row & this.#pageMask) * INTS + OLDER] = older;
   }
 
   attemptIdOf(row: number): AttemptId {
-    const { ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
-    return readAttemptId(ints, (row & (PAGE_ROWS - 1)) * INTS + ID);
+    const { ints } = this.#pages[row >>> this.#pageBits] ?? missingRow();
+    return readAttemptId(ints, (row & this.#pageMask) * INTS + ID);
   }
 
   isHistorical(row: number): boolean {
@@ -128,8 +131,8 @@ export class VersionRows {
 
   /** Returns a view of the version's value, or undefined for a tombstone. */
   valueOf(row: number): Buffer | undefined {
-    const { ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
-    const start = (row & (PAGE_ROWS - 1)) * INTS;
+    const { ints } = this.#pages[row >>> this.#pageBits] ?? missingRow();
+    const start = (row & this.#pageMask) * INTS;
     const length = ints[start + LENGTH] ?? TOMBSTONE;
     if (length === TOMBSTONE) return undefined;
     const offset = ints[start + OFFSET] ?? 0;
@@ -137,8 +140,8 @@ export class VersionRows {
   }
 
   infoOf(row: number): VersionInfo {
-    const { floats, ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
-    const at = row & (PAGE_ROWS - 1);
+    const { floats, ints } = this.#pages[row >>> this.#pageBits] ?? missingRow();
+    const at = row & this.#pageMask;
     const ts = floats[at * FLOATS] as Timestamp;
     return { ts, attemptId: readAttemptId(ints, at * INTS + ID), value: this.valueOf(row) };
   }
@@ -166,8 +169,8 @@ export class VersionRows {
   }
 
   #int(row: number, place: number): number {
-    const { ints } = this.#pages[row >>> PAGE_BITS] ?? missingRow();
-    return ints[(row & (PAGE_ROWS - 1)) * INTS + place] ?? 0;
+    const { ints } = this.#pages[row >>> this.#pageBits] ?? missingRow();
+    return ints[(row & this.#pageMask) * INTS + place] ?? 0;
   }
 }
 
@@ -225,8 +228,8 @@ function missingRow(): never {
   assert(false, 'version row does not exist');
 }
 
-function newPage(): Page {
-  const floats = new Float64Array(PAGE_ROWS * FLOATS);
+function newPage(rows: number): Page {
+  const floats = new Float64Array(rows * FLOATS);
   return { floats, ints: new Int32Array(floats.buffer) };
 }
 

@@ -20,9 +20,10 @@ import type { Extent } from '../extents/extent.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import { blockKey, headSpan, keyOfHead } from '../mvcc-key.ts';
 import type { VersionId } from '../memtable/version-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Limit on the overlaid writes of one stretch, in pages. They are merged without yielding. */
-const OVERLAY_PAGES_MAX = 16;
+const OVERLAY_PAGES_MAX = threshold('bulk-scan.OVERLAY_PAGES_MAX', 16, 1);
 
 export interface BulkLayers {
   readonly tables: readonly Memtable[];
@@ -86,7 +87,7 @@ export async function readStretch(
     id.ts < stretch.id.ts || (id.ts === stretch.id.ts && id.attemptId !== stretch.id.attemptId);
   const later = laterSlices(tables, stretch, ts);
   const overlaid = later.reduce((count, { from, to }) => count + to - from, 0);
-  if (overlaid > OVERLAY_PAGES_MAX * pageRows) return undefined;
+  if (overlaid > OVERLAY_PAGES_MAX.value * pageRows) return undefined;
   const others = new Set<Key>();
   for (const table of tables) {
     const cursor = table.cursorWith(stretch.start, table.bulk.parts.filter(isOther));

@@ -24,6 +24,7 @@ import { newerMem } from './mvcc-scan.ts';
 import { addOldValues } from './old-values.ts';
 import { MergedVersionStream } from './version-stream.ts';
 import { wholeSize } from '../../../base/kv/value-references.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface ChangeSources {
   readonly tables: readonly Memtable[];
@@ -40,8 +41,8 @@ const CHANGE_BYTES = 128;
 /** A scan of the engine ends after it has passed this many times the page size, even if it found no change. */
 const SCAN_FACTOR = 2;
 /** Small, because the rest of the last batch is read again for the next page. */
-const SCAN_BATCH = 128;
-const HISTORY_BATCH = 256;
+const SCAN_BATCH = threshold('changes.SCAN_BATCH', 128, 2);
+const HISTORY_BATCH = threshold('changes.HISTORY_BATCH', 256, 1);
 
 export async function readChanges(sources: ChangeSources, query: ChangeQuery): Promise<ChangePage> {
   const { engine, whole } = sources;
@@ -183,7 +184,7 @@ async function addFromEngine(
     let first: Key | undefined;
     let key: Key | undefined;
     let bytes = 0;
-    for (let batch; (batch = await stream.next(SCAN_BATCH)) !== undefined;) {
+    for (let batch; (batch = await stream.next(SCAN_BATCH.value)) !== undefined;) {
       for (const version of batch) {
         if (key !== undefined && version.key !== key) {
           if (!add(key)) return version.key;
@@ -245,7 +246,7 @@ async function oldestOf(
   try {
     for (const [, head] of await heads.nextBatch(1)) versions.push(decodeHead(head));
     for (let bytes = 0; ;) {
-      const entries = await history.nextBatch(HISTORY_BATCH);
+      const entries = await history.nextBatch(HISTORY_BATCH.value);
       if (entries.length === 0) return versions;
       for (const [engineKey, stored] of entries) {
         const value = decodeHistoryValue(stored);

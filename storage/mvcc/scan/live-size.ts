@@ -12,27 +12,28 @@ import type { Key, Span } from '../../../base/span.ts';
 import type { MvccScanOptions, MvccScanResult } from '../mvcc-types.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { wholeSize } from '../../../base/kv/value-references.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 export interface LiveSizePorts extends Pick<Mvcc, 'headBytes'> {
   /** Reads one batch of the newest rows. */
   scan(span: Span, options: MvccScanOptions): Promise<MvccScanResult>;
 }
 
-const BATCH_ROWS = 2000;
-const BATCH_BYTES = 256 << 10;
+const BATCH_ROWS = threshold('live-size.BATCH_ROWS', 2000, 8);
+const BATCH_BYTES = threshold('live-size.BATCH_BYTES', 256 << 10, 400);
 /** A span is counted if it ends within this many batches. */
 const COUNTED_BATCHES = 6;
 /** A span with a larger weight is sampled without an attempt to count it. */
-const COUNTED_WEIGHT_MAX = 8 << 20;
-const SAMPLES_MIN = 8;
-const SAMPLES_MAX = 20;
+const COUNTED_WEIGHT_MAX = threshold('live-size.COUNTED_WEIGHT_MAX', 8 << 20, 500);
+const SAMPLES_MIN = threshold('live-size.SAMPLES_MIN', 8, 2);
+const SAMPLES_MAX = threshold('live-size.SAMPLES_MAX', 20, 3);
 /** Sampling ends once the doubt about each gap is below this fraction of the estimate. */
 const DOUBT_ACCEPTED = 0.02;
 /** The fraction by which a gap may differ from its two samples even if these agree. */
 const UNSEEN_VARIATION = 0.05;
 /** Snappy's best ratio. It bounds the weight of a sample, which the engine may round down to zero. */
 const COMPRESSION_MAX = 22;
-const BISECTIONS_MAX = 48;
+const BISECTIONS_MAX = threshold('live-size.BISECTIONS_MAX', 48, 4);
 const MIDPOINT_BYTES = 6;
 
 interface Sample extends Span {
@@ -53,7 +54,8 @@ interface Gap extends Span {
 }
 
 export async function liveSizeOf(ports: LiveSizePorts, span: Span): Promise<LiveSize> {
-  const batches = (await ports.headBytes(span, 'rough')) > COUNTED_WEIGHT_MAX ? 1 : COUNTED_BATCHES;
+  const batches =
+    (await ports.headBytes(span, 'rough')) > COUNTED_WEIGHT_MAX.value ? 1 : COUNTED_BATCHES;
   const samples: Sample[] = [];
   let { start } = span;
   while (start < span.end && samples.length < batches) {
@@ -92,10 +94,10 @@ async function sampleRest(ports: LiveSizePorts, samples: Sample[], rest: Span): 
     await densityOf(ports, first ?? last),
     await densityOf(ports, last),
   );
-  for (let count = 2; count < SAMPLES_MAX; count++) {
+  for (let count = 2; count < SAMPLES_MAX.value; count++) {
     const total = estimate(samples, gaps, 'rows');
     // The first samples are spread evenly, because a stretch without any sample cannot raise doubt.
-    const isSpreading = count < SAMPLES_MIN || total === 0;
+    const isSpreading = count < SAMPLES_MIN.value || total === 0;
     gaps.sort((a, b) => (isSpreading ? a.weight - b.weight : doubtOf(a) - doubtOf(b)));
     const gap = gaps.at(-1);
     if (gap === undefined || (!isSpreading && doubtOf(gap) < total * DOUBT_ACCEPTED)) break;
@@ -127,7 +129,7 @@ function doubtOf({ weight, left, right }: Gap): number {
 }
 
 async function sampleOf(ports: LiveSizePorts, span: Span, reverse: boolean): Promise<Sample> {
-  const options = { reverse, limitRows: BATCH_ROWS, limitBytes: BATCH_BYTES };
+  const options = { reverse, limitRows: BATCH_ROWS.value, limitBytes: BATCH_BYTES.value };
   const { rows, resume } = await ports.scan(span, options);
   let bytes = 0;
   for (const { key, value } of rows) bytes += key.length + wholeSize(key, value);
@@ -146,11 +148,11 @@ async function densityOf(ports: LiveSizePorts, sample: Sample): Promise<Density>
 async function middleOf(ports: LiveSizePorts, gap: Gap): Promise<Key> {
   const { start, weight, left, right } = gap;
   const rows = weight * Math.max(left.rows, right.rows);
-  if (rows < BATCH_ROWS && Math.min(left.rows, right.rows) > 0) {
-    if (weight * Math.max(left.bytes, right.bytes) < BATCH_BYTES) return start;
+  if (rows < BATCH_ROWS.value && Math.min(left.rows, right.rows) > 0) {
+    if (weight * Math.max(left.bytes, right.bytes) < BATCH_BYTES.value) return start;
   }
   let [low, high] = [start, gap.end];
-  for (let i = 0; i < BISECTIONS_MAX; i++) {
+  for (let i = 0; i < BISECTIONS_MAX.value; i++) {
     const end = midpoint(low, high);
     if (end <= low) break;
     const share = (await ports.headBytes({ start, end }, 'precise')) / Math.max(1, weight);

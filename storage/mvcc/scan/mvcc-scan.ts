@@ -49,18 +49,19 @@ import {
 import type { MvccScanOptions, MvccScanResult, ScanRow, VersionInfo } from '../mvcc-types.ts';
 import type { Page, RowPages } from '../cache/row-pages.ts';
 import type { MemVersion } from '../memtable/version-rows.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-export const LIMIT_ROWS_DEFAULT = 10_000;
-export const LIMIT_BYTES_DEFAULT = 1 << 20;
+export const LIMIT_ROWS_DEFAULT = threshold('mvcc-scan.LIMIT_ROWS_DEFAULT', 10_000, 4);
+export const LIMIT_BYTES_DEFAULT = threshold('mvcc-scan.LIMIT_BYTES_DEFAULT', 1 << 20, 200);
 /**
  * Bounds on the number of heads read from the engine at a time. Reading a few too many is cheaper than a second read.
  */
-const HEADS_MIN = 16;
-const HEADS_MAX = 512;
+const HEADS_MIN = threshold('mvcc-scan.HEADS_MIN', 16, 1);
+const HEADS_MAX = threshold('mvcc-scan.HEADS_MAX', 512, 2);
 /** Maximum number of concurrent history lookups. */
-const LOOKUPS_MAX = 32;
+const LOOKUPS_MAX = threshold('mvcc-scan.LOOKUPS_MAX', 32, 1);
 /** After this many new rows inside dead spans, a scan tries a cursor, which is faster if no tombstones separate them. */
-const LONE_ROWS_MAX = 64;
+const LONE_ROWS_MAX = threshold('mvcc-scan.LONE_ROWS_MAX', 64, 1);
 
 interface HeadSource {
   readonly engine: Engine;
@@ -125,7 +126,10 @@ async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
     isReverse ? { start: span.start, end: position } : { start: position, end: span.end },
   );
   const { generation } = cache;
-  let count = Math.min(Math.max(batch.limitRows + 1, HEADS_MIN) + batch.dead.total, HEADS_MAX);
+  let count = Math.min(
+    Math.max(batch.limitRows + 1, HEADS_MIN.value) + batch.dead.total,
+    HEADS_MAX.value,
+  );
   const cursor = engine.iterate(start, end, { reverse: isReverse, expected: count });
   /**
    * The heads read so far, for the cache. This becomes undefined once there are too many, so that large scans are not
@@ -145,14 +149,14 @@ async function scanEngine(batch: ScanBatch, source: HeadSource): Promise<void> {
       firstKey ??= heads[0]?.key;
       until = last === undefined ? batch.bound : isReverse ? last : keyAfter(last);
       const kept: number = (seen?.length ?? 0) + heads.length;
-      seen = seen === undefined || kept > HEADS_MAX ? undefined : [...seen, ...heads];
+      seen = seen === undefined || kept > HEADS_MAX.value ? undefined : [...seen, ...heads];
       batch.mergeRun(
         isReverse
           ? { start: until, end: from, heads: heads.reverse() }
           : { start: from, end: until, heads },
       );
       batch.dead.endAt(batch.position);
-      count = HEADS_MAX;
+      count = HEADS_MAX.value;
     }
   } finally {
     await cursor.close();
@@ -238,8 +242,8 @@ class ScanBatch {
     this.span = span;
     this.ts = ts;
     this.isReverse = options.reverse === true;
-    this.limitRows = Math.max(1, options.limitRows ?? LIMIT_ROWS_DEFAULT);
-    this.#limitBytes = options.limitBytes ?? LIMIT_BYTES_DEFAULT;
+    this.limitRows = Math.max(1, options.limitRows ?? LIMIT_ROWS_DEFAULT.value);
+    this.#limitBytes = options.limitBytes ?? LIMIT_BYTES_DEFAULT.value;
     this.position = this.isReverse ? span.end : span.start;
     const recordTs = minTimestamp(ts, layers.highestTs);
     this.dead = new DeadRun(layers.deadSpans, this.position, this.isReverse, recordTs);
@@ -268,7 +272,7 @@ class ScanBatch {
     if (key === undefined) return false;
     let best: MemVersion | undefined;
     for (const table of this.#tables) best = newerMem(best, table.at(key, this.ts));
-    if (best?.value !== undefined && ++this.#loneRows > LONE_ROWS_MAX) {
+    if (best?.value !== undefined && ++this.#loneRows > LONE_ROWS_MAX.value) {
       this.#loneRows = 0;
       return false;
     }
@@ -383,9 +387,9 @@ class ScanBatch {
   async resolvePending(engine: Engine): Promise<void> {
     const pending = this.#pending;
     this.#pending = [];
-    for (let from = 0; from < pending.length; from += LOOKUPS_MAX) {
+    for (let from = 0; from < pending.length; from += LOOKUPS_MAX.value) {
       await Promise.all(
-        pending.slice(from, from + LOOKUPS_MAX).map(async ({ index, key, best }) => {
+        pending.slice(from, from + LOOKUPS_MAX.value).map(async ({ index, key, best }) => {
           const found = newerOf(best, await readEngine(engine, key, this.ts));
           if (found?.value === undefined) return;
           this.#rows[index] = { key, value: found.value };

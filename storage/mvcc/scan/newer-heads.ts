@@ -10,10 +10,11 @@ import type { EngineCursor } from '../../engine/engine.ts';
 import { readEntries } from '../../engine/read-entries.ts';
 import type { ExtentEngine } from '../extents/extent-engine.ts';
 import { headKey, headSpan, headTimestamp, keyOfHead } from '../mvcc-key.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const HEADS_AT_ONCE = 512;
+const HEADS_AT_ONCE = threshold('newer-heads.HEADS_AT_ONCE', 512, 1);
 /** The next head is looked up after this many spans have been read. */
-const SPANS_PER_PROBE = 8;
+const SPANS_PER_PROBE = threshold('newer-heads.SPANS_PER_PROBE', 8, 1);
 
 export function hasNewerHead(
   engine: ExtentEngine,
@@ -40,7 +41,7 @@ export async function hasNewerHeadInAny(
   for (const span of spans.toSorted((a, b) => (a.start < b.start ? -1 : 1))) {
     if (span.end <= nextHead) continue;
     if (await hasNewerHead(engine, span, afterTs)) return true;
-    if (!isPoint(span) && ++count % SPANS_PER_PROBE === 0)
+    if (!isPoint(span) && ++count % SPANS_PER_PROBE.value === 0)
       nextHead = await firstHead(engine, { start: span.start, end });
   }
   return false;
@@ -56,7 +57,7 @@ async function firstHead(engine: ExtentEngine, span: Span): Promise<Key> {
 async function findNewer(cursor: EngineCursor, afterTs: Timestamp): Promise<boolean> {
   try {
     for (;;) {
-      const heads = await cursor.nextBatch(HEADS_AT_ONCE);
+      const heads = await cursor.nextBatch(HEADS_AT_ONCE.value);
       if (heads.length === 0) return false;
       if (heads.some(([, value]) => headTimestamp(value) > afterTs)) return true;
     }

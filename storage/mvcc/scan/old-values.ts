@@ -17,12 +17,13 @@ import {
   keyOfHead,
 } from '../mvcc-key.ts';
 import type { KeyVersion } from '../mvcc-types.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const BATCH_ENTRIES_MAX = 1024;
+const BATCH_ENTRIES_MAX = threshold('old-values.BATCH_ENTRIES_MAX', 1024, 2);
 /** A cursor is worth its cost if it passes at most this many entries for each wanted key. */
 const ENTRIES_PER_KEY = 4;
 /** The heads of fewer keys are looked up one by one. It is also the number of heads that a cursor reads at once. */
-const HEADS_AT_ONCE = 256;
+const HEADS_AT_ONCE = threshold('old-values.HEADS_AT_ONCE', 256, 1);
 
 /**
  * Replaces the old version of each change if the engine has a newer one. The changes have different keys, in order.
@@ -35,7 +36,7 @@ export async function addOldValues(
 ): Promise<number> {
   // All heads are read before the history. A checkpoint in between can then only add versions to it.
   const heads = new HeadReader(changes, limitBytes);
-  if (changes.length >= HEADS_AT_ONCE) await heads.scanWhileDense(engine);
+  if (changes.length >= HEADS_AT_ONCE.value) await heads.scanWhileDense(engine);
   heads.lookUpRest(engine);
   const wanted = heads.inHistory.map((at) => must(changes[at]));
   return heads.inHistory[await addFromHistory(engine, wanted, limitBytes)] ?? heads.done;
@@ -64,7 +65,7 @@ class HeadReader {
     const cursor = engine.iterate(headKey(first.key), headKey(keyAfter(last.key)));
     try {
       while (this.#next() !== undefined) {
-        const entries = await cursor.nextBatch(HEADS_AT_ONCE);
+        const entries = await cursor.nextBatch(HEADS_AT_ONCE.value);
         if (entries.length === 0) this.done = this.#changes.length;
         const doneBefore = this.done;
         for (const [engineKey, head] of entries) {
@@ -120,7 +121,7 @@ async function addFromHistory(
       bytes += stored.length;
       if (++done === changes.length || bytes >= limitBytes) break;
     }
-    limit = Math.min(ENTRIES_PER_KEY * (done - doneBefore), BATCH_ENTRIES_MAX);
+    limit = Math.min(ENTRIES_PER_KEY * (done - doneBefore), BATCH_ENTRIES_MAX.value);
   }
   return done;
 }

@@ -33,6 +33,7 @@ import type { Mvcc } from '../mvcc.ts';
 import type { PackedScanResult, PageBatch } from '../mvcc-types.ts';
 import { RowOutline } from '../cache/row-outline.ts';
 import type { Page, RowPages } from '../cache/row-pages.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** Number of pages to read at a time on a cache miss. */
 const READ_PAGES = 8;
@@ -41,7 +42,7 @@ const READ_PAGES = 8;
  */
 const PART_BYTES_MIN = 500;
 /** Maximum number of pages without rows that one read of their rows covers. */
-const OUTLINES_AHEAD_MAX = 64;
+const OUTLINES_AHEAD_MAX = threshold('packed-scan.OUTLINES_AHEAD_MAX', 64, 1);
 
 type Versions = Pick<Mvcc, 'get' | 'scan' | 'newerInMemory' | 'windowFloor' | 'highestTs'>;
 
@@ -118,7 +119,7 @@ function decodedColumns({ decodedOf }: PageSources, { annex }: Page): object | u
 /** Returns the end of a run of adjacent pages that have neither rows nor the reader's columns. */
 function endOfUnusable(sources: PageSources, first: Page): Key {
   let { end } = first;
-  for (let count = 1; count < OUTLINES_AHEAD_MAX; count++) {
+  for (let count = 1; count < OUTLINES_AHEAD_MAX.value; count++) {
     const page = sources.pages.peek(end);
     if (page?.start !== end || !(page.rows instanceof RowOutline)) break;
     if (decodedColumns(sources, page) !== undefined) break;

@@ -17,12 +17,12 @@ export function scanPage(
   if (page === undefined || page.changedFrom <= ts || page.end < end) return undefined;
   const packed = page.rows;
   const isReverse = options.reverse === true;
-  const limit = Math.max(1, options.limitRows ?? LIMIT_ROWS_DEFAULT);
+  const limit = Math.max(1, options.limitRows ?? LIMIT_ROWS_DEFAULT.value);
   const low = packed.firstFrom(start);
   const high = packed.firstFrom(end);
   const count = Math.max(0, Math.min(high - low, limit));
   const from = isReverse ? high - count : low;
-  if (packed.sizeOf(from, from + count) >= (options.limitBytes ?? LIMIT_BYTES_DEFAULT))
+  if (packed.sizeOf(from, from + count) >= (options.limitBytes ?? LIMIT_BYTES_DEFAULT.value))
     return undefined;
   const rows = new Array<ScanRow>(count);
   for (let i = 0; i < count; i++) {

@@ -20,11 +20,12 @@ import {
   keyOfHead,
 } from '../mvcc-key.ts';
 import type { VersionRecord, VersionStream } from '../mvcc-types.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const ENTRIES_MAX = 256;
+const ENTRIES_MAX = threshold('version-stream.ENTRIES_MAX', 256, 2);
 /** The receiver of a Raft snapshot stores a batch of bulk-loaded rows as one extent, which should not be small. */
-const BATCH_RECORDS = 3_000;
-const BATCH_BYTES = 1 << 20;
+const BATCH_RECORDS = threshold('version-stream.BATCH_RECORDS', 3_000, 16);
+const BATCH_BYTES = threshold('version-stream.BATCH_BYTES', 1 << 20, 1000);
 
 /** A sorted source of versions, read in batches. An empty batch marks the end. */
 interface Source {
@@ -58,10 +59,10 @@ export class MergedVersionStream implements VersionStream {
     ].map((source) => ({ source, records: [], next: 0, isDone: false }));
   }
 
-  async next(countMax = BATCH_RECORDS): Promise<readonly VersionRecord[] | undefined> {
+  async next(countMax = BATCH_RECORDS.value): Promise<readonly VersionRecord[] | undefined> {
     const out: VersionRecord[] = [];
     let bytes = 0;
-    while (out.length < countMax && bytes < BATCH_BYTES) {
+    while (out.length < countMax && bytes < BATCH_BYTES.value) {
       for (const buffered of this.#sources)
         if (buffered.next >= buffered.records.length && !buffered.isDone) await refill(buffered);
       const record = this.#take();
@@ -133,7 +134,7 @@ class TableSource implements Source {
   fill(): Promise<readonly VersionRecord[]> {
     const records: VersionRecord[] = [];
     const cursor = this.#table.cursorFrom(this.#position);
-    while (records.length < ENTRIES_MAX) {
+    while (records.length < ENTRIES_MAX.value) {
       const { key } = cursor;
       if (key === undefined || key >= this.#end) break;
       for (let at = cursor.newest(); at !== undefined; at = at.older) {
@@ -156,7 +157,7 @@ class EngineSource implements Source {
   }
 
   async fill(): Promise<readonly VersionRecord[]> {
-    const entries = await this.#cursor.nextBatch(ENTRIES_MAX);
+    const entries = await this.#cursor.nextBatch(ENTRIES_MAX.value);
     return entries.map(([engineKey, value]) => this.#decode(engineKey, value));
   }
 }

@@ -206,7 +206,7 @@ describe('the planner', () => {
     const nodes = [...nodesUpTo(4), nodeOf(5, { health: 'dead' }), nodeOf(6, { isLeaving: true })];
     const ranges = [...times(10, { voters: [1, 2, 6] }), ...times(10, { voters: [1, 2, 5] })];
     const steps = nextSteps(viewOf(nodes, ranges));
-    expect(steps).toHaveLength(2 * ARRIVALS_MAX);
+    expect(steps).toHaveLength(2 * ARRIVALS_MAX.usual);
     for (const { why } of steps) expect(why).toContain('from node 5, which is dead');
   });
 

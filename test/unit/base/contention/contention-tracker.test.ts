@@ -109,8 +109,8 @@ describe('read sites', () => {
 
   it('are bounded', () => {
     const { tracker } = start();
-    for (let table = 0; table <= SITES_MAX; table++) tracker.learn('s', table, 'write');
-    expect([tracker.all().length, tracker.hasTable(0)]).toEqual([SITES_MAX, false]);
+    for (let table = 0; table <= SITES_MAX.usual; table++) tracker.learn('s', table, 'write');
+    expect([tracker.all().length, tracker.hasTable(0)]).toEqual([SITES_MAX.usual, false]);
   });
 });
 
