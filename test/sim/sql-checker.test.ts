@@ -1,9 +1,9 @@
-/** Runs the SQL checker in the simulator on fixed seeds. The runs are short, and `npm run soak` has the long ones. */
+/** Runs the SQL checker in the simulator. The runs are short, and `npm run soak` has the long ones. */
 import { describe, expect, it } from 'vitest';
 import { Coverage, MECHANISMS } from '../sql-checker/coverage.ts';
 import { THEMES } from '../sql-checker/generator.ts';
 import { type SimulatedOptions, checkSimulated } from '../sql-checker/simulated.ts';
-import { PROPERTY_SCALE } from '../support/property-runs.ts';
+import { PROPERTY_SCALE, PROPERTY_SEED } from '../support/property-runs.ts';
 
 const LENGTH = 0.4 * PROPERTY_SCALE;
 /** Further seeds run only until every mechanism has been used. */
@@ -28,13 +28,13 @@ describe('the SQL checker, on 3 and 6 nodes, with and without faults', () => {
     expect(await checkSimulated(options, coverage), again).toBeUndefined();
   };
 
-  it.each(THEMES.map(({ name }, i) => [name, i + 1] as const))(
+  it.each(THEMES.map(({ name }, i) => [name, PROPERTY_SEED + i] as const))(
     'finds no violation in %s',
     async (theme, seed) => {
       const before = coverage.count('committed');
-      // Faults can prevent every commit of a short run.
-      for (let i = 0; i < 3 && coverage.count('committed') === before; i++)
-        await check(seed + i * THEMES.length, theme);
+      // Faults can prevent every commit of a short run. Every second seed has none.
+      for (let i = 0; i < 4 && coverage.count('committed') === before; i++)
+        await check(seed + i, theme);
       expect(coverage.count('committed')).toBeGreaterThan(before);
     },
   );
@@ -43,7 +43,7 @@ describe('the SQL checker, on 3 and 6 nodes, with and without faults', () => {
     // These seeds have three nodes and no faults. The next test searches for whatever they miss.
     for (let seed = 1; seed <= SEEDS_MAX; seed += 4) {
       const options = { seed, theme: 'items', length: LENGTH, shrinksMax: 0, ...aim };
-      expect(await checkSimulated(options, coverage)).toBeUndefined();
+      expect(await checkSimulated(options, coverage), `seed ${seed}`).toBeUndefined();
       if (coverage.missing(mechanisms).length === 0) break;
     }
   });

@@ -2,15 +2,15 @@
 import { expect, it } from 'vitest';
 import { PATTERNS } from '../sql-checker/patterns/patterns.ts';
 import { checkPatterns } from '../sql-checker/patterns/simulated.ts';
-import { scaledRuns } from '../support/property-runs.ts';
+import { PROPERTY_SEED, scaledRuns } from '../support/property-runs.ts';
 
 const SCHEDULES = scaledRuns(8);
 
-it.each(PATTERNS.map((pattern) => [pattern.name, pattern] as const))(
+it.each(PATTERNS.map((pattern, i) => [pattern.name, pattern, PROPERTY_SEED + i] as const))(
   'keeps the invariant of %s with and without shortcuts',
-  async (_, pattern) => {
+  async (_, pattern, seed) => {
     const { failure, committed } = await checkPatterns({
-      seed: 1,
+      seed,
       patterns: [pattern],
       schedules: SCHEDULES,
     });
@@ -21,5 +21,6 @@ it.each(PATTERNS.map((pattern) => [pattern.name, pattern] as const))(
 
 // In one of these schedules, an election delays a change of the price until another one has inserted the next period.
 it('a restart does not update a newer row at the key that its first run was going to insert', async () => {
-  expect((await checkPatterns({ seed: 1136601979, schedules: 6 })).failure).toBeUndefined();
+  const options = { seed: 1136601979, schedules: 6, isShrinking: false };
+  expect((await checkPatterns(options)).failure).toBeUndefined();
 });

@@ -1,9 +1,12 @@
 /**
- * Runs the SQL checker in the simulator. The seed chooses the number of nodes, the faults and the rounds. The oracle
- * checks the recordings after the simulation, so it cannot affect the trace, and a broken rule does not affect it.
+ * Runs the SQL checker in the simulator. The seed chooses the number of nodes, the faults, the shrunk thresholds and
+ * the rounds. The oracle checks the recordings after the simulation. So it cannot affect the trace, and neither a broken
+ * rule nor a shrunk threshold affects it.
  */
 import type { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
+import type { ThresholdValues } from '../../src/app/sim/shrunk-thresholds.ts';
+import { formatThresholds, minimizeThresholds } from '../../src/app/sim/shrunk-thresholds.ts';
 import type { SimulationOptions } from '../../src/app/sim/simulation.ts';
 import { simulate } from '../../src/app/sim/simulation.ts';
 import type { Workload, WorkloadContext } from '../../src/app/sim/workload.ts';
@@ -28,7 +31,9 @@ export interface SimulatedOptions {
   readonly theme?: string | undefined;
   readonly moves?: Conditions['moves'];
   readonly settings?: SimulationOptions['settings'];
+  readonly thresholds?: SimulationOptions['thresholds'];
   readonly broken?: Rule | undefined;
+  /** With 0, a failure is reported as found: neither its round nor its thresholds are minimized. */
   readonly shrinksMax?: number | undefined;
   /** The fraction of a whole run's virtual time to simulate. */
   readonly length?: number;
@@ -54,16 +59,24 @@ export async function checkSimulated(
 ): Promise<string | undefined> {
   const conditions = conditionsOf(options);
   const { seed, broken, settings, length, shrinksMax = SHRINKS_MAX } = options;
-  const players = Array.from({ length: PLAYERS }, (_, i) =>
-    drawRounds(seededRandom(seed * PLAYERS + i), conditions),
-  );
-  const {
-    failure,
-    number = 0,
-    crash,
-    story,
-  } = await run({ seed, broken, settings, conditions, players, length }, coverage);
-  if (failure === undefined) return crash && `${story}\n${crash}`;
+  const runWith = (thresholds: Run['thresholds'], counted?: Coverage): Promise<Result> => {
+    const players = Array.from({ length: PLAYERS }, (_, i) =>
+      drawRounds(seededRandom(seed * PLAYERS + i), conditions),
+    );
+    return run({ seed, broken, settings, thresholds, conditions, players, length }, counted);
+  };
+  let result = await runWith(options.thresholds, coverage);
+  if (!hasFailed(result)) return undefined;
+  if (shrinksMax > 0) {
+    await minimizeThresholds(result.thresholds, async (fewer) => {
+      const next = await runWith(fewer);
+      if (hasFailed(next)) result = next;
+      return hasFailed(next);
+    });
+  }
+  const { failure, number = 0, crash, thresholds } = result;
+  const story = `${result.story}\nshrunk thresholds: ${formatThresholds(thresholds)}`;
+  if (failure === undefined) return `${story}\n${crash}`;
   let tries = 0;
   const reproduceWith = (hasFaults: boolean) => async (round: Round) => {
     const rounds = Array.from({ length: hasFaults ? 5 * REPETITIONS : REPETITIONS }, () => round);
@@ -71,6 +84,7 @@ export async function checkSimulated(
       seed: seed + ++tries,
       broken,
       settings,
+      thresholds,
       conditions: { ...conditions, hasFaults },
     };
     return (await run({ ...again, players: [rounds.values()] })).failure;
@@ -86,6 +100,7 @@ interface Run {
   readonly seed: number;
   readonly broken: Rule | undefined;
   readonly settings: SimulationOptions['settings'];
+  readonly thresholds: SimulationOptions['thresholds'];
   readonly conditions: Conditions;
   /** The rounds of each player. */
   readonly players: readonly Iterator<Round>[];
@@ -99,10 +114,15 @@ interface Result {
   /** A failure that the simulator's own checks found. */
   readonly crash: string | undefined;
   readonly story: string;
+  readonly thresholds: ThresholdValues;
+}
+
+function hasFailed({ failure, crash }: Result): boolean {
+  return failure !== undefined || crash !== undefined;
 }
 
 async function run(
-  { seed, broken, settings, conditions, players, length = 1 }: Run,
+  { seed, broken, settings, thresholds, conditions, players, length = 1 }: Run,
   coverage = new Coverage(),
 ): Promise<Result> {
   const recordings: Recording[] = [];
@@ -119,11 +139,12 @@ async function run(
     return { onTransaction: () => undefined, onFailure: () => undefined };
   };
   const report = await withBroken(broken, () =>
-    simulate({ ...simulation, minutes, settings, workloads, watcher }),
+    simulate({ ...simulation, minutes, settings, thresholds, workloads, watcher }),
   );
   coverage.addProbes(report.reached);
   for (const each of counters) coverage.addCounters(each);
-  const result = { crash: report.failure, story: [report.setting, ...report.story].join('\n') };
+  const story = [report.setting, ...report.story].join('\n');
+  const result = { crash: report.failure, story, thresholds: report.thresholds };
   const oracle = new Oracle(referenceEndpoint());
   try {
     for (const [i, recording] of recordings.entries()) {

@@ -47,6 +47,12 @@ export function valuesOf(overrides: Overrides): ThresholdValues {
   return Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
+/** Formats the values as the argument of `quorate sim --thresholds`. */
+export function formatThresholds(values: ThresholdValues): string {
+  const pairs = Object.entries(values).map(([name, value]) => `${name}=${value}`);
+  return pairs.join(',') || 'none';
+}
+
 /**
  * Returns a subset of `values` with which `fails` still holds, and from which no single value can be removed (delta
  * debugging). `fails` must hold for `values`.

@@ -21,7 +21,7 @@ import { recordRun } from '../../app/sim/replay/record-run.ts';
 import { replayText } from '../../app/sim/replay/replay-text.ts';
 import type { Reshape } from '../../app/sim/reshaper.ts';
 import { RESHAPES } from '../../app/sim/reshaper.ts';
-import { minimizeThresholds } from '../../app/sim/shrunk-thresholds.ts';
+import { formatThresholds, minimizeThresholds } from '../../app/sim/shrunk-thresholds.ts';
 import type { SimulationOptions, SimulationReport } from '../../app/sim/simulation.ts';
 import { simulate } from '../../app/sim/simulation.ts';
 import type { Workload } from '../../app/sim/workload.ts';
@@ -135,10 +135,7 @@ async function minimized(
     failure = report.failure ?? failure;
     return report.failure !== undefined;
   });
-  const list =
-    Object.entries(needed)
-      .map(([name, value]) => `${name}=${value}`)
-      .join(',') || 'none';
+  const list = formatThresholds(needed);
   const command = commandOf(first.seed, [
     ...withoutFlags(args, ['thresholds']),
     '--thresholds',
