@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Coverage, MECHANISMS } from '../sql-checker/coverage.ts';
 import { THEMES } from '../sql-checker/generator.ts';
 import { type SimulatedOptions, checkSimulated } from '../sql-checker/simulated.ts';
-import { PROPERTY_SCALE, PROPERTY_SEED } from '../support/property-runs.ts';
+import { PROPERTY_SCALE, shiftedSeed } from '../support/property-runs.ts';
 
 const LENGTH = 0.4 * PROPERTY_SCALE;
 /** Further seeds run only until every mechanism has been used. */
@@ -28,7 +28,7 @@ describe('the SQL checker, on 3 and 6 nodes, with and without faults', () => {
     expect(await checkSimulated(options, coverage), again).toBeUndefined();
   };
 
-  it.each(THEMES.map(({ name }, i) => [name, PROPERTY_SEED + i] as const))(
+  it.each(THEMES.map(({ name }, i) => [name, shiftedSeed(i + 1)] as const))(
     'finds no violation in %s',
     async (theme, seed) => {
       const before = coverage.count('committed');

@@ -2,11 +2,11 @@
 import { expect, it } from 'vitest';
 import { PATTERNS } from '../sql-checker/patterns/patterns.ts';
 import { checkPatterns } from '../sql-checker/patterns/simulated.ts';
-import { PROPERTY_SEED, scaledRuns } from '../support/property-runs.ts';
+import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
 
 const SCHEDULES = scaledRuns(8);
 
-it.each(PATTERNS.map((pattern, i) => [pattern.name, pattern, PROPERTY_SEED + i] as const))(
+it.each(PATTERNS.map((pattern, i) => [pattern.name, pattern, shiftedSeed(i + 1)] as const))(
   'keeps the invariant of %s with and without shortcuts',
   async (_, pattern, seed) => {
     const { failure, committed } = await checkPatterns({
