@@ -8,6 +8,7 @@
  * listening sessions, because they may have missed notifications.
  */
 import { prefixSpan } from '../../base/span.ts';
+import { firstKeysIn } from '../../base/kv/first-keys.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import type { KvTxn, SessionTxn } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
@@ -321,10 +322,10 @@ export class NotificationQueue {
         }
       }
       const span = { start: entryKey(tail), end: entryKey(upTo) };
-      const removed = (await txn.scan(span, undefined, { limit: REMOVED_MAX.value }).next()) ?? [];
-      for (const { key } of removed) await txn.delete(key, undefined);
+      const removed = await firstKeysIn(txn, span, REMOVED_MAX.value);
+      for (const key of removed) await txn.delete(key, undefined);
       const last = removed.length < REMOVED_MAX.value ? undefined : removed.at(-1);
-      const next = last === undefined ? upTo : offsetOf(last.key) + 1;
+      const next = last === undefined ? upTo : offsetOf(last) + 1;
       await txn.put(STATE, textOf(`${next} ${head}`), undefined);
       return { isEmpty: next === head, slowest: last === undefined ? slowest : '' };
     });

@@ -4,6 +4,7 @@
  */
 import { describe, expect, it, vi } from 'vitest';
 import { must } from '../../base/assert.ts';
+import { entryKey } from '../../sql/notifications/queue-rows.ts';
 import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { Setting } from './setting.ts';
@@ -132,6 +133,23 @@ describe('notifications', () => {
     await world.run(60_000);
     expect(await world.settle(sender.run(usage))).toBe('SELECT 1 f');
     expect(await world.settle(sender.run(STATES))).toBe('SELECT 1 0');
+  });
+
+  it('leave no entries behind, although a scan returns large ones in several batches', async () => {
+    const setting = await Setting.start(3);
+    const { world, cluster, leader, others } = setting;
+    const listener = await world.settle(setting.connect(others[0]));
+    const sender = await world.settle(setting.connect(leader));
+    await world.settle(listener.run('LISTEN a'));
+    await setting.all(sender, [
+      "SELECT count(pg_notify('a', rpad(i::text, 7000))) FROM generate_series(1, 900) i",
+    ]);
+    await world.run(60_000);
+    expect(heard(listener)).toHaveLength(900);
+    const { signal } = new AbortController();
+    const txn = must(cluster.kv(leader)).begin({ txnMaxBytes: 1000, signal });
+    const entries = txn.scan({ start: entryKey(0), end: entryKey(2 ** 40) }, undefined);
+    expect((await world.settle(Promise.resolve(entries.next())))?.length).toBeUndefined();
   });
 });
 

@@ -5,6 +5,7 @@
  * The age of a row is measured from its commit timestamp to a snapshot, so no single wall clock decides (CLOCK-4). If
  * the cluster's clock jumps forward, the sweeper follows it only at the rate of this node's monotonic clock.
  */
+import { firstKeysIn } from '../../../base/kv/first-keys.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
@@ -104,16 +105,7 @@ export class OutcomeSweeper {
     );
     // The table is another one if the extension has been dropped and created again.
     const start = from !== undefined && from > span.start && from < span.end ? from : span.start;
-    const keys: Key[] = [];
-    const cursor = txn.scan({ start, end: span.end }, fence, { limit: BATCH_ROWS.value });
-    try {
-      for (let rows = await cursor.next(); rows; rows = await cursor.next()) {
-        keys.push(...rows.map(({ key }) => key));
-        if (keys.length >= BATCH_ROWS.value) break;
-      }
-    } finally {
-      cursor.close();
-    }
+    const keys = await firstKeysIn(txn, { start, end: span.end }, BATCH_ROWS.value, fence);
     const versions = await txn.getVersions(keys, fence);
     const cutoff = addMs(this.#trusted(must(txn.snapshotTs)), -RETENTION_MS - MARGIN_MS);
     const expired = keys.filter((_, i) => must(versions[i]?.ts) < cutoff);

@@ -9,6 +9,7 @@
 import { must } from '../../../base/assert.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import { ROW_END, SYSTEM_SPAN, encodeId } from '../../../base/kv/keyspace.ts';
+import { firstKeysIn } from '../../../base/kv/first-keys.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { KvTxn, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, LeaderChange } from '../../../base/kv/kv-errors.ts';
@@ -182,7 +183,7 @@ export class IdRegistry {
   }
 
   async #openIn(txn: KvTxn, span: Span = OPEN_SPAN): Promise<bigint[]> {
-    const keys = await keysIn(txn, span, Infinity);
+    const keys = await firstKeysIn(txn, span, Infinity);
     const rows = keys.length === 0 ? [] : await txn.getVersions(keys, undefined);
     const open = keys.map((key, i) => ({ key, ts: must(rows[i]?.ts) })).sort((a, b) => a.ts - b.ts);
     for (const node of new Set(open.map(nodeOf))) {
@@ -221,18 +222,6 @@ function abortKey(ts: Timestamp): Key {
 
 async function purgeAbortRecords(txn: SessionTxn): Promise<void> {
   const end = abortKey(addMs(await txn.takeSnapshot(), -STATUS_MS));
-  for (const key of await keysIn(txn, { start: ABORTED_SPAN.start, end }, PURGED_MAX.value))
+  for (const key of await firstKeysIn(txn, { start: ABORTED_SPAN.start, end }, PURGED_MAX.value))
     await txn.delete(key, undefined);
-}
-
-/** Stops with the batch that reaches `enough` keys. */
-async function keysIn(txn: KvTxn, span: Span, enough: number): Promise<Key[]> {
-  const keys: Key[] = [];
-  const cursor = txn.scan(span, undefined);
-  for (let rows = await cursor.next(); rows; rows = await cursor.next()) {
-    for (const { key } of rows) keys.push(key);
-    if (keys.length >= enough) break;
-  }
-  cursor.close();
-  return keys;
 }
