@@ -1,7 +1,8 @@
 /**
- * Runs one of the bundled scripts (build-scripts.mjs) with V8's code cache from an earlier run (warm-up.ts). The cached
- * bytecode is used only if it is intact and matches both the source and the Node.js version. Otherwise the script is
- * compiled normally. The package has no install script, so the first start with each Node.js version creates the cache.
+ * Runs one of the bundled scripts (build-scripts.mjs) with V8's code cache from an earlier run (warm-up.ts). The
+ * package has no install script, so the first start with each build of Node.js creates the cache. A start also replaces
+ * a cache that is damaged or stale, or that V8 rejects under the flags it was made for. Without a usable cache, the
+ * script is compiled normally.
  */
 import type * as Processes from 'node:child_process';
 import fs from 'node:fs';
@@ -11,7 +12,10 @@ import { pathToFileURL } from 'node:url';
 import type * as V8 from 'node:v8';
 import vm from 'node:vm';
 import type * as Threads from 'node:worker_threads';
-import { crc32 } from 'node:zlib';
+import type { Cache } from './bytecode-cache.ts';
+import { NO_TAG, cacheFileOf, readCache, writeCache } from './bytecode-cache.ts';
+
+export { cacheFileOf };
 
 export interface LoadedScript {
   readonly exports: unknown;
@@ -30,12 +34,9 @@ type Body = (
 /** Modules that the script's `require` returns instead of resolving these names. */
 type Modules = Readonly<Record<string, unknown>>;
 
-/**
- * The cache file starts with a checksum of the source and the bytecode, because V8 compares only the source's length.
- * The checksum is padded to eight bytes, because V8 copies bytecode that is not aligned.
- */
-const CHECKSUM_BYTES = 8;
 const WARM_UP_MAX_MS = 30_000;
+/** After a warm-up has failed, for example on a full disk, starts do not try another for this long. */
+const WARM_UP_PAUSE_MS = 3_600_000;
 const HEAP_FLAG = /--max[-_](old|semi)[-_]space[-_]size=\d+|--no-memory-reducer\b/g;
 
 /**
@@ -43,20 +44,25 @@ const HEAP_FLAG = /--max[-_](old|semi)[-_]space[-_]size=\d+|--no-memory-reducer\
  * ten times faster and takes half the memory.
  */
 export function runScript(file: string, modules: Modules = {}): LoadedScript {
-  const require = createRequire(file);
   const source = fs.readFileSync(file);
-  const checksumOf = (bytecode: Buffer): number => crc32(bytecode, crc32(source));
-  const cachedData = readCache(file, checksumOf);
+  return runSource(file, source, readCache(file, source), modules);
+}
+
+function runSource(
+  file: string,
+  source: Buffer,
+  cache: Cache | undefined,
+  modules: Modules,
+): LoadedScript {
+  const require = createRequire(file);
   const exports = {};
   const script = withoutHeapFlags(require, () => {
-    const compiled = new vm.Script(source.toString('latin1'), { filename: file, cachedData });
+    const compiled = new vm.Script(source.toString('latin1'), {
+      filename: file,
+      cachedData: cache?.bytecode,
+    });
     const body = compiled.runInThisContext() as Body;
-    body(
-      exports,
-      (name: string): unknown => modules[name] ?? require(name),
-      file,
-      path.dirname(file),
-    );
+    body(exports, requireOf(file, modules), file, path.dirname(file));
     return compiled;
   });
   return {
@@ -64,14 +70,20 @@ export function runScript(file: string, modules: Modules = {}): LoadedScript {
     isFromCache: script.cachedDataRejected === false,
     saveCache: () => {
       const bytecode = withoutHeapFlags(require, () => script.createCachedData());
-      const checksum = Buffer.alloc(CHECKSUM_BYTES);
-      checksum.writeUInt32LE(checksumOf(bytecode));
-      // Parallel test workers may all write the cache at once.
-      const temporary = `${file}.${process.pid}.cache`;
-      fs.writeFileSync(temporary, Buffer.concat([checksum, bytecode]));
-      fs.renameSync(temporary, cacheFileOf(file));
+      // A cache that replaces an intact one gets no tag, so that rejections cause only one replacement.
+      writeCache(file, source, { bytecode, tag: cache === undefined ? ownTag(file) : NO_TAG });
     },
   };
+}
+
+function requireOf(file: string, modules: Modules): (name: string) => unknown {
+  const require = createRequire(file);
+  return (name): unknown => modules[name] ?? require(name);
+}
+
+function ownTag(file: string): number {
+  const require = createRequire(file);
+  return withoutHeapFlags(require, (require('node:v8') as typeof V8).cachedDataVersionTag);
 }
 
 /**
@@ -82,53 +94,64 @@ export function runScript(file: string, modules: Modules = {}): LoadedScript {
 export function exportsOfScript(file: string, modules: Modules = {}): unknown {
   const isNode = !('bun' in process.versions || 'deno' in process.versions);
   if (isNode && vm.runInThisContext('Object') === Object) {
-    ensureCache(file);
-    return runScript(file, modules).exports;
+    const source = fs.readFileSync(file);
+    const cache = readCache(file, source) ?? replaceCache(file, source);
+    const { exports, isFromCache } = runSource(file, source, cache, modules);
+    // The warm-up runs with V8's default flags, so it cannot help a process that has other flags.
+    if (!isFromCache && cache !== undefined && cache.tag === ownTag(file))
+      replaceCache(file, source);
+    return exports;
   }
   // oxlint-disable-next-line no-eval -- only so is it the sandbox's
   const body = globalThis.eval(
     `${fs.readFileSync(file, 'latin1')}//# sourceURL=${pathToFileURL(file).href}`,
   ) as Body;
   const exports = {};
-  const require = createRequire(file);
-  body(exports, (name): unknown => modules[name] ?? require(name), file, path.dirname(file));
+  body(exports, requireOf(file, modules), file, path.dirname(file));
   return exports;
 }
 
-/**
- * Creates the missing cache of a bundled script, if its directory is writable. This runs in a child process, so that
- * the warm-up leaves nothing behind in this one. A failure only makes the start slower.
- */
+/** Creates the cache of a bundled script unless it has an intact one. */
 export function ensureCache(file: string): void {
-  if (fs.existsSync(cacheFileOf(file))) return;
+  const source = fs.readFileSync(file);
+  if (readCache(file, source) === undefined) replaceCache(file, source);
+}
+
+/**
+ * Runs the warm-up in a child process, so that it leaves nothing behind in this one, and returns the new cache. A
+ * failure only makes the start slower.
+ *
+ * A marker file exists while a warm-up runs, and remains if it fails. Other starts then do without the cache. The marker
+ * only saves work: two warm-ups at once are safe.
+ */
+function replaceCache(file: string, source: Buffer): Cache | undefined {
+  const marker = warmUpMarkerOf(file);
   try {
-    fs.accessSync(path.dirname(file), fs.constants.W_OK);
+    const markedMs = fs.statSync(marker, { throwIfNoEntry: false })?.mtimeMs;
+    if (markedMs !== undefined && Math.abs(Date.now() - markedMs) > WARM_UP_PAUSE_MS)
+      fs.rmSync(marker);
+    fs.writeFileSync(marker, '', { flag: 'wx' });
     const { spawnSync } = createRequire(file)('node:child_process') as typeof Processes;
-    const warmUp = pathToFileURL(path.join(file, '../../bin/warm-up.js'));
+    const warmUp = pathToFileURL(path.join(file, '../warm-up.js'));
     const program = `await (await import(${JSON.stringify(warmUp)})).makeCache(${JSON.stringify(file)});`;
-    spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
+    const { status } = spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
       stdio: 'ignore',
       timeout: WARM_UP_MAX_MS,
       // Debuggers, loaders and coverage tools are meant for the parent.
       env: { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: '' },
     });
+    const cache = status === 0 ? readCache(file, source) : undefined;
+    if (cache !== undefined) fs.rmSync(marker, { force: true });
+    return cache;
   } catch {
-    // The directory is read-only, or child processes are not permitted.
-  }
-}
-
-export function cacheFileOf(file: string): string {
-  return `${file}.${process.version}-${process.platform}-${process.arch}.cache`;
-}
-
-function readCache(file: string, checksumOf: (bytecode: Buffer) => number): Buffer | undefined {
-  try {
-    const bytes = fs.readFileSync(cacheFileOf(file));
-    const bytecode = bytes.subarray(CHECKSUM_BYTES);
-    return bytes.readUInt32LE() === checksumOf(bytecode) ? bytecode : undefined;
-  } catch {
+    // The marker exists, the directory is read-only, or child processes are not permitted.
     return undefined;
   }
+}
+
+/** The name ends like that of a cache, so that the package excludes it too. */
+export function warmUpMarkerOf(file: string): string {
+  return cacheFileOf(file).replace(/cache$/, 'warm-up.cache');
 }
 
 /**

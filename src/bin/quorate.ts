@@ -8,6 +8,7 @@ import { QuorateError } from '../../base/errors.ts';
 import { parseCommandLine } from './cli/command-line.ts';
 import { UsageError } from '../app/flags/flag-parser.ts';
 import { GROUP_AND_OTHERS } from '../app/host/directory/data-directory.ts';
+import { translateOwnTraces } from './source-lines.ts';
 
 /** The exit status that a shell reports for a process killed by SIGPIPE. */
 const SIGPIPE_EXIT_CODE = 141;
@@ -44,4 +45,5 @@ function ignoreBrokenPipes(name: string): void {
   }
 }
 
+translateOwnTraces();
 process.exitCode = await main();

@@ -1,15 +1,16 @@
 /**
  * Creates the V8 bytecode caches for the bundled scripts (`cached-script.ts`) when the package is built or first used.
- * V8 compiles a function on its first call, so testing.cjs first runs some common statements on an in-memory cluster.
+ * V8 compiles a function on its first call, so database.cjs first runs some common statements on an in-memory cluster.
  */
 import fs from 'node:fs';
 import path from 'node:path';
 import * as errors from '../../base/errors.ts';
 import type * as Testing from '../testing/index.ts';
-import { cacheFileOf, runScript } from './cached-script.ts';
+import { readCache } from './bytecode-cache.ts';
+import { runScript, warmUpMarkerOf } from './cached-script.ts';
 import { packageRoot } from '../app/host/package.ts';
 
-const TESTING = path.join(packageRoot(), 'dist/src/testing/testing.cjs');
+const DATABASE = path.join(packageRoot(), 'dist/src/bin/database.cjs');
 const NODE = path.join(packageRoot(), 'dist/src/bin/node.cjs');
 
 /** Each added statement makes every startup slightly slower, and its own first execution much faster. */
@@ -54,20 +55,22 @@ const MIGRATION: readonly string[] = [
 ];
 
 export async function makeCaches(): Promise<void> {
-  for (const file of [TESTING, NODE]) {
-    if (!fs.existsSync(cacheFileOf(file))) await makeCache(file);
+  for (const file of [DATABASE, NODE]) {
+    if (readCache(file, fs.readFileSync(file)) !== undefined) continue;
+    await makeCache(file);
+    fs.rmSync(warmUpMarkerOf(file), { force: true });
   }
 }
 
 export async function makeCache(file: string): Promise<void> {
   const shared = { 'quorate:errors': errors };
-  const testing = runScript(TESTING, shared);
+  const database = runScript(DATABASE, shared);
   if (path.basename(file) === path.basename(NODE)) {
-    runScript(NODE, { ...shared, './testing.cjs': testing.exports }).saveCache();
+    runScript(NODE, { ...shared, './database.cjs': database.exports }).saveCache();
     return;
   }
-  await warmUp(testing.exports as typeof Testing);
-  testing.saveCache();
+  await warmUp(database.exports as typeof Testing);
+  database.saveCache();
 }
 
 async function warmUp({ createCluster }: typeof Testing): Promise<void> {

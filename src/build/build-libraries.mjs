@@ -1,9 +1,10 @@
 // Bundles the parts of large libraries that Quorate uses into dist/lib, and points the compiled code at them. Their
 // packages also contain source maps and builds for other platforms, and would add about 20 MB to an installation.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { build } from 'rolldown';
 import { MINIFY } from './build-minify.mjs';
+import { readMapped, replaced, writeMapped } from './build-source-maps.mjs';
 
 /** These libraries are `devDependencies`. Each becomes an ES module with the names that the product imports from it. */
 const IMPORTED =
@@ -32,13 +33,17 @@ export async function buildLibraries(dist, folders) {
   for (const file of folders.flatMap((folder) => codeFilesIn(path.join(dist, folder)))) {
     const prefix = path.relative(path.dirname(file), lib).replaceAll(path.sep, '/');
     const code = readFileSync(file, 'utf8');
-    const linked = code
-      .replace(REQUIRE_CALL, `($1${prefix}/$2.cjs$1)`)
-      .replace(IMPORTED, (line, clause, library) => {
-        namesByLibrary.set(library, [...(namesByLibrary.get(library) ?? []), ...namesIn(clause)]);
-        return line.replace(`"${library}"`, `"${prefix}/${stemOf(library)}.js"`);
-      });
-    if (linked !== code) writeFileSync(file, linked);
+    if (code.search(REQUIRE_CALL) === -1 && code.search(IMPORTED) === -1) continue;
+    const required = replaced(
+      readMapped(file),
+      REQUIRE_CALL,
+      (_, quote, library) => `(${quote}${prefix}/${library}.cjs${quote})`,
+    );
+    const linked = replaced(required, IMPORTED, (line, clause, library) => {
+      namesByLibrary.set(library, [...(namesByLibrary.get(library) ?? []), ...namesIn(clause)]);
+      return line.replace(`"${library}"`, `"${prefix}/${stemOf(library)}.js"`);
+    });
+    writeMapped(file, linked);
   }
   const imported = [...namesByLibrary].map(([library, names]) => [
     library,

@@ -1,9 +1,10 @@
 // Reduces the size of the shipped code. No statement is rewritten, and functions, classes and members keep their
 // names for stack traces and profiles.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { minifySync } from 'rolldown/utils';
 import { checked } from './build-modules.mjs';
+import { readMapped, replaced, writeMapped } from './build-source-maps.mjs';
 
 /** Options that remove whitespace and shorten the names of local variables. */
 export const MINIFY = { compress: false, mangle: { toplevel: false, keepNames: true } };
@@ -11,9 +12,9 @@ export const MINIFY = { compress: false, mangle: { toplevel: false, keepNames: t
 const STAND_IN = /\uA66E|\\uA66E/gi;
 
 /** A script keeps its lines, because Node.js prints the whole line of an uncaught error. */
-export function minifiedScript(file, code) {
+export function minifiedScript(file, mapped) {
   const codegen = { removeWhitespace: false, asciiOnly: true };
-  return minified(file, code, { codegen }).code;
+  return minified(file, mapped, { codegen });
 }
 
 /**
@@ -30,18 +31,15 @@ export function minifyModules(dist, folders) {
 }
 
 function minifyModule(file) {
-  const inputMap = JSON.parse(readFileSync(`${file}.map`, 'utf8'));
-  const options = { module: true, sourcemap: true, inputMap };
-  const { code, map } = minified(file, readFileSync(file, 'utf8'), options);
-  writeFileSync(file, `${code}\n//# sourceMappingURL=${path.basename(file)}.map\n`);
-  writeFileSync(`${file}.map`, JSON.stringify({ ...map, sourcesContent: undefined }));
+  const { code, map } = minified(file, readMapped(file), { module: true });
+  writeMapped(file, { code: `${code}\n//# sourceMappingURL=${path.basename(file)}.map\n`, map });
 }
 
 /** The minifier always renames private members, so their `#` is a letter while it runs. */
-function minified(file, source, options) {
+function minified(file, { code: source, map: inputMap }, options) {
   if (source.search(STAND_IN) !== -1)
     throw new Error(`${file} contains U+A66E, which the build reserves`);
   const disguised = source.replace(/#(?=[a-z_])/gi, '\uA66E');
-  const { code, map } = checked(minifySync(file, disguised, { ...MINIFY, ...options }));
-  return { code: code.replace(STAND_IN, '#'), map };
+  const all = { ...MINIFY, ...options, sourcemap: true, inputMap };
+  return replaced(checked(minifySync(file, disguised, all)), STAND_IN, () => '#');
 }

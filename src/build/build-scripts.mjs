@@ -1,13 +1,14 @@
 // Bundles the node and `quorate/testing`, with their libraries, into scripts, because V8 can cache the bytecode of a
-// script (cached-script.ts). testing.cjs has the whole database. node.cjs takes that from testing.cjs, and adds what a
-// real process needs.
-import { rmSync } from 'node:fs';
+// script (cached-script.ts). database.cjs has the whole database. node.cjs takes that from database.cjs, and adds what
+// a real process needs.
+import { readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'rolldown';
 import { MSGPACKR_ADDON } from './build-libraries.mjs';
 import { minifiedScript } from './build-minify.mjs';
 import { write } from './build-modules.mjs';
+import { readMapped, replaced, withFirstLine, writeMapped } from './build-source-maps.mjs';
 
 /** A node must share the errors module with the command line, which uses its class to tell failures from bugs. */
 const SHARED_ERRORS = 'quorate:errors';
@@ -18,13 +19,13 @@ const SIM_HOOK = /\/sim-hooks\//;
 const SIM_HOOK_REMAINS = /\b(mutantState|probeState|if \(!?false\b|(?<![=?]{2} )false (\?|&&) ).*/;
 
 const ENTRY = /\.cjs\.mjs$/;
-const LATE_IMPORT = /\bimport\(("\.[^"]+")\)/;
+const LATE_IMPORT = /\bimport\(("\.[^"]+")\)/g;
 
 /** Builds the scripts and their entry points. Returns the paths of the modules that they contain. */
 export async function buildScripts(dist) {
   const at = (file) => path.join(dist, file);
   const files = {
-    'testing.cjs': at('src/testing/testing.cjs'),
+    'database.cjs': at('src/bin/database.cjs'),
     'node.cjs': at('src/bin/node.cjs'),
   };
   const testingIndex = at('src/testing/index.js');
@@ -40,10 +41,15 @@ export async function buildScripts(dist) {
   };
   let testingExports;
   const options = entryOf(files['node.cjs'], nodeSource, [
-    { name: 'sim-hooks', transform: { filter: { code: SIM_HOOK }, handler: withoutSimHooks } },
+    {
+      name: 'modules',
+      load: {
+        filter: { id: /\.[cm]?js$/ },
+        handler: (id) => withImportsAtOnce(withoutSimHooks(readModule(dist, id))),
+      },
+    },
     {
       name: 'libraries',
-      transform: { filter: { code: LATE_IMPORT }, handler: withImportsAtOnce },
       resolveId: {
         filter: { id: /^[^.]|[\\/]errors\.js$/ },
         handler(name, importer) {
@@ -62,11 +68,14 @@ export async function buildScripts(dist) {
   ]);
   const { output } = await build({
     ...options,
-    input: { testing: testingIndex, node: options.input },
+    input: { database: testingIndex, node: options.input },
     preserveEntrySignatures: 'allow-extension',
     transform: { inject: await exportsIn(at('src/testing/host-globals.js')) },
     write: false,
     output: {
+      dir: at('src/bin'),
+      sourcemap: 'hidden',
+      sourcemapExcludeSources: true,
       format: 'cjs',
       strict: true,
       // Node's global `Buffer` is a getter, which V8 would call for every use.
@@ -77,14 +86,21 @@ export async function buildScripts(dist) {
       comments: false,
     },
   });
-  if (output.length !== 2)
+  const chunks = output.filter(({ type }) => type === 'chunk');
+  if (chunks.length !== 2)
     throw new Error(
-      `expected two scripts, but got ${output.map(({ fileName }) => fileName).join(', ')}`,
+      `expected two scripts, but got ${chunks.map(({ fileName }) => fileName).join(', ')}`,
     );
-  for (const { fileName, code } of output) writeScript(files[fileName], code);
+  for (const { fileName, code, map } of chunks) writeScript(files[fileName], code, map);
   await buildTestingEntries(at('src/testing'), testingExports);
   buildNodeEntry(at('src/bin/node-entry.js'));
-  return output.flatMap(({ moduleIds }) => moduleIds);
+  return chunks.flatMap(({ moduleIds }) => moduleIds);
+}
+
+/** The frames of a library name its installed file, so its own source map is left out. */
+function readModule(dist, file) {
+  const isOwn = path.normalize(file).startsWith(dist + path.sep);
+  return isOwn ? readMapped(file) : { code: readFileSync(file, 'utf8'), map: null };
 }
 
 /** Replaces the module through which `quorate start` imports the node with one that runs the scripts. */
@@ -95,7 +111,7 @@ function buildNodeEntry(file) {
     `import { exportsOfScript } from './cached-script.js';`,
     `const shared = { '${SHARED_ERRORS}': errors };`,
     `const run = (name) => exportsOfScript(fileURLToPath(new URL(name, import.meta.url)), shared);`,
-    `shared['./testing.cjs'] = run('../testing/testing.cjs');`,
+    `shared['./database.cjs'] = run('database.cjs');`,
     `export const { runNode } = run('node.cjs');`,
   ];
   write(file, `${lines.join('\n')}\n`);
@@ -108,39 +124,45 @@ async function exportsIn(file) {
   return Object.fromEntries(names.map((name) => [name, [file, name]]));
 }
 
-function writeScript(file, bundle) {
+function writeScript(file, bundle, { version, sources, names, mappings }) {
   const [hook] = SIM_HOOK_REMAINS.exec(bundle) ?? [];
   if (hook !== undefined) throw new Error(`${file} must not contain simulator hooks: ${hook}`);
-  const code = minifiedScript(
-    file,
-    `(function (exports, require, __filename, __dirname) {\n${bundle}\n})`,
-  );
-  const [line] = /^.*[^\0-\x7f].*$/m.exec(code) ?? [];
+  const wrapped = withFirstLine('(function (exports, require, __filename, __dirname) {', {
+    code: `${bundle}\n})`,
+    map: { version, sources, names, mappings },
+  });
+  const script = minifiedScript(file, wrapped);
+  const [line] = /^.*[^\0-\x7f].*$/m.exec(script.code) ?? [];
   if (line !== undefined) throw new Error(`${file} must be ASCII; use escapes in: ${line}`);
   const head = '// Run by cached-script.js. Contains libraries: see NOTICES.txt in dist.';
-  write(file, `${head}\n${code}`);
+  writeMapped(file, withFirstLine(head, script));
 }
 
 /**
  * Turns mutant checks and coverage probes into dead code, which the bundler removes together with the broken branches.
  * `quorate sim` and the tests do not use the scripts, so they keep the hooks.
  */
-function withoutSimHooks(code) {
-  const checked = code.replace(/(?<!function |\.)\bisBroken\([^()]+\)/g, 'false');
-  if (!code.includes('/sim-hooks/probe.js')) return checked;
+function withoutSimHooks(module) {
+  if (!SIM_HOOK.test(module.code)) return module;
+  const checked = replaced(module, /(?<!function |\.)\bisBroken\([^()]+\)/g, () => 'false');
+  if (!module.code.includes('/sim-hooks/probe.js')) return checked;
   // A probe's argument has a string literal. That tells it from a local function of the same name.
-  return checked.replace(/(?<![.#])\breached\((?=[^()]*['"])/g, 'false && $&');
+  return replaced(checked, /(?<![.#])\breached\((?=[^()]*['"])/g, (call) => `false && ${call}`);
 }
 
 /**
  * Rewrites dynamic imports as static ones. Otherwise the bundler would wrap their dependencies in functions and turn
  * their constants into variables.
  */
-function withImportsAtOnce(code) {
+function withImportsAtOnce(module) {
   const names = [];
-  const late = new RegExp(LATE_IMPORT, 'g');
-  const body = code.replace(late, (_, name) => `Promise.resolve(late${names.push(name) - 1})`);
-  return [body, ...names.map((name, i) => `import * as late${i} from ${name};`)].join('\n');
+  const { code, map } = replaced(
+    module,
+    LATE_IMPORT,
+    (_, name) => `Promise.resolve(late${names.push(name) - 1})`,
+  );
+  const imports = names.map((name, i) => `import * as late${i} from ${name};`);
+  return { code: [code, ...imports].join('\n'), map };
 }
 
 /** Builds the entry points for `require` and `import`, so that both return the same objects. */
@@ -151,7 +173,7 @@ async function buildTestingEntries(dir, names) {
     import path from 'node:path';
     import * as errors from '../../base/errors.js';
     import { exportsOfScript } from '../bin/cached-script.js';
-    export const ${list} = exportsOfScript(path.join(__dirname, 'testing.cjs'), { '${SHARED_ERRORS}': errors });`;
+    export const ${list} = exportsOfScript(path.join(__dirname, '../bin/database.cjs'), { '${SHARED_ERRORS}': errors });`;
   await build({ ...entryOf(file, text, []), output: { file, format: 'cjs', strict: true } });
   write(
     path.join(dir, 'entry.js'),

@@ -13,6 +13,7 @@ import { buildModules, buildTypes, write } from './build-modules.mjs';
 import { buildNotices } from './build-notices.mjs';
 import { buildPage } from './build-page.mjs';
 import { buildCoordEntries, buildScripts } from './build-scripts.mjs';
+import { buildSourceLines } from './build-source-maps.mjs';
 
 /** The folders of dist that are compiled from the product's sources, as opposed to those of the tests. */
 const PRODUCT = ['base', 'storage', 'cluster', 'sql', 'src', 'bench'];
@@ -32,6 +33,7 @@ export async function buildAll(root) {
   bundled.push(...(await buildScripts(dist)), ...(await buildLibraries(dist, PRODUCT)));
   buildNotices(dist, PRODUCT, bundled);
   minifyModules(dist, PRODUCT);
+  await buildSourceLines(dist, PRODUCT);
 }
 
 function sourcesIn(root) {

@@ -8,8 +8,10 @@ import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import ts from 'typescript';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { helpOf } from '../../src/bin/cli/command-line.ts';
+import { SourceLines } from '../../src/bin/source-lines.ts';
+import { ProcessCluster } from '../support/process-cluster.ts';
 import { ROOT } from '../support/project-root.ts';
 
 interface Manifest {
@@ -41,6 +43,24 @@ function quorate(...args: string[]): string {
 function runModule(text: string, ...flags: string[]): string {
   return node(...flags, '--input-type=module', '--eval', text);
 }
+
+/** Returns `file:line` for the only place in a source file that has the text. */
+function placeOf(file: string, text: string): string {
+  const [before = '', ...others] = fs.readFileSync(path.join(ROOT, file), 'utf8').split(text);
+  expect(others.length, `${text} in ${file}`).toBe(1);
+  return `${file}:${before.split('\n').length}`;
+}
+
+function placesIn(trace: string): string[] {
+  return Array.from(trace.matchAll(/[ (]([\w/-]+\.ts:\d+)\)?$/gm), ([, place = '']) => place);
+}
+
+const FAILING_BUILTIN = path.join(ROOT, 'test/support/failing-builtin.cjs');
+const failingShift = (bits: number): string => `SELECT repeat('1', ${bits})::bit(${bits}) >> 1`;
+const shiftPlaces = (): string[] => [
+  placeOf('sql/functions/groups/bit-strings.ts', '.padStart('),
+  placeOf('sql/functions/groups/bit-strings.ts', 'shiftedLeft(bits, -by)'),
+];
 
 beforeAll(() => {
   dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-package-'));
@@ -83,6 +103,7 @@ it('has the compiled program, and neither tests nor sources', () => {
     'README.md',
     'bench/README.md',
     'dist/NOTICES.txt',
+    'dist/source-maps.txt',
     'package.json',
     'src/bin/setup.mjs',
   ]);
@@ -195,20 +216,20 @@ it('has the database twice: as modules, and in one script', () => {
       /\.c?js$/.test(file) && /class QuorateSession\b|QuorateSession = class/.test(read(file)),
   );
   expect(copies.map((file) => path.extname(file)).sort()).toEqual(['.cjs', '.js']);
-  expect(copies).toContain('dist/src/testing/testing.cjs');
+  expect(copies).toContain('dist/src/bin/database.cjs');
 });
 
 it('keeps the names of private methods, for stack traces and profiles', () => {
   const file = 'cluster/gateway/reservations/read-tracker';
   const names = new Set(fs.readFileSync(path.join(ROOT, `${file}.ts`), 'utf8').match(/#\w+\(/g));
   expect(names.size).toBeGreaterThan(0);
-  for (const code of [read(`dist/${file}.js`), read('dist/src/testing/testing.cjs')]) {
+  for (const code of [read(`dist/${file}.js`), read('dist/src/bin/database.cjs')]) {
     expect([...names].filter((name) => !code.includes(name))).toEqual([]);
   }
 });
 
 it('gives only the node the native addon of msgpackr', () => {
-  const scripts = ['dist/src/testing/testing.cjs', 'dist/src/bin/node.cjs'].map(read);
+  const scripts = ['dist/src/bin/database.cjs', 'dist/src/bin/node.cjs'].map(read);
   expect(scripts.map((text) => text.includes('msgpackr-extract'))).toEqual([false, true]);
 });
 
@@ -269,7 +290,7 @@ it('exports the same API to import and require, with line numbers and names in s
   expect(JSON.parse(output)).toEqual({
     rows: [{ word: 'größer', stem: "'node':1" }],
     isSame: true,
-    stack: expect.stringMatching(/at createCluster \(.*testing\.cjs:\d{3,}:/),
+    stack: expect.stringMatching(/at createCluster \(.*database\.cjs:\d{3,}:/),
     version: manifest.version,
     deep: 'function',
     withoutEnding: 'function',
@@ -291,22 +312,130 @@ it('starts from the bytecode that its first use or its script has cached, for an
   runModule("import 'quorate/testing'");
   expect(
     fs
-      .readdirSync(path.join(dir, PACKAGE, 'dist/src/testing'))
-      .filter((name) => name.endsWith('.cache')),
+      .readdirSync(path.join(dir, PACKAGE, 'dist/src/bin'))
+      .filter((name) => name.startsWith('database.cjs.')),
   ).toHaveLength(1);
   execFileSync('npm', ['run', '--silent', 'cache'], { cwd: path.join(dir, PACKAGE) });
   const script = `
     import { runScript } from 'quorate/dist/src/bin/cached-script.js';
     import * as errors from 'quorate/dist/src/base/errors.js';
     const shared = { 'quorate:errors': errors };
-    for (const name of ['testing/testing.cjs', 'bin/node.cjs']) {
+    for (const name of ['bin/database.cjs', 'bin/node.cjs']) {
       const file = ${JSON.stringify(path.join(dir, PACKAGE, 'dist/src/'))} + name;
       const script = runScript(file, shared);
-      shared['./testing.cjs'] = script.exports;
+      shared['./database.cjs'] = script.exports;
       console.log(script.isFromCache);
     }`;
   const flags = ['--max-old-space-size=900', '--max-semi-space-size=8', '--no-memory-reducer'];
   expect(runModule(script, ...flags)).toBe('true\ntrue\n');
+});
+
+it('replaces damaged bytecode at the next start', () => {
+  const bin = path.join(dir, PACKAGE, 'dist/src/bin');
+  runModule("import 'quorate/testing'");
+  const name = fs.readdirSync(bin).find((each) => /^database\.cjs\..*\.cache$/.test(each));
+  const cache = path.join(bin, name ?? '');
+  for (const start of [
+    () => runModule("import 'quorate/testing'"),
+    () => execFileSync('npm', ['run', '--silent', 'cache'], { cwd: path.join(dir, PACKAGE) }),
+  ]) {
+    fs.truncateSync(cache, 1000);
+    start();
+    expect(fs.statSync(cache).size).toBeGreaterThan(1_000_000);
+  }
+});
+
+it("names source files and lines in a node's internal and fatal errors", async () => {
+  const cluster = await ProcessCluster.start({
+    nodes: 1,
+    program: path.join(dir, PACKAGE, 'dist/src/bin/quorate.js'),
+    flags: ['--memory', '512MiB'],
+    prepare: () =>
+      Promise.resolve({
+        prefix: [],
+        environment: { NODE_OPTIONS: `--require ${JSON.stringify(FAILING_BUILTIN)}` },
+      }),
+  });
+  onTestFinished(() => cluster.stop());
+  const client = await cluster.connect(1);
+  await expect(client.query(failingShift(771))).rejects.toThrow('internal error: simulated bug');
+  await expect(client.query(failingShift(772))).rejects.toThrow();
+  await cluster.until('the exit', () => !cluster.isRunning(1));
+  const textOf = (name: string): string =>
+    fs.readFileSync(path.join(cluster.first.dir, name), 'utf8');
+  const log = textOf('log')
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as { msg: string; error: string });
+  const logged = (event: string): string => log.find(({ msg }) => msg === event)?.error ?? '';
+  for (const trace of [
+    logged('sql: internal error'),
+    logged('node: cannot go on'),
+    textOf('output'),
+  ]) {
+    expect(placesIn(trace).slice(0, 2)).toEqual(shiftPlaces());
+    expect(placesIn(trace).length).toBeGreaterThan(5);
+    expect(trace).not.toMatch(/dist\/.*js:\d/);
+  }
+});
+
+it('translates the traces of `quorate/testing` and of modules with `quorate stack`', () => {
+  const traces = runModule(`
+    import { createCluster } from 'quorate/testing';
+    import { must } from 'quorate/dist/base/assert.js';
+    console.log((await createCluster({ nodes: 0 }).catch((error) => error)).stack);
+    try { must(undefined); } catch (error) { console.log(JSON.stringify({ error: error.stack })); }`);
+  const program = `${PACKAGE}/dist/src/bin/quorate.js`;
+  const output = execFileSync(process.execPath, [program, 'stack'], {
+    cwd: dir,
+    input: traces,
+    encoding: 'utf8',
+  });
+  const lines = output.trim().split('\n');
+  const { error } = JSON.parse(lines.pop() ?? '') as { error: string };
+  expect(placesIn(traces)).toEqual([]);
+  expect(placesIn(lines.join('\n'))).toEqual([
+    placeOf('src/testing/checks.ts', `throw new RangeError(\n    \`\${name} must be an integer`),
+    placeOf('src/testing/checks.ts', "checkInteger('nodes'"),
+    placeOf('src/testing/create-cluster.ts', 'checkSize(nodes)'),
+    placeOf('src/testing/create-cluster.ts', 'await imageFor(options)'),
+  ]);
+  expect(placesIn(error)).toEqual([placeOf('base/assert.ts', 'null) throw')]);
+});
+
+it.each([
+  'src/bin/database.cjs',
+  'src/bin/node.cjs',
+  'cluster/raft/raft-node.js',
+  'cluster/gateway/cluster-txn.js',
+])('maps the calls and throws of %s to their source lines', (file) => {
+  const maps = new SourceLines(path.join(dir, PACKAGE, 'dist/source-maps.txt'));
+  const sources = new Map<string, string[]>();
+  const wrong: string[] = [];
+  const sites = read(`dist/${file}`)
+    .split('\n')
+    .flatMap((line, i) => {
+      const matches = [...line.matchAll(/(?<=\.)#\w+(?=\()|\bthrow(?= new )/g)];
+      // The build has moved the columns after a private name, so a second match in a line is the harder case.
+      const sample = matches.length > 1 || i % 10 === 0 ? matches : [];
+      return sample.map((match) => ({
+        text: match[0],
+        frame: `at /dist/${file}:${i + 1}:${match.index + 1}`,
+      }));
+    });
+  for (const { text, frame } of sites) {
+    const [, source = '', line] = /^at (.*):(\d+)$/.exec(maps.translate(frame)) ?? [];
+    if (!sources.has(source))
+      sources.set(source, fs.readFileSync(path.join(ROOT, source), 'utf8').split('\n'));
+    if (sources.get(source)?.[Number(line) - 1]?.includes(text) !== true)
+      wrong.push(`${text} ${frame}: ${source}:${line}`);
+  }
+  expect(sites.length).toBeGreaterThan(10);
+  expect(wrong).toEqual([]);
+});
+
+it('has neither source text nor paths of the build machine in its source maps', () => {
+  expect(read('dist/source-maps.txt').match(/sourcesContent|[[,]"(\/|\.\.|\w:).{20}/g)).toBeNull();
 });
 
 it.each([

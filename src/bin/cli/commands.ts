@@ -15,7 +15,7 @@ import {
 import type { CommandDefinition } from '../../app/flags/definition.ts';
 import { MIGRATE } from './migrate-commands.ts';
 import { DEMO, START } from './server-commands.ts';
-import { CHECK, SIM } from './testing-commands.ts';
+import { CHECK, SIM, STACK } from './testing-commands.ts';
 
 export const QUORATE: CommandDefinition = {
   name: 'quorate',
@@ -54,5 +54,6 @@ export const QUORATE: CommandDefinition = {
     BENCH,
     SIM,
     CHECK,
+    STACK,
   ],
 };

@@ -1,4 +1,4 @@
-/** Defines the commands that test Quorate's correctness. */
+/** Defines the commands that test and debug Quorate. */
 import type { CommandDefinition, FlagValues, Flags } from '../../app/flags/definition.ts';
 import { command } from '../../app/flags/definition.ts';
 import { SEED_RUN_FLAGS } from './seed-run-flags.ts';
@@ -38,4 +38,14 @@ export const CHECK: CommandDefinition = command({
   keepsUnknownFlags: true,
   usageExitCode: 2,
   run: async ({ operands: [file = ''] }) => (await import('../commands/check.ts')).runCheck(file),
+});
+
+export const STACK: CommandDefinition = command({
+  name: 'stack',
+  summary: 'Translate stack traces to source files and lines',
+  details:
+    'It copies standard input, which can be a trace or a JSON log, to standard output. Run it from the package that ' +
+    'printed the trace, because another build has other positions.',
+  examples: ['stack'],
+  run: async () => (await import('../commands/stack.ts')).runStack(),
 });

@@ -1,0 +1,110 @@
+/**
+ * Translates the positions in stack traces from the built code to the source, such as `sql/plan/planner.ts:123`.
+ *
+ * The build writes all source maps into one file (build-source-maps.mjs). Each line has a key, and the source map of a
+ * *section* of a module or script. A frame needs only its section to be decoded. Decoding a script's whole map would
+ * stall a node and fill its heap.
+ */
+import fs from 'node:fs';
+import modules from 'node:module';
+import type { SourceMapPayload } from 'node:module';
+
+/** The file's name in dist. */
+export const MAPS_FILE = 'source-maps.txt';
+export const SECTION_LINES = 500;
+
+/** The end of a frame's location. It is in parentheses if the function has a name. */
+const POSITION = /(?<=\.c?js):(\d+):(\d+)(\)?)/;
+/** A line break, or its escape between the frames of a trace in a JSON string. */
+const FRAME_SEPARATOR = /(\n|\\n(?= +at ))/;
+
+/** Returns the text that precedes the source map of a line. `file` is relative to dist, and `line` counts from 0. */
+export function sectionKey(file: string, line: number): string {
+  return `\n${file} ${Math.floor(line / SECTION_LINES)} `;
+}
+
+export class SourceLines {
+  readonly #maps: Buffer;
+
+  constructor(file: URL | string) {
+    this.#maps = fs.readFileSync(file);
+  }
+
+  /** Translates every frame in a text, which may be a JSON log. Other text and unknown frames stay as they are. */
+  translate(text: string): string {
+    return text
+      .split(FRAME_SEPARATOR)
+      .map((piece) => this.#translateFrame(piece))
+      .join('');
+  }
+
+  #translateFrame(frame: string): string {
+    const at = /\bat (async )?/.exec(frame);
+    const position = at && POSITION.exec(frame);
+    if (!at || !position) return frame;
+    const [whole, line, column, parenthesis] = position;
+    const start = parenthesis === '' ? at.index + at[0].length : frame.indexOf(' (', at.index) + 2;
+    if (start <= at.index) return frame;
+    const folders = frame.slice(start, position.index).split(/[\\/]+/);
+    const dist = folders.lastIndexOf('dist');
+    if (dist === -1) return frame;
+    const source = this.#find(
+      folders.slice(dist + 1).join('/'),
+      Number(line) - 1,
+      Number(column) - 1,
+    );
+    if (source === undefined) return frame;
+    return `${frame.slice(0, start)}${source}${parenthesis}${frame.slice(position.index + whole.length)}`;
+  }
+
+  #find(file: string, line: number, column: number): string | undefined {
+    const key = sectionKey(file, line);
+    const start = this.#maps.indexOf(key);
+    if (start === -1) return undefined;
+    const json = this.#maps.toString(
+      'utf8',
+      start + key.length,
+      this.#maps.indexOf('\n', start + 1),
+    );
+    const map = new modules.SourceMap(JSON.parse(json) as SourceMapPayload);
+    const entry = map.findEntry(line % SECTION_LINES, column);
+    // For a line that has no source, `findEntry` returns the entry of an earlier line.
+    if (!('generatedLine' in entry) || entry.generatedLine !== line % SECTION_LINES)
+      return undefined;
+    return `${entry.originalSource}:${entry.originalLine + 1}`;
+  }
+}
+
+/** Returns the maps of this build. The file does not exist if the program runs from its sources. */
+export function ownMapsFile(): URL {
+  return new URL(`../../${MAPS_FILE}`, import.meta.url);
+}
+
+/**
+ * Makes the stack traces of this process name the source. V8 formats a trace when `stack` is first read, so an error
+ * whose trace is never printed costs nothing more. Only a program may call this, because it affects all errors.
+ */
+export function translateOwnTraces(file: URL | string = ownMapsFile()): void {
+  // Node.js has its own formatter here. Other runtimes may have none.
+  const { prepareStackTrace: format } = Error as {
+    prepareStackTrace?: typeof Error.prepareStackTrace;
+  };
+  const versionOfFile = (): string | undefined => {
+    const stats = fs.statSync(file, { throwIfNoEntry: false });
+    return stats && `${stats.ino} ${stats.ctimeMs}`;
+  };
+  const version = versionOfFile();
+  if (format === undefined || version === undefined) return;
+  let lines: SourceLines | undefined;
+  Error.prepareStackTrace = (error, sites): string => {
+    const trace = format(error, sites) as string;
+    try {
+      // An upgrade replaces the package while the node runs, and the new maps would give wrong lines.
+      if (lines === undefined && versionOfFile() === version) lines = new SourceLines(file);
+      return lines?.translate(trace) ?? trace;
+    } catch {
+      // The error may be a lack of file descriptors or of stack space. Its trace must still be printed.
+      return trace;
+    }
+  };
+}

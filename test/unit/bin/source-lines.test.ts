@@ -1,0 +1,92 @@
+/** Checks which frames are translated, and when a process loads its source maps. `package.test.ts` has the real maps. */
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import {
+  SECTION_LINES,
+  SourceLines,
+  sectionKey,
+  translateOwnTraces,
+} from '../../../src/bin/source-lines.ts';
+
+/** In the section's first line, columns 1 to 10 come from line 1, and the others from line 3. Later lines have no source. */
+const MAP = JSON.stringify({ version: 3, sources: ['sql/a.ts'], names: [], mappings: 'AAAA,UAEA' });
+const LINE = SECTION_LINES + 1;
+const FRAME = `at f (/opt/dist/a.cjs:${LINE}:1)`;
+// oxlint-disable-next-line typescript/unbound-method -- it is only put back
+const { prepareStackTrace } = Error;
+let file = '';
+
+beforeEach(() => {
+  file = path.join(fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-maps-')), 'maps');
+  fs.writeFileSync(file, `${sectionKey('a.cjs', LINE - 1)}${MAP}\n`);
+});
+
+afterEach(() => {
+  Error.prepareStackTrace = prepareStackTrace;
+  vi.restoreAllMocks();
+  fs.rmSync(path.dirname(file), { recursive: true });
+});
+
+it.each([
+  [`    at f (/opt/dist/a.cjs:${LINE}:10)`, '    at f (sql/a.ts:1)'],
+  [`    at new A (/opt/dist/a.cjs:${LINE}:11) {`, '    at new A (sql/a.ts:3) {'],
+  [`at async file:///dist/my%20app/dist/a.cjs:${LINE}:1\r`, 'at async sql/a.ts:1\r'],
+  [`at f (C:\\Program Files (x86)\\dist\\a.cjs:${LINE}:1)`, 'at f (sql/a.ts:1)'],
+  [`at C:\\Program Files (x86)\\node\\dist\\a.cjs:${LINE}:1`, 'at sql/a.ts:1'],
+  [`Jan 04 host quorate[7]:     ${FRAME}`, 'Jan 04 host quorate[7]:     at f (sql/a.ts:1)'],
+])('translates %j, also in JSON', (frame, translated) => {
+  const lines = new SourceLines(file);
+  expect(lines.translate(frame)).toBe(translated);
+  const logged = (text: string): string =>
+    JSON.stringify({
+      error: `failed at once\n    ${text.replace(/^Jan.*: /, '')}\n    at g (node:fs:1:2)`,
+      msg: 'm',
+    });
+  expect(lines.translate(logged(frame))).toBe(logged(translated));
+});
+
+it.each([
+  `at f (/opt/dist/b.cjs:${LINE}:1)`,
+  `at f (/opt/lib/a.cjs:${LINE}:1)`,
+  `at f (/opt/dist/a.cjs:${LINE + 1}:1)`,
+  'at f (/opt/dist/a.cjs:99999999999999999999:1)',
+  `/opt/dist/a.cjs:${LINE}:1`,
+])('leaves %j as it is', (text) => {
+  expect(new SourceLines(file).translate(text)).toBe(text);
+});
+
+it('reads the maps only when a trace is read, and only once', () => {
+  const read = vi.spyOn(fs, 'readFileSync');
+  const readCount = (): number => read.mock.calls.filter(([name]) => name === file).length;
+  Error.prepareStackTrace = () => FRAME;
+  translateOwnTraces(file);
+  const errors = [new Error('first'), new Error('second')];
+  expect(readCount()).toBe(0);
+  expect(errors.map(({ stack }) => stack)).toEqual(['at f (sql/a.ts:1)', 'at f (sql/a.ts:1)']);
+  expect(readCount()).toBe(1);
+});
+
+it.each([
+  ['removed', () => fs.rmSync(file)],
+  [
+    'replaced by those of another build',
+    () => {
+      fs.copyFileSync(file, `${file}.new`);
+      fs.renameSync(`${file}.new`, file);
+    },
+  ],
+  [
+    'unreadable',
+    () =>
+      vi.spyOn(fs, 'readFileSync').mockImplementationOnce(() => {
+        throw new Error('EMFILE');
+      }),
+  ],
+])('keeps the built positions if the maps are %s', (_, change) => {
+  Error.prepareStackTrace = () => FRAME;
+  translateOwnTraces(file);
+  change();
+  expect(new Error('failure').stack).toBe(FRAME);
+});
