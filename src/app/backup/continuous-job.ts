@@ -23,8 +23,11 @@ import { threshold } from '../../../base/thresholds.ts';
 
 const SEGMENT_MS = 10_000;
 const RETRY_MS = 1000;
-/** After this many failed segments in a row, the node gives up its claim, in case another node can do better. */
-const SEGMENT_TRIES_MAX = threshold('continuous-job.SEGMENT_TRIES_MAX', 3, 1);
+/**
+ * After this many failed segments in a row, the node gives up its claim, in case another node can do better. A new
+ * runner needs two tries, because the first can find a segment that its predecessor has not recorded.
+ */
+const SEGMENT_TRIES_MAX = threshold('continuous-job.SEGMENT_TRIES_MAX', 3, 2);
 const FULL_RETRY_MAX_MS = 600_000;
 const CLEAN_UP_MS = 3_600_000;
 const CLEAN_UP_RETRY_MS = 60_000;
