@@ -8,7 +8,7 @@ import { QuorateError } from '../../base/errors.ts';
 import { parseCommandLine } from './cli/command-line.ts';
 import { UsageError } from '../app/flags/flag-parser.ts';
 import { GROUP_AND_OTHERS } from '../app/host/directory/data-directory.ts';
-import { translateOwnTraces } from './source-lines.ts';
+import { traceTranslator } from '../app/host/source-lines.ts';
 
 /** The exit status that a shell reports for a process killed by SIGPIPE. */
 const SIGPIPE_EXIT_CODE = 141;
@@ -45,5 +45,14 @@ function ignoreBrokenPipes(name: string): void {
   }
 }
 
-translateOwnTraces();
+/** Node.js prints an uncaught error after this listener has run. */
+function translateUncaughtErrors(): void {
+  const translate = traceTranslator();
+  process.on('uncaughtExceptionMonitor', (error: unknown) => {
+    if (error instanceof Error && error.stack !== undefined)
+      Reflect.set(error, 'stack', translate(error.stack));
+  });
+}
+
+translateUncaughtErrors();
 process.exitCode = await main();

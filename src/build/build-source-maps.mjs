@@ -64,7 +64,7 @@ export function withFirstLine(text, { code, map }) {
 /** Collects the source maps in the given folders of dist. It must run after the last edit of their code. */
 export async function buildSourceLines(dist, folders) {
   const { MAPS_FILE, SECTION_LINES, sectionKey } = await import(
-    pathToFileURL(path.join(dist, 'src/bin/source-lines.js')).href
+    pathToFileURL(path.join(dist, 'src/app/host/source-lines.js')).href
   );
   const relative = (from, file) => path.relative(from, file).replaceAll(path.sep, '/');
   const sections = [];

@@ -10,7 +10,7 @@ import process from 'node:process';
 import ts from 'typescript';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { helpOf } from '../../src/bin/cli/command-line.ts';
-import { SourceLines } from '../../src/bin/source-lines.ts';
+import { SourceLines } from '../../src/app/host/source-lines.ts';
 import { ProcessCluster } from '../support/process-cluster.ts';
 import { ROOT } from '../support/project-root.ts';
 
@@ -347,7 +347,6 @@ it('replaces damaged bytecode at the next start', () => {
 
 it("names source files and lines in a node's internal and fatal errors", async () => {
   const cluster = await ProcessCluster.start({
-    nodes: 1,
     program: path.join(dir, PACKAGE, 'dist/src/bin/quorate.js'),
     flags: ['--memory', '512MiB'],
     prepare: () =>
@@ -357,12 +356,18 @@ it("names source files and lines in a node's internal and fatal errors", async (
       }),
   });
   onTestFinished(() => cluster.stop());
+  const textOf = (name: string): string =>
+    fs.readFileSync(path.join(cluster.first.dir, name), 'utf8');
   const client = await cluster.connect(1);
+  // Neither errors of sockets nor those of SQL load the maps.
+  await cluster.kill(3);
+  await client.query('CREATE TABLE t (n int)');
+  await expect(client.query('SELECT 1 / 0')).rejects.toThrow('division by zero');
+  expect(textOf('output')).not.toContain('read the source maps');
+
   await expect(client.query(failingShift(771))).rejects.toThrow('internal error: simulated bug');
   await expect(client.query(failingShift(772))).rejects.toThrow();
   await cluster.until('the exit', () => !cluster.isRunning(1));
-  const textOf = (name: string): string =>
-    fs.readFileSync(path.join(cluster.first.dir, name), 'utf8');
   const log = textOf('log')
     .trim()
     .split('\n')
@@ -377,6 +382,16 @@ it("names source files and lines in a node's internal and fatal errors", async (
     expect(placesIn(trace).length).toBeGreaterThan(5);
     expect(trace).not.toMatch(/dist\/.*js:\d/);
   }
+});
+
+it('names source files and lines in an uncaught error of a command', () => {
+  const bug = 'data:text/javascript,process.umask = () => { throw new Error("simulated bug") }';
+  const args = ['--import', bug, `${PACKAGE}/dist/src/bin/quorate.js`, 'drain', '--data', 'none'];
+  const { stderr } = spawnSync(process.execPath, args, { cwd: dir, encoding: 'utf8' });
+  expect(placesIn(stderr)).toEqual([
+    placeOf('src/bin/quorate.ts', 'process.umask('),
+    placeOf('src/bin/quorate.ts', 'await main()'),
+  ]);
 });
 
 it('translates the traces of `quorate/testing` and of modules with `quorate stack`', () => {

@@ -9,8 +9,17 @@ import pino from 'pino';
 import type { Counters } from '../../counters.ts';
 import type { LogFields, Logger } from '../env.ts';
 
-export function pinoLogger(file: string, fields: LogFields, counters: Counters): Logger {
-  return wrap(pino({ base: { ...fields }, level: 'info' }, new LogFile(file, fields, counters)));
+/** `rewrite` gets each line as JSON text, before it is written. */
+export function pinoLogger(
+  file: string,
+  fields: LogFields,
+  counters: Counters,
+  rewrite = (line: string): string => line,
+): Logger {
+  const log = new LogFile(file, fields, counters);
+  return wrap(
+    pino({ base: { ...fields }, level: 'info' }, { write: (line) => log.write(rewrite(line)) }),
+  );
 }
 
 function wrap(base: pino.Logger): Logger {

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import process from 'node:process';
 import readline from 'node:readline';
 import { QuorateError } from '../../../base/errors.ts';
-import { SourceLines, ownMapsFile } from '../source-lines.ts';
+import { SourceLines, ownMapsFile } from '../../app/host/source-lines.ts';
 
 export async function runStack(): Promise<number> {
   if (!fs.existsSync(ownMapsFile())) {

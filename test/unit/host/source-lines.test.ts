@@ -7,15 +7,13 @@ import {
   SECTION_LINES,
   SourceLines,
   sectionKey,
-  translateOwnTraces,
-} from '../../../src/bin/source-lines.ts';
+  traceTranslator,
+} from '../../../src/app/host/source-lines.ts';
 
 /** In the section's first line, columns 1 to 10 come from line 1, and the others from line 3. Later lines have no source. */
 const MAP = JSON.stringify({ version: 3, sources: ['sql/a.ts'], names: [], mappings: 'AAAA,UAEA' });
 const LINE = SECTION_LINES + 1;
 const FRAME = `at f (/opt/dist/a.cjs:${LINE}:1)`;
-// oxlint-disable-next-line typescript/unbound-method -- it is only put back
-const { prepareStackTrace } = Error;
 let file = '';
 
 beforeEach(() => {
@@ -24,7 +22,6 @@ beforeEach(() => {
 });
 
 afterEach(() => {
-  Error.prepareStackTrace = prepareStackTrace;
   vi.restoreAllMocks();
   fs.rmSync(path.dirname(file), { recursive: true });
 });
@@ -57,14 +54,13 @@ it.each([
   expect(new SourceLines(file).translate(text)).toBe(text);
 });
 
-it('reads the maps only when a trace is read, and only once', () => {
+it('reads the maps only for a text with a trace, and only once', () => {
   const read = vi.spyOn(fs, 'readFileSync');
   const readCount = (): number => read.mock.calls.filter(([name]) => name === file).length;
-  Error.prepareStackTrace = () => FRAME;
-  translateOwnTraces(file);
-  const errors = [new Error('first'), new Error('second')];
+  const translate = traceTranslator(file);
+  expect(translate('connection refused at once')).toBe('connection refused at once');
   expect(readCount()).toBe(0);
-  expect(errors.map(({ stack }) => stack)).toEqual(['at f (sql/a.ts:1)', 'at f (sql/a.ts:1)']);
+  for (let i = 0; i < 2; i++) expect(translate(`    ${FRAME}`)).toBe('    at f (sql/a.ts:1)');
   expect(readCount()).toBe(1);
 });
 
@@ -85,8 +81,7 @@ it.each([
       }),
   ],
 ])('keeps the built positions if the maps are %s', (_, change) => {
-  Error.prepareStackTrace = () => FRAME;
-  translateOwnTraces(file);
+  const translate = traceTranslator(file);
   change();
-  expect(new Error('failure').stack).toBe(FRAME);
+  expect(translate(`    ${FRAME}`)).toBe(`    ${FRAME}`);
 });

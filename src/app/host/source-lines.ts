@@ -8,6 +8,8 @@
 import fs from 'node:fs';
 import modules from 'node:module';
 import type { SourceMapPayload } from 'node:module';
+import path from 'node:path';
+import { packageRoot } from './package.ts';
 
 /** The file's name in dist. */
 export const MAPS_FILE = 'source-maps.txt';
@@ -26,7 +28,7 @@ export function sectionKey(file: string, line: number): string {
 export class SourceLines {
   readonly #maps: Buffer;
 
-  constructor(file: URL | string) {
+  constructor(file: string) {
     this.#maps = fs.readFileSync(file);
   }
 
@@ -75,36 +77,33 @@ export class SourceLines {
   }
 }
 
-/** Returns the maps of this build. The file does not exist if the program runs from its sources. */
-export function ownMapsFile(): URL {
-  return new URL(`../../${MAPS_FILE}`, import.meta.url);
+/** The file does not exist before the first build. */
+export function ownMapsFile(): string {
+  return path.join(packageRoot(), 'dist', MAPS_FILE);
 }
 
 /**
- * Makes the stack traces of this process name the source. V8 formats a trace when `stack` is first read, so an error
- * whose trace is never printed costs nothing more. Only a program may call this, because it affects all errors.
+ * Returns a function that translates the traces of this process in a text. Call this at startup. The maps are read for
+ * the first text that has a trace.
+ *
+ * `Error.prepareStackTrace` would be the wrong place: Node's streams read the `stack` of every socket error.
  */
-export function translateOwnTraces(file: URL | string = ownMapsFile()): void {
-  // Node.js has its own formatter here. Other runtimes may have none.
-  const { prepareStackTrace: format } = Error as {
-    prepareStackTrace?: typeof Error.prepareStackTrace;
-  };
+export function traceTranslator(file = ownMapsFile()): (text: string) => string {
   const versionOfFile = (): string | undefined => {
     const stats = fs.statSync(file, { throwIfNoEntry: false });
     return stats && `${stats.ino} ${stats.ctimeMs}`;
   };
   const version = versionOfFile();
-  if (format === undefined || version === undefined) return;
   let lines: SourceLines | undefined;
-  Error.prepareStackTrace = (error, sites): string => {
-    const trace = format(error, sites) as string;
+  return (text) => {
+    if (!text.includes('    at ')) return text;
     try {
       // An upgrade replaces the package while the node runs, and the new maps would give wrong lines.
       if (lines === undefined && versionOfFile() === version) lines = new SourceLines(file);
-      return lines?.translate(trace) ?? trace;
+      return lines?.translate(text) ?? text;
     } catch {
-      // The error may be a lack of file descriptors or of stack space. Its trace must still be printed.
-      return trace;
+      // The trace must still be printed, for example if it reports a lack of file descriptors.
+      return text;
     }
   };
 }
