@@ -13,6 +13,7 @@ import { compileRowEncoder } from '../../sql/rowcodec/row-value.ts';
 import { INT4, TEXT } from '../../sql/types/sql-type.ts';
 import { CrashEngine } from '../../src/app/sim/crash-engine.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
+import { encodeChunk } from '../../storage/codec/write-chunk.ts';
 import { faultOf, faultyPieces } from '../../storage/mvcc/large/check-values.ts';
 import { PIECE_BYTES, pieceKeysOf, pieceSpanOf } from '../../storage/mvcc/large/piece-keys.ts';
 import { readLargeValues } from '../../storage/mvcc/large/read-values.ts';
@@ -124,6 +125,25 @@ it('returns every version whole, and collects the values with their last version
     { numRuns: scaledRuns(150) },
   );
 });
+
+it.each([
+  ['in the memtable', false],
+  ['in the engine', true],
+])(
+  'drops the values of rows %s that a staged part deletes after rows of another index',
+  async (_, isStored) => {
+    const store = await open(new CrashEngine());
+    const key = must(KEYS[0]);
+    apply(store, key, Buffer.from(encode(['x'.repeat(200), 1, null])), 1);
+    if (isStored) await store.checkpoint(() => []);
+    const [ts, name] = [2 as Timestamp, 'part' as Key];
+    const before = { key: `${indexPrefix(99, 1)}a` as Key, value: null };
+    store.stage(name, encodeChunk([before, { key, value: null }]));
+    await store.applyStaged([name], ts, makeAttemptId(ts, nodeId(1), 0), ROW_BYTES_MAX);
+    expect(await store.get(key, ts)).toBeUndefined();
+    expect(await faultsOf(store)).toEqual([]);
+  },
+);
 
 const REPLACED = [200, 300].map((bytes) => ({ key: must(KEYS[0]), sizes: [bytes, 0] }));
 

@@ -44,6 +44,8 @@ export function* mergedWrites(sources: readonly WriteSource[]): Generator<Write,
  * A chunk also ends at an index boundary, so that its span contains no rows of other tables. Replicas can then store
  * the chunk as it is, and it does not block the writers of those tables. For the same reason the catalog is divided.
  * One chunk with all its changes would cover every sequence and name, and block their users during the commit.
+ *
+ * After `CUTS_MAX` cuts, a chunk may cover several indexes and tables. Its readers must consider its whole span.
  */
 export function* mergedChunks(
   sources: readonly WriteSource[],

@@ -7,11 +7,11 @@
  * snapshot, the store may have a newer version instead. It then has the tombstones too (RANGE-9): a checkpoint writes
  * pieces before rows, and a snapshot reads them after rows.
  */
-import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
+import { TABLES_SPAN, indexPrefixOf } from '../../../base/kv/keyspace.ts';
 import type { LargeValue } from '../../../base/kv/value-references.ts';
 import { referencesOf, separated } from '../../../base/kv/value-references.ts';
-import type { Key } from '../../../base/span.ts';
-import { KEY_MAX, keyAfter, prefixSpan } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
+import { KEY_MAX, keyAfter, prefixSpan, spansOverlap } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { must } from '../../../base/assert.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
@@ -66,7 +66,14 @@ export class LargeWrites {
     return this.#indexes.size > 0 || this.#isIncomplete;
   }
 
-  mayExistAt(key: Key): boolean {
+  /** A staged part can cover several indexes, so its first key does not tell. */
+  mayExistIn(span: Span): boolean {
+    if (this.#isIncomplete) return spansOverlap(span, TABLES_SPAN);
+    for (const index of this.#indexes) if (spansOverlap(span, prefixSpan(index))) return true;
+    return false;
+  }
+
+  #mayExistAt(key: Key): boolean {
     const index = this.mayExist ? indexPrefixOf(key) : undefined;
     return index !== undefined && (this.#isIncomplete || this.#indexes.has(index));
   }
@@ -81,7 +88,7 @@ export class LargeWrites {
     const pieces: MvccWrite[] = [];
     const rows = writes.map((write): MvccWrite => {
       const { key, value } = write;
-      if (store !== undefined && this.mayExistAt(key)) {
+      if (store !== undefined && this.#mayExistAt(key)) {
         for (const dropped of droppedBy(write, replacedBy(store, key, ts)))
           for (const piece of pieceKeysOf(dropped)) pieces.push({ key: piece, value: null });
       }

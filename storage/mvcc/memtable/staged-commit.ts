@@ -49,13 +49,13 @@ export async function applyStagedParts(
     const part = must(target.store.staged(name), 'a staged part is missing');
     const span = chunkSpan(part);
     const { largeWrites, rowBytesMax } = target;
-    if (largeWrites.mayExistAt(span.start) && (await mayHavePieces(target, span)))
+    if (largeWrites.mayExistIn(span) && (await mayHavePieces(target, span)))
       await applyRows(target, new ChunkWrites(part));
     else if (rowBytesMax !== undefined && hasLargeRow(part, rowBytesMax))
       await addLargeRows(target, new ChunkWrites(part), id);
     else if (target.tryAddPart(part, id)) await yieldToEventLoop(target.scheduler);
     // RANGE-9: a checkpoint would write the part before the tombstones of the entries' large values.
-    else if (!largeWrites.mayExistAt(span.start) && fitsAmongEntries(target, part, id))
+    else if (!largeWrites.mayExistIn(span) && fitsAmongEntries(target, part, id))
       await addPartAmongEntries(target, part, id);
     else await applyRows(target, new ChunkWrites(part));
   }

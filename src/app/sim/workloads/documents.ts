@@ -14,6 +14,7 @@ const NOTES = 'n'.repeat(90);
 
 export function documents(): Workload {
   let editions = 0;
+  let edits = 0;
   const rowOf = (id: number): string => `(${id}, ${++editions}, '${bodyOf(editions)}', '${NOTES}')`;
 
   function changeOf({ random }: WorkloadContext): string {
@@ -45,6 +46,10 @@ export function documents(): Workload {
     sizes: { rowBytesMax: 40, patchedBytesMin: 1 },
 
     async setUp(client) {
+      // Its indexes come first in key order, so a staged part can begin in one of them and go on to the documents.
+      await client.query(
+        'CREATE TABLE edits (id int PRIMARY KEY, a int UNIQUE, b int UNIQUE, c int UNIQUE, d int UNIQUE)',
+      );
       await client.query(
         'CREATE TABLE documents (id int PRIMARY KEY, edition int, body text, notes text, views int DEFAULT 0)',
       );
@@ -63,6 +68,10 @@ export function documents(): Workload {
       }
       await client.transaction(async () => {
         verify(await client.query(changeOf(context)), context);
+        if (context.random.next() < 0.5)
+          await client.query(
+            `INSERT INTO edits SELECT n, n, n, n, n FROM (VALUES (${++edits})) v (n)`,
+          );
         await client.query('SAVEPOINT s');
         verify(await client.query(changeOf(context)), context);
         if (context.random.next() < 0.2) await client.query('ROLLBACK TO s');
