@@ -53,6 +53,7 @@ interface Page {
 }
 
 export class VersionRows {
+  readonly #chunkBytes = CHUNK_BYTES.value;
   readonly #pageBits = 31 - Math.clz32(PAGE_ROWS.value);
   readonly #pageMask = (1 << this.#pageBits) - 1;
   readonly #pages: Page[] = [];
@@ -91,13 +92,13 @@ export class VersionRows {
   #store(value: Uint8Array, ints: Int32Array, start: number): void {
     const { length } = value;
     ints[start + LENGTH] = length;
-    if (length > CHUNKED_VALUE_MAX.value) {
+    if (length > CHUNKED_VALUE_MAX.value || length > this.#chunkBytes) {
       ints[start + CHUNK] = this.#chunks.push(Buffer.from(value)) - 1;
       ints[start + OFFSET] = 0;
       return;
     }
-    if (this.#filling < 0 || this.#used + length > CHUNK_BYTES.value) {
-      this.#filling = this.#chunks.push(Buffer.allocUnsafeSlow(CHUNK_BYTES.value)) - 1;
+    if (this.#filling < 0 || this.#used + length > this.#chunkBytes) {
+      this.#filling = this.#chunks.push(Buffer.allocUnsafeSlow(this.#chunkBytes)) - 1;
       this.#used = 0;
     }
     this.#chunks[this.#filling]?.set(value, this.#used);
