@@ -1,6 +1,6 @@
 /** The client for publishers, against a scripted server that stands behind the `Dialer` port. */
 import { createHash } from 'node:crypto';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { PublisherClient } from '../../../src/app/client/publisher/publisher-client.ts';
 import type { Dialer, DialHandlers } from '../../../base/env/dialer.ts';
 import type { PublisherConnection } from '../../../base/publishers.ts';
@@ -104,6 +104,19 @@ describe('the client for publishers', () => {
     expect(() => new ScriptedServer([]).client.check(text)).toThrow(
       `invalid connection string syntax: ${problem}`,
     );
+  });
+
+  it('does not pause the socket during a long login, which nothing would resume', async () => {
+    const status = message('S', `name\0${'x'.repeat(10_000)}\0`);
+    const statuses = Array.from({ length: 110 }, () => status);
+    const server = new ScriptedServer([Buffer.concat([message('R', '\0\0\0\0'), ...statuses])]);
+    const connecting = server.connect('sslmode=disable');
+    await vi.waitUntil(() => server.received.length > 0);
+    expect(server.isPaused).toBe(false);
+    server.handlers?.onData(WELCOME.subarray(WELCOME.indexOf('S')));
+    await vi.waitUntil(() => server.received.length > 1);
+    server.handlers?.onData(READY);
+    await connecting;
   });
 
   it('pauses the socket while messages are unread, joins their parts, and gives up after a minute of silence', async () => {

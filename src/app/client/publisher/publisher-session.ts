@@ -51,6 +51,8 @@ export class PublisherSession implements PublisherConnection {
   /** The bytes that have arrived since the reader last asked for more. */
   #unreadBytes = 0;
   #isPaused = false;
+  /** Only a command resumes the socket, so the login must not pause it. */
+  #mayPause = false;
   #wake: (() => void) | undefined;
 
   constructor(
@@ -163,6 +165,7 @@ export class PublisherSession implements PublisherConnection {
 
   #start(text: string, onMessage: (message: ServerMessage) => void): Command {
     const command: Command = { answer: undefined, hasFailed: false };
+    this.#mayPause = true;
     const answered = this.connection.query(text, (message) => {
       command.hasFailed ||= message.name === 'error';
       onMessage(message);
@@ -201,7 +204,7 @@ export class PublisherSession implements PublisherConnection {
 
   #onBytes(count: number): void {
     this.#unreadBytes += count;
-    if (this.#unreadBytes >= UNREAD_BYTES_MAX.value && this.#wake === undefined) {
+    if (this.#mayPause && this.#unreadBytes >= UNREAD_BYTES_MAX.value && this.#wake === undefined) {
       this.#isPaused = true;
       this.connection.socket.pause();
     }
