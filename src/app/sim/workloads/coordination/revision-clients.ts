@@ -79,8 +79,8 @@ export class RevisionClients {
     });
   }
 
-  /** Makes one call of `coord.watch`. With a timeout of 0, it must return all earlier commits. */
-  async poll(watch: TableWatch, client: SimClient, timeoutMs: number): Promise<void> {
+  /** Makes one call of `coord.watch`. Returns true if it has returned events, so that more may be waiting. */
+  async poll(watch: TableWatch, client: SimClient, timeoutMs: number): Promise<boolean> {
     const after = (watch.after ??= Number(await client.query('SELECT coord.revision()')));
     const names = watch.tables.map(({ name }) => `'${name}'`).join(', ');
     const outcome = await attempt(
@@ -94,7 +94,7 @@ export class RevisionClients {
       requireThat(this.#run.isOlderThan(after, HISTORY_MIN_MS), problem);
       watch.after = undefined;
     }
-    if (outcome.kind !== 'ok') return;
+    if (outcome.kind !== 'ok') return false;
     const { rows } = outcome.value;
     const revisions = [after, ...rows.map(([revision]) => Number(revision))];
     const resolved = Math.max(...revisions);
@@ -105,11 +105,13 @@ export class RevisionClients {
     const events = rows.slice(0, -1).map((row) => row.join(' '));
     const what = `the result of a watch from ${after} to ${resolved}`;
     this.#run.defer(() => requireEqual(events.sort(), eventsOf(watch, after, resolved), what));
+    return events.length > 0;
   }
 
   /** Checks that a watch reaches the present in the healed cluster. */
   async catchUp(watch: TableWatch, client: SimClient): Promise<void> {
-    await this.poll(watch, client, 0);
+    // A call with a timeout of 0 returns all earlier commits, unless it reaches its size limit.
+    for (let hasMore = true; hasMore;) hasMore = await this.poll(watch, client, 0);
     const { after = Infinity } = watch;
     const what = `the backlog of a watch at ${after}, after all faults have ended,`;
     this.#run.defer(() => requireEqual(eventsOf(watch, after, Infinity), [], what));
