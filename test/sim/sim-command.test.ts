@@ -71,6 +71,39 @@ describe('quorate sim', () => {
     expect(found.output).toContain(`again: quorate sim --seed 3 --workload ${bad}`);
   });
 
+  it('finds the threshold that a failure needs, and prints a command that repeats it', async () => {
+    const file = path.join(directory, 'large.mjs');
+    fs.writeFileSync(
+      file,
+      `export default {
+         clients: 0,
+         async setUp(client, { cluster, fail }) {
+           await client.query("CREATE TABLE t AS SELECT repeat('x', 100) AS body");
+           await client.query('SELECT body FROM t');
+           if (cluster.alive().some(({ node }) => node.status().counters.largeValuesRead > 0)) fail('large');
+         },
+         async step() {},
+       };`,
+    );
+    const args = ['--workload', file, '--minutes', '0.01', '--faults', 'none', '--nodes', '3'];
+    const given = 'write-merge.CUTS_MAX,bulk-sizes.rowBytesMax=40,bulk-sizes.pageRows';
+    const found = await sim(...args, '--thresholds', given, '--minimize');
+    expect(found.code).toBe(1);
+    expect(found.output).toContain('further thresholds shrunk: 3;');
+    expect(found.output.trimEnd().split('\n').at(-1)).toBe(
+      `again: quorate sim --seed 1 ${args.join(' ')} --thresholds bulk-sizes.rowBytesMax=40`,
+    );
+    expect((await sim(...args, '--thresholds', 'none')).code).toBe(0);
+  });
+
+  it.each([
+    ['write-merge.CUT_MAX', 'did you mean write-merge.CUTS_MAX'],
+    ['write-merge.CUTS_MAX=33', 'must be a number from 0 to 32'],
+    ['write-merge.CUTS_MAX=1.5', 'must be an integer'],
+  ])('rejects --thresholds %s', async (given, message) => {
+    expect((await sim('--thresholds', given)).output).toContain(message);
+  });
+
   it('accepts the former names of faults and workloads', async () => {
     const run = async (faults: string, workload: string): Promise<string | undefined> => {
       const mix = ['--faults', faults, '--workload', workload, ...LIGHT];

@@ -189,10 +189,10 @@ function thresholdsOf(text: string | undefined): SimulationOptions['thresholds']
       throw new UsageError(`unknown threshold "${name}"${hint}; a name has the form file.CONSTANT`);
     }
     const { least, usual } = found;
-    return [
-      name,
-      given === undefined ? least : numberOf(`thresholds ${name}`, given, least, usual),
-    ] as const;
+    const value = numberOf(`thresholds ${name}`, given ?? String(least), least, usual);
+    if (Number.isInteger(least) && !Number.isInteger(value))
+      throw new UsageError(`--thresholds ${name} must be an integer`);
+    return [name, value] as const;
   });
   return Object.fromEntries(entries);
 }
