@@ -8,14 +8,13 @@
  * checksum still matches, which distinguishes it from an old value.
  */
 import { crc32, crc32Text } from '../../base/checksum.ts';
-import { threshold } from '../../base/thresholds.ts';
 
 const MARK = 0xff00;
 const HEADER_BYTES = 6;
 /**
  * Maximum number of bytes to checksum while searching for a flipped bit in a key. This takes a fraction of a second.
  */
-const SEARCH_BYTES_MAX = threshold('sealed-value.SEARCH_BYTES_MAX', 128 << 20, 1000);
+const SEARCH_BYTES_MAX = 128 << 20;
 
 export function sealedLength(value: Uint8Array): number {
   return HEADER_BYTES + value.length;
@@ -55,7 +54,7 @@ export function openValue(key: string, stored: Buffer): Buffer | undefined {
  */
 export function mayHaveCorruptKey(key: string, stored: Buffer): boolean {
   const bits = key.length * 8;
-  if (bits * (key.length + stored.length) > SEARCH_BYTES_MAX.value) return true;
+  if (bits * (key.length + stored.length) > SEARCH_BYTES_MAX) return true;
   for (let bit = 0; bit < bits; bit++) {
     const at = bit >> 3;
     const changed = String.fromCharCode(key.charCodeAt(at) ^ (1 << (bit & 7)));
