@@ -201,10 +201,10 @@ function coerceUnknown(
     ctx.notes?.type(undefined, to);
   }
   if (value !== null && (cast.isImmutable || isFixedText(to, value))) {
-    return constant(
-      to,
-      ctx.at(position, () => cast.apply(value, ctx.evalContext)),
-    );
+    const parse = (): Datum => cast.apply(value, ctx.evalContext);
+    // A text that is too long is an error of the cast, not of the literal, so it has no position.
+    const isText = to.name === 'varchar' || to.name === 'char';
+    return constant(to, isText ? parse() : ctx.at(position, parse));
   }
   // The value depends on the time or on settings, so the cast runs at execution. Try it now to report invalid input
   // early.
