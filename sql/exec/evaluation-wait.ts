@@ -68,6 +68,8 @@ export class EvaluationRecord {
    */
   hasDrawn = false;
   offloaded: Map<CallTarget, { readonly args: Row; readonly outcome: CallOutcome }> | undefined;
+  /** The results that `pinnedResult` has found in a cache. */
+  pinned: Map<string, unknown> | undefined;
 
   /** The prefetch hint for `EvaluationWait.resolve`, or a function that computes it. */
   readonly #rows: number | (() => number) | undefined;
@@ -89,7 +91,7 @@ export class EvaluationRecord {
   clear(): void {
     this.#done = undefined;
     this.hasYielded = this.hasDrawn = false;
-    this.offloaded = undefined;
+    this.offloaded = this.pinned = undefined;
     this.#at = 0;
   }
 
@@ -252,6 +254,20 @@ export function firstResult<T extends Datum>(action: string, compute: () => T): 
   if (known !== undefined) return known;
   const result = compute();
   running?.add(action, result);
+  return result;
+}
+
+/**
+ * Looks up a result that a wait has put into a bounded cache, and keeps it until the current evaluation ends. Otherwise
+ * an evaluation that needs more results than the cache holds would never finish. Keys must be unique among all caches.
+ */
+export function pinnedResult<T>(
+  cache: { get(key: string): T | undefined } | undefined,
+  key: string,
+): T | undefined {
+  const result = (running?.pinned?.get(key) as T | undefined) ?? cache?.get(key);
+  if (result !== undefined && running !== undefined)
+    (running.pinned ??= new Map()).set(key, result);
   return result;
 }
 

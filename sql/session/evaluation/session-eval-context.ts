@@ -7,7 +7,12 @@ import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { CatalogObjectNames } from '../../pg-catalog/lookups/object-names.ts';
-import { EvaluationWait, evaluationRecord, once } from '../../exec/evaluation-wait.ts';
+import {
+  EvaluationWait,
+  evaluationRecord,
+  once,
+  pinnedResult,
+} from '../../exec/evaluation-wait.ts';
 import type {
   AdvisoryHooks,
   CtidHooks,
@@ -356,7 +361,7 @@ export class SessionEvalContext implements EvalContext {
 
   serverRows(name: string, args: readonly Datum[] = []): readonly ArrayValue[] {
     const key = JSON.stringify([name, ...args.map(String)]);
-    const known = this.#serverRows?.get(key);
+    const known = pinnedResult(this.#serverRows, key);
     if (known === undefined) throw new EvaluationWait(() => this.#findServerRows(key, name, args));
     return known;
   }
@@ -378,7 +383,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   inSteps(key: string, work: () => Generator<undefined, string>): string {
-    const known = this.#computed?.get(key);
+    const known = pinnedResult(this.#computed, key);
     if (known === undefined) throw new EvaluationWait(() => this.#compute(key, work()));
     return known;
   }
