@@ -7,12 +7,13 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, it } from 'vitest';
 import { startLocalServer } from '../support/local-server.ts';
+import { checkShrunk } from '../support/shrunk-runs.ts';
 import { answerTo, answersTo, connect } from './answer.ts';
 import type { Recorded } from './recorder.ts';
 
 const FILE = path.join(import.meta.dirname, 'answers.jsonl');
 
-it('returns the results recorded from PostgreSQL', async () => {
+async function checkAnswers(): Promise<void> {
   const server = await startLocalServer();
   const client = await connect(`postgres://127.0.0.1:${server.port}/postgres`);
   const lines = fs.readFileSync(FILE, 'utf8').trimEnd().split('\n');
@@ -30,4 +31,8 @@ it('returns the results recorded from PostgreSQL', async () => {
   await server.close();
   expect(lines.length).toBeGreaterThan(500);
   expect(wrong).toEqual([]);
-});
+}
+
+it('returns the results recorded from PostgreSQL', checkAnswers);
+
+it('returns them with shrunk thresholds too', () => checkShrunk('recorded answers', checkAnswers));

@@ -2,7 +2,7 @@
  * `npm run fuzz:pg` is a differential fuzzer. It sends random schemas and statements to Quorate and to PostgreSQL 15,
  * and prints a minimal example of each difference. A feature that Quorate rejects with 0A000 does not count as a
  * difference. With PostgreSQL 18, it runs only the stories that use newer SQL and extensions. The exit code is 1 after
- * a difference or any XX000.
+ * a difference or any XX000. Every second schema and story runs with shrunk thresholds.
  *
  *   --postgres URL        default postgres://postgres@127.0.0.1:5432/postgres
  *                         Its tables t, c, r and s and its schemas f, f2 and f3 are dropped, and the role story_user
@@ -33,7 +33,7 @@ import { Generator, SPLIT_REPORT_TABLE, render } from './generator.ts';
 import { intendedDifference } from './intended.ts';
 import { InternalErrors } from './internal-errors.ts';
 import type { Quorate } from './quorate.ts';
-import { startQuorate } from './quorate.ts';
+import { shrunkIfEven, startQuorate } from './quorate.ts';
 import type { Recorded } from './recorder.ts';
 import { Recorder } from './recorder.ts';
 import { nodesFor } from './stories/generators.ts';
@@ -228,14 +228,22 @@ async function compareCopies(count: number): Promise<void> {
   }
 }
 
-const schemas = values.story === undefined && !isPostgres18 ? Number(values.schemas) : 0;
-for (let schema = 0; schema < schemas; schema++) {
+async function compareSchema(isSplit: boolean): Promise<void> {
   const queries = Number(values.queries);
   await makeSchema();
   for (let i = 0; i < queries; i++) await compareQuery(generator.query());
-  await compareReports(Number(values.reports), schema % 2 === 1);
+  await compareReports(Number(values.reports), isSplit);
   await compareCopies(queries / 10);
   for (let i = 0; i < Number(values.scenes); i++) await compareScene(generator.scene());
+}
+
+const schemas = values.story === undefined && !isPostgres18 ? Number(values.schemas) : 0;
+for (let schema = 0; schema < schemas; schema++) {
+  const seed = Number(values.seed) + schema;
+  const before = counts.different;
+  await shrunkIfEven(seed, () => compareSchema(schema % 4 >= 2));
+  if (counts.different > before && seed % 2 === 0)
+    process.stdout.write(`-- above: with the shrunk thresholds of seed ${seed}\n`);
 }
 
 if (values.explained) {

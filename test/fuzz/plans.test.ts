@@ -1,6 +1,6 @@
 /**
  * Checks that random nested queries return the same rows with the optimizer off, with it on, and on a cluster with many
- * ranges.
+ * ranges. The optimized queries also run with shrunk thresholds.
  */
 import { expect, it, vi } from 'vitest';
 import * as optimizer from '../../sql/optimize/optimizer.ts';
@@ -9,11 +9,11 @@ import type { ScriptHost } from '../support/script-host.ts';
 import { localHost } from '../support/script-host.ts';
 import { replay } from '../support/sql-golden.ts';
 import { Generator, SPLIT_REPORT_TABLE, render } from './generator.ts';
-import { scaledRuns } from '../support/property-runs.ts';
+import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
+import { checkShrunk } from '../support/shrunk-runs.ts';
 
-const SEEDS = Array.from(
-  { length: Number(process.env['PLAN_SEEDS'] ?? scaledRuns(2)) },
-  (_, i) => i + 1,
+const SEEDS = Array.from({ length: Number(process.env['PLAN_SEEDS'] ?? scaledRuns(2)) }, (_, i) =>
+  shiftedSeed(i + 1),
 );
 const REPORTS = 40;
 
@@ -45,9 +45,16 @@ it.each(SEEDS)(
     expect(off).toHaveBeenCalled();
     off.mockRestore();
 
-    expect(await answers(localHost({}), [...tables, ...tuning], queries)).toEqual(asWritten);
-    const cluster = await clusterHost({ at: 'other' });
-    const split = [...tables, SPLIT_REPORT_TABLE, ...tuning];
-    expect(await answers(cluster, split, queries)).toEqual(asWritten);
+    const checkLocal = async (): Promise<void> => {
+      expect(await answers(localHost({}), [...tables, ...tuning], queries)).toEqual(asWritten);
+    };
+    const checkCluster = async (): Promise<void> => {
+      const cluster = await clusterHost({ at: 'other', blockedMs: 600_000 });
+      const split = [...tables, SPLIT_REPORT_TABLE, ...tuning];
+      expect(await answers(cluster, split, queries)).toEqual(asWritten);
+    };
+    await checkLocal();
+    await checkShrunk(`local seed ${seed}`, checkLocal);
+    await (seed % 2 === 0 ? checkShrunk(`cluster seed ${seed}`, checkCluster) : checkCluster());
   },
 );

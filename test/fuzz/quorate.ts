@@ -1,4 +1,5 @@
 /** Starts the Quorate that a fuzzer tests, in the fuzzer's own process. */
+import { drawThresholds, withThresholds } from '../../src/app/sim/shrunk-thresholds.ts';
 import { createCluster } from '../../src/testing/create-cluster.ts';
 import { startLocalServer } from '../support/local-server.ts';
 
@@ -18,4 +19,9 @@ export async function startQuorate(nodes: number): Promise<Quorate> {
   }
   const cluster = await createCluster({ nodes });
   return { url: cluster.node(nodes).url, close: () => cluster.close() };
+}
+
+/** Runs `work` with shrunk thresholds if the seed is even. A server in another process is not affected. */
+export function shrunkIfEven<T>(seed: number, work: () => Promise<T>): Promise<T> {
+  return seed % 2 === 0 ? withThresholds(drawThresholds(seed), work) : work();
 }

@@ -18,6 +18,8 @@ export interface ClusterHostOptions {
   readonly at: 'leader' | 'other';
   /** Split every table that a script creates into several ranges. */
   readonly isSplit?: boolean;
+  /** Replaces `BLOCKED_MS`, for slow statements that nothing can block. */
+  readonly blockedMs?: number;
   readonly settings?: Partial<NodeSettings>;
 }
 
@@ -102,7 +104,7 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
     },
     run: async (pending, text = '') => {
       const ms = /^drop extension/i.test(text) ? DROP_EXTENSION_MS : BLOCKED_MS;
-      await world.run(ms, () => pending() === 0);
+      await world.run(options.blockedMs ?? ms, () => pending() === 0);
     },
   };
 }

@@ -19,7 +19,8 @@ export interface ScriptHost {
   afterStatement?(text: string): Promise<void>;
 }
 
-const ROUNDS_MAX = 20000;
+/** With shrunk thresholds, a statement can yield after every row. */
+const ROUNDS_MAX = 1_000_000;
 
 /** Returns a host backed by `LocalKv`, the in-memory test double. */
 export function localHost(options: LocalKvOptions, rowPrograms?: 'always' | 'off'): ScriptHost {

@@ -1,7 +1,8 @@
 /**
  * `npm run fuzz:plans` searches for wrong answers and for cliffs: queries for which Quorate reads ten times the rows that
- * PostgreSQL reads. Each query runs with two sets of values, and with rewrites turned off. Findings are shrunk, and
- * printed unless they repeat an earlier one. The exit code is 1 after a wrong answer or an error, or if no query ran.
+ * PostgreSQL reads. Each query runs with two sets of values, with rewrites turned off, and for even seeds with shrunk
+ * thresholds. Findings are shrunk, and printed unless they repeat an earlier one. The exit code is 1 after a wrong
+ * answer or an error, or if no query ran.
  *
  *   --postgres URL  default postgres://postgres@127.0.0.1:5432/postgres. The database must sort by code point.
  *                   Its schema plan_fuzzer is replaced, and the role plan_fuzzer_reader is created.
@@ -25,6 +26,13 @@ import { NODES, startSplitCluster } from '../../../bench/plans/split-cluster.ts'
 import { print } from '../../../bench/table.ts';
 import type { Rewrite } from '../../../sql/optimize/rewrites.ts';
 import { REWRITES, withoutRewrites } from '../../../sql/optimize/rewrites.ts';
+import type { ThresholdValues } from '../../../src/app/sim/shrunk-thresholds.ts';
+import {
+  drawThresholds,
+  minimizeThresholds,
+  valuesOf,
+  withThresholds,
+} from '../../../src/app/sim/shrunk-thresholds.ts';
 import { seededRandom } from '../../../src/app/sim/world.ts';
 import { connect } from '../answer.ts';
 import type { Tree } from '../generator.ts';
@@ -68,11 +76,18 @@ interface Finding {
   readonly detail: string;
 }
 
-interface Trial {
+/** How a run departs from the usual planning and execution. */
+interface Switches {
+  readonly off: readonly Rewrite[];
+  readonly thresholds?: ThresholdValues;
+}
+
+const USUAL: Switches = { off: [] };
+
+interface Trial extends Switches {
   readonly seed: number;
   readonly script: Tree;
   readonly hasParameters: boolean;
-  readonly off: readonly Rewrite[];
 }
 
 async function load(url: string, timeoutMs: number): Promise<Sql> {
@@ -127,17 +142,28 @@ async function runUncompared(query: Query, state: string): Promise<void> {
   if (state !== TIMED_OUT) await answerOf(quorate, query).catch(() => undefined);
 }
 
-/** With rewrites off, only the answer matters. */
+function isUsual({ off, thresholds }: Switches): boolean {
+  return off.length === 0 && thresholds === undefined;
+}
+
+/** `withoutRewrites` invalidates the cached plans, even if it turns nothing off. */
+function answerWith({ off, thresholds }: Switches, sql: Sql, query: Query): Promise<string[]> {
+  return withThresholds(
+    ({ name }) => thresholds?.[name],
+    () => withoutRewrites(off, () => answerOf(sql, query)),
+  );
+}
+
+/** With rewrites off or shrunk thresholds, only the answer matters. */
 async function check(
   query: Query,
   expected: Observed,
-  off: readonly Rewrite[],
+  switches: Switches,
 ): Promise<Finding | undefined> {
   try {
-    const { answer, rowsRead } =
-      off.length === 0
-        ? await observe(quorate, 'quorate', query)
-        : { answer: await withoutRewrites(off, () => answerOf(quorate, query)), rowsRead: 0 };
+    const { answer, rowsRead } = isUsual(switches)
+      ? await observe(quorate, 'quorate', query)
+      : { answer: await answerWith(switches, quorate, query), rowsRead: 0 };
     const detail = differenceOf(answer, expected.answer);
     if (detail !== undefined) return { kind: 'wrong answer', detail };
     if (rowsRead < Math.max(CLIFF_ROWS_MIN, CLIFF_RATIO * expected.rowsRead)) return undefined;
@@ -148,61 +174,64 @@ async function check(
   }
 }
 
-async function printPlans(query: Query, off: readonly Rewrite[]): Promise<void> {
+async function printPlans(query: Query, switches: Switches): Promise<void> {
   // The comment keeps the lines from being sorted.
   const explain = { ...query, text: `explain ${query.text} -- order by` };
   for (const sql of [quorate, postgres]) {
-    const lines = await withoutRewrites(off, () => answerOf(sql, explain)).catch(
-      (error: unknown) => [String(error)],
-    );
+    const lines = await answerWith(switches, sql, explain).catch((error: unknown) => [
+      String(error),
+    ]);
     print(lines.map((line) => `    ${line}\n`).join(''));
   }
 }
 
-/** Returns the smallest trial with the same kind of finding, and with the fewest rewrites off. */
+/** Returns the smallest trial with the same kind of finding, and with the fewest switches. */
 async function reduce(trial: Trial, finding: Finding): Promise<Trial & Finding> {
   let least = { ...trial, ...finding };
   const fails = async (change: Partial<Trial>): Promise<boolean> => {
     const next = { ...least, ...change };
     const query = queryOf(next.script, next.hasParameters);
     const expected = await expectedOf(query);
-    const found = typeof expected === 'string' ? undefined : await check(query, expected, next.off);
+    const found = typeof expected === 'string' ? undefined : await check(query, expected, next);
     if (found?.kind === finding.kind) least = { ...next, ...found };
     return found?.kind === finding.kind;
   };
   if (trial.hasParameters) await fails({ hasParameters: false });
   await shrink(trial.script, (script) => fails({ script }));
   for (const name of trial.off) await fails({ off: least.off.filter((each) => each !== name) });
+  if (trial.thresholds !== undefined)
+    await minimizeThresholds(trial.thresholds, (thresholds) => fails({ thresholds }));
   return least;
 }
 
 async function report(trial: Trial, finding: Finding): Promise<void> {
   const { kind } = finding;
-  const isExpected = kind === 'timeout' && trial.off.length > 0;
-  count(isExpected ? 'not compared after a timeout with rewrites off' : kind);
+  const isExpected = kind === 'timeout' && !isUsual(trial);
+  count(isExpected ? 'not compared after a timeout with rewrites off or shrunk thresholds' : kind);
   if (isExpected || (kind === 'cliff' && cliffsLeft-- <= 0)) return;
-  const { script, hasParameters, off, detail } =
-    kind === 'timeout' ? { ...trial, ...finding } : await reduce(trial, finding);
+  const least = kind === 'timeout' ? { ...trial, ...finding } : await reduce(trial, finding);
+  const { script, hasParameters, off, thresholds, detail } = least;
   // Only shrunk queries are compared. A large one often contains an earlier finding's features by chance.
-  const key = JSON.stringify([kind, off, featuresOf(script)]);
+  const key = JSON.stringify([kind, off, thresholds, featuresOf(script)]);
   if (reported.has(key)) return;
   reported.add(key);
   const query = queryOf(script, hasParameters);
   print(
     `-- ${kind}, seed ${trial.seed}${off.map((name) => `, without "${name}"`).join('')}: ${detail}`,
   );
+  if (thresholds !== undefined) print(`--   with the thresholds ${JSON.stringify(thresholds)}`);
   print(
     `${query.before ?? ''}${query.text};${hasParameters ? ` -- ${JSON.stringify(query.values)}` : ''}`,
   );
-  if (isFailure(kind)) await printSuspects(query, off);
-  if (flags.explain) await printPlans(query, off);
+  if (isFailure(kind)) await printSuspects(query, least);
+  if (flags.explain) await printPlans(query, least);
 }
 
-async function printSuspects(query: Query, off: readonly Rewrite[]): Promise<void> {
+async function printSuspects(query: Query, switches: Switches): Promise<void> {
   const expected = await expectedOf(query);
   if (typeof expected === 'string') return;
   for (const name of REWRITES) {
-    if ((await check(query, expected, [...off, name])) === undefined)
+    if ((await check(query, expected, { ...switches, off: [...switches.off, name] })) === undefined)
       print(`--   right without "${name}"`);
   }
 }
@@ -214,12 +243,16 @@ async function fuzz(seed: number): Promise<void> {
   if (!new RegExp(flags.match).test(queryOf(first, false).text)) return;
   const one = [REWRITES[seed % REWRITES.length]!];
   const several = random.next() < 0.2 ? REWRITES : REWRITES.filter(() => random.next() < 0.3);
-  const runs = [
-    { script: first, switches: [[]] },
-    { script: withOtherValues(first, random), switches: [[], random.next() < 0.5 ? one : several] },
+  const shrunk = seed % 2 === 0 ? [{ off: [], thresholds: valuesOf(drawThresholds(seed)) }] : [];
+  const runs: { script: Tree; ways: Switches[] }[] = [
+    { script: first, ways: [USUAL, ...shrunk] },
+    {
+      script: withOtherValues(first, random),
+      ways: [USUAL, { off: random.next() < 0.5 ? one : several }],
+    },
   ];
   let isSlow = false;
-  for (const { script, switches } of runs) {
+  for (const { script, ways } of runs) {
     const query = queryOf(script, hasParameters);
     const expected = await expectedOf(query);
     if (typeof expected === 'string') {
@@ -232,13 +265,13 @@ async function fuzz(seed: number): Promise<void> {
       return;
     }
     count('queries');
-    for (const off of switches) {
-      let finding = await check(query, expected, off);
+    for (const switches of ways) {
+      let finding = await check(query, expected, switches);
       // Cold code or a busy machine can cause a single timeout.
-      if (finding?.kind === 'timeout' && off.length === 0)
-        finding = await check(query, expected, off);
+      if (finding?.kind === 'timeout' && isUsual(switches))
+        finding = await check(query, expected, switches);
       if (finding === undefined || (isSlow && finding.kind === 'cliff')) continue;
-      await report({ seed, script, hasParameters, off }, finding);
+      await report({ seed, script, hasParameters, ...switches }, finding);
       if (finding.kind !== 'cliff') return;
       isSlow = true;
     }
@@ -255,11 +288,11 @@ async function checkLine(line: string): Promise<void> {
     await runUncompared(query, expected);
     return;
   }
-  const finding = await check(query, expected, []);
+  const finding = await check(query, expected, USUAL);
   count('queries');
   if (finding !== undefined) count(finding.kind);
   print(`-- ${finding?.detail ?? 'right'}\n${line}`);
-  if (flags.explain) await printPlans(query, []);
+  if (flags.explain) await printPlans(query, USUAL);
 }
 
 if (flags.sql === undefined) {

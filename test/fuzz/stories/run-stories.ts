@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import process from 'node:process';
 import { seededRandom } from '../../../src/app/sim/world.ts';
+import { shrunkIfEven } from '../quorate.ts';
 import type { Generators } from './generators.ts';
 import { STORIES_OF_15, STORIES_OF_18, STORY_GENERATORS } from './generators.ts';
 import type { Servers } from './play.ts';
@@ -49,7 +50,9 @@ export async function runStories(servers: Servers, options: StoryOptions): Promi
   for (let i = 0; i < count && Date.now() < endMs; i++) {
     for (const generator of generators) {
       const story = generator.generate(new Dice(seededRandom(seed + i)));
-      const agreed = await fuzzer.run(story, `--story ${generator.name} --seed ${seed + i}`);
+      const agreed = await shrunkIfEven(seed + i, () =>
+        fuzzer.run(story, `--story ${generator.name} --seed ${seed + i}`),
+      );
       if (agreed && recordDirectory !== undefined)
         generator.record += `${JSON.stringify(agreed)}\n`;
     }

@@ -4,7 +4,7 @@
  * representation differs between pages.
  */
 import fc from 'fast-check';
-import { afterEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
 import { SqlError } from '../../../sql/errors/sql-error.ts';
 import { Vector } from '../../../sql/exec/vectors/vector.ts';
@@ -14,7 +14,8 @@ import { RowPages } from '../../../storage/mvcc/cache/row-pages.ts';
 import { Setting } from '../../sim/setting.ts';
 import { any, sql } from '../../support/sql-arbitraries.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
+import { PROPERTY_SEED, scaledRuns } from '../../support/property-runs.ts';
+import { checkShrunk } from '../../support/shrunk-runs.ts';
 
 const RUNS = scaledRuns(56);
 
@@ -183,27 +184,41 @@ async function answer(session: Session, text: string): Promise<string> {
   return sink.results.flatMap(({ rows }) => rows.map((row) => row.join('|'))).join('\n');
 }
 
-/**
- * Compares each query's result on a cluster with a reference session, applying data changes in between. The reference
- * has no row pages, so it runs row by row.
- */
-async function compare(setUp: string): Promise<void> {
+/** The queries, with data changes in between. */
+const STATEMENTS = QUERIES.flatMap((query, i) => {
+  const change = CHANGES.find((_, k) => i === Math.floor((RUNS * (k + 4)) / 8));
+  return change === undefined ? [query] : [change, query];
+});
+
+const expectedAnswers: string[] = [];
+
+// The reference has no row pages, so it runs row by row.
+beforeAll(async () => {
   const reference = await makeHarness().open();
+  expect(await answer(reference, TABLE)).toBe('');
+  for (const text of STATEMENTS) {
+    const expected = await answer(reference, text);
+    expect(expected, text).not.toMatch(CHANGES.includes(text) ? /./ : /ERROR (42|0A|XX)/);
+    expectedAnswers.push(expected);
+  }
+}, 120_000);
+
+/** Compares the result of each statement on a cluster with that of the reference. */
+async function compare(setUp: string): Promise<void> {
   const setting = await Setting.start(1);
   const { session } = await setting.world.settle(setting.connect(setting.others[0]));
   const ask: Ask = (text) => setting.world.settle(answer(session, text));
-  expect([await answer(reference, TABLE), await ask(TABLE)]).toEqual(['', '']);
+  expect(await ask(TABLE)).toBe('');
   for (const text of setUp.split(';')) expect(await ask(text)).not.toMatch(/ERROR/);
-  for (const [i, query] of QUERIES.entries()) {
-    const change = CHANGES.find((_, k) => i === Math.floor((RUNS * (k + 4)) / 8));
-    if (change !== undefined)
-      expect([await answer(reference, change), await ask(change)]).toEqual(['', '']);
-    const expected = await answer(reference, query);
-    expect(expected, query).not.toMatch(/ERROR (42|0A|XX)/);
-    // Run the query twice, because the second run uses the decoded column vectors.
-    expect([await ask(query), await ask(query)], query).toEqual([expected, expected]);
+  for (const [i, text] of STATEMENTS.entries()) {
+    expect(await ask(text), text).toBe(expectedAnswers[i]);
+    // The second run of a query uses the decoded column vectors.
+    if (!CHANGES.includes(text)) expect(await ask(text), text).toBe(expectedAnswers[i]);
   }
 }
+
+const AT_LEADERS =
+  'ALTER TABLE t SPLIT AT VALUES (1200), (2300), (2301); ANALYZE; SET force_parallel_mode = on';
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -217,9 +232,7 @@ it('vectorized execution does not change results', async () => {
 
 it('pushing scans down to the range leaders does not change results', async () => {
   const asked = vi.spyOn(LeaderScans.prototype, 'requestStep');
-  await compare(
-    'ALTER TABLE t SPLIT AT VALUES (1200), (2300), (2301); ANALYZE; SET force_parallel_mode = on',
-  );
+  await compare(AT_LEADERS);
   const answers = asked.mock.settledResults.map(({ value }) => value);
   expect(answers.filter((each) => each?.resume === null).length).toBeGreaterThan(RUNS);
   expect(answers.filter((each) => typeof each?.resume === 'string').length).toBeGreaterThan(
@@ -228,6 +241,9 @@ it('pushing scans down to the range leaders does not change results', async () =
   // A null answer is a scan step that hit an error at the leader.
   expect(answers).toContain(null);
 });
+
+it('shrunk thresholds do not change results', () =>
+  checkShrunk('many rows', () => compare(PROPERTY_SEED % 2 === 0 ? AT_LEADERS : 'ANALYZE')));
 
 it.each(['off', 'on'])(
   'a table larger than the page cache is scanned from its vectors, with force_parallel_mode %s',
