@@ -13,13 +13,15 @@ export interface DeferredPart {
   /** Number of constructs that enclose the part. */
   readonly nesting: number;
   readonly parse: () => object;
-  /** The placeholder nodes into which the parsed result is copied. */
-  readonly standIns: object[];
+  /** The placeholder node into which the parsed result is copied. */
+  readonly standIn: object;
 }
 
 export class DeferredParts {
   readonly #waiting: DeferredPart[] = [];
-  readonly #byStandIn = new Map<object, DeferredPart>();
+  readonly #standIns = new Set<object>();
+  /** The copies into placeholders: first those of the statement's own level, then a list for each parsed part. */
+  #copies: (() => void)[][] = [[]];
   /** Matching parentheses, cached per token list because a long text is parsed in several calls. */
   readonly #closings = new WeakMap<readonly SqlToken[], ReadonlyMap<number, Closing>>();
 
@@ -29,29 +31,30 @@ export class DeferredParts {
 
   add(part: DeferredPart): void {
     this.#waiting.push(part);
-    for (const standIn of part.standIns) this.#byStandIn.set(standIn, part);
+    this.#standIns.add(part.standIn);
   }
 
-  /** Removes and returns the next part to parse. Pass its result to `done`. */
+  /** Removes and returns the next part to parse. Pass its result to `replaceLater`. */
   take(): DeferredPart | undefined {
-    return this.#waiting.pop();
+    const part = this.#waiting.pop();
+    if (part !== undefined) this.#copies.push([]);
+    return part;
   }
 
-  done({ standIns }: DeferredPart, result: object): void {
-    for (const standIn of standIns) this.#byStandIn.delete(standIn);
-    // The result may itself be a placeholder. Its deferred part then takes over these placeholders.
-    const inner = this.#byStandIn.get(result);
-    for (const standIn of standIns) {
-      if (inner === undefined) Object.assign(standIn, result);
-      else {
-        inner.standIns.push(standIn);
-        this.#byStandIn.set(standIn, inner);
-      }
-    }
+  /** Makes `finish` overwrite a node with the result of `make`, which may inspect the placeholders inside that node. */
+  replaceLater(standIn: object, make: () => object): void {
+    this.#standIns.add(standIn);
+    this.#copies.at(-1)?.push(() => void Object.assign(standIn, make()));
   }
 
-  isWaiting(node: object): boolean {
-    return this.#byStandIn.has(node);
+  /** Overwrites all placeholders. A part is parsed after the part that encloses it, so the reverse order is inside out. */
+  finish(): void {
+    for (let i = this.#copies.length - 1; i >= 0; i--) this.#copies[i]?.forEach((copy) => copy());
+    this.clear();
+  }
+
+  isStandIn(node: object): boolean {
+    return this.#standIns.has(node);
   }
 
   /** Returns the closing parenthesis that matches the token at `opening`, or undefined if there is none. */
@@ -62,8 +65,10 @@ export class DeferredParts {
   }
 
   clear(): void {
+    if (this.#standIns.size === 0) return;
     this.#waiting.length = 0;
-    this.#byStandIn.clear();
+    this.#standIns.clear();
+    this.#copies = [[]];
   }
 }
 

@@ -10,7 +10,7 @@ import type { Rule } from './parser.ts';
 interface ForwardRules {
   expressionList: Rule<Expr[]>;
   operand: Rule<Expr, [isRestricted: boolean]>;
-  query: Rule<Query>;
+  query: Rule<Query, [isFollowed?: boolean]>;
   queryAfter: Rule<Query, [first: QueryBody, withClause: WithClause | undefined, position: number]>;
   insert: Rule<Insert, [withClause: WithClause | undefined]>;
   update: Rule<Update, [withClause: WithClause | undefined]>;

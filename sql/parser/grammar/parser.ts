@@ -324,14 +324,17 @@ export class Parser extends EmbeddedActionsParser {
       end: closing.index,
       nesting: this.#nesting,
       parse,
-      standIns: [standIn],
+      standIn,
     });
     this.importLexerState(closing.index - 1);
     return standIn;
   }
 
-  isDeferredPart(node: object): boolean {
-    return this.#deferredParts.isWaiting(node);
+  /** Returns `combine(outer, inner)`. If `inner` is deferred, returns `outer`, which receives that result later. */
+  combined<T extends object>(outer: T, inner: T, combine: (outer: T, inner: T) => T): T {
+    if (!this.#deferredParts.isStandIn(inner)) return combine(outer, inner);
+    this.#deferredParts.replaceLater(outer, () => combine(outer, inner));
+    return outer;
   }
 
   /** Parses all deferred parts, then restores the current token position. */
@@ -340,6 +343,7 @@ export class Parser extends EmbeddedActionsParser {
     for (let part = this.#deferredParts.take(); part; part = this.#deferredParts.take()) {
       this.#parseDeferred(part);
     }
+    this.#deferredParts.finish();
     this.importLexerState(state);
     this.#nesting = this.#nestingBefore = 0;
   }
@@ -350,7 +354,7 @@ export class Parser extends EmbeddedActionsParser {
     this.#height = 0;
     const result = part.parse();
     if (this.exportLexerState() + 1 !== part.end) throw this.syntaxErrorAt(this.LA(1));
-    this.#deferredParts.done(part, result);
+    this.#deferredParts.replaceLater(part.standIn, () => result);
   }
 
   /**

@@ -28,7 +28,7 @@ interface Rules {
   readonly expr: Rule<Expr>;
   readonly typeName: Rule<TypeName>;
   readonly orderBy: Rule<SortItem[]>;
-  readonly query: Rule<Query>;
+  readonly query: Rule<Query, [isFollowed?: boolean]>;
 }
 
 type Arguments = Pick<FunctionCall, 'args' | 'orderBy'>;
@@ -154,7 +154,10 @@ export class JsonClauseReader {
       if (depth === 0 && isWord(token, 'format') && isWord($.LA(ahead + 1), 'json'))
         Object.assign(token, { tokenType: T.FormatJson, tokenTypeIdx: T.FormatJson.tokenTypeIdx });
     }
-    const source = { query: $.SUBRULE(this.#rules.query), format: this.#format() };
+    const source = {
+      query: $.SUBRULE(this.#rules.query, { ARGS: [true] }),
+      format: this.#format(),
+    };
     return { args: [], orderBy: [], json: { source, ...this.#returning() } };
   }
 

@@ -60,9 +60,12 @@ export function queryGrammar($: Parser) {
       return $.RECORDING_PHASE ? statement : intoTable(statement);
     },
 
-    query: (): Query => {
+    /** With `isFollowed`, more than the query may stand in the enclosing parentheses, so it cannot be deferred. */
+    query: (isFollowed = false): Query => {
       const position = $.here();
-      const later = $.deferIfDeep(() => $.SUBRULE(rules.query), emptyQuery(position), false);
+      const later = isFollowed
+        ? undefined
+        : $.deferIfDeep(() => $.SUBRULE(rules.query), emptyQuery(position), false);
       if (later !== undefined) return later;
       const outer = $.enter();
       const withClause = $.OPTION(() => $.SUBRULE(rules.withClause));
@@ -104,7 +107,7 @@ export function queryGrammar($: Parser) {
       const orderBy = $.OPTION(() => $.SUBRULE(windowRules.orderBy)) ?? [];
       const limits = $.SUBRULE(rules.limits);
       const query = toQuery(withClause, body, orderBy, limits, position);
-      return body.kind === 'query' && !$.isDeferredPart(body) ? merged(query, body) : query;
+      return body.kind === 'query' ? $.combined(query, body, merged) : query;
     },
 
     intersections: (first: QueryBody): QueryBody => {
