@@ -131,8 +131,9 @@ class Exclusion {
       const start = groups.reduce((least, group) => (group < least ? group : least));
       const last = groups.reduce((most, group) => (group > most ? group : most));
       const span = { start, end: this.#endOf(last) };
+      // The scan does not know which rows are new, so the lookups below name the two rows of a conflict.
       const found = yield* this.#sweep(txn, span, all.length * SWEPT_PER_ROW.value, yielder);
-      if (found !== 'too many') return found;
+      if (found === undefined) return undefined;
     }
     const runahead = new Runahead<Row>(txn, ports, (values, { prefetch }) =>
       this.#conflictAt(prefetch.reads, values),
