@@ -201,16 +201,32 @@ function coerceUnknown(
     ctx.notes?.type(undefined, to);
   }
   if (value !== null && (cast.isImmutable || isFixedText(to, value))) {
-    const parse = (): Datum => cast.apply(value, ctx.evalContext);
-    // A text that is too long is an error of the cast, not of the literal, so it has no position.
-    const isText = to.name === 'varchar' || to.name === 'char';
-    return constant(to, isText ? parse() : ctx.at(position, parse));
+    return constant(to, parseLiteral(ctx, value, cast, to, position));
   }
   // The value depends on the time or on settings, so the cast runs at execution. Try it now to report invalid input
   // early.
   if (value !== null) ctx.at(position, () => cast.apply(value, ctx.evalContext));
   (ctx.sessionLiterals ??= []).push({ position, type: to });
   return { kind: 'cast', type: to, operand: scalar, cast };
+}
+
+/** An error has the position of the literal, unless only the modifier of the type causes it, as in `varchar(3)`. */
+function parseLiteral(
+  ctx: BindContext,
+  value: Datum,
+  cast: Cast,
+  to: SqlType,
+  position: number,
+): Datum {
+  try {
+    return ctx.at(position, () => cast.apply(value, ctx.evalContext));
+  } catch (error) {
+    if (to.modifier < 0 || to.name === 'interval') throw error;
+    ctx.at(position, () =>
+      findCast(UNKNOWN, withModifier(to, -1), 'explicit')?.apply(value, ctx.evalContext),
+    );
+    return cast.apply(value, ctx.evalContext);
+  }
 }
 
 /**
