@@ -24,7 +24,8 @@ import { canRewindSession, markSession, rewindSession } from '../state/session-m
 import { checkFailure, checkStatement, horizonOf, ownsDraws } from '../conflicts/newer-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
-const RESTARTS_MAX = threshold('statement-restart.RESTARTS_MAX', 20, 1);
+/** At least 2, because only the second restart uses the schema of the snapshot. */
+const RESTARTS_MAX = threshold('statement-restart.RESTARTS_MAX', 20, 2);
 
 type RestartContext = RewindableSession &
   SessionWith<
