@@ -334,6 +334,8 @@ function nameOf(action: AlterTableAction): string {
       return nameOfTuning(action.tuning);
     case 'row security':
       return `${action.change} row security`.toUpperCase();
+    case 'set storage':
+      return action.reset ? 'RESET' : 'SET';
     case 'set type':
       return 'ALTER COLUMN ... SET DATA TYPE';
     case 'set not null':

@@ -74,8 +74,9 @@ export function* runSchemaChange(
       `cannot execute ${tag} in a read-only transaction`,
     );
   }
+  const latest: ChangeRun['latest'] = { notices: [] };
   const run = (hooks: RunHooks): Steps<Applied> =>
-    applyChange(ctx, job, { apply, events }, () => ({ fillsLater: endsLater, ...hooks() }));
+    applyChange(ctx, job, { apply, events, latest }, () => ({ fillsLater: endsLater, ...hooks() }));
   const builds: NamedBuild[] = [];
   const inTransaction = (rowsOf?: EditorHooks['rowsOf']): Steps<Applied> =>
     run(() => {
@@ -84,10 +85,18 @@ export function* runSchemaChange(
       const mayBuildLater = isAlone && events?.journal === undefined;
       return { rowsOf, buildLater: mayBuildLater ? (build) => builds.push(build) : undefined };
     });
-  const { notices } = yield* mayRunOnline
-    ? applyAtAnySize(ctx, { tag, text: job.text, events, run, inTransaction })
-    : inTransaction();
-  for (const notice of notices) ctx.notice(mode.sink, notice);
+  let applied: Applied;
+  try {
+    applied = yield* mayRunOnline
+      ? applyAtAnySize(ctx, { tag, text: job.text, events, run, inTransaction })
+      : inTransaction();
+  } catch (error) {
+    // The notices can explain the error. After a conflict, the retry raises them again.
+    if (error instanceof SqlError && !error.sqlState.startsWith('40'))
+      for (const notice of latest.notices) ctx.notice(mode.sink, notice);
+    throw error;
+  }
+  for (const notice of applied.notices) ctx.notice(mode.sink, notice);
   if (ctx.block?.catalog.uncommittedRoles !== undefined) ctx.settings.renewUser();
   if (events !== undefined && !endsLater) yield* events.end();
   for (const build of builds) yield* completeIndex(ctx, build);
@@ -100,6 +109,8 @@ interface ChangeRun extends Pick<SchemaChange, 'apply' | 'events'> {
   readonly block: TransactionBlock;
   readonly job: Job;
   readonly hooks: RunHooks;
+  /** The notices of the latest attempt, even if it has failed. */
+  readonly latest: { notices: readonly Notice[] };
   mayAdvance: boolean;
 }
 
@@ -107,12 +118,12 @@ interface ChangeRun extends Pick<SchemaChange, 'apply' | 'events'> {
 function* applyChange(
   ctx: SessionContext,
   job: Job,
-  { apply, events }: Pick<SchemaChange, 'apply' | 'events'>,
+  { apply, events, latest }: Pick<ChangeRun, 'apply' | 'events' | 'latest'>,
   hooks: RunHooks,
 ): Steps<Applied> {
   const block = ctx.ensureBlock();
   const mayAdvance = block.txn.snapshotTs !== undefined;
-  const run: ChangeRun = { ctx, block, job, apply, events, hooks, mayAdvance };
+  const run: ChangeRun = { ctx, block, job, apply, events, hooks, latest, mayAdvance };
   const applied = yield* restarting(ctx, () => attempt(run));
   if (applied !== undefined) return applied;
   yield* must(events).start();
@@ -123,8 +134,9 @@ function* applyChange(
 function* attempt(run: ChangeRun): Steps<Applied | undefined> {
   const { ctx, block, job, events, hooks } = run;
   if (events !== undefined && !(yield* events.begin())) return undefined;
-  // Buffer notices until the attempt succeeds, so that a restart does not send them twice.
+  // Buffer notices until the statement ends, so that a restart does not send them twice.
   const notices: Notice[] = [];
+  run.latest.notices = notices;
   ctx.sequences.begin(sequenceNames(ctx));
   const editor = makeEditor(ctx, block, job, {
     journal: events?.journal,

@@ -139,20 +139,13 @@ function* inheritColumns(
   }
   const inherited = builder.columns.filter(({ isHidden }) => !isHidden).map(({ name }) => name);
   const merged = statement.columns.filter(({ name }) => inherited.includes(name));
+  checkOptions(editor, builder.name, partitionOf?.columns ?? merged);
   for (const definition of merged) {
     const isMoved = inherited.indexOf(definition.name) !== statement.columns.indexOf(definition);
     yield* mergeDefinition(editor, builder, definition, isMoved);
   }
   const constraints: TableConstraint[] = [];
-  const named = new Set<string>();
   for (const options of partitionOf?.columns ?? merged) {
-    if (named.has(options.name)) {
-      throw new SqlError(
-        SQLSTATE.DUPLICATE_COLUMN,
-        `column "${options.name}" specified more than once`,
-      );
-    }
-    named.add(options.name);
     if (!inherited.includes(options.name)) {
       throw new SqlError(SQLSTATE.UNDEFINED_COLUMN, `column "${options.name}" does not exist`);
     }
@@ -242,6 +235,27 @@ function* mergeDefinition(
   if (serial !== undefined) yield* addOwnedSequence(editor, builder, column, how);
 }
 
+/** Rejects contradictions among the options of inherited columns. PostgreSQL does that before it merges any column. */
+function checkOptions(editor: SchemaEditor, table: string, all: readonly ColumnOptions[]): void {
+  const named = new Set<string>();
+  for (const { name, constraints } of all) {
+    if (named.has(name))
+      throw new SqlError(SQLSTATE.DUPLICATE_COLUMN, `column "${name}" specified more than once`);
+    named.add(name);
+    const positionsOf = (kind: string): number[] =>
+      constraints.filter((each) => each.kind === kind).map(({ position }) => position);
+    const fail = (position: number, what: string): never =>
+      editor.ports.at(position, () => {
+        throw syntaxError(`${what} for column "${name}" of table "${table}"`);
+      });
+    const [, extraDefault] = positionsOf('column default');
+    if (extraDefault !== undefined) fail(extraDefault, 'multiple default values specified');
+    const [[notNull], [isNull]] = [positionsOf('not null'), positionsOf('null constraint')];
+    if (notNull !== undefined && isNull !== undefined)
+      fail(Math.max(notNull, isNull), 'conflicting NULL/NOT NULL declarations');
+  }
+}
+
 /**
  * Applies NOT NULL and DEFAULT to an inherited column. Returns the remaining constraints, which the caller adds to the
  * table.
@@ -251,12 +265,6 @@ function* applyOptions(
   builder: TableBuilder,
   { name, constraints }: ColumnOptions,
 ): Steps<readonly TableConstraint[]> {
-  const count = (kind: string): number => constraints.filter((each) => each.kind === kind).length;
-  const place = `for column "${name}" of table "${builder.name}"`;
-  if (count('column default') > 1) throw syntaxError(`multiple default values specified ${place}`);
-  if (count('not null') > 0 && count('null constraint') > 0) {
-    throw syntaxError(`conflicting NULL/NOT NULL declarations ${place}`);
-  }
   const ofTable: TableConstraint[] = [];
   for (const constraint of constraints) {
     const column = builder.requireColumn(name);

@@ -223,8 +223,11 @@ export function requireSameGeneration(
     throw mismatch(`${column} in child table must be a generated column`);
   if (inherited.generatedSql === undefined)
     throw mismatch(`${column} in child table must not be a generated column`);
-  if (own.isVirtual !== inherited.isVirtual)
-    throw mismatch(`${column} inherits from generated column of different kind`);
+  if (own.isVirtual !== inherited.isVirtual) {
+    const [a, b] = [inherited, own].map(({ isVirtual }) => (isVirtual ? 'VIRTUAL' : 'STORED'));
+    const detail = `Parent column is ${a}, child column is ${b}.`;
+    throw mismatch(`${column} inherits from generated column of different kind`, detail);
+  }
   if (canonicalSql(child, own.generatedSql) !== canonicalSql(child, inherited.generatedSql))
     throw differentGeneration();
 }
@@ -250,7 +253,9 @@ export function requireSameType(
     `child table "${childName}" has different ${what} for column "${name}"`;
   if (!isSameColumnType(own.type, type)) throw mismatch(differs('type'));
   if (!isSameCollation(own.type.collation, type.collation)) {
-    throw new SqlError(SQLSTATE.COLLATION_MISMATCH, differs('collation'));
+    const [a, b] = [type, own.type].map(({ collation }) => collation?.name ?? 'default');
+    const detail = `"${a}" versus "${b}"`;
+    throw new SqlError(SQLSTATE.COLLATION_MISMATCH, differs('collation'), { detail });
   }
 }
 
