@@ -57,6 +57,7 @@ import type { ServerRows } from '../session/node/features.ts';
 import { explainMode, modeSetting } from '../catalog/tables/concurrency-mode.ts';
 import { isLargeObjectTable } from '../catalog/tables/large-object-tables.ts';
 import { storageIdOf } from '../catalog/descriptors.ts';
+import { inBaseUnit } from '../session/settings/setting-kinds.ts';
 import { traceRows } from './trace-rows.ts';
 import { largeValueFaultRows } from './large-value-faults.ts';
 
@@ -69,12 +70,13 @@ function* settingRows(ctx: Pick<SessionContext, 'settings'>): Iterable<SystemRow
     const { name, defaultValue, description } = definition;
     yield {
       name,
-      setting: ctx.settings.show(name),
+      setting: inBaseUnit(definition, ctx.settings.show(name)),
+      unit: definition.unit,
       category: 'Quorate',
       vartype: typeOfSetting(definition),
       short_desc: description ?? '',
-      boot_val: defaultValue,
-      reset_val: defaultValue,
+      boot_val: inBaseUnit(definition, defaultValue),
+      reset_val: inBaseUnit(definition, defaultValue),
       context: contextOf(definition),
       source: ctx.settings.show(name) === defaultValue ? 'default' : 'session',
       pending_restart: false,
@@ -82,8 +84,9 @@ function* settingRows(ctx: Pick<SessionContext, 'settings'>): Iterable<SystemRow
   }
 }
 
-/** Monitoring agents export only numbers and booleans. Any setting that can change is shown as text, with its unit. */
-function typeOfSetting({ fixed, defaultValue }: SettingDefinition): string {
+/** Monitoring agents export only numbers and booleans. Other settings that can change are shown as text. */
+function typeOfSetting({ fixed, defaultValue, unit }: SettingDefinition): string {
+  if (unit !== undefined) return 'integer';
   if (fixed === undefined) return 'string';
   if (/^\d+$/.test(defaultValue)) return 'integer';
   return /^(on|off)$/.test(defaultValue) ? 'bool' : 'string';

@@ -49,7 +49,7 @@ const OBJECT_QUERIES = [
   'SELECT indexrelid, pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid >= 16384 ORDER BY 1',
   'SELECT classoid::regclass, objoid, objsubid, description FROM pg_description ORDER BY 1, 2, 3',
   'SELECT enumlabel, oid FROM pg_enum ORDER BY enumsortorder',
-  'SELECT extname, oid FROM pg_extension',
+  'SELECT extname, oid FROM pg_extension WHERE oid >= 16384',
   "SELECT pg_get_viewdef('shop.happy')",
 ];
 

@@ -2,11 +2,13 @@
 import { must } from '../../../base/assert.ts';
 import type { CatalogAddress } from '../../catalog/dependencies.ts';
 import { ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';
+import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import { aclTexts } from '../../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
 import { OPERATOR_CLASS_LIST } from '../../catalog/tables/operator-classes.ts';
 import { COORD, DUMPED_TABLES } from '../../coord/coord-schema.ts';
+import { ALWAYS_INSTALLED } from './extensions.ts';
 import { isScriptMember } from './members.ts';
 import { extensionFunctionRows } from '../../pg-catalog/deparse/function-texts.ts';
 import { EXTENSIONS, typeOidsOf } from '../../extensions/all-extensions.ts';
@@ -28,7 +30,18 @@ export const EXTENSION_INTROSPECTION: Introspection = {
   ...globalNaming('extension', CLASS.extension, ({ extensions }) => extensions),
 };
 
+/** It is below the OIDs of user objects, so `pg_dump` omits the extension. */
+const PLPGSQL_OID = 13559;
+
 function* extensionRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+  yield {
+    oid: PLPGSQL_OID,
+    extname: ALWAYS_INSTALLED,
+    extnamespace: schema.schemaOid('pg_catalog'),
+    extowner: BOOTSTRAP,
+    extrelocatable: false,
+    extversion: '1.0',
+  };
   for (const { oid, name, schema: home } of schema.extensions) {
     yield {
       oid,

@@ -391,8 +391,10 @@ function notNullRows(table: TableDescriptor, { others }: RelationFacts): SystemR
 
 function checkRow(table: TableDescriptor, check: CheckDescriptor): SystemRow {
   const numbers = columnNumbers(table);
-  const named = columnsOfSql(check.sql);
-  const used = table.columns.filter((column) => named.has(column.name) && !column.isHidden);
+  // PostgreSQL lists the columns in the order of their first use.
+  const used = [...columnsOfSql(check.sql)].flatMap((name) =>
+    table.columns.filter((column) => column.name === name && !column.isHidden),
+  );
   return {
     oid: must(check.oid),
     conname: check.name,

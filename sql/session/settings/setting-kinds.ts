@@ -14,6 +14,8 @@ export interface SettingDefinition {
   readonly fixed?: string;
   /** Validates a value and returns its canonical form, or fails with 22023. `current` is the value now in effect. */
   readonly parse: (text: string, name: string, current: string) => string;
+  /** Set for a duration or a size. */
+  readonly unit?: BaseUnit;
   readonly description?: string | undefined;
 }
 
@@ -159,6 +161,7 @@ export function measured(
   return {
     name,
     defaultValue,
+    unit,
     parse: (value) => {
       const count = inRange(name, countOf(name, value, unit), min, max, unit);
       return count <= 0 ? String(count) : show(count * base, units);
@@ -192,6 +195,13 @@ export function countOf(name: string, value: string, unit: BaseUnit): number {
   const count = roundHalfEven(amount / base);
   if (Math.abs(count) > INT_MAX) throw invalidValue(name, value, 'Value exceeds integer range.');
   return count;
+}
+
+/** Returns a canonical value as `pg_settings` shows it. A duration or a size is a plain number of the setting's unit. */
+export function inBaseUnit({ unit }: SettingDefinition, value: string): string {
+  if (unit === undefined) return value;
+  const [units, base] = BASE_UNITS[unit];
+  return String(roundHalfEven(must(quantity(value, units, base)) / base));
 }
 
 export function milliseconds(name: string, defaultValue = '0'): SettingDefinition {

@@ -47,7 +47,7 @@ const FINGERPRINT = `
     UNION ALL SELECT 'type ' || nspname || '.' || typname, concat_ws(' ', typbasetype, typnotnull, typdefault,
         (SELECT array_agg(enumlabel ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid))
       FROM pg_type t JOIN schemas s ON s.oid = typnamespace WHERE typtype IN ('e', 'd', 'r')
-    UNION ALL SELECT 'extension ' || extname, extversion FROM pg_extension)
+    UNION ALL SELECT 'extension ' || extname, extversion FROM pg_extension WHERE extname <> 'plpgsql')
   SELECT name, left(encode(sha256(convert_to(coalesce(definition, ''), 'UTF8')), 'base64'), 11) AS hash FROM objects`;
 
 const ADVICE = 'Make the same change in both databases, and then run "quorate migrate refresh".';
@@ -69,7 +69,9 @@ export async function requireUnchangedSchema(
   { quorate }: Migration,
   server: Queries,
 ): Promise<void> {
-  const before = (await loadValue(quorate, `schema of ${server.name}`)) as Fingerprint;
+  const saved = (await loadValue(quorate, `schema of ${server.name}`)) as Fingerprint;
+  // A migration that version 7 has started lists this extension, which every database has, for PostgreSQL.
+  const { 'extension plpgsql': _always, ...before } = saved;
   const changes = differences(before, await takeFingerprint(server), ['dropped', 'changed', 'new']);
   if (changes.length === 0) return;
   throw new MigrationError(
