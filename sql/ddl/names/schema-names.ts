@@ -30,6 +30,7 @@ import { isBuiltInType, NO_TYPES, writtenType } from '../../catalog/types/type-n
 import { SqlError, undefinedTable } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { QualifiedName, TypeName } from '../../parser/ast/ast.ts';
+import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { displayName } from '../../types/type-registry.ts';
 import { namedPart, userTypeName } from '../../types/user-types.ts';
@@ -254,7 +255,8 @@ export class SchemaNames extends SchemaPrivileges {
 
   /** Returns an object's name for use in messages. The name is qualified if its schema is not on the search path. */
   displayName({ schema, name }: { readonly schema: string; readonly name: string }): string {
-    return this.ports.searchPath.includes(schema) ? name : `${schema}.${name}`;
+    const parts = this.ports.searchPath.includes(schema) ? [name] : [schema, name];
+    return parts.map((part) => quoteIdentifier(part)).join('.');
   }
 
   /** Does the same for a type. */

@@ -54,7 +54,7 @@ class Reader {
     const length = label.length > LABEL_MAX ? Array.from(label).length : 0;
     if (length <= LABEL_MAX) return label;
     throw new SqlError('42622', 'label string is too long', {
-      detail: `Label length is ${length}, must be at most ${LABEL_MAX}, at character ${this.#position()}.`,
+      detail: `Label length is ${length}, must be at most ${LABEL_MAX}, at character ${this.position()}.`,
     });
   }
 
@@ -78,12 +78,12 @@ class Reader {
   error(): SqlError {
     const message = `${this.#type} syntax error`;
     return this.at < this.#text.length
-      ? syntaxError(`${message} at character ${this.#position()}`)
+      ? syntaxError(`${message} at character ${this.position()}`)
       : syntaxError(message).with({ detail: 'Unexpected end of input.' });
   }
 
-  #position(): number {
-    return this.#text.slice(0, this.at).replaceAll(/[\udc00-\udfff]/g, '').length + 1;
+  position(at = this.at): number {
+    return this.#text.slice(0, at).replaceAll(/[\udc00-\udfff]/g, '').length + 1;
   }
 }
 
@@ -115,18 +115,20 @@ export function parseLquery(text: string): QueryItem[] {
 }
 
 function readCount(reader: Reader): [number, number] {
+  const lowAt = reader.at;
   const first = reader.take(DIGITS);
   const isRange = reader.skip(',');
+  const highAt = reader.at;
   const low = Number(first);
   const high = isRange ? Number(reader.take(DIGITS) || LEVELS_MAX) : low;
   if (Math.max(low, high) > LEVELS_MAX) {
     const limit = low > LEVELS_MAX ? `Low limit (${low})` : `High limit (${high})`;
     throw new SqlError(SQLSTATE.PROGRAM_LIMIT_EXCEEDED, 'lquery syntax error', {
-      detail: `${limit} exceeds the maximum allowed (${LEVELS_MAX}).`,
+      detail: `${limit} exceeds the maximum allowed (${LEVELS_MAX}), at character ${reader.position(low > LEVELS_MAX ? lowAt : highAt)}.`,
     });
   }
   if (low > high) {
-    const detail = `Low limit (${low}) is greater than high limit (${high}).`;
+    const detail = `Low limit (${low}) is greater than high limit (${high}), at character ${reader.position(highAt)}.`;
     throw syntaxError('lquery syntax error').with({ detail });
   }
   if ((first === '' && !isRange) || !reader.skip('}')) throw reader.error();

@@ -1,5 +1,5 @@
 /** The functions on replication slots and positions. They check their arguments, and the session does the work. */
-import { SqlError, invalidParameterValue, notSupported } from '../../errors/sql-error.ts';
+import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { columnOfText } from '../../types/column-text.ts';
@@ -171,8 +171,7 @@ function changesEntries(isConsuming: boolean, isBinary: boolean): SetEntry[] {
 function pairsOf(list: readonly (string | null)[]): ChangesRequest['options'] {
   const texts = list.filter((each) => each !== null);
   if (texts.length < list.length) throw notSupported('array must not contain nulls');
-  if (texts.length % 2 !== 0)
-    throw invalidParameterValue('array must have even number of elements');
+  if (texts.length % 2 !== 0) throw notSupported('array must have even number of elements');
   return texts.flatMap((name, i) => (i % 2 === 0 ? [[name, texts[i + 1]] as const] : []));
 }
 

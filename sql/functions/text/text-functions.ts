@@ -342,7 +342,9 @@ function decodeBytes(value: string, format: string): Uint8Array {
         );
       }
       if (!/^[A-Za-z0-9+/]*={0,2}$/.test(digits) || digits.length % 4 !== 0) {
-        throw new SqlError('22023', 'invalid base64 end sequence');
+        throw new SqlError('22023', 'invalid base64 end sequence', {
+          hint: 'Input data is missing padding, is truncated, or is otherwise corrupted.',
+        });
       }
       return Buffer.from(digits, 'base64');
     }

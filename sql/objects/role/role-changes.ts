@@ -417,16 +417,10 @@ function withMember(
   { role, member, change }: MemberToChange,
 ): RolesDescriptor {
   const [outer, inner] = [role.oid, member.oid];
-  if (outer === DATABASE_OWNER) {
-    throw new SqlError(
-      SQLSTATE.INVALID_GRANT_OPERATION,
-      `role "${role.name}" cannot have explicit members`,
-    );
-  }
-  if (inner === DATABASE_OWNER) {
-    const message = `role "${member.name}" cannot be a member of any role`;
-    throw new SqlError(SQLSTATE.INVALID_GRANT_OPERATION, message);
-  }
+  if (outer === DATABASE_OWNER)
+    throw notSupported(`role "${role.name}" cannot have explicit members`);
+  if (inner === DATABASE_OWNER)
+    throw notSupported(`role "${member.name}" cannot be a member of any role`);
   if (privilegesOfRole(roles, outer).reaches(inner)) {
     const message = `role "${role.name}" is a member of role "${member.name}"`;
     throw new SqlError(SQLSTATE.INVALID_GRANT_OPERATION, message);

@@ -30,8 +30,10 @@ export function describeRoutine(editor: SchemaEditor, routine: RoutineDescriptor
   const { word } = routine;
   const types = inputTypes(routine).map((type) => editor.typeDisplayName(type));
   if (word === 'cast') return `cast from ${types.join(' to ')}`;
-  const name = editor.displayName(routine);
-  if (word !== 'operator') return `function ${name}(${types.join(',')})`;
+  const shown = editor.displayName(routine);
+  if (word !== 'operator') return `function ${shown}(${types.join(',')})`;
+  // An operator's symbol is never quoted.
+  const name = shown.replace(/"([^"]+)"$/, '$1');
   return `operator ${name}(${types.length === 1 ? 'NONE,' : ''}${types.join(',')})`;
 }
 

@@ -1,4 +1,5 @@
 /** CREATE, ALTER and DROP TRIGGER, ENABLE and DISABLE TRIGGER, and COMMENT ON TRIGGER. */
+import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
 import type { Address } from '../../catalog/dependencies.ts';
 import { addressAt } from '../../catalog/dependencies.ts';
@@ -20,7 +21,7 @@ import type {
   SwitchTriggers,
 } from '../../parser/ast/ast-routine.ts';
 import type { QualifiedName } from '../../parser/ast/ast.ts';
-import { descendantsOf } from '../table/partitions/inheritance-links.ts';
+import { descendantsOf, parentsOf } from '../table/partitions/inheritance-links.ts';
 import { withNamesInTxn } from '../../ddl/names/names-in-txn.ts';
 import { findRoutine } from '../routine/named-routines.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
@@ -190,7 +191,9 @@ export function* renameTrigger(editor: SchemaEditor, statement: RenameTrigger): 
   const trigger = requireTrigger(relation, name);
   if (trigger.parentOid !== undefined) {
     const message = `cannot rename trigger "${name}" on table "${relation.name}"`;
-    throw notSupported(message, 'Rename the trigger on the partitioned table instead.');
+    const [parent] = relation.kind === 'table' ? yield* parentsOf(editor, relation) : [];
+    const hint = `Rename the trigger on the partitioned table "${must(parent).name}" instead.`;
+    throw notSupported(message, hint);
   }
   const others = otherTriggers(relation, trigger);
   if (others.some((each) => each.name === newName)) throw duplicate(relation, newName);

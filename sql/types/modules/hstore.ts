@@ -111,8 +111,9 @@ class Reader {
 
   #error(): SqlError {
     const char = this.#text[this.#at];
-    if (char === undefined) return new SqlError('42601', 'Unexpected end of string');
-    return new SqlError('42601', `Syntax error near "${char}" at position ${this.#at}`);
+    if (char === undefined)
+      return new SqlError('42601', 'syntax error in hstore: unexpected end of string');
+    return new SqlError('42601', `syntax error in hstore, near "${char}" at position ${this.#at}`);
   }
 }
 

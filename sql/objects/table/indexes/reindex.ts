@@ -35,6 +35,8 @@ export function* reindex(editor: SchemaEditor, { target, name, options }: Reinde
   } else if (name !== undefined && target === 'table') {
     const table = yield* editor.requireTableOrMaterializedView(name);
     yield* editor.requireOwner(table);
+    if (table.indexes.length === 0 && !isPartitioned(table) && !table.hasPrimaryKey)
+      editor.ports.notice('00000', `table "${table.name}" has no indexes to reindex`);
     yield* rebuildWithParts(editor, table, undefined);
   } else {
     const privileges = yield* editor.userPrivileges();

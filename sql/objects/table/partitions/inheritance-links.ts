@@ -82,12 +82,20 @@ export function* link(
 ): Steps<void> {
   const parent = yield* tableWithId(editor, parentId);
   if (isTemporaryId(parentId) !== isTemporaryId(childId)) {
-    const message =
-      'cannot mix temporary and permanent tables in one inheritance or partition tree';
     // PostgreSQL lets a temporary table inherit from any table, so that case is reported as unsupported rather than
     // invalid.
-    const isAllowed = bound === undefined && isTemporaryId(childId);
-    throw isAllowed ? notSupported(message) : new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
+    if (bound === undefined && isTemporaryId(childId))
+      throw notSupported(
+        'cannot mix temporary and permanent tables in one inheritance or partition tree',
+      );
+    const [own, parents] = [childId, parentId].map((id) =>
+      isTemporaryId(id) ? 'temporary' : 'permanent',
+    );
+    const message =
+      bound === undefined
+        ? `cannot inherit from temporary relation "${parent.name}"`
+        : `cannot create a ${own} relation as partition of ${parents} relation "${parent.name}"`;
+    throw new SqlError(SQLSTATE.WRONG_OBJECT_TYPE, message);
   }
   if ((yield* tableWithId(editor, childId)).traits?.ofTypeId !== undefined) {
     const message =
