@@ -1,5 +1,5 @@
 /**
- * A real PostgreSQL server for tests of logical replication, on a free port and in a temporary directory. It can be
+ * A real PostgreSQL server for tests, on a free port and in a temporary directory. It can be
  * killed and restarted. It does not call fsync, so it survives `kill -9` but not a crash of the machine.
  */
 import fs from 'node:fs';
@@ -47,6 +47,17 @@ const NEWER_SETTINGS = {
   output_plugin_libraries: "'pgoutput, test_decoding, wal2json'",
 };
 
+interface Options {
+  /** The default is C, which sorts strings by code point, as Quorate does. */
+  readonly locale?: string;
+  /** Compiles the locale `en_US.UTF-8` for this server. That needs the sources in Debian's package `locales`. */
+  readonly hasEnglishLocale?: boolean;
+  /** More lines for postgresql.conf. */
+  readonly configuration?: string;
+  /** Keeps a copy of the new data directory for `reset`. */
+  readonly isResettable?: boolean;
+}
+
 export class RealPostgres {
   readonly version: PostgresVersion;
   readonly port: number;
@@ -54,14 +65,19 @@ export class RealPostgres {
   readonly #directory = temporaryDirectory('quorate-postgres-');
   readonly #guard = new ProcessGuard();
   #server: Server | undefined;
+  #environment = process.env;
 
   /** Resolves once the server accepts clients. `hba` is the text of pg_hba.conf, which must trust the superuser. */
-  static async start(version: PostgresVersion, hba: string): Promise<RealPostgres> {
+  static async start(
+    version: PostgresVersion,
+    hba: string,
+    options: Options = {},
+  ): Promise<RealPostgres> {
     const installation = findInstallation(version);
     if (typeof installation === 'string') throw new Error(installation);
     const postgres = new RealPostgres(version, await freePort(), installation);
     try {
-      await postgres.#initialize(hba);
+      await postgres.#initialize(hba, options);
       await postgres.restart();
     } catch (error) {
       await postgres.stop();
@@ -77,13 +93,22 @@ export class RealPostgres {
     this.#guard.watchDirectory(this.#directory.dir);
   }
 
-  async #initialize(hba: string): Promise<void> {
+  async #initialize(hba: string, options: Options): Promise<void> {
+    const { locale = 'C', configuration = '', isResettable = false } = options;
     const { user } = this.#installation;
     const { dir } = this.#directory;
     if (user !== undefined) fs.chownSync(dir, user.uid, user.gid);
     const data = path.join(dir, 'data');
-    // The C locale sorts strings by code point, as Quorate does.
-    const args = ['-D', data, '-U', SUPERUSER, '--no-sync', '--locale=C', '--encoding=UTF8'];
+    const args = [
+      '-D',
+      data,
+      '-U',
+      SUPERUSER,
+      '--no-sync',
+      `--locale=${locale}`,
+      '--encoding=UTF8',
+    ];
+    if (isResettable) args.push('--wal-segsize=1');
     await runProgram(this.program('initdb'), args, { ...user, cwd: dir });
     const file = path.join(data, 'postgresql.conf');
     const defaults = fs.readFileSync(file, 'utf8');
@@ -91,7 +116,22 @@ export class RealPostgres {
       defaults.includes(`#${name} =`),
     );
     fs.appendFileSync(file, CONFIGURATION + known.map((pair) => `${pair.join(' = ')}\n`).join(''));
+    fs.appendFileSync(file, configuration);
     fs.writeFileSync(path.join(data, 'pg_hba.conf'), hba);
+    if (options.hasEnglishLocale === true) {
+      await runProgram('localedef', ['-i', 'en_US', '-f', 'UTF-8', './en_US.UTF-8'], { cwd: dir });
+      this.#environment = { ...process.env, LOCPATH: `${dir}:/usr/lib/locale` };
+    }
+    if (isResettable) await runProgram('cp', ['-a', 'data', 'empty'], { cwd: dir });
+  }
+
+  /** Restarts the server with the data that it had at first, and with an empty log. */
+  async reset(): Promise<void> {
+    const { dir } = this.#directory;
+    await this.#whenStopped();
+    for (const name of ['data', 'log']) fs.rmSync(path.join(dir, name), { recursive: true });
+    await runProgram('cp', ['-a', 'empty', 'data'], { cwd: dir });
+    await this.restart();
   }
 
   /** Returns the path of a program of this version, such as `pg_dump`. */
@@ -110,6 +150,7 @@ export class RealPostgres {
     this.#server = new Server(this.program('postgres'), ['-D', 'data', '-p', String(port)], {
       ...this.#installation.user,
       cwd: dir,
+      env: this.#environment,
       log: path.join(dir, 'log'),
       // SIGQUIT requests an immediate shutdown, which waits for neither a checkpoint nor a subscriber.
       stopSignal: 'SIGQUIT',

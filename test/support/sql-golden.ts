@@ -13,31 +13,30 @@
  *   more                   continue a portal that `max` has suspended
  *   advance ms=n           advance the clock and fire the timers that are due
  *
- * To split a range, use ALTER TABLE ... SPLIT AT.
+ * To split a range, use ALTER TABLE ... SPLIT AT. `script-marks.ts` describes the comments that begin with `# differs`.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { RETRY_HINT, SqlError } from '../../sql/errors/sql-error.ts';
-import type { Session } from '../../sql/session/session-api.ts';
-import { decodeText } from '../../sql/types/text-format.ts';
-import { formatType } from '../../sql/types/type-registry.ts';
-import type { Result } from '../../src/app/sim/collecting-sink.ts';
-import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
+import type { ScriptClient } from './script-client.ts';
+import { clientOf } from './script-client.ts';
 import type { ScriptHost } from './script-host.ts';
+import type { Command, Reply, Step } from './script-replies.ts';
+import { prefixOf, stepLines } from './script-replies.ts';
 
-interface Command {
-  readonly line: string;
-  readonly actor: string;
-  readonly verb: string;
-  readonly mustFail: boolean;
-  readonly showTypes: boolean;
-  text: string;
-  readonly data: string[];
+/** A server that runs scripts: Quorate in this process, or PostgreSQL. */
+export interface ScriptServer extends Pick<ScriptHost, 'advance' | 'run' | 'afterStatement'> {
+  connect(database: string | undefined): Promise<ScriptClient>;
 }
 
 interface Actor {
-  readonly session: Session;
-  running: Promise<void> | undefined;
-  output: string[];
+  readonly client: ScriptClient;
+  running: Promise<Reply | undefined> | undefined;
+}
+
+interface Block {
+  readonly text: string;
+  /** The lines before `---`. */
+  readonly head: readonly string[];
+  readonly commands: readonly Command[];
 }
 
 const COMMAND =
@@ -61,212 +60,142 @@ export async function runGolden(file: string, host: ScriptHost): Promise<void> {
 }
 
 export async function replay(source: string, host: ScriptHost): Promise<string> {
-  const runner = new Runner(host);
-  const blocks = source.replace(/\n+$/, '').split(/\n{2,}/);
+  const runner = new Runner(serverOf(host));
   const out: string[] = [];
-  for (const block of blocks) out.push(await runner.block(block));
-  out.push(...(await runner.catalogProblems()));
+  for (const { text, head, commands } of parseBlocks(source)) {
+    const output: string[] = [];
+    for (const command of commands) {
+      if (runner.isBlocked(command.actor)) throw new Error(`${command.actor} is still blocked`);
+      output.push(...stepLines(await runner.run(command)));
+    }
+    out.push(commands.length === 0 ? text : [...head, '---', ...output].join('\n'));
+  }
+  out.push(...(await catalogProblems(runner)));
   await runner.finish();
   return out.join('\n\n') + '\n';
 }
 
-/**
- * Normalizes EXPLAIN output. Removes the blank line before `Route:`, and removes estimates unless the statement
- * specifies COSTS.
- */
-function withoutEstimates({ text }: Command, all: readonly string[]): readonly string[] {
-  const lines = all.filter(
-    (line, i) => line !== '(empty text)' || !/^(Route|No Row Program): /.test(all[i + 1] ?? ''),
-  );
-  if (/\bcosts\b/i.test(text)) return lines;
-  return lines.map((line) => line.replace(/ {2}\(cost=\S+ rows=\d+ width=\d+\)/, ''));
+/** Runs the catalog consistency check in a new session. Each problem is marked, so it never becomes expected output. */
+async function catalogProblems(runner: Runner): Promise<string[]> {
+  const output: string[] = [];
+  for (const command of parseCommands(['check:> SELECT * FROM quorate_check_catalog()']))
+    output.push(...stepLines(await runner.run(command)));
+  return output.filter((line) => line !== 'check: SELECT 0').map((line) => `!! ${line}`);
+}
+
+export function serverOf(host: ScriptHost): ScriptServer {
+  return {
+    connect: async (database) => clientOf(await host.open(database)),
+    advance: (ms) => host.advance(ms),
+    run: (pending, text) => host.run(pending, text),
+    afterStatement: async (text) => host.afterStatement?.(text),
+  };
 }
 
 /** Returns the statements that a script's default session sends as plain Query messages. */
 export function queryMessagesOf(source: string): string[] {
-  return source
-    .trimEnd()
-    .split(/\n{2,}/)
-    .flatMap((block) => parseCommands(block.replace(/\n---(\n.*)?$/s, '').split('\n')))
+  return parseBlocks(source)
+    .flatMap(({ commands }) => commands)
     .filter(({ actor, verb, data }) => actor === '' && verb === '' && data.length === 0)
     .map(({ text }) => text);
 }
 
-class Runner {
-  readonly #host: ScriptHost;
+export class Runner {
+  readonly #server: ScriptServer;
   readonly #actors = new Map<string, Actor>();
   #failure: Error | undefined;
 
-  constructor(host: ScriptHost) {
-    this.#host = host;
+  constructor(server: ScriptServer) {
+    this.#server = server;
   }
 
-  async block(block: string): Promise<string> {
-    const lines = block.split('\n');
-    const end = lines.indexOf('---');
-    const head = end < 0 ? lines : lines.slice(0, end);
-    const commands = parseCommands(head);
-    if (commands.length === 0) return block;
-    const output: string[] = [];
-    for (const command of commands) output.push(...(await this.#run(command)));
-    return [...head, '---', ...output].join('\n');
+  isBlocked(actor: string): boolean {
+    return this.#actors.get(actor)?.running !== undefined;
   }
 
-  /** Runs the catalog consistency check in a new session. Each problem is marked, so it never becomes expected output. */
-  async catalogProblems(): Promise<string[]> {
-    const output: string[] = [];
-    for (const command of parseCommands(['check:> SELECT * FROM quorate_check_catalog()']))
-      output.push(...(await this.#run(command)));
-    return output.filter((line) => line !== 'check: SELECT 0').map((line) => `!! ${line}`);
+  /** The command's session must not be blocked. */
+  async run(command: Command): Promise<Step> {
+    if (command.verb.startsWith('advance')) {
+      await this.#server.advance(Number(/ms=(\d+)/.exec(command.verb + command.text)?.[1] ?? 0));
+      return this.#drain(command);
+    }
+    const actor = await this.#actor(command.actor);
+    if (command.verb === 'leave') {
+      actor.client.close();
+      this.#actors.delete(command.actor);
+      return this.#drain(command);
+    }
+    actor.running = actor.client.send(command).catch((error: unknown) => {
+      this.#failure ??= new Error(`"${command.line}": ${String(error)}`, { cause: error });
+      return undefined;
+    });
+    const step = await this.#drain(command, command.text);
+    if (this.isBlocked(command.actor)) return { ...step, isBlocked: true };
+    if (!command.mustFail) await this.#server.afterStatement?.(command.text);
+    return step;
   }
 
   async finish(): Promise<void> {
-    for (const actor of this.#actors.values()) actor.session.close();
-    await this.#host.run(() => 0);
+    for (const actor of this.#actors.values()) actor.client.close();
+    await this.#server.run(() => 0);
   }
 
-  async #run(command: Command): Promise<string[]> {
-    if (command.verb.startsWith('advance')) {
-      await this.#host.advance(Number(/ms=(\d+)/.exec(command.verb + command.text)?.[1] ?? 0));
-      return this.#drain();
-    }
-    const actor = await this.#actor(command.actor);
-    if (actor.running !== undefined) throw new Error(`${command.actor} is still blocked`);
-    if (command.verb === 'leave') {
-      actor.session.close();
-      this.#actors.delete(command.actor);
-      return this.#drain();
-    }
-    const prefix = command.actor === '' ? '' : `${command.actor}: `;
-    actor.running = this.#execute(command, actor)
-      .catch((error: unknown) => {
-        if (!(error instanceof SqlError)) {
-          this.#failure ??= new Error(`"${command.line}": ${String(error)}`, { cause: error });
-          return;
-        }
-        if (!command.mustFail) actor.output.push(`!! not expected to fail: ${command.line}`);
-        actor.output.push(...errorLines(error));
-      })
-      .then(() => {
-        actor.output = actor.output.map((line) => prefix + line);
-      });
-    const lines = await this.#drain(command.text);
-    if (this.#isBlocked(actor)) lines.push(`${prefix}blocked`);
-    else if (!command.mustFail) await this.#host.afterStatement?.(command.text);
-    return lines;
-  }
-
-  /** Runs until every statement has finished or is blocked, and returns the output of the finished ones. */
-  async #drain(text?: string): Promise<string[]> {
-    const ended = new Map<Actor, string[]>();
-    const pending = new Map<Actor, boolean>();
+  /** Runs until every statement has finished or is blocked. */
+  async #drain(command: Command, text?: string): Promise<Step> {
+    const pending = new Set<Actor>();
+    const ended = new Map<Actor, Reply | undefined>();
     for (const actor of this.#actors.values()) {
       if (actor.running === undefined) continue;
-      pending.set(actor, false);
-      void actor.running.then(() => pending.set(actor, true));
+      pending.add(actor);
+      void actor.running.then((reply) => ended.set(actor, reply));
     }
-    await this.#host.run(() => {
-      for (const [actor, isDone] of pending) {
-        if (!isDone) continue;
-        pending.delete(actor);
-        actor.running = undefined;
-        ended.set(actor, actor.output);
-        actor.output = [];
-      }
+    await this.#server.run(() => {
+      for (const actor of ended.keys()) if (pending.delete(actor)) actor.running = undefined;
       return this.#failure === undefined ? pending.size : 0;
     }, text);
     if (this.#failure !== undefined) throw this.#failure;
     // Print in the order in which the sessions were opened, because the order of completion is not specified.
-    const lines = [...this.#actors.values()].flatMap((actor) => ended.get(actor) ?? []);
-    for (const [name, { session }] of this.#actors) {
-      const prefix = name === '' ? '' : `${name}: `;
-      const heard = session.notifications();
-      lines.push(...heard.map((each) => `${prefix}notified: ${each.channel} "${each.payload}"`));
-    }
-    return lines;
-  }
-
-  async #execute(command: Command, actor: Actor): Promise<void> {
-    const { session } = actor;
-    const sink = new CollectingSink(() => session.format());
-    sink.copyInput = command.data.map((line) => Buffer.from(line + '\n'));
-    const finish = (): void => {
-      for (const notice of sink.notices) {
-        actor.output.push(`${notice.severity} ${notice.sqlState}: ${notice.message}`);
-      }
-      for (const result of sink.results)
-        actor.output.push(...withoutEstimates(command, resultLines(result, command.showTypes)));
-      for (const [name, value] of sink.parameters) actor.output.push(`${name} = ${value}`);
-    };
-    try {
-      if (command.verb === '') await session.simpleQuery(command.text, sink);
-      else await this.#extended(command, session, sink, actor);
-    } catch (error) {
-      finish();
-      throw error;
-    }
-    finish();
-    if (command.mustFail) actor.output.push(`!! expected to fail: ${command.line}`);
-  }
-
-  async #extended(
-    command: Command,
-    session: Session,
-    sink: CollectingSink,
-    actor: Actor,
-  ): Promise<void> {
-    const [verb = '', name = '', ...words] = command.verb.trim().split(/\s+/);
-    try {
-      if (verb === 'prepare') {
-        await session.parse(name, command.text, []);
-        const { parameterTypes, columns } = await session.describeStatement(name);
-        const shown = columns?.map((c) => `${c.name}:${formatType(c.type)}`).join(', ') ?? 'none';
-        actor.output.push(`(${parameterTypes.map(formatType).join(', ')}) -> ${shown}`);
-      } else {
-        const max = /max=(\d+)/.exec(command.verb)?.[1];
-        if (verb === 'execute') {
-          const { parameterTypes } = await session.describeStatement(name);
-          const values = words.filter((word) => !word.startsWith('max='));
-          const decoded = values.map((word, i) => {
-            const type = parameterTypes[i];
-            if (word === 'null' || type === undefined) return null;
-            return decodeText(type, word.replaceAll('_', ' '), session.reading());
-          });
-          session.bind('', name, decoded);
-        }
-        await session.describePortal('');
-        await session.execute('', Number(max ?? 0), max === undefined, sink);
-      }
-      if (!command.verb.includes('max=')) await session.sync();
-    } catch (error) {
-      session.fail();
-      await session.sync();
-      throw error;
-    }
-  }
-
-  #isBlocked(actor: Actor): boolean {
-    return actor.running !== undefined;
+    const replies = [...this.#actors.values()]
+      .filter((actor) => !pending.has(actor))
+      .flatMap((actor) => ended.get(actor) ?? []);
+    const notifications = [...this.#actors].flatMap(([name, { client }]) =>
+      client
+        .notifications()
+        .map((each) => `${prefixOf(name)}notified: ${each.channel} "${each.payload}"`),
+    );
+    return { command, replies, notifications, isBlocked: false };
   }
 
   async #actor(name: string): Promise<Actor> {
     let actor = this.#actors.get(name);
     if (actor === undefined) {
-      actor = {
-        session: await this.#host.open(name.split('@')[1]),
-        running: undefined,
-        output: [],
-      };
+      actor = { client: await this.#server.connect(name.split('@')[1]), running: undefined };
       this.#actors.set(name, actor);
     }
     return actor;
   }
 }
 
+export function parseBlocks(source: string): Block[] {
+  return source
+    .replace(/\n+$/, '')
+    .split(/\n{2,}/)
+    .map((text) => {
+      const lines = text.split('\n');
+      const end = lines.indexOf('---');
+      const head = end < 0 ? lines : lines.slice(0, end);
+      return { text, head, commands: parseCommands(head) };
+    });
+}
+
 function parseCommands(lines: readonly string[]): Command[] {
   const commands: Command[] = [];
+  let comments: string[] = [];
   for (const line of lines) {
-    if (line.startsWith('#')) continue;
+    if (line.startsWith('#')) {
+      comments.push(line);
+      continue;
+    }
     const last = commands.at(-1);
     if (line.startsWith('  ') && last !== undefined) {
       last.text += '\n' + line.slice(2);
@@ -283,6 +212,7 @@ function parseCommands(lines: readonly string[]): Command[] {
     if (verb === '' && mark === undefined) throw new Error(`unknown command: ${line}`);
     commands.push({
       line,
+      comments,
       actor,
       verb: verb.trim(),
       text,
@@ -290,33 +220,9 @@ function parseCommands(lines: readonly string[]): Command[] {
       mustFail: fail === '!',
       showTypes: types === 'types',
     });
+    comments = [];
   }
   return commands;
-}
-
-function resultLines(result: Result, showTypes: boolean): string[] {
-  const lines: string[] = [];
-  if (showTypes && result.columns !== undefined) {
-    lines.push(result.columns.map((c) => `${c.name}:${formatType(c.type)}`).join(', '));
-  }
-  for (const row of result.rows) lines.push(row.map((value) => value ?? 'NULL').join('|'));
-  if (result.tag !== undefined) lines.push(result.tag);
-  // Replace empty lines, because one would end the script's block.
-  return lines
-    .flatMap((line) => line.split('\n'))
-    .map((line) => (line === '' ? '(empty text)' : line));
-}
-
-function errorLines(error: SqlError): string[] {
-  const at = error.position === undefined ? '' : ` at ${error.position}`;
-  const lines = [`ERROR ${error.sqlState}: ${error.message}${at}`];
-  // Omit the explanation of a serialization conflict, because it depends on how rows are distributed over ranges.
-  const isConflict = error.sqlState === '40001';
-  if (error.detail !== undefined && !isConflict)
-    lines.push(`  DETAIL: ${error.detail.replaceAll('\n', '\n    ')}`);
-  if (error.context !== undefined) lines.push(`  CONTEXT: ${error.context}`);
-  if (error.hint !== undefined) lines.push(`  HINT: ${isConflict ? RETRY_HINT : error.hint}`);
-  return lines.flatMap((line) => line.split('\n'));
 }
 
 function firstDifference(expected: string, actual: string): string {

@@ -27,7 +27,8 @@ export type ServerMessage =
   | { readonly name: 'copyData'; readonly chunk: Buffer }
   | { readonly name: 'parseComplete' | 'emptyQuery' | 'copyOutResponse' | 'replicationStart' }
   | { readonly name: 'readyForQuery'; readonly status: string }
-  | { readonly name: 'notification' }
+  | { readonly name: 'portalSuspended' }
+  | { readonly name: 'notification'; readonly channel: string; readonly payload: string }
   | ({ readonly name: 'notice' } & Omit<DatabaseError, 'name'>)
   | ({ readonly name: 'error' } & DatabaseError);
 
