@@ -44,9 +44,12 @@ function folderOf(key: string): string {
   return folders.slice(0, folders[0] === 'src' ? 3 : 2).join('/');
 }
 
-/** Measures the named workloads in a new process, which runs measure.ts. */
-export async function measureCosts(names: readonly string[]): Promise<readonly Cost[]> {
-  const args = [...V8_FLAGS, path.join(packageRoot(), 'dist/bench/cost/measure.js'), ...names];
+/** Measures the named workloads in a new process, which runs the measure.ts that was built in `root`. */
+export async function measureCosts(
+  names: readonly string[],
+  root = packageRoot(),
+): Promise<readonly Cost[]> {
+  const args = [...V8_FLAGS, path.join(root, 'dist/bench/cost/measure.js'), ...names];
   const run = promisify(execFile)(process.execPath, args, { maxBuffer: OUTPUT_BYTES_MAX });
   return JSON.parse((await run).stdout) as Cost[];
 }

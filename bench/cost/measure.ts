@@ -26,6 +26,11 @@ const FIXED_TIME: TaskTimer = { start: () => undefined, stop: () => 0.05 };
 const WARM_UP_FACTOR = 4;
 /** A function that runs in fewer transactions than this is background work, and is not a distinct function of them. */
 const REGULAR_SHARE = 0.05;
+/**
+ * After a leader change, timestamps are ahead of the wall clocks for two seconds, and a statement that follows a lock
+ * wait needs another gather (TXN-52). A whole measurement is shorter than that in virtual time.
+ */
+const CLOCKS_SETTLE_MS = 5000;
 
 async function startMachines(database: CostDatabase): Promise<Machines> {
   const simulated = await SimulatedCluster.start(1, REPLICAS, { autoSplit: false });
@@ -34,6 +39,7 @@ async function startMachines(database: CostDatabase): Promise<Machines> {
   await machines.withSession(async (session) => {
     await database(session);
     await spreadLeaders(simulated, sqlOf(session), REPLICAS);
+    await simulated.sleep(CLOCKS_SETTLE_MS);
   });
   machines.startCpus(FIXED_TIME);
   return machines;

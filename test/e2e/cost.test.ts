@@ -1,32 +1,53 @@
 /**
- * Guards the counts of `quorate bench cost`. After an intended change, `GOLDEN_UPDATE=1 npx vitest run test/e2e/cost`
- * records them again. V8's objects differ between its versions, so bytes are compared only on the recorded Node.js.
+ * Guards the counts of `quorate bench cost`, against their last recording and against the last release. After an
+ * intended change, `GOLDEN_UPDATE=1 npx vitest run test/e2e/cost` renews the recording. It does not renew the release's
+ * counts, so small rises cannot add up unnoticed.
  */
-import fs from 'node:fs';
-import { expect, it } from 'vitest';
-import { FIGURES, measureCosts } from '../../bench/cost/cost-command.ts';
-import { sumOf } from '../../bench/cost/v8-counts.ts';
+import path from 'node:path';
+import { beforeAll, expect, it } from 'vitest';
+import { PREVIOUS_VERSION } from '../../base/version.ts';
+import type { Allowance, Measurement } from '../support/cost-counts.ts';
+import {
+  RELEASE_RECORD,
+  TOLERANCE_PERCENT,
+  measure,
+  problemsBeside,
+  readRecord,
+  risesOver,
+  writeRecord,
+} from '../support/cost-counts.ts';
+import { ROOT } from '../support/project-root.ts';
+import { commitOfRelease } from '../support/released-program.ts';
 
-const RECORD = new URL('cost.json', import.meta.url);
-const RISE_MAX = 1.03;
+/** The accepted rises over the last release, such as `'order calls': { percent: 5, reason: '…' }`. */
+const ALLOWANCES: Readonly<Record<string, Allowance>> = {};
+
+const RECORD = path.join(ROOT, 'test/e2e/cost.json');
 /** A gain that is not recorded could be lost again without notice. */
-const FALL_MAX = 0.9;
-const NAMES = ['pgbench-N', 'tpcb-split', 'comment', 'order'];
+const FALL_MAX_PERCENT = 10;
 
-it('no count of a transaction has risen over its recorded value', async () => {
-  const costs = await measureCosts(NAMES);
-  const node = `${process.versions.node.split('.')[0]} ${process.arch}`;
-  const counts: Record<string, number> = {};
-  for (const cost of costs)
-    for (const figure of FIGURES)
-      counts[`${cost.name} ${figure}`] = Math.round(sumOf(cost[figure]));
-  if (process.env['GOLDEN_UPDATE'] === '1')
-    fs.writeFileSync(RECORD, `${JSON.stringify({ node, counts }, undefined, 2)}\n`);
-  const recorded = JSON.parse(fs.readFileSync(RECORD, 'utf8'));
-  expect(Object.keys(counts)).toEqual(Object.keys(recorded.counts));
-  for (const [name, count] of Object.entries(counts)) {
-    if (name.endsWith('bytes') && node !== recorded.node) continue;
-    expect.soft(count, name).toBeLessThan(recorded.counts[name] * RISE_MAX);
-    expect.soft(count, name).toBeGreaterThan(recorded.counts[name] * FALL_MAX);
-  }
+let measured: Measurement;
+
+beforeAll(async () => {
+  measured = await measure(ROOT);
+  if (process.env['GOLDEN_UPDATE'] === '1') writeRecord(RECORD, measured);
 }, 600_000);
+
+it('no count of a transaction has risen over its recorded value', () => {
+  const recorded = readRecord(RECORD);
+  expect(Object.keys(measured.counts)).toEqual(Object.keys(recorded.counts));
+  for (const [name, rise] of risesOver(recorded, measured)) {
+    expect.soft(rise, `rise of ${name} in percent`).toBeLessThan(TOLERANCE_PERCENT);
+    expect.soft(rise, `rise of ${name} in percent`).toBeGreaterThan(-FALL_MAX_PERCENT);
+  }
+});
+
+it('no count has risen over the last release without an allowance', () => {
+  const release = readRecord(RELEASE_RECORD);
+  const advice = 'measure the last release, as the header of release-cost.test.ts describes';
+  expect(release, advice).toMatchObject({ commit: commitOfRelease(PREVIOUS_VERSION) });
+  expect(release.node, 'both records must come from the same Node.js').toBe(
+    readRecord(RECORD).node,
+  );
+  expect(problemsBeside(release, measured, ALLOWANCES)).toEqual([]);
+});
