@@ -28,6 +28,8 @@ interface Target extends CatalogObject {
 }
 
 export interface DropOptions {
+  /** Set if the objects are an implementation detail of another change. Event triggers then do not list them. */
+  readonly isInternal?: boolean;
   readonly cascade: boolean;
   /** Objects that count as named, but that the caller removes itself later in the statement. */
   readonly later?: readonly Address[];
@@ -37,7 +39,7 @@ export interface DropOptions {
 export function* dropAll(
   editor: SchemaEditor,
   named: readonly Address[],
-  { cascade, later = [] }: DropOptions,
+  { cascade, later = [], isInternal = false }: DropOptions,
 ): Steps<void> {
   const search = new DependentSearch(editor, [...named, ...later]);
   const targets = yield* search.run();
@@ -55,7 +57,7 @@ export function* dropAll(
   }
   noteCascade(editor, dependents);
   yield* lockHolders(editor, targets);
-  yield* recordInJournal(editor, targets, later);
+  if (!isInternal) yield* recordInJournal(editor, targets, later);
   const isDropped = (address: Address): boolean => search.includes(address);
   const wholes = new Set(targets.filter(({ isWhole }) => isWhole).map(({ address }) => address.id));
   for (const { address, isWhole } of targets.toSorted((a, b) => passOf(a) - passOf(b))) {

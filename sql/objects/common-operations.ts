@@ -132,11 +132,11 @@ export function* requireFreePlace(
 /** `checkMove` for a relation that has a row type. */
 export function* requireFreeRelationPlace(
   editor: SchemaEditor,
-  _relation: Ownable,
+  relation: Ownable,
   { schema, name }: Place,
 ): Steps<void> {
   yield* editor.requireFreeName(schema, name);
-  yield* editor.requireNoTypeNamed(schema, name);
+  yield* editor.requireNoTypeNamed(schema, name, schema === relation.schema ? 'rename' : 'move');
 }
 
 /** An object that is stored in the descriptor `holder`. */

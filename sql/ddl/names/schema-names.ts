@@ -226,13 +226,19 @@ export class SchemaNames extends SchemaPrivileges {
    * Checks that no type has the name of a new relation. In PostgreSQL every table has a row type, so a table and a type
    * cannot share a name.
    */
-  *requireNoTypeNamed(schema: string, name: string): Steps<void> {
+  *requireNoTypeNamed(
+    schema: string,
+    name: string,
+    change: 'create' | 'rename' | 'move' = 'create',
+  ): Steps<void> {
     const type = yield* this.#typeIn(schema, name);
     if (type === undefined) return;
     if (type.attributes !== undefined) {
       throw new SqlError(SQLSTATE.DUPLICATE_TABLE, `relation "${name}" already exists`);
     }
-    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, `type "${name}" already exists`, {
+    const message = `type "${name}" already exists${change === 'move' ? ` in schema "${schema}"` : ''}`;
+    if (change !== 'create') throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message);
+    throw new SqlError(SQLSTATE.DUPLICATE_OBJECT, message, {
       hint: "A relation has an associated type of the same name, so you must use a name that doesn't conflict with any existing type.",
     });
   }

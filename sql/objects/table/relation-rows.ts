@@ -100,7 +100,7 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         relhasrules: materializedOf(relation) !== undefined,
         relam: HEAP,
         relpages: estimatedBlocks(relation),
-        reltuples: relation.statistics?.rows ?? -1,
+        reltuples: relation.statistics?.rows ?? (relation.analyses === undefined ? -1 : 0),
         reloptions:
           relation.parameters && Object.entries(relation.parameters).map((each) => each.join('=')),
         relnatts: columnNumbers(relation).size + droppedNumbers(relation).length,

@@ -89,7 +89,8 @@ export function* dropIdentity(
     identity: undefined,
     defaultSql: undefined,
   });
-  if (sequence !== undefined) yield* dropAll(editor, [addressOf(sequence)], { cascade: false });
+  if (sequence !== undefined)
+    yield* dropAll(editor, [addressOf(sequence)], { cascade: false, isInternal: true });
   return true;
 }
 
