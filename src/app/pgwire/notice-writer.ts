@@ -7,10 +7,9 @@
  */
 import type { Notice } from '../../../sql/errors/notice.ts';
 import type { BackendEncoder, OutputSpan } from './backend-encoder.ts';
-import { threshold } from '../../../base/thresholds.ts';
 
 /** Limit on the notices that are kept for comparison. Later notices count as different in every run. */
-const COMPARED_BYTES_MAX = threshold('notice-writer.COMPARED_BYTES_MAX', 64 * 1024, 0);
+const COMPARED_BYTES_MAX = 64 * 1024;
 
 export class NoticeWriter {
   readonly #out: BackendEncoder;
@@ -37,8 +36,7 @@ export class NoticeWriter {
       this.#write(notice);
       this.#written++;
       this.#severity = notice.severity;
-      if (this.#writtenBytes <= COMPARED_BYTES_MAX.value)
-        this.#compared.push(JSON.stringify(notice));
+      if (this.#writtenBytes <= COMPARED_BYTES_MAX) this.#compared.push(JSON.stringify(notice));
     }
     this.#raised++;
   }
