@@ -308,27 +308,10 @@ export class NotificationQueue {
     if (place !== undefined && place !== this.#storedPosition) {
       await this.#serialized(() => this.#storePosition());
     }
-    const left = await this.#inTransaction(async (txn) => {
-      const [state] = await txn.lock([STATE], undefined, LOCK);
-      const { tail, head } = extentOf(state?.value);
-      if (tail === head) return { isEmpty: true, slowest: '' };
-      let upTo = head;
-      let slowest = '';
-      const places = txn.scan(prefixSpan(POSITIONS), undefined);
-      for (let rows = await places.next(); rows !== undefined; rows = await places.next()) {
-        for (const { key, value } of rows) {
-          const at = Number(Buffer.from(value).toString());
-          if (at < upTo) [upTo, slowest] = [at, `${key.slice(POSITIONS.length)} ${at}`];
-        }
-      }
-      const span = { start: entryKey(tail), end: entryKey(upTo) };
-      const removed = await firstKeysIn(txn, span, REMOVED_MAX.value);
-      for (const key of removed) await txn.delete(key, undefined);
-      const last = removed.length < REMOVED_MAX.value ? undefined : removed.at(-1);
-      const next = last === undefined ? upTo : offsetOf(last) + 1;
-      await txn.put(STATE, textOf(`${next} ${head}`), undefined);
-      return { isEmpty: next === head, slowest: last === undefined ? slowest : '' };
-    });
+    let left: Remainder;
+    // A pause between batches would limit the rate of notifications that the queue can sustain.
+    do left = await this.#inTransaction(removeReadEntries);
+    while (left.hasMore);
     // A node whose read position has not advanced since the last cleanup may be dead.
     if (left.slowest !== '' && left.slowest === this.#slowest) await this.#dropDead(left.slowest);
     this.#slowest = left.slowest;
@@ -382,4 +365,36 @@ export class NotificationQueue {
       }
     }
   }
+}
+
+/** What is left in the queue after a removal. */
+interface Remainder {
+  readonly isEmpty: boolean;
+  /** True if more entries may be removable at once. */
+  readonly hasMore: boolean;
+  /** The node that has read the least, and its read position. Empty if all nodes have read everything. */
+  readonly slowest: string;
+}
+
+/** Removes one batch of the entries that all listening nodes have read. */
+async function removeReadEntries(txn: KvTxn): Promise<Remainder> {
+  const [state] = await txn.lock([STATE], undefined, LOCK);
+  const { tail, head } = extentOf(state?.value);
+  if (tail === head) return { isEmpty: true, hasMore: false, slowest: '' };
+  let upTo = head;
+  let slowest = '';
+  const places = txn.scan(prefixSpan(POSITIONS), undefined);
+  for (let rows = await places.next(); rows !== undefined; rows = await places.next()) {
+    for (const { key, value } of rows) {
+      const at = Number(Buffer.from(value).toString());
+      if (at < upTo) [upTo, slowest] = [at, `${key.slice(POSITIONS.length)} ${at}`];
+    }
+  }
+  const span = { start: entryKey(tail), end: entryKey(upTo) };
+  const removed = await firstKeysIn(txn, span, REMOVED_MAX.value);
+  for (const key of removed) await txn.delete(key, undefined);
+  const last = removed.length < REMOVED_MAX.value ? undefined : removed.at(-1);
+  const next = last === undefined ? upTo : offsetOf(last) + 1;
+  await txn.put(STATE, textOf(`${next} ${head}`), undefined);
+  return { isEmpty: next === head, hasMore: last !== undefined, slowest };
 }

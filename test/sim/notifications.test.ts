@@ -135,6 +135,21 @@ describe('notifications', () => {
     expect(await world.settle(sender.run(STATES))).toBe('SELECT 1 0');
   });
 
+  it('are cleaned up as soon as they have been read, however many there are', async () => {
+    const setting = await Setting.start(3);
+    const { world, leader, others } = setting;
+    const listener = await world.settle(setting.connect(others[0]));
+    const sender = await world.settle(setting.connect(leader));
+    await world.settle(listener.run('LISTEN a'));
+    await setting.all(sender, [
+      "SELECT count(pg_notify('a', i::text)) FROM generate_series(1, 7000) i",
+    ]);
+    await world.run(12_000);
+    expect(await world.settle(sender.run('SELECT pg_notification_queue_usage()'))).toBe(
+      'SELECT 1 0',
+    );
+  });
+
   it('leave no entries behind, although a scan returns large ones in several batches', async () => {
     const setting = await Setting.start(3);
     const { world, cluster, leader, others } = setting;
