@@ -21,11 +21,7 @@ export class FileCosts implements Reporter {
       return { name, cpu: cpuSeconds + children, children, elapsed };
     });
     if (process.env['RECORD_COSTS'] === '1') {
-      // A file that waits for real processes occupies its worker for longer than it computes.
-      const seconds = costs.map(({ name, cpu, elapsed }, i): [string, number] => [
-        name,
-        modules[i]?.project.name === 'e2e' ? Math.max(cpu, elapsed) : cpu,
-      ]);
+      const seconds = new Map(costs.map(({ name, cpu }) => [name, cpu]));
       recordCosts(IS_FULL_SIZE ? 'full' : 'reduced', seconds);
     }
     const total = { name: `all ${costs.length} files`, cpu: 0, children: 0, elapsed: 0 };

@@ -1,6 +1,6 @@
 /**
- * The seconds that each test file takes, at the reduced size of `.ci/run` and at full size. They only balance the
- * samples and the parts, so they may be rough. `RECORD_COSTS=1` before either script measures the files that it runs.
+ * The CPU seconds that each test file takes, at the reduced size of `.ci/run` and at full size. They only balance the
+ * samples and the parts, so they may be rough. `file-costs.ts` measures them.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -23,10 +23,7 @@ export function recordedCosts(size: Size): (file: string) => number {
   return (file) => costs.get(file) ?? UNKNOWN_SECONDS;
 }
 
-export function recordCosts(
-  size: Size,
-  measured: readonly [file: string, seconds: number][],
-): void {
+export function recordCosts(size: Size, measured: ReadonlyMap<string, number>): void {
   const lines = [...new Map([...readCosts(size), ...measured])]
     .filter(([file]) => fs.existsSync(path.join(ROOT, file)))
     .map(([file, seconds]) => `${file} ${Math.max(0.1, seconds).toFixed(1)}\n`);
