@@ -25,6 +25,11 @@ const AHEAD_WITHIN_MS = 500;
 const TRANSFER_MS = 300;
 const ELECTION_MS = 2500;
 const SLOW_STORAGE_MAX_MS = 300;
+/**
+ * Storage is fast again once the limits of its delays add up to this. With shrunk thresholds, a checkpoint takes
+ * thousands of operations, and a shutdown would otherwise wait for minutes.
+ */
+const SLOW_STORAGE_TOTAL_MS = 10_000;
 const CONNECT_MAX_MS = 300;
 /** Maximum number of connection resets in a round. They occur within `RESETS_WITHIN_MS` of its start. */
 const RESETS_MAX = 6;
@@ -312,7 +317,9 @@ export class FaultInjector {
       'slow storage',
       `each storage operation on node ${victim.id} takes up to ${maxMs} ms`,
     );
-    victim.storageDelayMs = () => random.next() * maxMs;
+    let operations = 0;
+    victim.storageDelayMs = () =>
+      random.next() * (operations++ * maxMs < SLOW_STORAGE_TOTAL_MS ? maxMs : 1);
     // Force a checkpoint, because requests served from memory would never touch the slow storage.
     const { node, process } = victim;
     process?.run(() => node?.store.checkpoints.schedule());
