@@ -11,16 +11,16 @@ import { PROPERTY_SEED } from './property-runs.ts';
 
 /**
  * `check` must start its own servers, and throw if it fails. With `MINIMIZE=1`, a failure is repeated to find the
- * thresholds that cause it. The thresholds whose names match `kept` keep their values.
+ * thresholds that cause it. `isKept` names thresholds that keep their values.
  */
 export async function checkShrunk(
   name: string,
   check: () => Promise<void>,
-  kept?: RegExp,
+  isKept?: (threshold: string) => boolean,
 ): Promise<void> {
   const seed = crc32(`${PROPERTY_SEED} ${name}`);
   const drawn = drawThresholds(seed);
-  const overrides: Overrides = (each) => (kept?.test(each.name) === true ? undefined : drawn(each));
+  const overrides: Overrides = (each) => (isKept?.(each.name) === true ? undefined : drawn(each));
   try {
     await withThresholds(overrides, check);
   } catch (cause) {
