@@ -23,6 +23,7 @@ import type { MvccScanResult } from '../../../storage/mvcc/mvcc-types.ts';
 import { SlowEngine } from '../../support/slow-engine.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
 import { MvccModel } from './mvcc-model.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 const KEY_COUNT = 24;
@@ -447,7 +448,7 @@ describe('HeadCache', () => {
       }),
       { numRuns: scaledRuns(300) },
     );
-    expect(found).toBeGreaterThan(0);
+    expectEnoughCases(found);
   });
 
   it('merges adjacent runs to avoid fragmentation', () => {

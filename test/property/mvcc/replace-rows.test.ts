@@ -19,6 +19,7 @@ import { EXTENTS_SPAN, stagedKey } from '../../../storage/mvcc/mvcc-key.ts';
 import { MvccStore } from '../../../storage/mvcc/mvcc-store.ts';
 import type { MvccWrite } from '../../../storage/mvcc/mvcc-types.ts';
 import { ManualScheduler } from '../../support/manual-scheduler.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 const ALL: Span = { start: KEY_MIN, end: KEY_MAX };
@@ -221,6 +222,6 @@ it('gives the same reads as a checkpoint of single rows, and leaks nothing', asy
     }),
     { numRuns: scaledRuns(60) },
   );
-  expect(replacedCount).toBeGreaterThan(scaledRuns(50));
-  expect(receivedCount).toBeGreaterThan(scaledRuns(100));
+  expectEnoughCases(replacedCount, scaledRuns(50));
+  expectEnoughCases(receivedCount, scaledRuns(100));
 });

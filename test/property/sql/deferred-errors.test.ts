@@ -5,6 +5,7 @@ import { isValueError } from '../../../sql/errors/plan-dependent.ts';
 import { withoutRewrites } from '../../../sql/optimize/rewrites.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
@@ -112,5 +113,5 @@ it('gives only answers that hold for any value of a failed expression', async ()
     numRuns: scaledRuns(40),
     examples: [[JOINS.slice(0, 2), []]],
   });
-  expect(replaced).toBeGreaterThan(0);
+  expectEnoughCases(replaced);
 });

@@ -10,6 +10,7 @@ import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { withBulkSizes } from '../../../src/app/sim/small-bulk.ts';
 import { Setting } from '../../sim/setting.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
@@ -138,5 +139,5 @@ it.each([
     }),
     { numRuns: scaledRuns(6) },
   );
-  expect(valuesRead).toBeGreaterThan(0);
+  expectEnoughCases(valuesRead);
 });

@@ -6,6 +6,7 @@ import { REWRITES, withoutRewrites } from '../../../sql/optimize/rewrites.ts';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { NESTED_SCHEMA, nestedQuery } from '../../support/nested-queries.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
@@ -142,5 +143,5 @@ it('does not commit after a concurrent write has changed the answer of a rewritt
       await expect(ask('COMMIT'), query).rejects.toThrow(/could not serialize/);
     }
   }
-  expect(changed).toBeGreaterThan(0);
+  expectEnoughCases(changed);
 });

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RawClient } from '../../e2e/raw-client.ts';
 import type { LocalServer } from '../../support/local-server.ts';
 import { startLocalServer } from '../../support/local-server.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 const STATEMENTS: Readonly<Record<string, string>> = {
@@ -137,7 +138,7 @@ describe('pipelined statements', () => {
       ),
       { numRuns: scaledRuns(80) },
     );
-    expect(server.counters.sqlPipelined).toBeGreaterThan(scaledRuns(100));
+    expectEnoughCases(server.counters.sqlPipelined, scaledRuns(100));
   });
 
   it('are executed up to the first malformed message', async () => {

@@ -10,6 +10,7 @@ import { withoutRewrites } from '../../../sql/optimize/rewrites.ts';
 import { CollectingSink } from '../../../src/app/sim/collecting-sink.ts';
 import { Setting } from '../../sim/setting.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 const SCHEMA =
@@ -295,6 +296,6 @@ describe('a row program gives the result of the operators', () => {
       }),
       { numRuns: scaledRuns(10) },
     );
-    expect(atLeader).toBeGreaterThan(scaledRuns(25));
+    expectEnoughCases(atLeader, scaledRuns(25));
   });
 });

@@ -30,6 +30,7 @@ import type { Datum, Row } from '../../../sql/types/datum.ts';
 import { makeDecimal } from '../../../sql/types/numeric/decimal.ts';
 import { FLOAT8, INT4 } from '../../../sql/types/sql-type.ts';
 import { MemoryScratch } from '../../../src/app/sim/memory-scratch.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 const KINDS: readonly JoinKind[] = [
@@ -121,7 +122,7 @@ describe('with little memory', () => {
       }),
       { numRuns: scaledRuns(50) },
     );
-    expect(spilled).toBeGreaterThan(0);
+    expectEnoughCases(spilled);
   });
 
   it.each([Infinity, 0, 7, 60])(
@@ -140,7 +141,7 @@ describe('with little memory', () => {
         }),
         { numRuns: scaledRuns(60) },
       );
-      if (limit > 7) expect(spilled).toBeGreaterThan(0);
+      if (limit > 7) expectEnoughCases(spilled);
     },
   );
 
@@ -264,7 +265,7 @@ describe('with little memory', () => {
       }),
       { numRuns: scaledRuns(300) },
     );
-    expect(spilled).toBeGreaterThan(0);
+    expectEnoughCases(spilled);
   });
 
   it('EXCEPT spills the distinct rows of a large left side', async () => {
@@ -299,7 +300,7 @@ describe('with little memory', () => {
       }),
       { numRuns: scaledRuns(40) },
     );
-    expect(spilled).toBeGreaterThan(0);
+    expectEnoughCases(spilled);
   });
 
   it('a join matches NaN keys that are too many to partition', async () => {
@@ -336,7 +337,7 @@ describe('with little memory', () => {
         }),
         { numRuns: scaledRuns(25) },
       );
-      expect(spilled).toBeGreaterThan(0);
+      expectEnoughCases(spilled);
     },
   );
 });
