@@ -131,8 +131,7 @@ describe('between nodes', () => {
     await b!.start();
     await world.run(5);
     const body = { rows: [[1, 'x', null]], bytes: Uint8Array.of(1, 2) };
-    const ask = (): Promise<unknown> => world.settle(a!.call(B, ECHO, body, { timeoutMs: 100 }));
-    await ask();
+    await world.settle(a!.call(B, ECHO, body, { timeoutMs: 100 }));
     a!.cast(B, ECHO, body);
     a!.sendRaft(B, rangeId(7), Buffer.from('entries'));
     await world.run(5);
@@ -146,6 +145,8 @@ describe('between nodes', () => {
       fc.property(mutationsOf(samples), (frame) => handlers[1]!.onFrame(A, frame)),
       { numRuns: 2000 },
     );
-    expect(await ask()).toMatchObject({ rows: body.rows });
+    // A valid frame with a far higher sequence number makes later calls of A count as duplicates, so B calls.
+    const echo = await world.settle(b!.call(A, ECHO, body, { timeoutMs: 100 }));
+    expect(echo).toMatchObject({ rows: body.rows });
   });
 });

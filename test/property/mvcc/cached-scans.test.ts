@@ -372,7 +372,8 @@ describe('scans over cached newest versions and row pages', () => {
     );
     expect(syncScans).toBeGreaterThanOrEqual(syncMin);
     expect(syncPackedScans).toBeGreaterThanOrEqual(syncMin);
-    expect(pagesWithoutRows > 0).toBe(cacheBytes === 4_000);
+    if (cacheBytes === 4_000) expectEnoughCases(pagesWithoutRows);
+    else expect(pagesWithoutRows).toBe(0);
   });
 });
 

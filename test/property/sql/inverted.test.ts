@@ -67,10 +67,11 @@ const BESIDE = [
   'or g = 2',
 ];
 const ORDERS = [
-  'id',
-  'g, id limit 7',
-  'g desc, id desc limit 7',
-  'n desc, g desc, id desc limit 7',
+  // The harness has no scratch files, so a sort of all rows would exceed the smaller `work_mem`.
+  '',
+  'order by g, id limit 7',
+  'order by g desc, id desc limit 7',
+  'order by n desc, g desc, id desc limit 7',
 ];
 
 afterEach(() => {
@@ -90,8 +91,8 @@ it('returns the same rows as a full scan', async () => {
       const from = (table: string): Promise<string[]> =>
         ask(
           session,
-          `set work_mem = '${memory}'; select id from ${table} where v @@ '${sought}' ${beside} order by ${order}`,
-        );
+          `set work_mem = '${memory}'; select id from ${table} where v @@ '${sought}' ${beside} ${order}`,
+        ).then((ids) => (order === '' ? ids.sort() : ids));
       expect(await from('indexed')).toEqual(await from('plain'));
     }),
     { numRuns: 100 },

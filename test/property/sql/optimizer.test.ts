@@ -16,6 +16,7 @@ import { Setting } from '../../sim/setting.ts';
 import type { Text } from '../../support/sql-arbitraries.ts';
 import { any, sql } from '../../support/sql-arbitraries.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 const RUNS = scaledRuns(80);
@@ -150,7 +151,7 @@ describe('the optimizer', () => {
       'Group Aggregate',
       '(hashed)',
     ];
-    expect(kinds.filter((kind) => !plans.includes(kind))).toEqual([]);
+    for (const kind of kinds) expectEnoughCases(plans.split(kind).length - 1);
   });
 
   it('does not change results without statistics', async () => {

@@ -48,7 +48,11 @@ describe('an address', () => {
 
   it('is formatted as Node.js formats it', () => {
     const part = fc.constantFrom('0', '0', '0', '1', 'a0', 'ffff');
-    const ipv6 = fc.array(part, { minLength: 8, maxLength: 8 }).map((parts) => parts.join(':'));
+    const ipv6 = fc
+      .array(part, { minLength: 8, maxLength: 8 })
+      .map((parts) => parts.join(':'))
+      // A mapped address is formatted as IPv4.
+      .filter((text) => !text.startsWith('0:0:0:0:0:ffff:'));
     fc.assert(
       fc.property(fc.oneof(ipv6, fc.ipV4()), (text) => {
         const written = formatIp(parseIp(text)!);
