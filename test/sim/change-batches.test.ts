@@ -7,6 +7,7 @@ import { CollectingSink } from '../../src/app/sim/collecting-sink.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
+import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
 
 const SMALL = { pageRows: 7, partBytes: 600, runBytes: 2000, writePageBytes: 100 };
 const ROW_BY_ROW = { batchedRows: Infinity, batchedInserts: Infinity, valuelessLocks: Infinity };
@@ -76,8 +77,13 @@ const change = fc
   );
 
 const PAIRS = [
-  ...fc.sample(fc.tuple(change, change), { numRuns: 30 }),
-  ...fc.sample(fc.tuple(insert, insert), { numRuns: 3 }),
+  // These fixed pairs cause every kind of error.
+  ...fc.sample(fc.tuple(change, change), { seed: 1, numRuns: 30 }),
+  ...fc.sample(fc.tuple(insert, insert), { seed: 1, numRuns: 3 }),
+  ...fc.sample(fc.tuple(change, fc.oneof(change, insert)), {
+    seed: shiftedSeed(2),
+    numRuns: scaledRuns(15),
+  }),
 ];
 
 /** Returns the results, or the error with its detail, which names the row that failed. */
