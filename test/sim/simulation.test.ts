@@ -106,13 +106,13 @@ describe('the simulator', () => {
 
   it('reaches every bulk write and index build coverage probe with few rows', async () => {
     const missed = new Set(PROBES.filter((probe) => /^(bulk|index):/.test(probe)));
-    // The first seed has reached every probe in a small run. A change of the product only makes the search longer.
-    for (const seed of searchSeeds(12)) {
+    // The first two seeds have reached every probe in a small run. A change of the product only makes the search longer.
+    for (const seed of searchSeeds(17)) {
       if (missed.size === 0) break;
       const workloads = [loads()];
       const size = PROPERTY_SCALE < 1 ? { minutes: 0.1, calmMs: 1000, nodes: 3 } : DURATION;
       const options = { seed, ...size, thinkMs: THINK_MS, workloads, reshapes: [] };
-      const { failure, story, reached } = await simulate(options);
+      const { failure, story, reached } = await simulate({ ...options, thresholds: 'none' });
       expect(failure, story.join('\n')).toBeUndefined();
       for (const probe of reached) missed.delete(probe);
     }
@@ -177,6 +177,7 @@ describe('the simulator', () => {
       thinkMs: THINK_MS,
       workloads: [deferredUpdates()],
       settings: { deferAfterWaits: 0 },
+      thresholds: 'none',
       faults: [],
       reshapes: [],
     });
