@@ -73,7 +73,8 @@ export function searchesFor(rule: Rule): MutantSearch[] {
     rule,
     violation: /no serial order gives the responses/,
     run: async (seed, broken) => ({
-      failure: await checkSimulated({ seed, theme, broken, shrinksMax: 0 }),
+      // Shrunk thresholds can keep a run from the shortcuts that these mutants break.
+      failure: await checkSimulated({ seed, theme, broken, shrinksMax: 0, thresholds: 'none' }),
     }),
   };
   return [inSimulator, inChecker];
