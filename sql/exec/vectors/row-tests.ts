@@ -53,7 +53,7 @@ function endsAt(selection: Selection, place: number, endSteps: number): boolean 
  */
 export function narrowingBy({ slots, passes }: RowTest): Narrow {
   const [only] = slots;
-  const answers = new Uint8Array(slots.length === 1 ? CODES_MAX.value : 0);
+  const answers = new Uint8Array(slots.length === 1 ? CODES_MAX.usual : 0);
   let answered: ColumnCodes | undefined;
   const byCodes = (selection: Selection, coded: ColumnCodes): void => {
     if (coded !== answered) answers.fill(UNTESTED);
