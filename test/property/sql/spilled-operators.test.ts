@@ -1,6 +1,6 @@
 /**
  * Checks that operators that spill to disk return the same rows as with ample memory, and for a sort in the same order.
- * All spill files must be closed at the end.
+ * All spill files must be closed at the end. About half of the cases spill with shrunk thresholds.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -31,7 +31,8 @@ import { makeDecimal } from '../../../sql/types/numeric/decimal.ts';
 import { FLOAT8, INT4 } from '../../../sql/types/sql-type.ts';
 import { MemoryScratch } from '../../../src/app/sim/memory-scratch.ts';
 import { expectEnoughCases } from '../../support/enough-cases.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
+import { drawThresholds, withThresholds } from '../../../src/app/sim/shrunk-thresholds.ts';
+import { scaledRuns, shiftedSeed } from '../../support/property-runs.ts';
 
 const KINDS: readonly JoinKind[] = [
   'inner',
@@ -78,12 +79,17 @@ async function both(
 ): Promise<readonly [Row[], Row[], number]> {
   const scratch = new MemoryScratch();
   const expected = await run(drain(make(portsWith(1 << 30))));
-  const operator = make(portsWith(2000, scratch));
   const found: Row[] = [];
-  const yielder = new Yielder(portsWith(0));
-  await run(visitRows(operator, (each) => found.push([...each]), yielder));
-  operator.close();
-  expect(scratch.openCount).toBe(0);
+  const spill = async (): Promise<void> => {
+    const operator = make(portsWith(2000, scratch));
+    const yielder = new Yielder(portsWith(0));
+    await run(visitRows(operator, (each) => found.push([...each]), yielder));
+    operator.close();
+    expect(scratch.openCount).toBe(0);
+  };
+  // The choice depends only on the case, so that a counterexample repeats.
+  const { length } = expected;
+  await (length % 2 === 0 ? spill() : withThresholds(drawThresholds(shiftedSeed(length)), spill));
   return [found, expected, scratch.bytes];
 }
 
