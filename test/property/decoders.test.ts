@@ -103,7 +103,7 @@ describe('between nodes', () => {
     const lines = new SimSwitch(world);
     const sent: Buffer[] = [];
     const handlers: NetworkHandlers[] = [];
-    const [a, b] = [A, B].map((id) => {
+    const transportOf = (id: typeof A): Transport => {
       const inner = lines.network(id);
       const network: Network = {
         start: (given) => {
@@ -126,14 +126,15 @@ describe('between nodes', () => {
       });
       transport.register(ECHO, (body) => body);
       return transport;
-    });
-    await a!.start();
-    await b!.start();
+    };
+    const [a, b] = [transportOf(A), transportOf(B)];
+    await a.start();
+    await b.start();
     await world.run(5);
     const body = { rows: [[1, 'x', null]], bytes: Uint8Array.of(1, 2) };
-    await world.settle(a!.call(B, ECHO, body, { timeoutMs: 100 }));
-    a!.cast(B, ECHO, body);
-    a!.sendRaft(B, rangeId(7), Buffer.from('entries'));
+    await world.settle(a.call(B, ECHO, body, { timeoutMs: 100 }));
+    a.cast(B, ECHO, body);
+    a.sendRaft(B, rangeId(7), Buffer.from('entries'));
     await world.run(5);
     const greeting = encodeGreeting({ session: 1, introduction: '' });
     const samples = [
@@ -145,8 +146,13 @@ describe('between nodes', () => {
       fc.property(mutationsOf(samples), (frame) => handlers[1]!.onFrame(A, frame)),
       { numRuns: 2000 },
     );
-    // A valid frame with a far higher sequence number makes later calls of A count as duplicates, so B calls.
-    const echo = await world.settle(b!.call(A, ECHO, body, { timeoutMs: 100 }));
+    // A changed frame that is still valid can speak for A, as with a far higher sequence number. A therefore restarts.
+    await a.stop();
+    await world.run(5);
+    const restarted = transportOf(A);
+    await restarted.start();
+    await world.run(5);
+    const echo = await world.settle(restarted.call(B, ECHO, body, { timeoutMs: 100 }));
     expect(echo).toMatchObject({ rows: body.rows });
   });
 });

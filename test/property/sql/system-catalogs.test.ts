@@ -150,7 +150,7 @@ it.each(scaledSeeds(2))('equals a rebuild after random schema changes (seed %i)'
   const remote = await open(harnessOver(kv, time));
   // This node computes `pg_attribute` as it is read, and evicts each system table when it builds the next.
   const memory = new NodeMemory();
-  Object.assign(memory.caches.catalogs, { bytesMax: 1 });
+  Object.defineProperty(memory.caches.catalogs, 'bytesMax', { value: 1 });
   const small = await open(harnessOver(kv, time, memory));
   // This session has its own node, so that it shares no plan with the others.
   const reference = await open(harnessOver(kv, time));

@@ -119,7 +119,7 @@ it('does not revive a plan whose table was shadowed while it was evicted', async
 
 it('lets the INSERT privilege cover an identity sequence whose table is evicted', async () => {
   const memory = new NodeMemory();
-  Object.assign(memory.caches.descriptors, { bytesMax: 1 });
+  Object.defineProperty(memory.caches.descriptors, 'bytesMax', { value: 1 });
   const session = await open(memory);
   await linesOf(
     session,
@@ -166,7 +166,7 @@ it("keeps the tables of etcd's keys while the budget is full", async () => {
   caches.shrinkTo(0);
   expect((await catalog.load(signal)).tables === tables).toBe(true);
 
-  Object.assign(caches.descriptors, { bytesMax: 1 });
+  Object.defineProperty(caches.descriptors, 'bytesMax', { value: 1 });
   cache.clear();
   const reloaded = await catalog.load(signal);
   expect(catalog.isCurrent(reloaded)).toBe(true);
@@ -189,7 +189,7 @@ it('ignores a slow read of a descriptor whose newer version was evicted', async 
 
 it('runs a routine whose bindings need more descriptors than the cache holds', async () => {
   const node = makeHarness({ isAsync: true });
-  Object.assign(node.factory.memory.caches.descriptors, { bytesMax: 1 });
+  Object.defineProperty(node.factory.memory.caches.descriptors, 'bytesMax', { value: 1 });
   const session = await node.open();
   await linesOf(
     session,
