@@ -34,12 +34,13 @@ export function bindDeclaredType(
 /** Resolves the type of a PL/pgSQL variable. The only pseudo-type allowed is `record`. */
 export function bindVariableType(
   ctx: BindContext,
+  name: string,
   written: TypeName | TypeOfColumn,
   isOfRows: boolean,
 ): SqlType {
   const type = bindDeclaredType(ctx, written, isOfRows);
   if (type.name === 'record' || (categoryOf(type) !== 'P' && !isUnknown(type))) return type;
-  throw notSupported(`a variable cannot have pseudo-type ${displayName(type)}`);
+  throw notSupported(`variable "${name}" has pseudo-type ${displayName(type)}`);
 }
 
 function typeOfColumn(ctx: BindContext, { parts, position }: TypeOfColumn): SqlType {

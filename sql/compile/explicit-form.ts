@@ -2,7 +2,7 @@
 import { withExplicitCasts } from '../binder/expressions/explicit-casts.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import { comparableSql } from '../catalog/tables/comparable-sql.ts';
-import { textInIndex } from '../catalog/tables/index-parts.ts';
+import { looksLikeCall, textInIndex } from '../catalog/tables/index-parts.ts';
 import { typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
 import type { Expr } from '../parser/ast/ast.ts';
 import { parseExpression } from '../parser/parse.ts';
@@ -25,4 +25,19 @@ function isTyped(expr: Expr): boolean {
 export function canonicalSql(table: TableDescriptor, sql: string): string {
   const expr = parseExpression(textInIndex(parseExpression(sql)));
   return comparableSql(deparseExpression(explicitForm(table, expr), true), typesEmbeddedIn(table));
+}
+
+/** Returns an expression of a key as index definitions and error details show it. */
+export function keyExpressionText(
+  table: TableDescriptor,
+  sql: string,
+  isPretty: boolean,
+  format?: FormatContext,
+): string {
+  const stored = parseExpression(sql);
+  const explicit = explicitForm(table, stored, format);
+  // Without its redundant cast, the key would be restored as a column, which ON CONFLICT ((a::text)) does not match.
+  const expr = explicit.kind === 'column ref' ? stored : explicit;
+  const text = deparseExpression(expr, isPretty);
+  return looksLikeCall(expr) ? text : `(${text})`;
 }

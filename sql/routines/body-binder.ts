@@ -194,7 +194,7 @@ export class BodyBinder {
   }
 
   #declaration({ variable, type: written, collation: clause, value }: Declaration): void {
-    const type = unlessInvalid(() => this.#declaredType(written));
+    const type = unlessInvalid(() => this.#declaredType(variable.name, written));
     const ofCall = this.#call.types.find((each) => each.collation)?.collation;
     const collation = (clause && this.#value(clause)?.collation) ?? type?.collation ?? ofCall;
     this.#declare(
@@ -213,9 +213,9 @@ export class BodyBinder {
     this.#cursors.set(slot, this.#row(cursor.query));
   }
 
-  #declaredType(type: DeclaredType): SqlType | undefined {
+  #declaredType(name: string, type: DeclaredType): SqlType | undefined {
     if (type.kind === 'array of') {
-      const element = this.#declaredType(type.element);
+      const element = this.#declaredType(name, type.element);
       return element && (arrayOf(element) ?? element);
     }
     const types = this.#types;
@@ -224,6 +224,7 @@ export class BodyBinder {
     const ctx = this.#context({ text: this.#routine.body, names: undefined });
     return bindVariableType(
       ctx,
+      name,
       type.kind === 'column' ? type.column : type.name,
       type.kind === 'row of',
     );

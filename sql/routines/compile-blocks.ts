@@ -86,10 +86,11 @@ function collatedType(
 }
 
 export function declaredType({
+  variable,
   type,
-}: Pick<Declaration, 'type'>): (activation: Activation) => SqlType {
+}: Pick<Declaration, 'variable' | 'type'>): (activation: Activation) => SqlType {
   if (type.kind === 'array of') {
-    const elementIn = declaredType({ type: type.element });
+    const elementIn = declaredType({ variable, type: type.element });
     // Cached bindings compare the types of variables by identity.
     let last: { readonly element: SqlType; readonly array: SqlType | undefined } | undefined;
     return (activation) => {
@@ -103,7 +104,7 @@ export function declaredType({
   if (type.kind === 'variable') return (activation) => typeOfTarget(activation, type.target);
   const written = type.kind === 'column' ? type.column : type.name;
   const site = Site.of({ text: '', names: undefined }, 'error', (ctx) =>
-    bindVariableType(ctx, written, type.kind === 'row of'),
+    bindVariableType(ctx, variable.name, written, type.kind === 'row of'),
   );
   return (activation) => site.get(activation);
 }

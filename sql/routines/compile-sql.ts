@@ -40,6 +40,11 @@ function compileAll(
   firstRows?: number,
 ): (activation: Activation) => readonly Runnable[] {
   if (source.kind === 'query') {
+    if (isTransactionCommand(source.query.parsed)) {
+      return () => {
+        throw notSupported('unsupported transaction command in PL/pgSQL');
+      };
+    }
     const statement = new StaticStatement({ ...source.query, firstRows }, compiler.conflict);
     return (activation) => [statement.in(activation)];
   }
@@ -56,12 +61,27 @@ function compileAll(
     // If parsing yields, the instruction runs again and the expression may produce a different string. So the text is
     // recorded together with its statements.
     const { text, statements } = host.once(() => parseDynamic(host, given));
+    if (statements.some(isTransactionCommand))
+      throw notSupported('EXECUTE of transaction commands is not implemented');
     try {
       return statements.map((parsed) => dynamicStatement(activation, { text, parsed }, values));
     } catch (error) {
       throw error instanceof SqlError ? withStatement(error, text) : error;
     }
   };
+}
+
+const TRANSACTION_COMMANDS = new Set<ParsedStatement['statement']['kind']>([
+  'begin',
+  'commit',
+  'rollback',
+  'savepoint',
+  'release savepoint',
+  'rollback to savepoint',
+]);
+
+function isTransactionCommand({ statement }: ParsedStatement): boolean {
+  return TRANSACTION_COMMANDS.has(statement.kind);
 }
 
 function* parseDynamic(

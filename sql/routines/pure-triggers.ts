@@ -112,7 +112,7 @@ class PurityCheck {
   #declaration({ variable, type, value }: Declaration): boolean {
     if (type.kind === 'variable' || type.kind === 'array of') return false;
     const written = type.kind === 'column' ? type.column : type.name;
-    const bound = bindVariableType(this.#ctx, written, type.kind === 'row of');
+    const bound = bindVariableType(this.#ctx, variable.name, written, type.kind === 'row of');
     return this.#declare(variable.slot, bound) && this.#expressions(value);
   }
 

@@ -330,7 +330,7 @@ export class QuorateSession implements Session {
   fail(): void {
     const block = this.#ctx.block;
     if (block === undefined || block.isFailed) return;
-    if (block.isExplicit) block.fail();
+    if (block.isExplicit) block.fail(this.#ctx.settings);
     else abandonBlock(this.#ctx);
   }
 

@@ -127,7 +127,7 @@ function bindSystemCall(binder: ExprBinder, call: FunctionCall): Scalar {
     const message = `window function ${name} requires an OVER clause`;
     throw ctx.error(SQLSTATE.WRONG_OBJECT_TYPE, message, position);
   }
-  const written = argumentsInOrder(ctx, call);
+  const written = argumentsInOrder(binder, call);
   if (isSet) {
     const bound = bindSetCall(binder, call);
     refuseAggregateSyntax(binder, call);

@@ -81,7 +81,7 @@ export function bindLookup(
     : { types: [], conflict: 'error', named };
   return ctx.inlineQuery(routine, { text: body.result.text, variables }, (own) => {
     if (into !== undefined) {
-      const type = bindVariableType(own, into.type, false);
+      const type = bindVariableType(own, into.name, into.type, false);
       assigned = isPlainValue(type) ? bindValue(own, into.query, type, false) : undefined;
       if (assigned === undefined) return undefined;
     }

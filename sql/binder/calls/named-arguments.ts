@@ -3,9 +3,12 @@ import { undefinedFunction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { parameterNames, regexpParameterNames } from '../../functions/parameter-names.ts';
 import type { Expr, FunctionCall } from '../../parser/ast/ast.ts';
+import { displayName } from '../../types/type-registry.ts';
 import type { BindContext } from '../bind-context.ts';
+import type { ExprBinder } from '../expressions/expr-binder.ts';
 
-export function argumentsInOrder(ctx: BindContext, call: FunctionCall): readonly Expr[] {
+export function argumentsInOrder(binder: ExprBinder, call: FunctionCall): readonly Expr[] {
+  const { ctx } = binder;
   if (call.argNames.length === 0) return call.args;
   const parameters = parameterNames(call.name) ?? regexpParameterNames(call.name, call.argNames);
   if (parameters === undefined) {
@@ -17,12 +20,12 @@ export function argumentsInOrder(ctx: BindContext, call: FunctionCall): readonly
   for (const [i, arg] of call.args.entries()) {
     const name = call.argNames[i];
     const place = name === undefined ? i : names.indexOf(name);
-    if (place < 0 || ordered[place] !== undefined) throw missing(ctx, call);
+    if (place < 0 || ordered[place] !== undefined) throw missing(binder, call);
     ordered[place] = arg;
   }
   return Array.from(ordered, (arg) => {
     if (arg !== undefined) return arg;
-    if (value === undefined) throw missing(ctx, call);
+    if (value === undefined) throw missing(binder, call);
     return { kind: 'string', value, position: call.position };
   });
 }
@@ -44,7 +47,10 @@ export function checkArgumentNames(ctx: BindContext, { args, argNames }: Functio
   }
 }
 
-function missing(ctx: BindContext, { name, argNames, position }: FunctionCall): Error {
-  const shown = argNames.map((each) => each ?? '?').join(', ');
-  return undefinedFunction(`${name}(${shown})`).at(ctx.text, position);
+function missing(binder: ExprBinder, { name, args, argNames, position }: FunctionCall): Error {
+  const shown = args.map((arg, i) => {
+    const type = displayName(binder.bind(arg).type);
+    return argNames[i] === undefined ? type : `${argNames[i]} => ${type}`;
+  });
+  return undefinedFunction(`${name}(${shown.join(', ')})`).at(binder.ctx.text, position);
 }

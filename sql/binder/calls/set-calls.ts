@@ -200,7 +200,7 @@ export class SetCallCollector implements SetCalls {
 export function bindSetCall(binder: ExprBinder, call: FunctionCall): Scalar {
   const { ctx } = binder;
   const { name, position } = call;
-  const args = argumentsInOrder(ctx, call).map((arg) => binder.placed(arg));
+  const args = argumentsInOrder(binder, call).map((arg) => binder.placed(arg));
   const types = args.map(({ scalar }) => scalar.type);
   const fn = must(ctx.at(position, () => resolveSetFunction(name, types, call.isVariadic)));
   ctx.calls(fn);

@@ -201,6 +201,17 @@ class CastWriter {
     // A constructor takes the types of its parts from the cast.
     if (operand.kind === 'row' || operand.kind === 'array') return expr;
     const isPlain = type.modifier < 0 && type.domain === undefined;
+    if (
+      operand.kind === 'string' &&
+      !isPlain &&
+      type.name === 'interval' &&
+      type.domain === undefined
+    ) {
+      // The fields of an interval type decide what its literal means, so the cast keeps them.
+      const value = decodeText(type, operand.value, this.#binder.ctx.evalContext);
+      const text = encodeText(type, value, this.#format ?? DEFAULT_FORMAT);
+      return { ...expr, operand: { ...operand, value: text } };
+    }
     if (operand.kind === 'string' || operand.kind === 'null')
       return isPlain ? this.#as(operand, type) : expr;
     const from = this.#binder.bind(operand).type;

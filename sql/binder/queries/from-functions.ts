@@ -151,7 +151,7 @@ function bindRowCalls(
   const { name, position } = call;
   checkSchema(binder, call);
   refuseAggregateSyntax(binder, call);
-  const args = argumentsInOrder(ctx, call);
+  const args = argumentsInOrder(binder, call);
   const [definition] = definitions;
   if (name === 'unnest' && args.length > 1 && definition !== undefined) {
     const message = 'UNNEST() with multiple arguments cannot have a column definition list';

@@ -4,6 +4,7 @@
 import type { LockTarget, Rel, ScanRel } from '../../algebra/rel.ts';
 import type { ColumnId } from '../../algebra/scalar.ts';
 import { outputIds } from '../../algebra/rel.ts';
+import { mapInputs, relsIn } from '../../algebra/walk.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import { isSystemRelation } from '../../catalog/system/system-table.ts';
 import { notSupported } from '../../errors/sql-error.ts';
@@ -21,7 +22,7 @@ export function lockTargets(
   /** `gathers` names the query's features that rule out locking, such as GROUP BY or DISTINCT. */
   query: { readonly gathers: readonly string[] },
 ): LockTarget[] {
-  const targets = new Map<number, LockTarget>();
+  const targets = new Map<ColumnId, LockTarget>();
   for (const clause of clauses) {
     const what = phraseOf(clause);
     const { position } = clause;
@@ -43,19 +44,47 @@ export function lockTargets(
           hint: 'Only current rows can be locked. Remove AS OF SYSTEM TIME or the locking clause.',
         });
       }
-      const known = targets.get(scan.keyColumn.id);
-      const isKnownStronger = includes(known?.strength, clause.strength);
-      const strength = isKnownStronger && known !== undefined ? known.strength : clause.strength;
-      // As in PostgreSQL, NOWAIT takes precedence over SKIP LOCKED, and both over waiting.
-      const asked = clause.wait === 'skip locked' ? 'block' : clause.wait;
-      const wait = known === undefined || known.wait === 'block' ? asked : known.wait;
-      const isSkipping =
-        wait === 'block' && (clause.wait === 'skip locked' || known?.isSkipping === true);
       const { table, tree, keyColumn } = scan;
-      targets.set(keyColumn.id, { table, tree, keyColumn, strength, wait, isSkipping });
+      const isSkipping = clause.wait === 'skip locked';
+      const wait = clause.wait === 'skip locked' ? 'block' : clause.wait;
+      addTarget(targets, { table, tree, keyColumn, strength: clause.strength, wait, isSkipping });
     }
   }
   return [...targets.values()];
+}
+
+/** As in PostgreSQL, the stronger lock applies. NOWAIT takes precedence over SKIP LOCKED, and both over waiting. */
+function addTarget(targets: Map<ColumnId, LockTarget>, added: LockTarget): void {
+  const known = targets.get(added.keyColumn.id) ?? added;
+  const strength = includes(known.strength, added.strength) ? known.strength : added.strength;
+  const wait = known.wait === 'block' ? added.wait : known.wait;
+  const isSkipping = wait === 'block' && (known.isSkipping || added.isSkipping);
+  targets.set(added.keyColumn.id, { ...added, strength, wait, isSkipping });
+}
+
+/**
+ * Applies a query's locks inside its subqueries and views that have LIMIT or OFFSET, as if they had the locking clause
+ * too. A row that SKIP LOCKED omits then does not count toward their limit.
+ */
+export function lockedBelowLimits(from: Rel, targets: readonly LockTarget[]): Rel {
+  const unplaced = new Set(targets);
+  const visit = (given: Rel): Rel => {
+    const rel = mapInputs(given, visit);
+    if (rel.kind !== 'limit') return rel;
+    const keys = outputIds(rel.input);
+    const own = [...unplaced].filter(({ keyColumn }) => keys.has(keyColumn.id));
+    for (const target of own) unplaced.delete(target);
+    return own.length === 0 ? rel : { ...rel, input: lockedBelowSelectList(rel.input, own) };
+  };
+  return relsIn(from).some(({ kind }) => kind === 'limit') ? visit(from) : from;
+}
+
+function lockedBelowSelectList(rel: Rel, added: readonly LockTarget[]): Rel {
+  if (rel.kind === 'project') return { ...rel, input: lockedBelowSelectList(rel.input, added) };
+  if (rel.kind !== 'lock') return { kind: 'lock', input: rel, targets: added };
+  const targets = new Map<ColumnId, LockTarget>();
+  for (const target of [...rel.targets, ...added]) addTarget(targets, target);
+  return { ...rel, targets: [...targets.values()] };
 }
 
 /**

@@ -19,7 +19,7 @@ import { groupRows } from './grouping.ts';
 import type { GroupingSet } from './grouping-sets.ts';
 import { groupingSets, hasGroupingSets, separateGroups } from './grouping-sets.ts';
 import type { LockableFrom } from './locking.ts';
-import { lockTargets, withRowKeys } from './locking.ts';
+import { lockTargets, lockedBelowLimits, withRowKeys } from './locking.ts';
 import type { SelectPosition } from './select-positions.ts';
 import { missingItem, selectPositionOf } from './select-positions.ts';
 import { outputName } from './output-name.ts';
@@ -152,6 +152,7 @@ class SelectBinder {
         ...(this.#setCalls.calls.length > 0 ? ['set-returning functions in the target list'] : []),
       ],
     });
+    if (targets.length > 0) this.#rel = lockedBelowLimits(this.#rel, targets);
     if (isGrouped) {
       const parts = { scope: this.#scope, sets, collector: this.#collector };
       const local = outputIds(this.#rel);

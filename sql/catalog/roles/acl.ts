@@ -236,3 +236,8 @@ export function sameAcl(a: Acl, b: Acl): boolean {
       .join();
   return texts(a) === texts(b);
 }
+
+/** PostgreSQL orders default privileges, and the ACLs made from them, by the OIDs of their roles. */
+export function sortedAcl(acl: Acl): Acl {
+  return acl.toSorted((a, b) => a.grantee - b.grantee || a.grantor - b.grantor);
+}

@@ -7,7 +7,8 @@ import { must } from '../../../base/assert.ts';
 import type { PrivilegeContext } from '../../algebra/evaluation-types.ts';
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isSubjectToPolicies } from '../../catalog/tables/row-security.ts';
-import { deparseIndexColumn } from '../../catalog/tables/index-parts.ts';
+import { keyOfColumn } from '../../catalog/tables/index-parts.ts';
+import { keyExpressionText } from '../../compile/explicit-form.ts';
 import { hasPrivilege, relationPrivileges } from '../../catalog/roles/relation-privileges.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -93,7 +94,11 @@ export function keyText(
     ? mayReadTable(table, ctx)
     : mayReadColumns(table, readNames, ctx);
   if (!mayRead || isSubjectToPolicies(table, ctx.userPrivileges)) return undefined;
-  const names = columns.map((column) => deparseIndexColumn(table, column));
+  const names = columns.map((column) =>
+    column.expression === undefined
+      ? keyOfColumn(table, column)
+      : keyExpressionText(table, column.expression.sql, true),
+  );
   const texts = types.map((type, i) => valueText(type, values[i], ctx));
   return `(${names.join(', ')})${equals}(${texts.join(', ')})`;
 }

@@ -10,7 +10,7 @@ import type { Datum } from '../../types/datum.ts';
 import type { TextEncoding } from '../../types/text/encoding.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { withCopyContext } from './copy-errors.ts';
-import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
+import type { CopyInput, CopyPlace, CopyRow, CopySource } from './copy-input.ts';
 import { RECORD_BYTES_MAX, tooLong } from './copy-lines.ts';
 import type { BinaryCopyFormat } from './copy-options.ts';
 import type { CopyOutput } from './copy-writer.ts';
@@ -81,7 +81,7 @@ export class BinaryCopyInput implements CopyInput {
     return withCopyContext(this.#source.table, error, `line ${this.#line}${where}`);
   }
 
-  withRowLocation(error: SqlError, line: number): SqlError {
+  withRowLocation(error: SqlError, { line }: CopyPlace): SqlError {
     return withCopyContext(this.#source.table, error, `line ${line}`);
   }
 

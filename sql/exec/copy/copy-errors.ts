@@ -7,6 +7,7 @@ import type { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { adviceOn, adviceOnBytes, adviceOnRow } from './copy-advice.ts';
 import type { TextCopyFormat } from './copy-options.ts';
+import type { CopyPlace } from './copy-input.ts';
 import type { CopyReader, CopyRecord } from './copy-reader.ts';
 
 const SHOWN_LENGTH_MAX = 100;
@@ -60,10 +61,17 @@ export class CopyErrors {
     return this.#with(error, where, advice);
   }
 
-  /** Adds context to an error from inserting the row of `line`. `isEmpty` means that all of its values are NULL. */
-  ofRow(error: SqlError, line: number, isEmpty: boolean): SqlError {
+  /** Adds context to an error from inserting a row. `isEmpty` means that all of its values are NULL. */
+  ofRow(error: SqlError, { line, text }: CopyPlace, isEmpty: boolean): SqlError {
     const { header } = this.#reader;
-    return this.#with(error, `line ${line}`, adviceOnRow(this.#source, header, line, isEmpty));
+    // PostgreSQL checks indexes after it has buffered the rows, and no longer has their text.
+    const isOfIndex = error.sqlState === SQLSTATE.UNIQUE_VIOLATION;
+    const shown = text === undefined || isOfIndex ? '' : `: "${truncated(text)}"`;
+    return this.#with(
+      error,
+      `line ${line}${shown}`,
+      adviceOnRow(this.#source, header, line, isEmpty),
+    );
   }
 
   get #source(): { table: string; columns: readonly ColumnDescriptor[]; format: TextCopyFormat } {

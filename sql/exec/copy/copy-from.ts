@@ -12,7 +12,7 @@ import type { Datum, Row } from '../../types/datum.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 import { BinaryCopyInput } from './copy-binary.ts';
 import type { CopyCounts } from './copy-counts.ts';
-import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
+import type { CopyInput, CopyPlace, CopyRow, CopySource } from './copy-input.ts';
 import type { CopyFormat } from './copy-options.ts';
 import { TextCopyInput } from './copy-text-input.ts';
 import type { RowSkipper } from './copy-skipper.ts';
@@ -100,6 +100,7 @@ class Inserter {
   readonly #meter = new BatchMeter({}, WRITE_BATCH);
   #rows: Datum[][] = [];
   #lines: number[] = [];
+  #texts: CopyPlace['text'][] = [];
   /** The input of those rows that may be skipped or have a DEFAULT marker. */
   readonly #inputs = new WeakMap<Row, CopyRow>();
   /** True if a row may be left out. The progress then counts a row when it is kept, and not as soon as it is read. */
@@ -126,6 +127,7 @@ class Inserter {
         this.#meter.add(read.record.fields);
       }
       this.#lines.push(read.line);
+      this.#texts.push(read.text);
       if (!this.#isFiltered) this.#target.counts.rows++;
     }
     return true;
@@ -141,21 +143,26 @@ class Inserter {
   /** Inserts the rows that have been read so far. */
   *flush(): Steps<void> {
     const read = this.#rows;
-    const lines = this.#lines;
+    const [lines, texts] = [this.#lines, this.#texts];
+    const placeOf = (at: number): CopyPlace => ({ line: lines[at] ?? 0, text: texts[at] });
     this.#meter.reset();
     this.#rows = [];
     this.#lines = [];
+    this.#texts = [];
     const { defaults, writer, triggers, markerDefaults, counts } = this.#target;
     if (defaults.length === 0 && !this.#isFiltered && markerDefaults === undefined) {
       const rows: Row[] = [];
       yield* evaluatingEach(read, (row) => rows.push(writer.completed(row)), this.#yielder);
-      return yield* this.#write(rows, lines);
+      return yield* this.#write(rows, placeOf);
     }
-    const made = { rows: [] as Row[], lines: [] as number[] };
-    const flush = (): Steps<void> => this.#write(made.rows.splice(0), made.lines.splice(0));
+    const made = { rows: [] as Row[], indexes: [] as number[] };
+    const flush = (): Steps<void> => {
+      const indexes = made.indexes.splice(0);
+      return this.#write(made.rows.splice(0), (i) => placeOf(indexes[i] ?? -1));
+    };
     const keep = (row: Row, at: number): void => {
       made.rows.push(writer.completed(row));
-      made.lines.push(lines[at] ?? 0);
+      made.indexes.push(at);
       if (this.#isFiltered) counts.rows++;
     };
     yield* withBufferedInserts(triggers, { flush }, this.#prepareRows(read, keep));
@@ -201,7 +208,7 @@ class Inserter {
     }
   }
 
-  *#write(rows: readonly Row[], lines: readonly number[]): Steps<void> {
+  *#write(rows: readonly Row[], placeOf: (index: number) => CopyPlace): Steps<void> {
     if (rows.length === 0) return;
     const { writer, onInserted } = this.#target;
     try {
@@ -210,7 +217,7 @@ class Inserter {
       if (!(error instanceof SqlError)) throw error;
       const failed = writer.failedRow;
       const isEmpty = this.#target.ordinals.every((ordinal) => rows[failed]?.[ordinal] === null);
-      throw this.#input.withRowLocation(error, lines[failed] ?? 0, isEmpty);
+      throw this.#input.withRowLocation(error, placeOf(failed), isEmpty);
     }
     this.count += rows.length;
     if (onInserted !== undefined) rows.forEach((row, i) => onInserted(writer.writtenKey(row, i)));

@@ -5,9 +5,15 @@ import type { Datum } from '../../types/datum.ts';
 import type { CopyRecord } from './copy-reader.ts';
 import type { ReadContext } from '../../types/format-context.ts';
 
-export interface CopyRow {
+/** Where a row is in the input. */
+export interface CopyPlace {
   /** The 1-based number of the line on which the row ends, or the row's number in the binary format. */
   readonly line: number;
+  /** The line's original text. Undefined in the binary format. */
+  readonly text?: string | undefined;
+}
+
+export interface CopyRow extends CopyPlace {
   /** The values of the columns that COPY reads, in input order. With ON_ERROR ignore, they end before an invalid one. */
   readonly values: readonly Datum[];
   /** The fields of a text or CSV row, if COPY has the option DEFAULT or ON_ERROR ignore. */
@@ -27,9 +33,9 @@ export interface CopyInput {
   /** Adds the current location to an error that interrupted the client's data stream. */
   withLocation(error: SqlError): SqlError;
   /**
-   * Adds the location to an error from inserting the row of `line`. `isEmpty` means that all of its values are NULL.
+   * Adds the location to an error from inserting the row at `place`. `isEmpty` means that all of its values are NULL.
    */
-  withRowLocation(error: SqlError, line: number, isEmpty: boolean): SqlError;
+  withRowLocation(error: SqlError, place: CopyPlace, isEmpty: boolean): SqlError;
   /** Returns a warning about input that was read successfully but looks wrong, if any. */
   warning(): { readonly message: string; readonly hint: string } | undefined;
 }

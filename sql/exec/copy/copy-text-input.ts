@@ -10,7 +10,7 @@ import { decodeText, textDecoderFor } from '../../types/text-format.ts';
 import { warningForHeader } from './copy-advice.ts';
 import { isInvalidInput } from '../../functions/soft-errors.ts';
 import { CopyErrors } from './copy-errors.ts';
-import type { CopyInput, CopyRow, CopySource } from './copy-input.ts';
+import type { CopyInput, CopyPlace, CopyRow, CopySource } from './copy-input.ts';
 import type { TextCopyFormat } from './copy-options.ts';
 import type { CopyRecord } from './copy-reader.ts';
 import { CopyReader } from './copy-reader.ts';
@@ -43,19 +43,19 @@ export class TextCopyInput implements CopyInput {
   next(): CopyRow | undefined {
     const record = this.#nextRecord();
     if (record === undefined) return undefined;
-    const { line, marked } = record;
+    const { line, text, marked } = record;
     const values = this.#valuesOf(record);
     return (marked ?? this.#format.skipping) === undefined
-      ? { line, values }
-      : { line, values, record };
+      ? { line, text, values }
+      : { line, text, values, record };
   }
 
   withLocation(error: SqlError): SqlError {
     return this.#errors.ofInput(error);
   }
 
-  withRowLocation(error: SqlError, line: number, isEmpty: boolean): SqlError {
-    return this.#errors.ofRow(error, line, isEmpty);
+  withRowLocation(error: SqlError, place: CopyPlace, isEmpty: boolean): SqlError {
+    return this.#errors.ofRow(error, place, isEmpty);
   }
 
   /** Returns a warning if the skipped header line looks wrong. */

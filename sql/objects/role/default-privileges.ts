@@ -5,7 +5,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { AlterDefaultPrivileges } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
-import { PUBLIC, changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
+import { PUBLIC, changedAcl, defaultAcl, sameAcl, sortedAcl } from '../../catalog/roles/acl.ts';
 import { lettersOf, withoutMaintain } from './grants.ts';
 import { DEFAULT_KINDS } from './owners.ts';
 import { granteeOid, requireRole } from '../../ddl/names/role-names.ts';
@@ -81,7 +81,7 @@ function changed(
   );
   // Per-schema defaults are added to the global defaults, so they start from an empty ACL.
   const base = schema === undefined ? defaultAcl(DEFAULT_KINDS[kind], role) : [];
-  const acl = change(known?.acl ?? base);
+  const acl = sortedAcl(change(known?.acl ?? base));
   const others = roles.defaults.filter((each) => each !== known);
   if (sameAcl(acl, base)) return { ...roles, defaults: others };
   return { ...roles, defaults: [...others, { ...place, ...known, acl }] };

@@ -6,7 +6,7 @@ import type { Steps } from '../../../base/steps.ts';
 import type { RoleSpec } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
 import type { Acl, AclKind } from '../../catalog/roles/acl.ts';
-import { changedAcl, defaultAcl, sameAcl } from '../../catalog/roles/acl.ts';
+import { changedAcl, defaultAcl, sameAcl, sortedAcl } from '../../catalog/roles/acl.ts';
 import { checkSchemaChange } from '../extension/members.ts';
 import { dependOnRole, newOwner } from '../../ddl/names/role-names.ts';
 import type { Owned } from '../../catalog/roles/role-privileges.ts';
@@ -83,7 +83,7 @@ export function initialAcl(
       ? plain
       : changedAcl(plain, owner, { ...change, privileges: options, isOption: true });
   }, general ?? builtIn);
-  return sameAcl(acl, builtIn) ? undefined : acl;
+  return sameAcl(acl, builtIn) ? undefined : sortedAcl(acl);
 }
 
 /** Builds the ownership fields of a descriptor, omitting the default values. */

@@ -17,7 +17,7 @@ import { checkColumnType } from '../../ddl/names/type-usage.ts';
 import { SqlError, notSupported, syntaxError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { CheckOption, CreateView } from '../../parser/ast/ast-schema.ts';
-import type { FromItem, Query, SelectItem } from '../../parser/ast/ast.ts';
+import type { FromItem, Query, SelectItem, SortItem } from '../../parser/ast/ast.ts';
 import { printQuery } from '../../parser/print/print.ts';
 import { hasFields, sameType } from '../../types/sql-type.ts';
 import { formatType } from '../../types/type-registry.ts';
@@ -243,8 +243,8 @@ export function sqlWithNames(view: ViewDescriptor, columns: readonly ViewColumn[
 }
 
 /**
- * Renames a query's output columns. It changes the aliases in the select list if no other clause can refer to them, and
- * otherwise wraps the query in a subquery.
+ * Renames a query's output columns. It changes the aliases in the select list and their uses in ORDER BY, which keeps
+ * the view updatable. If another clause can refer to them, it wraps the query in a subquery instead.
  */
 export function withNames(
   query: Query,
@@ -252,22 +252,36 @@ export function withNames(
   after: readonly ViewColumn[],
 ): Query {
   if (before.every(({ name }, i) => name === after[i]?.name)) return query;
-  const { body, orderBy, position } = query;
+  const { body, position } = query;
+  const names = after.map(({ name }) => name);
+  const orderBy = query.orderBy.map((item) => renamedSortItem(item, before, names));
   const isPlain =
     body.kind === 'select' &&
-    orderBy.length === 0 &&
+    orderBy.every((item) => item !== undefined) &&
     body.groupBy === undefined &&
     typeof body.distinct !== 'object' &&
     body.items.length === before.length;
-  const names = after.map(({ name }) => name);
   if (isPlain) {
     const items = body.items.map((item, i): SelectItem => {
       const alias = names[i];
       return item.kind === 'select star' || alias === before[i]?.name ? item : { ...item, alias };
     });
-    return { ...query, body: { ...body, items } };
+    return { ...query, orderBy, body: { ...body, items } };
   }
   const alias = { name: 'q', columns: names, position };
   const whole = { kind: 'derived table', query, lateral: false, alias, position } as const;
   return selectOf(names, whole, position);
+}
+
+/** Returns undefined if the item names an input column that one of the new names would hide. */
+function renamedSortItem(
+  item: SortItem,
+  before: readonly ViewColumn[],
+  names: readonly string[],
+): SortItem | undefined {
+  const { expr } = item;
+  if (expr.kind !== 'column ref' || expr.parts.length !== 1) return item;
+  const renamed = names[before.findIndex(({ name }) => name === expr.parts[0])];
+  if (renamed !== undefined) return { ...item, expr: { ...expr, parts: [renamed] } };
+  return names.some((name) => name === expr.parts[0]) ? undefined : item;
 }

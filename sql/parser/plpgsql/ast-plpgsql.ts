@@ -20,7 +20,7 @@ export interface Body {
   readonly block: Block;
   readonly slotCount: number;
   /** The declared types of all variables in the body. */
-  readonly types: readonly DeclaredType[];
+  readonly types: readonly { readonly name: string; readonly type: DeclaredType }[];
   /**
    * The `#variable_conflict` option, which resolves a name that is both a column and a variable. If undefined, the
    * session's setting applies.

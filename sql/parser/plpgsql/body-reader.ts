@@ -15,7 +15,7 @@ import { parseStatements } from '../parse.ts';
 import { scan } from '../lexer/scanner.ts';
 import type { SqlToken } from '../lexer/tokens.ts';
 import * as T from '../lexer/tokens.ts';
-import type { Body, DeclaredType, Sql, Target } from './ast-plpgsql.ts';
+import type { Body, Sql, Target } from './ast-plpgsql.ts';
 import type { Names, Variable } from './names.ts';
 import { findVariable } from './names.ts';
 
@@ -32,7 +32,7 @@ export class BodyReader {
   readonly text: string;
   names: Names;
   slotCount: number;
-  readonly types: DeclaredType[] = [];
+  readonly types: Body['types'][number][] = [];
   readonly shadowing: Body['shadowing'][number][] = [];
   readonly #tokens: readonly SqlToken[];
   #at = 0;

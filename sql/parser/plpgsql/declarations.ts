@@ -35,7 +35,7 @@ export function readDeclarations(reader: BodyReader, label: string | undefined):
 
 function readVariable(reader: BodyReader, name: string, line: number): Declaration {
   const isConstant = reader.skip('constant');
-  const type = readType(reader);
+  const type = readType(reader, name);
   const collation =
     reader.word() === 'collate'
       ? reader.sql(reader.until(';', 'not', ':=', '=', 'default'), 'SELECT NULL::text ')
@@ -74,7 +74,7 @@ function readCursor(reader: BodyReader, name: string, line: number): Declaration
 function readParameter(reader: BodyReader, cursor: string): Declaration {
   const { line } = reader;
   const variable = reader.newVariable({ name: reader.name() });
-  const type = readType(reader);
+  const type = readType(reader, variable.name);
   reader.names = withName(reader.names, cursor, variable);
   return { variable, type, value: undefined, line };
 }
@@ -86,9 +86,9 @@ export function readScroll(reader: BodyReader): boolean | undefined {
   return false;
 }
 
-function readType(reader: BodyReader): DeclaredType {
+function readType(reader: BodyReader, name: string): DeclaredType {
   const type = readWrittenType(reader);
-  reader.types.push(type);
+  reader.types.push({ name, type });
   let isArray = reader.skip('array');
   while (reader.skip('[')) {
     if (/^\d+$/.test(reader.word())) reader.next();

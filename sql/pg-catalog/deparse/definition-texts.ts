@@ -12,11 +12,10 @@ import type {
   CheckDescriptor,
 } from '../../catalog/descriptors.ts';
 import { allColumnsOf, isPrimary } from '../table-parts.ts';
-import { looksLikeCall } from '../../catalog/tables/index-parts.ts';
 import type { SchemaSnapshot, TableConstraint, TableIndex } from '../schema-snapshot.ts';
 import { isShownAsUnique, isWrittenAsExclude } from '../../catalog/tables/exclusion.ts';
 import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
-import { explicitForm } from '../../compile/explicit-form.ts';
+import { explicitForm, keyExpressionText } from '../../compile/explicit-form.ts';
 import type { DeparseStyle } from '../../functions/catalog-lookups.ts';
 
 export function indexText(
@@ -100,12 +99,7 @@ function indexColumnText(
   { isPretty, format }: Style,
 ): string {
   if (key.expression === undefined) return columnName(table, key.columnId);
-  const stored = parseExpression(key.expression.sql);
-  const explicit = explicitForm(table, stored, format);
-  // Without its redundant cast, the key would be restored as a column, which ON CONFLICT ((a::text)) does not match.
-  const expr = explicit.kind === 'column ref' ? stored : explicit;
-  const text = deparseExpression(expr, isPretty);
-  return looksLikeCall(expr) ? text : `(${text})`;
+  return keyExpressionText(table, key.expression.sql, isPretty, format);
 }
 
 function orderText({ isDescending, isNullsFirst }: IndexColumn): string {

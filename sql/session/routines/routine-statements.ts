@@ -155,10 +155,10 @@ function* checkVariables(ctx: SessionContext, routine: RoutineDescriptor): Steps
   }
   try {
     yield* bindCacheable(ctx, within, (bindCtx) => {
-      for (const type of bodyOf(routine).types) {
+      for (const { name, type } of bodyOf(routine).types) {
         if (type.kind === 'variable' || type.kind === 'array of') continue;
         const written = type.kind === 'column' ? type.column : type.name;
-        bindVariableType(bindCtx, written, type.kind === 'row of');
+        bindVariableType(bindCtx, name, written, type.kind === 'row of');
       }
     });
   } catch (error) {

@@ -40,7 +40,7 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
     failure instanceof SqlError && failure.retry === 'transaction'
       ? ctx.reruns.noteFailure(failure.cause)
       : undefined;
-  if (ctx.block?.isExplicit === true) ctx.block.fail();
+  if (ctx.block?.isExplicit === true) ctx.block.fail(ctx.settings);
   else abandonBlock(ctx);
   if (isSerializationFailure(failure)) {
     recordConflict(ctx, 'failures', failure);

@@ -212,7 +212,7 @@ export const COMPATIBILITY_SETTINGS: readonly SettingDefinition[] = [
   ].map(([name = '', value = '']) => text(name, value)),
   fixed('array_nulls', 'on'),
   fixed('default_table_access_method', 'heap', text('default_table_access_method', 'heap')),
-  fixed('default_with_oids', 'off'),
+  fixed('default_with_oids', 'off', undefined, 'tables declared WITH OIDS are not supported'),
   fixed('exit_on_error', 'off'),
   fixed('quote_all_identifiers', 'off'),
   fixed('timezone_abbreviations', 'Default', text('timezone_abbreviations', 'Default')),

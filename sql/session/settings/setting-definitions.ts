@@ -19,6 +19,7 @@ import {
   readOnly,
   text,
   bool,
+  withoutShownUnit,
 } from './setting-kinds.ts';
 import { parseDateStyle, parseTimeZone } from './time-settings.ts';
 import { LANGUAGE_SETTINGS } from './language-settings.ts';
@@ -88,7 +89,7 @@ const DEFINITIONS: readonly SettingDefinition[] = [
   milliseconds('reservation_timeout', '1s'),
   milliseconds('idle_in_transaction_session_timeout'),
   milliseconds('idle_session_timeout'),
-  milliseconds('tcp_user_timeout'),
+  withoutShownUnit(milliseconds('tcp_user_timeout')),
   milliseconds('client_connection_check_interval'),
   enumerated('row_programs', 'on', ['on', 'off', 'always']),
   bool('transaction_replay', 'on'),

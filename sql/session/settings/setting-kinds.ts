@@ -129,13 +129,18 @@ export function real(
 /**
  * Defines a setting that accepts only one value, because the others would change query results and are not implemented.
  */
-export function fixed(name: string, value: string, kind = bool(name, value)): SettingDefinition {
+export function fixed(
+  name: string,
+  value: string,
+  kind = bool(name, value),
+  refusal?: string,
+): SettingDefinition {
   return {
     ...kind,
     parse: (text, ...rest) => {
       const wanted = kind.parse(text, ...rest);
       if (wanted === value) return value;
-      throw notSupported(`${name} = ${wanted} is not supported`);
+      throw notSupported(refusal ?? `${name} = ${wanted} is not supported`);
     },
   };
 }
@@ -206,6 +211,11 @@ export function inBaseUnit({ unit }: SettingDefinition, value: string): string {
 
 export function milliseconds(name: string, defaultValue = '0'): SettingDefinition {
   return measured(name, defaultValue, 'ms');
+}
+
+/** Makes SHOW print a plain number of the setting's unit, as PostgreSQL does for the options of a socket. */
+export function withoutShownUnit(kind: SettingDefinition): SettingDefinition {
+  return { ...kind, parse: (...args) => inBaseUnit(kind, kind.parse(...args)) };
 }
 
 /** Returns milliseconds or bytes. `base` is the factor of a number without a unit. */

@@ -19,6 +19,7 @@ import type { Job, RunMode } from '../run/job.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { RowStore } from '../../exec/spill/row-store.ts';
+import type { FromItem } from '../../parser/ast/ast.ts';
 import type { Runner } from './runner.ts';
 
 export function* declareCursor(
@@ -86,8 +87,15 @@ function checkOptions(statement: DeclareCursor): void {
       'cannot specify both SCROLL and NO SCROLL',
     );
   }
-  const [locking] = statement.query.locking;
+  const {
+    body,
+    locking: [locking],
+  } = statement.query;
   if (locking === undefined) return;
+  // The clause has no effect if the query reads only functions, or nothing.
+  const isLockable = ({ kind }: FromItem): boolean =>
+    kind === 'table ref' || kind === 'derived table' || kind === 'join';
+  if (body.kind === 'select' && !body.from.some(isLockable)) return;
   const refuse = (
     [before, after]: readonly [string, string],
     [what, sqlState]: readonly [string, '0A000' | '42P11'],

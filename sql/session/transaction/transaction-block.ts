@@ -270,10 +270,15 @@ export class TransactionBlock {
   }
 
   /**
-   * Marks the block as failed. Writes and locks since the last savepoint are released now, without waiting for the
-   * client's ROLLBACK.
+   * Marks the block as failed. Writes, locks and settings since the last savepoint are undone now, without waiting for
+   * the client's ROLLBACK.
    */
-  fail(): void {
+  fail(settings: Settings): void {
+    this.#fail();
+    settings.rollbackTo(this.#savepoints.at(-1)?.settings ?? this.settingsAtBegin);
+  }
+
+  #fail(): void {
     this.isFailed = true;
     // TXN-26: the client may have learned from the failed statement, and a retry would forget its reads.
     this.isFresh = false;
@@ -291,7 +296,7 @@ export class TransactionBlock {
   abort(error: SqlError): void {
     this.abortedBy = error;
     this.#dropSavepoints(0);
-    this.fail();
+    this.#fail();
   }
 
   rollback(): void {

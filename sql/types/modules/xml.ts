@@ -39,9 +39,15 @@ export const XML_TYPE: TypeModule<string> = {
   print,
   receive: (input) => readXml(input.text(), false),
   send: (text, writer, encode) => writer.raw(encode(print(text))),
-  casts: ['text', 'varchar', 'bpchar'].map((to): ModuleCast => {
-    return { from: 'xml', to, context: 'assignment' };
-  }),
+  casts: ['text', 'varchar', 'bpchar'].flatMap((text): ModuleCast[] => [
+    { from: 'xml', to: text, context: 'assignment' },
+    {
+      from: text,
+      to: 'xml',
+      context: 'explicit',
+      convert: (datum) => readXml(datum as string, false),
+    },
+  ]),
 };
 
 export const XML = XML_TYPE.type;

@@ -29,6 +29,10 @@ import { ROOT } from '../../support/project-root.ts';
 const HARMLESS = [
   // Every release accepts any setting with a dot in its name.
   /^setting .*\./,
+  // Every release has these casts, through the text format.
+  /^cast (text|varchar|bpchar)::xml$/,
+  // The parser of PL/pgSQL collects this list from the declarations. It has no syntax of its own.
+  /^syntax types\.(name|type)$/,
 ];
 
 const builtIns = lazy(() =>
