@@ -87,6 +87,7 @@ export class SimClient {
             user: 'quorate',
             database,
             parameters: new Map(),
+            defaults: cluster.sessionDefaults(),
             processId: 1,
             onFatal: () => fatal.report?.(),
           })

@@ -198,6 +198,12 @@ export class EmbeddedCluster {
     return this.#options.isApart === true ? `sim${id}` : 'sim';
   }
 
+  /** Returns the defaults for a session that bypasses the SQL server, which would supply them. */
+  sessionDefaults(): ReadonlyMap<string, string> {
+    const bytes = this.#options.settings?.workMemBytes;
+    return new Map(bytes === undefined ? [] : [['work_mem', String(bytes / 1024)]]);
+  }
+
   at(id: number): Machine {
     return must(
       this.machines.find((machine) => machine.id === id),

@@ -49,3 +49,12 @@ export function drawLockHistory(random: Random): Partial<NodeSettings> {
 export function drawGossip(random: Random): Partial<NodeSettings> {
   return random.next() < 0.25 ? { gossipNeighbors: random.int(1, 2) } : {};
 }
+
+/** Draws the memory of operators and of all log tails, each in every second draw. Operators need scratch files then. */
+export function drawMemory(random: Random): Partial<NodeSettings> {
+  random.next();
+  return {
+    ...(random.next() < 0.5 ? { workMemBytes: 65_536 << random.int(0, 2) } : {}),
+    ...(random.next() < 0.5 ? { raftTailsBytes: 10 ** random.int(4, 5) } : {}),
+  };
+}

@@ -21,7 +21,13 @@ import { ReplicaChecker } from './checkers.ts';
 import { ConnectionLost, SimClient, isExpected } from './client.ts';
 import { EmbeddedCluster } from './cluster.ts';
 import { FaultInjector } from './faults.ts';
-import { drawBatching, drawGossip, drawLockHistory, drawShortcuts } from './drawn-settings.ts';
+import {
+  drawBatching,
+  drawGossip,
+  drawLockHistory,
+  drawMemory,
+  drawShortcuts,
+} from './drawn-settings.ts';
 import {
   SHORT_HORIZONS_MS,
   shortenOutcomeHorizon,
@@ -262,6 +268,7 @@ class Simulation {
     const placement = reshapes.includes('placement') ? AGGRESSIVE_PLACEMENT : {};
     const settings = {
       ...drawn,
+      ...(shrunkCount > 0 ? drawMemory(seededRandom(options.seed + 43)) : {}),
       ...placement,
       ...feeds?.settings,
       ...backups?.settings,
