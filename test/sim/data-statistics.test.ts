@@ -6,6 +6,8 @@ import { SimClient } from '../../src/app/sim/client.ts';
 import { EmbeddedCluster } from '../../src/app/sim/cluster.ts';
 import { SimWorld } from '../../src/app/sim/world.ts';
 import { assert, must } from '../../base/assert.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
+import { checkShrunk } from '../support/shrunk-runs.ts';
 
 async function start() {
   const world = new SimWorld(1);
@@ -45,6 +47,28 @@ it('every node reports the same live rows and sizes, and the scans of all nodes'
   expect((await query(scans)).split(' ')[1]).toBe('2');
   expect(cluster.fatal).toEqual([]);
 });
+
+it.each(scaledSeeds(4))('counts or estimates live rows in combination %i of thresholds', (n) =>
+  checkShrunk(`live sizes ${n}`, async () => {
+    const { cluster, query } = await start();
+    await query('CREATE TABLE few (id int PRIMARY KEY); CREATE TABLE many (id int PRIMARY KEY)');
+    await query('ALTER TABLE many SPLIT AT VALUES (100), (200)');
+    await query('INSERT INTO few VALUES (1), (2), (3)');
+    await query('INSERT INTO many SELECT generate_series(1, 600)');
+    for (const node of [1, 2]) {
+      const counts = await query(
+        'SELECT n_live_tup FROM pg_stat_user_tables ORDER BY relname',
+        node,
+      );
+      const [few, many = 0] = counts.split(' ').map(Number);
+      expect(few).toBe(3);
+      // An estimate may rest on three samples of eight rows.
+      expect(many).toBeGreaterThan(600 / 4);
+      expect(many).toBeLessThan(600 * 4);
+    }
+    expect(cluster.fatal).toEqual([]);
+  }),
+);
 
 it('ranges are named after their tables, and those of a dropped table merge into a large neighbor', async () => {
   const { world, cluster, query } = await start();

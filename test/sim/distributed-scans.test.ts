@@ -11,6 +11,7 @@ import { bank } from '../../src/app/sim/workloads/bank.ts';
 import type { Client } from './setting.ts';
 import { Setting } from './setting.ts';
 import { scaledSeeds } from '../support/property-runs.ts';
+import { checkShrunk } from '../support/shrunk-runs.ts';
 
 const FORCE = 'SET force_parallel_mode = on';
 const SUM = 'SELECT sum(v) FROM t';
@@ -115,6 +116,25 @@ it('falls back to a normal scan for a node that does not respond', async () => {
   expect(later).not.toContain(refusing);
   expect(later.length).toBeGreaterThan(0);
 });
+
+it.each(scaledSeeds(4))('results do not depend on the size of the steps, in combination %i', (n) =>
+  checkShrunk(`distributed scans ${n}`, async () => {
+    const { at, client, other } = await start();
+    const queries = [
+      SUM,
+      'SELECT v, count(*), max(k) FROM t GROUP BY v ORDER BY v',
+      'SELECT k FROM t ORDER BY f DESC LIMIT 3',
+      'SELECT k, f FROM t WHERE v = 1 ORDER BY k',
+    ];
+    await at.all(client, ['SET max_parallel_workers_per_gather = 0']);
+    const expected = await at.all(client, queries);
+    const asked = vi.spyOn(LeaderScans.prototype, 'requestStep');
+    await at.all(other, [FORCE]);
+    expect(await at.all(other, queries)).toEqual(expected);
+    expect(expected[0]).toBe('SELECT 1 300');
+    expect(asked).toHaveBeenCalled();
+  }),
+);
 
 it.each(scaledSeeds(2))('balances add up under the faults of seed %i', async (seed) => {
   const asked = vi.spyOn(LeaderScans.prototype, 'requestStep');

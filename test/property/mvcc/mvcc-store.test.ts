@@ -19,7 +19,8 @@ import { withBulkSizes } from '../../../src/app/sim/small-bulk.ts';
 import { settle, ManualScheduler } from '../../support/manual-scheduler.ts';
 import type { ModelVersion } from './mvcc-model.ts';
 import { MvccModel } from './mvcc-model.ts';
-import { scaledRuns } from '../../support/property-runs.ts';
+import { scaledRuns, scaledSeeds } from '../../support/property-runs.ts';
+import { checkShrunk } from '../../support/shrunk-runs.ts';
 
 const ALL: Span = { start: KEY_MIN, end: KEY_MAX };
 /** Keys that are prefixes of each other and contain zero and high bytes. Key escaping must preserve their order. */
@@ -404,7 +405,7 @@ describe('MvccStore against the model', () => {
   const index = { memtableBlockKeys: 2, memtableSectionBlocks: 1 };
   aroundEach((test) => withBulkSizes({ replacedRowsMin: 1, partBytes: 12, ...index }, test));
 
-  it('agrees on reads, scans and validation across checkpoints, crashes and replay', async () => {
+  const compare = async (numRuns: number): Promise<void> => {
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 10, maxLength: 60 }), async (commands) => {
         const bench = new Bench();
@@ -421,9 +422,20 @@ describe('MvccStore against the model', () => {
           }
         }
       }),
-      { numRuns: scaledRuns(50) },
+      { numRuns },
     );
-  });
+  };
+
+  it('agrees on reads, scans and validation across checkpoints, crashes and replay', () =>
+    compare(scaledRuns(50)));
+
+  it.each(scaledSeeds(4))('agrees on them in combination %i of shrunk thresholds', (n) =>
+    checkShrunk(
+      `MVCC model ${n}`,
+      () => compare(5),
+      (name) => name.startsWith('bulk-sizes.'),
+    ),
+  );
 
   it('agrees on the changes of keys with long histories, also after snapshots of other ranges', async () => {
     const kinds = new Set(['apply', 'bulk', 'checkpoint', 'turn', 'install', 'changes']);

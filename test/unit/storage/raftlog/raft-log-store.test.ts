@@ -1,5 +1,5 @@
 /** Tests the contract of `RaftLogStore`: when appends resolve, how much I/O they cost, and how the log is closed. */
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { rangeId } from '../../../../base/ids.ts';
 import type { RangeId } from '../../../../base/ids.ts';
 import type { Timestamp } from '../../../../base/timestamp.ts';
@@ -21,6 +21,7 @@ import { SimDisk } from '../../../../src/app/sim/disk.ts';
 import { nodeClock } from '../../../../base/env/node/node-clock.ts';
 import { seededRandom, silentLogger } from '../../../../src/app/sim/world.ts';
 import { ManualScheduler, settle } from '../../../support/manual-scheduler.ts';
+import { overrideThresholds } from '../../../../src/app/sim/shrunk-thresholds.ts';
 
 const A = rangeId(1);
 const B = rangeId(2);
@@ -449,15 +450,19 @@ describe('checksums', () => {
     }
   });
 
-  it('of any slice, including trailing zeros, can be computed from a checksum index', () => {
-    const random = seededRandom(2);
-    const bytes = Buffer.concat([random.bytes(3000), Buffer.alloc(1500)]);
-    const index = new ChecksumIndex(bytes.subarray(0, 3000));
-    for (let i = 0; i < 2000; i++) {
-      const start = random.int(0, bytes.length);
-      const end = random.int(start, bytes.length);
-      const seed = random.int(0, 3) * 0x3fffffff;
-      expect(index.of(start, end, seed)).toBe(crc32(bytes, start, end, seed));
-    }
-  });
+  it.each(['usual', 'least'] as const)(
+    'of any slice, including trailing zeros, can be computed from an index with the %s step',
+    (size) => {
+      onTestFinished(overrideThresholds((each) => each[size]));
+      const random = seededRandom(2);
+      const bytes = Buffer.concat([random.bytes(3000), Buffer.alloc(1500)]);
+      const index = new ChecksumIndex(bytes.subarray(0, 3000));
+      for (let i = 0; i < 2000; i++) {
+        const start = random.int(0, bytes.length);
+        const end = random.int(start, bytes.length);
+        const seed = random.int(0, 3) * 0x3fffffff;
+        expect(index.of(start, end, seed)).toBe(crc32(bytes, start, end, seed));
+      }
+    },
+  );
 });
