@@ -125,13 +125,16 @@ export function latin1Text(bytes: Buffer, length: number): string {
   return String.fromCharCode.apply(undefined, codes);
 }
 
+/** If it is shrunk, every writer has to grow, whatever size its caller expects. */
+const INITIAL_BYTES_MAX = threshold('bytes.INITIAL_BYTES_MAX', Infinity, 1);
+
 /** A growable output buffer, which at least doubles its capacity when it is full. */
 export class ByteWriter {
   #buffer: Buffer;
   length = 0;
 
   constructor(initialBytes = 256) {
-    this.#buffer = Buffer.allocUnsafeSlow(initialBytes);
+    this.#buffer = Buffer.allocUnsafeSlow(Math.min(initialBytes, INITIAL_BYTES_MAX.value));
   }
 
   /** The backing buffer. Only its first `length` bytes are valid, and any write may replace it. */

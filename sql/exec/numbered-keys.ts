@@ -9,15 +9,15 @@ import { threshold } from '../../base/thresholds.ts';
 
 export const ABSENT = -1;
 
-const FIRST_BITS = 3;
+const FIRST_BITS = threshold('numbered-keys.FIRST_BITS', 3, 1);
 /** Integer keys beyond this count go into `#others`, because rehashing a larger table would block the event loop. */
 const SMALL_MAX = threshold('numbered-keys.SMALL_MAX', 1 << 19, 1);
 
 export class NumberedKeys {
   size = 0;
   /** The hash table: pairs of a key and its number plus one (0 marks an empty slot). It is at most half full. */
-  #places = new Int32Array(2 << FIRST_BITS);
-  #bits = FIRST_BITS;
+  #places = new Int32Array(2 << FIRST_BITS.value);
+  #bits = FIRST_BITS.value;
   #smallCount = 0;
   readonly #others = new KeyMap<number>();
 

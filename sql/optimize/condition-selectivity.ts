@@ -60,7 +60,7 @@ export function expectedFraction(
   columns: readonly ColumnId[],
   estimate: Estimate,
 ): number {
-  const fraction = expected(`${of.id} ${columns.join()}`, HANDFUL / of.rows, estimate);
+  const fraction = expected(`${of.id} ${columns.join()}`, HANDFUL.value / of.rows, estimate);
   return Math.max(FRACTION_MIN, Math.min(1, fraction));
 }
 
@@ -207,7 +207,7 @@ function quantified(
 
 /** Returns true if some value occurs so often that it may need another plan than the rest. */
 function hasFrequentValue({ rows }: Population, { statistics }: Distribution): boolean {
-  return (statistics.common?.[0]?.fraction ?? 0) * rows > 2 * HANDFUL;
+  return (statistics.common?.[0]?.fraction ?? 0) * rows > 2 * HANDFUL.value;
 }
 
 /** Estimates the fraction of rows that equal one of the values. An undefined value stands for `IS NULL`. */

@@ -44,7 +44,7 @@ export interface ValueSample {
 /** Further estimates of a statement are not repeated by its executions. */
 const PROBES_MAX = threshold('expected-values.PROBES_MAX', 64, 1);
 /** Row counts up to this one need the same plan. */
-export const HANDFUL = 8;
+export const HANDFUL = threshold('expected-values.HANDFUL', 8, 1);
 /** Assumed value of an unknown LIMIT. It is about one page of an application's list. */
 const DEFAULT_LIMIT = 50;
 const DEFAULT_LENGTH = 10;
@@ -152,7 +152,7 @@ export function expectedRows({
   offset,
 }: Pick<LimitRel, 'limit' | 'offset'>): number | undefined {
   if (limit === undefined || constantValue(limit) === null) return undefined;
-  const rows = expected('limit', HANDFUL, (valueOf) => {
+  const rows = expected('limit', HANDFUL.value, (valueOf) => {
     const count = valueOf(limit);
     const skipped = offset === undefined ? 0 : valueOf(offset);
     if (count === null) return COUNT_MAX;

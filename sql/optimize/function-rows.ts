@@ -23,7 +23,7 @@ function rowsOfCall({ fn, args }: SetCallRel): number {
   if (fn.routine !== undefined || first === undefined) return FUNCTION_ROWS;
   if (fn.name === 'unnest' || fn.name === 'generate_subscripts') return expectedLength(first);
   if (fn.name === 'generate_series')
-    return expected('series', HANDFUL, (valueOf) => seriesRows(args, valueOf));
+    return expected('series', HANDFUL.value, (valueOf) => seriesRows(args, valueOf));
   return SPLITTING.test(fn.name) ? PART_ROWS : FUNCTION_ROWS;
 }
 

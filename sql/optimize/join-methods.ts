@@ -92,7 +92,7 @@ const KEYED_ROWS_MAX = threshold('join-methods.KEYED_ROWS_MAX', 20_000, 2);
 /** Allows for rows without a match that are not spread evenly, so that the first matches come late. */
 const SKEW_FACTOR = 2;
 /** A lookup without a row goal reads at least one batch of this size. */
-const STREAMED_ROWS_MIN = 1000;
+const STREAMED_ROWS_MIN = threshold('join-methods.STREAMED_ROWS_MIN', 1000, 1);
 /** A plan below this cost runs in less time than the search for another join order takes. */
 const SEARCH_COST = threshold('join-methods.SEARCH_COST', 1000, 1);
 
@@ -191,7 +191,7 @@ function pipelined(
   const first = once + left.startup;
   if (goal >= rows) return { rows, startup: first, total };
   // Many matches of one left row are streamed, so the goal may need only some of them.
-  const share = Math.min(1, (Math.max(goal, STREAMED_ROWS_MIN) * left.rows) / rows);
+  const share = Math.min(1, (Math.max(goal, STREAMED_ROWS_MIN.value) * left.rows) / rows);
   const atGoal =
     once +
     costUntil(left, leftGoal) +

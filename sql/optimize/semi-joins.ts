@@ -29,11 +29,12 @@ import { pullConditions } from './pull-conditions.ts';
 import { isRewriteOn } from './rewrites.ts';
 import { hasKeys, deduplicatedRightSide } from './subquery-join-keys.ts';
 import { mayFailOnRows } from '../algebra/partial-operations.ts';
+import { threshold } from '../../base/thresholds.ts';
 
 /** One run of a correlated subquery: opening its plan, and searching an index. */
 const SUBQUERY_COST = 200;
 /** An underestimate of the runs is costly, so a lower estimate than this is not trusted. */
-const SUBQUERY_RUNS_MIN = 30;
+const SUBQUERY_RUNS_MIN = threshold('semi-joins.SUBQUERY_RUNS_MIN', 30, 1);
 
 export function makeSemiJoins(rel: Rel): Rel {
   const inside = mapScalars(mapInputs(rel, makeSemiJoins), (scalar) =>
@@ -223,7 +224,7 @@ export function subqueryFilterCost(rel: JoinRel): ((leftRows: number) => number)
 }
 
 function runsOver(rel: Rel): number {
-  return Math.max(SUBQUERY_RUNS_MIN, rowsOf(rel));
+  return Math.max(SUBQUERY_RUNS_MIN.value, rowsOf(rel));
 }
 
 /** Splits the right side into the conditions that can run after the join, and the relation without them. */

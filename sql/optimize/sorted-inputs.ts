@@ -31,7 +31,8 @@ const MERGED_ROWS_MIN = threshold('sorted-inputs.MERGED_ROWS_MIN', 5000, 1);
  * A join side below both limits is selective enough to prefer a hash join. Its hash table lets the scan of the other
  * side skip most rows before they are materialized.
  */
-const SELECTIVE_SIDE = { rows: 100_000, part: 1 / 4 };
+const SELECTIVE_ROWS_MAX = threshold('sorted-inputs.SELECTIVE_ROWS_MAX', 100_000, 1);
+const SELECTIVE_PART = 1 / 4;
 
 /**
  * Returns an index order that begins with `requested` and covers all group keys, for an aggregation whose groups are
@@ -113,7 +114,7 @@ export function mergeOrder(join: JoinRel, wanted: ReadonlySet<ColumnId>): MergeO
 }
 
 function isSelectiveSide(side: Rel, scan: ScanRel): boolean {
-  return rowsOf(side) < Math.min(SELECTIVE_SIDE.rows, tableRows(scan) * SELECTIVE_SIDE.part);
+  return rowsOf(side) < Math.min(SELECTIVE_ROWS_MAX.value, tableRows(scan) * SELECTIVE_PART);
 }
 
 interface Pair {

@@ -3,8 +3,9 @@
  * of later changes. The overlay is merged into a new base when it outgrows a multiple of the base's square root, which
  * balances the cost of copying it against the cost of merging.
  */
+import { threshold } from '../../base/thresholds.ts';
 
-const OVERLAY_FACTOR = 4;
+const OVERLAY_FACTOR = threshold('layered-map.OVERLAY_FACTOR', 4, 0);
 
 export class LayeredMap<K, V> {
   readonly #base: ReadonlyMap<K, V>;
@@ -35,7 +36,7 @@ export class LayeredMap<K, V> {
     if (changes.size === 0) return this;
     const overlay = new Map(this.#overlay);
     for (const [key, value] of changes) overlay.set(key, value);
-    if (overlay.size <= OVERLAY_FACTOR * Math.sqrt(this.#base.size)) {
+    if (overlay.size <= OVERLAY_FACTOR.value * Math.sqrt(this.#base.size)) {
       return new LayeredMap(this.#base, overlay);
     }
     const base = new Map(this.#base);

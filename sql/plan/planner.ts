@@ -110,7 +110,7 @@ import { noteBuilt } from '../parser/statement-size.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 /** The cost, for each table of a statement, above which planning takes a small part of the time. */
-const CUSTOM_PLAN_COST = 20_000;
+const CUSTOM_PLAN_COST = threshold('planner.CUSTOM_PLAN_COST', 20_000, 1);
 /** Exact values pay off in a scan of this many rows. The cost of many short lookups does not depend on them. */
 const CUSTOM_PLAN_ROWS = threshold('planner.CUSTOM_PLAN_ROWS', 10_000, 1);
 /** The estimated memory of one node of an algebra tree, apart from what the operators keep too. */
@@ -348,7 +348,7 @@ function benefitsFromCustomPlan(
       !stopsEarly &&
       (scans.length > 1 || !isBounded(path)),
   );
-  return readsMuch && outline.cost() > CUSTOM_PLAN_COST * tables;
+  return readsMuch && outline.cost() > CUSTOM_PLAN_COST.value * tables;
 }
 
 /**

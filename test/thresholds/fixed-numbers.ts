@@ -6,8 +6,9 @@ import fs from 'node:fs';
 
 export const REASONS = {
   limit: 'Beyond it, work is refused, or a client sees another result.',
-  format: 'A stored format, a protocol, a standard or arithmetic determines it.',
+  format: 'A stored format, a protocol, a standard or arithmetic determines it, or it is a code.',
   estimate: 'It is a weight in a cost or a memory charge, and not a bound.',
+  ratio: 'It relates a size to a threshold, a setting or the data, so the size shrinks with them.',
   rate: 'It sets how fast something happens, or how much evidence a decision needs, in relation to time.',
   setting: 'It is the default of a setting, which the simulator or the SQL scripts vary.',
   process: 'It bounds state that outlives a simulation. A shrunk run would depend on earlier runs.',

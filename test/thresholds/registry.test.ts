@@ -85,6 +85,16 @@ describe('the search for numbers', () => {
     ['class A { static readonly KEYS_MAX = 9; }', ['KEYS_MAX']],
     ['const SIZES = { scan: { rowsMax: 10, waitMs: 5 } } as const;', ['SIZES.scan.rowsMax']],
     ['const f = (rows) => rows.length >= 1_000;', ['1000']],
+    ['const FAN_IN = 16; const f = (runs) => merge(runs, FAN_IN);', ['FAN_IN']],
+    ['const FAN_IN = 16; const f = (runs) => runs.length === FAN_IN;', ['FAN_IN']],
+    ['const PREFIX = 256; const f = (i) => i === PREFIX;', ['PREFIX']],
+    ['const WIDE = 9; const f = (x) => (x === WIDE ? 0 : x / WIDE);', ['WIDE']],
+    [
+      'const f = (rows, most = 50, waitMs = 70) => new Lru(1 << 10, rows.slice(0, 20));',
+      ['50', '1024', '20'],
+    ],
+    ['const NIL = 1, OLD = 2, NEW = 4; const f = (x) => x === NIL || x & OLD || { [NEW]: x };', []],
+    ['const HALF = 1 / 2; const TEXT_OID = 25; const f = (x) => g(x * HALF, TEXT_OID);', []],
     ['const WAIT_MAX_MS = 32; const TAG = 7; const f = (rows) => rows.length > 1;', []],
     ["const CUTS_MAX = threshold('a.CUTS_MAX', 32, 0);", []],
   ])('in %s', (text, names) => {

@@ -5,9 +5,10 @@
  * share, which takes as many round trips as a second read and half the messages.
  */
 import type { Timestamp } from '../../../base/timestamp.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** The largest backoff exponent: at least one in `2 ** MISSES_MAX` transactions sends its request early. */
-const MISSES_MAX = 5;
+const MISSES_MAX = threshold('early-requests.MISSES_MAX', 5, 1);
 
 export class EarlyRequests {
   /** Rises with each repeated request, and falls with each valid one. */
@@ -27,6 +28,6 @@ export class EarlyRequests {
   /** Records the result of a gather, and the last timestamp at which the reply beside it is valid. */
   note(gathered: Timestamp, validUntil: Timestamp): void {
     const misses = this.#misses + (gathered > validUntil ? 1 : -1);
-    this.#misses = Math.max(0, Math.min(MISSES_MAX, misses));
+    this.#misses = Math.max(0, Math.min(MISSES_MAX.value, misses));
   }
 }

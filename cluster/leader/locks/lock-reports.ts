@@ -7,8 +7,9 @@ import type { LockQueue } from '../../../base/kv/lock-queue.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import type { LockState } from './lock-state.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
-const SAMPLED_HOLDERS = 8;
+const SAMPLED_HOLDERS = threshold('lock-reports.SAMPLED_HOLDERS', 8, 1);
 
 /**
  * Returns the transactions whose lock epoch number is at most `epoch`, and those with a reserved queue position,
@@ -51,7 +52,7 @@ export function hasHolderBeside(
     const epoch = txnNode(holder) === gateway ? undefined : state.txns.get(holder);
     const first = epoch && firstRowKey(epoch.keys);
     if (first !== undefined && isWanted(first)) return true;
-    if (++count === SAMPLED_HOLDERS) break;
+    if (++count === SAMPLED_HOLDERS.value) break;
   }
   return false;
 }

@@ -12,6 +12,8 @@ import { threshold } from '../../../base/thresholds.ts';
 const SLACK_BYTES = 4;
 /** Strings longer than this are copied faster by `latin1Write` than by a loop. */
 const SHORT_BYTES = threshold('entry-list.SHORT_BYTES', 64, 2);
+const FIRST_BYTES = threshold('entry-list.FIRST_BYTES', 1 << 10, 8);
+const FIRST_ENTRIES = threshold('entry-list.FIRST_ENTRIES', 64, 1);
 const MANY_BYTES = threshold('entry-list.MANY_BYTES', 1 << 20, 64);
 
 /** A `Buffer` and a `DataView` over the same bytes. */
@@ -38,10 +40,10 @@ export function endOf(view: DataView, at: number): number {
 
 export class EntryList {
   readonly #expectedBytes: number;
-  memory = allocate(1 << 10);
+  memory = allocate(FIRST_BYTES.value);
   sizeBytes = 0;
   count = 0;
-  #offsets = new Uint32Array(64);
+  #offsets = new Uint32Array(FIRST_ENTRIES.value);
 
   /**
    * Once the list reaches `MANY_BYTES`, the buffer grows straight to `expectedBytes`. Allocated memory costs nothing

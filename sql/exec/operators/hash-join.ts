@@ -11,10 +11,13 @@ import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import { visitBatches, visitRows } from '../operator.ts';
 import { ChunkedJoin } from '../spill/chunked-join.ts';
 import { PartitionedSides } from '../spill/partitioned-sides.ts';
-import { LEVELS_MAX } from '../spill/partitions.ts';
 import type { JoinKeys, JoinShape, RightRow } from './join-operators.ts';
 import { FEW_ROWS, JoinBase } from './join-operators.ts';
 import { JoinTable } from './join-table.ts';
+import { threshold } from '../../../base/thresholds.ts';
+
+/** The deepest level of recursive partitioning. Beyond it, a partition is joined in chunks. */
+const LEVELS_MAX = threshold('hash-join.LEVELS_MAX', 5, 1);
 
 export class HashJoinOperator extends JoinBase {
   readonly #right: Operator;
@@ -104,7 +107,7 @@ export class HashJoinOperator extends JoinBase {
       if (scratch === undefined) this.#budget.addRow(row);
       else
         this.#spilled =
-          this.#level < LEVELS_MAX ? this.#partitioned(scratch) : this.#inChunks(scratch);
+          this.#level < LEVELS_MAX.value ? this.#partitioned(scratch) : this.#inChunks(scratch);
     }
     if (this.#spilled === undefined) this.#table.add(key, row);
     else this.#spilled.addRight(row, key);

@@ -35,6 +35,7 @@ import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { IsUnread } from '../unread-columns.ts';
 import { ordinalsIn } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
+import { threshold } from '../../../base/thresholds.ts';
 
 /** How a statement locks rows without waiting for them. */
 export interface NoWaitLocking {
@@ -102,7 +103,7 @@ function keyColumnsOf(rel: LockRel): ColumnId[] {
 }
 
 /** Candidates that SKIP LOCKED reads beyond those that it wants, even if it has recently skipped none. */
-const SPARE_CANDIDATES = 2;
+const SPARE_CANDIDATES = threshold('build-lock.SPARE_CANDIDATES', 2, 0);
 
 /** Returns the goal for the input of a lock that may skip rows. The input has to supply those too. */
 export function candidatesGoal(
@@ -111,8 +112,8 @@ export function candidatesGoal(
 ): RowGoal | undefined {
   if (goal === undefined) return undefined;
   const at = (frame: Frame): number =>
-    goal.at(frame) + SPARE_CANDIDATES + Math.round(1.5 * contention.skipped);
-  return { rows: goal.rows + SPARE_CANDIDATES, at, isExact: false };
+    goal.at(frame) + SPARE_CANDIDATES.value + Math.round(1.5 * contention.skipped);
+  return { rows: goal.rows + SPARE_CANDIDATES.value, at, isExact: false };
 }
 
 type Skipping = Pick<SkipOptions, 'contention' | 'hasCutoff'> & { readonly isUnread: IsUnread };

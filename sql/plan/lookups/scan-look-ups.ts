@@ -24,7 +24,7 @@ import { threshold } from '../../../base/thresholds.ts';
 const LONG_SPANS_MAX = threshold('scan-look-ups.LONG_SPANS_MAX', 4, 1);
 
 /** If the filter has rejected the first entries of a span, a second round reads this many times as many. */
-const SECOND_ROUND_FACTOR = 8;
+const SECOND_ROUND_FACTOR = threshold('scan-look-ups.SECOND_ROUND_FACTOR', 8, 2);
 
 interface Round {
   readonly scan: CompiledScan;
@@ -83,7 +83,7 @@ function* lookUp(
   scan.countReads(first, read);
   const undecided = reading.unfinished.filter((at) => must(answers[at]).length < most);
   if (undecided.length === 0) return answers;
-  const second = { scan, isPoint, factor: SECOND_ROUND_FACTOR };
+  const second = { scan, isPoint, factor: SECOND_ROUND_FACTOR.value };
   const mayGrow = factor === 1 && entriesWanted(scan, first, most) < FRAME_ROWS_MAX.value;
   const again = mayGrow ? undecided.map((at) => must(frames[at])) : [];
   const found = yield* lookUp(second, again, batch, most);

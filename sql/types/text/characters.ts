@@ -109,13 +109,14 @@ export function blanks(count: number): string {
  */
 export function compareText(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
+  const shortPrefix = SHORT_PREFIX.value;
   // There is no `===` check first. Most pairs differ early, and the loop finds that faster if a string is a V8 slice or
   // concatenation.
   for (let i = 0; i < length; i++) {
     const x = a.charCodeAt(i);
     const y = b.charCodeAt(i);
     if (x === y) {
-      if (i === SHORT_PREFIX) i = endOfEqualBlocks(a, b, i + 1) - 1;
+      if (i === shortPrefix) i = endOfEqualBlocks(a, b, i + 1) - 1;
       continue;
     }
     if (x >= 0xd800 && y >= 0xd800) {
@@ -145,15 +146,14 @@ export function isSameText(a: string, b: string): boolean {
   return a === b;
 }
 
-const SHORT_PREFIX = 256;
-const BLOCK_UNITS = 4096;
+const SHORT_PREFIX = threshold('characters.SHORT_PREFIX', 256, 1);
+const BLOCK_UNITS = threshold('characters.BLOCK_UNITS', 4096, 1);
 
 /** Skips a long common prefix with V8's own comparison, which is much faster than a loop. */
 function endOfEqualBlocks(a: string, b: string, from: number): number {
+  const units = BLOCK_UNITS.value;
   let at = from;
-  while (at < a.length && a.slice(at, at + BLOCK_UNITS) === b.slice(at, at + BLOCK_UNITS)) {
-    at += BLOCK_UNITS;
-  }
-  noteBytes(Math.min(at + BLOCK_UNITS, a.length));
+  while (at < a.length && a.slice(at, at + units) === b.slice(at, at + units)) at += units;
+  noteBytes(Math.min(at + units, a.length));
   return at;
 }

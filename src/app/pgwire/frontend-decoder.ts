@@ -91,6 +91,8 @@ const STARTUP_BYTES_MAX = 10_000;
 /** Size limit of a SASL message during password authentication. */
 const SASL_BYTES_MAX = 1024;
 export const MESSAGE_BYTES_MAX = 128 * 1024 * 1024;
+/** The chunks of a message are collected in a list if at least this much of it has yet to arrive. */
+const COLLECTED_BYTES_MIN = threshold('frontend-decoder.COLLECTED_BYTES_MIN', 64 * 1024, 1);
 
 const SSL_REQUEST = 80877103;
 const CANCEL_REQUEST = 80877102;
@@ -341,7 +343,7 @@ export class FrontendDecoder {
    */
   #awaitLong(length: number): void {
     const rest = this.#buffer.subarray(this.#offset);
-    if (length - rest.length < 64 * 1024) return;
+    if (length - rest.length < COLLECTED_BYTES_MIN.value) return;
     this.#parts = [rest];
     this.#partsBytes = rest.length;
     this.#partsWanted = length;

@@ -27,7 +27,7 @@ const ROW_READ_COST = 16;
 const SCAN_COST = 1024;
 const LOOSE_ROW_COST = 8;
 /** The first load waits for this many times the cost of a page. The same is charged for a load that finds no work. */
-const START_PAGES = 4;
+const START_PAGES = threshold('page-loader.START_PAGES', 4, 1);
 /** A load that the cache has no space for is charged this many times its cost. */
 const REFUSED_FACTOR = 16;
 /** One request for many scattered rows can earn this many loads. */
@@ -55,7 +55,7 @@ export class PageLoader {
 
   constructor(ports: LoaderPorts) {
     this.#ports = ports;
-    this.#startCost = START_PAGES * ports.pageRows;
+    this.#startCost = START_PAGES.value * ports.pageRows;
     this.#credit = -this.#startCost;
     this.#warmUpBytesLeft = ports.pageBytes;
   }

@@ -27,7 +27,7 @@ import {
 import { threshold } from '../../../base/thresholds.ts';
 
 /** Estimated number of rows in a block, used to decide how many blocks to read. */
-const BLOCK_ROWS = 64;
+const BLOCK_ROWS = threshold('extent-cursor.BLOCK_ROWS', 64, 1);
 /** A batch ends at this size even if more entries were requested, because one row can be megabytes wide. */
 const BATCH_BYTES = threshold('extent-cursor.BATCH_BYTES', 1 << 20, 100);
 
@@ -180,7 +180,7 @@ export class BlockRows implements Source {
   async nextBatch(count: number): Promise<readonly EngineEntry[]> {
     for (let extent = this.#extent(); extent !== undefined; extent = this.#extent()) {
       this.#blocks ??= this.#open(extent, count);
-      const blocks = await this.#blocks.nextBatch(Math.ceil(count / BLOCK_ROWS));
+      const blocks = await this.#blocks.nextBatch(Math.ceil(count / BLOCK_ROWS.value));
       const rows = blocks.flatMap(([, block]) => this.#rowsOf(extent, block));
       if (rows.length > 0) return rows;
       if (blocks.length > 0) continue;

@@ -22,7 +22,7 @@ export interface LiveSizePorts extends Pick<Mvcc, 'headBytes'> {
 const BATCH_ROWS = threshold('live-size.BATCH_ROWS', 2000, 8);
 const BATCH_BYTES = threshold('live-size.BATCH_BYTES', 256 << 10, 400);
 /** A span is counted if it ends within this many batches. */
-const COUNTED_BATCHES = 6;
+const COUNTED_BATCHES = threshold('live-size.COUNTED_BATCHES', 6, 1);
 /** A span with a larger weight is sampled without an attempt to count it. */
 const COUNTED_WEIGHT_MAX = threshold('live-size.COUNTED_WEIGHT_MAX', 8 << 20, 500);
 const SAMPLES_MIN = threshold('live-size.SAMPLES_MIN', 8, 2);
@@ -55,7 +55,7 @@ interface Gap extends Span {
 
 export async function liveSizeOf(ports: LiveSizePorts, span: Span): Promise<LiveSize> {
   const batches =
-    (await ports.headBytes(span, 'rough')) > COUNTED_WEIGHT_MAX.value ? 1 : COUNTED_BATCHES;
+    (await ports.headBytes(span, 'rough')) > COUNTED_WEIGHT_MAX.value ? 1 : COUNTED_BATCHES.value;
   const samples: Sample[] = [];
   let { start } = span;
   while (start < span.end && samples.length < batches) {

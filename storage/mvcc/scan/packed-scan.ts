@@ -36,11 +36,11 @@ import type { Page, RowPages } from '../cache/row-pages.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /** Number of pages to read at a time on a cache miss. */
-const READ_PAGES = 8;
+const READ_PAGES = threshold('packed-scan.READ_PAGES', 8, 1);
 /**
  * Every page counts as at least this size, so that one batch covers a bounded number of pages even if they are empty.
  */
-const PART_BYTES_MIN = 500;
+const PART_BYTES_MIN = threshold('packed-scan.PART_BYTES_MIN', 500, 8);
 /** Maximum number of pages without rows that one read of their rows covers. */
 const OUTLINES_AHEAD_MAX = threshold('packed-scan.OUTLINES_AHEAD_MAX', 64, 1);
 
@@ -91,7 +91,7 @@ export function scanPacked(
         parts.push({ rows: page.rows, from: 0, to: count, annex: page.annex, decoded });
         bytes += page.rows.sizeOf(0, count);
       }
-      bytes += PART_BYTES_MIN;
+      bytes += PART_BYTES_MIN.value;
       start = rest.end;
       continue;
     }
@@ -106,7 +106,7 @@ export function scanPacked(
     const isWhole = start === page.start && rest.end === page.end;
     const part = isWhole ? { rows, from: 0, to: rows.count, annex } : partOf(rows, rest, annex);
     parts.push(part);
-    bytes += Math.max(sizeOfPart(part), PART_BYTES_MIN);
+    bytes += Math.max(sizeOfPart(part), PART_BYTES_MIN.value);
     start = rest.end;
   }
   return resultOf(parts, start, span.end);
@@ -234,7 +234,7 @@ function readVersions(
   ts: Timestamp,
 ): MaybePromise<PageBatch> {
   return thenMaybe(
-    versions.scan(span, ts, { limitRows: READ_PAGES * rowsMax }),
+    versions.scan(span, ts, { limitRows: READ_PAGES.value * rowsMax }),
     ({ rows, resume }) => {
       const packed: PackedRows[] = [];
       for (let from = 0; from < rows.length; from += rowsMax)
