@@ -27,7 +27,10 @@ export const EXTENSION_INTROSPECTION: Introspection = {
     pg_proc: [ofNonRelations(extensionFunctionRows)],
     pg_init_privs: [ofSchema(initialPrivilegeRows)],
   },
-  ...globalNaming('extension', CLASS.extension, ({ extensions }) => extensions),
+  ...globalNaming('extension', CLASS.extension, ({ extensions }) => [
+    { oid: PLPGSQL_OID, name: ALWAYS_INSTALLED },
+    ...extensions,
+  ]),
 };
 
 /** It is below the OIDs of user objects, so `pg_dump` omits the extension. */

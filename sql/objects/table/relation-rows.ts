@@ -2,6 +2,7 @@
  * Builds the system catalog rows for relations: tables, views and sequences, with their columns, indexes and
  * constraints.
  */
+import { isPartitioned } from '../../catalog/partitions/inheritance-tree.ts';
 import { must } from '../../../base/assert.ts';
 import type {
   CheckDescriptor,
@@ -100,7 +101,7 @@ function classFacts(relation: Relation, { isReferenced }: RelationFacts): System
         relhasrules: materializedOf(relation) !== undefined,
         relam: HEAP,
         relpages: estimatedBlocks(relation),
-        reltuples: relation.statistics?.rows ?? (relation.analyses === undefined ? -1 : 0),
+        reltuples: estimatedRows(relation),
         reloptions:
           relation.parameters && Object.entries(relation.parameters).map((each) => each.join('=')),
         relnatts: columnNumbers(relation).size + droppedNumbers(relation).length,
@@ -387,6 +388,11 @@ function notNullRows(table: TableDescriptor, { others }: RelationFacts): SystemR
     conkey: [must(columnNumbers(table).get(column.id))],
     ...inheritedNotNull(table, column, others),
   }));
+}
+
+/** -1 means unknown. ANALYZE stores no statistics for an empty table, and none for a partitioned one, however large. */
+function estimatedRows(table: TableDescriptor): number {
+  return table.statistics?.rows ?? (table.analyses === undefined || isPartitioned(table) ? -1 : 0);
 }
 
 function checkRow(table: TableDescriptor, check: CheckDescriptor): SystemRow {

@@ -179,7 +179,7 @@ function tcpSetting(name: string, value: string, unit?: BaseUnit): SettingDefini
     );
     return wanted === '0' ? value : wanted;
   };
-  return { ...kind, parse };
+  return { ...kind, unit, parse };
 }
 
 /** Defines a duration that keeps fractions of a millisecond. */

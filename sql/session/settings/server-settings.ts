@@ -2,11 +2,13 @@
  * Read-only server settings that clients and monitoring tools query. Their values describe a Quorate node. Those that
  * vary by node come from the session factory's `serverSettings`.
  */
-import type { SettingDefinition } from './setting-kinds.ts';
+import type { BaseUnit, SettingDefinition } from './setting-kinds.ts';
 import { readOnly } from './setting-kinds.ts';
 import { SLOTS_MAX } from '../../catalog/replication/slot-store.ts';
 
-const BUILT_IN = [
+type Row = readonly [name: string, value: string, unit?: BaseUnit];
+
+const BUILT_IN: readonly Row[] = [
   ['block_size', '8192'],
   ['data_checksums', 'on'],
   ['data_directory_mode', '0700'],
@@ -15,10 +17,10 @@ const BUILT_IN = [
   ['lc_ctype', 'C'],
   ['max_identifier_length', '63'],
   ['max_index_keys', '32'],
-  ['wal_segment_size', '16MB'],
+  ['wal_segment_size', '16MB', 'B'],
 ];
 
-const SET_AT_STARTUP = [
+const SET_AT_STARTUP: readonly Row[] = [
   ['archive_mode', 'off'],
   ['autovacuum_max_workers', '1'],
   ['cluster_name', ''],
@@ -39,12 +41,12 @@ const SET_AT_STARTUP = [
   ['wal_level', 'logical'],
 ];
 
-const SET_BY_CONFIGURATION = [
-  ['authentication_timeout', '20s'],
+const SET_BY_CONFIGURATION: readonly Row[] = [
+  ['authentication_timeout', '20s', 's'],
   ['autovacuum', 'on'],
   ['autovacuum_analyze_scale_factor', '0.1'],
   ['autovacuum_analyze_threshold', '50'],
-  ['autovacuum_naptime', '15s'],
+  ['autovacuum_naptime', '15s', 's'],
   ['autovacuum_vacuum_scale_factor', '0.2'],
   ['autovacuum_vacuum_threshold', '50'],
   ['fsync', 'on'],
@@ -53,14 +55,12 @@ const SET_BY_CONFIGURATION = [
   ['synchronous_standby_names', ''],
 ];
 
+function definitionsOf(rows: readonly Row[], fixed: string): SettingDefinition[] {
+  return rows.map(([name, value, unit]) => ({ ...readOnly(name, value), unit, fixed }));
+}
+
 export const SERVER_SETTINGS: readonly SettingDefinition[] = [
-  ...BUILT_IN.map(([name = '', value = '']) => readOnly(name, value)),
-  ...SET_AT_STARTUP.map(([name = '', value = '']) => ({
-    ...readOnly(name, value),
-    fixed: ' without restarting the server',
-  })),
-  ...SET_BY_CONFIGURATION.map(([name = '', value = '']) => ({
-    ...readOnly(name, value),
-    fixed: ' now',
-  })),
+  ...definitionsOf(BUILT_IN, ''),
+  ...definitionsOf(SET_AT_STARTUP, ' without restarting the server'),
+  ...definitionsOf(SET_BY_CONFIGURATION, ' now'),
 ];

@@ -15,7 +15,7 @@ export interface SettingDefinition {
   /** Validates a value and returns its canonical form, or fails with 22023. `current` is the value now in effect. */
   readonly parse: (text: string, name: string, current: string) => string;
   /** Set for a duration or a size. */
-  readonly unit?: BaseUnit;
+  readonly unit?: BaseUnit | undefined;
   readonly description?: string | undefined;
 }
 
