@@ -2,12 +2,14 @@
  * Tells the scripts in `.ci` what to run, one item on each line:
  *
  *   gate GROUP                     the files of a group of the gate, for PROPERTY_SEED
+ *   releases                       the commits of the releases that tests run
  *   parts [PART...]                the names of these parts of the full run, or of all
  *   node|programs|commands PART    what a part needs and runs
  */
 import process from 'node:process';
 import { must } from '../../base/assert.ts';
 import { PROPERTY_SEED } from '../support/property-runs.ts';
+import { COMMITS } from '../support/released-program.ts';
 import { GROUPS, filesOfGate } from './gate.ts';
 import type { Part } from './parts.ts';
 import { PARTS } from './parts.ts';
@@ -27,6 +29,7 @@ function commandsOf({ files, config, commands = [] }: Part): string[] {
 
 const ANSWERS: Readonly<Record<string, (names: string[]) => readonly unknown[]>> = {
   gate: ([group = '']) => filesOfGate(must(GROUPS[group], 'unknown group'), PROPERTY_SEED),
+  releases: () => Object.values(COMMITS),
   parts: (names) => (names.length > 0 ? names.map(partNamed) : PARTS).map(({ name }) => name),
   node: ([name]) => [partNamed(name).node],
   programs: ([name]) => partNamed(name).programs ?? [],

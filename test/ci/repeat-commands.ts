@@ -3,7 +3,8 @@ import path from 'node:path';
 import process from 'node:process';
 import type { Reporter, TestModule } from 'vitest/node';
 
-const VARIABLES = ['PROPERTY_SEED', 'PROPERTY_SCALE'];
+/** Without `CI`, a test whose program is missing would be skipped, and so seem to pass. */
+const VARIABLES = ['CI', 'PROPERTY_SEED', 'PROPERTY_SCALE'];
 
 export default class RepeatCommands implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {

@@ -32,12 +32,13 @@ export interface RunOptions {
 
 /**
  * Returns true if the program is installed in a supported version. Otherwise prints a notice that tests are skipped.
+ * In CI the tests always run, and fail without it.
  */
 export function findProgram(name: 'psql' | 'pgbench'): boolean {
   // Despite its declared type, `stdout` is null if the program does not exist.
   const stdout = spawnSync(name, ['--version'], { encoding: 'utf8' }).stdout as string | null;
   const version = Number(/\(PostgreSQL\) (\d+)/.exec(stdout ?? '')?.[1] ?? 0);
-  if (version >= VERSION_MIN) return true;
+  if (version >= VERSION_MIN || process.env.CI === 'true') return true;
   const what = `${name} ${VERSION_MIN} or newer`;
   process.stderr.write(`skipped: tests that need ${what}, which is not installed\n`);
   return false;

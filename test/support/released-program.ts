@@ -10,7 +10,7 @@ import { must } from '../../base/assert.ts';
 import { ROOT } from './project-root.ts';
 
 /** The commit of each release that tests run, by version. */
-const COMMITS: Readonly<Record<number, string>> = {
+export const COMMITS: Readonly<Record<number, string>> = {
   4: '5eff1fb8',
   5: 'de3ea9ad0',
   6: 'f4040381f',
