@@ -418,6 +418,21 @@ it('translates the traces of `quorate/testing` and of modules with `quorate stac
   expect(placesIn(error)).toEqual([placeOf('base/assert.ts', 'null) throw')]);
 });
 
+it('"quorate stack" reports damaged source maps', () => {
+  const file = path.join(dir, PACKAGE, 'dist/source-maps.txt');
+  const maps = fs.readFileSync(file, 'utf8');
+  onTestFinished(() => fs.writeFileSync(file, maps));
+  fs.writeFileSync(file, maps.replaceAll('"mappings":', ''));
+  const program = `${PACKAGE}/dist/src/bin/quorate.js`;
+  const input = `    at f (${PACKAGE}/dist/src/bin/database.cjs:9:1)`;
+  const options = { cwd: dir, input, encoding: 'utf8' } as const;
+  const { status, stderr } = spawnSync(process.execPath, [program, 'stack'], options);
+  expect(stderr).toMatch(
+    /^quorate: the source maps in .* are damaged: install the package again\n$/,
+  );
+  expect(status).toBe(1);
+});
+
 it.each([
   'src/bin/database.cjs',
   'src/bin/node.cjs',

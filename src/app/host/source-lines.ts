@@ -9,12 +9,18 @@ import fs from 'node:fs';
 import modules from 'node:module';
 import type { SourceMapPayload } from 'node:module';
 import path from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { packageRoot } from './package.ts';
 
 /** The file's name in dist. */
 export const MAPS_FILE = 'source-maps.txt';
 export const SECTION_LINES = 500;
 
+/**
+ * The start of a frame as V8 indents it, or as Vitest prints it with the function's name. The word `at` alone can also
+ * be part of the text before a frame.
+ */
+const FRAME_START = /(?<= {2})at (async )?|\u276f (\S+ )?/;
 /** The end of a frame's location. It is in parentheses if the function has a name. */
 const POSITION = /(?<=\.c?js):(\d+):(\d+)(\)?)/;
 /** A line break, or its escape between the frames of a trace in a JSON string. */
@@ -32,30 +38,33 @@ export class SourceLines {
     this.#maps = fs.readFileSync(file);
   }
 
-  /** Translates every frame in a text, which may be a JSON log. Other text and unknown frames stay as they are. */
+  /**
+   * Translates every frame in a text, which may be a JSON log. Other text and unknown frames stay as they are. A
+   * translated frame loses its colors, which Vitest prints even into a pipe.
+   */
   translate(text: string): string {
     return text
       .split(FRAME_SEPARATOR)
-      .map((piece) => this.#translateFrame(piece))
+      .map((piece) => this.#translateFrame(stripVTControlCharacters(piece)) ?? piece)
       .join('');
   }
 
-  #translateFrame(frame: string): string {
-    const at = /\bat (async )?/.exec(frame);
+  #translateFrame(frame: string): string | undefined {
+    const at = FRAME_START.exec(frame) ?? /\bat (async )?/.exec(frame);
     const position = at && POSITION.exec(frame);
-    if (!at || !position) return frame;
+    if (!at || !position) return undefined;
     const [whole, line, column, parenthesis] = position;
     const start = parenthesis === '' ? at.index + at[0].length : frame.indexOf(' (', at.index) + 2;
-    if (start <= at.index) return frame;
+    if (start <= at.index || start > position.index) return undefined;
     const folders = frame.slice(start, position.index).split(/[\\/]+/);
     const dist = folders.lastIndexOf('dist');
-    if (dist === -1) return frame;
+    if (dist === -1) return undefined;
     const source = this.#find(
       folders.slice(dist + 1).join('/'),
       Number(line) - 1,
       Number(column) - 1,
     );
-    if (source === undefined) return frame;
+    if (source === undefined) return undefined;
     return `${frame.slice(0, start)}${source}${parenthesis}${frame.slice(position.index + whole.length)}`;
   }
 

@@ -22,6 +22,10 @@ export async function runStack(): Promise<number> {
       if (!process.stdout.write(`${lines.translate(line)}\n`)) await once(process.stdout, 'drain');
     }
   } catch (error) {
+    if (error instanceof SyntaxError) {
+      const message = `the source maps in ${ownMapsFile()} are damaged: install the package again`;
+      throw new QuorateError('no_source_maps', message);
+    }
     if ((error as NodeJS.ErrnoException).code !== 'EPIPE') throw error;
   }
   return 0;

@@ -54,6 +54,26 @@ it.each([
   expect(new SourceLines(file).translate(text)).toBe(text);
 });
 
+it('keeps the text before a frame, even if it has the word "at"', () => {
+  const logged = (frame: string): string =>
+    JSON.stringify({ msg: 'stopped at noon (again)', line: `    ${frame}` });
+  expect(new SourceLines(file).translate(logged(FRAME))).toBe(logged('at f (sql/a.ts:1)'));
+});
+
+it.each(['', 'f ', 'A.b '])(
+  'translates the frames that Vitest prints, with the name %j',
+  (name) => {
+    const frame = ` ❯ ${name}node_modules/quorate/dist/a.cjs:${LINE}:1`;
+    expect(new SourceLines(file).translate(frame)).toBe(` ❯ ${name}sql/a.ts:1`);
+  },
+);
+
+it('translates a colored frame, and keeps the colors of other lines', () => {
+  const dim = (text: string): string => `\x1b[2m${text}\x1b[22m`;
+  const text = `${dim('Error')}\n ${dim('❯')} f dist/a.cjs:${dim(`${LINE}:1`)}`;
+  expect(new SourceLines(file).translate(text)).toBe(`${dim('Error')}\n ❯ f sql/a.ts:1`);
+});
+
 it('reads the maps only for a text with a trace, and only once', () => {
   const read = vi.spyOn(fs, 'readFileSync');
   const readCount = (): number => read.mock.calls.filter(([name]) => name === file).length;
