@@ -238,9 +238,12 @@ function addUnread(
   if (end.last !== undefined) {
     for (const txn of writers) link(graph, end.last, txn, 'ww', history.key);
   }
+  // A transaction can read a list several times.
+  const readers = new Set(
+    history.lists.filter(({ value }) => value.length === end.length).map(({ txn }) => txn),
+  );
   let both = 0;
-  for (const { txn, value } of history.lists) {
-    if (value.length < end.length) continue;
+  for (const txn of readers) {
     if (!writers.has(txn)) graph.addEdge(txn.id, tail, 'rw', history.key);
     // Two transactions that both read the whole list and appended to it already form a cycle, so more edges are not
     // needed.

@@ -85,6 +85,20 @@ describe('a history', () => {
     expect(Math.min(counts.right, counts.wrong)).toBeGreaterThan(scaledRuns(3000));
   });
 
+  it('of lists has a lost update even if the first transaction has read the list twice', () => {
+    const overlapping = (process: number, reads: number): HistoryEvent[] =>
+      (['invoke', 'ok'] as const).map((type, time) => {
+        const read = ['r', 'x', type === 'ok' ? [] : null] as const;
+        const ops = [
+          ...Array.from({ length: reads }, () => read),
+          ['append', 'x', process] as const,
+        ];
+        return { process, type, time, ops };
+      });
+    const events = [...overlapping(1, 2), ...overlapping(2, 1)].sort((a, b) => a.time - b.time);
+    expect(checkHistory(events).isStrictlySerializable).toBe(false);
+  });
+
   it('of registers is never rejected if valid, and is usually rejected if invalid', () => {
     const counts = { right: 0, wrong: 0, found: 0 };
     for (const seed of scaledSeeds(30_000)) {
