@@ -8,16 +8,13 @@ import { ALL_SCRIPTS, SCRIPTS_DIR, describeSqlScripts } from '../support/script-
 import { scaledSample } from '../support/property-runs.ts';
 
 const ABOUT_LOCKS = ['anomalies.txt', 'row-locks.txt', 'savepoints.txt'];
+/** Deferral changes which statement of these scripts waits for a lock, or reports a conflict or a stale fence. */
+const CHANGED_BY_DEFERRAL = [...ABOUT_LOCKS, 'coord-fence.txt', 'draw-order.txt', 'merge.txt'];
 
-/**
- * Returns true if a script should run with deferred updates. Only transaction blocks defer updates. Scripts that wait
- * for the lock of an UPDATE are excluded, because deferral changes those waits.
- */
+/** Only transaction blocks defer updates. */
 function mayDefer(file: string): boolean {
   const text = readFileSync(path.join(SCRIPTS_DIR, file), 'utf8');
-  return (
-    /\b(begin|start transaction)\b/i.test(text) && ![...ABOUT_LOCKS, 'merge.txt'].includes(file)
-  );
+  return /\b(begin|start transaction)\b/i.test(text) && !CHANGED_BY_DEFERRAL.includes(file);
 }
 
 const SAMPLE = scaledSample(ALL_SCRIPTS.filter((file) => !ABOUT_LOCKS.includes(file)));

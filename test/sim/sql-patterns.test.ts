@@ -24,3 +24,8 @@ it('a restart does not update a newer row at the key that its first run was goin
   const options = { seed: 1136601979, schedules: 6, isShrinking: false };
   expect((await checkPatterns(options)).failure).toBeUndefined();
 });
+
+it('billing begins only when the ranges of its table have leaders', async () => {
+  const patterns = PATTERNS.filter(({ name }) => name === 'billing');
+  expect((await checkPatterns({ seed: 13864319, patterns, schedules: 6 })).failure).toBeUndefined();
+});

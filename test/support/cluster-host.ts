@@ -31,8 +31,8 @@ const SPLITS = ['(2), (3), (10)', "('b'), ('m')", "('2024-02-01'), ('2024-03-01'
 
 /** A statement that has not finished after this much virtual time counts as blocked by another. */
 const BLOCKED_MS = 400;
-/** Dropping an extension takes a few round trips for each of its members. */
-const DROP_EXTENSION_MS = 3000;
+/** Dropping an extension, or renaming its schema, takes a few round trips for each of its members. */
+const EXTENSION_MS = 3000;
 const CREATE_TABLE = /\bCREATE (?:UNLOGGED )?TABLE (?:IF NOT EXISTS )?([\w."]+)/gi;
 /**
  * `advance` runs the simulation for at most this long, and moves only the wall clock for the rest. Simulating a day of
@@ -103,7 +103,7 @@ export async function clusterHost(options: ClusterHostOptions): Promise<ScriptHo
       dateOffsetMs = wallMs - env.clock.wallMs();
     },
     run: async (pending, text = '') => {
-      const ms = /^drop extension/i.test(text) ? DROP_EXTENSION_MS : BLOCKED_MS;
+      const ms = /^(drop extension|alter schema)/i.test(text) ? EXTENSION_MS : BLOCKED_MS;
       await world.run(options.blockedMs ?? ms, () => pending() === 0);
     },
   };

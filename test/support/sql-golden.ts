@@ -65,7 +65,8 @@ export async function replay(source: string, host: ScriptHost): Promise<string> 
   for (const { text, head, commands } of parseBlocks(source)) {
     const output: string[] = [];
     for (const command of commands) {
-      if (runner.isBlocked(command.actor)) throw new Error(`${command.actor} is still blocked`);
+      if (runner.isBlocked(command.actor))
+        throw new Error(`the session of "${command.line}" is still blocked`);
       output.push(...stepLines(await runner.run(command)));
     }
     out.push(commands.length === 0 ? text : [...head, '---', ...output].join('\n'));

@@ -53,6 +53,8 @@ function billing(d: Dice): Application {
       CREATE PROCEDURE run() LANGUAGE plpgsql AS $$ BEGIN ${bill}; END $$;
       INSERT INTO account VALUES (1, 'a', 0, '2000-01-01'); INSERT INTO invoice (at) VALUES ('2000-01-01')`,
     contended: 'account',
+    // A statement that waits for the first election of a range takes its snapshot late, and may then see newer usage.
+    warmUp: ['UPDATE account SET visits = 0', 'BEGIN; LOCK TABLE account; COMMIT'],
     sessions: [
       times(4, () => inAnyForm(d, sql)),
       times(8, () => steps('INSERT INTO usage DEFAULT VALUES')),

@@ -19,6 +19,8 @@ export interface Application {
   readonly create: string;
   /** The table for whose rows the sessions compete. Its key is an integer. */
   readonly contended: string;
+  /** Statements that run after the contended table has been split. */
+  readonly warmUp?: readonly string[];
   readonly sessions: readonly (readonly Transaction[])[];
   /** A query for the rows that violate the invariant in the end. */
   readonly violations: string;
@@ -50,7 +52,7 @@ export async function playSchedule(
   seed: number,
 ): Promise<Outcome> {
   const dice = new Dice(seededRandom(seed));
-  const { create, contended, sessions, violations } = pattern(dice);
+  const { create, contended, warmUp = [], sessions, violations } = pattern(dice);
   const schema = `${pattern.name}_${seed}`;
   const connect = async (statements: readonly string[]): Promise<Connection> => {
     const connection = await Connection.open(server.endpoint(dice.int(0, 5)), schema);
@@ -58,7 +60,7 @@ export async function playSchedule(
     return connection;
   };
   const tuning = server.tableTuning(contended, new Dice(seededRandom(seed + 1)));
-  const admin = await connect([`CREATE SCHEMA ${schema}`, create, ...tuning]);
+  const admin = await connect([`CREATE SCHEMA ${schema}`, create, ...tuning, ...warmUp]);
   const log: Log = { lines: [...tuning], violations: [], committed: 0 };
   const clients: Client[] = [];
   for (const [i, transactions] of sessions.entries())
