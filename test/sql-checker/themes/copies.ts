@@ -83,7 +83,6 @@ const COPYING: Record<string, Move> = {
     copy(
       d.pick(
         `CREATE TABLE ${table(d)} AS EXECUTE entries_from (${d.int(1, 2)})`,
-        `EXPLAIN ANALYZE CREATE TABLE ${table(d)} AS ${query(d)}`,
         `DO $$ BEGIN ${createAs(d).sql}; END $$`,
       ),
     ),

@@ -46,10 +46,11 @@ export const SESSIONS: Theme = {
     'place an order': (d) => configure(`INSERT INTO orders (tag) VALUES ({${d.fresh()}})`),
     'store lastval': (d) =>
       configure(`UPDATE customer SET tag = (lastval() < 1000000)::int WHERE id = ${d.value(1, 2)}`),
+    // While there are no orders, the plan decides whether the first call runs. The second one then fails in every plan.
     'store currval': (d) =>
       configure(
-        "UPDATE customer SET tag = (SELECT tag FROM orders WHERE id = (SELECT currval('orders_id_seq'))) " +
-          `WHERE id = ${d.value(1, 2)}`,
+        "UPDATE customer SET tag = coalesce((SELECT tag FROM orders WHERE id = (SELECT currval('orders_id_seq'))), " +
+          `0 * currval('orders_id_seq')) WHERE id = ${d.value(1, 2)}`,
       ),
     'fetch in a function': () => configure("SELECT handle_next('items')"),
     'fetch from a held cursor': () => configure('FETCH 1 FROM items'),
