@@ -553,8 +553,7 @@ function addCast(graph: GraphBuilder): void {
   const term = `'one'::${source.ref}::int /* ${name} */`;
   const ddl = `create ${target} with function ${implementation}(${source.ref}) /* ${name} */`;
   graph.add(name, ddl, `select ${term}`, [...drops(`drop ${target}`), comment(target)]);
-  // Quorate does not apply user-defined casts in checks.
-  graph.terms.push({ level: ANYTHING, of: () => term });
+  // No other object uses the term. It would depend on the cast, but in PostgreSQL on the cast's function.
 }
 
 function addToTable(
