@@ -16,6 +16,7 @@ import type { ExtensionMember } from '../catalog/extension-member.ts';
 import { relationTextsIn } from '../catalog/named-relations.ts';
 import { parseKeyName } from '../catalog/namespaces.ts';
 import { descriptorOf, routinesCalled } from '../catalog/routines/called-routines.ts';
+import { calleeIds } from '../catalog/routines/derived-routines.ts';
 import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { FIRST_OBJECT_ID } from '../catalog/store/catalog-keys.ts';
 import { isSimpleBuiltIn, typesEmbeddedIn } from '../catalog/types/embedded-types.ts';
@@ -46,6 +47,24 @@ export function onTypes(from: Address, types: readonly Embedded[] = []): Depende
   return edges;
 }
 
+/** Returns the edges of an expression to what it embeds. It depends on an operator, and not on the operator's function. */
+export function onEmbedded(
+  from: Address,
+  sql: string | undefined,
+  types: readonly Embedded[] = [],
+): Dependency[] {
+  const ofOperators = routinesCalled(types).flatMap(calleeIds);
+  if (sql === undefined || ofOperators.length === 0) return onTypes(from, types);
+  const called = callsIn(parseExpression(sql)).map(({ name }) => name);
+  const implied: Embedded[] = routinesCalled(types).filter(
+    ({ id, name }) => ofOperators.includes(id) && !called.includes(name),
+  );
+  return onTypes(
+    from,
+    types.filter((each) => !implied.includes(each)),
+  );
+}
+
 /**
  * Returns the edges of an expression that also embeds what the bodies of its functions use. A standard body has its own
  * edges to those objects. Any other body has none, so the expression keeps them from being dropped.
@@ -56,7 +75,7 @@ export function onTypesTransitively(
   types: readonly Embedded[] = [],
 ): Dependency[] {
   const ofBodies = routinesCalled(types).flatMap((each) => resolvedBodyOf(each)?.uses ?? []);
-  if (sql === undefined || ofBodies.length === 0) return onTypes(from, types);
+  if (sql === undefined || ofBodies.length === 0) return onEmbedded(from, sql, types);
   const expr = parseExpression(sql);
   const names = new Set([...callsIn(expr), ...typeNamesIn(expr)].map(({ name }) => name));
   const isOnlyOfBody = (each: Embedded): boolean => {
@@ -65,8 +84,9 @@ export function onTypesTransitively(
       : descriptorOf(each);
     return !names.has(name) && ofBodies.some(({ relationId }) => relationId === id);
   };
-  return onTypes(
+  return onEmbedded(
     from,
+    sql,
     types.filter((type) => !isOnlyOfBody(type)),
   );
 }
@@ -99,9 +119,7 @@ export function onUses(from: Address, uses: readonly ViewUse[] = []): Dependency
 function onFields(from: Address, bind: () => BindContext): Dependency[] {
   try {
     const { fields = [] } = bind();
-    return fields.map(({ row, id }) =>
-      dependency(from, addressAt('column', row.oid, id), row.oid === from.id ? 'auto' : 'normal'),
-    );
+    return fields.map(({ row, id }) => dependency(from, addressAt('column', row.oid, id)));
   } catch (error) {
     if (error instanceof SqlError) return [];
     throw error;

@@ -24,6 +24,7 @@ import { SQLSTATE } from '../errors/sqlstate.ts';
 import { evaluatingWhile } from '../exec/evaluation-wait.ts';
 import { MemoryBudget, datumBytes } from '../exec/memory-budget.ts';
 import type { Batch, Operator } from '../exec/operator.ts';
+import { nativeRoutine } from '../extensions/all-extensions.ts';
 import type { RoutineContext } from '../algebra/evaluation-types.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import { parseStatements } from '../parser/parse.ts';
@@ -101,7 +102,15 @@ export class StoredCalls implements RoutineHost {
       embeddedConfigurationLookup(table),
       table.collation,
     );
-    this.#catalog = { ...catalog, relation: refuse };
+    this.#catalog = {
+      ...catalog,
+      relation: refuse,
+      // A user-defined operator is embedded for another expression. A body has no dependency or privilege check for it.
+      routines: (schema, name) =>
+        (catalog.routines?.(schema, name) ?? []).filter(
+          (each) => each.word !== 'operator' || nativeRoutine(each),
+        ),
+    };
     this.#plan = plan;
   }
 

@@ -8,6 +8,7 @@ import type { Descriptor } from '../catalog/descriptors.ts';
 import { permissionDenied } from '../catalog/roles/denials.ts';
 import type { RolePrivileges } from '../catalog/roles/role-privileges.ts';
 import { ownerOf } from '../catalog/roles/role-privileges.ts';
+import { calleeIds } from '../catalog/routines/derived-routines.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../catalog/routines/routines.ts';
 import { parseExpression } from '../parser/parse.ts';
@@ -53,7 +54,9 @@ export function requireExecutePrivilege(
     for (const callee of calledBy(routine, all)) check(callee, inBody);
   };
   const direct = sql === undefined ? all : namedIn(nodesIn(parseExpression(sql)), all);
-  for (const routine of direct) check(routine, user);
+  const ofOperators = all.flatMap(calleeIds);
+  for (const routine of all)
+    if (direct.includes(routine) || ofOperators.includes(routine.id)) check(routine, user);
 }
 
 function calledBy(

@@ -42,6 +42,23 @@ function mismatches([postgres, quorate]: Pair<readonly string[]>): string[] {
   ];
 }
 
+/** If an object depends on several of the dropped ones, the two servers may name different ones. */
+function messageMismatches(lines: Pair<readonly string[]>): string[] {
+  const all = mismatches(lines);
+  const parts = all.map(
+    (line) => /^(only \w+): DETAIL (.*) depends on (.*)/.exec(line)?.slice(1) ?? [],
+  );
+  return all.filter((_, i) => {
+    const [side, dependent, needed = ''] = parts[i]!;
+    return !parts.some(
+      ([otherSide, other, otherNeeded = '']) =>
+        otherSide !== side &&
+        other === dependent &&
+        namesIn(otherNeeded).join() !== namesIn(needed).join(),
+    );
+  });
+}
+
 function isExpected(
   sql: string,
   postgres: string | undefined,
@@ -130,7 +147,7 @@ export class GraphComparison {
     if (this.#redundant.has(sql)) return;
     const [postgres, quorate] = await this.#both((each) => each.attempt(`begin; ${sql}`));
     if (postgres.error === quorate.error) {
-      this.#report('messages', mismatches([postgres.lines, quorate.lines]), [sql], object);
+      this.#report('messages', messageMismatches([postgres.lines, quorate.lines]), [sql], object);
       if (postgres.error === undefined) {
         this.#redundant.add(`${sql} cascade`);
         await this.#compareSurvivors(object, operation);

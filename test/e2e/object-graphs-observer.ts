@@ -60,6 +60,10 @@ const DEPENDENCIES = `select concat(pg_describe_object(classid, objid, objsubid)
 const ABSENT =
   /pg_toast|-> function \S*(exist|hstore_\w+)\(|RI_ConstraintTrigger|^statistics object \S+ -> schema/;
 
+/** Matches the edges of a partition's copy of a trigger. In PostgreSQL it lacks those of the `WHEN` condition. */
+const OF_COPIED_CONDITION =
+  /^trigger \S+ on table \S*partition_\d+\w* -> (?!function \S*handler_).* \(n\)$/;
+
 /**
  * Matches the lines about the objects that PostgreSQL creates with a range type. In Quorate the constructors and the cast
  * are not objects, and the multirange type has the owner of its range type.
@@ -162,7 +166,9 @@ export class Observer {
     const owned = lines.map((line) => line.replace(/ owner (?!graphrole).*/, ''));
     return owned.filter(
       (line) =>
-        !ABSENT.test(line) && (namesIn(line).length > 0 || line.startsWith('extension hstore')),
+        !ABSENT.test(line) &&
+        !OF_COPIED_CONDITION.test(line) &&
+        (namesIn(line).length > 0 || line.startsWith('extension hstore')),
     );
   }
 }

@@ -14,6 +14,7 @@ import { ExpressionBinder } from '../../binder/expressions/expression-binder.ts'
 import { QueryNotes } from '../../binder/queries/query-notes.ts';
 import { Scope } from '../../binder/scope.ts';
 import { embeddedCopyOf, routinesCalled } from '../../catalog/routines/called-routines.ts';
+import { calleeIds } from '../../catalog/routines/derived-routines.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { nativeRoutine, isExtensionTypeName } from '../../extensions/all-extensions.ts';
 import { isFixedOid } from '../../types/enumeration.ts';
@@ -172,8 +173,8 @@ function* rangeMadeBy(
 }
 
 /**
- * Returns the user-defined routines that `expr` calls. If the expression does not bind, returns all candidates and
- * leaves the error to the later, real binding.
+ * Returns the user-defined routines that `expr` calls, and its operators with their functions. If the expression does
+ * not bind, returns all candidates and leaves the error to the later, real binding.
  */
 function* routinesCalledIn(
   editor: SchemaEditor,
@@ -199,9 +200,22 @@ function* routinesCalledIn(
       throw error;
     }
   });
-  return (
-    used?.filter((each) => nativeRoutine(each) ?? named.some(({ id }) => id === each.id)) ?? named
+  if (used === undefined) return named;
+  const symbols = nodesIn(expr)
+    .filter(isOperation)
+    .map(({ operator }) => operator);
+  const found = used.filter(
+    (each) =>
+      nativeRoutine(each) ??
+      (each.word === 'operator'
+        ? symbols.includes(each.name)
+        : named.some(({ id }) => id === each.id)),
   );
+  for (const id of found.filter((each) => !nativeRoutine(each)).flatMap(calleeIds)) {
+    const callee = yield* editor.ports.catalog.descriptorInTxn(id);
+    if (callee?.kind === 'routine') found.push(callee);
+  }
+  return found;
 }
 
 function isOperation(node: object): node is { operator: string; schema?: string | undefined } {

@@ -3,6 +3,7 @@
  * an error, and it prints only those that the statement's user may read or has supplied. A detail is therefore safe
  * wherever the error goes: to the client, to a PL/pgSQL handler, or into another error.
  */
+import { withPlainOperators } from '../../parser/print/print.ts';
 import { must } from '../../../base/assert.ts';
 import type { PrivilegeContext } from '../../algebra/evaluation-types.ts';
 import type { IndexColumn, IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
@@ -97,7 +98,7 @@ export function keyText(
   const names = columns.map((column) =>
     column.expression === undefined
       ? keyOfColumn(table, column)
-      : keyExpressionText(table, column.expression.sql, true),
+      : withPlainOperators(keyExpressionText(table, column.expression.sql, true)),
   );
   const texts = types.map((type, i) => valueText(type, values[i], ctx));
   return `(${names.join(', ')})${equals}(${texts.join(', ')})`;

@@ -1,6 +1,6 @@
 /** REASSIGN OWNED and DROP OWNED, which remove a role's dependencies so that it can be dropped. */
 import type { Steps } from '../../../base/steps.ts';
-import { addressOf } from '../../catalog/dependencies.ts';
+import { addressAt, addressOf } from '../../catalog/dependencies.ts';
 import type { Ownable } from '../../catalog/descriptors.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
 import type { Acl } from '../../catalog/roles/acl.ts';
@@ -15,6 +15,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { OwnedObjects } from '../../parser/ast/ast-roles.ts';
 import type { SchemaEditor } from '../../ddl/schema-editor.ts';
+import { policiesIn } from '../policy/policies.ts';
 import { withObject, withObjectOwner } from './owners.ts';
 import { requireRole } from '../../ddl/names/role-names.ts';
 import { kindOfDescriptor } from '../../ddl/object-kind.ts';
@@ -69,7 +70,16 @@ function* reassign(editor: SchemaEditor, from: Role, to: Role): Steps<void> {
 
 function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: boolean): Steps<void> {
   const isOwned = (object: Owned): boolean => owners.some(({ oid }) => oid === ownerOf(object));
-  const owned = (yield* descriptorsOf(editor)).filter(isOwned).map(addressOf);
+  const privileges = yield* editor.userPrivileges();
+  const all = yield* descriptorsOf(editor);
+  const owned = all.filter(isOwned).map(addressOf);
+  // A policy that applies only to these roles is dropped too, so it must not block the drop of what it uses.
+  for (const object of all.filter((each) => !isOwned(each) && privileges.owns(each))) {
+    for (const { oid, roles } of policiesIn(object)) {
+      if (roles.every((role) => owners.some((owner) => owner.oid === role)))
+        owned.push(addressAt('policy', object.id, oid));
+    }
+  }
   for (const { kind, of } of (yield* editor.rolesInTxn()).objects.filter(isOwned)) {
     const address = LISTED_KINDS[kind].address?.(editor, of);
     if (address !== undefined) owned.push(yield* address);
@@ -79,7 +89,6 @@ function* dropOwned(editor: SchemaEditor, owners: readonly Role[], cascade: bool
     owned.sort((a, b) => b.id - a.id),
     { cascade },
   );
-  const privileges = yield* editor.userPrivileges();
   for (const { oid } of owners) {
     yield* dropOwnedLargeObjects(editor, oid, (object) =>
       mayRevoke(editor, privileges, object, `large object ${object.oid}`),

@@ -37,6 +37,8 @@ import { recomputeKeys, visibleChange } from '../type/computed-keys.ts';
 export type Action<K extends AlterTableAction['kind']> = Extract<AlterTableAction, { kind: K }>;
 type RowConversion = (row: readonly Datum[]) => Datum[];
 
+export type PendingRowWork = (() => Steps<void>)[];
+
 export interface Alteration {
   readonly editor: SchemaEditor;
   readonly before: TableDescriptor;
@@ -61,12 +63,13 @@ export interface Alteration {
 
 /**
  * Runs `change` on a builder for the table, then writes the new version and updates the rows. Nothing is written if
- * `change` returns false.
+ * `change` returns false. With `rowWork`, the update of the rows is added to that list, and the caller runs it.
  */
 export function* alterWith(
   editor: SchemaEditor,
   before: TableDescriptor,
   change: (alteration: Alteration) => Steps<boolean>,
+  rowWork?: PendingRowWork,
 ): Steps<void> {
   const alteration: Alteration = {
     editor,
@@ -84,7 +87,14 @@ export function* alterWith(
   editor.openTables.set(before.id, alteration.builder);
   const isChanged = yield* change(alteration);
   editor.openTables.delete(before.id);
-  if (isChanged) yield* finish(alteration);
+  if (isChanged) {
+    const after = yield* writeVersion(alteration);
+    if (rowWork === undefined) yield* updateRows(alteration, after);
+    else
+      rowWork.push(function* (): Steps<void> {
+        yield* updateRows(alteration, yield* tableWithId(editor, before.id));
+      });
+  }
   for (const move of alteration.moves)
     yield* alterObject(editor, yield* tableWithId(editor, before.id), move);
 }
@@ -107,7 +117,7 @@ export function verifyLater({ editor, verify }: Alteration, reference: Reference
   verify.push(() => verifyReference(editor, reference));
 }
 
-function* finish(alteration: Alteration): Steps<void> {
+function* writeVersion(alteration: Alteration): Steps<TableDescriptor> {
   const { editor, before, builder, rewrite } = alteration;
   const { rows, journal } = editor.ports;
   const { rewriteReason: reason } = alteration;
@@ -139,7 +149,13 @@ function* finish(alteration: Alteration): Steps<void> {
   // The write has updated the copies of the table's own row type, which the functions of its indexes may take.
   const embedsItself = typesEmbeddedIn(after).some((each) => embedsType(each, after.id));
   if (embedsItself) after = yield* tableWithId(editor, after.id);
-  if (isMoved || rewrite !== undefined) {
+  return after;
+}
+
+function* updateRows(alteration: Alteration, after: TableDescriptor): Steps<void> {
+  const { editor, before, rewrite } = alteration;
+  const { rows } = editor.ports;
+  if (after.primary.id !== before.primary.id || rewrite !== undefined) {
     const change = rowConversion(before, after, editor, rewrite ?? new Map());
     yield* rows.rewrite(before, after, change, (rewrite?.size ?? 0) > 0);
   } else {

@@ -24,7 +24,7 @@ import {
   onFieldsOfDefault,
   onFieldsOfDomainCheck,
   onNamedRelations,
-  onTypes,
+  onEmbedded,
   onExtension,
 } from '../references.ts';
 import { remapDomain, remapFields, remapUses, remapLabels } from '../remap.ts';
@@ -58,7 +58,7 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
       const check = addressAt('constraint', id, oid);
       return [
         dependency(check, own, 'auto'),
-        ...onTypes(check, types),
+        ...onEmbedded(check, sql, types),
         ...onFieldsOfDomainCheck(check, domain.base, each),
         ...onNamedRelations(check, sql, namedRelations),
       ];
@@ -66,7 +66,7 @@ export const TYPE_KIND: DescriptorKind<TypeDescriptor> = {
     return [
       ...edges,
       ...onDeclaredType(own, domain.base),
-      ...onTypes(own, domain.defaultTypes),
+      ...onEmbedded(own, domain.defaultSql, domain.defaultTypes),
       ...onFieldsOfDefault(own, domain),
       ...onNamedRelations(own, domain.defaultSql, namedRelations),
       ...ofChecks,

@@ -26,6 +26,7 @@ import {
 import {
   onConfigurations,
   onDeclaredType,
+  onEmbedded,
   onFieldsOfDefault,
   onFieldsOverRow,
   onNamedRelations,
@@ -175,7 +176,11 @@ function addColumnEdges(
     edges.push(...onColumnsIn(value, table, namesIn(generatedSql), 'normal'));
   if (!isBuiltIn) edges.push(...onTypes(value, [type]));
   if (defaultTypes !== undefined) {
-    edges.push(...onTypesTransitively(value, generatedSql, defaultTypes));
+    edges.push(
+      ...(generatedSql === undefined
+        ? onEmbedded(value, defaultSql, defaultTypes)
+        : onTypesTransitively(value, generatedSql, defaultTypes)),
+    );
     edges.push(...onFieldsOfDefault(value, column));
   }
   if (generatedSql !== undefined) edges.push(...onFieldsOverRow(value, generatedSql, table));

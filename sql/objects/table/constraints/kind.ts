@@ -25,7 +25,7 @@ import {
   withoutPart,
   withPart,
 } from '../../common-operations.ts';
-import { onFieldsOverRow, onNamedRelations, onOriginal, onTypes } from '../../references.ts';
+import { onEmbedded, onFieldsOverRow, onNamedRelations, onOriginal } from '../../references.ts';
 import { alterTableById } from '../alteration.ts';
 import { onColumnsIn } from '../columns/kind.ts';
 import { changeTable } from '../partitions/inheritance-links.ts';
@@ -101,7 +101,7 @@ export function constraintReferences(table: TableDescriptor): Dependency[] {
     return [
       ...(onColumns.length === 0 ? [dependency(own, addressOf(table), 'auto')] : onColumns),
       ...onColumns.map(({ to }) => dependency(own, to)),
-      ...onTypes(own, types),
+      ...onEmbedded(own, sql, types),
       ...onFieldsOverRow(own, sql, table),
       ...onNamedRelations(own, sql, table.namedRelations),
     ];

@@ -10,7 +10,7 @@ import { namedIndexes } from '../../../catalog/descriptors.ts';
 import { childIdsOf, isPartitioned } from '../../../catalog/partitions/inheritance-tree.ts';
 import type { AlterTable, AlterTableAction } from '../../../parser/ast/ast-schema.ts';
 import { alterTable, applyInOrder, requireAlterable } from '../alter-table.ts';
-import type { Alteration } from '../alteration.ts';
+import type { Alteration, PendingRowWork } from '../alteration.ts';
 import { alterWith } from '../alteration.ts';
 import { attachIndex, applyInheritanceAction } from './inheritance-attach.ts';
 import { makeCheckLocal } from './inheritance-checks.ts';
@@ -42,18 +42,27 @@ export function* alterTableWithDescendants(
   const { only: isOnly } = statement;
   /** The actions that every descendant repeats unchanged. */
   const repeated: AlterTableAction[] = [];
-  yield* alterWith(editor, before, (alteration) =>
-    applyInOrder(alteration, actions, function* (action): Steps<boolean> {
-      const isChanged = yield* applyToNamed(alteration, action, { changes, isOnly });
-      if (!isOnly) repeated.push(...actionsForDescendants(alteration, action, isChanged));
-      return isChanged;
-    }),
+  // The default or check of a new column may call a function that reads the tree. All its tables then need the column.
+  const rowWork: PendingRowWork | undefined = actions.every(({ kind }) => kind === 'add column')
+    ? []
+    : undefined;
+  yield* alterWith(
+    editor,
+    before,
+    (alteration) =>
+      applyInOrder(alteration, actions, function* (action): Steps<boolean> {
+        const isChanged = yield* applyToNamed(alteration, action, { changes, isOnly });
+        if (!isOnly) repeated.push(...actionsForDescendants(alteration, action, isChanged));
+        return isChanged;
+      }),
+    rowWork,
   );
   if (isOnly && isPartitioned(before)) yield* markNewIndexesIncomplete(editor, before);
   const done = new Map([[before.id, changes]]);
   for (const id of yield* parentsFirst(editor, before)) {
-    done.set(id, yield* alterDescendant(editor, id, { done, repeated, isOnly }));
+    done.set(id, yield* alterDescendant(editor, id, { done, repeated, isOnly, rowWork }));
   }
+  for (const work of rowWork ?? []) yield* work();
   for (const action of statement.actions) {
     if (action.kind !== 'family') continue;
     yield* applyInheritanceAction(editor, yield* tableWithId(editor, before.id), action);

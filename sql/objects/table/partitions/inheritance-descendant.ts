@@ -14,7 +14,7 @@ import { serialType } from '../../../catalog/types/type-names.ts';
 import type { AlterTableAction, ColumnConstraint } from '../../../parser/ast/ast-schema.ts';
 import { parseExpression } from '../../../parser/parse.ts';
 import { applyAction, applyInOrder } from '../alter-table.ts';
-import type { Action, Alteration } from '../alteration.ts';
+import type { Action, Alteration, PendingRowWork } from '../alteration.ts';
 import { alterWith } from '../alteration.ts';
 import { inheritCheck, noteMerged } from './inheritance-checks.ts';
 import { makeOrphansLocal, parentsOf, tableWithId } from './inheritance-links.ts';
@@ -47,6 +47,7 @@ export interface TableChanges {
 type Drop = Action<'drop column'> | Action<'drop constraint'>;
 
 interface Progress {
+  readonly rowWork: PendingRowWork | undefined;
   /** The changes to the named table and to the descendants altered so far, by table id. */
   readonly done: ReadonlyMap<number, TableChanges>;
   readonly repeated: readonly AlterTableAction[];
@@ -82,7 +83,7 @@ export function* applyAndRecord(
 export function* alterDescendant(
   editor: SchemaEditor,
   id: number,
-  { done, repeated, isOnly }: Progress,
+  { done, repeated, isOnly, rowWork }: Progress,
 ): Steps<TableChanges> {
   const child = yield* tableWithId(editor, id);
   const parents = yield* parentsOf(editor, child);
@@ -102,40 +103,45 @@ export function* alterDescendant(
       return has(before, drop) && !dropped.some((other) => isSameDrop(other, drop));
     });
   const otherParents = parents.filter((parent) => !done.has(parent.id));
-  yield* alterWith(editor, child, function* (alteration): Steps<boolean> {
-    const { builder } = alteration;
-    if (isPartition(child)) yield* dropOrphanedParts(alteration, parents);
-    const actions = [...repeated];
-    for (const drop of new Set(drops)) {
-      if (isOnly) makeLocal(alteration, drop);
-      else if (!isLocal(child, drop) && !isStillInherited(drop)) actions.push(drop);
-    }
-    const definitions = new Map(added.map((each) => [inheritedDefinition(each), each.column]));
-    actions.push(...definitions.keys());
-    const validations = actions.filter(({ kind }) => kind === 'validate constraint');
-    const others = actions.filter((action) => !validations.includes(action));
-    yield* applyInOrder(alteration, others, function* (action): Steps<boolean> {
-      rejectIfInheritedElsewhere(child, otherParents, action);
-      yield* refuseInPartitioned(editor, child, action);
-      // An earlier DROP COLUMN may already have dropped this CHECK constraint or, with CASCADE, this generated column.
-      const isDrop = action.kind === 'drop column' || action.kind === 'drop constraint';
-      if (isDrop && !has(builder, action)) return false;
-      const column = action.kind === 'add column' ? definitions.get(action) : undefined;
-      if (column !== undefined && mergeColumn(alteration, column)) return false;
-      yield* applyAndRecord(alteration, action, changes);
-      if (column)
-        builder.replaceColumn({ ...builder.requireColumn(column.name), isInherited: true });
+  yield* alterWith(
+    editor,
+    child,
+    function* (alteration): Steps<boolean> {
+      const { builder } = alteration;
+      if (isPartition(child)) yield* dropOrphanedParts(alteration, parents);
+      const actions = [...repeated];
+      for (const drop of new Set(drops)) {
+        if (isOnly) makeLocal(alteration, drop);
+        else if (!isLocal(child, drop) && !isStillInherited(drop)) actions.push(drop);
+      }
+      const definitions = new Map(added.map((each) => [inheritedDefinition(each), each.column]));
+      actions.push(...definitions.keys());
+      const validations = actions.filter(({ kind }) => kind === 'validate constraint');
+      const others = actions.filter((action) => !validations.includes(action));
+      yield* applyInOrder(alteration, others, function* (action): Steps<boolean> {
+        rejectIfInheritedElsewhere(child, otherParents, action);
+        yield* refuseInPartitioned(editor, child, action);
+        // An earlier DROP COLUMN may already have dropped this CHECK constraint or, with CASCADE, this generated column.
+        const isDrop = action.kind === 'drop column' || action.kind === 'drop constraint';
+        if (isDrop && !has(builder, action)) return false;
+        const column = action.kind === 'add column' ? definitions.get(action) : undefined;
+        if (column !== undefined && mergeColumn(alteration, column)) return false;
+        yield* applyAndRecord(alteration, action, changes);
+        if (column)
+          builder.replaceColumn({ ...builder.requireColumn(column.name), isInherited: true });
+        return true;
+      });
+      for (const check of checks) {
+        if (inheritCheck(alteration, check)) changes.checks.push(check);
+        else noteMerged(alteration, check.name);
+      }
+      for (const action of validations) yield* applyAction(alteration, action);
+      for (const each of switches) changes.switches.push(yield* switchCopies(alteration, each));
+      makeOrphansLocal(builder, parents);
       return true;
-    });
-    for (const check of checks) {
-      if (inheritCheck(alteration, check)) changes.checks.push(check);
-      else noteMerged(alteration, check.name);
-    }
-    for (const action of validations) yield* applyAction(alteration, action);
-    for (const each of switches) changes.switches.push(yield* switchCopies(alteration, each));
-    makeOrphansLocal(builder, parents);
-    return true;
-  });
+    },
+    rowWork,
+  );
   return changes;
 }
 
