@@ -139,10 +139,15 @@ export function onFieldsOverRow(
   const expr = parseExpression(sql);
   const isOwnRow = (node: Partial<Expr>): boolean =>
     node.kind === 'star ref' || (node.kind === 'column ref' && node.parts?.at(-1) === table.name);
-  if (!hasRowTypes(typesEmbeddedIn(table)) && !nodesIn(expr).some(isOwnRow)) return [];
-  return onFields(
+  const readsOwnRow = nodesIn(expr).some(isOwnRow);
+  if (!hasRowTypes(typesEmbeddedIn(table)) && !readsOwnRow) return [];
+  const edges = onFields(
     from,
     () => bindValue(withoutInheritance(table), expr, sql, 'check constraints').ctx,
+  );
+  // A field of the table's own row is just a column, unlike a field of another value of the row type.
+  return edges.map((edge) =>
+    readsOwnRow && edge.to.id === table.id ? dependency(from, edge.to, 'auto') : edge,
   );
 }
 

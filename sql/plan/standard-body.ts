@@ -76,7 +76,8 @@ function bindChangeWithDependencies(
   const { columns } = change.kind === 'insert' ? change : change.scan;
   const written = stepsOfChange(change).flatMap((step) => {
     if (step.kind === 'insert') return step.listed;
-    return step.kind === 'update' ? step.set.map(({ ordinal }) => ordinal) : [];
+    const set = step.kind === 'update' ? step.set : [];
+    return set.filter(({ origin }) => origin !== 'generated').map(({ ordinal }) => ordinal);
   });
   for (const ordinal of written) ctx.notes?.needs(must(columns[ordinal]));
   return bound;

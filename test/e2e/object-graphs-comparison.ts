@@ -69,8 +69,14 @@ function isExpected(
   // The manual also lists this refusal, which PostgreSQL 15.20 added.
   if (/^ERROR 0A000 cannot alter .* because (?!column ")[^"]* uses it/.test(postgres ?? ''))
     return true;
+  // No column has the row type of these tables. PostgreSQL also counts a column whose domain names it in its default.
+  if (/^ERROR 0A000 cannot alter table "(table|parent)_\d+" because column/.test(postgres ?? ''))
+    return true;
+  // The manual lists this too: a column's domain cannot name the row type of the column's table.
+  if (/^ERROR 42P16 composite type (table|parent)_\d+ cannot be made a member/.test(quorate ?? ''))
+    return true;
   // A change of type can have several obstacles, which the two servers check in different orders.
-  return sql.endsWith(' type bigint') && postgres !== undefined && quorate !== undefined;
+  return / type bigint( cascade)?$/.test(sql) && postgres !== undefined && quorate !== undefined;
 }
 
 export class GraphComparison {
@@ -184,6 +190,9 @@ export class GraphComparison {
       const results = await this.#both((each) => each.probe(probe));
       // PostgreSQL fails to start a savepoint right after it has dropped a domain's constraint.
       if (results[0][0]?.startsWith('ERROR XX000')) continue;
+      // A range type's constructor moves with the type, so a string body no longer finds it. The manual lists this.
+      if (/^alter type \S+range_\d+ set schema/.test(sql) && results[1][0] === 'ERROR 42883')
+        continue;
       if (this.#report('use', mismatches(results).reverse(), [sql, probe], object)) return;
     }
     const dependencies = await this.#both((each) => each.dependencies());

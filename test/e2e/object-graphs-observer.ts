@@ -78,7 +78,7 @@ function normalized(line: string): string {
       // In PostgreSQL the constructors stay behind when a range type moves.
       .replace(/type \w+\.(?=range_\d)/g, 'type ')
       // An expression that names an array type depends on the element type in Quorate.
-      .replace(/^(?!(?:DETAIL )?(?:column|type) )(.* type \S+)\[\]/, '$1')
+      .replace(/^(?!(?:DETAIL )?(?:column |type (?!\S*domain_)))(.* type \S+)\[\]/, '$1')
       // If several objects prevent a change of type, PostgreSQL names the first that its catalog scan finds.
       .replace(
         /(cannot alter type of a column used|cannot alter (?:table|type) \S+ because column) .*/,
