@@ -14,8 +14,12 @@ export interface Group {
 export const GROUPS: Readonly<Record<string, Group>> = {
   deterministic: {
     files: DETERMINISTIC,
-    required: ['test/sim/split-scripts-even.test.ts', 'test/sim/split-scripts-odd.test.ts'],
-    sampleSeconds: 300,
+    required: [
+      'test/sim/split-scripts-even.test.ts',
+      'test/sim/split-scripts-odd.test.ts',
+      'test/thresholds/registry.test.ts',
+    ],
+    sampleSeconds: 350,
   },
   processes: {
     files: TIERS.e2e,

@@ -22,12 +22,12 @@ const TOO_SLOW = [
   'test/unit/testing/{cluster,explore}.test.ts',
 ];
 const QUICK = [
-  'test/{unit,golden,compliance,thresholds,ci}/**/*.test.ts',
+  'test/{unit,golden,compliance,ci}/**/*.test.ts',
   'test/docs/generated/**/*.test.ts',
   'test/tidy.test.ts',
   'test/e2e/smoke.test.ts',
 ];
-const SLOW = [...TOO_SLOW, 'test/{property,fuzz}/**/*.test.ts'];
+const SLOW = [...TOO_SLOW, 'test/{property,fuzz,thresholds}/**/*.test.ts'];
 const SIM = ['test/sim/**/*.test.ts'];
 const WINDOWS = ['test/windows/*.test.ts'];
 

@@ -99,10 +99,8 @@ const FORMS: {
     'of a query': ({ query }) => query?.kind === 'query',
     'of a change': ({ query }) => query?.kind === 'update',
   },
-  explain: {
-    'of a change': ({ statement }) => statement.kind === 'update',
-    'of a copy': ({ statement }) => statement.kind === 'create table as',
-  },
+  // EXPLAIN ANALYZE of a copy is not supported.
+  explain: { 'of a change': ({ statement }) => statement.kind === 'update' },
   do: { 'that commits': ({ body }) => body.includes('COMMIT') },
   'declare cursor': {
     'with hold': ({ withHold }) => withHold,
