@@ -32,6 +32,8 @@ const VISIBLE: readonly (readonly [script: RegExp, thresholds: RegExp])[] = [
   [/^(event-order|plpgsql)\.txt/, /^buffered-inserts\./],
   // Only an inlined call is equal to its body in GROUP BY.
   [/^grouping-equal-values\.txt/, /^(bind-context|inlining)\./],
+  // Timing decides whether a statement or only the COMMIT reports a stale fence.
+  [/^coord-fence\.txt/, /./],
   // The counters show which indexes the plans use.
   [/^scan-counts\.txt/, /^bitmap-path\./],
 ];
