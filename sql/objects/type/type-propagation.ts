@@ -75,7 +75,7 @@ export function* propagateTypeChange(
   const readers = keepsLabels(old, now) ? [] : yield* readersOf(editor, [after, ...holders]);
   propagating.add(editor);
   try {
-    for (const id of readers) yield* rewriteStoredSql(editor, id, must(before), now);
+    yield* rewriteStoredSql(editor, readers, must(before), now);
     for (const { id } of holders)
       yield* replaceEmbeddedType(editor, must(yield* editor.catalog.descriptorInTxn(id)), old, now);
   } finally {
@@ -243,20 +243,33 @@ function* mapTypedSql(
   yield* replaceStoredSql(editor, reader, bound);
 }
 
-/** Rewrites the enum labels, row literals and field names in the stored SQL of a descriptor for a changed type. */
+/**
+ * Rewrites the enum labels, row literals and field names in the stored SQL of descriptors for a changed type. All texts
+ * are bound before any is written, because a text may read a view that is rewritten too.
+ */
 function* rewriteStoredSql(
   editor: SchemaEditor,
-  id: number,
+  ids: readonly number[],
   before: Descriptor,
   now: SqlType,
 ): Steps<void> {
   const old = must(typeOfDescriptor(before));
-  const rewrite = (text: StoredText, names: CatalogNames): string => {
+  const rewritten = new Map<string, string>();
+  const collect = (text: StoredText, names: CatalogNames, { id }: Ownable): string => {
     const ctx = tryBind(text, names);
-    if (ctx === undefined) return text.sql;
-    return text.rewritten((tree) => withLabelsRenamed(tree, ctx, old, now));
+    if (ctx !== undefined)
+      rewritten.set(
+        `${id} ${text.sql}`,
+        text.rewritten((tree) => withLabelsRenamed(tree, ctx, old, now)),
+      );
+    return text.sql;
   };
-  yield* mapTypedSql(editor, id, rewrite, (found) => (found.id === before.id ? before : found));
+  const apply = ({ sql }: StoredText, _: CatalogNames, { id }: Ownable): string =>
+    rewritten.get(`${id} ${sql}`) ?? sql;
+  for (const change of [collect, apply]) {
+    for (const id of ids)
+      yield* mapTypedSql(editor, id, change, (found) => (found.id === before.id ? before : found));
+  }
 }
 
 function* checkStoredSql(editor: SchemaEditor, id: number, type: SqlType): Steps<void> {
