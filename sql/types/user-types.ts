@@ -204,8 +204,10 @@ export function migrateValue(value: Datum, before: SqlType, now: SqlType): Datum
     const [was, is] = [from.element, to.element];
     return { ...value, elements: value.elements.map((each) => migrateValue(each, was, is)) };
   }
+  // Other values, such as ranges, have the representation of a row too.
+  if (to.fields === undefined) return value;
   const { fields: had = [] } = from;
-  const elements = (to.fields ?? []).map(({ id, type }, i) => {
+  const elements = to.fields.map(({ id, type }, i) => {
     const at = id === undefined ? i : had.findIndex((field) => field.id === id);
     return migrateValue(value.elements[at] ?? null, had[at]?.type ?? type, type);
   });

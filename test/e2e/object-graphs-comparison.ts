@@ -69,9 +69,9 @@ function isExpected(
   // The manual also lists this refusal, which PostgreSQL 15.20 added.
   if (/^ERROR 0A000 cannot alter .* because (?!column ")[^"]* uses it/.test(postgres ?? ''))
     return true;
-  // No column has the row type of these tables. PostgreSQL also counts a column whose domain names it in its default.
-  if (/^ERROR 0A000 cannot alter table "(table|parent)_\d+" because column/.test(postgres ?? ''))
-    return true;
+  // No column has the row type of these tables. The servers differ on a column whose domain names it in its default.
+  const viaDomain = /^ERROR 0A000 cannot alter table "(table|parent)_\d+" because column/;
+  if ([postgres, quorate].some((error) => viaDomain.test(error ?? ''))) return true;
   // The manual lists this too: a column's domain cannot name the row type of the column's table.
   if (/^ERROR 42P16 composite type (table|parent)_\d+ cannot be made a member/.test(quorate ?? ''))
     return true;
@@ -190,6 +190,13 @@ export class GraphComparison {
       const results = await this.#both((each) => each.probe(probe));
       // PostgreSQL fails to start a savepoint right after it has dropped a domain's constraint.
       if (results[0][0]?.startsWith('ERROR XX000')) continue;
+      // PostgreSQL parses a string body while it plans the query. Quorate does so at the first call, which needs a row.
+      if (
+        probe.includes('select * from') &&
+        results[1].length === 0 &&
+        /^ERROR 42/.test(results[0][0] ?? '')
+      )
+        continue;
       // A range type's constructor moves with the type, so a string body no longer finds it. The manual lists this.
       if (/^alter type \S+range_\d+ set schema/.test(sql) && results[1][0] === 'ERROR 42883')
         continue;
