@@ -24,7 +24,7 @@ function partNamed(name = ''): Part {
 
 function commandsOf({ files, config, commands = [] }: Part): string[] {
   const flags = config === undefined ? [] : ['--config', config];
-  return [...(files.length > 0 ? [['run_files', ...flags, ...files].join(' ')] : []), ...commands];
+  return [...commands, ...(files.length > 0 ? [['run_files', ...flags, ...files].join(' ')] : [])];
 }
 
 const ANSWERS: Readonly<Record<string, (names: string[]) => readonly unknown[]>> = {

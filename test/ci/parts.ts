@@ -8,7 +8,7 @@ export interface Part {
   readonly node: number;
   /** The programs that it needs beyond those of `.ci/run`, by their names in `.ci/install`. */
   readonly programs?: readonly string[];
-  /** The test files, which run before the commands. */
+  /** The test files. They run after the commands, which can install drivers that they need. */
   readonly files: readonly string[];
   /** Vitest's configuration for the files, if it is not the usual one. */
   readonly config?: string;

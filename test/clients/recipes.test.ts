@@ -44,7 +44,7 @@ beforeAll(async () => {
     fs.symlinkSync(path.join(modules, name), path.join(project, 'node_modules', name));
   copy('examples/recipes', '.');
   for (const file of ['package.json', 'orms.test.mjs']) copy(`test/clients/recipes/${file}`, file);
-  for (const file of ['package.json', 'dist/src/testing'])
+  for (const file of ['package.json', 'dist/src/testing', 'dist/src/bin/database.cjs'])
     copy(file, `node_modules/quorate/${file}`);
   const modules = path.join(FOLDER, 'recipes/node_modules');
   for (const name of fs.readdirSync(modules)) if (!name.startsWith('.')) link(modules, name);
