@@ -16,9 +16,9 @@ export const CLONE = `${DIR}/my café`;
 
 const windowsPathOf = (file: string): string => `Z:${file.replaceAll('/', '\\')}`;
 
-/** npm's own variables describe the Linux installation, and vitest's would confuse the vitest under Wine. */
+/** npm's own variables describe the Linux installation. Those of vitest and CI would change `npm test` under Wine. */
 const inherited = Object.entries(process.env).filter(
-  ([name]) => !/^(npm_|NODE|VITEST|INIT_CWD)/.test(name),
+  ([name]) => !/^(npm_|NODE|VITEST|INIT_CWD|MERGE_TIERS|PROPERTY_|RECORD_COSTS)/.test(name),
 );
 
 const env: NodeJS.ProcessEnv = {
