@@ -23,6 +23,7 @@ import {
   isVolatileRel,
   mayBeObserved,
   mayWait,
+  relsIn,
   routinesCalledBy,
   scalarsOf,
 } from '../algebra/walk.ts';
@@ -637,11 +638,18 @@ export class PlanBuilder {
       limitOf,
       (frame) => rowCounts(counts, frame, undefined).offset,
     );
+    // A lock below must not take rows that an outer LIMIT discards.
+    const { limitOf: outerLimitOf } = needs;
+    const consumedOf = (frame: Frame): number => {
+      const found = rowCounts(counts, frame, undefined);
+      return Math.min(found.limit, outerLimitOf?.(frame) ?? Infinity) + found.offset;
+    };
+    const isLocking = relsIn(rel.input).some(({ kind }) => kind === 'lock');
     const input = this.buildFor(rel.input, {
       columns,
       order: needs.order && { ...needs.order, limit: goal?.rows },
       limit: isKnown ? limit + offset : Infinity,
-      limitOf: rel.ties === undefined ? limitOf : undefined,
+      limitOf: rel.ties === undefined ? (isLocking ? consumedOf : limitOf) : undefined,
       goal,
     });
     const ties = rel.ties && compileSortKeys(rel.ties, this.env(input.columns));

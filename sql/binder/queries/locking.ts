@@ -70,7 +70,8 @@ export function lockedBelowLimits(from: Rel, targets: readonly LockTarget[]): Re
   const unplaced = new Set(targets);
   const visit = (given: Rel): Rel => {
     const rel = mapInputs(given, visit);
-    if (rel.kind !== 'limit') return rel;
+    // WITH TIES needs an unknown number of rows, so a lock below it would take a whole batch.
+    if (rel.kind !== 'limit' || rel.ties !== undefined) return rel;
     const keys = outputIds(rel.input);
     const own = [...unplaced].filter(({ keyColumn }) => keys.has(keyColumn.id));
     for (const target of own) unplaced.delete(target);
