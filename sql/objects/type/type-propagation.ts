@@ -14,7 +14,6 @@ import type { Address } from '../../catalog/dependencies.ts';
 import type { Descriptor, Ownable, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isOwnable, typeOf } from '../../catalog/descriptors.ts';
 import { parseKeyName } from '../../catalog/namespaces.ts';
-import { TableBuilder } from '../../catalog/tables/table-builder.ts';
 import { kindOf } from '../../catalog/tables/table-kinds.ts';
 import { typeOfDescriptor } from '../../catalog/types/row-types.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
@@ -40,7 +39,7 @@ import type { StoredText } from '../../plan/stored-texts.ts';
 import { mapStoredSql, tryBind, withoutInheritance } from '../../plan/stored-texts.ts';
 import { replaceStoredSql } from '../stored-sql.ts';
 import { isSameColumnType } from '../table/partitions/inheritance-rules.ts';
-import { tableWithId } from '../table/partitions/inheritance-links.ts';
+import { changeTable, tableWithId } from '../table/partitions/inheritance-links.ts';
 import { recomputeKeys, visibleChange } from './computed-keys.ts';
 
 /**
@@ -165,10 +164,15 @@ function* replaceEmbeddedType(
   const version = holder.version + 1;
   const { expressions } = editor.ports;
   if (holder.kind === 'table') {
-    const table = TableBuilder.change(holder).finish();
-    const changed = { ...table, ...expressions.withType(holder, old, now) };
-    checkStillBinds(editor, holder, old, () => expressions.withType(changed, now, now));
-    yield* editor.write(changed);
+    // The holder may be the table whose ALTER TABLE has changed the type, by a cascade.
+    yield* changeTable(editor, holder.id, (builder) => {
+      const { columns, checks, indexes, family } = expressions.withType(builder.finish(), old, now);
+      builder.columns = [...columns];
+      builder.checks = [...checks];
+      builder.indexes = [...indexes];
+      builder.family = family;
+      checkStillBinds(editor, holder, old, () => expressions.withType(builder.finish(), now, now));
+    });
   } else if (holder.kind === 'view') {
     const typeAfter = typesAfter(old, now);
     const columns = holder.columns.map((column) => ({
