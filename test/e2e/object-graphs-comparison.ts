@@ -7,6 +7,7 @@ import type { GraphObject, Operation } from './object-graphs-builder.ts';
 import { namesIn } from './object-graphs-builder.ts';
 import { generateGraph } from './object-graphs-generator.ts';
 import type { Observer } from './object-graphs-observer.ts';
+import { FAILS_IN_PLANNING } from './object-graphs-observer.ts';
 import { scaledSample } from '../support/property-runs.ts';
 
 type Pair<T> = readonly [postgres: T, quorate: T];
@@ -190,13 +191,12 @@ export class GraphComparison {
       const results = await this.#both((each) => each.probe(probe));
       // PostgreSQL fails to start a savepoint right after it has dropped a domain's constraint.
       if (results[0][0]?.startsWith('ERROR XX000')) continue;
-      // PostgreSQL parses a string body while it plans the query. Quorate does so at the first call, which needs a row.
-      if (
-        probe.includes('select * from') &&
-        results[1].length === 0 &&
-        /^ERROR 42/.test(results[0][0] ?? '')
-      )
-        continue;
+      // PostgreSQL parses a string body while it plans the query, even for a constraint that it only considers.
+      // Quorate does so at the first call.
+      if (results[0][1] === FAILS_IN_PLANNING) {
+        if (results[1][0]?.startsWith('ERROR') !== true) continue;
+        results[0].pop();
+      }
       // A range type's constructor moves with the type, so a string body no longer finds it. The manual lists this.
       if (/^alter type \S+range_\d+ set schema/.test(sql) && results[1][0] === 'ERROR 42883')
         continue;

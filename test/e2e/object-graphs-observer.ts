@@ -3,6 +3,7 @@ import pg from 'pg';
 import { namesIn } from './object-graphs-builder.ts';
 
 export interface Outcome {
+  readonly context?: string | undefined;
   /** The SQLSTATE and message, if the statement failed. */
   readonly error: string | undefined;
   /** The lines of the error's detail and of the notices, and the rows. */
@@ -91,6 +92,9 @@ function normalized(line: string): string {
   );
 }
 
+/** Follows the error of a probe that failed while the planner parsed the string body of a function. */
+export const FAILS_IN_PLANNING = 'during inlining';
+
 export class Observer {
   readonly #client: pg.Client;
   #notices: string[] = [];
@@ -131,6 +135,7 @@ export class Observer {
       const details = (error.detail?.split('\n') ?? []).map((line) => `DETAIL ${line}`);
       return {
         error: normalized(`ERROR ${error.code} ${error.message}`),
+        context: error.where,
         lines: [...this.#notices, ...details]
           .map(normalized)
           .filter((line) => !OF_RANGE.test(line)),
@@ -141,13 +146,13 @@ export class Observer {
   /** Runs a statement inside the current transaction, and undoes it. */
   async probe(sql: string): Promise<string[]> {
     // A cached plan of PostgreSQL can outlive the names in a function's body.
-    const { error, lines } = await this.attempt(`savepoint probe; discard plans; ${sql}`);
+    const { error, lines, context } = await this.attempt(`savepoint probe; discard plans; ${sql}`);
     await this.rows('rollback to probe');
     // Only the SQLSTATE counts, because other tests compare the messages of queries. For a type in a missing schema,
     // Quorate reports the type and PostgreSQL the schema.
-    return error === undefined
-      ? [...lines]
-      : [error.slice(0, 'ERROR 00000'.length).replace('3F000', '42704')];
+    if (error === undefined) return [...lines];
+    const code = error.slice(0, 'ERROR 00000'.length).replace('3F000', '42704');
+    return context?.includes('during inlining') === true ? [code, FAILS_IN_PLANNING] : [code];
   }
 
   objects(): Promise<string[]> {

@@ -12,17 +12,15 @@ import { startLocalServer } from '../support/local-server.ts';
 import type { Difference } from './object-graphs-comparison.ts';
 import { GraphComparison, summarize } from './object-graphs-comparison.ts';
 import { Observer } from './object-graphs-observer.ts';
-import { shiftedSeed } from '../support/property-runs.ts';
+import { IS_FULL_SIZE, shiftedSeed } from '../support/property-runs.ts';
 
 const VERSION = '15';
 const DATABASE = 'object_graphs';
 const SEED_TIMEOUT_MS = 120_000;
-/** Seeds that pass at full size. Some others find differences, which docs/internals/testing.md lists. */
-const PASSING_SEEDS = [
-  505, 508, 513, 531, 534, 547, 551, 555, 601, 602, 603, 604, 605, 606, 9_521_753,
-];
-const DEFAULT_SEED = PASSING_SEEDS.at(shiftedSeed(0) % PASSING_SEEDS.length);
-const { GRAPH_SEEDS = `${DEFAULT_SEED}`, GRAPH_EXAMPLES = '10', GRAPH_POSTGRES } = process.env;
+/** Seeds that once found a difference. They run at full size, beside the one that rotates. */
+const KNOWN_SEEDS = IS_FULL_SIZE ? [4, 8_200_019] : [];
+const DEFAULT_SEEDS = [shiftedSeed(505), ...KNOWN_SEEDS].join();
+const { GRAPH_SEEDS = DEFAULT_SEEDS, GRAPH_EXAMPLES = '10', GRAPH_POSTGRES } = process.env;
 
 const seeds = GRAPH_SEEDS.split(',').flatMap((range) => {
   const [first = 0, last = first] = range.split('..').map(Number);
