@@ -6,7 +6,7 @@ export interface Part {
   readonly name: string;
   /** The major version of Node.js. */
   readonly node: number;
-  /** The programs that it needs beyond those of `.ci/run`, by their names in `.ci/install`. */
+  /** What it needs beyond the programs of `.ci/run`, by the names of the steps of `.ci/install`. */
   readonly programs?: readonly string[];
   /** The test files. They run after the commands, which can install drivers that they need. */
   readonly files: readonly string[];
@@ -49,7 +49,10 @@ export const PARTS: readonly Part[] = [
   { name: 'static', node: NEWEST, files: [], commands: ['.ci/static'] },
   // The simulator needs much less CPU time on the newest version.
   ...divided('simulated', NEWEST, [...TIERS.slow, ...TIERS.sim], 2),
-  ...divided('processes', OLDEST, PROCESSES, 2),
+  ...divided('processes', OLDEST, PROCESSES, 2).map((part) => ({
+    ...part,
+    programs: ['namespaces'],
+  })),
   ...NODE_VERSIONS.map((node) => ({
     name: `node-${node}`,
     node,
