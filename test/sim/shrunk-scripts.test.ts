@@ -45,6 +45,7 @@ async function checkScript(
   file: string,
   options: ClusterHostOptions,
   sizes: Partial<BulkSizes> = {},
+  seed?: number,
 ): Promise<void> {
   const source = readFileSync(path.join(SCRIPTS_DIR, file), 'utf8');
   const recorded = await recordScript(source);
@@ -52,13 +53,16 @@ async function checkScript(
   const isKept = (name: string): boolean => visible.some(([, thresholds]) => thresholds.test(name));
   const check = (): Promise<void> =>
     withBulkSizes(sizes, async () => repeatScript(recorded, await clusterHost(options)));
-  await checkShrunk(`${file} at ${options.at}`, check, isKept);
+  await checkShrunk(`${file} at ${options.at}`, check, isKept, seed);
 }
 
 describe('sql scripts over many ranges', () => {
   it.each(scaledSample(ALL_SCRIPTS))('%s', (file) =>
     checkScript(file, { at: 'other', isSplit: true }),
   );
+
+  it('a block that is retried after SET LOCAL ROLE', () =>
+    checkScript('read-filters.txt', { at: 'other', isSplit: true }, {}, 14_715_010));
 });
 
 describe('sql scripts with large values', () => {

@@ -76,6 +76,8 @@ function conflictCount({ replies }: Step): number {
 function comparedLines(step: Step): string[] {
   const replies = step.replies.map((reply): Reply => ({
     ...reply,
+    // A retry reports that it has undone a setting, and then sets it again.
+    parameters: [...new Map(reply.parameters)],
     results: reply.results.map((each) => comparedResult(reply.command, each)),
   }));
   return stepLines({ ...step, replies });

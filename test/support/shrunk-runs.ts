@@ -17,8 +17,9 @@ export async function checkShrunk(
   name: string,
   check: () => Promise<void>,
   isKept?: (threshold: string) => boolean,
+  propertySeed = PROPERTY_SEED,
 ): Promise<void> {
-  const seed = crc32(`${PROPERTY_SEED} ${name}`);
+  const seed = crc32(`${propertySeed} ${name}`);
   const drawn = drawThresholds(seed);
   const overrides: Overrides = (each) => (isKept?.(each.name) === true ? undefined : drawn(each));
   try {
@@ -28,7 +29,7 @@ export async function checkShrunk(
       process.env['MINIMIZE'] === '1'
         ? await causesOf(overrides, check)
         : 'Set MINIMIZE=1 to find the thresholds that cause it.';
-    const seeds = `PROPERTY_SEED=${PROPERTY_SEED}, combination ${seed}`;
+    const seeds = `PROPERTY_SEED=${propertySeed}, combination ${seed}`;
     throw new Error(`${name} failed with shrunk thresholds (${seeds}). ${causes}`, { cause });
   }
 }

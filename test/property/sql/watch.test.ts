@@ -49,10 +49,13 @@ function apply(mirror: Mirror, lines: readonly string[]): void {
   }
 }
 
-it.each([0, 1])('a listing plus its watch equals a later listing (run %i)', async (run) => {
-  const random = seededRandom(PROPERTY_SEED * 100 + run);
+/** The last seed has almost no events in its first 120 steps. */
+const SEEDS = [PROPERTY_SEED * 100, PROPERTY_SEED * 100 + 1, 1_471_501_001];
+
+it.each(SEEDS)('a listing plus its watch equals a later listing (seed %i)', async (seed) => {
+  const random = seededRandom(seed);
   const pick = <T>(items: readonly T[]): T => must(items[Math.floor(random.next() * items.length)]);
-  const { time, sql, watch } = await setUp(1 + run * 2);
+  const { time, sql, watch } = await setUp(1 + (seed % 2) * 2);
   await sql('CREATE TABLE t (p text, k text, v int, PRIMARY KEY (p, k)) PARTITION BY LIST (p)');
   const statement = (): string => {
     const [p, k, v] = [pick(PARTITIONS), pick(['x', 'xy', 'y', 'z']), pick([1, 2, 3])];
@@ -85,7 +88,7 @@ it.each([0, 1])('a listing plus its watch equals a later listing (run %i)', asyn
   };
   const mirrors: [Mirror, string][] = [];
   let eventCount = 0;
-  for (let step = 0; step < 120; step++) {
+  for (let step = 0; step < (eventCount > 20 ? 120 : 5000); step++) {
     // Many statements fail, for example because their partition does not exist.
     await sql(Array.from({ length: pick([1, 1, 2, 3]) }, statement).join('; ')).catch(
       (error: unknown) => expect((error as SqlError).sqlState).toMatch(/^(23|42|55)/),
