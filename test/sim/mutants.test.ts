@@ -95,3 +95,8 @@ describe.each(RULES)('the mutant %s', (rule) => {
     expect({ intact: await play(undefined), broken: await play(rule) }).toEqual({ intact, broken });
   });
 });
+
+it('shows the mutant RANGE-1 also if its reader has noticed the loss of its majority', async () => {
+  const { play, broken } = REPLICAS['RANGE-1'];
+  expect(await play('RANGE-1', 14_638_385)).toEqual(broken);
+});

@@ -114,7 +114,10 @@ export const REPLICAS = {
       const first = reader.send(read(1));
       await stage.untilNode1IsReplaced();
       await stage.sql(2, increment(1, 101));
-      return [await stage.finish(first), await reader.run(read(101))];
+      const firstValue = await stage.finish(first);
+      // Until it has heard from a majority again, node 1 refuses reads at once.
+      await stage.world.run(1000);
+      return [firstValue, await reader.run(read(101))];
     }),
     intact: ['1', '1'],
     broken: ['0', '1'],

@@ -29,7 +29,7 @@ export interface Scenario {
   /** What goes wrong without the rule. */
   readonly violation: string;
   /** Plays the scenario, and returns what its clients have observed. */
-  readonly play: (broken: Rule | undefined) => Promise<unknown>;
+  readonly play: (broken: Rule | undefined, seed?: number) => Promise<unknown>;
   readonly intact: unknown;
   readonly broken: unknown;
 }
@@ -64,8 +64,8 @@ export function onStage(
   nodes = 3,
   settings = {},
 ): Scenario['play'] {
-  return async (broken) => {
-    const stage = await Stage.start(nodes, settings);
+  return async (broken, seed) => {
+    const stage = await Stage.start(nodes, settings, seed);
     const observed = await withBroken(broken, () => script(stage));
     expect(stage.cluster.fatal).toEqual([]);
     return observed;
@@ -84,9 +84,8 @@ export class Stage {
     this.cluster = at.cluster;
   }
 
-  static async start(nodes: number, settings = {}): Promise<Stage> {
+  static async start(nodes: number, settings = {}, seed = PROPERTY_SEED): Promise<Stage> {
     const founders = Math.min(nodes, 3);
-    const seed = PROPERTY_SEED;
     const at = await Reshaping.start({
       seed,
       founders,
