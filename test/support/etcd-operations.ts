@@ -57,6 +57,11 @@ export class EtcdOperations {
     return items[this.#random.int(0, items.length - 1)]!;
   }
 
+  /** Only etcd's revisions are consecutive, so the next ordinal cannot name that of a transaction's own puts. */
+  #reachedRevision(): number {
+    return Math.min(this.#someRevision(), this.revision);
+  }
+
   #someRevision(): number {
     return Math.max(1, this.revision + this.#random.int(-12, 1));
   }
@@ -98,9 +103,9 @@ export class EtcdOperations {
       keysOnly: this.chance(0.2),
       countOnly: this.chance(0.1),
       minModRevision: this.#sometimes(0.1, this.#someRevision()),
-      maxModRevision: this.#sometimes(0.1, this.#someRevision()),
+      maxModRevision: this.#sometimes(0.1, this.#reachedRevision()),
       minCreateRevision: this.#sometimes(0.1, this.#someRevision()),
-      maxCreateRevision: this.#sometimes(0.1, this.#someRevision()),
+      maxCreateRevision: this.#sometimes(0.1, this.#reachedRevision()),
     };
   }
 
