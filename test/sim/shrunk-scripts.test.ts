@@ -69,4 +69,7 @@ describe('sql scripts with large values', () => {
   it.each(scaledSample(scaledSample(ALL_SCRIPTS)))('%s', (file) =>
     checkScript(file, { at: 'leader' }, LARGE_VALUES),
   );
+
+  it('an aggregate of which only one of two equal calls is inlined', () =>
+    checkScript('grouping-keys.txt', { at: 'leader' }, LARGE_VALUES, 15_847_878));
 });

@@ -457,8 +457,11 @@ function checkDistinctOrder(
   // Compare with the arguments as written, before coercion to the aggregate's parameter types.
   const copies = copiesIn({ ctx, scope });
   const keys = new Set(args.map(({ scalar }) => valueKey(scalar, copies)));
+  // At the limit of inlining, only one of two equal calls may have been inlined.
+  const written = new Set(args.map(({ scalar }) => writtenKey(scalar)));
   const at = orderBy.findIndex(({ expr }) => {
-    return !keys.has(valueKey(isImplicitCollate(expr) ? expr.operand : expr, copies));
+    const key = isImplicitCollate(expr) ? expr.operand : expr;
+    return !written.has(writtenKey(key)) && !keys.has(valueKey(key, copies));
   });
   if (at < 0) return;
   throw ctx.error(
