@@ -229,7 +229,8 @@ function injectFault({ world, cluster }: Setting, random: Random, onHealed: () =
   });
 }
 
-const SEEDS = scaledSeeds(3);
+/** With the last seed, a leader steps down before it has resolved a schema change that the next block already uses. */
+const SEEDS = [...new Set([...scaledSeeds(3), 15_847_878])];
 
 it.each(SEEDS)('never reports a concurrent update under faults (seed %i)', async (seed) => {
   const at = await Setting.start(seed);

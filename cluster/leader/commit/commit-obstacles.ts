@@ -66,11 +66,15 @@ function mayBeInSnapshot(
 export function waitForPlannedFence(
   job: CommitJob,
   refusal: MaybePromise<RangeReply>,
-): CommitWait | undefined {
+): CommitWait | RefusedReply | undefined {
   if (isPromise(refusal) || refusal.kind !== 'schemaMismatch') return undefined;
   const holder = job.leader.pending.writerOfKey(job.replica.fences.keyOf(refusal.tableId), TS_MAX);
-  const step = holder && waitOrRefuse(job, holder);
-  return step?.kind === 'wait' ? step : undefined;
+  const step = holder && waitOrRefuse(job, holder, true);
+  // A new leader does not know that the change is decided. Planning again would not help, so the gateway must wait.
+  const isPlanNewer = job.commit.planned.some(
+    ({ tableId, version }) => tableId === refusal.tableId && version > refusal.foundVersion,
+  );
+  return step?.kind === 'wait' || isPlanNewer ? step : undefined;
 }
 
 /**
