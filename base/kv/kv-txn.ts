@@ -2,8 +2,11 @@
  * A transaction of the key-value interface: its reads, locks, buffered writes and atomic commit. `KvClient.begin`
  * (kv-client.ts) creates one.
  *
- * Every `KvTxn` is strictly serializable. Calls on one `KvTxn` must not overlap: await each before making the next. The
- * exception is `rollback`, which may be called at any time.
+ * Every `KvTxn` is strictly serializable. A call that commits, moves the snapshot, rolls back to a mark or waits for a
+ * lock must not overlap another such call. Reads may overlap any call, because they are sent ahead. `rollback` may be
+ * called at any time.
+ *
+ * No member is optional, so that the compiler checks that a wrapper forwards them all.
  */
 import type { MaybePromise } from '../maybe-promise.ts';
 import type { DecodedColumns, PackedPart } from '../packed-rows.ts';
@@ -226,7 +229,7 @@ export interface LockedRow {
   readonly value: Uint8Array | undefined;
 }
 
-/** The locks that `releaseSpareLocks` releases, unless their rows have been written or locked again by then. */
+/** The locks that `releaseSpareLocks` may release, unless their rows have been written or locked again by then. */
 export interface KvSpareLocks {
   /** The `lockCount` that a mark taken now would have. */
   readonly lockCount: number;
@@ -389,10 +392,10 @@ export interface KvTxn {
   haveRows(keys: readonly Key[], table: TableFence): MaybePromise<readonly boolean[]>;
   /**
    * Takes the constraint locks of unique keys, before a foreign key or a deferrable constraint is checked (TXN-18). It
-   * may wait, advance the snapshot and throw like `lock`. Returns false, having locked nothing, if the transaction
-   * would have too many. Absent in implementations that have no cluster behind them.
+   * may wait, advance the snapshot and throw like `lock`. Returns false if it has locked nothing, for example because
+   * the transaction would have too many locks. The check is then protected only by its validation.
    */
-  lockConstraintKeys?(
+  lockConstraintKeys(
     keys: readonly Key[],
     table: TableFence,
     options: ConstraintLockOptions,
@@ -401,32 +404,31 @@ export interface KvTxn {
    * Whether a statement must lock all its new keys and wait for them, because a savepoint or an exception handler could
    * catch a violation. It becomes false once the transaction has very many locks.
    */
-  mayCatchErrors?(): boolean;
-  /** Absent unless `BeginOptions.mayPresume` was set and the cluster can verify presumed checks. */
-  readonly presumptions?: Presumptions | undefined;
+  mayCatchErrors(): boolean;
+  /** Undefined if every check must be made at once, as it must without `BeginOptions.mayPresume`. */
+  readonly presumptions: Presumptions | undefined;
   /**
    * Announces keys that the caller is about to read, so that one round trip can fetch them all. It adds nothing to the
-   * read set, and leaves errors to the reads. Absent in implementations that have no cluster behind them.
+   * read set, and leaves errors to the reads.
    */
-  prefetch?(keys: () => readonly FencedKey[]): MaybePromise<void>;
+  prefetch(keys: () => readonly FencedKey[]): MaybePromise<void>;
   /**
    * Like `prefetch`, for the many keys of a statement's later rows. The values may serve only to choose what to prefetch
    * or lock next. Returns undefined after an error.
    */
-  lookAhead?(
+  lookAhead(
     keys: readonly FencedKey[],
   ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined>;
-  /** Fetches the values that the rows of a read with `largeColumns` reference. Absent if rows are always whole. */
-  largeValues?: LargeValueReader['largeValues'];
+  /** Fetches the values that the rows of a read with `largeColumns` reference. */
+  largeValues: LargeValueReader['largeValues'];
   /** Returns undefined while this node has had a replica of every range that it has read. */
-  prefetcher?(): KvPrefetcher | undefined;
+  prefetcher(): KvPrefetcher | undefined;
   /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */
   wrote(k: Key): boolean;
   /** Scans a span at the snapshot. Only the part of the span that was actually read is added to the read set. */
   scan(span: Span, table: TableFence | undefined, options?: ScanOptions): KvCursor;
 
-  /** Scan pushdown to range leaders. Absent in implementations that have no cluster behind them. */
-  readonly atLeaders?: LeaderReads;
+  readonly atLeaders: LeaderReads;
 
   /**
    * Locks keys and reads their newest values. If a value is newer than the snapshot, all earlier reads are validated at
@@ -456,11 +458,10 @@ export interface KvTxn {
 
   /**
    * Reports that a locking clause has read rows to lock, or found none. The commit of a transaction block may then be
-   * backdated (TXN-24). Absent in implementations that never backdate.
+   * backdated (TXN-24).
    */
-  noteLockingScan?(): void;
-  /** Absent in implementations that keep all locks. */
-  readonly spareLocks?: KvSpareLocks | undefined;
+  noteLockingScan(): void;
+  readonly spareLocks: KvSpareLocks;
 
   /**
    * Takes the `share` table locks of the partitioned tables through which a statement writes or locks rows (RANGE-8).
@@ -472,10 +473,10 @@ export interface KvTxn {
   /** Buffers a write. This transaction's reads see it immediately, and other transactions see it after the commit. */
   put(k: Key, value: Uint8Array, table: TableFence | undefined): MaybePromise<void>;
   delete(k: Key, table: TableFence | undefined): MaybePromise<void>;
-  /** Buffers a batch of packed rows, all from one index, as if by `put`. Absent in transactions that write few rows. */
-  putPacked?(part: PackedPart, table: TableFence): MaybePromise<void>;
-  /** Creates a key set for a statement that has to remember its rows. Absent in transactions that write few rows. */
-  newKeySet?(): KvKeySet | undefined;
+  /** Buffers a batch of packed rows, all from one index, as if by `put`. */
+  putPacked(part: PackedPart, table: TableFence): MaybePromise<void>;
+  /** Creates a key set for a statement that has to remember its rows. */
+  newKeySet(): KvKeySet;
   /**
    * Sets a table's schema version in every range that overlaps the table. It first waits for other schema changes and
    * for transactions that hold row locks in the table. Then it advances the snapshot past their commits and buffers the
@@ -554,7 +555,7 @@ export interface SnapshotTime {
   readonly ts: Timestamp;
 }
 
-/** Exempts the sources of copies from validation (TXN-48). */
+/** Exempts the sources of copies from validation (TXN-48). It is always safe to validate them anyway. */
 export interface KvSources {
   /** While this is on, a table's first use makes it a *past table*, whose reads take no reservations. Any use at another time ends that. */
   readPast(isOn: boolean): void;
@@ -613,18 +614,18 @@ export interface SessionTxn extends KvTxn {
   ownWrites(span: Span, bytesMax: number): MaybePromise<readonly KvWrite[]>;
   /**
    * Waits until the optimistic locks are granted (TXN-34), so that an advisory lock is taken after them. Throws like
-   * `lock`. Absent in implementations that have no cluster behind them.
+   * `lock`.
    */
-  confirmLocks?(): MaybePromise<void>;
+  confirmLocks(): MaybePromise<void>;
   /** Call this when a statement has ended and the transaction continues. */
-  releaseSpareLocks?(): MaybePromise<void>;
+  releaseSpareLocks(): MaybePromise<void>;
   /** Whether a statement would have waited, or seen a newer row, if its lock had not been optimistic (TXN-34). */
-  readonly hasMissedLockWait?: boolean | undefined;
+  readonly hasMissedLockWait: boolean;
   readonly reruns?: TxnReruns | undefined;
   /** Whether the cluster has several ranges. Requests that only save round trips are then worth their messages. */
-  readonly hasSeveralRanges?: boolean | undefined;
+  readonly hasSeveralRanges: boolean;
   /** True if the transaction may write, so that a needlessly wide read could abort it. */
-  readonly needsExactReads?: boolean | undefined;
+  readonly needsExactReads: boolean;
   /** Returns a conflict if a selected read has changed since `ts`, and the snapshot is later than that (TXN-27). */
   findChangedRead(selection: ReadSelection, ts: Timestamp): Promise<ReadConflict | undefined>;
   /** The `lockCount` that a mark taken now would have. */
@@ -636,7 +637,7 @@ export interface SessionTxn extends KvTxn {
   /** How often the transaction has waited for others before it could read or lock. */
   readonly waitCount: number;
   /** True while a deferred statement has not run. `view` runs them. */
-  readonly hasDeferred?: boolean | undefined;
+  readonly hasDeferred: boolean;
   /** False if the transaction has read and written only the catalog. */
   readonly hasUsedTables: boolean;
   tableUses(): readonly TableUse[];
@@ -651,13 +652,12 @@ export interface SessionTxn extends KvTxn {
   /**
    * Returns whether a span outside the tables is empty at the snapshot. If so, the transaction must commit next, and is
    * not backdated. If the span may have changed by then, the commit calls `otherwise` instead of failing, and tries
-   * again with the writes that it has added. Absent in implementations that have no cluster behind them.
+   * again with the writes that it has added.
    */
-  assumeEmpty?(span: Span, otherwise: () => Promise<void>): Promise<boolean>;
+  assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean>;
   /** Adds a span to the read set without reading it. The transaction must have its snapshot. */
   dependOn(span: Span): void;
-  /** Absent in implementations that have no cluster behind them. */
-  readonly sources?: KvSources | undefined;
+  readonly sources: KvSources;
   /**
    * Buffers packed rows like `putPacked`, in a transaction begun with `asOf`. The parts must be non-empty and in key
    * order.

@@ -8,10 +8,8 @@
  *   locks/txn-locks.ts     locks
  *   commit/commit.ts       commits
  *
- * A call that commits, moves the snapshot, rolls back to a mark or waits for a lock must not overlap another such call.
- * That is asserted (txn-lifecycle.ts, lock-client.ts). Reads can overlap anything, because they are sent ahead, and a
- * commit itself reads, locks and writes to confirm its assumptions. `rollback` may be called at any time. A call that
- * resumes after the transaction has ended throws `cancelled`.
+ * kv-txn.ts says which calls may overlap. That is asserted (txn-lifecycle.ts, lock-client.ts). A commit itself reads,
+ * locks and writes to confirm its assumptions. A call that resumes after the transaction has ended throws `cancelled`.
  */
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { TableUse } from '../../base/kv/lock-queue.ts';

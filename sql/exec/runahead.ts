@@ -41,7 +41,7 @@ interface Window<Item> {
 
 /** Returns undefined while this node has had a replica of everything that it has read. */
 export function prefetcherOf(source: PrefetchSource | undefined): KvPrefetcher | undefined {
-  return isRewriteOn('runahead') ? source?.prefetcher?.() : undefined;
+  return isRewriteOn('runahead') ? source?.prefetcher() : undefined;
 }
 
 export class Runahead<Item> {

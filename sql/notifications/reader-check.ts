@@ -50,7 +50,7 @@ export class ReaderCheck {
    * `otherwise` if one has appeared.
    */
   async assumeNone(txn: SessionTxn, otherwise: () => Promise<void>): Promise<boolean> {
-    if (!this.#isWorthChecking || txn.assumeEmpty === undefined) return false;
+    if (!this.#isWorthChecking) return false;
     return this.#note(await txn.assumeEmpty(POSITIONS_SPAN, otherwise));
   }
 

@@ -68,7 +68,7 @@ export function* writeUnlessUsed(
 }
 
 export function* arePresent(txn: RowTxn, keys: readonly FencedKey[]): Steps<boolean> {
-  if (keys.length > 1) yield* wait(txn.prefetch?.(() => keys));
+  if (keys.length > 1) yield* wait(txn.prefetch(() => keys));
   for (const { key, table } of keys) {
     const reading = txn.haveRows([key], table);
     const found = reading instanceof Promise ? yield* wait(reading) : reading;

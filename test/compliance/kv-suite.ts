@@ -395,6 +395,35 @@ export function kvSuite(name: string, make: () => Promise<KvClient> | KvClient):
       },
     );
 
+    it('looks ahead at rows without depending on them', async () => {
+      const kv = await make();
+      await put(kv, ['a', '1']);
+      const txn = begin(kv);
+      await txn.put(k('b'), bytes('2'), NONE);
+      const table = { tableId: TABLE, version: 0 };
+      const values = await txn.lookAhead(['a', 'b', 'c'].map((key) => ({ key: k(key), table })));
+      expect(values?.map(text)).toEqual(['1', '2', undefined]);
+      await put(kv, ['a', '3']);
+      await txn.commit();
+      expect(await scan(begin(kv), '')).toEqual(['a=3', 'b=2']);
+    });
+
+    it.each([
+      ['never', true, ['a=1']],
+      ['before the snapshot', false, ['a=1', 's1=x']],
+      ['before the commit', true, ['a=1', 'b=2', 's1=x']],
+    ])('assumes that a span is empty, which gets a row %s', async (when, isEmpty, rows) => {
+      const kv = await make();
+      if (when === 'before the snapshot') await put(kv, ['s1', 'x']);
+      const txn = begin(kv);
+      await txn.put(k('a'), bytes('1'), NONE);
+      const otherwise = async (): Promise<void> => txn.put(k('b'), bytes('2'), NONE);
+      expect(await txn.assumeEmpty(prefixSpan(k('s')), otherwise)).toBe(isEmpty);
+      if (when === 'before the commit') await put(kv, ['s1', 'x']);
+      await txn.commit();
+      expect(await scan(begin(kv), '')).toEqual(rows);
+    });
+
     it('bounds a transaction', async () => {
       const txn = begin(await make(), 10);
       const write = async (): Promise<void> => txn.put(k('a'), bytes('0123456789'), NONE);

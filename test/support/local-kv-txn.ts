@@ -1,7 +1,11 @@
 /**
  * A transaction of `LocalKv`: its snapshot, its locks and the validation of its reads, which are recorded as spans. See
  * base/kv/kv-txn.ts for the contract of each method.
+ *
+ * Where the contract leaves a choice, it takes the plain one: it presumes, defers, prefetches and backdates nothing,
+ * takes no constraint locks, keeps its spare locks, and validates all its reads.
  */
+import { assert, must } from '../../base/assert.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { eachMaybe, thenMaybe } from '../../base/maybe-promise.ts';
 import type { PackedPart } from '../../base/packed-rows.ts';
@@ -24,7 +28,12 @@ import type {
   SkipLockedOptions,
   SkipLockedResult,
   KvCursor,
+  FencedKey,
+  KvKeySet,
   KvMark,
+  KvSources,
+  KvSpareLocks,
+  LeaderReads,
   KvReads,
   KvRow,
   KvVersion,
@@ -47,6 +56,7 @@ import type { LocalStore } from './local-kv-store.ts';
 import { LocalWrites } from './local-kv-writes.ts';
 import type { FilteredRead, ReadFilter } from '../../base/kv/read-filter.ts';
 import { type ReadSelection, selectReads } from '../../base/kv/selected-reads.ts';
+import type { LargeValue } from '../../base/kv/value-references.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
 
 /** A SKIP LOCKED scan is one entry with an empty span, which stands for its `candidates`. */
@@ -54,6 +64,8 @@ interface Read extends FilteredRead {
   readonly candidates?: CandidateReads;
   readonly isByLock?: boolean;
 }
+
+const ignore = (): void => undefined;
 
 export class LocalTxn implements SessionTxn, LockOwner {
   readonly order: number;
@@ -80,6 +92,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #lastMark = 0;
   #isEnded = false;
   #isExported = false;
+  /** Set by `assumeEmpty`, until the commit or a rollback. */
+  #assumed: { readonly span: Span; readonly otherwise: () => Promise<void> } | undefined;
 
   constructor(kv: LocalStore, options: BeginOptions, order: number) {
     this.#kv = kv;
@@ -98,6 +112,19 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   readonly isTimeBehind = false;
+  readonly hasSeveralRanges = false;
+  readonly hasMissedLockWait = false;
+  readonly hasDeferred = false;
+  readonly presumptions = undefined;
+  readonly sources: KvSources = { readPast: ignore, forgetPast: ignore, forgetAll: ignore };
+
+  get needsExactReads(): boolean {
+    return this.#options.isQuery !== true && this.#options.asOf === undefined;
+  }
+
+  mayCatchErrors(): boolean {
+    return this.#options.hasSavepoints?.() === true;
+  }
 
   get snapshotTs(): Timestamp | undefined {
     return this.#readTs;
@@ -305,6 +332,56 @@ export class LocalTxn implements SessionTxn, LockOwner {
     };
   }
 
+  /** There are no leaders, so a pushed-down scan leaves all its spans to the caller. */
+  get atLeaders(): LeaderReads {
+    return {
+      maySpread: () => false,
+      scan: (spans, table, _program, filter) => {
+        this.#touch(table, this.#snapshot());
+        for (const span of spans) this.#addRead(span, filter);
+        const pieces = spans.map((span) => ({ kind: 'span', span }) as const);
+        return { next: () => pieces.shift(), close: ignore };
+      },
+    };
+  }
+
+  prefetch(): void {
+    // All rows are local.
+  }
+
+  prefetcher(): undefined {
+    return undefined;
+  }
+
+  lookAhead(keys: readonly FencedKey[]): (Uint8Array | undefined)[] {
+    return keys.map(({ key }) => this.#writes.newest(key, this.#snapshot()));
+  }
+
+  largeValues(references: readonly LargeValue[]): Uint8Array[] {
+    assert(references.length === 0, 'this store keeps its rows whole');
+    return [];
+  }
+
+  lockConstraintKeys(): boolean {
+    return false;
+  }
+
+  confirmLocks(): void {
+    // No lock is optimistic.
+  }
+
+  noteLockingScan(): void {
+    // No commit is backdated.
+  }
+
+  get spareLocks(): KvSpareLocks {
+    return { lockCount: this.lockCount, releaseCount: 0, add: ignore, keep: ignore };
+  }
+
+  releaseSpareLocks(): void {
+    // They are kept until the transaction ends.
+  }
+
   lock(
     keys: readonly Key[],
     table: TableFence | undefined,
@@ -378,6 +455,11 @@ export class LocalTxn implements SessionTxn, LockOwner {
     return eachMaybe(unpacked(part), ({ key, value }) => this.put(key, value, table));
   }
 
+  newKeySet(): KvKeySet {
+    const keys = new Set<Key>();
+    return { has: (k) => keys.has(k), add: (k) => void keys.add(k), close: () => keys.clear() };
+  }
+
   async putUnchanged(parts: readonly PackedPart[], table: TableFence): Promise<boolean> {
     const all = parts.flatMap(unpacked);
     const rows = all.filter(
@@ -433,6 +515,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   }
 
   rollbackTo(mark: KvMark): void {
+    this.#assumed = undefined;
     this.#writes.undoTo(mark.writeSeq);
     for (const read of this.#reads.splice(mark.readCount)) {
       read.candidates?.dropFilters();
@@ -451,6 +534,12 @@ export class LocalTxn implements SessionTxn, LockOwner {
 
   dependOn(span: Span): void {
     this.#reads.push(span);
+  }
+
+  assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean> {
+    const isEmpty = this.#writes.merged(span, this.#snapshot(), false, 1).length === 0;
+    if (isEmpty) this.#assumed = { span, otherwise };
+    return Promise.resolve(isEmpty);
   }
 
   forgetReads({ readCount }: Pick<KvMark, 'readCount'>, within?: Span): void {
@@ -537,9 +626,26 @@ export class LocalTxn implements SessionTxn, LockOwner {
       return this.#kv.now();
     }
     const waiting = this.#waitForFences();
-    return waiting === undefined
-      ? this.#kv.answer(() => this.#commitNow(mayReplay))
-      : waiting.then(() => this.#commitNow(mayReplay));
+    const attempt = (): Timestamp | undefined => this.#commitNow(mayReplay);
+    return thenMaybe(
+      waiting === undefined ? this.#kv.answer(attempt) : waiting.then(attempt),
+      (ts) => ts ?? this.#commitOtherwise(mayReplay),
+    );
+  }
+
+  /** Does the work that replaces a wrong assumption, and commits again. */
+  async #commitOtherwise(mayReplay: boolean): Promise<Timestamp> {
+    const { otherwise } = must(this.#assumed);
+    this.#assumed = undefined;
+    // No statement can be restarted, so a change to an earlier read is a conflict.
+    this.mark();
+    try {
+      await otherwise();
+    } catch (error) {
+      if (!mayReplay || !isStaleSnapshot(error)) this.rollback();
+      throw error;
+    }
+    return this.commit(mayReplay);
   }
 
   rollback(): void {
@@ -552,8 +658,12 @@ export class LocalTxn implements SessionTxn, LockOwner {
     this.#signal = signal;
   }
 
-  #commitNow(mayReplay: boolean): Timestamp {
+  /** Returns undefined, having done nothing, if the span of `assumeEmpty` has changed. */
+  #commitNow(mayReplay: boolean): Timestamp | undefined {
     const from = this.#snapshot();
+    if (this.#assumed !== undefined && this.#hasChanged(this.#assumed.span, from, TS_MAX))
+      return undefined;
+    this.#assumed = undefined;
     let staysOpen = false;
     try {
       this.#endVoidClaims();

@@ -86,6 +86,7 @@ class SpeculativeReads implements KvPrefetch {
     getMany: (keys, table) => this.#getMany(keys, table),
     getVersions: giveUp,
     scan: (span, table, options = {}) => this.#scan(span, table, options),
+    prefetcher: () => undefined,
   };
   readonly #txn: Txn;
   /** The transaction as cursors and gets see it, without the parts that record a read. */

@@ -48,6 +48,8 @@ export class LeaderTxn implements RowTxn {
   obstacle: Obstacle | undefined;
   /** The keys that the programs have read. They are collected only while the leader records reads (TXN-24). */
   readKeys: Key[] | undefined;
+  /** Every check is made at once, because its keys are here. */
+  readonly presumptions = undefined;
   readonly #replica: Replica;
   readonly #leader: LeaderState;
   readonly #txnId: TxnId;
@@ -113,6 +115,15 @@ export class LeaderTxn implements RowTxn {
       this.#requireDecided(key);
       return this.#read(key) !== undefined;
     });
+  }
+
+  /** A program holds no locks. `haveRows` stops it if another transaction has a conflicting constraint lock. */
+  lockConstraintKeys(): boolean {
+    return false;
+  }
+
+  prefetch(): void {
+    // All keys that a program can read are local.
   }
 
   put(k: Key, value: Uint8Array, table: TableFence | undefined): void {

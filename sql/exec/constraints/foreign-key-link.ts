@@ -209,8 +209,7 @@ export class ForeignKeyLink implements ScanSite {
     keys: readonly Key[],
     options: ConstraintLockOptions,
   ): MaybePromise<boolean> {
-    if (txn.lockConstraintKeys === undefined || this.key.hasPeriod || isLeaseTable(this.to))
-      return false;
+    if (this.key.hasPeriod || isLeaseTable(this.to)) return false;
     if (this.tree === undefined)
       return txn.lockConstraintKeys(keys, codecOf(this.to).keyFence, options);
     const byPartition = new Map<TableFence, Key[]>();
@@ -224,7 +223,7 @@ export class ForeignKeyLink implements ScanSite {
     for (const [table, own] of byPartition)
       locked = thenMaybe(
         locked,
-        (isLocked) => isLocked && (txn.lockConstraintKeys?.(own, table, options) ?? false),
+        (isLocked) => isLocked && txn.lockConstraintKeys(own, table, options),
       );
     return locked;
   }

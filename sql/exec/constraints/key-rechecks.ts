@@ -111,7 +111,7 @@ export class KeyRecheck implements EventHandler {
     const keys = rows.map((row) => this.#keyOf(row));
     const lock = this.#context.constraintLock(this.deferral.constraint, 'update');
     const { fence } = codecOf(this.#index.table);
-    if (!lock.isDeferred) yield* wait(ports.txn.lockConstraintKeys?.(keys, fence, lock));
+    if (!lock.isDeferred) yield* wait(ports.txn.lockConstraintKeys(keys, fence, lock));
     const runahead = new Runahead<Row>(ports.txn, ports, (row, { prefetch }) =>
       countWithKey(prefetch.reads, this.#index, row, 2),
     );

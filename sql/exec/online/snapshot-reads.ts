@@ -50,6 +50,10 @@ export class SnapshotReads implements CheckReads {
     return (await this.getMany(keys)).map((value) => value !== undefined);
   }
 
+  prefetcher(): undefined {
+    return undefined;
+  }
+
   /** The fence only names the large values to fetch, because its version may not be committed yet. */
   scan(span: Span, table?: TableFence, options: ScanOptions = {}): KvCursor {
     const wanted = { ...options, largeColumns: table?.largeColumns ?? options.largeColumns };

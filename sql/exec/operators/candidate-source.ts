@@ -24,7 +24,7 @@ export function candidateSource(
     getMany: (keys, table, filter) => source.getMany(keys, table, marked(filter)),
     scan: (span, table, options) =>
       source.scan(span, table, { ...options, filter: marked(options?.filter) }),
-    prefetcher: () => source.prefetcher?.(),
+    prefetcher: () => source.prefetcher(),
     noteEntries: (entries) => {
       if (entries[0]?.key.startsWith(codec.prefix) !== false) return;
       for (const entry of entries) {

@@ -36,6 +36,10 @@ export class LatestSource implements RowSource {
     );
   }
 
+  prefetcher(): undefined {
+    return undefined;
+  }
+
   scan(span: Span, fence: TableFence | undefined, options: ScanOptions = {}): KvCursor {
     if (fence === undefined) throw internalError('a latest read has no table');
     let isRead = false;

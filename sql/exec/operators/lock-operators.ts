@@ -113,19 +113,19 @@ export class KeepLocksOperator implements Operator {
   readonly #input: Operator;
   readonly #target: LockSlot;
   readonly #txn: KvTxn;
-  readonly #releaseCount: number | undefined;
+  readonly #releaseCount: number;
 
   constructor(input: Operator, target: LockSlot, txn: KvTxn) {
     this.#input = input;
     this.#target = target;
     this.#txn = txn;
-    this.#releaseCount = txn.spareLocks?.releaseCount;
+    this.#releaseCount = txn.spareLocks.releaseCount;
   }
 
   *next(): Steps<Batch | undefined> {
     const rows = yield* this.#input.next();
+    if (rows === undefined) return rows;
     const { spareLocks } = this.#txn;
-    if (rows === undefined || spareLocks === undefined) return rows;
     const { slot, codecAt, lock } = this.#target;
     const keys = rows.map((row) => row[slot] as Key);
     // A cursor can accept a row after the statement that locked it has ended.
@@ -193,7 +193,7 @@ export class LockOperator implements Operator {
     for (;;) {
       if (this.#batch.length === 0) {
         const batch = yield* this.#input.next();
-        this.#txn.noteLockingScan?.();
+        this.#txn.noteLockingScan();
         if (batch === undefined) return undefined;
         this.#batch = batch;
       }
@@ -216,7 +216,7 @@ export class LockOperator implements Operator {
         yield* this.#lock(this.#unwritten(rest.splice(0, size)), moved);
       else {
         const batch = yield* this.#input.next();
-        this.#txn.noteLockingScan?.();
+        this.#txn.noteLockingScan();
         if (batch === undefined) isEnded = true;
         else rest = rest.concat(batch);
       }
@@ -226,7 +226,7 @@ export class LockOperator implements Operator {
   /** Returns the error that restarts the statement, if these rows or `earlier` ones have changed. */
   *#lock(rows: Batch, earlier?: KvError): Steps<KvError | undefined> {
     let moved = earlier;
-    const lockCount = this.#txn.spareLocks?.lockCount ?? 0;
+    const { lockCount } = this.#txn.spareLocks;
     for (const { slot, codecAt, lock } of this.#targets) {
       const keys = sortedKeys(rows.map((row) => detachedKey(row[slot] as Key)));
       const { strength, timeoutMs, isImplicit } = lock;
@@ -248,7 +248,7 @@ export class LockOperator implements Operator {
     if (moved === undefined) return undefined;
     // The restart locks those rows again that still qualify.
     for (const { slot } of this.#targets)
-      this.#txn.spareLocks?.add(
+      this.#txn.spareLocks.add(
         rows.map((row) => row[slot] as Key),
         lockCount,
       );

@@ -141,7 +141,7 @@ export class SkipLockedOperator implements Operator {
     if (!reads.isClaim || reads.hasTaken) return;
     if (txn.snapshotTs !== reads.firstTs) throw rowChanged();
     reads.isClaim = false;
-    txn.noteLockingScan?.();
+    txn.noteLockingScan();
   }
 
   #noteReturned(rows: Batch): void {
@@ -161,7 +161,7 @@ export class SkipLockedOperator implements Operator {
     const found = yield* this.#input.next();
     const batch = found && unwrittenRows(found, this.#targets, written);
     reads.firstTs ??= txn.snapshotTs;
-    txn.noteLockingScan?.();
+    txn.noteLockingScan();
     const returned = this.#returned;
     if (returned === undefined) return batch;
     return batch?.filter((row) => !returned.has(this.#identityOf(row)));

@@ -28,7 +28,7 @@ export class RowKeySet {
   }
 
   add(key: Key): this {
-    if (this.#firstBytes > bulkSizes.runBytes.value) this.#rest ??= this.#txn.newKeySet?.();
+    if (this.#firstBytes > bulkSizes.runBytes.value) this.#rest ??= this.#txn.newKeySet();
     if (this.#rest !== undefined) this.#rest.add(key);
     else {
       (this.#first ??= new Set()).add(key);

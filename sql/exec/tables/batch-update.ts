@@ -81,7 +81,7 @@ interface Pending extends UpdateWrites {
 /** Writes the rows without their index entries. Returns false, having written nothing, if they cannot be packed. */
 function* tryPutRows(ports: BatchUpdatePorts, updates: readonly RowUpdate[]): Steps<boolean> {
   const { codec, writes } = ports;
-  if (updates.length === 0 || writes.putPacked === undefined) return false;
+  if (updates.length === 0) return false;
   if (updates.some((update) => mayDiffer(update, codec.primaryOrdinals))) return false;
   const rows = updates.map(({ after }) => after);
   const pieces = updates.map(({ key }) => codec.piecesOfKey(key));

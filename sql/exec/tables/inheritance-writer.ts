@@ -264,7 +264,7 @@ export class InheritanceWriter implements RowWriter {
     const { txn } = this.#ports;
     if (this.#writers.size <= FEW_PARTITIONS.value || prefetcherOf(txn) === undefined) return;
     const keys = attempt(() => rows.flatMap(({ writer, row }) => writer.referencedKeys([row])));
-    yield* wait(txn.lookAhead?.(keys ?? []));
+    yield* wait(txn.lookAhead(keys ?? []));
   }
 
   keyOf(row: Row): Key {

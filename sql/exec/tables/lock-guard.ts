@@ -3,7 +3,6 @@
  * `guardedWrites`, and no row program writes such a table, so the check covers every statement and route. A writer
  * without a guard cannot write it.
  */
-import { must } from '../../../base/assert.ts';
 import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
@@ -47,16 +46,11 @@ export function guardedWrites(
     thenMaybe(isRestoring || (guard?.hasToken(lock) ?? false), (isAllowed) =>
       isAllowed ? undefined : requireRestore(),
     );
-  const writes: GuardedWrites = {
+  return {
     requireToken,
     put: (key, value, fence) => thenMaybe(requireToken(), () => txn.put(key, value, fence)),
     delete: (key, fence) => thenMaybe(requireToken(), () => txn.delete(key, fence)),
-  };
-  if (txn.putPacked === undefined) return writes;
-  return {
-    ...writes,
-    putPacked: (part, fence) =>
-      thenMaybe(requireToken(), () => must(txn.putPacked).call(txn, part, fence)),
+    putPacked: (part, fence) => thenMaybe(requireToken(), () => txn.putPacked(part, fence)),
   };
 }
 

@@ -25,7 +25,7 @@ export function* tryPutPacked(
   rows: readonly Row[],
   yielder: Yielder | undefined,
 ): Steps<boolean> {
-  if (rows.length < ROWS_MIN.value || txn.putPacked === undefined) return false;
+  if (rows.length < ROWS_MIN.value) return false;
   const pieces = rows.map((row) => codec.primaryPieces(row));
   const part = codec.tryPack(rows, pieces);
   if (part === undefined) return false;

@@ -524,9 +524,7 @@ export class TableWriter {
     const { txn, reads } = this.#ports;
     if (reads !== undefined || length === 0) return false;
     this.#newKeyCount += length;
-    return (
-      (isWanted && this.#newKeyCount <= LOCKED_KEYS_MAX.value) || txn.mayCatchErrors?.() === true
-    );
+    return (isWanted && this.#newKeyCount <= LOCKED_KEYS_MAX.value) || txn.mayCatchErrors();
   }
 
   #readUpdatedKeys(

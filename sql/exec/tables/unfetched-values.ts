@@ -30,7 +30,7 @@ export function slotsOf(
 
 /** Replaces the `UnfetchedValue`s at these slots by their values, in place. The rows still mean the same. */
 export function* fetchInto(
-  reader: Partial<LargeValueReader>,
+  reader: LargeValueReader,
   rows: readonly Row[],
   slots: readonly LargeSlot[],
 ): Steps<void> {
@@ -42,7 +42,7 @@ export function* fetchInto(
     }
   }
   if (types.size === 0) return;
-  const contents = yield* wait(must(reader.largeValues?.([...types.keys()])));
+  const contents = yield* wait(reader.largeValues([...types.keys()]));
   const datums = new Map<LargeValue, Datum>();
   for (const [reference, type] of types) {
     const content = asBuffer(must(contents[datums.size]));
@@ -58,7 +58,7 @@ export function* fetchInto(
 
 /** Rows of one layout that may have unfetched values, and the transaction that can fetch them. */
 export interface OwnedRows {
-  readonly txn: Partial<LargeValueReader>;
+  readonly txn: LargeValueReader;
   readonly columns: readonly { readonly type: SqlType }[];
   readonly rows: readonly Row[];
 }

@@ -143,12 +143,12 @@ export class UpcomingKeys {
       (claim) => claim?.keys.map((key) => ({ key, table: claim.codec.keyFence })) ?? [],
     );
     if (keys.length === 0) return;
-    const values = yield* wait(this.#txn.lookAhead?.(keys));
+    const values = yield* wait(this.#txn.lookAhead(keys));
     if (values === undefined) {
       this.#window = [];
       return;
     }
-    const rows = yield* wait(this.#txn.lookAhead?.(this.#resolveConflicts(values)));
+    const rows = yield* wait(this.#txn.lookAhead(this.#resolveConflicts(values)));
     let bytes = 0;
     for (const { key } of keys) bytes += key.length;
     for (const value of values.concat(rows ?? [])) bytes += value?.length ?? 0;

@@ -58,7 +58,7 @@ export function filteredSource(source: RowSource, filter: ReadFilter | undefined
     get: (key, table) => source.get(key, table, filter),
     getMany: (keys, table) => source.getMany(keys, table, filter),
     scan: (span, table, options) => source.scan(span, table, { ...options, filter }),
-    prefetcher: () => source.prefetcher?.(),
+    prefetcher: () => source.prefetcher(),
     ...(source.noteEntries && { noteEntries: source.noteEntries }),
   };
 }

@@ -67,7 +67,7 @@ export function planDistributedScan(scan: DistributableScan): OpenDistributedSca
     const isWorthIt =
       readRows >= Math.max(READ_ROWS_MIN.value, pushed.rows * READ_FOR_EACH_MIN.value);
     const isWanted = spreading === 'always' || (spreading === 'where it pays' && isWorthIt);
-    if (!isWanted || isInterleaved === true || txn?.atLeaders?.maySpread(whole) !== true)
+    if (!isWanted || isInterleaved === true || txn?.atLeaders.maySpread(whole) !== true)
       return undefined;
     const { atLeaders } = txn;
     const program = programOf(scan, pushed, frame);

@@ -205,7 +205,7 @@ class FrameSession implements ChangeSession {
     return (
       change.kind !== 'insert' ||
       !this.#frame.execution.isOneOfMany ||
-      txnOf(this.#frame).mayCatchErrors?.() === true ||
+      txnOf(this.#frame).mayCatchErrors() ||
       // The automatic rebuild of a vector index is a schema change, which must not abort a long load.
       codec.indexes.some(({ lists }) => lists !== undefined)
     );

@@ -124,7 +124,7 @@ export class ReadProgram {
   ): MaybePromise<Row | undefined> {
     if (!holds) return undefined;
     if (this.lookup?.lock !== undefined && this.lookup.isTentative)
-      frame.execution.txn?.spareLocks?.keep([must(key)]);
+      frame.execution.txn?.spareLocks.keep([must(key)]);
     const values = this.#outputs.valuesOf(row, frame);
     const isSkipped = this.#limit && rowCounts(this.#limit, frame, undefined).offset > 0;
     return isSkipped ? thenMaybe(values, () => undefined) : values;

@@ -98,6 +98,7 @@ export function openSystemRows(
         close: () => cursor?.close(),
       };
     },
+    prefetcher: () => undefined,
   };
 }
 

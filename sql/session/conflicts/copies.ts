@@ -88,14 +88,14 @@ function* inThePast<T>(
   const copies = copiesOf(block);
   copies.isRelaxed ||= !settings.config.hasHistoricalCopies;
   copies.pastSources = hasStableCatalog(block, settings) ? 'until the commit' : 'until needed';
-  block.txn.sources?.readPast((copies.isReadingPast = true));
+  block.txn.sources.readPast((copies.isReadingPast = true));
   try {
     const result = yield* fill;
     // TXN-52: the snapshot may move on without these sources, and `now()` must not follow it.
     block.drawOrder.now(block.txn, time);
     return result;
   } finally {
-    block.txn.sources?.readPast((copies.isReadingPast = false));
+    block.txn.sources.readPast((copies.isReadingPast = false));
   }
 }
 
@@ -116,7 +116,7 @@ export function forgetSources(
   const { catalog, drawOrder, txn } = block;
   // The statements after an advisory lock must follow its previous holder.
   if (block.isBehindAdvisoryLock || (block.hasNewAdvisoryLock && !canAdvance(block))) return;
-  txn.sources?.forgetPast();
+  txn.sources.forgetPast();
   if (!settings.config.backdatesCommits) return;
   // These three become writes later in the commit.
   if (notifications.count > 0 || drawOrder.hasId || catalog.roleDependencies.hasPendingEdits)
@@ -129,5 +129,5 @@ export function forgetSources(
   }
   for (let write = writes; write !== undefined; write = write.previous)
     if (write.id === undefined || !newIds.has(write.id)) return;
-  txn.sources?.forgetAll(newIds);
+  txn.sources.forgetAll(newIds);
 }

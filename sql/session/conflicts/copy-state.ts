@@ -29,6 +29,6 @@ export class CopyState {
   releaseSnapshot(txn: Pick<SessionTxn, 'sources'>): void {
     if (this.pastSources !== 'until needed' || this.isReadingPast) return;
     this.pastSources = undefined;
-    txn.sources?.forgetPast();
+    txn.sources.forgetPast();
   }
 }

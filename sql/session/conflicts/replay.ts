@@ -172,8 +172,7 @@ export class Replayer implements BlockReplayer {
     log.hasFailedReplay = true;
     if (conflict === this.#offered) return;
     const violation = failure.kind === 'differed' ? failure.violation : undefined;
-    if (violation !== undefined && at === 'commit' && block.txn.hasMissedLockWait === true)
-      throw violation;
+    if (violation !== undefined && at === 'commit' && block.txn.hasMissedLockWait) throw violation;
     noteReplayFailure(conflict, failure);
     throw conflict;
   }

@@ -269,7 +269,7 @@ export class StatementLifecycle {
           this.replayer.isFirstOfMessage = false;
           yield* commitBlock(ctx);
         } else {
-          const releasing = ctx.block.txn.releaseSpareLocks?.();
+          const releasing = ctx.block.txn.releaseSpareLocks();
           if (releasing !== undefined) yield* wait(releasing);
         }
       }

@@ -82,5 +82,5 @@ function sourceOf(cursor: KvCursor): RowSource {
   const byKey = (): never => {
     throw internalError('a plan fragment tried to look up a row by key');
   };
-  return { scan: () => cursor, get: byKey, getMany: byKey };
+  return { scan: () => cursor, get: byKey, getMany: byKey, prefetcher: () => undefined };
 }

@@ -358,7 +358,7 @@ export class SequenceState implements SequenceHooks {
     const drawnAt = minTimestamp(askedAt, pool.taken.askedAt ?? askedAt);
     block?.drawOrder.noteSequence(pool.sequence.descriptor, drawnAt, pool.taken.values);
     if (isRemote) {
-      const isAfterRound = hasSnapshot && block.txn.hasSeveralRanges === true;
+      const isAfterRound = hasSnapshot && block.txn.hasSeveralRanges;
       block.sequences?.noteAllocation(pool.sequence.descriptor, isAfterRound);
       if (count === 1 && pool.taken.askedAt === undefined)
         block.sequences?.noteRequest(pool.sequence.descriptor);
@@ -374,7 +374,7 @@ export class SequenceState implements SequenceHooks {
    */
   #openAhead(txn: NonNullable<DrawingSession['block']>['txn']): Promise<unknown> | undefined {
     if (txn.presumptions !== undefined && this.#use === 'insert') txn.presumptions.gatherAhead();
-    else if (this.#use !== 'query' && txn.hasSeveralRanges === true)
+    else if (this.#use !== 'query' && txn.hasSeveralRanges)
       return (async () => txn.takeSnapshot())().catch(ignoreKvError);
     return undefined;
   }

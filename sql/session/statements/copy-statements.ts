@@ -98,7 +98,7 @@ function* copy(ctx: SessionContext, planned: PlannedRunner, call: CopyCall): Ste
   const format = resolveCopyOptions(statement.options, statement.direction, encoding);
   if (statement.direction === 'to') ctx.recorder.forbidReplay('it ran COPY TO');
   // TXN-42: COPY evaluates expressions although it opens no plan.
-  if (ctx.ensureBlock().txn.hasDeferred === true) yield* endDeferral(ctx);
+  if (ctx.ensureBlock().txn.hasDeferred) yield* endDeferral(ctx);
   ctx.sequences.begin(sequenceNames(ctx));
   if (statement.direction === 'to') {
     const past = planned.historicalReadsOf(call.job);

@@ -225,7 +225,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     // Wait for pending releases first. Otherwise the request could conflict with a lock that this session has just
     // released.
     yield* wait(this.#pendingReleases);
-    yield* wait(ctx.block?.txn.confirmLocks?.());
+    yield* wait(ctx.block?.txn.confirmLocks());
     const { name, strength } = taken;
     const held = this.#held.get(name) ?? this.#add(name);
     const timeoutMs = ctx.settings.config.lockTimeoutMs;

@@ -4,6 +4,9 @@
  *
  * Both commit and roll back together. The store's commit cannot fail, so it runs after the cluster transaction has
  * committed.
+ *
+ * A schema change uses the wrapper too, because it may create a temporary object. So the wrapper must change nothing
+ * for permanent tables. test/sim/temporary-txn.test.ts checks that.
  */
 import { must } from '../../../base/assert.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -40,6 +43,7 @@ import { isTemporaryId } from '../../catalog/temporary/temporary-ids.ts';
 import { scanIn, valueIn } from '../../catalog/temporary/temporary-rows.ts';
 import type { TemporaryMark, TemporaryStore } from '../../catalog/temporary/temporary-store.ts';
 import { queryCanceled } from '../../errors/sql-error.ts';
+import type { Presumptions } from '../../../base/kv/presumptions.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { DeferrableProgram } from '../../../base/kv/row-programs.ts';
 import type { ReadSelection } from '../../../base/kv/selected-reads.ts';
@@ -60,8 +64,24 @@ function isTemporaryTable(table: Fence): boolean {
   return table !== undefined && isTemporaryId(table.tableId);
 }
 
+function isTemporaryKey({ table }: FencedKey): boolean {
+  return isTemporaryId(table.tableId);
+}
+
+/** No leader can verify a check on a temporary table. */
+function ofPermanentTables(presumptions: Presumptions): Presumptions {
+  return {
+    get isEmpty() {
+      return presumptions.isEmpty;
+    },
+    tryAdd: (checks) => !checks.some(isTemporaryKey) && presumptions.tryAdd(checks),
+    gatherAhead: () => presumptions.gatherAhead(),
+    check: (which) => presumptions.check(which),
+  };
+}
+
 export class TemporaryTxn implements SessionTxn {
-  readonly atLeaders: LeaderReads;
+  readonly presumptions: Presumptions | undefined;
   readonly #txn: SessionTxn;
   readonly #store: TemporaryStore;
   /** After commit or rollback, the store may belong to the session's next transaction and must not be changed. */
@@ -70,12 +90,7 @@ export class TemporaryTxn implements SessionTxn {
   constructor(txn: SessionTxn, store: TemporaryStore) {
     this.#txn = txn;
     this.#store = store;
-    const { atLeaders } = txn;
-    this.atLeaders = {
-      maySpread: (span) =>
-        !isTemporaryId(tableIdOf(span.start) ?? 0) && atLeaders?.maySpread(span) === true,
-      scan: (spans, table, program) => must(atLeaders).scan(spans, table, program),
-    };
+    this.presumptions = txn.presumptions && ofPermanentTables(txn.presumptions);
   }
 
   // -- rows ---------------------------------------------------------------------------------------------------
@@ -110,11 +125,11 @@ export class TemporaryTxn implements SessionTxn {
     options: ConstraintLockOptions,
   ): MaybePromise<boolean> {
     if (isTemporaryTable(table)) return false;
-    return this.#txn.lockConstraintKeys?.(keys, table, options) ?? false;
+    return this.#txn.lockConstraintKeys(keys, table, options);
   }
 
   mayCatchErrors(): boolean {
-    return this.#txn.mayCatchErrors?.() === true;
+    return this.#txn.mayCatchErrors();
   }
 
   requireRow(key: Key, table: TableFence): MaybePromise<Value> {
@@ -130,18 +145,28 @@ export class TemporaryTxn implements SessionTxn {
     return scanIn(this.#store.rows.state(), span, options);
   }
 
+  get atLeaders(): LeaderReads {
+    const { atLeaders } = this.#txn;
+    return {
+      maySpread: (span) => !isTemporaryId(tableIdOf(span.start) ?? 0) && atLeaders.maySpread(span),
+      scan: (spans, table, program, filter) => atLeaders.scan(spans, table, program, filter),
+    };
+  }
+
+  prefetch(keys: () => readonly FencedKey[]): MaybePromise<void> {
+    return this.#txn.prefetch(() => keys().filter((key) => !isTemporaryKey(key)));
+  }
+
   lookAhead(keys: readonly FencedKey[]): MaybePromise<readonly Value[] | undefined> {
-    return keys.some(({ table }) => isTemporaryTable(table))
-      ? undefined
-      : this.#txn.lookAhead?.(keys);
+    return keys.some(isTemporaryKey) ? undefined : this.#txn.lookAhead(keys);
   }
 
   largeValues(references: readonly LargeValue[]): MaybePromise<readonly Uint8Array[]> {
-    return must(this.#txn.largeValues?.(references));
+    return this.#txn.largeValues(references);
   }
 
   prefetcher(): KvPrefetcher | undefined {
-    return this.#txn.prefetcher?.();
+    return this.#txn.prefetcher();
   }
 
   view(tables?: readonly TableFence[]): MaybePromise<KvReads> {
@@ -163,7 +188,7 @@ export class TemporaryTxn implements SessionTxn {
           : reads.getVersions(keys, table),
       scan: (span, table, options) =>
         isTemporaryTable(table) ? scanIn(state, span, options) : reads.scan(span, table, options),
-      prefetcher: () => reads.prefetcher?.(),
+      prefetcher: () => reads.prefetcher(),
     };
   }
 
@@ -189,7 +214,7 @@ export class TemporaryTxn implements SessionTxn {
   }
 
   noteLockingScan(): void {
-    this.#txn.noteLockingScan?.();
+    this.#txn.noteLockingScan();
   }
 
   put(key: Key, value: Uint8Array, table: Fence): MaybePromise<void> {
@@ -204,8 +229,8 @@ export class TemporaryTxn implements SessionTxn {
     return undefined;
   }
 
-  putPacked(part: PackedPart, table: Fence): MaybePromise<void> {
-    if (!isTemporaryTable(table)) return this.#txn.putPacked(part, table);
+  putPacked(part: PackedPart, table: Fence, isBulk?: boolean): MaybePromise<void> {
+    if (!isTemporaryTable(table)) return this.#txn.putPacked(part, table, isBulk);
     for (const { key, value } of unpacked(part)) this.#write(key, value);
     return undefined;
   }
@@ -247,11 +272,11 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.restart(mark);
   }
 
-  get needsExactReads(): boolean | undefined {
+  get needsExactReads(): boolean {
     return this.#txn.needsExactReads;
   }
 
-  get hasSeveralRanges(): boolean | undefined {
+  get hasSeveralRanges(): boolean {
     return this.#txn.hasSeveralRanges;
   }
 
@@ -259,7 +284,7 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.reruns;
   }
 
-  get hasMissedLockWait(): boolean | undefined {
+  get hasMissedLockWait(): boolean {
     return this.#txn.hasMissedLockWait;
   }
 
@@ -268,13 +293,14 @@ export class TemporaryTxn implements SessionTxn {
   }
 
   releaseSpareLocks(): MaybePromise<void> {
-    return this.#txn.releaseSpareLocks?.();
+    return this.#txn.releaseSpareLocks();
   }
 
   confirmLocks(): MaybePromise<void> {
-    return this.#txn.confirmLocks?.();
+    return this.#txn.confirmLocks();
   }
 
+  /** Omits the rows of temporary tables, which cannot take part in a conflict. */
   ownWrites(span: Span, bytesMax: number): MaybePromise<readonly KvWrite[]> {
     return this.#txn.ownWrites(span, bytesMax);
   }
@@ -306,7 +332,7 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.waitCount;
   }
 
-  get hasDeferred(): boolean | undefined {
+  get hasDeferred(): boolean {
     return this.#txn.hasDeferred;
   }
 
@@ -387,8 +413,8 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.putUnchanged(parts, table);
   }
 
-  newKeySet(): KvKeySet | undefined {
-    return this.#txn.newKeySet?.();
+  newKeySet(): KvKeySet {
+    return this.#txn.newKeySet();
   }
 
   mayDefer(table: TableFence): boolean {
@@ -405,6 +431,10 @@ export class TemporaryTxn implements SessionTxn {
 
   dependOn(span: Span): void {
     this.#txn.dependOn(span);
+  }
+
+  assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean> {
+    return this.#txn.assumeEmpty(span, otherwise);
   }
 
   get sources(): SessionTxn['sources'] {

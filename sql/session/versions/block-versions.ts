@@ -60,7 +60,7 @@ export class BlockVersions {
     // An id that follows the snapshot, the deferred updates and the lock waits is seldom out of order (XID-4).
     await txn.takeSnapshot();
     await txn.view();
-    await txn.confirmLocks?.();
+    await txn.confirmLocks();
     const registration = await this.#registry.register(signal);
     this.#registrations.set(registration.ts, registration);
     this.#drawOrder.noteId(registration.ts);

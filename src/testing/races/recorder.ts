@@ -4,6 +4,7 @@ import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { ReadFilter, RowMatcher } from '../../../base/kv/read-filter.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
 import { lazy } from '../../../base/lazy.ts';
+import { unpacked } from '../../../base/packed-rows.ts';
 import type { Key } from '../../../base/span.ts';
 import { isTemporaryId } from '../../../sql/catalog/temporary/temporary-ids.ts';
 import { codecOf } from '../../../sql/exec/tables/table-codec.ts';
@@ -55,8 +56,6 @@ interface KnownScan {
   readonly columns: ReadonlySet<string>;
   readonly filters: ScanFilters;
 }
-
-type Overrides<T> = { readonly [Name in keyof T]?: T[Name] | undefined };
 
 export interface Recording {
   readonly histories: readonly History[];
@@ -244,7 +243,7 @@ export class RaceRecorder implements TransactionObserver {
   }
 
   /** Returns replacements for the calls that lock or write rows. */
-  #recordingCalls(ctx: SessionContext, open: Open, step: Step, txn: KvTxn): Overrides<KvTxn> {
+  #recordingCalls(ctx: SessionContext, open: Open, step: Step, txn: KvTxn): Partial<KvTxn> {
     const { history } = open;
     const tableOf = (fence: TableFence | undefined): ReturnType<typeof cachedTable> =>
       fence === undefined || isTemporaryId(fence.tableId)
@@ -263,12 +262,15 @@ export class RaceRecorder implements TransactionObserver {
       this.#addLock(open, `table ${table.id}`, 'share');
       // Unlike a read, `lookAhead` takes no reservation. It gives up in a very large transaction.
       const [before] =
-        (await txn.lookAhead?.([{ key, table: fence }])) ?? (await txn.getMany([key], fence));
+        (await txn.lookAhead([{ key, table: fence }])) ?? (await txn.getMany([key], fence));
       if (this.#charge(open, (before?.length ?? 0) + (after?.length ?? 0)))
         history.writes.push({ step, at: ++this.#ticks, table, key, before, after });
     };
     return {
-      putPacked: undefined,
+      putPacked: async (part, fence) => {
+        for (const { key, value } of unpacked(part)) await write(key, value, fence);
+        await txn.putPacked(part, fence);
+      },
       put: (key, value, fence) => write(key, value, fence).then(() => txn.put(key, value, fence)),
       delete: (key, fence) => write(key, undefined, fence).then(() => txn.delete(key, fence)),
       lock: async (keys, fence, options) => {
@@ -326,7 +328,7 @@ function forgetFrom({ history, held }: Open, { at }: Step): void {
 }
 
 /** Returns a view of `target` in which some members are replaced. */
-function withOverrides<T extends object>(target: T, overrides: Overrides<T>): T {
+function withOverrides<T extends object>(target: T, overrides: Partial<T>): T {
   return new Proxy(target, {
     get: (_, name): unknown => {
       const member: unknown = Reflect.get(name in overrides ? overrides : target, name);

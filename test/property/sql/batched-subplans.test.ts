@@ -8,6 +8,9 @@ import { LocalTxn } from '../../support/local-kv-txn.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 import { makeHarness } from '../../support/sql-harness.ts';
 
+/** Only a transaction that cannot write runs subplans in batches. */
+const LOCALLY = 'SET TRANSACTION READ ONLY; SET LOCAL';
+
 let session: Session;
 
 async function ask(text: string): Promise<string> {
@@ -93,7 +96,7 @@ function randomQuery(random: Iterator<number, number>): string {
     );
   };
   const { join, where, x } = source(0);
-  const setting = pick('', '', 'SET LOCAL ROLE reader;', 'SET LOCAL work_mem = 64;');
+  const setting = pick('', '', `${LOCALLY} ROLE reader;`, `${LOCALLY} work_mem = 64;`);
   return `${setting} SELECT t0.id, ${x} FROM analyzed t0 ${join}
     WHERE t0.id BETWEEN ${pick('1 AND 20', '45 AND 65', '98 AND 110')} AND ${where} ${pick('', 'LIMIT 12')}`;
 }
@@ -154,7 +157,7 @@ it('raises the error of an outer row only if that row is reached', async () => {
 
 it('keeps the order of side effects', async () => {
   const query = `SELECT set_config('app.o', o::text, true), (SELECT current_setting('app.o') ${CHILDREN} LIMIT 1) ${OUTER}`;
-  expect(await ask(`SET app.o = 0; ${query}`)).toMatch(/^10,10 11,11 /);
+  expect(await ask(`${LOCALLY} app.o = 0; ${query}`)).toMatch(/^10,10 11,11 /);
   const drawn = `SELECT l.* ${OUTER}, LATERAL (SELECT max(nextval('s')), max(nextval('s') + 0) FROM t WHERE id = o) l`;
   expect(await ask(`CREATE SEQUENCE s; ${drawn}`)).toMatch(/^1,2 3,4 /);
 });
@@ -162,7 +165,7 @@ it('keeps the order of side effects', async () => {
 it('gives up batches that exceed work_mem', async () => {
   const query = `SELECT length((SELECT repeat(max(s), 20000) ${CHILDREN})) ${OUTER}`;
   expect(await callsOf('scan', query)).toBe(30);
-  expect(await callsOf('scan', `SET LOCAL work_mem = 64; ${query}`)).toBe(60);
+  expect(await callsOf('scan', `${LOCALLY} work_mem = 64; ${query}`)).toBe(60);
 });
 
 const lateral = (keys: string, count: number, rows: string): string =>
@@ -174,7 +177,7 @@ it.each([
   ['does not keep 100 rows', lateral('100 + i / 9', 3, `v ${CHILDREN} LIMIT 100`), 3],
   [
     'stops growing at work_mem',
-    `SET LOCAL work_mem = 64; ${lateral('1 + i % 2', 6, `repeat(max(s), 40000) ${CHILDREN}`)}`,
+    `${LOCALLY} work_mem = 64; ${lateral('1 + i % 2', 6, `repeat(max(s), 40000) ${CHILDREN}`)}`,
     4,
   ],
   ['survives 999 misses', lateral('-(i % 999)', 1010, `v ${CHILDREN}`), 999],
