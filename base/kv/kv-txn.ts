@@ -650,9 +650,15 @@ export interface SessionTxn extends KvTxn {
   /** With `isBulk`, the rows stay packed and are stored as an extent even if the transaction is still small. */
   putPacked(part: PackedPart, table: TableFence | undefined, isBulk?: boolean): MaybePromise<void>;
   /**
+   * Runs the work that takes locks which unrelated transactions need. The transaction must commit next. If the commit
+   * has to wait for another transaction, it undoes the step's reads, writes and locks, waits, and runs the step again
+   * (TXN-53). The step is also undone if it or the commit throws an error for which `isStaleSnapshot` is true.
+   */
+  runFinalStep(step: () => MaybePromise<void>): Promise<void>;
+  /**
    * Returns whether a span outside the tables is empty at the snapshot. If so, the transaction must commit next, and is
-   * not backdated. If the span may have changed by then, the commit calls `otherwise` instead of failing, and tries
-   * again with the writes that it has added.
+   * not backdated. If the span may have changed by then, the commit runs `otherwise` as its final step instead of
+   * failing, and tries again.
    */
   assumeEmpty(span: Span, otherwise: () => Promise<void>): Promise<boolean>;
   /** Adds a span to the read set without reading it. The transaction must have its snapshot. */

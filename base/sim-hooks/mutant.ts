@@ -128,6 +128,7 @@ export const RULES = [
   'TXN-49',
   'TXN-50',
   'TXN-52',
+  'TXN-53',
   'TXN-44',
   'TXN-47',
   'XID-1',

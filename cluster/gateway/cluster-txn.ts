@@ -37,6 +37,7 @@ import type { ReadConflict } from '../../base/kv/kv-errors.ts';
 import { BlockedCommit, KvError, isStaleSnapshot } from '../../base/kv/kv-errors.ts';
 import { Backdating, isTableScan } from './commit/backdating.ts';
 import { EmptySpan } from './commit/empty-span.ts';
+import { FinalStep } from './commit/final-step.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { SourceReads } from './commit/source-reads.ts';
 import { commitWrites } from './commit/commit.ts';
@@ -81,6 +82,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   #constraintLocks: ConstraintLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
   #backdating: Backdating | undefined;
+  #finalStep: FinalStep | undefined;
+  /** Set while the commit counts against the free disk space. */
+  #releaseDiskRoom: (() => void) | undefined;
   #keySets: KvKeySet[] | undefined;
   #outcome: TxnEnd = 'abandoned';
 
@@ -467,8 +471,16 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     const isEmpty = (await cursor.next()) === undefined;
     cursor.close();
     if (!isEmpty || isBroken('NOTIFY-1 commit')) footprint.reads.dropSince(readCount, span);
-    else footprint.assumptions.push(new EmptySpan(footprint, { span, readCount }, otherwise));
+    else this.#ensureFinalStep().runUnlessEmpty(span, readCount, otherwise);
     return isEmpty;
+  }
+
+  runFinalStep(step: () => MaybePromise<void>): Promise<void> {
+    return this.#ensureFinalStep().run(step);
+  }
+
+  #ensureFinalStep(): FinalStep {
+    return (this.#finalStep ??= new FinalStep(this, this.lifecycle));
   }
 
   get sources(): SourceReads {
@@ -600,15 +612,22 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       if (this.snapshot.ts === undefined && presumed === undefined) await this.snapshot.read();
       if (reads.skippingScans !== undefined) await this.#endVoidClaims(reads.skippingScans);
       this.reservations?.hotQueue.beforeCommit();
-      ts = await this.#commitWithDiskCheck();
+      const admitting = this.#takeDiskRoom();
+      if (admitting !== undefined) await admitting;
+      ts = await commitWrites(this);
     } catch (error) {
       const code = error instanceof KvError ? error.code : undefined;
       if (code === 'conflict') this.#outcome = 'aborted';
       if (code === 'ambiguous' && fences.hasBumps) schemaInvalidations.broadcastDoubt();
       this.reservations?.noteFailure(error);
       if (!mayReplay || !isStaleSnapshot(error)) this.#end('abandoned', true);
-      else this.lifecycle.enter('open');
+      else {
+        this.#finalStep?.undo();
+        this.lifecycle.enter('open');
+      }
       throw error;
+    } finally {
+      this.#releaseDiskRoom?.();
     }
     this.#outcome = 'committed';
     this.footprint.deferred.noteSent(true);
@@ -634,17 +653,29 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     }
   }
 
-  #commitWithDiskCheck(): MaybePromise<Timestamp> {
+  /** TXN-53: performs a wait of the commit without the locks and the disk space that unrelated transactions need. */
+  async waitInCommit(wait: () => Promise<unknown>): Promise<void> {
+    this.#releaseDiskRoom?.();
+    await (this.#finalStep?.suspendDuring(wait) ?? wait());
+    await this.#takeDiskRoom();
+  }
+
+  #takeDiskRoom(): Promise<void> | undefined {
     const { disks, router } = this.services;
     const { writes, firstPut } = this.footprint;
-    if (firstPut === undefined || !disks.isCounted(writes.sizeBytes)) return commitWrites(this);
-    return disks.admit(router.find(firstPut.key).replicas, writes.sizeBytes, {
+    if (firstPut === undefined || !disks.isCounted(writes.sizeBytes)) return undefined;
+    const admitting = disks.admit(router.find(firstPut.key).replicas, writes.sizeBytes, {
       session: this.cancellation,
       checkLive: () => {
         this.checkActive();
         if (this.cancellation.isCancelled) throw new KvError('cancelled', 'cancelled');
       },
-      commit: () => commitWrites(this),
+    });
+    return admitting.then((release) => {
+      this.#releaseDiskRoom = () => {
+        this.#releaseDiskRoom = undefined;
+        release();
+      };
     });
   }
 

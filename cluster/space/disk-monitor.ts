@@ -149,19 +149,15 @@ export class DiskMonitor {
   }
 
   /**
-   * Runs a commit of new data once it fits beside the other commits of this gateway. The commit waits, up to a
-   * deadline, while those commits are not yet measured or a node is freeing space. `checkLive` throws to cancel the
-   * wait.
+   * Counts a commit of new data once it fits beside the other commits of this gateway, until the returned function is
+   * called. The commit waits, up to a deadline, while those commits are not yet measured or a node is freeing space.
+   * `checkLive` throws to cancel the wait.
    */
-  async admit<T>(
+  async admit(
     replicas: readonly NodeId[],
     txnBytes: number,
-    {
-      session,
-      checkLive,
-      commit,
-    }: { session?: WaitingSession; checkLive: () => void; commit: () => T | Promise<T> },
-  ): Promise<T> {
+    { session, checkLive }: { session?: WaitingSession; checkLive: () => void },
+  ): Promise<() => void> {
     const { scheduler, clock } = this.#ports.env;
     const cost = txnBytes * COPIES;
     const roomAt = (node: NodeId): number => this.#reports.get(node)?.roomBytes ?? Infinity;
@@ -177,11 +173,7 @@ export class DiskMonitor {
       checkLive();
     }
     this.#admittedBytes += cost;
-    try {
-      return await commit();
-    } finally {
-      scheduler.after(SETTLE_MS, () => (this.#admittedBytes -= cost));
-    }
+    return () => void scheduler.after(SETTLE_MS, () => (this.#admittedBytes -= cost));
   }
 
   #measure(space: DiskSpace): void {

@@ -55,8 +55,8 @@ export interface Listener {
 /** The notifications of a transaction that is about to commit. */
 export interface Sending {
   readonly notifications: readonly Notification[];
-  /** True if the transaction may still write or lock before it commits. */
-  readonly hasMoreWork: boolean;
+  /** True if the transaction is running a final step that has other work too (`SessionTxn.runFinalStep`). */
+  readonly isInFinalStep: boolean;
   readonly signal: AbortSignal;
   /** Set once they are in the queue or among the transaction's writes. That can happen as late as during the commit. */
   isStored: boolean;
@@ -95,7 +95,7 @@ export class NotificationQueue {
   /** Sends notifications with `txn`, which must commit next. */
   *send(txn: SessionTxn, sending: Sending): Steps<void> {
     const put = async (): Promise<void> => run(this.#put(txn, sending));
-    if (sending.hasMoreWork) return yield* this.#put(txn, sending);
+    if (sending.isInFinalStep) return yield* this.#put(txn, sending);
     if (this.#position === undefined) {
       const check = txn.hasWrites
         ? this.#readers.assumeNone(txn, put)
@@ -107,7 +107,7 @@ export class NotificationQueue {
       sending.isStored = (yield* wait(this.#kv.runAtLeader(program, sending.signal))) !== undefined;
       if (sending.isStored) return;
     }
-    yield* this.#put(txn, sending);
+    yield* wait(txn.runFinalStep(put));
   }
 
   /** The append can stand for a transaction that has nothing else to commit or to validate. */
@@ -118,7 +118,7 @@ export class NotificationQueue {
     );
   }
 
-  /** Other senders block until `txn` has committed. */
+  /** It blocks all other senders, so it must be part of the final step (TXN-53). */
   *#put(txn: KvTxn, sending: Sending): Steps<void> {
     sending.isStored = true;
     if (yield* append(txn, sending.notifications.map(encode))) return;

@@ -181,6 +181,23 @@ describe('a nearly full disk', () => {
     return [at, client, setFree];
   }
 
+  it('has room for a commit while another one waits for a lock', async () => {
+    const [at, client] = await withSmallDisk();
+    const connect = (): Promise<Client> => at.world.settle(at.connect(at.others[0]));
+    const [waiter, bystander] = [await connect(), await connect()];
+    // Either fits, but not both at once.
+    const fill = (table: string): string =>
+      `INSERT INTO ${table} SELECT repeat('x', 4000) FROM generate_series(1, 2000)`;
+    const tables = 'CREATE TABLE a (v text); CREATE TABLE b (v text); CREATE TABLE log (n int)';
+    await at.all(client, [tables, 'BEGIN; LOCK log IN SHARE MODE']);
+    await at.all(waiter, [`BEGIN; INSERT INTO log VALUES (1); ${fill('a')}`]);
+    const committing = waiter.run('COMMIT');
+    await at.world.run(1000);
+    expect(await at.all(bystander, [fill('b')])).toEqual(['INSERT 0 2000']);
+    await at.all(client, ['ROLLBACK']);
+    expect(await at.world.settle(committing)).toBe('COMMIT');
+  });
+
   it('rejects new data on every gateway, allows deletes, and discards old versions', async () => {
     const [at, client, setFree] = await withSmallDisk();
     const writes = ['INSERT INTO t VALUES (0)', 'UPDATE t SET n = 0 WHERE id = 1'];

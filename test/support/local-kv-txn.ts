@@ -91,6 +91,7 @@ export class LocalTxn implements SessionTxn, LockOwner {
   #owner: LocalTxn | undefined;
   #lastMark = 0;
   #isEnded = false;
+  #beforeFinalStep: KvMark | undefined;
   #isExported = false;
   /** Set by `assumeEmpty`, until the commit or a rollback. */
   #assumed: { readonly span: Span; readonly otherwise: () => Promise<void> } | undefined;
@@ -619,6 +620,25 @@ export class LocalTxn implements SessionTxn, LockOwner {
     });
   }
 
+  /** Unlike a cluster's transaction, this one keeps the step's locks while its commit waits for a table lock. */
+  async runFinalStep(step: () => MaybePromise<void>): Promise<void> {
+    this.#beforeFinalStep = this.mark();
+    try {
+      await step();
+    } catch (error) {
+      if (isStaleSnapshot(error)) this.#undoFinalStep();
+      throw error;
+    }
+  }
+
+  #undoFinalStep(): void {
+    const mark = this.#beforeFinalStep;
+    this.#beforeFinalStep = undefined;
+    if (mark === undefined) return;
+    this.rollbackTo(mark);
+    this.forgetReads(mark);
+  }
+
   commit(mayReplay = false): MaybePromise<Timestamp> {
     this.#checkLive();
     if (!this.hasWrites) {
@@ -637,10 +657,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
   async #commitOtherwise(mayReplay: boolean): Promise<Timestamp> {
     const { otherwise } = must(this.#assumed);
     this.#assumed = undefined;
-    // No statement can be restarted, so a change to an earlier read is a conflict.
-    this.mark();
     try {
-      await otherwise();
+      await this.runFinalStep(otherwise);
     } catch (error) {
       if (!mayReplay || !isStaleSnapshot(error)) this.rollback();
       throw error;
@@ -683,7 +701,8 @@ export class LocalTxn implements SessionTxn, LockOwner {
       staysOpen = mayReplay && isStaleSnapshot(error);
       throw error;
     } finally {
-      if (!staysOpen) this.rollback();
+      if (staysOpen) this.#undoFinalStep();
+      else this.rollback();
     }
   }
 

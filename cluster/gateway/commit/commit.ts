@@ -13,6 +13,8 @@
  *   an assumption may be wrong                     confirm it (assumptions.ts)
  *   a table is locked                              wait in its queue, and repeat (TXN-49)
  *   an index entry has changed                     validate the scan's predicate read instead (TXN-20)
+ *
+ * Every wait for another transaction goes through `waitInCommit`, so that it delays no unrelated one (TXN-53).
  */
 import { must } from '../../../base/assert.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
@@ -40,6 +42,7 @@ type Txn = {
   readonly reruns: Pick<Protection, 'sender'>;
   readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
   mayBackdate(): boolean;
+  waitInCommit(wait: () => Promise<unknown>): Promise<void>;
 } & TxnContext<'ids' | 'hlc'> &
   AttemptingTxn &
   RevalidatingTxn;
@@ -96,17 +99,17 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
       if (addMs(attemptTime(attemptId), KEPT_AGE_MAX_MS) < services.hlc.read()) blocked = undefined;
     } else if (reason === 'reserved') {
       await txn.aborting;
-      await txn.reruns.sender.waitToWrite(must(refusal.key), isLarge);
+      await txn.waitInCommit(() => txn.reruns.sender.waitToWrite(must(refusal.key), isLarge));
     } else if (reason === 'lease') {
       reached('read lease: ended before the commit');
       await txn.aborting;
       mayUseLeases = false;
     } else if (suspect !== undefined) {
       await txn.aborting;
-      await suspect.confirm(refusal);
+      await txn.waitInCommit(() => suspect.confirm(refusal));
     } else if (reason === 'tableLock') {
       await txn.aborting;
-      await txn.tableLocks.waitAtCommit(must(refusal.key));
+      await txn.waitInCommit(() => txn.tableLocks.waitAtCommit(must(refusal.key)));
     } else if (!mayRepeat || !(await tryPredicateReads(txn, refusal.key)))
       throw errorOf(txn, refusal);
   }
@@ -121,10 +124,8 @@ async function waitForBlocker(txn: Txn, refusal: Refusal, repeats: number): Prom
   if (!mayAsk || (repeats === 0 && !txn.footprint.writes.isLarge))
     await sessionWait(txn.cancellation, 'retry wait', env.scheduler.sleep(repeats));
   else
-    await router.send(
-      range,
-      { kind: 'awaitCommit', txnId: txn.txnId, blockedBy },
-      txn.sendOptions(),
+    await txn.waitInCommit(async () =>
+      router.send(range, { kind: 'awaitCommit', txnId: txn.txnId, blockedBy }, txn.sendOptions()),
     );
 }
 

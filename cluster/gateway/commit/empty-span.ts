@@ -9,7 +9,6 @@ import type { Refusal } from './vote.ts';
 
 interface AssumingFootprint {
   readonly reads: ReadSet;
-  mark(): unknown;
 }
 
 export class EmptySpan implements Assumptions {
@@ -44,8 +43,6 @@ export class EmptySpan implements Assumptions {
     const otherwise = this.#otherwise;
     this.#otherwise = undefined;
     this.#footprint.reads.dropSince(this.#readCount, this.#span);
-    // No statement can be restarted. After this mark, a change to an earlier read is reported as a conflict.
-    this.#footprint.mark();
     await otherwise?.();
   }
 

@@ -29,6 +29,7 @@ export type PresumingTxn = TxnContext<
     readonly snapshot: SnapshotView;
     readonly footprint: { readonly writes: WriteBuffer };
     getStored(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
+    waitInCommit(wait: () => Promise<unknown>): Promise<void>;
   };
 
 /** Further checks are made by reading, so that the leader's synchronous step stays short. */
@@ -93,13 +94,18 @@ export class PresumedChecks implements Presumptions, Assumptions {
     // Only its write protects an unused key until the decision.
     const isVerifiable = ({ key, expects }: Presumption): boolean =>
       footprint.writes.get(key) !== (expects === 'unused' ? undefined : null);
-    if (footprint.writes.isLarge || !this.#checks.every(isVerifiable)) await this.confirm();
+    if (footprint.writes.isLarge || !this.#checks.every(isVerifiable)) await this.#confirmFirst();
     this.#clock = undefined;
     if (snapshot.ts !== undefined) return;
     const isGathered = (await this.#gathering) === true;
     const ts = services.clock.reading();
-    if (ts === undefined) await this.confirm();
+    if (ts === undefined) await this.#confirmFirst();
     else this.#clock = { ts, isGathered };
+  }
+
+  /** Without checks, nothing is locked, so there is no wait. */
+  #confirmFirst(): Promise<void> {
+    return this.isEmpty ? this.confirm() : this.#txn.waitInCommit(() => this.confirm());
   }
 
   /** Each check comes with the schema version that its key was computed with. */

@@ -181,19 +181,22 @@ export class Notifications implements Listener, NotificationHooks {
     };
   }
 
-  /** Registers the session as a listener if needed, and sends the transaction's notifications. */
-  *beforeCommit(txn: SessionTxn, hasMoreWork: boolean): Steps<void> {
-    const { notifications } = this.#ctx.shared;
-    if (!this.#isEntered && this.#actions.some(({ kind }) => kind === 'listen')) {
-      this.#isEntered = true;
-      yield* this.#waitForQueue(notifications.enter(this));
-    }
+  /** Registers the session as a listener if needed. */
+  *beforeCommit(): Steps<void> {
+    if (this.#isEntered || !this.#actions.some(({ kind }) => kind === 'listen')) return;
+    this.#isEntered = true;
+    yield* this.#waitForQueue(this.#ctx.shared.notifications.enter(this));
+  }
+
+  /** Sends the transaction's notifications with its commit. */
+  *send(txn: SessionTxn, isInFinalStep: boolean): Steps<void> {
+    const { shared, signal } = this.#ctx;
     const sent = this.#actions.flatMap((action) =>
       action.kind === 'notify' ? action.notification : [],
     );
     if (sent.length === 0) return;
-    this.#sending = { notifications: sent, hasMoreWork, signal: this.#ctx.signal, isStored: false };
-    yield* notifications.send(txn, this.#sending);
+    this.#sending = { notifications: sent, isInFinalStep, signal, isStored: false };
+    yield* shared.notifications.send(txn, this.#sending);
   }
 
   /** Applies the committed LISTEN and UNLISTEN actions, and wakes the readers if anything was stored. */

@@ -6,14 +6,12 @@ import type { KvMark, LockOptions, SessionTxn } from '../../../base/kv/kv-txn.ts
 import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { Timestamp } from '../../../base/timestamp.ts';
 import { ROLES_ID } from '../../catalog/roles/roles-descriptor.ts';
 import { ROLES_KEY } from '../../catalog/store/catalog-scans.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { makeEditor } from './session-editor.ts';
 
-const TRIES_MAX = 5;
 /** The wait is short, because an open block that has changed a role holds this lock until it ends. */
 const SHARED_LOCK: LockOptions = { strength: 'key share', wait: 'block', timeoutMs: 1000 };
 
@@ -25,29 +23,24 @@ export function* writeRoleEdits(ctx: SessionContext, block: TransactionBlock): S
   yield* makeEditor(ctx, block, { text: '' }, hooks).writeRoleEdits();
 }
 
-/**
- * Commits a block that has conditions on the roles. If only the roles descriptor makes validation fail, the snapshot
- * advances, and the conditions are checked again. The transaction stays open after a conflict.
- */
-export function* commitIfRolesAllow({ txn, catalog }: TransactionBlock): Steps<Timestamp> {
-  for (let tries = 1; ; tries++) {
-    const mark = txn.mark();
-    let roles = yield* catalog.storedRoles();
-    if (tries > 1 || roles.version < (yield* catalog.roles()).version) {
-      yield* advance(txn, mark, tries > 1);
-      roles = yield* catalog.storedRoles();
-    }
-    // The conditions may have come from an outdated cache, which would make every retry fail too.
-    catalog.newest.noteRoles(roles);
-    catalog.roleDependencies.replayOn(roles);
-    try {
-      return yield* wait(txn.commit(true));
-    } catch (error) {
-      const isOfRoles = error instanceof ReadConflict && error.key === ROLES_KEY;
-      if (!isOfRoles || tries >= TRIES_MAX) throw error;
-      txn.forgetReads(mark);
-    }
+/** Checks the block's conditions on the roles. `isRetry` says that a role change has made the last commit fail. */
+export function* checkRoleConditions(
+  { txn, catalog }: TransactionBlock,
+  isRetry: boolean,
+): Steps<void> {
+  const mark = txn.mark();
+  let roles = yield* catalog.storedRoles();
+  if (isRetry || roles.version < (yield* catalog.roles()).version) {
+    yield* advance(txn, mark, isRetry);
+    roles = yield* catalog.storedRoles();
   }
+  // The conditions may have come from an outdated cache, which would make every retry fail too.
+  catalog.newest.noteRoles(roles);
+  catalog.roleDependencies.replayOn(roles);
+}
+
+export function isRolesConflict(error: unknown): boolean {
+  return error instanceof ReadConflict && error.key === ROLES_KEY;
 }
 
 /** Moves the snapshot to the present. With `locks`, tries to keep further role changes out until the commit. */

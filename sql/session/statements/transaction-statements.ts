@@ -3,7 +3,6 @@
  * Misuse that PostgreSQL only warns about is a warning here too.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvMark } from '../../../base/kv/kv-txn.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { SqlState } from '../../errors/sqlstate.ts';
@@ -24,8 +23,7 @@ import { asOfTimestamp } from '../run/as-of-time.ts';
 import type { SessionContext, SessionWith } from '../state/session-context.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { changeSetting, joinMessage } from './setting-statements.ts';
-import { lockChangedMembers } from './member-commit.ts';
-import { commitIfRolesAllow, writeRoleEdits } from './role-commit.ts';
+import { commitTxn } from './final-step.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { mayNeedCommitTurn, takeCommitTurn } from '../conflicts/table-modes.ts';
 import { applyModes, modeSettings, modesOf, setMode } from '../settings/transaction-modes.ts';
@@ -272,7 +270,6 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
 /** Commits the block, or returns false if it had a conflict and has been replayed instead (TXN-21). */
 function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean> {
   const { log } = block;
-  let beforeNotify: KvMark | undefined;
   try {
     if (block.hasUnchecked) {
       // Deferred triggers can send notices and have effects, like a statement.
@@ -284,31 +281,17 @@ function* tryCommit(ctx: SessionContext, block: TransactionBlock): Steps<boolean
     if (ctx.temporary.isInUse) yield* dropAtCommit(ctx, block);
     if (block.name !== undefined) yield* writeCommitted(ctx, block, block.name);
     if (block.copies !== undefined) forgetSources(ctx, block);
-    const roles = block.catalog.hasChanged ? block.catalog.roleDependencies : undefined;
-    if (roles?.hasPendingEdits === true) yield* writeRoleEdits(ctx, block);
     if (block.versions !== undefined) yield* block.versions.stampRows(block.txn, new Yielder(ctx));
-    // Queue the notifications last, because that can take a lock that blocks every other NOTIFY until this commit ends.
-    if (ctx.notifications.count > 0) {
-      beforeNotify = block.txn.mark();
-      const hasMoreWork = block.catalog.hasChanged || block.versions !== undefined;
-      yield* ctx.notifications.beforeCommit(block.txn, hasMoreWork);
-    }
-    if (block.catalog.hasChanged) yield* lockChangedMembers(block);
-    if (block.versions !== undefined) yield* block.versions.beforeCommit(block.txn);
-    const { hasWrites } = block.txn;
-    const ts =
-      roles?.hasPendingConditions === true
-        ? yield* commitIfRolesAllow(block)
-        : yield* wait(block.txn.commit(log !== undefined));
-    if (hasWrites) ctx.lastCommitTs = ts;
-    if (block.versions !== undefined) yield* block.versions.afterCommit(hasWrites);
+    if (ctx.notifications.count > 0) yield* ctx.notifications.beforeCommit();
+    const ts = yield* commitTxn(ctx, block);
+    if (ts !== undefined) ctx.lastCommitTs = ts;
+    if (block.versions !== undefined) yield* block.versions.afterCommit(ts !== undefined);
     if (log !== undefined && log.replays > 0) ctx.shared.env.counters.txnsReplayed++;
     return true;
   } catch (error) {
     const { replayer } = ctx;
     yield* explainNamedConflict(ctx, block, error);
     if (replayer === undefined || !replayer.accepts(error, 'all')) throw error;
-    if (beforeNotify !== undefined) block.txn.rollbackTo(beforeNotify);
     yield* replayer.replay(error, 'commit');
     return false;
   } finally {

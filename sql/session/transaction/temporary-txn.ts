@@ -429,6 +429,10 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.whenUnlocked();
   }
 
+  runFinalStep(step: () => MaybePromise<void>): Promise<void> {
+    return this.#txn.runFinalStep(step);
+  }
+
   dependOn(span: Span): void {
     this.#txn.dependOn(span);
   }

@@ -21,11 +21,11 @@ it('fails a commit with disk_full if it waits too long for another that never en
     isFreeing: () => false,
   });
   disks.start();
-  const admit = (commit: () => Promise<void>): Promise<void> =>
-    disks.admit([self], 10 * MIB, { checkLive: () => undefined, commit });
-  void admit(() => new Promise(() => undefined));
+  const admit = (): Promise<unknown> =>
+    disks.admit([self], 10 * MIB, { checkLive: () => undefined });
+  void admit();
   let refusal: unknown;
-  admit(() => Promise.resolve()).catch((error: unknown) => (refusal = error));
+  admit().catch((error: unknown) => (refusal = error));
   await world.run(30_000);
   expect(refusal).toBeUndefined();
   await world.run(40_000);
