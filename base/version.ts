@@ -25,4 +25,7 @@ export const OLDEST_PEER_VERSION = 7;
  *
  * @public
  */
-export const SINCE = {} as const;
+export const SINCE = {
+  /** Every schema change writes the change markers of its tables and views (TXN-54). */
+  changeMarkers: 8,
+} as const;

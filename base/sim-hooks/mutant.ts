@@ -129,6 +129,7 @@ export const RULES = [
   'TXN-50',
   'TXN-52',
   'TXN-53',
+  'TXN-54',
   'TXN-44',
   'TXN-47',
   'XID-1',

@@ -97,12 +97,17 @@ export class TxnFences {
   }
 
   /**
-   * Returns the planned schema versions that the commit must verify. Tables that the transaction has altered itself are
-   * exempt.
+   * Returns the planned schema versions that the commit must verify. Only those that the transaction has set are exempt.
+   * TXN-54: its own change may build on a newer version than its earlier writes, which then lack a new index's entries.
    */
   planned(): readonly TableFence[] {
     if (this.#bumps.length === 0) return this.#planned.slice();
-    return this.#planned.filter((fence) => this.fencesToCheck(fence).length > 0);
+    const firstVersions = new Map(
+      this.#bumps.toReversed().map(({ fence }) => [fence.tableId, fence.version]),
+    );
+    return this.#planned.filter(
+      ({ tableId, version }) => version < (firstVersions.get(tableId) ?? Infinity),
+    );
   }
 
   /**

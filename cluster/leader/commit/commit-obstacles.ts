@@ -25,7 +25,8 @@ export function findObstacle(
   for (const span of reads) {
     const holder = pending.invalidatorOf(span, TS_MAX, attemptId);
     if (holder === undefined) continue;
-    if (isBehindLarge(job, holder)) return waitOrRefuse(job, holder);
+    if (isBehindLarge(job, holder) || writesFence(job, holder))
+      return waitOrRefuse(job, holder, true);
     const mayWait = isBroken('TXN-14') || mayBeInSnapshot(job, holder);
     return mayWait ? waitForHolder(job, holder) : dueTo(job, holder, readConflict(span.start));
   }
@@ -46,6 +47,11 @@ export function findObstacle(
     if (holder !== undefined) return waitOrRefuse(job, holder, true);
   }
   return undefined;
+}
+
+/** A schema change such as ANALYZE keeps earlier reads valid, which validation can tell once it is resolved. */
+function writesFence({ replica, commit }: CommitJob, { keys }: PendingCommit): boolean {
+  return commit.fences.some((tableId) => keys.includes(replica.fences.keyOf(tableId)));
 }
 
 /**

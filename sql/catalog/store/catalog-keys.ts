@@ -29,6 +29,7 @@
  *   0x02 'r'                            the reads that take reservations (learned-reads-store.ts)
  *   0x02 'C' <number>                   a clock mark (clock-history.ts)
  *   0x02 'T' <database> <roles>         never stored, and only locked (turn-keys.ts)
+ *   0x02 'm' <id>                       never stored, and only deleted: a relation's change marker (txn-catalog.ts)
  *
  * Descriptor ids are unique across databases, except for the types of extensions (`isFixedOid`). Roles and comments on
  * cluster-wide objects are stored in the first database. Names are UTF-8 and never contain 0x00.
@@ -45,6 +46,7 @@ export const BUILD_SPAN: Span = prefixSpan((ROOT + 'b') as Key);
 export const LOAD_SPAN: Span = prefixSpan((ROOT + 'l') as Key);
 export const MAINTENANCE_SPAN: Span = prefixSpan((ROOT + 'a') as Key);
 export const SUBSCRIPTIONS_SPAN: Span = prefixSpan((ROOT + 'S') as Key);
+export const MARKERS_SPAN: Span = prefixSpan((ROOT + 'm') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
 export const GROUP_COUNTER_KEY = (ROOT + 'I') as Key;
 export const TURNS_PREFIX = ROOT + 'T';
@@ -163,6 +165,10 @@ export function idOfDescriptorKey(key: Key): number {
   // The id follows the tag and its own length.
   for (let at = partAt(key) + 2; at < key.length; at++) id = id * 256 + key.charCodeAt(at);
   return id;
+}
+
+export function changeMarkerKey(id: number): Key {
+  return (ROOT + 'm' + encodeId(id)) as Key;
 }
 
 export function movedTableKey(storageId: number): Key {

@@ -6,6 +6,9 @@
  * that the descriptor is current. After the transaction changes the schema, or encounters a version other than the
  * newest, all lookups read within the transaction.
  *
+ * TXN-54: a lookup for a query then puts the *change marker* of a table or view in the read set, instead of its
+ * descriptor. Only the changes that can alter a query's result write that key, so ANALYZE or GRANT is no conflict.
+ *
  * The absence of a name is never cached beyond the statement's own reads, so an object that another node has just
  * created is found. Temporary objects come from the session's store, and changing them does not count as a schema
  * change.
@@ -13,13 +16,16 @@
 import { must } from '../../../base/assert.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
 import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
-import type { Key } from '../../../base/span.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
+import { type Key, pointSpan } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
+import type { Timestamp } from '../../../base/timestamp.ts';
+import { SINCE } from '../../../base/version.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { FIRST_DATABASE } from '../../functions/system/databases.ts';
-import type { Descriptor } from '../descriptors.ts';
+import type { Descriptor, TableDescriptor, ViewDescriptor } from '../descriptors.ts';
 import type { EventTriggerDescriptor } from '../event-triggers.ts';
 import { NO_SCHEMA } from '../publications.ts';
 import { rolesIn } from '../roles/databases.ts';
@@ -37,13 +43,20 @@ import { CatalogCache, seenFrom } from './catalog-cache.ts';
 import type { CatalogView, CatalogWrite } from './catalog-changes.ts';
 import { changedIds } from './catalog-changes.ts';
 import type { DatabaseKeys } from './catalog-keys.ts';
-import { FIRST_KEYS, FIRST_OBJECT_ID, databaseKey, owningDatabaseKey } from './catalog-keys.ts';
+import {
+  FIRST_KEYS,
+  FIRST_OBJECT_ID,
+  changeMarkerKey,
+  databaseKey,
+  owningDatabaseKey,
+} from './catalog-keys.ts';
 import type { NameEntry } from './descriptor-codec.ts';
 import { decodeName, encodeDescriptor, encodeName } from './descriptor-codec.ts';
 import { encodeSchemaVersion, hasGraphStamp } from './schema-version.ts';
 import { writeOwningDatabase, rowsIn, readDescriptor } from './catalog-reads.ts';
 import { CatalogScans } from './catalog-scans.ts';
-import { type NamedDescriptor, NewestCatalog } from './newest-catalog.ts';
+import { NewestCatalog } from './newest-catalog.ts';
+import { isTableOrView, keepsQueryResults } from './query-effects.ts';
 import { TxnEntries } from './txn-entries.ts';
 
 export interface CatalogMark {
@@ -54,6 +67,9 @@ export interface CatalogMark {
   readonly hasChanged: boolean;
   readonly roles: RoleMark | undefined;
 }
+
+/** A `query` only reads or writes the rows of the object. It must not store anything else from the descriptor. */
+type LookupPurpose = 'query' | 'any';
 
 interface Caller {
   readonly signal: AbortSignal;
@@ -94,6 +110,10 @@ export class TxnCatalog {
   /** Caches the descriptors that were read or written within the transaction. */
   #local: Map<number, Descriptor | undefined> | undefined;
   #localNames: Map<Key, NameEntry | undefined> | undefined;
+  /** Caches the descriptors that are not in the read set. They may differ at another snapshot. */
+  #queried: Map<number, { descriptor: Descriptor; ts: Timestamp | undefined }> | undefined;
+  /** Whether every schema change after the snapshot writes change markers. */
+  readonly #hasMarkers: boolean;
   /** Caches `namesIn(NO_SCHEMA)`, which most DDL needs both for event triggers and for publications. */
   #namesWithoutSchema: readonly NameEntry[] | undefined;
 
@@ -103,6 +123,7 @@ export class TxnCatalog {
     this.#kv = kv;
     this.#cache = cache;
     this.#firstEpoch = cache.epoch;
+    this.#hasMarkers = kv.clusterVersion() >= SINCE.changeMarkers;
     this.#caller = caller;
   }
 
@@ -179,20 +200,25 @@ export class TxnCatalog {
 
   /** Clears the cache of lookups made within the transaction, whose results may have changed. */
   refresh(): void {
-    this.#local = this.#localNames = undefined;
+    this.#local = this.#localNames = this.#queried = undefined;
     this.#namesWithoutSchema = undefined;
   }
 
   /** Resolves a name to the object in the first of `schemas` that has it. */
-  *inPath(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
+  *inPath(
+    schemas: readonly string[],
+    name: string,
+    purpose: LookupPurpose = 'any',
+  ): Steps<Descriptor | undefined> {
     const own = this.temporary?.byName(name);
     const at = own === undefined ? -1 : schemas.indexOf(TEMPORARY_SCHEMA);
     if (at >= 0)
       return (
-        (yield* this.inPath(schemas.slice(0, at), name)) ?? (yield* this.#withCurrentTypes(own))
+        (yield* this.inPath(schemas.slice(0, at), name, purpose)) ??
+        (yield* this.#withCurrentTypes(own))
       );
     if (!this.isPrivate) return yield* this.newest.inPath(schemas, name);
-    const found = yield* this.#readAtSnapshot(this.#firstNamed(schemas, name));
+    const found = yield* this.#readAtSnapshot(this.#firstNamed(schemas, name, purpose));
     return found && (yield* this.#withCurrentPrivileges(found.id, found, 'by name'));
   }
 
@@ -237,7 +263,7 @@ export class TxnCatalog {
     const resolved = this.temporary?.byName(name) && (yield* this.inPath(schemas, name));
     if (resolved !== undefined && isTemporary(resolved))
       return { descriptor: resolved, isOwn: true };
-    const own = this.#hasChanged ? yield* this.#firstNamed(schemas, name) : undefined;
+    const own = this.#hasChanged ? yield* this.#firstNamed(schemas, name, 'any') : undefined;
     if (this.#hasChanged && own === undefined) return undefined;
     if (own !== undefined && this.#changes.some(({ id }) => id === own.id)) {
       return { descriptor: own, isOwn: true };
@@ -246,10 +272,16 @@ export class TxnCatalog {
     return descriptor === undefined ? undefined : { descriptor, isOwn: false };
   }
 
-  *#firstNamed(schemas: readonly string[], name: string): Steps<Descriptor | undefined> {
+  *#firstNamed(
+    schemas: readonly string[],
+    name: string,
+    purpose: LookupPurpose,
+  ): Steps<Descriptor | undefined> {
     for (const schema of schemas) {
-      const found = yield* this.#named(schema, name);
-      if (found !== undefined && found.kind !== 'index') return found.descriptor;
+      const entry = yield* this.nameInTxn(schema, name);
+      if (entry === undefined || entry.kind === 'index') continue;
+      const found = yield* this.#describe(entry.id, purpose);
+      if (found !== undefined) return found;
     }
     return undefined;
   }
@@ -268,12 +300,12 @@ export class TxnCatalog {
     return now;
   }
 
-  *byId(id: number): Steps<Descriptor | undefined> {
+  *byId(id: number, purpose: LookupPurpose = 'any'): Steps<Descriptor | undefined> {
     if (isTemporaryId(id)) return yield* this.#withCurrentTypes(this.temporary?.byId(id));
     if (!this.isPrivate) return yield* this.newest.byId(id);
     return yield* this.#withCurrentPrivileges(
       id,
-      yield* this.#readAtSnapshot(this.#describe(id)),
+      yield* this.#readAtSnapshot(this.#describe(id, purpose)),
       'by id',
     );
   }
@@ -338,7 +370,7 @@ export class TxnCatalog {
 
   *descriptorInTxn(id: number): Steps<Descriptor | undefined> {
     yield* wait(this.#caller.pauseIfDue?.());
-    return yield* this.#describe(id);
+    return yield* this.#describe(id, 'any');
   }
 
   /** Records that an id has just been allocated. Ids are never reused, so no read is needed to find it unused. */
@@ -498,6 +530,8 @@ export class TxnCatalog {
     const { id } = descriptor;
     const keys = id === ROLES_ID ? FIRST_KEYS : this.keys;
     yield* this.#change(keys, id);
+    if (isTableOrView(descriptor) && this.#mayChangeQueries(descriptor))
+      yield* this.#writeMarker(id);
     this.#changes = [...this.#changes, descriptor];
     if (descriptor.kind === 'roles') this.#ownRoles = descriptor;
     const bytes = encodeDescriptor(seenFrom(FIRST_DATABASE, descriptor));
@@ -513,11 +547,23 @@ export class TxnCatalog {
     if (isTemporaryId(id)) return this.temporary?.write(id, undefined);
     yield* wait(this.#caller.pauseIfDue?.());
     yield* this.#change(this.keys, id);
+    const before = this.#local?.get(id);
+    if (before === undefined || isTableOrView(before)) yield* this.#writeMarker(id);
     this.#dropped = [...this.#dropped, id];
     yield* wait(this.#txn.delete(this.keys.descriptor(id), undefined));
     if (this.database !== FIRST_DATABASE)
       yield* wait(this.#txn.delete(owningDatabaseKey(id), undefined));
     (this.#local ??= new Map()).set(id, undefined);
+  }
+
+  #mayChangeQueries(after: TableDescriptor | ViewDescriptor): boolean {
+    const before = this.#local?.get(after.id);
+    return isTableOrView(before) ? !keepsQueryResults(before, after) : after.version > 1;
+  }
+
+  /** A deletion conflicts with earlier reads like any write, and leaves nothing to clean up. */
+  *#writeMarker(id: number): Steps<void> {
+    if (!isBroken('TXN-54')) yield* wait(this.#txn.delete(changeMarkerKey(id), undefined));
   }
 
   *writeName(schema: string, name: string, entry: NameEntry): Steps<void> {
@@ -578,18 +624,20 @@ export class TxnCatalog {
     }
   }
 
-  *#named(schema: string, name: string): Steps<NamedDescriptor | undefined> {
-    const entry = yield* this.nameInTxn(schema, name);
-    if (entry === undefined) return undefined;
-    const descriptor = yield* this.#describe(entry.id);
-    return descriptor === undefined ? undefined : { kind: entry.kind, descriptor };
-  }
-
-  *#describe(id: number): Steps<Descriptor | undefined> {
+  *#describe(id: number, purpose: LookupPurpose): Steps<Descriptor | undefined> {
     if (isTemporaryId(id)) return this.temporary?.byId(id);
     if (this.#local?.has(id) === true) return this.#local.get(id);
-    const descriptor = yield* readDescriptor(this.#txn, this.#cache, id);
-    (this.#local ??= new Map()).set(id, descriptor);
+    const txn = this.#txn;
+    const usesMarker = purpose === 'query' && this.#hasChanged && this.#hasMarkers;
+    const known = usesMarker ? this.#queried?.get(id) : undefined;
+    if (known !== undefined && known.ts === txn.snapshotTs) return known.descriptor;
+    const { readCount } = txn;
+    const descriptor = yield* readDescriptor(txn, this.#cache, id);
+    if (usesMarker && isTableOrView(descriptor)) {
+      txn.forgetReads({ readCount }, pointSpan(this.keys.descriptor(id)));
+      txn.dependOn(pointSpan(changeMarkerKey(id)));
+      (this.#queried ??= new Map()).set(id, { descriptor, ts: txn.snapshotTs });
+    } else (this.#local ??= new Map()).set(id, descriptor);
     return descriptor;
   }
 }

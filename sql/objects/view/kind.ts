@@ -2,9 +2,11 @@
  * Views as catalog objects. As in PostgreSQL, the query of a view or materialized view is a part of its own, the rule
  * `_RETURN`.
  */
+import { wait } from '../../../base/steps.ts';
 import type { Dependency } from '../../catalog/dependencies.ts';
 import { addressAt, addressOf, dependency } from '../../catalog/dependencies.ts';
 import type { TableDescriptor, ViewDescriptor } from '../../catalog/descriptors.ts';
+import { keepsQueryResults } from '../../catalog/store/query-effects.ts';
 import { CLASS } from '../../catalog/system/oids.ts';
 import { definitionOf } from '../../catalog/tables/table-kinds.ts';
 import type { DescriptorKind, ObjectKind } from '../../ddl/object-kind.ts';
@@ -35,6 +37,8 @@ export const VIEW_KIND: DescriptorKind<ViewDescriptor> = {
   checkMove: requireFreeRelationPlace,
   checkOwner: checkOwnerUnlessReassigned,
   replace: replaceRelation,
+  beforeWrite: (_editor, before, view) =>
+    wait({ descriptor: view, keepsReads: before !== undefined && keepsQueryResults(before, view) }),
   afterWrite: propagateTypeChange,
 
   references(view) {

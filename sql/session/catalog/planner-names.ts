@@ -258,7 +258,9 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
       this.#hasLookedUp = true;
       const id = enumOidOf(typeOid(type));
       const found =
-        id < FIRST_OBJECT_ID ? undefined : yield* this.#with((catalog) => catalog.byId(id));
+        id < FIRST_OBJECT_ID
+          ? undefined
+          : yield* this.#with((catalog) => catalog.byId(id, 'query'));
       if (found !== undefined) this.dependOn(found);
       newest.push(typeOrArray(found, typeOid(type)) ?? type);
     }
@@ -349,7 +351,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
         yield* this.#with((catalog) => catalog.roles());
         return;
       case 'descriptor': {
-        const known = yield* this.#with((catalog) => catalog.byId(entry.id));
+        const known = yield* this.#with((catalog) => catalog.byId(entry.id, 'query'));
         this.#found.set(String(entry.id), known);
         if (known?.kind === 'table') yield* this.#lookUpSiblings(known);
         return;
@@ -358,7 +360,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
         const { schema, name } = entry;
         const schemas = schema === undefined ? this.#ctx.settings.config.searchPath : [schema];
         const cached = schemas.map((each) => this.#ctx.shared.catalogCache.byName(each, name));
-        const found = yield* this.#with((catalog) => catalog.inPath(schemas, name));
+        const found = yield* this.#with((catalog) => catalog.inPath(schemas, name, 'query'));
         // The search through the path may have ended at a cached descriptor, which can be stale.
         if (found !== undefined && this.#catalog?.isPrivate !== true && cached.includes(found))
           this.#fromCache.add(found);
@@ -372,7 +374,7 @@ export class StatementNames implements CatalogNames, PrivilegesPort {
    */
   *#lookUpSiblings({ family }: TableDescriptor): Steps<void> {
     const byId = (id: number): Steps<Descriptor | undefined> =>
-      this.#with((catalog) => catalog.byId(id));
+      this.#with((catalog) => catalog.byId(id, 'query'));
     for (const parentId of family?.parentIds ?? []) {
       const parent = yield* byId(parentId);
       if (parent?.kind !== 'table') continue;

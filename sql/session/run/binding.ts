@@ -5,6 +5,7 @@ import { EvaluationWait } from '../../exec/evaluation-wait.ts';
 import type { SessionContext, CatalogContext } from '../state/session-context.ts';
 import { type HistoricalCatalog, StatementNames } from '../catalog/planner-names.ts';
 import { fallBackToHistoricalSchema } from './historical-reads.ts';
+import { MARKERS_SPAN } from '../../catalog/store/catalog-keys.ts';
 import { retryBinding } from '../../catalog/binding-retry.ts';
 import { mayBeNewerThanSnapshot, tryNewerSnapshot } from './newer-snapshot.ts';
 
@@ -30,6 +31,7 @@ export function* withNames<T>(
       // The failed lookup must not keep the snapshot from advancing. The next attempt repeats it.
       for (const part of ['names', 'descriptors', 'schemas'] as const)
         block.txn.forgetReads({ readCount }, block.catalog.keys.span(part));
+      block.txn.forgetReads({ readCount }, MARKERS_SPAN);
       block.catalog.refresh();
       const conflict = yield* tryNewerSnapshot(block);
       // The block is known to read an outdated schema, so the name most likely exists by now.

@@ -32,7 +32,7 @@ export function relatedTables(
   return {
     *byId(id: number): Steps<TableDescriptor | undefined> {
       const found = yield* (
-        ctx.block?.catalog.byId(id) ?? withCatalog(ctx, (catalog) => catalog.byId(id))
+        ctx.block?.catalog.byId(id, 'query') ?? withCatalog(ctx, (catalog) => catalog.byId(id))
       );
       return found?.kind === 'table' ? found : undefined;
     },
