@@ -6,6 +6,8 @@ export interface LockGroup {
   isWaitingForTurn?: boolean;
   /** True while the session holds or requests an advisory lock. */
   hasAdvisoryLocks?: boolean;
+  /** Tells whether it holds an advisory lock that outlasts its transaction. */
+  readonly hasSessionLocks?: () => boolean;
   /** The latest locks that the session took with `coord.lock()`: by name, the id under which they block others. */
   leaseLocks?: Map<string, string>;
   readonly idleness?: Idleness;

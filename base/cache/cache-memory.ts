@@ -10,7 +10,6 @@ const CACHES_FRACTION = 3 / 4;
 const STATEMENTS_FRACTION = 1 / 4;
 const DESCRIPTORS_FRACTION = 1 / 4;
 const STATISTICS_FRACTION = 1 / 8;
-const FAILURES_BYTES_MAX = threshold('cache-memory.FAILURES_BYTES_MAX', 4 << 20, 2000);
 /** Outdated plans are evicted whenever descriptors of this total size have left the catalog caches. */
 const REMOVED_BYTES_MAX = threshold('cache-memory.REMOVED_BYTES_MAX', 2 << 20, 500);
 
@@ -22,8 +21,6 @@ export class CacheMemory {
   /** Copies of whole catalogs, and the rows of system tables. */
   readonly catalogs: CachePool;
   readonly statistics: CachePool;
-  /** The failed blocks that clients may repeat. */
-  readonly failures: CachePool;
   readonly #pools: CachePool[] = [];
   #removedBytes = 0;
 
@@ -35,14 +32,7 @@ export class CacheMemory {
     this.descriptors = new CachePool(budgetBytes * DESCRIPTORS_FRACTION, onGrowth);
     this.catalogs = new CachePool(budgetBytes * CACHES_FRACTION, onGrowth);
     this.statistics = new CachePool(budgetBytes * STATISTICS_FRACTION, onGrowth);
-    this.failures = new CachePool(FAILURES_BYTES_MAX.value, onGrowth);
-    this.#pools.push(
-      this.statements,
-      this.descriptors,
-      this.catalogs,
-      this.statistics,
-      this.failures,
-    );
+    this.#pools.push(this.statements, this.descriptors, this.catalogs, this.statistics);
   }
 
   get bytes(): number {

@@ -9,6 +9,7 @@
  * This file has the calls that belong to no transaction, and kv-txn.ts has the transactions. Every transaction and
  * every latest read is strictly serializable.
  */
+import type { LearnedReads } from './reservations.ts';
 import type { ContentionTracker } from '../contention/contention-tracker.ts';
 import type { MaybePromise } from '../maybe-promise.ts';
 import type { PackedPart } from '../packed-rows.ts';
@@ -93,6 +94,8 @@ export interface NodeInfo {
 export interface KvClient {
   readonly peers: KvPeers;
   readonly contention: ContentionTracker;
+  /** What this node has learned about the reads of statements. */
+  readonly readEvidence: { copy(): LearnedReads; inherit(learned: LearnedReads): void };
   readonly shortcuts: Shortcuts;
   /**
    * Returns the cluster version: no member runs an older release, or ever will. Compare it with `SINCE` before using a

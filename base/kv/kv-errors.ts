@@ -56,6 +56,8 @@ export class ReadConflict extends KvError {
   readonly read: Span | undefined;
   /** If `key` is undefined, the ids of all tables that the transaction has read. */
   readonly tableIds: readonly number[];
+  /** True if the statement could go on at the old snapshot. The session replays the block, and never reports this. */
+  isOffer = false;
 
   constructor(key?: Key, statement?: object, read?: Span, tableIds: readonly number[] = []) {
     super('conflict', 'another transaction changed data that this transaction read');

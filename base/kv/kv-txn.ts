@@ -16,13 +16,12 @@ import type { TableUse } from './lock-queue.ts';
 import type { LockGroup } from '../lock-group.ts';
 import type { LockStrength } from './lock-strength.ts';
 import type { ReadFilter } from './read-filter.ts';
-import type { ReadAdvisor } from './read-advisor.ts';
 import type { ScanPieces } from './scan-programs.ts';
 import type { Presumptions } from './presumptions.ts';
 import type { ReadConflict } from './kv-errors.ts';
 import type { DeferrableProgram } from './row-programs.ts';
 import type { ReadSelection } from './selected-reads.ts';
-import type { TxnReruns } from './reruns.ts';
+import type { KvReservations, ReservingSession, StatementFacts } from './reservations.ts';
 import type { LargeValueReader } from './whole-rows.ts';
 
 export interface KvRow {
@@ -183,8 +182,8 @@ export interface FencedKey {
 
 /** The per-statement options of a transaction. */
 export interface TxnStatement {
-  /** A statement without an advisor takes no reservations. */
-  readonly advisor?: ReadAdvisor | undefined;
+  /** Without these, a read reserves only if its whole transaction does. */
+  readonly facts?: StatementFacts | undefined;
   /**
    * Returns the locks that the client's next statements will request, in order. It may be set only while a statement
    * runs that makes a single lock request.
@@ -300,8 +299,10 @@ export interface BeginOptions {
   readonly txnMaxBytes: number;
   /** True if the transaction will only read. A large read set may then be coarser, which is safe even if it writes. */
   readonly isQuery?: boolean;
-  /** True if the session's previous transaction has failed with a conflict. No update is then deferred. */
-  readonly hasRecentConflict?: boolean;
+  /** The id of the failed transaction that this one may repeat. It takes over that one's age, and defers no update. */
+  readonly repeats?: string | undefined;
+  /** Without it, no read takes a reservation. */
+  readonly session?: ReservingSession | undefined;
   /**
    * Cancels the transaction's calls. The transaction stays usable afterwards, once `listenTo` has given it a new
    * signal.
@@ -621,7 +622,9 @@ export interface SessionTxn extends KvTxn {
   releaseSpareLocks(): MaybePromise<void>;
   /** Whether a statement would have waited, or seen a newer row, if its lock had not been optimistic (TXN-34). */
   readonly hasMissedLockWait: boolean;
-  readonly reruns?: TxnReruns | undefined;
+  readonly reservations: KvReservations;
+  /** Why the transaction has requested reservations, for `pg_stat_activity`. */
+  readonly reservationReasons: readonly string[];
   /** Whether the cluster has several ranges. Requests that only save round trips are then worth their messages. */
   readonly hasSeveralRanges: boolean;
   /** True if the transaction may write, so that a needlessly wide read could abort it. */

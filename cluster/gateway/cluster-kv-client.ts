@@ -100,6 +100,7 @@ export class ClusterKvClient implements KvClient {
   readonly nodeId: NodeId;
   readonly peers: KvPeers;
   readonly contention: TxnServices['contention'];
+  readonly readEvidence: TxnServices['readEvidence'];
   readonly shortcuts: TxnServices['shortcuts'];
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly #services: TxnServices;
@@ -118,6 +119,7 @@ export class ClusterKvClient implements KvClient {
     this.#whole = whole;
     this.nodeId = services.self;
     this.contention = services.contention;
+    this.readEvidence = services.readEvidence;
     this.shortcuts = services.shortcuts;
     this.peers = services.questions;
     this.#services = services;
@@ -406,14 +408,7 @@ export class ClusterKvClient implements KvClient {
   }: {
     readonly openRequests: readonly object[] | undefined;
   }): readonly string[] {
-    // Once a read has its reservation, the leader evaluates it as a plain read, which can wait again.
-    return (openRequests as readonly RangeRequest[])
-      .flatMap((each): RangeRequest | RangeRequest[] =>
-        each.kind === 'get' || each.kind === 'scan'
-          ? [each, { ...each, reservation: undefined }]
-          : each,
-      )
-      .map(waiterIdOf);
+    return (openRequests as readonly RangeRequest[]).map(waiterIdOf);
   }
 
   lockQueues(): readonly LockQueue[] {

@@ -6,6 +6,7 @@
  *   footprint.ts           remembers what the transaction has read, written, locked and assumed
  *   reading-txn.ts         reads
  *   locks/txn-locks.ts     locks
+ *   reservations/          avoids conflicts
  *   commit/commit.ts       commits
  *
  * kv-txn.ts says which calls may overlap. That is asserted (txn-lifecycle.ts, lock-client.ts). A commit itself reads,
@@ -46,7 +47,6 @@ import { Footprint } from './footprint.ts';
 import { prefetchWhile } from './reads/prefetch.ts';
 import type { Change } from './reads/revalidation.ts';
 import { revalidate, revalidateReads } from './reads/revalidation.ts';
-import { isAhead } from './reads/snapshot-time.ts';
 import { TxnSnapshot } from './reads/txn-snapshot.ts';
 import { SpilledKeys } from './writes/spilled-keys.ts';
 import { unchangedRows } from './writes/unchanged-rows.ts';
@@ -58,7 +58,7 @@ import type { DeferrableProgram } from '../../base/kv/row-programs.ts';
 import { TxnParentLocks } from './locks/parent-locks.ts';
 import { ConstraintLocks } from './locks/constraint-locks.ts';
 import type { ReadSelection } from '../../base/kv/selected-reads.ts';
-import { Protection } from './reservations/protection.ts';
+import { TxnReservations } from './reservations/txn-reservations.ts';
 import { InvariantViolation, assert } from '../../base/assert.ts';
 import type { TxnState } from './txn-lifecycle.ts';
 import { wholeRows } from '../../base/kv/whole-rows.ts';
@@ -78,6 +78,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   aborting: Promise<void> | undefined;
   /** Created on the first lock request, because many transactions lock nothing. */
   #createdLocks: TxnLocks | undefined;
+  #reservations: TxnReservations | undefined;
   #spareLocks: SpareLocks | undefined;
   #constraintLocks: ConstraintLocks | undefined;
   /** Created by the first locking scan of a transaction block. */
@@ -118,8 +119,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
           .queueAsWriter(table.tableId, options)
           .then(() => this.lock(keys, table, options)),
       );
-    this.reservations?.tracker.noteLock(this.advisor, table, keys, options);
-    const reserving = this.protection?.beforeLock(keys, options.alsoRead);
+    const reserving = this.avoidance.beforeLock(keys, table, options);
     if (isPromise(reserving)) return reserving.then(() => this.lock(keys, table, options));
     const rows = this.#lockRows(keys, table, options);
     if (table?.largeColumns?.length === 0) return rows;
@@ -267,7 +267,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   #conflictAt(key: Key | undefined): KvError {
     this.#outcome = 'aborted';
     const conflict = this.footprint.reads.conflictAt(key);
-    this.reservations?.noteFailure(conflict);
+    this.avoidance.noteFailure(conflict);
     return conflict;
   }
 
@@ -286,7 +286,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       return thenMaybe(this.flush(table), () => this.#write(k, value, table));
     }
     this.#beforeWrite(table);
-    if (table !== undefined) this.reservations?.tracker.noteWrite(this.advisor, table.tableId, k);
+    if (table !== undefined) this.avoidance.noteWrite(k, table);
     this.#backdating?.noteWrite(k, this.snapshot.ts ?? TS_ZERO);
     this.footprint.writes.set(k, value);
     this.#checkSize(k, value === null ? 'delete' : 'put');
@@ -416,8 +416,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.services.disks.isTight) return false;
     // After a recent serialization conflict, the session locks its rows instead, which is less likely to abort.
     return (
-      this.options.hasRecentConflict !== true &&
-      this.protection?.isActive !== true &&
+      this.options.repeats === undefined &&
+      !this.avoidance.reservesAll &&
       this.footprint.deferred.mayAdd(table)
     );
   }
@@ -435,8 +435,15 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
 
   /* ---------- savepoints, statement restarts and replays ---------- */
 
-  get reruns(): Protection {
-    return (this.protection ??= new Protection(this));
+  get reservations(): TxnReservations {
+    if (this.#reservations !== undefined) return this.#reservations;
+    this.#reservations = new TxnReservations(this);
+    if (!this.services.contention.isOff('reservations')) this.avoidance = this.#reservations;
+    return this.#reservations;
+  }
+
+  get reservationReasons(): readonly string[] {
+    return this.avoidance.reasons;
   }
 
   mark(): KvMark {
@@ -495,10 +502,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     this.snapshot.requireMovable();
     const change = await this.#whileAdvancing('restart', () => {
       this.footprint.rollbackTo(mark, 'restart');
-      // TXN-52: while timestamps are ahead, only a gather gives the statement a new time.
-      const needsGather =
-        this.snapshot.isTimeBehind || isAhead(this.services.hlc, this.snapshot.readClocks());
-      return this.advanceSnapshot(needsGather ? undefined : this.protection?.grantedTs);
+      return this.advanceSnapshot();
     });
     if (change !== undefined) throw this.#conflictAt(change.key);
   }
@@ -611,7 +615,6 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       // TXN-1: a transaction that has presumed everything needs no snapshot.
       if (this.snapshot.ts === undefined && presumed === undefined) await this.snapshot.read();
       if (reads.skippingScans !== undefined) await this.#endVoidClaims(reads.skippingScans);
-      this.reservations?.hotQueue.beforeCommit();
       const admitting = this.#takeDiskRoom();
       if (admitting !== undefined) await admitting;
       ts = await commitWrites(this);
@@ -619,7 +622,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       const code = error instanceof KvError ? error.code : undefined;
       if (code === 'conflict') this.#outcome = 'aborted';
       if (code === 'ambiguous' && fences.hasBumps) schemaInvalidations.broadcastDoubt();
-      this.reservations?.noteFailure(error);
+      this.avoidance.noteFailure(error);
       if (!mayReplay || !isStaleSnapshot(error)) this.#end('abandoned', true);
       else {
         this.#finalStep?.undo();
@@ -682,8 +685,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   noteReleased(rangeId: number): void {
     this.footprint.grants.noteReleased(rangeId);
     this.#backdating?.noteReleased(rangeId);
-    this.protection?.sender.reports.noteReleased(rangeId);
-    this.reservations?.noteReleased(rangeId);
+    this.avoidance.noteReleased(rangeId);
   }
 
   /** TXN-24: only ordinary writes to tables are backdated. Everything else relies on the order of its commits. */
@@ -733,8 +735,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     if (this.lifecycle.isEnded) return;
     this.lifecycle.enter(state);
     this.services.env.counters.txnsEnded++;
-    this.reservations?.end(this.hasWrites, this.#outcome === 'aborted');
-    this.protection?.end();
+    this.#reservations?.end(this.#outcome === 'aborted');
     this.#backdating?.end();
     this.footprint.parents?.end();
     this.#createdLocks?.noteEnd(this.#outcome);

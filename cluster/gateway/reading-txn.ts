@@ -5,7 +5,7 @@
 import { must } from '../../base/assert.ts';
 import type { Cancellation } from '../../base/cancellation.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
-import type { TxnId } from '../../base/ids.ts';
+import type { AttemptId, TxnId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { thenMaybe } from '../../base/maybe-promise.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
@@ -27,7 +27,6 @@ import type {
   TxnStatement,
 } from '../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch, ReadConflict } from '../../base/kv/kv-errors.ts';
-import type { ReadAdvisor } from '../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../base/kv/read-filter.ts';
 import type { RangeReply } from '../protocol/replies.ts';
 import { decodeVersioned } from '../protocol/versioned-values.ts';
@@ -36,8 +35,7 @@ import { KEPT_KEYS_MAX } from './reads/known-rows.ts';
 import { lookAhead, prefetch, prefetchWhile } from './reads/prefetch.ts';
 import type { RangeGets } from './reads/range-gets.ts';
 import { getKeys } from './reads/range-gets.ts';
-import type { Reader } from './reservations/txn-reservations.ts';
-import { TxnReservations } from './reservations/txn-reservations.ts';
+import { type ConflictAvoidance, PLAIN } from './reservations/conflict-avoidance.ts';
 import { FollowerReads } from './reads/follower-reads.ts';
 import { DistributedScan, hasSeveralLeaders } from './reads/distributed-scan.ts';
 import { TxnCursor } from './reads/txn-cursor.ts';
@@ -48,7 +46,6 @@ import type { WriteBuffer } from './writes/write-buffer.ts';
 import type { Values } from './reads/known-rows.ts';
 import type { SendOptions } from './routing/range-sender.ts';
 import { AccessExecutor } from './access/access-executor.ts';
-import type { Protection } from './reservations/protection.ts';
 import { TxnLifecycle } from './txn-lifecycle.ts';
 import { Prefetcher } from './reads/speculative-reads.ts';
 import { type LargeValue, WITH_REFERENCES } from '../../base/kv/value-references.ts';
@@ -63,15 +60,13 @@ export abstract class ReadingTxn {
   readonly followerReads: FollowerReads;
   abstract readonly footprint: Footprint;
   abstract readonly snapshot: TxnSnapshot;
+  abstract readonly reservations: ConflictAvoidance;
   /** The cancellation of the current call. */
   cancellation: Cancellation;
   /** The running statement of a transaction block. */
   statement: TxnStatement | undefined;
-  protected advisor: ReadAdvisor | undefined;
-  /** Created on the first read of a statement that has an advisor. */
-  reservations: TxnReservations | undefined;
-  /** Created when the transaction fails, repeats a failed one, or waits for one that does. */
-  protection: Protection | undefined;
+  /** Replaced when the transaction first may reserve, or has to wait for a reservation at its commit. */
+  avoidance: ConflictAvoidance = PLAIN;
   waitCount = 0;
   protected readonly lifecycle = new TxnLifecycle();
 
@@ -80,7 +75,10 @@ export abstract class ReadingTxn {
     this.options = options;
     this.followerReads = new FollowerReads(this);
     this.cancellation = cancellationOf(options.signal);
-    this.txnId = services.ids.next() as string as TxnId;
+    const repeated = options.repeats as AttemptId | undefined;
+    // The older transaction wins a cycle of waits, so a repetition keeps the age of its first try (TXN-43).
+    const id = repeated === undefined ? services.ids.next() : services.ids.sameAgeAs(repeated);
+    this.txnId = id as string as TxnId;
     services.env.counters.txnsBegun++;
   }
 
@@ -90,9 +88,7 @@ export abstract class ReadingTxn {
     if (trace !== undefined) this.services.router.follow(this.txnId, trace);
     this.statement = statement;
     this.footprint.reads.beginStatement(statement);
-    this.advisor = statement.advisor;
-    this.protection?.sender.reports.report();
-    this.reservations?.reportProgress();
+    (statement.facts === undefined ? this.avoidance : this.reservations).beginStatement(statement);
   }
 
   get hasUsedTables(): boolean {
@@ -199,7 +195,7 @@ export abstract class ReadingTxn {
     this.checkOwnWrites(table);
     const values = writes.overlay(keys, (missing) => {
       if (table !== undefined) this.footprint.reads.addTable(table.tableId);
-      return thenMaybe(this.protection?.beforeGet(missing), () => {
+      return thenMaybe(this.avoidance.beforeGet(missing, table), () => {
         this.footprint.reads.addPoints(missing, undefined);
         return this.#readKeys(missing, table, true);
       });
@@ -277,7 +273,7 @@ export abstract class ReadingTxn {
   get atLeaders(): LeaderReads {
     return {
       maySpread: (span) =>
-        !this.hasWrites && this.protection === undefined && hasSeveralLeaders(this.services, span),
+        !this.hasWrites && !this.avoidance.reservesAll && hasSeveralLeaders(this.services, span),
       scan: (spans, table, program, filter) =>
         thenMaybe(this.snapshot.read(), (ts) => {
           this.footprint.reads.addTable(table.tableId);
@@ -325,8 +321,8 @@ export abstract class ReadingTxn {
     options: ScanOptions = {},
     writes: () => WriteBuffer,
   ): KvCursor {
-    const reader = this.#beginRead(table, options.filter);
-    return new TxnCursor(this, span, table, options, reader, writes);
+    this.#beginRead(table);
+    return new TxnCursor(this, span, table, options, writes);
   }
 
   #fetch(
@@ -334,17 +330,12 @@ export abstract class ReadingTxn {
     table: TableFence | undefined,
     filter: ReadFilter | undefined,
   ): MaybePromise<Values> {
-    const reader = this.#beginRead(table, filter);
-    const { protection } = this;
-    const learned = reader && this.reservations?.beforeGet(reader, keys);
-    const reserving =
-      protection === undefined
-        ? learned
-        : thenMaybe(learned, () =>
-            protection.beforeGet(keys, filter, { fetch: this.#remoteFetch(keys, table) }),
-          );
-    if (!(reserving instanceof Promise)) return this.#fetchReserved(keys, table, filter, reader);
-    return reserving.then(() => this.#fetchReserved(keys, table, filter, reader));
+    this.#beginRead(table);
+    const reserving = this.avoidance.beforeGet(keys, table, filter);
+    if (reserving === undefined) return this.#fetchReserved(keys, table, filter);
+    // The TXN-22 mutant leaves reserved reads out of the read set.
+    if (isBroken('TXN-22')) return reserving.then(() => this.#valuesOf(keys, table));
+    return reserving.then(() => this.#fetchReserved(keys, table, filter));
   }
 
   /** The keys join the read set only after their reservations, because they must not keep the snapshot from moving. */
@@ -352,19 +343,14 @@ export abstract class ReadingTxn {
     keys: readonly Key[],
     table: TableFence | undefined,
     filter: ReadFilter | undefined,
-    reader: Reader | undefined,
   ): MaybePromise<Values> {
-    if (reader !== undefined) {
-      if (isBroken('TXN-22') && reader.advisor.adviceFor(reader.tableId) !== undefined)
-        return this.#valuesOf(keys, table);
-      if (keys.length === 1) return this.#lookUp(keys, table, reader);
-    }
+    if (keys.length === 1 && this.avoidance !== PLAIN) return this.#lookUp(keys, table, filter);
     this.footprint.reads.addPoints(keys, filter);
     return this.#valuesOf(keys, table);
   }
 
   /** Returns a function that makes the rows known, if that takes a round trip. */
-  #remoteFetch(
+  remoteFetch(
     keys: readonly Key[],
     table: TableFence | undefined,
   ): (() => MaybePromise<Values>) | undefined {
@@ -381,32 +367,26 @@ export abstract class ReadingTxn {
   #lookUp(
     keys: readonly Key[],
     table: TableFence | undefined,
-    reader: Reader,
+    filter: ReadFilter | undefined,
   ): MaybePromise<Values> {
     return thenMaybe(this.#valuesOf(keys, table), (values) => {
-      const again =
+      const reserving =
         values[0] === undefined
-          ? this.reservations?.afterMiss(reader, must(keys[0]), () => this.#valuesOf(keys, table))
+          ? this.avoidance.afterMiss(must(keys[0]), table, filter)
           : undefined;
+      const again = reserving?.then(() => this.#valuesOf(keys, table));
       // TXN-26: a timeout during the wait also tells the client that the key had no row.
       if (again !== undefined)
-        return again.finally(() => this.footprint.reads.addPoints(keys, reader.filter));
-      this.footprint.reads.addPoints(keys, reader.filter);
+        return again.finally(() => this.footprint.reads.addPoints(keys, filter));
+      this.footprint.reads.addPoints(keys, filter);
       return values;
     });
   }
 
-  /** Adds the table to the read set. Returns undefined if the statement's reads cannot take reservations (TXN-22). */
-  #beginRead(table: TableFence | undefined, filter: ReadFilter | undefined): Reader | undefined {
-    if (table === undefined) return undefined;
+  #beginRead(table: TableFence | undefined): void {
+    if (table === undefined) return;
     this.checkOwnWrites(table);
     this.footprint.reads.addTable(table.tableId);
-    const advisor = this.advisor;
-    if (advisor === undefined) return undefined;
-    // A pinned snapshot cannot move after a wait, so waiting would not help.
-    if (this.snapshot.isPinned) return undefined;
-    this.reservations ??= new TxnReservations(this);
-    return { advisor, table, tableId: table.tableId, filter };
   }
 
   #valuesOf(keys: readonly Key[], table: TableFence | undefined): MaybePromise<Values> {
@@ -461,13 +441,8 @@ export abstract class ReadingTxn {
   ): MaybePromise<Values> {
     const gets = isBroken('TXN-2') ? { ...asked, ts: this.services.hlc.read() } : asked;
     const values = getKeys(this, keys, gets);
-    // Only statements in a block have an advisor. A protected run fetches rows beside their reservation.
-    if (
-      table === undefined ||
-      gets.isVersioned === true ||
-      (this.advisor ?? this.protection) === undefined
-    )
-      return values;
+    // A block may go on to lock the rows, and a reserved read fetches them beside its reservation.
+    if (table === undefined || gets.isVersioned === true || this.avoidance === PLAIN) return values;
     return thenMaybe(values, (found) => {
       this.footprint.rows.add(keys, found, table, gets.ts);
       return found;

@@ -53,6 +53,11 @@ export class TxnFences {
     return fence.reusesLock !== true || this.#isLocked?.get(fence.tableId) !== true;
   }
 
+  /** Returns whether the transaction has changed the table under its table lock. */
+  hasLocked(tableId: number): boolean {
+    return this.#isLocked?.get(tableId) === true;
+  }
+
   /** Returns the newest schema version that the transaction has set for each table. */
   bumps(): readonly NewFence[] {
     if (this.#bumps.length === 0) return NO_BUMPS;

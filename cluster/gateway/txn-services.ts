@@ -29,6 +29,8 @@ import type { ParentLocks } from './locks/parent-locks.ts';
 import type { WitnessStorage } from './locks/witness-storage.ts';
 import type { AdvisoryLockMonitor } from './locks/advisory-lock-monitor.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { HotRows } from './reservations/hot-rows.ts';
+import type { ReadEvidence } from './reservations/read-evidence.ts';
 import type { IdSource } from './id-source.ts';
 import type { LocalReplicas } from './reads/local-replicas.ts';
 
@@ -67,6 +69,8 @@ export interface TxnServices {
   readonly leaderScans: LeaderScans;
   readonly feeds: FeedReaderPorts;
   readonly contention: ContentionTracker;
+  readonly readEvidence: ReadEvidence;
+  readonly hotRows: HotRows;
   readonly bulkWindow: BulkWindow;
   readonly snapshots: OpenSnapshots;
   readonly transport: Transport;

@@ -16,14 +16,7 @@ import type { RangeReply } from '../protocol/replies.ts';
 import { describeRange, splitRange, transferLeadership } from './eval-admin.ts';
 import { recordReads } from './commit/backdated-commit.ts';
 import { prepareTxn } from './commit/eval-commit.ts';
-import {
-  asLockJob,
-  blockersOf,
-  checkGrant,
-  lockRows,
-  releaseLocks,
-  unlockKeys,
-} from './locks/eval-lock.ts';
+import { blockersOf, checkGrant, lockRows, releaseLocks, unlockKeys } from './locks/eval-lock.ts';
 import { tryLock } from './locks/eval-try-lock.ts';
 import {
   awaitCommit,
@@ -33,14 +26,13 @@ import {
   voteOnTxn,
 } from './commit/eval-outcome.ts';
 import { revalidate, readRows } from './reads/eval-read.ts';
-import { reserveAndRead } from './reservations/eval-reservation.ts';
 import { runAndCommit } from './commit/eval-run.ts';
 import type { LeaderState } from './leader-state.ts';
 import type { Replica } from '../replica/replica.ts';
 import { WAIT_MAX_MS, moved, notLeader } from './replies.ts';
 import { REQUEST_TRAITS } from '../protocol/request-traits.ts';
 import { readFirst } from './reads/first-read.ts';
-import { reserveFirmly } from './reservations/eval-reserve.ts';
+import { reserveRows } from './reservations/eval-reserve.ts';
 import { leaderWait } from './leader-waits.ts';
 import { largeValuesAt } from '../replica/large-value-replies.ts';
 
@@ -80,8 +72,6 @@ function dispatch(
   switch (request.kind) {
     case 'get':
     case 'scan':
-      if (request.reservation !== undefined)
-        return reserveAndRead(replica, leader, request, cancellation);
       if (request.openedBy !== undefined || request.isEarly === true)
         return readFirst(replica, request, cancellation);
       return readRows(replica, leader, request, cancellation);
@@ -92,11 +82,7 @@ function dispatch(
     case 'lock':
       return lockRows(replica, leader, request, cancellation);
     case 'reserve':
-      return asLockJob(
-        leader,
-        request.txnId,
-        reserveFirmly(replica, leader, request, cancellation),
-      );
+      return reserveRows(replica, leader, request, cancellation);
     case 'tryLock':
       return tryLock(replica, leader, request);
     case 'prepare':

@@ -85,6 +85,11 @@ export function trailing<T>({ write, read }: Field<T>): Field<T | undefined> {
   };
 }
 
+/** A field that only older releases use. It is written as `value`, and ignored when it is read. */
+export function retired<const T>({ write, read }: Field<T>, value: NoInfer<T>): Field<undefined> {
+  return { write: (out) => write(out, value), read: (reader) => void read(reader) };
+}
+
 export function list<T>({ write, read }: Field<T>): Field<readonly T[]> {
   return {
     write(out, items) {

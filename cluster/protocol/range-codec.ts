@@ -46,6 +46,7 @@ import {
   optional,
   plain,
   record,
+  retired,
   trailing,
   union,
 } from './fields.ts';
@@ -56,7 +57,6 @@ import type {
   LockRequest,
   PresumedPart,
   RangeRequest,
-  Reservation,
   Routed,
   RowLock,
   Unrouted,
@@ -64,7 +64,7 @@ import type {
 } from './requests.ts';
 import type { EarlyReply, LockedValue, LogPosition, RangeReply, TracedReply } from './replies.ts';
 import { PACKED_PART, ROWS } from './row-fields.ts';
-import { CLAIM_RANK, FIRM_CLAIM, RESERVED_FILTER } from './reservations.ts';
+import { CLAIM_RANK, RESERVED_FILTER, ROW_CLAIM, SCAN_REACH } from './reservations.ts';
 import type { LargeValue } from '../../base/kv/value-references.ts';
 import type { BodyCodec } from '../transport/body-codec.ts';
 
@@ -108,7 +108,8 @@ const READS: Field<readonly FilteredRead[]> = {
   },
 };
 
-const RESERVATION = record<Reservation>({
+/** Release 7 attaches this to a read. The read is served without a reservation. */
+const RESERVATION = record<Record<string, unknown>>({
   txnId: TXN_ID,
   mode: choice('shared', 'exclusive', 'trial'),
   timeoutMs: UINT,
@@ -129,7 +130,7 @@ const READ = {
   fences: FENCES,
   openedBy: optional(NODE),
   isEarly: BOOL,
-  reservation: optional(RESERVATION),
+  reservation: retired(optional(RESERVATION), undefined),
 };
 const COMMIT = { ...OF_ATTEMPT, txnId: TXN_ID, anchor: KEY, readTs: TS, acceptsEarlyReply: BOOL };
 
@@ -205,7 +206,12 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   recordReads: { ...OF_TXN, spans: SPANS, readTs: TS },
   unlock: { ...OF_TXN, keys: KEYS, weakened: ROW_LOCKS, fences: TABLE_IDS, endsSpans: BOOL },
   checkGrant: { ...OF_TXN, grant: GRANT },
-  blockers: { ...OF_TXN, all: optional(list(TXN_ID)), inCycleWith: optional(TXN_ID) },
+  blockers: {
+    ...OF_TXN,
+    all: optional(list(TXN_ID)),
+    inCycleWith: optional(TXN_ID),
+    mustWin: trailing(BOOL),
+  },
   split: { ...ROUTE, at: KEY, rightId: UINT },
   transfer: { ...ROUTE, to: NODE },
   readLease: { ...ROUTE, tableId: UINT },
@@ -213,13 +219,14 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
   idle: { ...OF_TXN, idleMs: FLOAT },
   reserve: {
     ...OF_TXN,
-    claims: list(FIRM_CLAIM),
+    claims: list(ROW_CLAIM),
     action: choice('queue', 'try', 'withdraw'),
     rank: CLAIM_RANK,
-    isAhead: BOOL,
+    isAhead: retired(BOOL, false),
     timeoutMs: UINT,
     waitMaxMs: MILLISECONDS,
     readTs: TS,
+    reach: trailing(SCAN_REACH),
   },
   awaitCommit: { ...OF_TXN, blockedBy: ATTEMPT_ID },
   largeValues: { ...ROUTE, references: list(LARGE_VALUE) },
@@ -257,7 +264,7 @@ export const routed: (request: Unrouted, route: Routed) => RangeRequest = REQUES
 const READ_REPLY = {
   closedBehind: POSITION,
   openedAt: optional(TS),
-  waitedMs: optional(UINT),
+  waitedMs: retired(optional(UINT), undefined),
   hasWriters: BOOL,
 };
 const YES_VOTES = { prepared: { ts: TS, isPublished: BOOL }, committed: { ts: TS, result: VALUE } };
@@ -312,7 +319,7 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     sizeBytes: FLOAT,
     isApplying: BOOL,
   },
-  reserved: { isChanged: BOOL, hasWaited: BOOL },
+  reserved: { isChanged: BOOL, hasWaited: BOOL, reached: trailing(SPAN) },
 });
 
 export const TRACED_REPLY = record<TracedReply>({ report: plain(), reply: REPLY });

@@ -61,8 +61,7 @@ export interface ValuesReply {
    * before the request was sent. For a request with `isEarly`, it is the highest snapshot that the reply is valid for.
    */
   readonly openedAt?: Timestamp | undefined;
-  /** How long a read with a reservation has waited for it. */
-  readonly waitedMs?: number | undefined;
+  readonly waitedMs?: undefined;
   /** Set with `openedAt` if a transaction of another gateway holds row locks here (TXN-34). */
   readonly hasWriters?: boolean | undefined;
 }
@@ -129,6 +128,8 @@ interface ReservedReply {
   /** False if the reserved rows have no version above the request's `readTs`. */
   readonly isChanged: boolean;
   readonly hasWaited: boolean;
+  /** The span that was reserved, if the request had a `reach`. */
+  readonly reached: Span | undefined;
 }
 export interface RevalidatedReply {
   readonly kind: 'revalidated';
@@ -192,7 +193,7 @@ export interface RefusedReply {
     | 'stagedLost'
     | 'splitDue'
     | 'late'
-    /** A rerun has firmly reserved `changedKey`, or a key of the staged part that begins there (TXN-43). */
+    /** Another transaction has reserved `changedKey`, or a key of the staged part that begins there (TXN-43). */
     | 'reserved'
     | 'elsewhere'
     | 'needsBody';

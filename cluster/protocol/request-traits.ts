@@ -53,9 +53,7 @@ export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits
  * the leader when the sender gives up.
  */
 export function waitsForLocks(request: Unrouted): boolean {
-  const { kind } = request;
-  if (kind === 'get' || kind === 'scan') return request.reservation !== undefined;
-  return REQUEST_TRAITS[kind].queues;
+  return REQUEST_TRAITS[request.kind].queues;
 }
 
 /**
@@ -77,7 +75,7 @@ export function waiterIdOf(request: RangeRequest): string {
   const { kind, rangeId } = request;
   if (kind === 'get' || kind === 'scan') {
     const first = kind === 'get' ? request.keys[0] : request.span.start;
-    return request.reservation?.txnId ?? `${kind} ${rangeId} ${first ?? ''}`;
+    return `${kind} ${rangeId} ${first ?? ''}`;
   }
   if (kind === 'revalidate') return `${kind} ${rangeId} ${request.toTs}`;
   return 'attemptId' in request ? request.attemptId : `${kind} ${rangeId}`;

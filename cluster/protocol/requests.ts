@@ -13,10 +13,9 @@ import type { Timestamp } from '../../base/timestamp.ts';
 import type { LockWait, NewFence, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { FilteredRead } from '../../base/kv/read-filter.ts';
-import type { AdvisedMode } from '../../base/kv/read-advisor.ts';
 import type { BoundProgram } from '../../base/kv/row-programs.ts';
 import type { RequestObserver } from './bodies/traces.ts';
-import type { ClaimRank, FirmClaim } from './reservations.ts';
+import type { RowClaim, ScanReach } from './reservations.ts';
 import type { LargeValue } from '../../base/kv/value-references.ts';
 
 export interface Routed {
@@ -24,31 +23,6 @@ export interface Routed {
   readonly generation: number;
   /** The leader adds this to its copy of a traced request. It is never encoded. */
   readonly observer?: RequestObserver;
-}
-
-/** Asks the leader to reserve what a read covers before it reads (TXN-22). The read must have `openedBy` or `isEarly`. */
-export interface Reservation {
-  readonly txnId: TxnId;
-  readonly mode: AdvisedMode;
-  readonly timeoutMs: number;
-  /** Only gateways of version 6 set this. */
-  readonly isWholeTable: boolean;
-  /**
-   * `share` grants the reservation at once. `refuse` is like `wait`, except that a scan gets `lockRefused` if it overlaps
-   * a different read of another transaction.
-   */
-  readonly ifTaken: 'wait' | 'share' | 'refuse';
-  /**
-   * True if `ts` is the transaction's snapshot. `openedAt` in the reply is then above it only if the data has changed.
-   */
-  readonly hasSnapshot: boolean;
-  /**
-   * The read's filter (`ReservedRows`). Rows that it excludes are not reserved. With `isRestricted`,
-   * neither are rows that the leader cannot test.
-   */
-  readonly filter:
-    | { readonly id: string; readonly bytes: Uint8Array; readonly isRestricted: boolean }
-    | undefined;
 }
 
 /**
@@ -70,7 +44,7 @@ export interface GetRequest extends Routed {
    * The reply is valid for every snapshot from `ts` to its `openedAt`, and useless without that field.
    */
   readonly isEarly?: boolean | undefined;
-  readonly reservation?: Reservation | undefined;
+  readonly reservation?: undefined;
   /** See `KvClient.latestGets`. It is not encoded, so a leader on another node serves an ordinary latest read. */
   readonly isNonTransactional?: boolean | undefined;
   /**
@@ -93,7 +67,7 @@ export interface ScanRequest extends Routed {
   readonly fences: readonly TableFence[];
   readonly openedBy?: NodeId | undefined;
   readonly isEarly?: boolean | undefined;
-  readonly reservation?: Reservation | undefined;
+  readonly reservation?: undefined;
   /**
    * Allows a forward scan to return packed rows, in which case `limitRows` is ignored.
    */
@@ -384,21 +358,22 @@ export interface ReleaseRequest extends Routed {
   readonly txnId: TxnId;
 }
 
-/** Takes firm reservations in this order, and then raises all of the transaction's in the range to `rank` (TXN-43). */
+/** Takes reservations in this order (TXN-22). */
 export interface ReserveRequest extends Routed {
   readonly kind: 'reserve';
   readonly txnId: TxnId;
-  readonly claims: readonly FirmClaim[];
-  /** `try` takes all claims if none has to queue, and otherwise none. `withdraw` undoes it. */
+  readonly claims: readonly RowClaim[];
+  /** `withdraw` without claims gives up all the transaction's. Release 7 also sends it with claims, and sends `try`. */
   readonly action: 'queue' | 'try' | 'withdraw';
-  readonly rank: ClaimRank;
-  /** True if the rerun has not begun. Its claims are then `preparing` until all of them are granted. */
-  readonly isAhead: boolean;
+  readonly rank?: undefined;
+  readonly isAhead?: undefined;
   /** See `HeldClaim.timeoutMs`. */
   readonly timeoutMs: number;
   /** The limit on each wait, or 0 for none. A reader is then granted its claim anyway, and a writer is refused. */
   readonly waitMaxMs: number;
   readonly readTs: Timestamp;
+  /** Set if the only claim is that of a scan under a LIMIT. Release 7 reserves its whole span. */
+  readonly reach: ScanReach | undefined;
 }
 
 /** Reports that a transaction with reservations in this range is not idle (TXN-22). */
@@ -457,6 +432,8 @@ export interface BlockersRequest extends Routed {
    * Ends the transaction's wait for reservations that lead to this other transaction, because the two are in a cycle.
    */
   readonly inCycleWith?: TxnId;
+  /** Set if an abort would not end that cycle, so that the transaction must win whatever its age. */
+  readonly mustWin?: boolean | undefined;
 }
 
 export interface SplitRequest extends Routed {

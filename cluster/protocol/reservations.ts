@@ -1,9 +1,7 @@
 /** What gateways and leaders must agree on about reservations (TXN-22, TXN-43). */
-import { type Key, type Span, keyAfter } from '../../base/span.ts';
-import { tableIdOf, tablePrefix } from '../../base/kv/keyspace.ts';
+import type { Key, Span } from '../../base/span.ts';
 import type { TxnId } from '../../base/ids.ts';
-import type { ReservationMode } from '../../base/kv/read-advisor.ts';
-import type { Rerun } from '../../base/kv/reruns.ts';
+import type { ReservationMode } from '../../base/kv/reservations.ts';
 import {
   BOOL,
   BYTES,
@@ -16,32 +14,14 @@ import {
   list,
   optional,
   record,
+  retired,
 } from './fields.ts';
 
-/** A read waits for this many times `reservation_timeout` behind one holder that makes progress. */
-const WAIT_FACTOR = 10;
-/** The limit on a read's whole wait, in a queue that keeps advancing. */
-export const WAIT_MAX_MS = 60_000;
+/** A waiter allows a holder this much idle time, even if its own `reservation_timeout` is shorter. */
+export const IDLE_MIN_MS = 1000;
 
-/** A waiter allows the holder of a firm claim this much idle time, even if its own `reservation_timeout` is shorter. */
-export const FIRM_IDLE_MS = 1000;
-
-/** The holder of a firm claim reports its idle time. Silence may be a stall of its node, and is tolerated this long. */
-export const FIRM_SILENCE_MS = 5000;
-
-export function readWaitMaxMs(timeoutMs: number): number {
-  return Math.min(WAIT_FACTOR * timeoutMs, WAIT_MAX_MS);
-}
-
-/** The common key of hot rows (TXN-44) has no row, and lies before all indexes of its table. */
-export function commonKeyOf(queueId: number): Key {
-  return keyAfter(tablePrefix(queueId));
-}
-
-export function isCommonKey(key: Key): boolean {
-  const tableId = tableIdOf(key);
-  return tableId !== undefined && key === commonKeyOf(tableId);
-}
+/** A holder reports its idle time. Silence may be a stall of its node, and is tolerated this long. */
+export const SILENCE_MS = 5000;
 
 /** Returns the part of `span` that a batch of a scan covers, which extends to the resume key. */
 export function coveredPart(span: Span, resume: Key | undefined, isReverse: boolean): Span {
@@ -50,10 +30,10 @@ export function coveredPart(span: Span, resume: Key | undefined, isReverse: bool
 }
 
 /**
- * Rows of one range to reserve firmly (TXN-43). With the mode `write`, a refused commit waits for the firm reservations of
- * these rows, and keeps later ones behind it.
+ * Rows of one range to reserve. With the mode `write`, a refused commit waits for the reservations of these
+ * rows, and keeps later ones behind it.
  */
-export interface FirmClaim {
+export interface RowClaim {
   readonly mode: ReservationMode | 'write';
   readonly span: Span;
   /** The claimed keys within `span`, or none for the whole span. */
@@ -61,14 +41,17 @@ export interface FirmClaim {
   readonly filter: ReservedFilter | undefined;
 }
 
-/** A rerun is `preparing` while it reserves the reads of its failed runs. It can then let any writer finish first. */
-export type ClaimRank = 'preparing' | Rerun;
+/** The next batch of a scan under a LIMIT. Its claim ends where that batch does. */
+export interface ScanReach {
+  readonly rows: number;
+  readonly isReverse: boolean;
+}
 
 /** A granted claim, as one leader passes it to the next. */
 export interface HeldClaim {
   readonly txnId: TxnId;
-  readonly wanted: FirmClaim;
-  readonly rank: ClaimRank;
+  readonly wanted: RowClaim;
+  readonly rank?: undefined;
   /** How long the holder may be idle while other transactions wait. */
   readonly timeoutMs: number;
 }
@@ -82,8 +65,10 @@ interface ReservedFilter {
 export const RESERVED_FILTER = optional(
   record<ReservedFilter>({ id: TEXT, bytes: BYTES, isRestricted: BOOL }),
 );
-export const CLAIM_RANK = choice<ClaimRank>('preparing', 'second', 'third');
-export const FIRM_CLAIM = record<FirmClaim>({
+/** In release 7, a claim's rank decides a cycle. */
+export const CLAIM_RANK = retired(choice('preparing', 'second', 'third'), 'second');
+export const SCAN_REACH = record<ScanReach>({ rows: UINT, isReverse: BOOL });
+export const ROW_CLAIM = record<RowClaim>({
   mode: choice('shared', 'exclusive', 'write'),
   span: SPAN,
   keys: KEYS,
@@ -91,24 +76,22 @@ export const FIRM_CLAIM = record<FirmClaim>({
 });
 /** This encoding is stored in Raft log entries. */
 export const HELD_CLAIMS = list(
-  record<HeldClaim>({ txnId: TXN_ID, wanted: FIRM_CLAIM, rank: CLAIM_RANK, timeoutMs: UINT }),
+  record<HeldClaim>({ txnId: TXN_ID, wanted: ROW_CLAIM, rank: CLAIM_RANK, timeoutMs: UINT }),
 );
 
-/** The ways to end a wait, from the least harmful to the most. */
+/** The ways to end a wait in a cycle, from the least harmful to the most (cycle-rule.ts). */
 export const HARMS = [
   /** The waiter only leaves its place in the queue. */
   'overtakes',
-  /** The holder has read nothing yet, and lets the waiter finish first. */
-  'precedes a rerun',
-  /** The waiter has read nothing yet. */
-  'starts a rerun',
-  /** A reader of rows can still be serialized before the holder. */
-  'reads rows',
-  /** Two readers of one span usually both add to it, and one of them then aborts. */
-  'reads a span',
-  /** A writer invalidates the holder's read, but that holder is known to run again. */
-  'invalidates a rerun',
-  'invalidates',
-  /** The holder is in its third run. */
-  'aborts',
+  /** A reader gets its reservation beside the holder's. One of them aborts only if both go on to write. */
+  'older reads',
+  'younger reads',
+  /** The holder loses its reservation. */
+  'older writes',
+  /** The waiter gets its row lock, and the reservation still stops its commit. */
+  'younger locks',
+  /** In the mode `serial`, the waiter may then invalidate the holder's reads. */
+  'skips its turn',
+  /** The waiter aborts. */
+  'younger commits',
 ] as const;

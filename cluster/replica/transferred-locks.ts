@@ -3,7 +3,7 @@
  * locks keep the epoch names under which they were granted, and waiters keep their positions in the lock queues.
  *
  * The first part of the encoding lists the holders, each with one epoch name. Transactions with span locks appear only
- * in a later part. Firm reservations come last.
+ * in a later part. Reservations come last.
  */
 import { must } from '../../base/assert.ts';
 import { ByteDecodeError, type ByteReader, type ByteWriter } from '../../base/bytes.ts';
@@ -50,7 +50,7 @@ export interface TransferredLocks {
   readonly held: readonly HeldLocks[];
   /** The waiters, in queue order for each key. */
   readonly places: readonly QueuePosition[];
-  /** The firm reservations (TXN-43). */
+  /** The reservations (TXN-43). */
   readonly claims?: readonly HeldClaim[];
 }
 

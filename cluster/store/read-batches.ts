@@ -24,7 +24,7 @@ export function* answerReadBatch(
   let bytes = 0;
   for (const read of reads) {
     const isRead = read.kind === 'get' || (read.kind === 'scan' && read.isPacked !== true);
-    assert(isRead && read.reservation === undefined, 'a batch may contain only plain reads');
+    assert(isRead, 'a batch may contain only reads');
     const reply = yield* wait(store.answer(read, undefined, context.from));
     bytes += replyBytes(reply);
     if (bytes > bytesMax || cancellation.isCancelled) break;

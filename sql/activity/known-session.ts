@@ -71,6 +71,8 @@ export interface ReportedTransaction {
   readonly uses: readonly TableUse[];
   readonly tableLocks: readonly TableLock[];
   readonly hasChanges: boolean;
+  /** Releases before 8 do not send it. */
+  readonly reservationReasons?: readonly string[] | undefined;
   readonly exported?: ExportedSnapshot | undefined;
 }
 

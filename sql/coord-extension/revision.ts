@@ -13,7 +13,7 @@ export const REVISION_FUNCTION: CoordFunction = {
     const historical = pastTs ?? block.asOf;
     if (historical !== undefined) return BigInt(historical);
     // A reservation would advance the snapshot (TXN-22), and the watch would then repeat changes that were listed.
-    ctx.statement?.advisor?.exempt();
+    if (ctx.statement?.facts !== undefined) ctx.statement.facts.isExempt = true;
     const ts = yield* wait(block.txn.takeSnapshot());
     // A gather does not publish its result, so a later commit could otherwise get a lower timestamp.
     if (block.revision !== ts) yield* wait(ctx.shared.kv.advanceClock(ts));

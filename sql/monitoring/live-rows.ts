@@ -146,6 +146,7 @@ async function activityRows(
         client_port: client?.port,
         wait_event: waiting?.event ?? session.clientWait,
         wait_event_type: waiting?.type ?? (session.clientWait && 'Client'),
+        reservation_reason: session.transaction?.reservationReasons?.join(', ') || null,
         ...encryptionOf(session.encryption),
         gss_auth: false,
         gss_enc: false,

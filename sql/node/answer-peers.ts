@@ -14,7 +14,6 @@ export function answerPeers(shared: SharedState): void {
     borrower,
     sequenceLeases,
     databases,
-    firstRuns,
   } = shared;
   const acknowledge = <Request extends object>(
     question: PeerQuestion<Request, true>,
@@ -37,15 +36,6 @@ export function answerPeers(shared: SharedState): void {
   );
   acknowledge(QUESTIONS.readSites, ({ sites }) => contention.merge(sites));
   contention.onEvidence = (sites) => peers.askPeers(QUESTIONS.readSites, { sites });
-  acknowledge(QUESTIONS.hotRows, ({ reports }) => {
-    for (const report of reports) contention.hotRows.merge(report);
-  });
-  contention.hotRows.onReports = (reports) => void peers.askPeers(QUESTIONS.hotRows, { reports });
-  peers.onQuestion(QUESTIONS.conflictTally, ({ tableId }) => contention.hotRows.tallyOf(tableId));
-  contention.hotRows.askTallies = (tableId) => peers.askPeers(QUESTIONS.conflictTally, { tableId });
-  acknowledge(QUESTIONS.failedBlock, (block) => shared.failedBlocks.add(block));
-  acknowledge(QUESTIONS.repeatedBlock, (ticket) => shared.failedBlocks.noteTaken(ticket));
-  acknowledge(QUESTIONS.firstRuns, (request) => firstRuns.merge(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.reserve, (request) => reserves.answer(request));
   peers.onQuestion(SEQUENCE_QUESTIONS.releaseReserves, () => reserves.releaseAll());
   peers.onQuestion(SEQUENCE_QUESTIONS.borrow, (request) =>

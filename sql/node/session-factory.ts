@@ -2,6 +2,7 @@
  * Assembles the SQL layer of a node, and creates its sessions. It owns what they share, such as plans and catalog
  * caches, and connects them to the features above them.
  */
+import type { LearnedReads } from '../../base/kv/reservations.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
 import type { LearnedContention } from '../../base/contention/contention-tracker.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
@@ -13,10 +14,6 @@ import type { KvClient } from '../../base/kv/kv-client.ts';
 import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from '../session/evaluation/backend-signals.ts';
 import { CoordService } from '../coord-extension/coord-service.ts';
-import { FailedBlocks } from '../session/conflicts/failed-blocks.ts';
-import type { LearnedRuns } from '../session/conflicts/first-runs.ts';
-import { FirstRuns } from '../session/conflicts/first-runs.ts';
-import { LearnedReadsStore } from '../session/conflicts/learned-reads-store.ts';
 import { Fingerprints } from '../session/conflicts/fingerprints.ts';
 import { admit, applicantOf, databaseFor, knownRoles } from '../login/login.ts';
 import { NotificationQueue } from '../notifications/notification-queue.ts';
@@ -121,7 +118,8 @@ export interface SessionFactoryOptions {
 /** What a node has learned about its workload, and keeps only in memory. */
 export interface Learned {
   readonly contention: LearnedContention;
-  readonly firstRuns: LearnedRuns;
+  /** An image of release 7 lacks it. */
+  readonly reads?: LearnedReads;
 }
 
 export class SqlSessionFactory implements SessionFactory {
@@ -182,8 +180,6 @@ export class SqlSessionFactory implements SessionFactory {
       statementCounts: new StatementStats(env.clock, statementStatsBytes(memory.bytesMax), pool),
       conflictCounts: new ConflictStats(),
       fingerprints: new Fingerprints(pool),
-      failedBlocks: new FailedBlocks(kv.peers, env.clock, memory.caches),
-      firstRuns: new FirstRuns(kv, env),
       leaderRuns: new LeaderRunBackoff(),
       sessions: new Map<number, KnownSession>(),
       reserves,
@@ -251,20 +247,15 @@ export class SqlSessionFactory implements SessionFactory {
     );
   }
 
-  /** Creates the service that keeps the learned reservations across restarts. The caller must start it. */
-  learnedReadsStore(onError: (error: unknown) => void): LearnedReadsStore {
-    return new LearnedReadsStore(this.#shared, onError);
-  }
-
   learned(): Learned {
-    const { kv, firstRuns } = this.#shared;
-    return { contention: kv.contention.learned(), firstRuns: firstRuns.learned() };
+    const { contention, readEvidence } = this.#shared.kv;
+    return { contention: contention.learned(), reads: readEvidence.copy() };
   }
 
   /** Takes over what a node with the same data has learned. */
-  inherit({ contention, firstRuns }: Learned): void {
+  inherit({ contention, reads = [] }: Learned): void {
     this.#shared.kv.contention.inherit(contention);
-    this.#shared.firstRuns.inherit(firstRuns);
+    this.#shared.kv.readEvidence.inherit(reads);
   }
 
   /** Releases all preallocated sequence values, so that a restart from the stored state leaves no gaps. */

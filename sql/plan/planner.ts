@@ -40,7 +40,7 @@ import { withParameters } from '../optimize/known-parameters.ts';
 import { STAGE_ROWS, optimize } from '../optimize/optimizer.ts';
 import { isRewriteOn } from '../optimize/rewrites.ts';
 import type { ResultColumn } from '../types/result-column.ts';
-import { noWaitLockingOf } from './build/build-lock.ts';
+import { noWaitTableIdsOf } from './build/build-lock.ts';
 import type { ChangeNode } from './changes/change-plan.ts';
 import type { ScanNode } from './build/build-scan.ts';
 import { buildChange, returnedRows, scansIn, tableOf } from './changes/change-plan.ts';
@@ -299,7 +299,7 @@ function* planQuery(
     lockingRel: changes || locks ? retained(rel) : undefined,
     columnUses: columnUsesOf(rel, ids, program !== undefined),
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
-    noWaitLocking: noWaitLockingOf(rel),
+    noWaitTableIds: noWaitTableIdsOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(scans, outline, read.length),
     classify: program || sample?.parameters ? undefined : uses.classifier(whole, rel, scans),
     isVariant: sample?.parameters !== undefined,
@@ -593,7 +593,7 @@ function* planChange(
     lockingRel: retained(rel),
     columnUses: columnUsesOf(rel, [], program !== undefined && change.kind !== 'insert'),
     drawUses: drawUsesOf(rel, tables, ctx.routineCalls),
-    noWaitLocking: noWaitLockingOf(rel),
+    noWaitTableIds: noWaitTableIdsOf(rel),
     prefersCustomPlan: benefitsFromCustomPlan(builder.found.scans, outline, tables.length),
     classify:
       program || sample?.parameters

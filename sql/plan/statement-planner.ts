@@ -27,7 +27,6 @@ import type { Calls } from '../binder/bind-context.ts';
 import type { Variables } from '../binder/variables.ts';
 import type { RoutineDescriptor } from '../catalog/routines/routines.ts';
 import type { PlannedStatement } from '../parser/planned-statement.ts';
-import type { NoWaitLocking } from './build/build-lock.ts';
 import type { ColumnUse } from './column-uses.ts';
 import type { Ineligibility, RowProgram } from './programs/eligibility.ts';
 import type { PartitionChoice } from './partition-choice.ts';
@@ -146,7 +145,7 @@ export interface Plan {
   readonly columnUses: readonly ColumnUse[];
   readonly drawUses: DrawUses;
   /** Set if the statement locks rows with NOWAIT or SKIP LOCKED. */
-  readonly noWaitLocking: NoWaitLocking | undefined;
+  readonly noWaitTableIds: readonly number[] | undefined;
   /**
    * Starts the statement. All row changes are complete when this method returns. Returns undefined if the statement was
    * tried as a latest read but needs a snapshot.

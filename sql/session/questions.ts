@@ -1,9 +1,6 @@
 /** The questions with which nodes exchange their status and statistics. answer-peers.ts answers most of them. */
 import type { NodeUsage, UsagePart } from '../statistics/usage-counts.ts';
-import type { HotReport, Tally } from '../../base/contention/hot-rows.ts';
-import type { FailedBlock, TakenTicket } from './conflicts/failed-blocks.ts';
-import type { FirstRunsQuestion } from './conflicts/first-runs.ts';
-import type { ReadSite } from '../../base/contention/contention-tracker.ts';
+import type { TableEvidence } from '../../base/contention/contention-tracker.ts';
 import type { ConflictStatsEntry } from './stats/conflict-stats.ts';
 import type {
   NodeStatementStats,
@@ -45,34 +42,12 @@ export const QUESTIONS = {
     kind: 'scans',
     purpose: 'Report the counts of scans, rows or transactions.',
   }),
-  readSites: question<{ readonly sites: readonly ReadSite[] }, true>({
+  readSites: question<{ readonly sites: readonly TableEvidence[] }, true>({
     kind: 'read sites',
-    purpose:
-      'Share which reads should take reservations, and which writes must wait for their locks.',
+    purpose: 'Share the tables whose writes must wait for their locks.',
   }),
   openTransactions: question<object, readonly Key[]>({
     kind: 'open transactions',
     purpose: 'Report the running transactions that have an id.',
-  }),
-  firstRuns: question<FirstRunsQuestion, true>({
-    kind: 'first runs',
-    purpose: 'Announce that first executions of statements have begun or ended.',
-  }),
-  failedBlock: question<FailedBlock, true>({
-    kind: 'failed block',
-    timeoutMs: 100,
-    purpose: 'Announce a failed block, which its client may repeat on any node.',
-  }),
-  repeatedBlock: question<TakenTicket, true>({
-    kind: 'repeated block',
-    purpose: 'Announce that a failed block is being repeated.',
-  }),
-  conflictTally: question<{ readonly tableId: number }, Tally>({
-    kind: 'conflict tally',
-    purpose: 'Report how many recent transactions of a table have conflicted.',
-  }),
-  hotRows: question<{ readonly reports: readonly HotReport[] }, true>({
-    kind: 'hot rows',
-    purpose: 'Share the rows whose transactions have formed cycles.',
   }),
 };

@@ -203,7 +203,6 @@ export class NodeRun {
     this.#node = node;
     new GarbageSweeper(node.kv, env).start();
     this.#sessions?.autoAnalyze({ isAnalyzing: true, onError: () => undefined }).start();
-    this.#sessions?.learnedReadsStore(() => undefined).start();
     this.#sessions?.coord.start({ warn: () => undefined });
   }
 

@@ -104,7 +104,7 @@ export class Client {
     return must(reply.responses[0]);
   }
 
-  /** Reading a trace costs as much as a transaction. These counters tell when it cannot show too many runs. */
+  /** Reading a trace costs as much as a transaction. These counters tell when it is not needed to count the runs. */
   #rerunsOfNode(): number {
     const { counters } = must(this.#stage.cluster.at(this.#session.node).node).env;
     return counters.statementRestarts + counters.txnRetries + counters.txnReplays;

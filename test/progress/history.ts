@@ -85,7 +85,6 @@ export interface History {
 
 /** A request that takes longer than this has waited. Its own messages take a few milliseconds each. */
 export const SLOW_MS = 150;
-export const RUNS_MAX = 3;
 const EVENTS_SHOWN = 8;
 /** The SQLSTATE that stands for a request without a reply. */
 export const NO_REPLY = '08006';

@@ -5,16 +5,7 @@
 import type { Application } from './application.ts';
 import { TRIES_MAX } from './client.ts';
 import type { Attempt, History, Interval, Request } from './history.ts';
-import {
-  NO_REPLY,
-  RUNS_MAX,
-  SLOW_MS,
-  failureOf,
-  isRerun,
-  lengthOf,
-  longestGapMs,
-  overlaps,
-} from './history.ts';
+import { NO_REPLY, SLOW_MS, failureOf, lengthOf, longestGapMs, overlaps } from './history.ts';
 
 export type Promised =
   | 'a statement finishes'
@@ -33,23 +24,16 @@ export interface Violation {
 /** The default of `reservation_timeout`. */
 const IDLE_MS = 1000;
 const CYCLE_MS = 1000;
-/** How long a commit in several ranges may wait for reservations. */
-const PREPARED_MS = 400;
-/** How long the rows of a cycle stay hot. */
-const HOT_MS = 5000;
-/** A remedy for a whole table may last this long after most of its transactions have conflicted. */
-const REMEDY_SECONDS = 3;
-/** For this long after a failure, blocks that begin alike count as its repetitions, except in a set mode. */
-const ALIKE_MS = 1000;
-/** The messages between a failure and the first statement of its repetition take less than this. */
-const ROUND_TRIPS_MS = 10;
-/** Schema changes and deadlocks of row locks can cause any number of runs. */
-const UNCOUNTED_CAUSES = /^another transaction changed the schema|^40P01/;
+/** A statement with slow work may run this often without counting as waiting. */
+const USUAL_RUNS = 3;
+/** From this run on, a transaction reserves all rows that it scans. */
+const WIDE_RUN = 4;
+/** Transactions that begin within this time may get their ages in either order. */
+const SAME_AGE_MS = 10;
 
 export class Judge {
   readonly #history: History;
   readonly #mode: Application['mode'];
-  readonly #failures = new Map<Attempt, number>();
 
   constructor(history: History, mode: Application['mode']) {
     this.#history = history;
@@ -58,7 +42,7 @@ export class Judge {
 
   *violations(): Iterable<Violation> {
     for (const attempt of this.#history.attempts) {
-      const found = [...this.#checkFailure(attempt), ...this.#checkRuns(attempt)];
+      const found = [...this.#checkFailure(attempt)];
       for (const request of attempt.requests.filter((each) => lengthOf(each) > ownMs(attempt))) {
         found.push(
           ...this.#checkCause(attempt, request),
@@ -92,30 +76,29 @@ export class Judge {
         };
     } else if (request === firstStatementOf(attempt))
       yield { promise: 'a statement finishes', problem: 'a first statement got 40001' };
-    else if (this.#countConflicts(tries) === RUNS_MAX)
-      yield { promise: 'a statement finishes', problem: `a block got 40001 in ${RUNS_MAX} tries` };
-  }
-
-  /** A displaced try begins the count again. */
-  #countConflicts(tries: readonly Attempt[]): number {
-    const first = tries.findLastIndex((each, i) => i === 0 || this.#wasDisplaced(each));
-    return tries
-      .slice(first)
-      .filter((each) => failureOf(each)?.error?.code === '40001' && !this.#isExcused(each)).length;
-  }
-
-  *#checkRuns(attempt: Attempt): Iterable<Violation> {
-    const untilMs = (firstStatementOf(attempt)?.endMs ?? 0) - attempt.startMs;
-    const reruns =
-      attempt.trace?.filter(
-        (event) =>
-          isRerun(event) && event.startMs < untilMs && !UNCOUNTED_CAUSES.test(event.detail),
-      ) ?? [];
-    if (reruns.length >= RUNS_MAX && !this.#isExcused(attempt))
+    else if (this.#sessionTries(attempt).length > 1 && !this.#mayFailAgain(attempt))
       yield {
         promise: 'a statement finishes',
-        problem: `a statement ran ${reruns.length + 1} times`,
+        problem: 'a repeated block got 40001, although no older transaction used its rows',
       };
+  }
+
+  /** Only an older transaction or a schema change can abort a block that its session repeats. */
+  #mayFailAgain(attempt: Attempt): boolean {
+    const ageOf = (each: Attempt): number => (this.#sessionTries(each)[0] ?? each).startMs;
+    return this.#rivalsOf(attempt).some(
+      (each) => each.transaction.locksTable === true || ageOf(each) < ageOf(attempt) + SAME_AGE_MS,
+    );
+  }
+
+  /** Returns the attempt after the failed blocks that precede it in its session. The server counts them as its tries. */
+  #sessionTries(attempt: Attempt): Attempt[] {
+    const before = this.#history.attempts.findLast(
+      ({ pid, startMs, transaction }) =>
+        pid === attempt.pid && startMs < attempt.startMs && transaction.isBlock,
+    );
+    const isRepeated = before !== undefined && failureOf(before) !== undefined;
+    return isRepeated ? [...this.#sessionTries(before), attempt] : [attempt];
   }
 
   /** At every moment of a wait, a transaction that justifies it must be open. */
@@ -124,49 +107,31 @@ export class Judge {
     const waitsBeyond = (causes: readonly Interval[]): boolean =>
       longestGapMs(request, [...causes, ...this.#history.rangeChanges]) > ownMs(attempt);
     const waited = `waited for ${Math.round(lengthOf(request))} ms`;
-    const causes = [
-      ...rivals,
-      ...this.#inHotQueueWith(attempt),
-      ...this.#commitsScannedBy(attempt, request),
-    ];
-    if (waitsBeyond(causes) && !(usesAccounts(attempt) && this.#mayCoverTable(request)))
+    if (waitsBeyond([...rivals, ...this.#takingTurnsWith(attempt)]))
       yield { promise: 'only conflicts wait', problem: `a request ${waited} without a conflict` };
     if (this.#mode !== 'optimistic' && this.#mode !== 'locking') return;
     // A repeated block protects its reads in every mode, and a read after a write can wait for that write's lock.
     const soFar = attempt.requests.slice(0, attempt.requests.indexOf(request) + 1);
-    if (this.#failuresBefore(attempt) > 0 || !soFar.every(isPlainRead)) return;
+    if (this.#sessionTries(attempt).length > 1 || !soFar.every(isPlainRead)) return;
     if (waitsBeyond(rivals.filter(({ transaction }) => transaction.locksTable === true)))
       yield { promise: 'a set mode holds', problem: `a plain read ${waited}` };
   }
 
-  /** The blocks on a table's hot rows share a queue. A row can be hot if a block on it has recently failed. */
-  #inHotQueueWith(attempt: Attempt): Attempt[] {
+  /** Blocks take turns for rows that failed blocks have used together, directly or through further rows. */
+  #takingTurnsWith(attempt: Attempt): Attempt[] {
     if (this.#mode !== 'auto' || !attempt.transaction.isBlock) return [];
-    const blocks = this.#history.attempts.filter(
-      (each) => each !== attempt && each.transaction.isBlock,
+    const blocks = this.#history.attempts.filter((each) => each.transaction.isBlock);
+    const failed = blocks.filter(
+      (each) => failureOf(each) !== undefined && each.startMs < attempt.endMs,
     );
-    const recent = { startMs: attempt.startMs - HOT_MS, endMs: attempt.endMs };
-    const hot = new Set(
-      blocks
-        .filter((each) => failureOf(each) !== undefined && overlaps(each, recent))
-        .flatMap(({ transaction }) => transaction.uses.filter((used) => used.includes(':'))),
-    );
-    const hotTablesOf = ({ transaction }: Attempt): string[] =>
-      transaction.uses.filter((used) => hot.has(used)).map(tableOf);
-    const own = hotTablesOf(attempt);
-    return blocks.filter((each) => hotTablesOf(each).some((table) => own.includes(table)));
-  }
-
-  /** A scan waits for the outcome of a commit in its span, whichever columns it uses. */
-  #commitsScannedBy(attempt: Attempt, request: Request): Interval[] {
-    if (attempt.transaction.scans !== 'account') return [];
-    return this.#history.attempts
-      .filter((each) => each !== attempt && usesAccounts(each))
-      .flatMap(({ requests }) => requests.filter(({ text }) => text === 'COMMIT'))
-      .map(({ startMs, endMs }) => ({
-        startMs,
-        endMs: Math.min(endMs, Math.max(startMs, request.startMs) + PREPARED_MS),
-      }));
+    const rowsOf = ({ transaction }: Attempt): readonly string[] =>
+      transaction.uses.filter((used) => used.includes(':'));
+    const own = rowsOf(attempt);
+    const hot = new Set(own.filter((row) => failed.some((each) => rowsOf(each).includes(row))));
+    for (const row of hot)
+      for (const rows of failed.map(rowsOf))
+        if (rows.includes(row)) for (const each of rows) hot.add(each);
+    return blocks.filter((each) => each !== attempt && rowsOf(each).some((row) => hot.has(row)));
   }
 
   *#checkCycles({ pid }: Attempt, request: Request): Iterable<Violation> {
@@ -208,46 +173,7 @@ export class Judge {
   }
 
   readonly #runsOf = (attempt: Attempt): number =>
-    1 + this.#failuresBefore(attempt) + attempt.reruns;
-
-  /** A server cannot tell a repetition from the connection's next block, or from one that begins alike. */
-  #failuresBefore(attempt: Attempt): number {
-    let count = this.#failures.get(attempt);
-    if (count !== undefined) return count;
-    const blocks = this.#history.attempts.filter(
-      (each) =>
-        attempt.transaction.isBlock && each.transaction.isBlock && each.startMs < attempt.startMs,
-    );
-    const alike = blocks.filter((each) => openingOf(each) === openingOf(attempt));
-    const recent = alike.filter(({ endMs }) => {
-      if (endMs > attempt.startMs + SLOW_MS) return false;
-      // Until a repetition has committed, another block can be the first to send the statement that conflicted.
-      const isNext = !alike.some(
-        (each) =>
-          each.startMs >= endMs && each.endMs < attempt.startMs && failureOf(each) === undefined,
-      );
-      return isNext || (this.#mode === 'auto' && attempt.startMs - endMs < ALIKE_MS);
-    });
-    count = attempt.earlier.length;
-    for (const each of [...recent, blocks.findLast(({ pid }) => pid === attempt.pid)])
-      if (each !== undefined && failureOf(each) !== undefined)
-        count = Math.max(count, 1 + this.#failuresBefore(each));
-    this.#failures.set(attempt, count);
-    return count;
-  }
-
-  /** In a set mode, a new block that begins alike can take the place of a repetition on another connection. */
-  #wasDisplaced(attempt: Attempt): boolean {
-    const failed = attempt.earlier.at(-1);
-    if (this.#mode === 'auto' || failed === undefined || failed.pid === attempt.pid) return false;
-    return this.#history.attempts.some(
-      (each) =>
-        each !== attempt &&
-        each.transaction.isBlock &&
-        Math.abs(each.startMs - attempt.startMs) < ROUND_TRIPS_MS &&
-        openingOf(each) === openingOf(attempt),
-    );
-  }
+    (attempt.transaction.isBlock ? this.#sessionTries(attempt).length : 1) + attempt.reruns;
 
   #mayDeadlock(attempt: Attempt): boolean {
     return this.#history.attempts.some((each) => {
@@ -269,17 +195,6 @@ export class Judge {
     return [attempt, ...this.#rivalsOf(attempt)].some(
       (each) => longestGapMs(each, each.requests) >= IDLE_MS,
     );
-  }
-
-  /** Returns whether most transactions on the accounts had a conflict, in one of the seconds before a request. */
-  #mayCoverTable({ startMs }: Request): boolean {
-    if (this.#mode !== 'auto') return false;
-    return Array.from({ length: REMEDY_SECONDS }, (_, i) => startMs - 1000 * i).some((endMs) => {
-      const all = this.#history.attempts.filter(
-        (each) => overlaps(each, { startMs: endMs - 1000, endMs }) && usesAccounts(each),
-      );
-      return all.filter((each) => this.#rivalsOf(each).length > 0).length > all.length / 2;
-    });
   }
 }
 
@@ -318,7 +233,7 @@ function* checkVisibility(
 
 /** The longest time that a request can take without waiting. */
 function ownMs({ transaction }: Attempt): number {
-  return SLOW_MS + RUNS_MAX * (transaction.workMs ?? 0);
+  return SLOW_MS + USUAL_RUNS * (transaction.workMs ?? 0);
 }
 
 function firstStatementOf({ transaction, requests }: Attempt): Request | undefined {
@@ -337,15 +252,10 @@ function mayWaitFor(
   const both = [waiter, holder];
   // As in PostgreSQL, a table lock and any reader of its table may wait for each other.
   const hasTableLock = both.some(({ transaction }) => transaction.locksTable === true);
-  const areThirdRuns = both.every((each) => runsOf(each) >= RUNS_MAX);
   const usedBy = (attempt: Attempt): readonly string[] => {
     const { uses, scans } = attempt.transaction;
-    const all =
-      scans !== undefined && (hasTableLock || reservesSpans(attempt, runsOf(attempt)))
-        ? [...uses, scans]
-        : uses;
-    // The third runs of a table take turns.
-    return areThirdRuns ? all.map(tableOf) : all;
+    const isWide = hasTableLock || reservesSpans(attempt, runsOf(attempt));
+    return scans !== undefined && isWide ? [...uses, scans] : uses;
   };
   return usedBy(waiter).some((a) => usedBy(holder).some((b) => isShared(a, b)));
 }
@@ -353,20 +263,7 @@ function mayWaitFor(
 /** A copy or a large rerun reserves all rows that it scans, and so does any run after the third. */
 function reservesSpans(attempt: Attempt, runs: number): boolean {
   const { reservesFromRun, isLarge = false } = attempt.transaction;
-  return runs >= (reservesFromRun ?? (isLarge ? 2 : RUNS_MAX + 1));
-}
-
-function usesAccounts({ transaction: { uses, scans } }: Attempt): boolean {
-  return scans === 'account' || uses.some((used) => isShared(used, 'account'));
-}
-
-/** Returns the first statement that can read or lock. */
-function openingOf({ requests }: Attempt): string | undefined {
-  return requests.find(({ text }) => !/^(BEGIN|SAVEPOINT)/.test(text))?.text;
-}
-
-function tableOf(resource: string): string {
-  return resource.replace(/:.*/, '');
+  return runs >= (reservesFromRun ?? (isLarge ? 2 : WIDE_RUN));
 }
 
 function isShared(a: string, b: string): boolean {

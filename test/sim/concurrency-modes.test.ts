@@ -238,7 +238,7 @@ describe('the other modes', () => {
     for (let i = 0; i < 2; i++) await run(three, `BEGIN; ${add('a')}; END`);
     expect(await shown()).toContain('optimistic');
     await run(one, `${read('a')} FOR UPDATE`);
-    expect(await shown()).toContain('locking writers collided');
+    expect(await shown()).toContain('locking a client locked explicitly');
     await run(one, `BEGIN; ${read('a')}`);
     await run(two, add('a'));
     const failing = async (): Promise<void> =>
@@ -247,7 +247,6 @@ describe('the other modes', () => {
       'hint',
       expect.stringContaining('set concurrency_mode'),
     );
-    expect(await shown()).toContain('reserving');
   });
 });
 

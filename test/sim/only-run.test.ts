@@ -23,7 +23,6 @@ it('a write by key relies on its locks', async () => {
     `${increment(1)} AND pg_try_advisory_lock(id)`,
     `${increment(1)} RETURNING pg_advisory_unlock_all()`,
     `INSERT INTO t VALUES (7, 0) RETURNING setval('s', id)`,
-    afterCommit('UPDATE u SET n = n + 1 WHERE code = 1'),
   ]) {
     await stage.sql(3, text);
     expect(kinds.splice(0).join(), text).not.toMatch(/reserve|revalidate/);

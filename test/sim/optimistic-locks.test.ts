@@ -183,7 +183,7 @@ describe('a write to an uncontended table', () => {
     ['in a block that cannot be replayed', 'DECLARE c CURSOR FOR SELECT 1'],
   ])('waits for its lock %s', async (_, text) => {
     const { at, one, timed } = await start(ALWAYS);
-    await at.all(one, [...OPEN, text]);
+    await at.all(one, [...OPEN, text, add(2)]);
     expect(await timed(one, [add(1)])).toEqual(['UPDATE 1 in 1']);
   });
 

@@ -15,6 +15,7 @@ interface Started {
 class Shop {
   readonly at: Setting;
   readonly clients: readonly Client[];
+  #lastPid = 100;
 
   private constructor(at: Setting, clients: readonly Client[]) {
     this.at = at;
@@ -40,10 +41,15 @@ class Shop {
     return (await this.at.all(must(this.clients[client]), texts)).at(-1);
   }
 
-  /** Runs one block alone, and lets the other nodes hear of it. */
+  /** Runs one block alone on each node. */
   async teach(...texts: string[]): Promise<void> {
-    expect(await this.run(0, 'begin', ...texts, 'commit')).toBe('COMMIT');
-    await this.at.world.run(50);
+    for (const node of [1, 2, 3]) {
+      const client = await this.at.world.settle(
+        this.at.connect(node, 'quorate', 'u', ++this.#lastPid),
+      );
+      expect((await this.at.all(client, ['begin', ...texts, 'commit'])).at(-1)).toBe('COMMIT');
+      await this.at.world.run(50);
+    }
   }
 
   /** Starts a statement and gives it 100 ms, which is enough unless it waits. */
@@ -94,12 +100,33 @@ describe('a read that no transaction has run before', () => {
     expect(await shop.after(100, third)).toBe('SELECT 1 11');
   });
 
-  it('delays neither other rows nor writers, and does not wait for a lock', async () => {
+  it('delays the writers of its rows, and says why', async () => {
     const shop = await begun();
     await shop.run(3, read(2));
-    await shop.run(1, 'begin', write(1, 1), write(4, 1));
-    await shop.run(6, read(4));
-    expect([await shop.run(1, 'commit'), shop.count('reservationWaits')]).toEqual(['COMMIT', 0]);
+    expect((await shop.start(1, write(4, 1))).output).toBe('UPDATE 1');
+    const writer = await shop.start(1, write(1, 1));
+    const reasons = `select string_agg(reservation_reason, ' ') from pg_stat_activity`;
+    expect([writer.output, await shop.run(2, reasons)]).toEqual([undefined, 'SELECT 1 new new']);
+    await shop.run(0, 'commit');
+    expect(await shop.after(100, writer)).toBe('UPDATE 1');
+  });
+
+  it('reserves only the first batch of a long scan', async () => {
+    const shop = await Shop.open();
+    await shop.run(0, 'insert into t select generate_series(10, 2500), 0');
+    await shop.run(0, 'begin', 'select sum(k + v) from t');
+    expect((await shop.start(1, write(2400, 1))).output).toBe('UPDATE 1');
+    expect((await shop.start(1, write(1, 1))).output).toBeUndefined();
+  });
+
+  it('reserves nothing once a block has only read with it', async () => {
+    const shop = await begun();
+    await shop.run(0, 'commit');
+    await shop.run(3, read(1));
+    expect([await shop.run(1, write(1, 1)), shop.count('reservationWaits')]).toEqual([
+      'UPDATE 1',
+      0,
+    ]);
   });
 
   it('lets blocks on all nodes add to a list and count it at the same time', async () => {
@@ -124,38 +151,14 @@ describe('a read that no transaction has run before', () => {
     expect(await shop.after(100, waiting)).toBe('SELECT 1 1');
   });
 
-  it('lets all waiters go when the first execution ends without a write', async () => {
+  it('stops waiting for a busy holder after reservation_timeout', async () => {
     const shop = await begun();
-    const [second, third] = [await shop.start(3, read(1)), await shop.start(6, read(1))];
-    expect([second.output, third.output]).toEqual([undefined, undefined]);
-    await shop.run(0, 'rollback');
-    expect([await shop.after(20, second), third.output]).toEqual(['SELECT 1 0', 'SELECT 1 0']);
-  });
-
-  it('waits only once for an idle first execution', async () => {
-    const shop = await begun();
+    await shop.start(0, 'select pg_sleep(5)');
     const second = await shop.start(3, read(1));
-    expect([second.output, await shop.after(450, second)]).toEqual([undefined, 'SELECT 1 0']);
-    await shop.run(0, 'select 1');
-    expect((await shop.start(6, read(1))).output).toBe('SELECT 1 0');
-  });
-
-  it('stops waiting for a busy first execution after the timeout', async () => {
-    const shop = await begun();
-    const second = await shop.start(3, read(1));
-    let waitedMs = 0;
-    for (; second.output === undefined; waitedMs += 250) {
-      await shop.run(0, 'select 1');
-      await shop.at.world.run(250);
-    }
-    expect(waitedMs).toBe(1000);
-  });
-
-  it("waits according to its own session's timeout, whatever other waiters have set", async () => {
-    const shop = await begun();
-    await shop.run(3, "set reservation_timeout = '1h'");
-    await shop.start(3, read(1));
-    expect(await shop.after(500, await shop.start(6, read(1)))).toBe('SELECT 1 0');
+    expect([await shop.after(800, second), await shop.after(200, second)]).toEqual([
+      undefined,
+      'SELECT 1 0',
+    ]);
   });
 
   it('obeys statement_timeout, and does not wait in a read-only block', async () => {
@@ -168,7 +171,7 @@ describe('a read that no transaction has run before', () => {
 });
 
 describe('a read that is followed by a write', () => {
-  it('queues on every node after one execution, and sees the value of the previous holder', async () => {
+  it('queues after one execution on its node, and sees the value of the previous holder', async () => {
     const shop = await reserved();
     const [second, third] = [await shop.start(1, read(1)), await shop.start(2, read(1))];
     await shop.run(0, write(1, 10), 'commit');
@@ -353,32 +356,6 @@ describe('a reservation', () => {
     expect(await shop.run(second, write(1, 2), 'commit')).toBe('COMMIT');
   });
 
-  it.each([
-    ['nowait', '55P03'],
-    ['skip locked', 'SELECT 0'],
-  ])(
-    'is taken without a wait by a scan with %s that has had a conflict',
-    async (option, ofLocked) => {
-      const shop = await Shop.open();
-      const dequeue = `select k from t where v = 0 and k > 8 for update ${option}`;
-      await shop.run(0, 'begin', dequeue, write(9, 1));
-      // The poll sees the job as waiting after the new one has arrived, so the dequeue fits nowhere in the order.
-      await shop.run(1, 'insert into t values (10, 0)', read(9));
-      expect(await shop.run(0, 'commit')).toBe('40001');
-      await shop.at.world.run(50);
-
-      await shop.run(0, 'begin', dequeue, write(9, 1));
-      await shop.run(2, 'begin');
-      expect((await shop.start(2, dequeue)).output).toBe(ofLocked);
-      await shop.run(2, 'rollback');
-      const enqueue = await shop.start(1, 'insert into t values (11, 0)');
-      expect(enqueue.output).toBeUndefined();
-      expect(await shop.run(2, read(9))).toBe('SELECT 1 0');
-      expect(await shop.run(0, 'commit')).toBe('COMMIT');
-      expect(await shop.after(100, enqueue)).toBe('INSERT 0 1');
-    },
-  );
-
   it('leaves a waiter the full time to find a new leader', async () => {
     const shop = await reserved();
     const { leader, others, cluster } = shop.at;
@@ -434,9 +411,8 @@ describe('a reservation', () => {
     expect(await shop.after(100, waiting)).toBe('SELECT 1 5');
   });
 
-  it('makes writers wait beyond their lock_timeout, and lets its holder go first', async () => {
+  it('makes writers wait, and lets its holder go first', async () => {
     const shop = await reserved();
-    await shop.run(1, "set lock_timeout = '10ms'");
     await shop.run(2, 'rollback');
     const locking = await shop.start(1, 'select v from t where k = 1 for update');
     expect(await shop.run(0, write(1, 10), 'commit')).toBe('COMMIT');
@@ -452,17 +428,27 @@ describe('a reservation', () => {
   it.each([
     ['one range', false, 100],
     ['two ranges', true, 400],
-  ])('is dropped in a cycle with a row lock in %s', async (_, isSplit, withinMs) => {
-    const shop = await Shop.open(2, isSplit);
-    await shop.teach(read(0), write(0, 1));
-    await shop.run(0, 'begin', read(1));
-    await shop.run(1, 'begin', write(7, 1));
-    const [writer, holder] = [await shop.start(1, write(1, 1)), await shop.start(0, write(7, 2))];
-    expect([await shop.after(withinMs, writer), holder.output]).toEqual(['UPDATE 1', undefined]);
-    expect(shop.count('reservationCycles')).toBe(1);
-  });
+  ])(
+    'gives a cycle with a row lock in %s to the older transaction',
+    async (_, isSplit, withinMs) => {
+      for (const older of [0, 1]) {
+        const shop = await Shop.open(2, isSplit);
+        await shop.teach(read(0), write(0, 1));
+        for (const client of [older, 1 - older])
+          await shop.run(client, 'begin', client === 0 ? read(1) : `${read(7)} for update`);
+        const ends = [
+          await shop.start(0, `${write(7, 2)}; commit`),
+          await shop.start(1, `${write(1, 1)}; commit`),
+        ];
+        await shop.at.world.run(2 * withinMs);
+        expect(ends.map(({ output }) => output?.split(' ')[0])).toEqual(
+          older === 0 ? ['UPDATE', '40001'] : ['40001', 'UPDATE'],
+        );
+      }
+    },
+  );
 
-  it('is dropped in a cycle of three ranges, and much sooner in the next cycle', async () => {
+  it('ends a cycle of three ranges, and the next one much sooner', async () => {
     const shop = await Shop.open(3, true);
     await shop.run(0, 'alter table t split at values (8)');
     await shop.teach(read(0), read(1), write(0, 1), write(1, 1));
@@ -498,45 +484,30 @@ describe('a reservation', () => {
     }
   });
 
-  it('is shared after a conflict in which the block did not write what it read', async () => {
-    const shop = await Shop.open();
-    const note = 'insert into log values (1)';
-    await shop.run(0, 'begin', read(1), note);
+  it('is shared after a conflict, until the statement has run often without one', async () => {
+    const shop = await Shop.open(4);
+    const block = ['begin', read(1), 'insert into log values (1)'];
+    await shop.run(0, ...block, 'commit', ...block);
     await shop.run(2, write(1, 1));
     expect(await shop.run(0, 'commit')).toBe('40001');
-    await shop.at.world.run(50);
-    for (const client of [0, 1]) await shop.run(client, 'begin', read(1), note);
-    // Client 0 repeats its block, and has not waited for its firm reservation.
-    await shop.at.world.run(50);
+    for (const client of [0, 3]) await shop.run(client, ...block);
     const writer = await shop.start(2, write(1, 2));
-    for (const client of [0, 1]) expect(await shop.run(client, 'commit')).toBe('COMMIT');
+    for (const client of [0, 3]) expect(await shop.run(client, 'commit')).toBe('COMMIT');
     expect(await shop.after(100, writer)).toBe('UPDATE 1');
     expect(shop.count('reservationWaits')).toBe(1);
+    for (let i = 0; i < 256; i++) await shop.run(0, ...block, 'commit');
+    await shop.run(0, ...block);
+    expect((await shop.start(2, write(1, 3))).output).toBe('UPDATE 1');
   });
 
-  it('is shared for any read of a table in which a transaction has waited', async () => {
-    const shop = await reserved();
-    const waiting = await shop.start(1, read(1));
-    await shop.run(0, 'rollback');
-    expect(await shop.after(100, waiting)).toBe('SELECT 1 0');
-    await shop.run(2, 'select k, v from t where k = 2', 'insert into log values (1)');
-    const writer = await shop.start(0, write(2, 2));
-    expect([writer.output, await shop.run(2, 'commit')]).toEqual([undefined, 'COMMIT']);
-    expect(await shop.after(100, writer)).toBe('UPDATE 1');
-  });
-
-  it('holds up only one writer for the longest wait, if its holder stays busy', async () => {
-    const shop = await reserved();
-    const first = await shop.start(1, write(1, 1));
-    let waitedMs = 0;
-    for (; first.output === undefined; waitedMs += 500) {
-      await shop.run(0, 'select 1');
-      await shop.at.world.run(500);
-    }
-    expect(waitedMs).toBe(10_000);
-    await shop.run(1, 'commit');
-    await shop.run(0, 'select 1');
-    expect((await shop.start(2, write(1, 2))).output).toBe('UPDATE 1');
+  it('is given up by a block whose earlier reserved read has changed', async () => {
+    const shop = await Shop.open();
+    await shop.teach(read(0), read(1), write(0, 1), write(1, 1));
+    await shop.run(0, 'begin', read(1));
+    await shop.at.world.run(1500);
+    await shop.run(1, 'update t set v = 9 where k in (1, 2)');
+    await shop.run(0, read(2));
+    expect((await shop.start(1, write(2, 3))).output).toBe('UPDATE 1');
   });
 });
 
@@ -554,11 +525,10 @@ describe('only conflicts wait (TXN-44)', () => {
       'alter table w split at values (5)',
     );
     const block = ['begin', query, 'insert into log values (1)'];
-    await shop.run(2, ...block);
+    await shop.run(0, ...block, 'commit', ...block);
     await shop.run(1, 'insert into w values (10, 0, 0), (11, 1, 0)');
-    expect(await shop.run(2, 'commit')).toBe('40001');
-    await shop.at.world.run(50);
-    await shop.run(0, ...block);
+    expect(await shop.run(0, 'commit')).toBe('40001');
+    await shop.run(0, ...block, 'commit', ...block);
     const waits = shop.count('reservationWaits');
     for (let i = 0; i < 2; i++)
       await shop.run(
@@ -573,35 +543,6 @@ describe('only conflicts wait (TXN-44)', () => {
     const commit = await shop.start(1, 'commit');
     expect([commit.output, await shop.run(0, 'commit')]).toEqual([undefined, 'COMMIT']);
     expect(await shop.after(100, commit)).toBe('COMMIT');
-  });
-
-  it('a shared lookup passes the writers of a row while they change other columns', async () => {
-    const shop = await Shop.open();
-    await shop.run(
-      0,
-      'create table w (k int primary key, a int, b int)',
-      'insert into w values (1, 0, 0), (7, 0, 0)',
-      'alter table w split at values (5)',
-    );
-    const [lookup, other] = ['select a from w where k = 1', 'select b from w where k = 1'];
-    const change = 'update w set b = b + 1 where k = 1';
-    // A conflict makes the table `reserving`.
-    await shop.run(2, 'begin', other, 'insert into log values (0)');
-    await shop.run(1, change);
-    expect(await shop.run(2, 'commit')).toBe('40001');
-    await shop.run(2, 'begin', other, change, 'commit');
-    await shop.at.world.run(50);
-    await shop.run(2, 'begin', other, change);
-    await shop.run(0, 'begin');
-    expect((await shop.start(0, lookup)).output).toBe('SELECT 1 0');
-    await shop.run(2, 'update w set a = 1 where k in (1, 7)');
-    const commit = await shop.start(2, 'commit');
-    expect(commit.output).toBeUndefined();
-    expect(await shop.run(0, 'insert into log values (1)', 'commit')).toBe('COMMIT');
-    expect(await shop.after(100, commit)).toBe('COMMIT');
-    await shop.run(1, 'begin', other, change);
-    await shop.run(0, 'begin');
-    expect((await shop.start(0, lookup)).output).toBeUndefined();
   });
 
   it('a scan with a limit waits only for the rows that it reaches', async () => {
@@ -644,10 +585,10 @@ describe('only conflicts wait (TXN-44)', () => {
       const [one, other, bystander] = await world.settle(
         Promise.all([pay(0, 1, 7), pay(1, 7, 1), pay(2, 2, 8)]),
       );
-      expect(one[0] + other[0]).toBeLessThanOrEqual(2);
+      expect(one[0] + other[0]).toBeLessThanOrEqual(4);
       expect(bystander[0]).toBe(0);
       expect(bystander[1]).toBeLessThan(350);
-      await world.run(5000);
+      for (let i = 0; i < 16; i++) await shop.teach(read(1), read(7), write(1, i), write(7, i));
       await shop.run(0, 'begin', read(1));
       await shop.run(1, 'begin');
       expect((await shop.start(1, read(7))).output).toMatch(/^SELECT/);

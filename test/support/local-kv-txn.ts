@@ -69,6 +69,14 @@ const ignore = (): void => undefined;
 
 export class LocalTxn implements SessionTxn, LockOwner {
   readonly order: number;
+  /** No read takes a reservation here, which gives the plain protocol. */
+  readonly reservations: SessionTxn['reservations'] = {
+    isLarge: false,
+    failed: () => ({ txnId: this.txnId, reads: [], writtenIds: [], isLarge: false }),
+    beginRerun: () => undefined,
+    beginOnlyRun: () => undefined,
+  };
+  readonly reservationReasons = [];
   readonly group: LockGroup | undefined;
   readonly #kv: LocalStore;
   readonly #options: BeginOptions;

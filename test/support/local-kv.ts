@@ -92,9 +92,10 @@ export class LocalKv implements KvClient, LocalStore {
   readonly peers = NO_PEERS;
   /** Local transactions neither reserve nor defer, so this stays empty. */
   readonly contention = new ContentionTracker(
-    { clock: { wallMs: () => 0, monotonicMs: () => 0 }, scheduler: { defer: queueMicrotask } },
+    { clock: { wallMs: () => 0 }, scheduler: { defer: queueMicrotask } },
     { deferAfterWaits: Infinity },
   );
+  readonly readEvidence = { copy: () => [], inherit: () => undefined };
   readonly protections: ProtectionRows = new ProtectionRows(this);
   readonly nodeId: NodeId;
   readonly locks = new LocalLocks();

@@ -125,8 +125,7 @@ const plainRequests = fc.oneof(
       fc.record({ mode: fc.constantFrom('shared', 'exclusive', 'write'), span, keys: list(key) }),
     ),
     action: fc.constantFrom('queue', 'try', 'withdraw'),
-    rank: fc.constantFrom('preparing', 'second', 'third'),
-    isAhead: fc.boolean(),
+    reach: fc.option(fc.record({ rows: number, isReverse: fc.constant(true) }), { nil: undefined }),
     timeoutMs: number,
     waitMaxMs: number,
     readTs: number,
@@ -190,25 +189,9 @@ export const requests = fc
       : request,
   );
 
-const reservation = fc.record({
-  txnId: key,
-  mode: fc.constantFrom('shared', 'exclusive'),
-  timeoutMs: number,
-  isWholeTable: fc.boolean(),
-  ifTaken: fc.constantFrom('wait', 'share', 'refuse'),
-  hasSnapshot: fc.boolean(),
-  filter: fc.option(fc.record({ id: fc.string(), bytes, isRestricted: fc.boolean() }), {
-    nil: undefined,
-  }),
-});
-
 export const earlyReads = plainRequests
   .filter(({ kind }) => kind === 'get' || kind === 'scan')
-  .chain((request) =>
-    fc
-      .option(reservation, { nil: undefined })
-      .map((each) => ({ ...request, openedBy: undefined, isEarly: true, reservation: each })),
-  );
+  .map((request) => ({ ...request, openedBy: undefined, isEarly: true }));
 
 export const openingRequests = fc.record({
   ts: number,
@@ -251,7 +234,6 @@ export const replies = fc.oneof(
     kind: fc.constant('values'),
     values: list(value),
     openedAt: number,
-    waitedMs: number,
     hasWriters: fc.constantFrom(true, undefined),
   }),
   fc.record({ kind: fc.constant('prepared'), ts: number, isPublished: fc.boolean() }),

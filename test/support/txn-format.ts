@@ -6,6 +6,7 @@
  * A timestamp is written as `<number>`. `nameTimestamps` replaces these by short names once the script's whole output
  * is known.
  */
+import type { RowClaim } from '../../cluster/protocol/reservations.ts';
 import type { Command } from '../../cluster/replica/command.ts';
 import type { TransferredLocks } from '../../cluster/replica/transferred-locks.ts';
 import type {
@@ -113,12 +114,6 @@ export function requestWords(
   subject: string,
   range: Span,
 ): string | undefined {
-  if (
-    'reservation' in request &&
-    request.reservation?.mode === 'trial' &&
-    request.reservation.ifTaken === 'share'
-  )
-    return 'reserve the rows of a new read, without a reply';
   switch (request.kind) {
     case 'get':
       return request.keys.some(isRow)
@@ -167,7 +162,7 @@ export function requestWords(
     case 'unlock':
       return `unlock ${list(request.keys.map(itemOf))}`;
     case 'reserve':
-      return 'reserve the rows of a rerun';
+      return request.claims.map(claimWords).join(', ') || 'give up the reservations';
     case 'idle':
     case 'progress':
     case 'stage':
@@ -242,7 +237,7 @@ const REASONS = {
   conflict: 'serialization conflict',
   tableLock: 'a table is locked',
   lockLost: 'the lock was lost',
-  reserved: 'a rerun has reserved a row',
+  reserved: 'a row is reserved',
   late: 'a read lease has ended',
   moved: 'the keys have moved to another range',
   unknown: 'the attempt is too old',
@@ -311,3 +306,8 @@ function withLocks(locks: TransferredLocks, nameOf: (id: string) => string | und
 }
 
 const prefixed = (prefix: string, text: string): string => (text === '' ? '' : prefix + text);
+
+function claimWords({ mode, keys }: RowClaim): string {
+  const rows = keys.length === 0 ? 'the scanned rows' : list(keys.map(itemOf));
+  return mode === 'write' ? `wait for the reservations of ${rows}` : `reserve ${rows} (${mode})`;
+}

@@ -38,11 +38,8 @@ interface Forecasts {
 /** The access that takes the snapshot. */
 export interface FirstAccess extends Layout, Omit<Forecasts, 'expectsReadsAfterLock'> {
   readonly kind: 'first';
-  /**
-   * `none` needs only a snapshot. `several` reads the range and others. A `reserved` read carries a reservation, and a
-   * `queued` read carries one that will probably wait.
-   */
-  readonly request: 'none' | 'several' | 'read' | 'reserved' | 'queued' | 'lock';
+  /** `none` needs only a snapshot. `several` reads the range and others. */
+  readonly request: 'none' | 'several' | 'read' | 'lock';
 }
 
 /** A read of one range at the snapshot. */
@@ -75,19 +72,6 @@ export interface WriteAccess
   readonly needsLeader: boolean;
 }
 
-/** A reservation that is sent apart from its read: a firm one (TXN-43), or the trial of a block that has no rival. */
-export interface ClaimAccess {
-  readonly kind: 'claim';
-  /** This node leads all ranges of the reservation. */
-  readonly isLed: boolean;
-  /** The read needs a round trip anyway, and can be repeated if its rows turn out to be newer. */
-  readonly hasRemoteRead: boolean;
-  /** No promise depends on the reservation. It only makes a conflict less likely. */
-  readonly isOptional: boolean;
-  /** The shortcut `overlapped-claims` is on. */
-  readonly mayOverlap: boolean;
-}
-
 /** The further rows that a statement is going to read, while its first access takes the snapshot (prefetch.ts). */
 interface PrefetchAccess extends Pick<Layout, 'isOnlyRange' | 'hasRounds'> {
   readonly kind: 'prefetch';
@@ -99,13 +83,7 @@ interface PresumedAccess {
   readonly nodeCount: number;
 }
 
-export type Access =
-  | FirstAccess
-  | ReadAccess
-  | WriteAccess
-  | ClaimAccess
-  | PrefetchAccess
-  | PresumedAccess;
+export type Access = FirstAccess | ReadAccess | WriteAccess | PrefetchAccess | PresumedAccess;
 
 export interface AccessPlan {
   /**
@@ -122,10 +100,8 @@ export interface AccessPlan {
     | undefined;
   /** Undefined if the rows are read under a further plan. The leader answers whatever a replica declines. */
   readonly readsAt: 'leader' | 'replica' | undefined;
-  /** `closing` is the leader's reply to an opening round. A reservation adds its own wait at the leader. */
+  /** `closing` is the leader's reply to an opening round. */
   readonly waitsFor: 'locks' | 'closing' | undefined;
-  /** When a separate reservation is requested. Only `before the read` can add a round trip. */
-  readonly reserves: 'before the read' | 'beside the read' | 'without waiting' | undefined;
   /** The forecasts that must count this transaction, so that they can change. */
   readonly trains: 'leaders' | 'leaders and early' | 'first lock' | undefined;
   /** Shown in a trace. */
@@ -134,9 +110,9 @@ export interface AccessPlan {
 
 function plan(
   reason: string,
-  { snapshot, readsAt, waitsFor, reserves, trains }: Partial<AccessPlan>,
+  { snapshot, readsAt, waitsFor, trains }: Partial<AccessPlan>,
 ): AccessPlan {
-  return { snapshot, readsAt, waitsFor, reserves, trains, reason };
+  return { snapshot, readsAt, waitsFor, trains, reason };
 }
 
 const BY_CLOCK = { snapshot: 'clock round' } as const;
@@ -156,7 +132,6 @@ export const PLANS = {
   roundForLaterReads: plan('remote reads are expected', BY_ROUND),
   roundBeforeRead: plan('early requests have had to be repeated', { ...BY_ROUND, ...EARLY }),
   readAsGather: plan('the leader and this node are a majority', BY_READ),
-  queuedRead: plan('the snapshot must follow the wait for a reservation', BY_READ),
   onlyRead: plan('no further remote reads are expected', { ...BY_READ, trains: 'leaders' }),
   earlyRead: plan('no local replica can serve the read', {
     ...BY_READ,
@@ -215,19 +190,12 @@ export const PLANS = {
   noPrefetch: plan('the rows are read once there is a snapshot', {}),
   prepareAsGather: plan('any two nodes are a majority', { snapshot: 'request' }),
   clockBeforePrepare: plan('a prepare cannot double as the gather', BY_CLOCK),
-
-  ledClaim: plan('this node leads the range', { reserves: 'before the read' }),
-  separateClaim: plan('overlapped claims are switched off', { reserves: 'before the read' }),
-  claimBesideRead: plan('the read needs a round trip too', { reserves: 'beside the read' }),
-  optionalClaim: plan('the transaction can do without it', { reserves: 'without waiting' }),
-  requiredClaim: plan('the transaction must not fail', { reserves: 'before the read' }),
 } as const;
 
 export function planAccess(access: Access): AccessPlan {
   if (access.kind === 'read')
     return access.isLed && access.closure !== 'past' ? PLANS.ledRead : READS[access.closure];
   if (access.kind === 'write') return planWrite(access);
-  if (access.kind === 'claim') return planClaim(access);
   if (access.kind === 'prefetch')
     return access.hasRounds && !access.isOnlyRange ? PLANS.earlyPrefetch : PLANS.noPrefetch;
   if (access.kind === 'presumed')
@@ -256,14 +224,12 @@ function planRound(access: FirstAccess): AccessPlan {
 }
 
 function planFirstRead(access: FirstAccess): AccessPlan {
-  const { request, isMajority, replica } = access;
-  if (request === 'queued') return isMajority ? PLANS.queuedRead : PLANS.clockOnly;
+  const { isMajority, replica } = access;
   // With one range, a round gains nothing, unless writes in flight keep a read's reply from closing it.
   const closesItself = isMajority && !access.expectsOpenRanges;
-  if (!access.hasRounds || (access.isOnlyRange && (closesItself || request === 'reserved')))
+  if (!access.hasRounds || (access.isOnlyRange && closesItself))
     return isMajority ? PLANS.readAsGather : PLANS.clockOnly;
-  if (replica === 'leader' || (replica === 'follower' && request === 'read'))
-    return planRound(access);
+  if (replica !== 'none') return planRound(access);
   if (access.isOnlyRange && access.leader === 'unknown') return PLANS.clockOnly;
   if (isMajority && !access.expectsRemoteReads) return PLANS.onlyRead;
   if (access.clock === 'crowded') return PLANS.clockInCrowd;
@@ -300,31 +266,17 @@ function planWrite(access: WriteAccess): AccessPlan {
   return isOneRequest && access.needsLeader ? PLANS.lockForValues : PLANS.optimistic;
 }
 
-function planClaim({ isLed, hasRemoteRead, isOptional, mayOverlap }: ClaimAccess): AccessPlan {
-  if (isLed) return PLANS.ledClaim;
-  if (!mayOverlap) return PLANS.separateClaim;
-  if (hasRemoteRead) return PLANS.claimBesideRead;
-  return isOptional ? PLANS.optionalClaim : PLANS.requiredClaim;
-}
-
 const SNAPSHOT_TEXTS: Readonly<Record<string, string>> = {
   both: 'opening round beside the request',
   'clock and request': 'clock round beside the request',
 };
 
 /** Returns the text of a plan in a trace. */
-export function describePlan({
-  snapshot,
-  readsAt,
-  waitsFor,
-  reserves,
-  reason,
-}: AccessPlan): string {
+export function describePlan({ snapshot, readsAt, waitsFor, reason }: AccessPlan): string {
   const steps = [
     snapshot && `snapshot by ${SNAPSHOT_TEXTS[snapshot] ?? snapshot}`,
     readsAt && `read at ${readsAt}`,
     waitsFor && `wait for ${waitsFor}`,
-    reserves && `reserve ${reserves}`,
   ].filter((step) => step !== undefined);
   return `${steps.join(', ') || 'no wait'}: ${reason}`;
 }

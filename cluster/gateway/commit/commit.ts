@@ -8,7 +8,7 @@
  *   an older prepare record has read a key         wait for it, and repeat with the same age (TXN-14)
  *   a large commit covers a key                    the same
  *   a large commit was aborted without a conflict  repeat, which is cheaper than running the statements again
- *   a rerun has reserved a written key             repeat when that rerun has ended (TXN-43)
+ *   a written key is reserved                      repeat when the holder has ended (TXN-22)
  *   a read lease has ended                         ask all ranges for their votes (TXN-38)
  *   an assumption may be wrong                     confirm it (assumptions.ts)
  *   a table is locked                              wait in its queue, and repeat (TXN-49)
@@ -33,13 +33,13 @@ import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { RevalidatingTxn } from '../reads/revalidation.ts';
 import type { AttemptingTxn } from './attempt.ts';
-import type { Protection } from '../reservations/protection.ts';
+import type { TxnReservations } from '../reservations/txn-reservations.ts';
 import { sessionWait } from '../../../base/waits.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = {
   readonly footprint: Pick<Footprint, 'assumptions' | 'presumed' | 'unwrittenLocks'>;
-  readonly reruns: Pick<Protection, 'sender'>;
+  readonly reservations: Pick<TxnReservations, 'waitToWrite'>;
   readonly tableLocks: Pick<TableLocks, 'waitAtCommit'>;
   mayBackdate(): boolean;
   waitInCommit(wait: () => Promise<unknown>): Promise<void>;
@@ -99,7 +99,7 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
       if (addMs(attemptTime(attemptId), KEPT_AGE_MAX_MS) < services.hlc.read()) blocked = undefined;
     } else if (reason === 'reserved') {
       await txn.aborting;
-      await txn.waitInCommit(() => txn.reruns.sender.waitToWrite(must(refusal.key), isLarge));
+      await txn.waitInCommit(() => txn.reservations.waitToWrite(must(refusal.key), isLarge));
     } else if (reason === 'lease') {
       reached('read lease: ended before the commit');
       await txn.aborting;

@@ -11,9 +11,9 @@
  * So the messages of a round do not depend on the number of waiters, and a deadlock costs three more messages for each
  * member of its cycle.
  *
- * A cycle that includes a wait for a reservation aborts nothing, because the leader ends that wait (TXN-22). It is
- * checked too, since the transaction that loses its reservation will probably fail at its commit. Nor does a cycle
- * through a turn abort anything: the waiter continues without the turn, whose holder is waiting for it (TXN-45).
+ * A cycle that includes a wait for a reservation is no deadlock, because the leader ends that wait (cycle-rule.ts). It is
+ * checked too, since one of its members will probably fail at its commit. A cycle through a turn aborts
+ * nothing: the waiter continues without the turn, whose holder is waiting for it (TXN-45).
  *
  * Each round also looks for waiters whose blockers are idle (idle-blockers.ts).
  *
@@ -43,8 +43,6 @@ import type { Cancellation } from '../../../base/cancellation.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
-/** Still leaves time to break a cycle within a second. */
-const LATE_CHECK_MS = 400;
 /** How long after an idle blocker was found new waiters are checked early. */
 const EXPECTS_IDLE_MS = 3000;
 /**
@@ -96,20 +94,17 @@ export class DeadlockDetector {
 
   /**
    * Registers a transaction as waiting for a lock or a reservation. The detector calls `end` to interrupt the wait.
-   * Returns a function that unregisters the waiter. `request` is the token of the waiting request. A waiter that
-   * `holdsNoRows` is seldom in a cycle, so it starts no round for a while.
+   * Returns a function that unregisters the waiter. `request` is the token of the waiting request.
    */
   watch(
     txn: WaitingTxn,
     descriptor: RangeDescriptor,
     end: Waiter['end'],
     request?: Cancellation,
-    holdsNoRows = false,
   ): () => void {
     this.#sweepLater();
     if ((txn.group?.idleness?.listeners.size ?? 0) > 0) this.#checkEarly();
     const waiter = this.#waiters.add(txn, descriptor, end);
-    if (holdsNoRows) waiter.checkAtMs = waiter.sinceMs + LATE_CHECK_MS;
     return () => {
       this.#waiters.remove(waiter);
       const trace = request?.meter?.trace;

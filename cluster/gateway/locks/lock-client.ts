@@ -150,7 +150,7 @@ export class LockClient {
     }
   }
 
-  /** Queues for firm reservations (TXN-43), which is monitored like the wait for a lock. */
+  /** Queues for reservations (TXN-22), which is monitored like the wait for a lock. */
   reserve(range: RangeDescriptor, request: Unrouted<ReserveRequest>): MaybePromise<RangeReply> {
     return this.#send(range, request);
   }
@@ -231,10 +231,7 @@ export function ignoreNotAvailable(error: unknown): undefined {
 /** Converts the leader's reason for refusing a lock into the error for the session. */
 export function lockRefusal(reason: LockRefusedReply['reason']): KvError {
   if (reason === 'cycle')
-    return new KvError(
-      'conflict',
-      'a transaction that has already failed twice needs rows of this one',
-    );
+    return new KvError('conflict', 'an older transaction has reserved rows that this one writes');
   if (reason === 'timeout') {
     return new KvError('lock_timeout', 'canceling statement due to lock timeout');
   }

@@ -29,8 +29,7 @@ const CHECK_AGAIN_MS = 500;
  */
 const UNKNOWN_MAX = 2;
 const OPTIONS = { timeoutMs: 2000 };
-/** A transaction that skips its turn may invalidate the holder's reads, like a writer that passes a reservation. */
-const TURN_HARM = HARMS.indexOf('invalidates');
+const TURN_HARM = HARMS.indexOf('skips its turn');
 
 export interface WaitingTxn {
   readonly txnId: TxnId;
@@ -217,15 +216,17 @@ export class LockWaiters {
 
   /** Ends the waiter's wait for the turn or the reservations that lead into its `reservationCycle`. */
   leaveCycle(waiter: Waiter): void {
-    const next = must(waiter.reservationCycle)[1] ?? waiter.txnId;
+    const [awaited, next = waiter.txnId] = must(waiter.reservationCycle);
+    // The cycle may pass through an advisory lock that the session would keep after an abort.
+    const mustWin = awaited !== waiter.txnId && waiter.group?.hasSessionLocks?.() === true;
     if (waiter.isForTurn) this.interrupt(waiter);
-    else void this.#requestBlockers(waiter, { inCycleWith: next });
+    else void this.#requestBlockers(waiter, { inCycleWith: next, mustWin });
     waiter.holders = undefined;
   }
 
   async #requestBlockers(
     { descriptor, txnId }: Waiter,
-    more?: Pick<BlockersRequest, 'all' | 'inCycleWith'>,
+    more?: Pick<BlockersRequest, 'all' | 'inCycleWith' | 'mustWin'>,
   ): Promise<SendResult> {
     const request = { kind: 'blockers', txnId, ...more } as const;
     const asked = await this.#router.sendOnce(descriptor, request, OPTIONS);

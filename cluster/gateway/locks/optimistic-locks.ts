@@ -45,7 +45,7 @@ export type OptimisticTxn = TxnContext<
   /** The monotonic time at which the transaction began, and the contention tracker's `remoteWriterSightings` then. */
   readonly beganMs: number;
   readonly sightingsAtBegin: number;
-  readonly protection: { readonly isCautious: boolean } | undefined;
+  readonly avoidance: { readonly reservesAll: boolean };
   mayCatchErrors(): boolean;
 };
 
@@ -131,7 +131,7 @@ export class OptimisticLocks implements Assumptions {
     const { shortcuts, env } = this.#services;
     const { snapshot, beganMs, footprint, options } = this.#txn;
     if (!shortcuts['optimistic-locks'] || this.#isStopped) return false;
-    if (this.#txn.protection?.isCautious === true) return false;
+    if (this.#txn.avoidance.reservesAll) return false;
     if (footprint.grants.hasReleasedLocks || snapshot.isPinned) return false;
     // The locks that confirm refused presumptions must wait, because a retry would only presume again (TXN-34).
     if (footprint.presumed?.isEmpty === false || options.mayRunAgain?.() !== true) return false;

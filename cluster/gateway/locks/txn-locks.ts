@@ -71,9 +71,7 @@ type Txn = TxnContext<'clock' | 'openingRounds'> &
     readonly access: AccessExecutor;
     readonly statement: TxnStatement | undefined;
     readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'noteLaterRows' | 'releaseLaterRows'>;
-    readonly reservations:
-      | { excludesWriters(tableId: number, keys: readonly Key[]): boolean }
-      | undefined;
+    readonly avoidance: { excludesWriters(keys: readonly Key[]): boolean };
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
     /** Returns the error for a snapshot that cannot advance, because a read has changed. */
@@ -182,9 +180,10 @@ export class TxnLocks implements LockRequests {
         ? 'same'
         : 'unconfirmed';
     const isRemote = leader !== undefined && leader !== self;
-    const isModeOptimistic =
-      contention.locksOptimistically(tableId) ||
-      this.#txn.reservations?.excludesWriters(tableId, keys) === true;
+    const isModeOptimistic = contention.locksOptimistically(
+      tableId,
+      this.#txn.avoidance.excludesWriters(keys),
+    );
     const mayBeOptimistic = isModeOptimistic && optimistic.mayAdd(keys, options);
     // `isLocal` tells the forecast that the range is read, so it is asked only where the rows could be read here.
     const mayReadHere = mayBeOptimistic && isRemote && isInOneRange && earlierLocks === 'none';

@@ -20,7 +20,6 @@ import { TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LogPosition, RangeReply, ReadReply } from '../../protocol/replies.ts';
 import { isRead } from '../../protocol/replies.ts';
-import { WAIT_MAX_MS } from '../../protocol/reservations.ts';
 import type { ClosedAt, SnapshotRead } from '../../replica/closed-read.ts';
 import { meterRequest } from '../routing/metering.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
@@ -52,7 +51,7 @@ export class FollowerReads {
   /** The ranges whose remote leader has already received a scan from this transaction. */
   #scanned: Set<RangeId> | undefined;
   /**
-   * The read that took the snapshot or a reservation, and its reply. The reply is reused when the caller repeats that
+   * The read that took the snapshot, and its reply. The reply is reused when the caller repeats that
    * read at the same timestamp.
    */
   #saved:
@@ -61,7 +60,7 @@ export class FollowerReads {
   mayJoinFurtherRounds = true;
   /** The buffers of the transaction's open prefetches. */
   buffers: Set<ReadBuffer> | undefined;
-  /** See `KvPrefetcher.remoteReads`. A read with a reservation does not count, because it cannot be prefetched. */
+  /** See `KvPrefetcher.remoteReads`. */
   remoteReads = 0;
   /** The reads that have been routed to a leader on this node. */
   #ledReads = 0;
@@ -74,19 +73,13 @@ export class FollowerReads {
   /**
    * Takes the snapshot for the transaction's first read (TXN-1), and returns its timestamp. The caller then makes the
    * read through `send`, which usually needs no further message. Returns undefined if a clock round is needed instead.
-   * With the kind `read`, a reservation does not affect the plan, and may stay unsent.
    */
-  open(
-    descriptor: RangeDescriptor,
-    request: SnapshotRead,
-    kind: 'read' | 'reserved' | 'queued' = 'read',
-  ): MaybePromise<Timestamp | undefined> {
+  open(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<Timestamp | undefined> {
     const { self, hlc, contention } = this.#services;
-    const isReserved = request.reservation !== undefined;
     /** The timestamp of an early read. The round is sent later, so the snapshot will not be below it. */
     let earlyTs: Timestamp | undefined;
     return this.#txn.access.open<RangeReply>(descriptor, {
-      kind,
+      kind: 'read',
       send: (ts) => {
         const first = this.#limitFirstBatch(descriptor, request);
         if (ts !== undefined) return this.#request(descriptor, { ...first, ts, openedBy: self });
@@ -95,12 +88,6 @@ export class FollowerReads {
       },
       validityOf: (reply) => {
         if (!isRead(reply)) return 'unusable';
-        if (earlyTs !== undefined && isReserved && mayHaveWaited(reply)) {
-          // The snapshot must include the commit of the previous holder. Later reservations of the table go first.
-          for (const { tableId } of request.fences)
-            void contention.noteLocking(tableId, 'collision');
-          return 'outdated';
-        }
         const until = reply.openedAt;
         if (until === undefined) return 'unusable';
         return {
@@ -121,32 +108,19 @@ export class FollowerReads {
     });
   }
 
-  /**
-   * Sends a read with a reservation to the leader (TXN-22), and saves the reply like `open`. The reply's `openedAt` is
-   * the timestamp that the leader has read at.
-   */
-  sendAhead(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
-    const sent = this.#request(descriptor, { ...request, openedBy: this.#services.self });
-    return thenMaybe(sent, (reply) => {
-      if (isRead(reply)) this.#save(descriptor, request, reply, reply.openedAt ?? request.ts);
-      return reply;
-    });
-  }
-
   #save(range: RangeDescriptor, request: SnapshotRead, reply: ReadReply, ts: Timestamp): void {
     this.#noteClosed(range, ts, reply);
     this.#saved = { request, reply, ts };
   }
 
   #request(range: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
-    const timeoutMs = REQUEST_TIMEOUT_MS + (request.reservation === undefined ? 0 : WAIT_MAX_MS);
     const { cancellation } = this.#txn;
     const { router } = this.#services;
-    if (request.reservation === undefined && this.isRemote(range)) {
+    if (this.isRemote(range)) {
       this.remoteReads++;
       router.hasReadRemotely = true;
     }
-    return router.send(range, request, { timeoutMs, cancellation });
+    return router.send(range, request, { timeoutMs: REQUEST_TIMEOUT_MS, cancellation });
   }
 
   /** Returns whether every read of the range takes a round trip, because this node has no replica. */
@@ -155,7 +129,7 @@ export class FollowerReads {
   }
 
   /** Returns the saved reply if it answers this request at `ts`. */
-  savedReply(request: SnapshotRead, ts: Timestamp): ReadReply | undefined {
+  #savedReply(request: SnapshotRead, ts: Timestamp): ReadReply | undefined {
     const saved = this.#saved;
     return saved?.ts === ts && isSame(saved.request, request) ? saved.reply : undefined;
   }
@@ -174,7 +148,7 @@ export class FollowerReads {
 
   /** Like `route`, unless the transaction already has the reply. */
   send(descriptor: RangeDescriptor, request: SnapshotRead): MaybePromise<RangeReply> {
-    const saved = this.savedReply(request, request.ts);
+    const saved = this.#savedReply(request, request.ts);
     this.#saved = undefined;
     if (saved !== undefined) return saved;
     if (this.buffers !== undefined && this.isRemote(descriptor)) {
@@ -196,12 +170,7 @@ export class FollowerReads {
     const { rangeId } = descriptor;
     const { ts } = request;
     const isLed = router.leaderOf(rangeId) === self;
-    if (
-      isLed &&
-      ++this.#ledReads > bulkSizes.routedReads.value &&
-      meter === undefined &&
-      request.reservation === undefined
-    )
+    if (isLed && ++this.#ledReads > bulkSizes.routedReads.value && meter === undefined)
       return this.#readLed(descriptor, request);
     const isPast = ts !== TS_ZERO && ts <= closedTimes.of(rangeId);
     const mark = isPast || isLed ? undefined : this.#closedPosition(descriptor, ts);
@@ -378,11 +347,6 @@ export class FollowerReads {
     });
     this.#services.replicas.learnCommitted(rangeId, closedBehind);
   }
-}
-
-/** The reply to an early read has neither field if its rows have changed since it was sent. */
-function mayHaveWaited({ openedAt, waitedMs = 0 }: ReadReply): boolean {
-  return openedAt === undefined || waitedMs > 0;
 }
 
 function isOnlyRange({ start, end }: RangeDescriptor): boolean {

@@ -2,6 +2,7 @@
  * The reads of a speculative run (`KvPrefetch`). They build the same requests as the transaction's own reads, so that
  * those find the replies in the buffer. They do not join the read set, take no reservation, and never move the snapshot.
  */
+import { PLAIN } from '../reservations/conflict-avoidance.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type {
   KvCursor,
@@ -113,8 +114,7 @@ class SpeculativeReads implements KvPrefetch {
       sendOptions: () => txn.sendOptions(),
       largeValues: (references) => this.#largeValues(references),
       snapshot: { ts, read: () => ts },
-      protection: undefined,
-      reservations: undefined,
+      avoidance: PLAIN,
       footprint: {
         fences: txn.footprint.fences,
         reads: { addSpan: ignore },
@@ -158,7 +158,7 @@ class SpeculativeReads implements KvPrefetch {
   }
 
   #scan(span: Span, table: TableFence | undefined, options: ScanOptions): KvCursor {
-    const cursor = new TxnCursor(this.#detached, span, table, options, undefined, this.#writes);
+    const cursor = new TxnCursor(this.#detached, span, table, options, this.#writes);
     let count = 0;
     return {
       next: () => {

@@ -18,7 +18,7 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { ScanRequest, Unrouted, Write } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import { coveredPart } from '../../protocol/reservations.ts';
-import type { NextRead, Reader, TxnReservations } from '../reservations/txn-reservations.ts';
+import type { ConflictAvoidance, ScannedPart } from '../reservations/conflict-avoidance.ts';
 import { atKey, unlessMoved } from '../routing/by-range.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { WriteBuffer } from '../writes/write-buffer.ts';
@@ -28,7 +28,6 @@ import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { TxnSnapshot } from './txn-snapshot.ts';
 import type { FollowerReads } from './follower-reads.ts';
-import type { Protection } from '../reservations/protection.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { LargeValueReader, RowBatch, WantedValues } from '../../../base/kv/whole-rows.ts';
 import { UnfetchedRows } from '../../../base/kv/whole-rows.ts';
@@ -37,28 +36,26 @@ import { threshold } from '../../../base/thresholds.ts';
 export type ScanningTxn = TxnContext<'router'> &
   LargeValueReader & {
     readonly snapshot: Pick<TxnSnapshot, 'read' | 'ts'>;
-    readonly protection: Pick<Protection, 'beforeScan'> | undefined;
     readonly footprint: Pick<Footprint, 'fences'> & {
       readonly reads: Pick<Footprint['reads'], 'addSpan'>;
       readonly deferred: Pick<Footprint['deferred'], 'flush'>;
     };
     readonly followerReads: Pick<FollowerReads, 'open' | 'send' | 'isLocal' | 'isRemote'>;
-    readonly reservations: Pick<TxnReservations, 'beforeBatch' | 'afterBatch'> | undefined;
+    readonly avoidance: ConflictAvoidance;
   };
 
 const BATCH_ROWS = threshold('txn-cursor.BATCH_ROWS', 1000, 4);
 const BATCH_BYTES = threshold('txn-cursor.BATCH_BYTES', 512 * 1024, 200);
 /** After a small first batch, each batch may be this many times as large as the one before. */
 const BATCH_GROWTH = threshold('txn-cursor.BATCH_GROWTH', 4, 1);
-/** Under a LIMIT, a rerun reserves this many batches one by one (TXN-43). Any other scan reserves its whole span. */
-const FIRM_BATCHES_MAX = threshold('txn-cursor.FIRM_BATCHES_MAX', 100, 1);
+/** Under a LIMIT, a scan reserves this many batches one by one (TXN-22). Any other scan reserves its whole span. */
+const LIMITED_BATCHES_MAX = threshold('txn-cursor.LIMITED_BATCHES_MAX', 100, 1);
 
 export class TxnCursor implements KvCursor {
   isExhausted: boolean;
   readonly #txn: ScanningTxn;
   readonly #table: TableFence | undefined;
   readonly #filter: ReadFilter | undefined;
-  readonly #reader: Reader | undefined;
   /** Returns the writes to overlay. Those of a view end at the view's creation. */
   readonly #writes: () => WriteBuffer;
   readonly #isReverse: boolean;
@@ -69,7 +66,9 @@ export class TxnCursor implements KvCursor {
   #batchRows: number;
   /** Whether further batches are requested as packed rows. */
   #isPacked = false;
-  #firmBatchesLeft: number;
+  #limitedBatchesLeft: number;
+  /** Whether the current batch must be covered by a reservation. */
+  #isReserving = false;
   #decodedOf: DecodedColumns | undefined;
   /** Created if the first batch does not end the scan. */
   #ahead: ReadAhead | undefined;
@@ -81,13 +80,11 @@ export class TxnCursor implements KvCursor {
     span: Span,
     table: TableFence | undefined,
     options: ScanOptions,
-    reader: Reader | undefined,
     writes: () => WriteBuffer,
   ) {
     this.#txn = txn;
     this.#table = table;
     this.#filter = options.filter;
-    this.#reader = reader;
     this.#writes = writes;
     this.#remaining = span;
     this.isExhausted = span.start >= span.end;
@@ -95,7 +92,7 @@ export class TxnCursor implements KvCursor {
     this.#wanted = table ?? options;
     this.#limit = options.limit ?? Number.POSITIVE_INFINITY;
     const isLimited = (options.expectedRows ?? this.#limit) < Infinity;
-    this.#firmBatchesLeft = isLimited ? FIRM_BATCHES_MAX.value : 0;
+    this.#limitedBatchesLeft = isLimited ? LIMITED_BATCHES_MAX.value : 0;
     this.#batchRows = Math.max(
       1,
       Math.min(BATCH_ROWS.value, options.expectedRows ?? BATCH_ROWS.value),
@@ -119,14 +116,19 @@ export class TxnCursor implements KvCursor {
   #next(): MaybePromise<RowBatch | undefined> {
     if (this.#unfetched !== undefined) return this.#nextWhole(this.#unfetched);
     if (this.isExhausted || this.#limit <= 0) return undefined;
-    const ready =
-      this.#txn.footprint.deferred.flush(this.#table)?.then(() => this.#reserve()) ??
-      this.#reserve();
-    if (this.#txn.protection !== undefined) return thenMaybe(ready, () => this.#fetchProtected());
-    const { snapshot } = this.#txn;
-    if (ready === undefined && snapshot.ts !== undefined) return this.#fetch(snapshot.ts);
-    const ts = thenMaybe(ready, () => snapshot.read(() => this.#open()));
-    return thenMaybe(ts, (readTs) => this.#fetch(readTs));
+    const flushing = this.#txn.footprint.deferred.flush(this.#table);
+    if (flushing !== undefined) return flushing.then(() => this.#next());
+    const { snapshot, avoidance } = this.#txn;
+    const reason = avoidance.beforeBatch(this.#scanned(this.#remaining));
+    this.#isReserving = reason !== undefined;
+    if (this.#isReserving)
+      return this.#reserveAndFetch(reason === 'new' || this.#limitedBatchesLeft-- > 0);
+    if (snapshot.ts !== undefined) return this.#fetch(snapshot.ts);
+    return thenMaybe(this.#snapshot(), (ts) => this.#fetch(ts));
+  }
+
+  #scanned(span: Span): ScannedPart {
+    return { span, table: this.#table, filter: this.#filter };
   }
 
   #nextWhole(rows: UnfetchedRows): MaybePromise<RowBatch> {
@@ -138,34 +140,28 @@ export class TxnCursor implements KvCursor {
     });
   }
 
-  #reserve(): Promise<void> | undefined {
-    return (
-      this.#reader &&
-      this.#txn.reservations?.beforeBatch(this.#reader, this.#remaining, () => this.#nextRead())
-    );
-  }
-
-  /** Reserves the rest of the span in the round trip of the next batch, if that needs one. */
-  #fetchProtected(): MaybePromise<RowBatch | undefined> {
-    const { snapshot, followerReads, protection } = this.#txn;
-    const open = (): MaybePromise<Timestamp> => snapshot.read(() => this.#open());
+  /** Reserves the next batch or the whole remaining span, in the round trip of that batch if it needs one. */
+  #reserveAndFetch(isBatchOnly: boolean): MaybePromise<RowBatch | undefined> {
+    const { snapshot, followerReads, avoidance } = this.#txn;
     let early: { span: Span; ts: Timestamp; reply: RangeReply } | undefined;
     const fetch = async (): Promise<void> => {
-      const ts = await open();
+      const ts = await this.#snapshot();
       const span = this.#partOf(this.#remaining);
       early = span && { span, ts, reply: await this.#send(span, ts) };
     };
     const isRemote =
       snapshot.ts === undefined ||
       !followerReads.isLocal(this.#rangeOf(this.#remaining), snapshot.ts);
-    const reserving =
-      isRemote && this.#firmBatchesLeft <= 0
-        ? protection?.beforeScan(this.#remaining, this.#filter, { fetch })
-        : undefined;
-    return thenMaybe(thenMaybe(reserving, open), (ts) =>
-      early?.ts === ts && early.reply.kind !== 'moved'
-        ? this.#take(early.span, early.reply, ts)
-        : this.#fetch(ts),
+    const part = isBatchOnly ? this.#partOf(this.#remaining) : undefined;
+    const reach = part && { rows: this.#limitRows(), isReverse: this.#isReverse };
+    const scan = this.#scanned(part ?? this.#remaining);
+    const reserving = avoidance.reserveScan(scan, reach, isRemote ? fetch : undefined);
+    return thenMaybe(
+      thenMaybe(reserving, () => this.#snapshot()),
+      (ts) =>
+        early?.ts === ts && early.reply.kind !== 'moved'
+          ? this.#take(early.span, early.reply, ts)
+          : this.#fetch(ts),
     );
   }
 
@@ -175,14 +171,14 @@ export class TxnCursor implements KvCursor {
     this.#ahead?.clear();
   }
 
-  #open(): MaybePromise<Timestamp | undefined> {
-    const next = this.#nextRead();
-    return next && this.#txn.followerReads.open(next.range, next.request);
-  }
-
-  #nextRead(): NextRead | undefined {
-    const span = this.#partOf(this.#remaining);
-    return span && { range: this.#rangeOf(span), request: this.#request(span, TS_ZERO) };
+  /** Returns the snapshot. The first batch can take it. */
+  #snapshot(): MaybePromise<Timestamp> {
+    return this.#txn.snapshot.read(() => {
+      const span = this.#partOf(this.#remaining);
+      return (
+        span && this.#txn.followerReads.open(this.#rangeOf(span), this.#request(span, TS_ZERO))
+      );
+    });
   }
 
   #fetch(ts: Timestamp): MaybePromise<RowBatch | undefined> {
@@ -248,15 +244,18 @@ export class TxnCursor implements KvCursor {
     return this.#txn.followerReads.send(range, this.#request(span, ts));
   }
 
+  /** The transaction's own deletions may hide some rows, so it requests a few extra. */
+  #limitRows(): number {
+    return Math.min(this.#batchRows, this.#limit + (this.#writes().isEmpty ? 0 : 16));
+  }
+
   #request(span: Span, ts: Timestamp): Unrouted<ScanRequest> {
-    const hasWrites = !this.#writes().isEmpty;
     return {
       kind: 'scan',
       span,
       ts,
       reverse: this.#isReverse,
-      // The transaction's own deletions may hide some rows, so request a few extra.
-      limitRows: Math.min(this.#batchRows, this.#limit + (hasWrites ? 16 : 0)),
+      limitRows: this.#limitRows(),
       limitBytes: BATCH_BYTES.value,
       fences: this.#txn.footprint.fences.fencesToCheck(this.#table),
       isPacked: this.#isPacked,
@@ -272,12 +271,13 @@ export class TxnCursor implements KvCursor {
       throw new KvError('unavailable', 'unexpected reply to a scan request');
     }
     const covered = coveredPart(span, reply.resume, this.#isReverse);
-    const wanted = this.#firmBatchesLeft > 0 ? covered : this.#remaining;
     const isLong =
       reply.resume !== undefined && Math.min(this.#batchRows, this.#limit) >= BATCH_ROWS.value;
-    const reserving = this.#txn.protection?.beforeScan(wanted, this.#filter, { isLong });
+    // The batch may reach further than the leader has expected.
+    const reserving = this.#isReserving
+      ? this.#txn.avoidance.reserveScan(this.#scanned(covered))
+      : undefined;
     if (reserving !== undefined) {
-      this.#firmBatchesLeft--;
       return reserving.then(() => {
         const moved = must(this.#txn.snapshot.ts);
         return moved === ts ? this.#take(span, reply, ts) : this.#fetch(moved);
@@ -314,10 +314,9 @@ export class TxnCursor implements KvCursor {
   }
 
   #addRead(span: Span): void {
-    const reader = this.#reader;
-    if (reader !== undefined) this.#txn.reservations?.afterBatch(reader, span);
+    this.#txn.avoidance.afterBatch(span, this.#table);
     // The TXN-22 mutant leaves reserved reads out of the read set.
-    if (isBroken('TXN-22') && reader?.advisor.adviceFor(reader.tableId) !== undefined) return;
+    if (this.#isReserving && isBroken('TXN-22')) return;
     this.#txn.footprint.reads.addSpan(span, this.#filter);
   }
 

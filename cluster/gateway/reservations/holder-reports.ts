@@ -1,17 +1,17 @@
 /**
  * Tells leaders whether a transaction that holds reservations is busy, idle or has ended (TXN-22, TXN-45).
  *
- * A leader takes silence for idleness, so nothing is sent between statements. During a statement, the transaction
- * reports progress. If it turns out to have been idle for its timeout, it says so, and leaders do not wait once more.
- * Firm reservations must outlast a stall of this node, so their holder also reports its idle time between statements.
+ * During a statement, the transaction reports progress, and in a longer pause its idle time. A leader cannot take
+ * silence for idleness, because reservations must outlast a stall of this node.
  */
 import type { Env, Timer } from '../../../base/env/env.ts';
 import type { IdleListener, Idleness } from '../../../base/idleness.ts';
+import { TS_MAX } from '../../../base/timestamp.ts';
 import type { Grants } from '../locks/grants.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { ignoreKvError } from '../../../base/kv/kv-errors.ts';
-import { FIRM_IDLE_MS, FIRM_SILENCE_MS } from '../../protocol/reservations.ts';
+import { IDLE_MIN_MS, SILENCE_MS } from '../../protocol/reservations.ts';
 
 /** Leaders are told that a holder makes progress after this part of its timeout. */
 const PROGRESS_SHARE = 0.25;
@@ -29,8 +29,8 @@ export class HolderReports implements IdleListener {
   readonly #idleness: Idleness | undefined;
   /** The ranges that may have reservations of the transaction, each with the time when its leader last heard of it. */
   readonly #ranges = new Map<number, number>();
-  /** The ranges of firm reservations, as they were at the request. Those outlast splits and merges (TXN-43). */
-  #firm: Set<RangeDescriptor> | undefined;
+  /** Those ranges as they were at the request. Reservations outlast splits and merges (TXN-43). */
+  readonly #asked = new Set<RangeDescriptor>();
   #timeoutMs = 0;
   #idleReportMs = -Infinity;
   #timer: Timer | undefined;
@@ -42,23 +42,18 @@ export class HolderReports implements IdleListener {
   }
 
   /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
-  noteRequest(rangeId: number, timeoutMs: number): void {
-    this.#timeoutMs = timeoutMs;
-    this.#ranges.set(rangeId, this.#ports.env.clock.monotonicMs());
+  noteRequest(range: RangeDescriptor, timeoutMs: number): void {
+    this.#timeoutMs = Math.min(timeoutMs, this.#timeoutMs || timeoutMs);
+    this.#asked.add(range);
+    this.#ranges.set(range.rangeId, this.#ports.env.clock.monotonicMs());
     // The deadlock detector finds a holder's session through the census.
     this.#grants.enterCensus();
     this.#idleness?.listeners.add(this);
     this.#reportLater();
   }
 
-  noteFirmRequest(range: RangeDescriptor, timeoutMs: number): void {
-    (this.#firm ??= new Set()).add(range);
-    this.noteRequest(range.rangeId, Math.min(timeoutMs, this.#timeoutMs || timeoutMs));
-  }
-
   #followSplits(): void {
-    if (this.#firm === undefined) return;
-    for (const asked of this.#firm)
+    for (const asked of this.#asked)
       for (const { rangeId } of this.#ports.router.covering(asked))
         if (rangeId !== asked.rangeId && !this.#ranges.has(rangeId))
           this.#ranges.set(rangeId, -Infinity);
@@ -77,7 +72,7 @@ export class HolderReports implements IdleListener {
       this.#ranges.set(rangeId, now);
       const generation = router.byId(rangeId)?.generation ?? 0;
       router.cast({ kind: 'progress', rangeId, generation, txnId: this.#grants.txnId });
-      if (this.#firm !== undefined) this.#locate(rangeId).catch(ignoreKvError);
+      this.#locate(rangeId).catch(ignoreKvError);
     }
   }
 
@@ -112,7 +107,7 @@ export class HolderReports implements IdleListener {
 
   /** A waiter's timeout may be shorter than the holder's. */
   get #intervalMs(): number {
-    return Math.min(this.#timeoutMs, FIRM_IDLE_MS) * PROGRESS_SHARE;
+    return Math.min(this.#timeoutMs, IDLE_MIN_MS) * PROGRESS_SHARE;
   }
 
   #reportLater(): void {
@@ -122,16 +117,16 @@ export class HolderReports implements IdleListener {
       this.#timer = undefined;
       const phase = this.#idleness?.phase();
       if (phase === 'running' || phase === 'paused') this.report();
-      else if (this.#firm !== undefined) this.#reportPause();
+      else this.#reportPause();
     });
   }
 
   /** The report is repeated, because it may be lost or its leader may change. */
   #reportPause(): void {
-    const idleMs = Math.floor(this.#idleness?.ms ?? FIRM_SILENCE_MS);
+    const idleMs = Math.floor(this.#idleness?.ms ?? SILENCE_MS);
     this.#followSplits();
     this.#reportIdle(idleMs);
-    if (idleMs < FIRM_SILENCE_MS) this.#reportLater();
+    if (idleMs < SILENCE_MS) this.#reportLater();
   }
 
   /** Records that a one-phase commit has released the reservations in its range. */
@@ -149,6 +144,25 @@ export class HolderReports implements IdleListener {
       this.#ranges.set(rangeId, -Infinity);
       const generation = router.byId(rangeId)?.generation ?? 0;
       router.cast({ kind: 'idle', rangeId, generation, txnId: this.#grants.txnId, idleMs });
+    }
+  }
+
+  /** Gives up the reservations, and leaves the transaction's locks alone. */
+  withdraw(): void {
+    const { router } = this.#ports;
+    const { txnId } = this.#grants;
+    const terms = { timeoutMs: 0, waitMaxMs: 0, readTs: TS_MAX, reach: undefined };
+    for (const rangeId of this.#ranges.keys()) {
+      const generation = router.byId(rangeId)?.generation ?? 0;
+      router.cast({
+        kind: 'reserve',
+        rangeId,
+        generation,
+        txnId,
+        claims: [],
+        action: 'withdraw',
+        ...terms,
+      });
     }
   }
 

@@ -1,103 +1,93 @@
-/**
- * Tracks what becomes of a transaction's reads, and reports it to the advisors of their statements (`ReadAdvisor`). The
- * reads of one statement in one table form a `TrackedRead`.
- */
+/** Tracks what becomes of a block's reads, and reports it to the node's evidence (read-evidence.ts). */
 import type { Key, Span } from '../../../base/span.ts';
 import { spanContains } from '../../../base/span.ts';
-import { tableIdOf } from '../../../base/kv/keyspace.ts';
-import type { LockOptions, TableFence, TxnStatement } from '../../../base/kv/kv-txn.ts';
-import type { ReadConflict } from '../../../base/kv/kv-errors.ts';
-import { excludes } from '../../../base/kv/lock-strength.ts';
-import type { ReadAdvisor, ReservationMode } from '../../../base/kv/read-advisor.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import type { StatementFacts } from '../../../base/kv/reservations.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import type { Choice } from './policy.ts';
+import type { ReadEvidence } from './read-evidence.ts';
 
 /** Only the first reads of a transaction are tracked, and only the first keys and spans of each. */
 const READS_MAX = threshold('read-tracker.READS_MAX', 256, 1);
 const KEYS_MAX = threshold('read-tracker.KEYS_MAX', 256, 1);
 const SPANS_MAX = threshold('read-tracker.SPANS_MAX', 16, 1);
-const LOCKED_KEYS_MAX = threshold('read-tracker.LOCKED_KEYS_MAX', 16, 1);
 
+/** The reads of one statement in one table. */
 export interface TrackedRead {
-  readonly advisor: ReadAdvisor;
+  readonly statement: StatementFacts;
   readonly tableId: number;
-  readonly keys: Set<Key>;
-  readonly spans: Span[];
+  readonly site: string;
+  keys: readonly Key[];
+  spans: Span[] | undefined;
   /** What its first scan has asked for. */
   scan: { readonly span: Span; readonly filter: ReadFilter | undefined } | undefined;
-  /** False if the statement itself has locked or written rows of the table. Its row locks already make others queue. */
+  /** Null until the policy has been asked. */
+  choice: Choice | undefined | null;
+  /** False if the statement itself has locked or written rows of the table. */
   isPlain: boolean;
+  /** Whether the transaction has written a row that it read, after the read or before it. */
   isWritten: boolean;
-  /** True if the transaction had already written in a span when it scanned it. */
   wasWritten: boolean;
-  /** True if it has waited for a reservation of its rows. */
-  hasQueued: boolean;
-  /** The key at which it has had a conflict, and whether that was in spite of a reservation. */
-  changedKey: Key | undefined;
-  wasReserved: boolean;
-  /** True if it has relied on the queue of a crowded table instead. */
-  isLeftToQueue: boolean;
   /** True if a lookup of one key has found no row. */
   hasMissed: boolean;
-  /** True if the read was advised to reserve. `reserved` is set only if no earlier reservation covered it. */
-  isAdvised: boolean;
-  reserved: ReservationMode | undefined;
-  hasTrial: boolean;
+  isReserved: boolean;
+  hasWaited: boolean;
+  /** True if the rows have changed during that wait, so that it has prevented a conflict. */
+  hasMetConflict: boolean;
 }
 
-function isInAny(spans: readonly Span[], key: Key): boolean {
-  for (const span of spans) if (spanContains(span, key)) return true;
-  return false;
+const NO_KEYS: readonly Key[] = [];
+
+/** The lookups that find no row are a site of their own, because a block often inserts only then. */
+export function siteOfMisses({ site }: TrackedRead): string {
+  return `${site} missed`;
 }
 
 export class ReadTracker {
-  readonly #reads: TrackedRead[] = [];
-  /** The first keys that the transaction has locked in order to write them. */
-  readonly lockedKeys: Key[] = [];
+  readonly reads: TrackedRead[] = [];
 
-  get reads(): readonly TrackedRead[] {
-    return this.#reads;
-  }
-
-  /** Returns the record of a statement's reads in a table, or undefined if too many are tracked. */
-  readOf(advisor: ReadAdvisor, tableId: number): TrackedRead | undefined {
-    const known = this.#find(advisor, tableId);
-    if (known !== undefined || this.#reads.length >= READS_MAX.value) return known;
+  /** Returns undefined if too many reads are tracked. */
+  readOf(statement: StatementFacts, tableId: number): TrackedRead | undefined {
+    const known = this.find(statement, tableId);
+    if (known !== undefined || this.reads.length >= READS_MAX.value) return known;
     const read: TrackedRead = {
-      advisor,
+      statement,
       tableId,
-      keys: new Set(),
-      spans: [],
+      site: `${tableId} ${statement.identity}`,
+      keys: NO_KEYS,
+      spans: undefined,
       scan: undefined,
+      choice: null,
       isPlain: true,
       isWritten: false,
       wasWritten: false,
-      hasQueued: false,
-      changedKey: undefined,
-      wasReserved: false,
-      isLeftToQueue: false,
       hasMissed: false,
-      isAdvised: false,
-      hasTrial: false,
-      reserved: undefined,
+      isReserved: false,
+      hasWaited: false,
+      hasMetConflict: false,
     };
-    this.#reads.push(read);
+    this.reads.push(read);
     return read;
   }
 
-  #find(advisor: ReadAdvisor | undefined, tableId: number | undefined): TrackedRead | undefined {
-    for (let i = this.#reads.length - 1; i >= 0; i--) {
-      const read = this.#reads[i] as TrackedRead;
-      if (read.advisor === advisor && read.tableId === tableId) return read;
+  find(
+    statement: StatementFacts | undefined,
+    tableId: number | undefined,
+  ): TrackedRead | undefined {
+    for (let i = this.reads.length - 1; i >= 0; i--) {
+      const read = this.reads[i] as TrackedRead;
+      if (read.statement === statement && read.tableId === tableId) return read;
     }
     return undefined;
   }
 
   noteKeys(read: TrackedRead, keys: readonly Key[]): void {
-    for (const key of keys.slice(0, KEYS_MAX.value - read.keys.size)) read.keys.add(key);
+    const room = KEYS_MAX.value - read.keys.length;
+    if (room > 0) read.keys = read.keys.concat(keys.length > room ? keys.slice(0, room) : keys);
   }
 
-  noteSpan({ spans }: TrackedRead, span: Span): void {
+  noteSpan(read: TrackedRead, span: Span): void {
+    const spans = (read.spans ??= []);
     const last = spans.at(-1);
     if (last?.end === span.start) spans[spans.length - 1] = { start: last.start, end: span.end };
     else if (last?.start === span.end)
@@ -105,57 +95,36 @@ export class ReadTracker {
     else if (spans.length < SPANS_MAX.value) spans.push(span);
   }
 
-  /** Records that a scanned span contains the transaction's own writes. Two such scans of one list must not overlap. */
-  noteOwnWritesIn(read: TrackedRead): void {
-    read.wasWritten = true;
-    if (read.hasQueued) read.advisor.noteWrite(read.tableId);
-  }
-
-  /** Records that the statement of `advisor` is about to write the key, or to lock it for that purpose. */
-  noteWrite(advisor: ReadAdvisor | undefined, tableId: number, key: Key): void {
-    for (const read of this.#reads) {
+  /** Records that `statement` is about to write the key, or to lock it for that purpose. */
+  noteWrite(statement: StatementFacts | undefined, tableId: number, key: Key): void {
+    for (const read of this.reads) {
       if (read.tableId !== tableId) continue;
-      if (read.advisor === advisor) read.isPlain = false;
-      if (read.isWritten) continue;
-      read.isWritten = read.keys.has(key) || isInAny(read.spans, key);
-      if (read.isWritten && read.isPlain) read.advisor.noteWrite(tableId);
+      if (read.statement === statement) read.isPlain = false;
+      read.isWritten ||= read.keys.includes(key) || isInAny(read.spans, key);
     }
   }
 
-  noteLock(
-    advisor: ReadAdvisor | undefined,
-    table: TableFence | undefined,
-    keys: readonly Key[],
-    { strength }: LockOptions,
-  ): void {
-    if (table === undefined || !excludes(strength, 'share')) return;
-    for (const key of keys) {
-      this.noteWrite(advisor, table.tableId, key);
-      if (this.lockedKeys.length < LOCKED_KEYS_MAX.value) this.lockedKeys.push(key);
+  /** An aborted transaction reports only the reads that it has written, because it may not have reached the others. */
+  report(evidence: ReadEvidence, hasWrites: boolean, isAborted: boolean): void {
+    for (const read of this.reads) {
+      const { site, isWritten, wasWritten, isPlain } = read;
+      // A block that has waited for a change may have had nothing left to write.
+      const isSpared = read.hasMetConflict && isOftenWritten(read);
+      if (isWritten || wasWritten || !(isAborted || isSpared)) {
+        evidence.noteRun(site, isWritten || wasWritten, isWritten && isPlain);
+        if (read.hasMissed) evidence.noteRun(siteOfMisses(read), isWritten, isWritten && isPlain);
+      }
+      // Any other block without writes would have committed in spite of the change.
+      if (isSpared || (read.hasMetConflict && hasWrites)) evidence.noteConflict(site);
     }
   }
+}
 
-  noteConflict({ key, statement }: ReadConflict): void {
-    const { advisor } = (statement ?? {}) as TxnStatement;
-    const read = key === undefined ? undefined : this.#find(advisor, tableIdOf(key));
-    if (read === undefined || read.changedKey !== undefined) return;
-    read.changedKey = key;
-    read.wasReserved =
-      read.isAdvised || (read.hasTrial && this.#reads.some(({ hasQueued }) => hasQueued));
-    read.advisor.noteConflict(
-      read.tableId,
-      read.isWritten || read.wasWritten ? 'writer' : 'reader',
-    );
-  }
+function isInAny(spans: readonly Span[] | undefined, key: Key): boolean {
+  if (spans !== undefined) for (const span of spans) if (spanContains(span, key)) return true;
+  return false;
+}
 
-  /** A transaction that has had a conflict reports only its writes, because it may not have reached the others. */
-  noteEnd(hasWrites: boolean, isAborted: boolean): void {
-    for (const { advisor, tableId, isWritten, wasWritten, hasMissed, isPlain } of this.#reads) {
-      if (hasMissed && (isWritten || !isAborted))
-        advisor.noteMissEnd(tableId, isWritten && isPlain);
-      if (isWritten || wasWritten) advisor.noteEnd(tableId, 'written');
-      else if (isAborted) advisor.noteEnd(tableId, undefined);
-      else advisor.noteEnd(tableId, hasWrites ? 'unwritten' : 'read only');
-    }
-  }
+function isOftenWritten({ choice }: TrackedRead): boolean {
+  return choice?.mode === 'exclusive' && choice.reason !== 'new';
 }

@@ -1,6 +1,6 @@
 /** Turns the filter of a read into that of its reservation (TXN-22). */
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
-import type { Reservation } from '../../protocol/requests.ts';
+import type { RowClaim } from '../../protocol/reservations.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /** A larger filter is left out, so that the reservation covers all rows of its keys. */
@@ -10,7 +10,7 @@ const FILTER_BYTES_MAX = threshold('reserved-rows.FILTER_BYTES_MAX', 4096, 30);
 export function reservedRowsOf(
   filter: Pick<ReadFilter, 'forReservation'> | undefined,
   policyRole: number | undefined,
-): Pick<Reservation, 'filter'> | undefined {
+): Pick<RowClaim, 'filter'> | undefined {
   const rows = filter?.forReservation();
   const isSmall =
     rows !== undefined && rows.bytes.length + rows.id.length <= FILTER_BYTES_MAX.value;

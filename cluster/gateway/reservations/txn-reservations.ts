@@ -1,480 +1,489 @@
 /**
- * Takes and releases the reservations of one transaction (TXN-22).
+ * Takes the reservations of one transaction (TXN-22, TXN-43). policy.ts chooses the reads, claims.ts turns them into
+ * claims, and claim-sender.ts sends those.
  *
- * A reservation travels with the read that it protects. That read is sent to the leader ahead of the ordinary read
- * path, which then finds the reply in `FollowerReads`. If the leader has read at a newer timestamp, the snapshot moves
- * there first, provided that the earlier reads are still valid (TXN-13). If they are not, the session may replay the
- * block (TXN-21). Failing that, the ordinary path reads again at the old snapshot. So a reservation never causes an
- * error.
+ * A read is reserved before it joins the read set. If its rows are then newer than the snapshot, the snapshot moves,
+ * provided that the earlier reads are still valid (TXN-13). If they are not, the session may replay the block (TXN-21).
+ * Failing that, the read goes on at the old snapshot. So a reservation causes no error in the read that takes it.
  */
+import { must } from '../../../base/assert.ts';
+import { tableIdOf } from '../../../base/kv/keyspace.ts';
+import { ReadConflict } from '../../../base/kv/kv-errors.ts';
+import type { LockOptions, TableFence, TxnStatement } from '../../../base/kv/kv-txn.ts';
+import { excludes } from '../../../base/kv/lock-strength.ts';
+import type { ReadFilter } from '../../../base/kv/read-filter.ts';
+import type {
+  FailedRuns,
+  KvReservations,
+  ReservationReason,
+  ReservedRead,
+  StatementFacts,
+} from '../../../base/kv/reservations.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { pointSpan, spanCovers, KEY_MIN } from '../../../base/span.ts';
-import { TS_ZERO } from '../../../base/timestamp.ts';
-import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
-import type { TableFence } from '../../../base/kv/kv-txn.ts';
-import { KvError, ReadConflict } from '../../../base/kv/kv-errors.ts';
-import type { ReadAdvisor, ReservationAdvice, AdvisedMode } from '../../../base/kv/read-advisor.ts';
-import type { ReadFilter } from '../../../base/kv/read-filter.ts';
-import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
-import type { Reservation } from '../../protocol/requests.ts';
-import type { ReadReply } from '../../protocol/replies.ts';
-import { isRead } from '../../protocol/replies.ts';
-import { coveredPart } from '../../protocol/reservations.ts';
-import type { SnapshotRead } from '../../replica/closed-read.ts';
-import { byRange, placeKey } from '../routing/by-range.ts';
-import type { QueueEntry, QueueingTxn } from './hot-queue.ts';
-import { HotQueue } from './hot-queue.ts';
-import type { TrackedRead } from './read-tracker.ts';
-import { HolderReports } from './holder-reports.ts';
-import { ReadTracker } from './read-tracker.ts';
-import { reservedRowsOf } from './reserved-rows.ts';
+import { isPoint, pointSpan } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import type { TxnContext } from '../txn.ts';
-import type { Footprint } from '../footprint.ts';
-import type { Values } from '../reads/known-rows.ts';
+import { TS_MAX, maxTimestamp } from '../../../base/timestamp.ts';
+import type { RowClaim, ScanReach } from '../../protocol/reservations.ts';
+import type { Change } from '../reads/revalidation.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
-import type { FollowerReads } from '../reads/follower-reads.ts';
-import type { AccessExecutor } from '../access/access-executor.ts';
-import { routed } from '../../protocol/range-codec.ts';
-import { threshold } from '../../../base/thresholds.ts';
+import type { TxnContext } from '../txn.ts';
+import { ClaimSender, type ClaimingTxn, type Granted } from './claim-sender.ts';
+import { type ClaimRule, Claims, compacted, pointRead } from './claims.ts';
+import type { ConflictAvoidance, Fetch, ScannedPart } from './conflict-avoidance.ts';
+import { type RunningTxn, failedRunsOf, isLargeRun, readsOf } from './failed-runs.ts';
+import { nameOfScan } from './hot-rows.ts';
+import { type Choice, type ReadFacts, chooseReservation } from './policy.ts';
+import { ReadTracker, type TrackedRead, siteOfMisses } from './read-tracker.ts';
+import { reservedRowsOf } from './reserved-rows.ts';
+import { TurnTaker } from './turn-taker.ts';
 
-type Txn = QueueingTxn &
-  TxnContext<'self' | 'env' | 'router' | 'contention' | 'deadlocks' | 'shortcuts'> & {
-    readonly snapshot: Pick<TxnSnapshot, 'ts' | 'read' | 'advance' | 'isPinned' | 'isHeld'>;
-    readonly footprint: Pick<Footprint, 'reads' | 'writes' | 'fences' | 'grants' | 'rows'>;
-    readonly followerReads: Pick<FollowerReads, 'open' | 'sendAhead' | 'savedReply'>;
-    readonly hasSeveralRanges: boolean;
-    readonly access: Pick<AccessExecutor, 'plan' | 'gather'>;
-    waitCount: number;
+/** From this many failures on, a rerun reserves its locked rows too, because a lock can end before its read. */
+const FAILURES_WITH_LOCKS = 2;
+/** From this many on, it reserves all rows that it scans, in case that validation cannot use their filters. */
+const FAILURES_WITHOUT_FILTERS = 3;
+
+type Table = TableFence | undefined;
+
+type Txn = ClaimingTxn &
+  RunningTxn &
+  TxnContext<
+    'self' | 'contention' | 'readEvidence' | 'hotRows' | 'hlc' | 'writeRoom' | 'shortcuts'
+  > & {
+    readonly snapshot: Pick<TxnSnapshot, 'ts' | 'isPinned' | 'isHeld'>;
+    readonly hasWrites: boolean;
+    holdsLock(key: Key): boolean;
+    remoteFetch(keys: readonly Key[], table: Table): Fetch | undefined;
+    advanceSnapshot(target: Timestamp): Promise<Change | undefined>;
   };
 
-/** The limits on a transaction's reservations, on the keys of each, and on the bytes of a key. */
-const RESERVATIONS_MAX = threshold('txn-reservations.RESERVATIONS_MAX', 192, 1);
-const KEYS_MAX = threshold('txn-reservations.KEYS_MAX', 64, 1);
-const KEY_BYTES_MAX = threshold('txn-reservations.KEY_BYTES_MAX', 512, 8);
-/** Only the first reads of a transaction take trials, because each may cost a round trip. */
-const TRIALS_MAX = threshold('txn-reservations.TRIALS_MAX', 32, 1);
-
-/** The request that the ordinary read path is about to send. Its `ts` is not set yet. */
-export interface NextRead {
-  readonly range: RangeDescriptor;
-  readonly request: SnapshotRead;
-  /** True if the same read has keys in other ranges too. */
-  readonly isPart?: boolean;
-}
-
-/** The reads of one statement in one table, with their filter. */
-export interface Reader {
-  readonly advisor: ReadAdvisor;
-  readonly table: TableFence;
-  readonly tableId: number;
-  readonly filter: ReadFilter | undefined;
+/** A run that reserves all its reads. An only run has no failures. */
+interface ProtectedRun {
+  readonly failed?: FailedRuns;
+  readonly failures: number;
 }
 
 interface Wanted {
-  readonly read: TrackedRead;
-  readonly advice: ReservationAdvice;
-  readonly filter: Reservation['filter'];
-  /** True for the common key of hot rows. */
-  readonly isQueue?: boolean;
+  readonly reads: readonly ReservedRead[];
+  readonly tracked?: TrackedRead | undefined;
+  /** The rows for which it may have to take a turn. */
+  readonly names?: readonly Key[] | undefined;
+  readonly areLocked?: boolean;
+  readonly reach?: ScanReach | undefined;
+  readonly fetch?: (() => Fetch | undefined) | undefined;
 }
 
-interface Held {
-  readonly filterId: string | undefined;
-  readonly mode: AdvisedMode;
-  readonly spans: readonly Span[];
-}
-
-export class TxnReservations {
-  readonly tracker = new ReadTracker();
-  readonly hotQueue: HotQueue;
-  readonly #services: Txn['services'];
+export class TxnReservations implements ConflictAvoidance, KvReservations {
+  readonly reasons: string[] = [];
   readonly #txn: Txn;
-  #held: Held[] = [];
-  readonly #reports: HolderReports;
-  #requestCount = 0;
-  #trialCount = 0;
-  /** The reservation whose reply has taken the snapshot. */
-  #opener: Wanted | undefined;
+  readonly #tracker = new ReadTracker();
+  readonly #turns: TurnTaker;
+  #sender: ClaimSender | undefined;
+  #claims: Claims | undefined;
+  #statement: StatementFacts | undefined;
+  #run: ProtectedRun | undefined;
+  #hasReadConflict = false;
+  /** True while a reserved read is known to have changed. The block can then commit only if it writes nothing. */
+  #hasLost = false;
 
   constructor(txn: Txn) {
-    const { services } = txn;
-    this.#services = services;
     this.#txn = txn;
-    this.#reports = new HolderReports(services, txn.footprint.grants);
-    services.contention.openBlocks++;
-    this.hotQueue = new HotQueue(txn, this.tracker);
+    this.#turns = new TurnTaker(txn.services.hotRows, (tableId) => this.#mayTakeTurns(tableId));
   }
 
-  /** Tracks a read of keys. Returns a promise if it has to reserve them first. */
-  beforeGet(reader: Reader, keys: readonly Key[]): Promise<void> | undefined {
-    const read = this.tracker.readOf(reader.advisor, reader.tableId);
-    if (read === undefined) return undefined;
-    const isFirst = keys.length > 0 && read.keys.size === 0 && read.scan === undefined;
-    this.tracker.noteKeys(read, keys);
-    if (keys.length > KEYS_MAX.value || this.hotQueue.protects(read)) return undefined;
-    const trial = isFirst ? this.#trialOf(read, reader) : undefined;
-    const ahead =
-      this.#enterQueue(read, trial) ?? (trial && this.#reserveKeys(trial, keys, reader.table));
-    if (ahead !== undefined) return ahead.then(() => this.beforeGet(reader, keys));
-    const wanted = wantedBy(read, reader.filter);
-    return wanted && this.#reserveKeys(wanted, keys, reader.table);
+  get reservesAll(): boolean {
+    return this.#run !== undefined;
   }
 
-  /**
-   * Tracks a lookup that has found no row. The transaction may be about to insert it, so this may reserve the key and
-   * look it up again with `lookUp`. The key must not be in the read set yet, because the snapshot may have to move.
-   */
-  afterMiss(
-    { advisor, table, tableId, filter }: Reader,
-    key: Key,
-    lookUp: () => MaybePromise<Values>,
-  ): Promise<Values> | undefined {
-    const read = this.tracker.readOf(advisor, tableId);
-    if (read === undefined || read.hasMissed || !read.isPlain) return undefined;
-    read.hasMissed = true;
-    const advice = read.reserved === 'exclusive' ? undefined : advisor.adviceForMiss(tableId);
-    const wanted = advice && wantedBy(read, filter, advice);
-    if (wanted === undefined) return undefined;
-    return this.#reserveKeys(wanted, [key], table).then(async () => {
-      const values = await lookUp();
-      read.hasMissed = values[0] === undefined;
-      return values;
+  beginStatement({ facts }: TxnStatement): void {
+    this.#statement = facts;
+    this.#sender?.reports.report();
+  }
+
+  /* ---------- runs that reserve all their reads ---------- */
+
+  get isLarge(): boolean {
+    return isLargeRun(this.#txn) || this.#run?.failed?.isLarge === true;
+  }
+
+  failed(): FailedRuns {
+    return failedRunsOf(this.#txn, this.#run?.failed);
+  }
+
+  beginRerun(failed: FailedRuns, failures: number): Promise<unknown> | undefined {
+    if (failures > 1) reached('rerun: a third run was protected');
+    const run = { failed, failures: Math.max(failures, this.#run?.failures ?? 0) };
+    return this.#beginRun(run, failed.reads, TS_MAX)?.then(({ hasWaited }) => {
+      if (hasWaited) this.#txn.services.env.counters.txnsHeldBack++;
     });
   }
 
-  /** Returns a promise if a scan has to reserve its next batch first. */
-  beforeBatch(
-    reader: Reader,
-    remaining: Span,
-    next: () => NextRead | undefined,
-  ): Promise<void> | undefined {
-    const read = this.tracker.readOf(reader.advisor, reader.tableId);
-    if (read === undefined) return undefined;
-    const trial = read.scan === undefined ? this.#trialOf(read, reader) : undefined;
-    read.scan ??= { span: remaining, filter: reader.filter };
-    if (this.hotQueue.protects(read)) return undefined;
-    const ahead = this.#enterQueue(read, trial) ?? (trial && this.#reserveBatch(trial, next));
-    if (ahead !== undefined) return ahead.then(() => this.beforeBatch(reader, remaining, next));
-    const wanted = wantedBy(read, reader.filter);
-    if (wanted === undefined || (wanted.advice.isGuess && isLongScan(read, reader, remaining)))
+  beginOnlyRun(): Promise<boolean> | undefined {
+    if (this.#run !== undefined) return undefined;
+    const txn = this.#txn;
+    const unlocked = readsOf(txn).filter((read) => !isPoint(read) || !txn.holdsLock(read.start));
+    const readTs = txn.snapshot.ts ?? TS_MAX;
+    const granting = this.#beginRun({ failures: 0 }, compacted(unlocked), readTs);
+    return granting?.then(({ isChanged }) => isChanged);
+  }
+
+  #beginRun(
+    run: ProtectedRun,
+    reads: readonly ReservedRead[],
+    readTs: Timestamp,
+  ): Promise<Granted> | undefined {
+    const { contention } = this.#txn.services;
+    if (contention.isOff('reruns') || contention.isOff('reservations') || isBroken('TXN-43'))
       return undefined;
-    const { hasOverlap } = this.hotQueue;
-    return this.#reserveBatch(wanted, next).then(() =>
-      this.hotQueue.hasOverlap === hasOverlap
-        ? undefined
-        : this.beforeBatch(reader, remaining, next),
+    this.#run = run;
+    this.#forgetClaims();
+    const claims = this.#claimsFor({ reads });
+    if (claims.length === 0) return undefined;
+    const names = reads.filter(isPoint).map(({ start }) => start);
+    return Promise.resolve(thenMaybe(this.#takeTurns(names), () => this.#send(claims, readTs)));
+  }
+
+  /** The next reads choose and request their claims again, because one may have been lost. */
+  #forgetClaims(): void {
+    this.#claims?.close();
+    this.#claims = undefined;
+    this.#hasLost = false;
+    for (const read of this.#tracker.reads) read.choice = null;
+  }
+
+  /* ---------- reads ---------- */
+
+  beforeGet(keys: readonly Key[], table: Table, filter?: ReadFilter): Promise<void> | undefined {
+    const tracked = this.#track(table);
+    if (tracked !== undefined) this.#tracker.noteKeys(tracked, keys);
+    return this.#isWanted(tracked, filter)
+      ? this.#reserveKeys(keys, table, filter, tracked)
+      : undefined;
+  }
+
+  afterMiss(key: Key, table: Table, filter?: ReadFilter): Promise<void> | undefined {
+    const tracked = this.#track(table);
+    if (tracked === undefined || tracked.hasMissed || !tracked.isPlain) return undefined;
+    const { contention, readEvidence } = this.#txn.services;
+    if (this.#run !== undefined || this.#hasLost || contention.isOff('missed-keys'))
+      return undefined;
+    // `FOR UPDATE` locks nothing if there is no row.
+    const evidence = readEvidence.of(siteOfMisses(tracked));
+    const choice = this.#choose(tracked.tableId, { isPlain: true, evidence });
+    const reserving =
+      choice && this.#reserveKeys([key], table, filter, Object.assign(tracked, { choice }));
+    // After a wait, the key usually has a row, and the block's outcome says nothing about misses.
+    const note = (): void => void (tracked.hasMissed = !tracked.hasMetConflict);
+    return reserving === undefined ? void note() : reserving.then(note);
+  }
+
+  #reserveKeys(
+    keys: readonly Key[],
+    table: Table,
+    filter: ReadFilter | undefined,
+    tracked: TrackedRead | undefined,
+  ): Promise<void> | undefined {
+    const rows = filter?.forReservation();
+    const reads = this.#visibleRows(filter) ?? keys.map((key) => pointRead(key, rows));
+    const fetch = (): Fetch | undefined => this.#txn.remoteFetch(keys, table);
+    return this.#reserve({ reads, tracked, names: keys, fetch });
+  }
+
+  beforeBatch({ span, table, filter }: ScannedPart): ReservationReason | undefined {
+    const tracked = this.#track(table);
+    if (tracked !== undefined) tracked.scan ??= { span, filter };
+    if (!this.#isWanted(tracked, filter)) return undefined;
+    const reason = tracked?.choice?.reason ?? this.#runReason;
+    // A report that runs only once must not stop the writers of a whole table.
+    return reason === 'new' && tracked?.spans !== undefined ? undefined : reason;
+  }
+
+  reserveScan(
+    { span: { start, end }, table, filter }: ScannedPart,
+    reach?: ScanReach,
+    fetch?: Fetch,
+  ): Promise<void> | undefined {
+    if (start >= end) return undefined;
+    const tracked = this.#track(table);
+    const visible = this.#visibleRows(filter);
+    const scan = this.#txn.services.hotRows.isEmpty ? undefined : tracked?.scan;
+    return this.#reserve({
+      reads: visible ?? [{ start, end, rows: filter?.forReservation() }],
+      tracked,
+      names: scan && [nameOfScan(must(tracked).tableId, scan.span, scan.filter)],
+      reach: visible === undefined ? reach : undefined,
+      fetch: fetch && (() => fetch),
+    });
+  }
+
+  afterBatch(span: Span, table: Table): void {
+    const tracked = this.#track(table);
+    if (tracked === undefined) return;
+    this.#tracker.noteSpan(tracked, span);
+    const { writes } = this.#txn.footprint;
+    tracked.wasWritten ||= !writes.isEmpty && writes.touches(span);
+  }
+
+  /**
+   * Under row security, neither index entries nor a span around many rows may be reserved. A run that must not fail then
+   * reserves the scan's predicate read, to which validation falls back (TXN-20).
+   */
+  #visibleRows(filter: ReadFilter | undefined): ReservedRead[] | undefined {
+    if (this.#run === undefined || filter?.predicateRead === undefined) return undefined;
+    const { start, end, filter: whole } = filter.predicateRead;
+    const policyRole = this.#rightOf(must(tableIdOf(start)))?.policyRole;
+    if (policyRole === undefined) return undefined;
+    return reservedRowsOf(whole, policyRole) && [{ start, end, rows: whole.forReservation() }];
+  }
+
+  /* ---------- writes ---------- */
+
+  beforeLock(keys: readonly Key[], table: Table, options: LockOptions): Promise<void> | undefined {
+    const isWrite = table !== undefined && excludes(options.strength, 'share');
+    const mayQueue = isWrite && options.isClaim !== true && options.wait === 'block';
+    for (const key of isWrite ? keys : []) {
+      this.noteWrite(key, must(table));
+      if (mayQueue) this.#turns.noteLock(key);
+    }
+    const names = mayQueue ? keys : undefined;
+    if (this.#run === undefined) return asPromise(this.#takeTurns(names));
+    const areLocked = this.#run.failures < FAILURES_WITH_LOCKS;
+    return (
+      this.#reserve({ reads: (options.alsoRead ?? []).map((key) => pointRead(key)) }) ??
+      this.#reserve({ reads: keys.map((key) => pointRead(key)), names, areLocked })
     );
   }
 
-  #reserveBatch(wanted: Wanted, next: () => NextRead | undefined): Promise<void> {
-    const visit = (): MaybePromise<boolean> => {
-      const batch = next();
-      return batch === undefined || this.#reserve(wanted, batch);
+  excludesWriters(keys: readonly Key[]): boolean {
+    const claims = this.#claims;
+    return claims !== undefined && keys.every((key) => claims.hasExclusive(key));
+  }
+
+  noteWrite(key: Key, { tableId }: TableFence): void {
+    this.#tracker.noteWrite(this.#statement, tableId, key);
+  }
+
+  /** Waits for the reservations at which a commit was refused. */
+  waitToWrite(key: Key, isLarge: boolean): Promise<void> {
+    return (this.#sender ??= new ClaimSender(this.#txn)).waitToWrite(key, isLarge);
+  }
+
+  /* ---------- choosing and sending claims ---------- */
+
+  #track(table: Table): TrackedRead | undefined {
+    const statement = this.#statement;
+    // A pinned snapshot cannot move after a wait, so waiting would not help.
+    if (table === undefined || statement === undefined || this.#txn.snapshot.isPinned)
+      return undefined;
+    return statement.isExempt ? undefined : this.#tracker.readOf(statement, table.tableId);
+  }
+
+  #isWanted(tracked: TrackedRead | undefined, filter: ReadFilter | undefined): boolean {
+    if (filter?.candidates !== undefined || this.#hasLost) return false;
+    if (tracked?.choice === null) {
+      const evidence = this.#txn.services.readEvidence.of(tracked.site);
+      const isPlain = this.#statement?.isLocking === false && !this.#statement.endsBlock;
+      tracked.choice = this.#choose(tracked.tableId, { isPlain, evidence });
+    }
+    return (tracked?.choice ?? this.#run) !== undefined;
+  }
+
+  get #runReason(): 'rerun' | 'only run' | undefined {
+    return this.#run && (this.#run.failures > 0 ? 'rerun' : 'only run');
+  }
+
+  #choose(tableId: number, read?: Pick<ReadFacts, 'isPlain' | 'evidence'>): Choice | undefined {
+    const { contention } = this.#txn.services;
+    const facts: ReadFacts = {
+      run: this.#runReason,
+      writesTable: this.#run?.failed?.writtenIds.includes(tableId) === true,
+      tableMode: read && (contention.setMode(tableId) ?? 'auto'),
+      isPlain: read?.isPlain === true,
+      evidence: read?.evidence,
     };
-    // After a split or merge, `next` has the new bounds of the batch.
-    return Promise.resolve(byRange(this.#services.router, [KEY_MIN], placeKey, visit));
+    return chooseReservation(facts, contention);
   }
 
-  #trialOf(read: TrackedRead, { filter }: Reader): Wanted | undefined {
-    const advice = read.advisor.adviceForTrial(read.tableId);
-    if (advice === undefined || this.#trialCount++ >= TRIALS_MAX.value) return undefined;
-    return wantedBy(read, filter, advice);
+  #rightOf(tableId: number): Pick<ClaimRule, 'policyRole'> | undefined {
+    const { options, footprint } = this.#txn;
+    // The sources of a copy of the past need no protection, and a table lock protects a table that it has altered.
+    if (footprint.reads.pastTables?.has(tableId) === true || footprint.fences.hasLocked(tableId))
+      return undefined;
+    return options.session?.rightOf(tableId, this.#run !== undefined);
   }
 
-  #enterQueue(read: TrackedRead, trial: Wanted | undefined): Promise<void> | undefined {
-    const entry = this.hotQueue.enter(read, trial?.advice);
-    if (entry === undefined) return undefined;
-    const wanted = { read, advice: entry.advice, filter: undefined, isQueue: true };
-    return this.#reserveKeys(wanted, [entry.key], undefined).then(async () => {
-      if (this.hotQueue.hasOverlap && this.hotQueue.seemsReadOnly) this.#leaveQueue(entry);
-      if (!this.hotQueue.isInCrowd && trial === undefined) return;
-      // The only leader has chosen the snapshot after the wait.
-      if (this.#opener === wanted && !this.#txn.hasSeveralRanges) return;
-      // Most reads will not go to their leaders, so the snapshot must include the commit of the previous holder.
-      const now = await this.#txn.access.gather();
-      this.#txn.checkActive();
-      await this.#advance(read, now);
+  #claimsFor({ reads, tracked, areLocked }: Wanted): RowClaim[] {
+    const run = this.#run;
+    const choices: Choice[] = [];
+    const ruleOf = (tableId: number): ClaimRule | undefined => {
+      const choice = tracked?.choice ?? this.#choose(tableId);
+      const right = choice && this.#rightOf(tableId);
+      if (choice === undefined || right === undefined) return undefined;
+      choices.push(choice);
+      const isWide =
+        run && (run.failed?.isLarge === true || run.failures >= FAILURES_WITHOUT_FILTERS);
+      const { policyRole } = right;
+      return { mode: choice.mode, policyRole, usesFilters: isWide !== true, isComplete: !!run };
+    };
+    this.#txn.checkActive();
+    this.#claims ??= new Claims(this.#txn.services.writeRoom.shared);
+    const claims = this.#claims.add(reads, ruleOf, areLocked);
+    if (tracked !== undefined && choices.length > 0) tracked.isReserved = true;
+    if (claims.length > 0) this.#showReason(must(choices[0]).reason, must(claims[0]));
+    return claims;
+  }
+
+  #showReason(reason: string, { mode, span }: RowClaim): void {
+    if (!this.reasons.includes(reason)) this.reasons.push(reason);
+    const trace = this.#txn.cancellation.meter?.trace;
+    trace?.add({
+      name: 'reservation',
+      tableId: tableIdOf(span.start),
+      detail: `${mode}: ${reason}`,
     });
   }
 
-  /** Lets the next block go on. Unlike a release, this message leaves the transaction's locks alone. */
-  #leaveQueue({ key, advice }: QueueEntry): void {
-    const { router } = this.#services;
-    const { rangeId, generation } = router.find(key);
-    router.cast({
-      kind: 'idle',
-      rangeId,
-      generation,
-      txnId: this.#txn.txnId,
-      idleMs: advice.timeoutMs,
+  #reserve(wanted: Wanted): Promise<void> | undefined {
+    const turning = this.#takeTurns(wanted.names, wanted.tracked);
+    if (isPromise(turning)) return turning.then(() => this.#reserve(wanted));
+    const claims = this.#claimsFor(wanted);
+    if (claims.length === 0) return undefined;
+    const { snapshot, services } = this.#txn;
+    const isFirst = snapshot.ts === undefined;
+    const readTs = snapshot.ts ?? services.hlc.read();
+    const sent = this.#send(claims, readTs, wanted.reach, wanted.tracked?.choice?.reason === 'new');
+    const onGranted = (granted: Granted): MaybePromise<void> => {
+      const { isChanged, hasWaited, reached: span } = granted;
+      if (span !== undefined) this.#claims?.narrow(must(claims[0]), span);
+      if (hasWaited) this.#noteWait(claims, wanted.tracked, isChanged);
+      const isOld = (snapshot.ts ?? TS_MAX) < readTs || (isFirst && hasWaited);
+      return isChanged || isOld ? this.#catchUp() : undefined;
+    };
+    if (!isPromise(sent)) return asPromise(onGranted(sent));
+    const mayOverlap = services.shortcuts['overlapped-claims'] && !snapshot.isHeld;
+    const fetch = mayOverlap && !this.#leadsAll(claims) ? wanted.fetch?.() : undefined;
+    if (fetch === undefined) return sent.then(onGranted);
+    const fetching = new Promise((resolve) => resolve(fetch()));
+    return allEnded([sent, fetching]).then(([granted]) => onGranted(granted));
+  }
+
+  #send(
+    claims: readonly RowClaim[],
+    readTs: Timestamp,
+    reach?: ScanReach,
+    isNew = false,
+  ): MaybePromise<Granted> {
+    const { reservationTimeoutMs: timeoutMs, lockTimeoutMs } = must(this.#txn.options.session);
+    // A new statement may belong to blocks that only read. They must not wait for the end of a long job.
+    const waitMaxMs = isNew ? Math.min(timeoutMs, lockTimeoutMs || timeoutMs) : lockTimeoutMs;
+    this.#sender ??= new ClaimSender(this.#txn);
+    return this.#sender.send(claims, { timeoutMs, waitMaxMs, readTs, reach });
+  }
+
+  #leadsAll(claims: readonly RowClaim[]): boolean {
+    const { router, self } = this.#txn.services;
+    return claims.every(({ span }) => router.leaderOf(router.find(span.start).rangeId) === self);
+  }
+
+  #noteWait(
+    claims: readonly RowClaim[],
+    tracked: TrackedRead | undefined,
+    isChanged: boolean,
+  ): void {
+    const statement = this.#statement;
+    if (statement !== undefined)
+      (statement.waitedTableIds ??= []).push(must(tableIdOf(must(claims[0]).span.start)));
+    if (tracked === undefined) return;
+    tracked.hasWaited = true;
+    tracked.hasMetConflict ||= isChanged;
+  }
+
+  /** The leaders' replies have forwarded the clock past the writers of the reserved rows. */
+  async #catchUp(): Promise<void> {
+    const txn = this.#txn;
+    const { ts, isPinned, isHeld } = txn.snapshot;
+    if (ts === undefined || isPinned || isHeld) return;
+    const change = await txn.advanceSnapshot(maxTimestamp(ts, txn.services.hlc.read()));
+    if (change === undefined) return reached('reservation: the snapshot was advanced');
+    const conflict = txn.footprint.reads.conflictAt(change.key);
+    const changed = this.#learnFrom(conflict);
+    if (this.#statement?.mayReplay === true) {
+      conflict.isOffer = true;
+      this.#forgetClaims();
+      throw conflict;
+    }
+    // Its reservations would only abort younger transactions.
+    if (changed?.isReserved !== true || this.#run !== undefined) return;
+    this.#forgetClaims();
+    this.#hasLost = true;
+    this.#sender?.reports.withdraw();
+  }
+
+  /* ---------- turns ---------- */
+
+  /** A turn delays the users of all its rows, so it is not for a role that may see only some. */
+  #mayTakeTurns(tableId: number): boolean {
+    const { contention } = this.#txn.services;
+    if (contention.setMode(tableId) !== undefined || contention.isOff('order')) return false;
+    const right = this.#txn.options.session?.rightOf(tableId, false);
+    return right !== undefined && right.policyRole === undefined;
+  }
+
+  #takeTurns(names: readonly Key[] | undefined, tracked?: TrackedRead): MaybePromise<void> {
+    if (names === undefined || this.#statement === undefined || this.#hasLost) return undefined;
+    if (this.#txn.services.hotRows.isEmpty) return undefined;
+    const claims = this.#turns.turnsFor(names).map((key): RowClaim => {
+      return { mode: 'exclusive', span: pointSpan(key), keys: [key], filter: undefined };
     });
-    this.hotQueue.isInCrowd = false;
+    if (claims.length === 0) return undefined;
+    this.#showReason('hot rows', must(claims[0]));
+    return thenMaybe(this.#send(claims, TS_MAX), ({ hasWaited }) => {
+      this.#turns.hasWaited ||= hasWaited;
+      if (hasWaited) this.#noteWait(claims, tracked, true);
+    });
   }
 
-  afterBatch({ advisor, tableId }: Reader, span: Span): void {
-    const read = this.tracker.readOf(advisor, tableId);
-    if (read === undefined) return;
-    this.tracker.noteSpan(read, span);
-    const { writes } = this.#txn.footprint;
-    if (read.wasWritten || writes.isEmpty || !writes.touches(span)) return;
-    this.tracker.noteOwnWritesIn(read);
-    this.hotQueue.noteOwnWritesIn(read, span);
-  }
+  /* ---------- outcomes ---------- */
 
-  /**
-   * Learns from a failure. A replay of the transaction then requests its reservations again, because one may be lost.
-   */
   noteFailure(error: unknown): void {
     if (!(error instanceof ReadConflict)) return;
-    this.tracker.noteConflict(error);
-    this.hotQueue.noteConflict(error.key);
-    this.#held = [];
+    this.#hasReadConflict = true;
+    this.#learnFrom(error);
+    this.#forgetClaims();
   }
 
-  /** Reserves keys in the order of their ranges. */
-  async #reserveKeys(
-    wanted: Wanted,
-    keys: readonly Key[],
-    table: TableFence | undefined,
-  ): Promise<void> {
-    const fences = this.#txn.footprint.fences.fencesToCheck(table);
-    await byRange(this.#services.router, [...keys].sort(), placeKey, (range, some) => {
-      const here = some.length === keys.length ? keys : some;
-      return this.#reserve(wanted, {
-        range,
-        request: { kind: 'get', keys: here, ts: TS_ZERO, fences },
-        isPart: here !== keys,
-      });
-    });
+  #learnFrom({ key, statement }: ReadConflict): TrackedRead | undefined {
+    const { facts } = (statement ?? {}) as TxnStatement;
+    const read = key === undefined ? undefined : this.#tracker.find(facts, tableIdOf(key));
+    if (read === undefined) return undefined;
+    this.#txn.services.readEvidence.noteConflict(read.site);
+    if (read.isReserved) this.#noteLostCycle(read);
+    return read;
   }
 
-  /**
-   * Reserves what the next read covers, unless the transaction has done so already or has reached its limit. Returns
-   * false if the range has split or merged.
-   */
-  async #reserve(wanted: Wanted, next: NextRead): Promise<boolean> {
-    const {
-      read,
-      advice: { mode },
-    } = wanted;
-    const isOfRows = mode !== 'trial' && wanted.isQueue !== true;
-    read.isAdvised ||= isOfRows;
-    read.hasTrial ||= mode === 'trial';
-    try {
-      if (!this.#isNeeded(next.request, wanted)) return true;
-      if (isOfRows) read.reserved = mode;
-      return await this.#send(wanted, next);
-    } catch (error) {
-      // The ordinary read reports this error, if it applies there too.
-      if (!(error instanceof KvError) || error.code !== 'too_old') throw error;
-      return true;
-    }
+  #noteLostCycle(changed?: TrackedRead): void {
+    const { reads } = this.#tracker;
+    this.#turns.noteLostCycle(reads.filter((read) => read === changed || read.hasWaited));
   }
 
-  #isNeeded(request: SnapshotRead, { advice, filter }: Wanted): boolean {
-    if (this.#requestCount >= RESERVATIONS_MAX.value) return false;
-    const spans = spansOf(request);
-    if (spans.some(({ start, end }) => Math.max(start.length, end.length) > KEY_BYTES_MAX.value))
-      return false;
-    const held = this.#held.filter(({ mode, filterId }) => {
-      const isAsStrong = mode === 'exclusive' || mode === advice.mode;
-      return isAsStrong && (filterId === undefined || filterId === filter?.id);
-    });
-    return !spans.every((span) => held.some((h) => h.spans.some((each) => spanCovers(each, span))));
-  }
-
-  /** Returns false if the range has split or merged. */
-  async #send(wanted: Wanted, next: NextRead): Promise<boolean> {
-    const { range, request } = next;
-    const { snapshot, followerReads: reads } = this.#txn;
-
-    const { tableId, advisor } = wanted.read;
-    const isOpening = snapshot.ts === undefined;
-    // In these cases, another request is going to take the snapshot.
-    const isLeft =
-      next.isPart === true || (isLoneTrial(wanted) && advisor.adviceFor(tableId) !== undefined);
-    if (isOpening && isLeft && this.#castTrial(wanted, next)) return true;
-    const ts = await snapshot.read(() => {
-      const reservation = this.#begin(range, wanted, false);
-      const mayWait = wanted.isQueue === true || !this.#services.contention.isUncontended(tableId);
-      const kind = isLoneTrial(wanted) ? 'read' : mayWait ? 'queued' : 'reserved';
-      const opening = reads.open(range, { ...request, reservation }, kind);
-      // TXN-45: before its first read, a session can already hold a turn, locks or the reservations of a rerun.
-      return this.#watch(opening, range);
-    });
-    this.#txn.checkActive();
-    // Otherwise the saved reply may be that of the same read's trial.
-    const opened = isOpening ? reads.savedReply(request, ts) : undefined;
-    if (opened !== undefined) {
-      this.#opener = wanted;
-      this.#keep(wanted, next, opened, ts);
-      return true;
-    }
-    if (this.#castTrial(wanted, next)) return true;
-    const reservation = this.#begin(range, wanted, true);
-    const sent = reads.sendAhead(range, { ...request, ts, reservation });
-    const reply = await this.#watch(sent, range);
-    this.#txn.checkActive();
-    if (reply.kind === 'lockRefused') this.hotQueue.noteOverlap(wanted.read, wanted.advice);
-    if (!isRead(reply)) return reply.kind !== 'moved';
-    const { openedAt = ts } = reply;
-    this.#keep(wanted, next, reply, openedAt);
-    if (openedAt > ts) await this.#advance(wanted.read, openedAt);
-    return true;
-  }
-
-  /** Sends the trial of a block without a rival, if waiting for it would cost a round trip. Returns whether it did. */
-  #castTrial(wanted: Wanted, { range, request }: NextRead): boolean {
-    if (!isLoneTrial(wanted)) return false;
-    const { router, self, shortcuts } = this.#services;
-    const { access, snapshot } = this.#txn;
-    const isLed = snapshot.ts !== undefined && router.leaderOf(range.rangeId) === self;
-    const claim = {
-      kind: 'claim',
-      isLed,
-      hasRemoteRead: false,
-      isOptional: true,
-      mayOverlap: shortcuts['overlapped-claims'],
-    } as const;
-    if (access.plan(claim, range.rangeId).reserves !== 'without waiting') return false;
-    const reservation = { ...this.#begin(range, wanted, true), ifTaken: 'share' as const };
-    router.cast(routed({ ...request, reservation }, range));
-    return true;
-  }
-
-  async #advance({ advisor }: TrackedRead, to: Timestamp): Promise<void> {
-    const { snapshot, footprint } = this.#txn;
-    if (snapshot.isPinned || snapshot.isHeld || to <= (snapshot.ts ?? to)) return;
-    const change = await snapshot.advance(to);
-    if (change === undefined) {
-      reached('reservation: the snapshot was advanced');
-      return;
-    }
-    const conflict = footprint.reads.conflictAt(change.key);
-    this.tracker.noteConflict(conflict);
-    this.hotQueue.noteConflict(conflict.key);
-    if (advisor.offerReplay(conflict)) throw conflict;
-  }
-
-  /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
-  #begin(
-    range: RangeDescriptor,
-    { read, advice, filter }: Wanted,
-    hasSnapshot: boolean,
-  ): Reservation {
-    const { txnId } = this.#txn;
-    this.#txn.checkActive();
-    const { mode, timeoutMs, isNoWait } = advice;
-    this.#requestCount++;
-    this.#reports.noteRequest(range.rangeId, timeoutMs);
-    const mayRefuse = hasSnapshot && this.hotQueue.avoidsOverlap(read, advice);
-    const ifTaken = mayRefuse ? 'refuse' : isNoWait ? 'share' : 'wait';
-    return { txnId, mode, timeoutMs, isWholeTable: false, ifTaken, hasSnapshot, filter };
-  }
-
-  #keep(
-    { read, advice, filter, isQueue }: Wanted,
-    next: NextRead,
-    reply: ReadReply,
-    ts: Timestamp,
-  ): void {
-    const { request } = next;
-    const { mode } = advice;
-    if (reply.waitedMs !== undefined && reply.waitedMs > 0) {
-      this.#txn.waitCount++;
-      // The grant counts as progress, so no report is due.
-      this.#reports.noteRequest(next.range.rangeId, advice.timeoutMs);
-      // A trial may have waited for another reader, which is no sign of contention.
-      if (mode !== 'trial') read.advisor.noteWait(read.tableId);
-      if (isQueue === true) this.hotQueue.noteWait();
-      else read.hasQueued = true;
-    }
-    const [table] = request.fences;
-    if (request.kind === 'get' && reply.kind === 'values' && table !== undefined)
-      this.#txn.footprint.rows.add(request.keys, reply.values, table, ts);
-    let spans = spansOf(request);
-    if (request.kind === 'scan' && reply.kind !== 'values') {
-      spans = [coveredPart(request.span, reply.resume, request.reverse)];
-    }
-    this.#held.push({ mode, spans, filterId: filter?.id });
-  }
-
-  /**
-   * Returns whether other writers of these rows already wait for the transaction, so that its locks can be optimistic
-   * (TXN-34). Conflicts on other rows of the table then cost it no round trips.
-   */
-  excludesWriters(tableId: number, keys: readonly Key[]): boolean {
-    if (this.hotQueue.isAloneIn(tableId)) return true;
-    // After a wait, a cycle or a timeout may have let another transaction past the reservation.
-    if (this.#txn.waitCount > 0 || this.#held.length === 0) return false;
-    const isReserved = (key: Key): boolean =>
-      this.tracker.reads.some((read) => read.reserved === 'exclusive' && read.keys.has(key));
-    return keys.every(isReserved) && this.#services.contention.hasOnlyQueuedWriters(tableId);
-  }
-
-  /** Tells the leaders that have not heard of the transaction for a while that it is not idle. */
-  reportProgress(): void {
-    this.#reports.report();
-  }
-
-  /**
-   * Awaits a read that may queue while the transaction holds other reservations or locks. The deadlock detector finds a
-   * cycle across ranges, or through the session's advisory locks.
-   */
-  async #watch<T>(sent: MaybePromise<T>, range: RangeDescriptor): Promise<T> {
-    const { grants } = this.#txn.footprint;
-    const unwatch = this.#services.deadlocks.watch(
-      grants,
-      range,
-      () => undefined,
-      this.#txn.cancellation,
-      this.hotQueue.isInCrowd && this.#requestCount === 1 && grants.isEmpty,
-    );
-    try {
-      return await sent;
-    } finally {
-      unwatch();
-    }
-  }
-
-  /** Records that a one-phase commit has released the reservations in its range. */
   noteReleased(rangeId: number): void {
-    this.#reports.noteReleased(rangeId);
+    this.#sender?.reports.noteReleased(rangeId);
   }
 
-  /** `isAborted` is true if the transaction has ended with a conflict or a deadlock. */
-  end(hasWrites: boolean, isAborted: boolean): void {
-    this.tracker.noteEnd(hasWrites, isAborted);
-    if (hasWrites || isAborted) this.hotQueue.end(isAborted);
-    this.#services.contention.openBlocks--;
-    this.#reports.end();
+  /** `isAborted` is true after a conflict or a deadlock. */
+  end(isAborted: boolean): void {
+    this.#tracker.report(this.#txn.services.readEvidence, this.#txn.hasWrites, isAborted);
+    // Without a changed read, the cause was a deadlock or an older transaction's reservation.
+    if (isAborted && !this.#hasReadConflict && this.#claims !== undefined) this.#noteLostCycle();
+    this.#turns.end();
+    this.#sender?.reports.end();
+    this.#claims?.close();
   }
 }
 
-function isLoneTrial({ advice, read }: Wanted): boolean {
-  return advice.mode === 'trial' && !read.advisor.hasRival();
-}
-
-function wantedBy(
-  read: TrackedRead,
-  filter: ReadFilter | undefined,
-  advice = read.advisor.adviceFor(read.tableId),
-): Wanted | undefined {
-  if (advice === undefined) return undefined;
-  const rows = reservedRowsOf(filter, advice.policyRole);
-  return rows && { read, advice, filter: rows.filter };
-}
-
-/** Returns whether a scan uses all rows of a whole index, or of more than one batch. */
-function isLongScan({ spans }: TrackedRead, { filter }: Reader, { start, end }: Span): boolean {
-  if (filter?.rejectsRows === true) return false;
-  const last = spans.at(-1);
-  return start === indexPrefixOf(start) || last?.end === start || last?.start === end;
-}
-
-function spansOf(request: SnapshotRead): readonly Span[] {
-  return request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
+function asPromise(done: MaybePromise<void>): Promise<void> | undefined {
+  return isPromise(done) ? done : undefined;
 }

@@ -248,7 +248,6 @@ function listed<Result>(
 
 function idOf(request: RangeRequest): string | undefined {
   if ('attemptId' in request) return request.attemptId;
-  if ('reservation' in request) return request.reservation?.txnId;
   return 'txnId' in request ? request.txnId : undefined;
 }
 

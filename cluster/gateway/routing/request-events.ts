@@ -38,7 +38,7 @@ const REFUSALS: Record<RefusedReply['reason'], string> = {
   unknown: 'the attempt is too old',
   stagedLost: 'staged writes were lost',
   splitDue: 'a split is due',
-  reserved: 'a rerun has reserved a row',
+  reserved: 'a row is reserved',
   late: 'a read lease has ended',
   elsewhere: 'the row program must run at the gateway',
   needsBody: 'the leader has not cached the row program',

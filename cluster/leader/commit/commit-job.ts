@@ -15,7 +15,6 @@ import type { RangeReply } from '../../protocol/replies.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { GuardedKeys } from '../reads/latest-read-guard.ts';
 import type { LeaderState } from '../leader-state.ts';
-import type { Claim } from '../reservations/reservation-claims.ts';
 
 /**
  * The fields of a prepare request that both kinds of commit share. The snapshot and the row programs are in
@@ -65,8 +64,6 @@ export interface CommitJob {
    * The row lock that the commit's programs obtained by queueing. It is held until the commit is proposed or gives up.
    */
   turn: Key | undefined;
-  /** The commit's place among the reservations of its keys, if it has had to wait for one (TXN-22). */
-  claim: Claim | undefined;
   /** True once the commit has waited for something that a row program needs to be loaded. It does that only once. */
   hasLoaded: boolean;
   /** The encoded result of the latest run of a row program from another node. */

@@ -13,7 +13,7 @@
  *    under an existence check still exist, and have no pending deletion (TXN-18). Writes that a read's filter
  *    excludes do not count (TXN-20, filtered-reads.ts). A backdated attempt is validated at its own timestamp instead
  *    (TXN-24, backdated-commit.ts).
- * 5. Wait for other transactions' reservations of the written keys (TXN-22), and check that a gather began after the
+ * 5. Refuse if another transaction has reserved a written key (TXN-22). Check that a gather began after the
  *    last latest read of those keys (TXN-5, latest-read-guard.ts).
  * 6. Assign the timestamp and propose the entry (commit-entry.ts).
  *
@@ -55,11 +55,7 @@ import { checkConditions } from './conditions.ts';
 import { unsettledReads } from './filtered-reads.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { WAIT_MAX_MS, blocked, moved, readConflict, refused } from '../replies.ts';
-import {
-  leaveReservations,
-  refuseIfReserved,
-  waitForReservations,
-} from '../reservations/reservation-waits.ts';
+import { refuseIfReserved } from '../reservations/reservation-waits.ts';
 import { leaderWait } from '../leader-waits.ts';
 
 /**
@@ -94,7 +90,6 @@ export function prepareTxn(
     isGathered: request.presumed?.needsGather !== true || isGatherByItself(replica, request),
     guarded: undefined,
     turn: undefined,
-    claim: undefined,
     hasLoaded: false,
     result: undefined,
     programReads: undefined,
@@ -142,7 +137,6 @@ export async function commitAfter(job: CommitJob, first: CommitWait): Promise<Ra
     }
   } finally {
     leaveQueue(job);
-    leaveReservations(job);
     if (job.guarded !== undefined) leader.guard.leave(job.guarded);
     if (job.isAutocommit) leader.passing.delete(txnId);
     leader.validating.delete(attemptId);
@@ -186,13 +180,6 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
     return waitUntil(leaderWait(job.leader, job.asked, 'sequence wait', leased));
   const reserved = refuseIfReserved(job, writes, footprint.stagedSpans);
   if (reserved !== undefined) return reserved;
-  const queued = waitForReservations(job, writes);
-  if (queued !== undefined) {
-    // The holder of the reservation may need the row lock that a row program has queued for.
-    leaveQueue(job);
-    // It may also need keys that the other participants have prepared, so a last vote does not wait.
-    return job.commit.othersTs === undefined ? queued : waitUntil(Promise.resolve(ELSEWHERE));
-  }
   if (job.guarded !== undefined) {
     // If the programs now write keys that were not guarded during the gather, give up. Gathering again might never
     // converge.
@@ -202,7 +189,6 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   }
   const reply = proposeCommit(job, kept, writes);
   leaveQueue(job);
-  leaveReservations(job);
   return reply;
 }
 

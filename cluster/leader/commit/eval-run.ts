@@ -72,7 +72,6 @@ export function runAndCommit(
       isBroken('TXN-1'),
     guarded: undefined,
     turn: undefined,
-    claim: undefined,
     hasLoaded: false,
     result: undefined,
     programReads: undefined,

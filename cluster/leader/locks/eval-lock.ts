@@ -592,9 +592,9 @@ export function checkGrant(
 }
 
 export function blockersOf(leader: LeaderState, request: BlockersRequest): RangeReply {
-  const { txnId, all, inCycleWith } = request;
+  const { txnId, all, inCycleWith, mustWin = false } = request;
   const { locks, lockJobs, reservations } = leader;
-  if (inCycleWith !== undefined) reservations.leaveCycle(txnId, inCycleWith);
+  if (inCycleWith !== undefined) reservations.leaveCycle(txnId, inCycleWith, mustWin);
   if (inCycleWith !== undefined) locks.overtake(txnId);
   const reply = { kind: 'blockers', blockers: locks.blockersOf(txnId) } as const;
   if (all === undefined) return reply;

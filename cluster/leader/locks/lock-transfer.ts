@@ -23,7 +23,7 @@ import { threshold } from '../../../base/thresholds.ts';
  * delays the queue by no more than this.
  */
 const QUEUE_PLACE_MS = 1000;
-/** The limit on the firm reservations that are passed on. The others are lost. */
+/** The limit on the reservations that are passed on. The others are lost. */
 const CLAIM_BYTES_MAX = threshold('lock-transfer.CLAIM_BYTES_MAX', 1 << 20, 100);
 
 export function locksForSuccessor(leader: LeaderState): TransferredLocks {
@@ -48,7 +48,7 @@ export function locksForMerge(right: LeaderState, halves: readonly [Span, Span])
   return withClaims(right, exportAll(right.locks.state, endingTxns(right), sharedFence(halves)));
 }
 
-/** Adds the firm reservations that reach beyond `from`. */
+/** Adds the reservations that reach beyond `from`. */
 function withClaims(
   leader: LeaderState,
   locks: TransferredLocks,
@@ -56,7 +56,7 @@ function withClaims(
 ): TransferredLocks {
   const ending = endingTxns(leader);
   let bytes = 0;
-  const claims = leader.reservations.firmClaims().filter(({ txnId, wanted }) => {
+  const claims = leader.reservations.heldClaims().filter(({ txnId, wanted }) => {
     const { span, keys, filter } = wanted;
     if (span.end <= from || ending.has(txnId)) return false;
     for (const key of [span.start, span.end, ...keys]) bytes += key.length;

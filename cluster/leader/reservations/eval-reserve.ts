@@ -1,71 +1,108 @@
 /**
- * Evaluates a request for firm reservations (TXN-43). Once it has replied, every write that conflicts with them has been
+ * Evaluates a request for reservations (TXN-22). Once it has replied, every write that conflicts with them has been
  * applied and published, and no further one is proposed while they last.
  */
+import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
+import { type Steps, run, wait } from '../../../base/steps.ts';
+import { type MaybePromise, isPromise } from '../../../base/maybe-promise.ts';
 import type { Span } from '../../../base/span.ts';
 import { pointSpan, spanCovers } from '../../../base/span.ts';
 import { TS_MAX } from '../../../base/timestamp.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import type { ReserveRequest } from '../../protocol/requests.ts';
-import type { FirmClaim, HeldClaim } from '../../protocol/reservations.ts';
+import type { HeldClaim, RowClaim, ScanReach } from '../../protocol/reservations.ts';
+import { coveredPart } from '../../protocol/reservations.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { LeaderState } from '../leader-state.ts';
+import { asLockJob } from '../locks/eval-lock.ts';
 import { moved } from '../replies.ts';
 import { claimFilterOf } from './claim-filter.ts';
-import type { RankedClaim } from './claim-ranks.ts';
+import type { Claim } from './reservation-claims.ts';
 import { acquireClaim } from './reservation-waits.ts';
+import { threshold } from '../../../base/thresholds.ts';
+
+/** The search for the end of a scan's batch reads no more than this. */
+const REACH_BYTES_MAX = threshold('eval-reserve.REACH_BYTES_MAX', 512 * 1024, 200);
 
 const CANCELLED: RangeReply = { kind: 'unavailable', reason: 'the reservation was canceled' };
 
-export async function reserveFirmly(
+export function reserveRows(
   replica: Replica,
   leader: LeaderState,
   request: ReserveRequest,
   cancellation: Cancellation | undefined,
-): Promise<RangeReply> {
-  const { txnId, claims, rank, timeoutMs, waitMaxMs, readTs } = request;
-  const { reservations, pending } = leader;
-  if (!claims.every(({ span }) => spanCovers(replica.state.descriptor, span)))
-    return moved(replica);
-  if (request.action === 'withdraw') {
-    for (const wanted of claims) reservations.withdraw(txnId, wanted);
+): MaybePromise<RangeReply> {
+  if (request.action === 'withdraw' && request.claims.length === 0) {
+    leader.reservations.withdraw(request.txnId);
     return { kind: 'done' };
   }
-  const isTaken = (wanted: FirmClaim): boolean =>
-    reservations.wouldWait(claimOf(replica, { txnId, wanted, timeoutMs, rank }, Infinity));
-  if (request.action === 'try' && claims.some(isTaken))
-    return { kind: 'lockRefused', reason: 'notAvailable' };
+  // A gateway of release 7 queues after this refusal.
+  if (request.action !== 'queue') return { kind: 'lockRefused', reason: 'notAvailable' };
+  if (!request.claims.every(({ span }) => spanCovers(replica.state.descriptor, span)))
+    return moved(replica);
+  const reply = run(reserve(replica, leader, request, cancellation));
+  return isPromise(reply) ? asLockJob(leader, request.txnId, reply) : reply;
+}
+
+function* reserve(
+  replica: Replica,
+  leader: LeaderState,
+  request: ReserveRequest,
+  cancellation: Cancellation | undefined,
+): Steps<RangeReply> {
+  const { txnId, timeoutMs, waitMaxMs, readTs, reach } = request;
+  const { reservations, pending } = leader;
+  // The next leader gets only the claims that were granted before the split or transfer was proposed.
   const hasMoved = (): boolean =>
     !leader.isOpen || request.generation !== replica.state.descriptor.generation;
-  let hasWaited = false;
+  const again = (): Steps<RangeReply> => wait(replica.handle(request, cancellation));
+  const asked = request.claims[0]?.span;
+  const reached = reach && (yield* reachOf(replica, must(asked), reach));
+  if (reached !== undefined && hasMoved()) return yield* again();
+  const claims = reached ? [{ ...must(request.claims[0]), span: reached }] : request.claims;
+  let [hasWaited, followsCommit] = [false, false];
   for (const wanted of claims) {
-    const held = { txnId, wanted, timeoutMs, rank: request.isAhead ? 'preparing' : rank } as const;
-    const claim = claimOf(replica, held, waitMaxMs > 0 ? waitMaxMs : Infinity);
+    const held = { txnId, wanted, timeoutMs };
+    const claim = claimOf(replica, held, waitMaxMs > 0 ? waitMaxMs : Infinity, reached && asked);
     const queued = acquireClaim(leader, request, claim, cancellation);
     if (queued === undefined) continue;
-    await queued;
+    followsCommit ||= spansOf(wanted).some(
+      (span) => pending.writerOfSpan(span, readTs) !== undefined,
+    );
+    yield* wait(queued);
     hasWaited = true;
     if (cancellation?.isCancelled === true) return CANCELLED;
     if (claim.refusal !== undefined) return { kind: 'lockRefused', reason: claim.refusal };
-    // The next leader gets only the claims that were granted before the split or transfer was proposed.
-    if (hasMoved()) return replica.handle(request, cancellation);
+    if (hasMoved()) return yield* again();
   }
   reservations.noteProgress(txnId);
-  reservations.raise(txnId, rank);
   const spans = claims.filter(({ mode }) => mode !== 'write').flatMap(spansOf);
   const writers = new Set(spans.flatMap((span) => pending.writersOf(span, TS_MAX)));
-  await Promise.all(Array.from(writers, (writer) => replica.waitForHolder(writer, request)));
-  if (leader.isClosed) return replica.handle(request, cancellation);
+  if (writers.size > 0) {
+    yield* wait(Promise.all(Array.from(writers, (each) => replica.waitForHolder(each, request))));
+    if (leader.isClosed) return yield* again();
+  }
   const { mvcc } = replica.host;
   const isChanged =
-    writers.size > 0 ||
-    readTs < mvcc.windowFloor() ||
-    spans.some((span) => mvcc.newerInMemory(span, readTs));
-  return { kind: 'reserved', isChanged, hasWaited };
+    readTs < mvcc.windowFloor() || spans.some((span) => mvcc.newerInMemory(span, readTs));
+  // A session can overtake the release of its own last commit. Such a wait says nothing about contention.
+  return {
+    kind: 'reserved',
+    isChanged,
+    hasWaited: hasWaited && (isChanged || !followsCommit),
+    reached,
+  };
 }
 
-/** Installs the firm reservations of the previous leader, or of a merged range. */
+/** Returns the part of its span that a scan's next batch would cover now. */
+function* reachOf({ host }: Replica, span: Span, { rows, isReverse }: ScanReach): Steps<Span> {
+  const limits = { reverse: isReverse, limitRows: rows, limitBytes: REACH_BYTES_MAX.value };
+  const batch = yield* wait(host.mvcc.scan(span, host.hlc.read(), limits));
+  return coveredPart(span, batch.resume, isReverse);
+}
+
+/** Installs the reservations of the previous leader, or of a merged range. */
 export function adoptClaims(
   replica: Replica,
   { reservations }: LeaderState,
@@ -74,23 +111,20 @@ export function adoptClaims(
   for (const held of claims) void reservations.acquire(claimOf(replica, held, 0), undefined);
 }
 
-function claimOf(replica: Replica, held: HeldClaim, waitMaxMs: number): RankedClaim {
+function claimOf(replica: Replica, held: HeldClaim, waitMaxMs: number, scanned?: Span): Claim {
   const { mode, span, keys, filter } = held.wanted;
-  const isFirm = mode !== 'write';
   return {
     txnId: held.txnId,
     mode,
     span,
     keys: keys.length === 0 ? undefined : new Map(keys.map((key) => [key, undefined])),
-    filter: filter && claimFilterOf(replica, filter),
+    filter: filter && claimFilterOf(replica, filter, scanned),
     idleMaxMs: held.timeoutMs,
     waitMaxMs,
-    firmWaitMaxMs: isFirm ? undefined : waitMaxMs,
-    isFirm,
     held,
   };
 }
 
-function spansOf({ span, keys }: FirmClaim): readonly Span[] {
+function spansOf({ span, keys }: RowClaim): readonly Span[] {
   return keys.length === 0 ? [span] : keys.map(pointSpan);
 }

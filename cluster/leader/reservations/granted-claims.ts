@@ -1,5 +1,5 @@
 /** The granted claims of a range, and the memory that those of all ranges of a node use. */
-import type { RankedClaim as Claim } from './claim-ranks.ts';
+import type { Claim } from './reservation-claims.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /** The part of the node's memory for transactions that claims may use, unless it is less than `BYTES_MIN`. */
@@ -32,7 +32,6 @@ export class ClaimMemory {
 export class GrantedClaims {
   readonly memory: ClaimMemory;
   readonly #bytes = new Map<Claim, number>();
-  #firmCount = 0;
 
   constructor(memory: ClaimMemory) {
     this.memory = memory;
@@ -40,10 +39,6 @@ export class GrantedClaims {
 
   get size(): number {
     return this.#bytes.size;
-  }
-
-  get firmCount(): number {
-    return this.#firmCount;
   }
 
   [Symbol.iterator](): IterableIterator<Claim> {
@@ -61,11 +56,10 @@ export class GrantedClaims {
     for (const key of keys?.keys() ?? []) bytes += KEY_BYTES + key.length;
     this.#bytes.set(claim, bytes);
     this.memory.charge(bytes);
-    if (claim.isFirm === true) this.#firmCount++;
   }
 
   delete(claim: Claim): void {
     this.memory.charge(-(this.#bytes.get(claim) ?? 0));
-    if (this.#bytes.delete(claim) && claim.isFirm === true) this.#firmCount--;
+    this.#bytes.delete(claim);
   }
 }

@@ -7,49 +7,33 @@
  * for the holders of row locks on its keys. A writer joins the queue only if it has to wait, and leaves the table once
  * it has its row lock or has proposed its commit.
  *
- * A wait for an ordinary claim ends with a grant, and never with an error:
+ * A wait ends when the holders end, or else in one of these ways:
  * - A holder that is idle for too long loses its reservations.
- * - A cycle of waits, which may include waits for row locks, drops a reservation. The leader sees a cycle within its
- *   range at once. Gateways find the others (deadlock.ts).
- * - A claim that has waited for `waitMaxMs` is granted in spite of its conflicts. For a read, that time starts again
- *   whenever its queue advances.
+ * - In a cycle of waits, which may include waits for row locks, cycle-rule.ts chooses the wait that ends. The leader sees
+ *   a cycle within its range at once. Gateways find the others (deadlock.ts).
+ * - The claim has waited for `waitMaxMs`.
  *
- * The *firm* claims of a rerun (TXN-43) outlast that time, splits and leadership transfers. In a cycle, their rank decides
- * (claim-ranks.ts).
+ * Reservations outlast splits and leadership transfers.
  */
 import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import { type Key, type Span, intersectSpans } from '../../../base/span.ts';
+import { type Key, intersectSpans } from '../../../base/span.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import { FILTER_STEPS_MAX } from '../../../base/kv/read-filter.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
-import {
-  type ClaimRank,
-  FIRM_IDLE_MS,
-  FIRM_SILENCE_MS,
-  type HeldClaim,
-  WAIT_MAX_MS,
-  isCommonKey,
-} from '../../protocol/reservations.ts';
+import { type HeldClaim, IDLE_MIN_MS, SILENCE_MS } from '../../protocol/reservations.ts';
 import type { LockTable } from '../locks/lock-table.ts';
-import type { RankedClaim as Claim } from './claim-ranks.ts';
-import { harmOf, rankOfHarm } from './claim-ranks.ts';
-import {
-  claimsConflict,
-  hasKey,
-  mayConflict,
-  overlapsOthers,
-  passesFilter,
-} from './reservation-claims.ts';
+import { type Harm, harmOf, rankOfHarm } from './cycle-rule.ts';
+import type { Claim } from './reservation-claims.ts';
+import { claimsConflict, hasKey, mayConflict, passesFilter } from './reservation-claims.ts';
 import { type ClaimMemory, GrantedClaims } from './granted-claims.ts';
 import { WaitGraph } from './wait-graph.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
-/** The limits on the claims of a range, which bound the work of a request. Firm claims are counted apart. */
-const CLAIMS_MAX = threshold('reservation-table.CLAIMS_MAX', 1024, 2);
-const FIRM_CLAIMS_MAX = threshold('reservation-table.FIRM_CLAIMS_MAX', 8192, 2);
+/** The limit on the granted claims of a range, which bounds the work of a request. */
+const CLAIMS_MAX = threshold('reservation-table.CLAIMS_MAX', 8192, 2);
 /**
  * A waiter records only this many of the claims that block it, which bounds the work of a check. It has to outwait
  * those anyway, and then finds the others.
@@ -59,21 +43,15 @@ const HOLDERS_MAX = threshold('reservation-table.HOLDERS_MAX', 8, 1);
 const CHECK_MS = 25;
 /** A transaction that is idle for this long loses its reservations even if no other one waits for them. */
 const ABANDONED_MS = 60_000;
-/** A writer moves to the front of the queue after this part of `waitMaxMs`, so that it rarely has to pass a holder. */
-const WRITER_PRIORITY_SHARE = 0.25;
 
 interface Waiter {
   readonly claim: Claim;
   readonly sinceMs: number;
-  /** The time from which `waitMaxMs` counts. */
-  advancedMs: number;
   wake: () => void;
   /** The granted claims that may conflict with the claim. A check deletes those that are gone or unrelated. */
   readonly rivals: Set<Claim>;
   /** The transactions whose granted claims or row locks blocked the claim at the last check. */
   holders: readonly TxnId[];
-  /** Whether one of those claims is firm. */
-  isBehindFirm: boolean;
   /** The transaction of an earlier waiter that the claim was queued behind at the last check. */
   behind: TxnId | undefined;
   /** The transactions that the claim no longer waits for, because they wait for it. */
@@ -109,7 +87,9 @@ export class ReservationTable {
    * it may. A writer that got a promise must call `remove` later.
    */
   acquire(claim: Claim, cancellation: Cancellation | undefined): Promise<void> | undefined {
-    if (!this.#hasRoomFor(claim)) return undefined;
+    const { size, memory } = this.#granted;
+    // A refused commit that did not wait would be refused again at once.
+    if (claim.mode !== 'write' && (memory.isFull || size >= CLAIMS_MAX.value)) return undefined;
     if (cancellation?.isCancelled === true) return undefined;
     const sinceMs = this.#env.clock.monotonicMs();
     this.noteProgress(claim.txnId);
@@ -132,14 +112,6 @@ export class ReservationTable {
     });
   }
 
-  #hasRoomFor({ mode, isFirm, held }: Claim): boolean {
-    const { size, firmCount, memory } = this.#granted;
-    if (mode !== 'write' && memory.isFull) return false;
-    if (isFirm === true) return firmCount < FIRM_CLAIMS_MAX.value;
-    // A refused commit that did not wait would be refused again at once.
-    return held !== undefined || size - firmCount + this.#queue.length < CLAIMS_MAX.value;
-  }
-
   blockersOf(claim: Claim): readonly TxnId[] {
     const waiter = this.#queue.find((each) => each.claim === claim);
     return waiter === undefined ? [] : blockersOf(waiter);
@@ -150,18 +122,9 @@ export class ReservationTable {
     return this.#isBlocked(this.#waiterOf(claim, now), now);
   }
 
-  overlaps(scan: Claim): boolean {
-    this.#budget.stepsLeft = FILTER_STEPS_MAX.value;
-    return overlapsOthers(scan, [...this.#granted], this.#budget);
-  }
-
-  get hasFirmClaims(): boolean {
-    return this.#granted.firmCount > 0;
-  }
-
-  /** Returns a key at which a commit meets a firm claim. That claim covers the key, so the commit can wait there. */
-  firmObstacle(claim: Claim): Key | undefined {
-    const held = this.#blocking(this.#waiterOf(claim, 0)).find(({ isFirm }) => isFirm);
+  /** Returns a key at which a commit meets a reservation. That covers the key, so the commit can wait there. */
+  obstacleTo(claim: Claim): Key | undefined {
+    const [held] = this.#blocking(this.#waiterOf(claim, 0));
     if (held === undefined) return undefined;
     if ((held.refused ??= new Set()).size < CLAIMS_MAX.value) held.refused.add(claim.txnId);
     const keys = [...((claim.keys ?? held.keys)?.keys() ?? [])].filter(
@@ -171,17 +134,8 @@ export class ReservationTable {
     return keys.find(isMet) ?? keys[0] ?? must(intersectSpans(claim.span, held.span)).start;
   }
 
-  firmClaims(): HeldClaim[] {
-    return [...this.#granted].flatMap(({ isFirm, held }) => (isFirm === true && held) || []);
-  }
-
-  /** Gives this rank to all firm claims of a transaction. A rank never falls. */
-  raise(txnId: TxnId, rank: ClaimRank): void {
-    for (const claim of rank === 'preparing' ? [] : this.#granted) {
-      if (claim.txnId !== txnId || claim.held === undefined) continue;
-      claim.held = { ...claim.held, rank };
-      claim.passedBy = undefined;
-    }
+  heldClaims(): HeldClaim[] {
+    return [...this.#granted].flatMap(({ mode, held }) => (mode !== 'write' && held) || []);
   }
 
   #waiterOf(claim: Claim, sinceMs: number): Waiter {
@@ -189,11 +143,9 @@ export class ReservationTable {
     const waiter: Waiter = {
       claim,
       sinceMs,
-      advancedMs: sinceMs,
       wake: () => undefined,
       rivals: new Set(),
       holders: [],
-      isBehindFirm: false,
       behind: undefined,
       passed: [],
     };
@@ -208,22 +160,12 @@ export class ReservationTable {
     return false;
   }
 
-  /** Shrinks a reservation to the part of its span that the scan has reached. */
-  narrow(claim: Claim, span: Span): void {
-    claim.span = span;
-    this.recheck();
-  }
-
   remove(claim: Claim): void {
     this.#removeAll((each) => each === claim);
   }
 
-  /** Removes the transaction's newest firm claim with this span. */
-  withdraw(txnId: TxnId, { span: { start, end } }: HeldClaim['wanted']): void {
-    const claim = [...this.#granted].findLast(
-      ({ held, span }) => held?.txnId === txnId && span.start === start && span.end === end,
-    );
-    if (claim !== undefined) this.remove(claim);
+  withdraw(txnId: TxnId): void {
+    this.#removeAll((claim) => claim.txnId === txnId && claim.mode !== 'write');
   }
 
   /** Removes the claims of a transaction that has ended. Call it after releasing its row locks. */
@@ -232,10 +174,10 @@ export class ReservationTable {
     if (!this.isEmpty) this.#removeAll((claim) => claim.txnId === txnId);
   }
 
-  /** Keeps only the firm claims of the left half. The waiters are woken, and find that the range has split. */
+  /** Keeps only the reservations of the left half. The waiters are woken, and find that the range has split. */
   noteSplit(at: Key): void {
     this.#removeAll(
-      (claim) => !this.#granted.has(claim) || claim.isFirm !== true || claim.span.start >= at,
+      (claim) => !this.#granted.has(claim) || claim.mode === 'write' || claim.span.start >= at,
     );
   }
 
@@ -271,19 +213,19 @@ export class ReservationTable {
         return {
           waiters: [waiter.claim.txnId],
           holders: [...graph.reachedFrom(blockersOf(waiter))],
-          harm: this.#harmOf(waiter),
+          harm: rankOfHarm(harmOfWait(waiter, waiter.holders)),
         };
       });
   }
 
   /** Breaks a cycle across ranges: `txnId` stops waiting for the transactions that lead to `next`. */
-  leaveCycle(txnId: TxnId, next: TxnId): void {
+  leaveCycle(txnId: TxnId, next: TxnId, mustWin: boolean): void {
     const waiter = this.#queue.find(({ claim }) => claim.txnId === txnId);
     if (waiter === undefined) return;
     const graph = this.#graph();
     for (const blocker of blockersOf(waiter)) {
       if (waiter.claim.refusal === undefined && graph.reachedFrom([blocker]).has(next))
-        this.#pass(waiter, blocker);
+        this.#pass(waiter, blocker, mustWin);
     }
     this.recheck();
   }
@@ -305,10 +247,6 @@ export class ReservationTable {
     if (this.#queue.length === 0) return;
     const now = this.#env.clock.monotonicMs();
     this.#budget.stepsLeft = FILTER_STEPS_MAX.value;
-    const isUrgent = (waiter: Waiter): boolean => isUrgentAt(waiter, now);
-    if (this.#queue.some(isUrgent)) {
-      this.#queue = [...this.#queue.filter(isUrgent), ...this.#queue.filter((w) => !isUrgent(w))];
-    }
     do this.#grantUnblocked(now);
     while (this.#breakCycle());
     if (this.#queue.length === 0) return;
@@ -321,25 +259,15 @@ export class ReservationTable {
   #grantUnblocked(now: number): void {
     for (const waiter of [...this.#queue]) {
       const { claim } = waiter;
-      // A transaction that waits here is not idle. Its own wait is bounded.
+      // A transaction that waits here is not idle.
       this.noteProgress(claim.txnId);
-      const before = waiter.holders;
       if (this.#isBlocked(waiter, now)) {
-        if (claim.mode !== 'write' && before.some((txnId) => !waiter.holders.includes(txnId))) {
-          waiter.advancedMs = now;
-        }
-        const { firmWaitMaxMs = 0 } = claim;
-        if (claim.mode === 'write' && waiter.isBehindFirm) {
-          waiter.advancedMs = now;
-          if (now - waiter.sinceMs >= firmWaitMaxMs) this.#refuse(waiter, 'timeout');
+        if (now - waiter.sinceMs < claim.waitMaxMs) continue;
+        if (claim.mode === 'write') {
+          this.#refuse(waiter, 'timeout');
           continue;
         }
-        const isLate = claim.held === undefined && now - waiter.sinceMs >= WAIT_MAX_MS;
-        if (!isLate && now - waiter.advancedMs < claim.waitMaxMs) continue;
         this.#env.counters.reservationTimeouts++;
-        // The write invalidates what the holders have read, so later writers need not wait for them.
-        for (const held of claim.mode === 'write' ? this.#blocking(waiter) : [])
-          if (held.isFirm !== true) this.#granted.delete(held);
       }
       this.#queue.splice(this.#queue.indexOf(waiter), 1);
       this.#grant(claim, now);
@@ -361,28 +289,13 @@ export class ReservationTable {
   }
 
   #blocks(held: Claim, { claim, passed }: Waiter): boolean {
-    if (passed.includes(held.txnId) || held.passedBy?.includes(claim.txnId) === true) return false;
-    if (
-      held.mode === 'shared' &&
-      held.isFirm !== true &&
-      this.#queuesBehind(held.txnId, claim.txnId)
-    )
-      return false;
+    if (passed.includes(held.txnId)) return false;
     if (claim.mode !== 'write' || claim.held === undefined)
       return claimsConflict(claim, held, this.#budget);
-    if (held.isFirm !== true) return false;
     // A refused commit has passed the filter with values that its request does not repeat.
     const isMet =
       held.refused?.has(claim.txnId) === true || held.refused?.size === CLAIMS_MAX.value;
     return claimsConflict(claim, isMet ? { ...held, filter: undefined } : held, this.#budget);
-  }
-
-  /** Letting such a waiter pass the holder of the common key would abort more transactions than invalidating its read. */
-  #queuesBehind(txnId: TxnId, holder: TxnId): boolean {
-    return this.#queue.some(
-      ({ claim, holders }) =>
-        claim.txnId === txnId && holders.includes(holder) && isCommonKey(claim.span.start),
-    );
   }
 
   #drop(isDropped: (held: Claim) => boolean): void {
@@ -415,7 +328,6 @@ export class ReservationTable {
   /** Returns the transactions with conflicting granted claims. Those that have been idle for too long lose them. */
   #claimHolders(waiter: Waiter, now: number): TxnId[] {
     const { claim, rivals } = waiter;
-    waiter.isBehindFirm = false;
     const holders: TxnId[] = [];
     for (const held of rivals) {
       if (holders.length === HOLDERS_MAX.value) break;
@@ -425,17 +337,15 @@ export class ReservationTable {
       }
       if (!this.#blocks(held, waiter)) {
         // A waiting scan would otherwise test the rows of all other readers again whenever one of them ends.
-        if (claim.mode !== 'write' && held.isFirm !== true && this.#budget.stepsLeft > 0)
-          rivals.delete(held);
+        if (claim.mode !== 'write' && this.#budget.stepsLeft > 0) rivals.delete(held);
         continue;
       }
       const activeMs = this.#activeMs.get(held.txnId) ?? now;
       const mayBeStalled = (each: Claim): boolean =>
-        each.isFirm === true && each.idleSinceMs !== activeMs && now - activeMs < FIRM_SILENCE_MS;
-      const allowedMs = Math.max(claim.idleMaxMs, held.isFirm === true ? FIRM_IDLE_MS : 0);
+        each.mode !== 'write' && each.idleSinceMs !== activeMs && now - activeMs < SILENCE_MS;
+      const allowedMs = Math.max(claim.idleMaxMs, IDLE_MIN_MS);
       if (now - activeMs < Math.min(allowedMs, held.idleMaxMs) || mayBeStalled(held)) {
         holders.push(held.txnId);
-        waiter.isBehindFirm ||= held.isFirm === true;
       } else {
         reached('reservation: an idle holder lost it');
         this.#env.counters.reservationTimeouts++;
@@ -447,7 +357,7 @@ export class ReservationTable {
 
   /** Returns the transactions that have locked a reader's rows in order to write them, except for idle ones. */
   #lockHolders({ claim, passed }: Waiter, now: number): TxnId[] {
-    if (claim.mode === 'write' || claim.mode === 'trial') return [];
+    if (claim.mode === 'write') return [];
     const writers = this.#locks.writersOf(
       claim.keys?.keys(),
       (key) => hasKey(claim, key) && passesFilter(claim, key, this.#budget),
@@ -478,7 +388,7 @@ export class ReservationTable {
     return undefined;
   }
 
-  /** Breaks one cycle of waits where that does the least harm, and returns whether there was one. */
+  /** Breaks one cycle of waits where that does the least harm, at the youngest such waiter, and returns whether there was one. */
   #breakCycle(): boolean {
     const holding = this.#queue.filter(({ claim: { txnId } }) => {
       return this.#activeMs.has(txnId) || this.#locks.heldCount(txnId) > 0;
@@ -487,30 +397,14 @@ export class ReservationTable {
     const graph = this.#graph();
     const edges = holding.flatMap((waiter) => {
       const next = graph.blockerInCycle(waiter.claim.txnId, blockersOf(waiter));
-      return next === undefined ? [] : { waiter, next, harm: this.#harmOf(waiter, next) };
+      if (next === undefined) return [];
+      return { waiter, next, harm: rankOfHarm(harmOfWait(waiter, [next])) };
     });
-    const [least] = edges.sort((a, b) => a.harm - b.harm);
+    const [least] = edges.sort(
+      (a, b) => a.harm - b.harm || (a.waiter.claim.txnId < b.waiter.claim.txnId ? 1 : -1),
+    );
     if (least !== undefined) this.#pass(least.waiter, least.next);
     return least !== undefined;
-  }
-
-  /** Ranks the harm if the waiter passes this holder, or all of them. */
-  #harmOf(waiter: Waiter, holder?: TxnId): number {
-    if (waiter.behind !== undefined) return rankOfHarm('overtakes');
-    const { claim } = waiter;
-    const blocking = waiter.isBehindFirm ? this.#blocking(waiter) : [];
-    const isThird =
-      blocking.length > 0 &&
-      [claim, ...this.#granted].some(
-        ({ txnId, held }) => txnId === claim.txnId && held?.rank === 'third',
-      );
-    return rankOfHarm(
-      harmOf(
-        claim,
-        blocking.filter(({ txnId }) => txnId === (holder ?? txnId)),
-        isThird,
-      ),
-    );
   }
 
   #graph(): WaitGraph {
@@ -521,25 +415,17 @@ export class ReservationTable {
     });
   }
 
-  /** Ends the waiter's wait for a transaction, which loses its conflicting claims unless they are firm. */
-  #pass(waiter: Waiter, txnId: TxnId): void {
-    const { claim } = waiter;
-    if (this.#harmOf(waiter, txnId) === rankOfHarm('aborts')) {
-      this.#refuse(waiter, 'cycle');
-      return;
+  /** Ends the waiter's wait for a transaction. */
+  #pass(waiter: Waiter, txnId: TxnId, mustWin = false): void {
+    const harm = harmOfWait(waiter, mustWin ? [] : [txnId]);
+    if (harm !== 'overtakes') this.#env.counters.reservationCycles++;
+    if (harm === 'younger commits') return this.#refuse(waiter, 'cycle');
+    for (const held of harm === 'older writes' ? this.#blocking(waiter) : []) {
+      if (held.txnId !== txnId) continue;
+      reached('reservation: a cycle dropped it');
+      this.#granted.delete(held);
     }
-    const blocking = this.#blocking(waiter).filter((held) => held.txnId === txnId);
     waiter.passed.push(txnId);
-    if (waiter.behind === txnId) return;
-    reached('reservation: a cycle dropped it');
-    this.#env.counters.reservationCycles++;
-    for (const each of blocking) {
-      // The rest of the queue for hot rows must still wait for the holder.
-      if (each.isFirm !== true && isCommonKey(each.span.start)) continue;
-      if (each.isFirm === true && each.held?.rank === 'preparing')
-        (each.passedBy ??= []).push(claim.txnId);
-      else if (each.isFirm !== true || claim.mode === 'write') this.#granted.delete(each);
-    }
   }
 }
 
@@ -547,6 +433,6 @@ function blockersOf({ holders, behind }: Waiter): readonly TxnId[] {
   return behind === undefined ? holders : [behind];
 }
 
-function isUrgentAt({ claim, sinceMs }: Waiter, now: number): boolean {
-  return claim.mode === 'write' && now - sinceMs >= claim.waitMaxMs * WRITER_PRIORITY_SHARE;
+function harmOfWait({ claim, behind }: Waiter, holders: readonly TxnId[]): Harm {
+  return behind === undefined ? harmOf(claim, holders) : 'overtakes';
 }

@@ -2,27 +2,19 @@
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { Span } from '../../../base/span.ts';
 import type { TxnId } from '../../../base/ids.ts';
-import { isConstraintLockKey } from '../../../base/kv/keyspace.ts';
+import { isConstraintLockKey, isFenceKey } from '../../../base/kv/keyspace.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import type { LockRequest, RangeRequest, RowLock, Write } from '../../protocol/requests.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import type { Replica } from '../../replica/replica.ts';
-import type { CommitJob, CommitWait } from '../commit/commit-job.ts';
-import { waitUntil } from '../commit/commit-job.ts';
+import type { CommitJob } from '../commit/commit-job.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { refused } from '../replies.ts';
-import type { RankedClaim as Claim } from './claim-ranks.ts';
-import { claimedKeys } from './reservation-claims.ts';
+import { type Claim, claimedKeys } from './reservation-claims.ts';
 import { leaderWait } from '../leader-waits.ts';
 
-/** How long a lock request waits behind holders that make progress. */
-const LOCK_WAIT_MAX_MS = 10_000;
-/** How long a commit waits. The limit leaves room for its other waits within the gateway's request timeout. */
-const WRITE_WAIT_MAX_MS = 2500;
-/** How long a request with a `lock_timeout` waits. The gateway allows two seconds on top of that timeout. */
-const TIMED_LOCK_WAIT_MAX_MS = 1500;
-/** How long a vote in a two-phase commit waits. Its prepare records may already block keys in other ranges. */
-const VOTE_WAIT_MAX_MS = 400;
+/** A writer waits for an idle holder no longer than this, whatever that holder's own timeout is. */
+const WRITER_IDLE_MS = 2500;
 
 /** Like `ReservationTable.acquire`, for a request whose wait must be visible. */
 export function acquireClaim(
@@ -59,11 +51,8 @@ export function lockAfterReservations(
   const keys = request.keys.filter(
     (key) => !locks.holdsKey(key, txnId) && !isConstraintLockKey(key),
   );
-  const claim = writeClaim(new Map(keys.map((key) => [key, undefined])), {
-    txnId,
-    waitMaxMs: timeoutMs > 0 ? TIMED_LOCK_WAIT_MAX_MS : LOCK_WAIT_MAX_MS,
-    firmWaitMaxMs: timeoutMs > 0 ? timeoutMs : Infinity,
-  });
+  const written = new Map(keys.map((key) => [key, undefined]));
+  const claim = writeClaim(written, txnId, timeoutMs > 0 ? timeoutMs : Infinity);
   const queued = acquireClaim(leader, request, claim, cancellation);
   return queued
     ?.then(() =>
@@ -79,78 +68,38 @@ export function isReserved({ reservations }: LeaderState, txnId: TxnId, lock: Ro
   if (reservations.isEmpty || !excludes(lock.strength, 'share') || isConstraintLockKey(lock.key))
     return false;
   const written = new Map([[lock.key, undefined]]);
-  return reservations.wouldWait(writeClaim(written, { txnId, waitMaxMs: LOCK_WAIT_MAX_MS }));
+  return reservations.wouldWait(writeClaim(written, txnId));
 }
 
 /**
- * Refuses a commit that would invalidate a firm reservation (TXN-43). That wait has no limit, so the gateway must first
+ * Refuses a commit that would invalidate a reservation. That wait has no limit, so the gateway must first
  * remove its prepare records, and tell the deadlock detector.
  */
 export function refuseIfReserved(
-  { leader: { reservations }, commit: { txnId }, isAutocommit }: CommitJob,
+  { replica, leader: { reservations }, commit: { txnId }, isAutocommit }: CommitJob,
   writes: readonly Write[],
   stagedSpans: readonly Span[],
 ): RefusedReply | undefined {
-  if (reservations.isEmpty || !reservations.hasFirmClaims) return undefined;
-  const unstaged = writeClaim(valuesByKey(writes), { txnId, waitMaxMs: 0 });
+  if (reservations.isEmpty) return undefined;
+  // A schema fence can lie in a reserved span, but is none of its rows.
+  const rows = writes.filter(({ key }) => !isFenceKey(key, replica.state.descriptor.start));
+  const unstaged = writeClaim(new Map(rows.map(({ key, value }) => [key, value])), txnId);
   for (const claim of [
     unstaged,
     ...stagedSpans.map((span) => ({ ...unstaged, span, keys: undefined })),
   ]) {
-    const changedKey = reservations.firmObstacle(claim);
+    const changedKey = reservations.obstacleTo(claim);
     if (changedKey !== undefined)
       return { ...refused(isAutocommit ? 'elsewhere' : 'reserved'), changedKey };
   }
   return undefined;
 }
 
-function valuesByKey(writes: readonly Write[]): Parameters<typeof claimedKeys>[0] {
-  return new Map(writes.map(({ key, value }) => [key, value]));
-}
-
-/**
- * Makes a commit wait for the reservations of the keys that it writes. Returns undefined if it need not wait. A commit
- * waits only once, and keeps later readers behind it until `leaveReservations`.
- */
-export function waitForReservations(
-  job: CommitJob,
-  writes: readonly Write[],
-): CommitWait | undefined {
-  const { replica, leader, commit, cancellation } = job;
-  if (leader.reservations.isEmpty || job.claim !== undefined) return undefined;
-  const claim = writeClaim(valuesByKey(writes), {
-    txnId: commit.txnId,
-    waitMaxMs: commit.onePhase ? WRITE_WAIT_MAX_MS : VOTE_WAIT_MAX_MS,
-  });
-  // A reader that got past the writer's row lock was probably in a cycle with it. If a vote waited for that reader, the
-  // cycle could form again through a prepare record, where nothing detects it.
-  if (!commit.onePhase) claim.isLocked = (key) => leader.locks.holdsKey(key, commit.txnId);
-  const queued = acquireClaim(leader, job.asked, claim, cancellation);
-  if (queued === undefined) return undefined;
-  job.claim = claim;
-  // Latest reads must not wait for the holder. The commit guards its keys and gathers again after the wait.
-  if (job.guarded !== undefined) leader.guard.leave(job.guarded);
-  job.guarded = undefined;
-  const { responsive } = replica.host.env;
-  const sinceMs = responsive.nowMs();
-  return waitUntil(
-    queued.then(() => {
-      job.deadlineMs += responsive.nowMs() - sinceMs;
-      return undefined;
-    }),
-  );
-}
-
-export function leaveReservations(job: CommitJob): void {
-  if (job.claim !== undefined) job.leader.reservations.remove(job.claim);
-  job.claim = undefined;
-}
-
 function writeClaim(
   written: Parameters<typeof claimedKeys>[0],
-  { txnId, waitMaxMs, firmWaitMaxMs }: Pick<Claim, 'txnId' | 'waitMaxMs' | 'firmWaitMaxMs'>,
+  txnId: TxnId,
+  waitMaxMs = Infinity,
 ): Claim {
   const { span, keys, filter } = claimedKeys(written);
-  const idleMaxMs = WRITE_WAIT_MAX_MS;
-  return { txnId, mode: 'write', span, keys, filter, idleMaxMs, waitMaxMs, firmWaitMaxMs };
+  return { txnId, mode: 'write', span, keys, filter, idleMaxMs: WRITER_IDLE_MS, waitMaxMs };
 }

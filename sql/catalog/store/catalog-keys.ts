@@ -50,7 +50,7 @@ export const MARKERS_SPAN: Span = prefixSpan((ROOT + 'm') as Key);
 export const ID_COUNTER_KEY = (ROOT + 'i') as Key;
 export const GROUP_COUNTER_KEY = (ROOT + 'I') as Key;
 export const TURNS_PREFIX = ROOT + 'T';
-export const READ_SITES_KEY = (ROOT + 'r') as Key;
+// Up to release 7, `ROOT + 'r'` held the learned reservations. It must not be used for anything else.
 
 /** Lower object ids are reserved for PostgreSQL's built-in objects, such as catalog tables and types. */
 export const FIRST_OBJECT_ID = FIRST_USER_ID;

@@ -26,7 +26,7 @@ export function* writeCommitted(
   name: TransactionName,
 ): Steps<void> {
   const outcomes = yield* coordTable(catalog, 'outcomes');
-  // The last statement's advisor might reserve the key, and a question would have to wait for that.
+  // As a read of the last statement, this might reserve the key, and a question would have to wait for that.
   txn.beginStatement({});
   const known = yield* readOutcome(txn, outcomes, name);
   if (known !== undefined) throw alreadyDecided(name, known);

@@ -83,7 +83,7 @@ pg_stat_get_activity
   state_change:timestamptz client_addr:inet client_hostname:text client_port:int4 backend_xid:xid
   backend_xmin:xid backend_type:text ssl:bool sslversion:text sslcipher:text sslbits:int4
   ssl_client_dn:text ssl_client_serial:numeric ssl_issuer_dn:text gss_auth:bool gss_princ:text
-  gss_enc:bool leader_pid:int4 query_id:int8 usename:name
+  gss_enc:bool leader_pid:int4 query_id:int8 usename:name reservation_reason:text
 pg_stat_get_conflicts
   userid:oid dbid:oid queryid:int8 query:text relid:oid schemaname:name relname:name failures:int8 retries:int8
   replays:int8 reservation_waits:int8 last_event:timestamptz cause:text

@@ -37,34 +37,18 @@ import { ordinalsIn } from '../../catalog/partitions/inheritance-tree.ts';
 import { codecOf } from '../../exec/tables/table-codec.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
-/** How a statement locks rows without waiting for them. */
-export interface NoWaitLocking {
-  /** True if it has SKIP LOCKED and a LIMIT, so that concurrent workers each take some of the matching rows. */
-  readonly sharesRows: boolean;
-  /**
-   * The storage ids of the tables that only other parts of the statement read, such as an outer query that joins the
-   * locked rows to their children.
-   */
-  readonly otherTableIds: readonly number[];
-  /** The storage ids of the tables that the locking parts read. */
-  readonly tableIds: readonly number[];
-}
-
-/** Returns undefined if the statement has neither NOWAIT nor SKIP LOCKED. */
-export function noWaitLockingOf(rel: Rel): NoWaitLocking | undefined {
-  const parts = relsIn(rel);
-  const locks = parts.filter((part): part is LockRel => {
+/**
+ * Returns the storage ids of the tables that the parts with NOWAIT or SKIP LOCKED read, or undefined if the statement has
+ * neither.
+ */
+export function noWaitTableIdsOf(rel: Rel): readonly number[] | undefined {
+  const locks = relsIn(rel).filter((part): part is LockRel => {
     return (
       part.kind === 'lock' && part.targets.some((each) => each.isSkipping || each.wait === 'nowait')
     );
   });
   if (locks.length === 0) return undefined;
-  const belowLocks = new Set(scannedTables(locks.flatMap((lock) => relsIn(lock))));
-  return {
-    sharesRows: locks.some(isSkipping) && parts.some(({ kind }) => kind === 'limit'),
-    tableIds: [...belowLocks],
-    otherTableIds: scannedTables(parts).filter((id) => !belowLocks.has(id)),
-  };
+  return scannedTables(locks.flatMap((lock) => relsIn(lock)));
 }
 
 function scannedTables(parts: readonly Rel[]): number[] {

@@ -11,10 +11,10 @@ export interface BlockReplayer {
    */
   accepts(error: unknown, ending: Portal | 'all' | undefined): error is KvError;
   /**
-   * Decides whether to replay the block although the running statement could go on at the old snapshot. It would read
-   * outdated rows there, and a block that writes could then no longer commit. If this returns true, `accepts` does too.
+   * Whether the block should be replayed although the running statement could go on at the old snapshot. It would read
+   * outdated rows there, and a block that writes could then no longer commit. If this is true, `accepts` returns true.
    */
-  acceptsOffer(conflict: KvError): boolean;
+  readonly acceptsOffers: boolean;
   /**
    * Replays the block after `accepts` has returned true. Unless a replay matches, throws `conflict`, or
    * keeps the old run if the conflict was only offered. At a commit, it throws the error of a key violation instead,

@@ -3,13 +3,11 @@
  * serialization conflict can be traced back to it (`ReadConflict.statement`).
  */
 import type { TxnStatement } from '../../../base/kv/kv-txn.ts';
-import type { NoWaitLocking } from '../../plan/build/build-lock.ts';
 import type { ColumnUse } from '../../plan/column-uses.ts';
 import type { CurrentUser } from '../state/session-user.ts';
-import type { ReadAdvisor } from '../../../base/kv/read-advisor.ts';
+import type { StatementFacts } from '../../../base/kv/reservations.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Key } from '../../../base/span.ts';
-import type { Datum } from '../../types/datum.ts';
 import type { DrawUses } from '../../plan/draw-uses.ts';
 
 /**
@@ -21,18 +19,6 @@ const TEXT_MAX = 1024;
 const WHOLE_MESSAGE_MAX = 64 * 1024;
 const WHOLE_PER_BLOCK_MAX = 512 * 1024;
 
-/** Implemented by `StatementAdvisor`. */
-export interface PlanAwareAdvisor extends ReadAdvisor {
-  /**
-   * Called when the statement, or one in a routine that it calls, is about to run with NOWAIT or SKIP LOCKED. Its
-   * remaining reads never wait, except in the other tables of `locking`. Unless the statement shares its rows with
-   * other workers, they still learn from conflicts and make writers wait. Without `locking`, no read reserves.
-   */
-  exempt(locking?: NoWaitLocking): void;
-  /** Called if the statement may write or call a routine, so that it cannot simply be stopped and run again. */
-  noteEffects(): void;
-}
-
 /** What a statement may see beside older drawn values: the rows as of `ts`, and those of its first locks (TXN-41). */
 export interface Horizon {
   readonly ts: Timestamp;
@@ -43,10 +29,8 @@ export class BlockStatement {
   readonly text: string;
   /** The role that the client acted as when the statement began. */
   readonly user: CurrentUser;
-  /** Decides which of the statement's reads take reservations. Undefined if none does. */
-  advisor: PlanAwareAdvisor | undefined;
-  /** Its small parameters, if it can identify its block (repetitions.ts). */
-  values: readonly Datum[] | undefined;
+  /** See statement-facts.ts. */
+  facts: (StatementFacts & { hasEffects: boolean }) | undefined;
   upcomingLocks: TxnStatement['upcomingLocks'];
   /** What the statement's own plan does with columns (TXN-27). */
   columnUses: readonly ColumnUse[] | undefined;
@@ -60,7 +44,7 @@ export class BlockStatement {
   hasTimeLiteral = false;
   /** True if it may depend on rows that it does not lock. */
   readsOtherRows = false;
-  /** The tables that it or its routines have read for NOWAIT or SKIP LOCKED. */
+  /** The tables that it or its routines have read for NOWAIT or SKIP LOCKED, in the open transaction. */
   noWaitTableIds: Set<number> | undefined;
   #mergedScans: Map<number, Key | undefined> | undefined;
 

@@ -18,6 +18,7 @@ import { canAdvance, hasStableCatalog } from '../run/newer-snapshot.ts';
 import type { SessionWith } from '../state/session-context.ts';
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { CopyState } from './copy-state.ts';
+import { reserveAllReads } from './only-run.ts';
 
 type CopyContext = SessionWith<'block' | 'reruns' | 'routines' | 'settings' | 'statement' | 'time'>;
 
@@ -62,13 +63,14 @@ export function* asCopy<T>(ctx: CopyContext, kind: CopyKind, fill: Steps<T>): St
   const copies = copiesOf(block);
   // The copies in a routine that an exempt query calls are exempt too.
   if (copies.isReadingPast || (copies.isUnreserved && kind === 'new table')) return yield* fill;
-  if (!routines.isRunning) ctx.statement?.advisor?.exempt();
+  const facts = ctx.statement?.facts;
+  if (facts !== undefined && !routines.isRunning) facts.isExempt = true;
   const isAlone = reruns.isAlone && !block.isExplicit && block.isFresh && !routines.isRunning;
   const isPast = readsPast(ctx, kind);
   const isAtSnapshot = kind === 'new table' && settings.config.backdatesCommits && !reruns.isRerun;
   copies.isUnreserved = isAlone && (isPast || isAtSnapshot);
   if (!isPast) copies.releaseSnapshot(block.txn);
-  if (!copies.isUnreserved && !block.isReadOnly) yield* reserveReads(ctx, block);
+  if (!copies.isUnreserved && !block.isReadOnly) yield* reserveReads(block);
   return yield* isPast ? inThePast(ctx, block, fill) : fill;
 }
 
@@ -100,12 +102,9 @@ function* inThePast<T>(
 }
 
 /** Reserves the transaction's earlier reads and all later ones. */
-export function* reserveReads(
-  { reruns }: Pick<CopyContext, 'reruns'>,
-  block: TransactionBlock,
-): Steps<void> {
+export function* reserveReads(block: TransactionBlock): Steps<void> {
   copiesOf(block).isUnreserved = false;
-  yield* wait(reruns.protectCopy());
+  yield* wait(reserveAllReads(block));
 }
 
 /** Called before the commit, after the last statement and trigger. */

@@ -14,7 +14,12 @@ import { must } from '../../../base/assert.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import { KvError, SchemaMismatch, isStaleSnapshot } from '../../../base/kv/kv-errors.ts';
+import {
+  KvError,
+  ReadConflict,
+  SchemaMismatch,
+  isStaleSnapshot,
+} from '../../../base/kv/kv-errors.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -72,8 +77,6 @@ export class Replayer implements BlockReplayer {
   isFirstOfMessage = false;
   readonly #ctx: SessionContext;
   readonly #runner: ReplayRunner;
-  /** The last conflict that `acceptsOffer` has accepted. */
-  #offered: KvError | undefined;
 
   constructor(ctx: SessionContext, runner: ReplayRunner) {
     this.#ctx = ctx;
@@ -101,16 +104,12 @@ export class Replayer implements BlockReplayer {
     return true;
   }
 
-  acceptsOffer(conflict: KvError): boolean {
+  get acceptsOffers(): boolean {
     const { block, recorder, settings } = this.#ctx;
     const log = block?.log;
     if (log === undefined || !settings.config.isReplayOn || recorder.isReplaying) return false;
     if (log.hasFailedReplay || 2 * log.replays >= REPLAYS_MAX.value) return false;
-    if (recorder.response?.isEmpty !== true || this.#refusalOf(log, undefined) !== undefined) {
-      return false;
-    }
-    this.#offered = conflict;
-    return true;
+    return recorder.response?.isEmpty === true && this.#refusalOf(log, undefined) === undefined;
   }
 
   #refusalOf(log: BlockLog, ending: Portal | 'all' | undefined): string | undefined {
@@ -135,6 +134,7 @@ export class Replayer implements BlockReplayer {
     const block = must(this.#ctx.block);
     const log = must(block.log);
     let failure: ReplayFailure | undefined = TOO_OFTEN;
+    const isOffer = conflict instanceof ReadConflict && conflict.isOffer;
     const horizon = horizonOf(block.txn);
     const choice = new DrawChoice(log, conflict, block.drawOrder.hasId);
     for (let cause = conflict; log.replays < REPLAYS_MAX.value;) {
@@ -148,7 +148,7 @@ export class Replayer implements BlockReplayer {
       recordConflict(this.#ctx, 'replays', cause);
       const event = this.#ctx.tracer?.noteRerun('replay', cause);
       // An offer has no conflict to report, and follows every wait for a reservation.
-      if (conflict !== this.#offered && !(cause instanceof SchemaMismatch))
+      if (!isOffer && !(cause instanceof SchemaMismatch))
         yield* wait(this.#ctx.reruns.protectReplay(++log.conflicts));
       const startMs = clock.monotonicMs();
       const allowedMs = Math.max(REPLAY_MS, clock.wallMs() - block.startMs - log.replayMs);
@@ -170,7 +170,7 @@ export class Replayer implements BlockReplayer {
       }
     }
     log.hasFailedReplay = true;
-    if (conflict === this.#offered) return;
+    if (isOffer) return;
     const violation = failure.kind === 'differed' ? failure.violation : undefined;
     if (violation !== undefined && at === 'commit' && block.txn.hasMissedLockWait) throw violation;
     noteReplayFailure(conflict, failure);

@@ -12,8 +12,6 @@ import type { ObjectIds } from '../../ddl/object-ids.ts';
 import type { LeaderRunBackoff } from '../run/leader-backoff.ts';
 import type { NodeMemory } from '../../exec/node-memory.ts';
 import type { RunQueue } from '../../../base/run-queue.ts';
-import type { FailedBlocks } from '../conflicts/failed-blocks.ts';
-import type { FirstRuns } from '../conflicts/first-runs.ts';
 import type { Fingerprints } from '../conflicts/fingerprints.ts';
 import type { NotificationQueue } from '../../notifications/notification-queue.ts';
 import type { PlanCache } from '../run/plan-cache.ts';
@@ -68,8 +66,6 @@ export interface SharedState {
   readonly programTexts: ProgramTexts;
   readonly unnamed: UnnamedStatements;
   readonly fingerprints: Fingerprints;
-  readonly failedBlocks: FailedBlocks;
-  readonly firstRuns: FirstRuns;
   readonly leaderRuns: LeaderRunBackoff;
   readonly sequences: SequenceAllocator;
   readonly reserves: SequenceReserves;

@@ -31,6 +31,7 @@ import { trackNested } from '../stats/nested-tracking.ts';
 import { routineWantsNewerSnapshot, tryNewerSnapshot } from '../run/newer-snapshot.ts';
 import { programFrame } from '../../plan/frame.ts';
 import { ownsDraws } from '../conflicts/newer-rows.ts';
+import { needsOnlyRun } from '../conflicts/only-run.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
 import type { ValueSample } from '../../optimize/expected-values.ts';
 import { genericSample, variantOf } from '../run/variant-plans.ts';
@@ -144,6 +145,7 @@ function* attempt(
   if (
     hasOlderTime ||
     endsExemption ||
+    (isChange && ctx.block !== undefined && needsOnlyRun(ctx, ctx.block)) ||
     ctx.reruns.isDue ||
     ctx.reruns.exposedTo?.isInDefiner === true
   )

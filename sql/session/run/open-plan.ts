@@ -29,7 +29,7 @@ import { checkFailure, checkStatement } from '../conflicts/newer-rows.ts';
 import type { EffectCounts } from '../state/effects.ts';
 import { asCopy, copyKindOf, notePlanAfterCopy, reserveReads } from '../conflicts/copies.ts';
 import { protectRerun } from '../conflicts/protect-rerun.ts';
-import { protectAfterEffect } from '../conflicts/only-run.ts';
+import { beginOnlyRun, needsOnlyRun } from '../conflicts/only-run.ts';
 
 export interface Opening {
   readonly parameters: readonly Datum[];
@@ -61,10 +61,10 @@ export function openPlan(
   return ctx.routines.around(plan.isReadOnly ? [] : plan.tables, opened);
 }
 
-/** Tells the statement's advisor and its transaction what the plan is about to do. */
+/** Tells the statement and its transaction what the plan is about to do. */
 export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = false): void {
-  if (plan.noWaitLocking !== undefined) ctx.statement?.advisor?.exempt(plan.noWaitLocking);
-  if (!plan.isReadOnly || plan.calls !== 'nothing') ctx.statement?.advisor?.noteEffects();
+  const facts = ctx.statement?.facts;
+  if (facts !== undefined) facts.hasEffects ||= !plan.isReadOnly || plan.calls !== 'nothing';
   if (ctx.block?.copies !== undefined) notePlanAfterCopy(ctx.block, plan);
   // A cursor goes on reading during later statements, and a routine's query may be a cursor.
   const isOwn = !isSuspending && !ctx.routines.isRunning;
@@ -73,9 +73,8 @@ export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = fals
   running?.addScans(plan.drawUses.scans);
   if (ctx.statement !== undefined) {
     ctx.statement.readsOtherRows ||= plan.drawUses.readsOtherRows || ctx.routines.isRunning;
-    if (plan.noWaitLocking !== undefined)
-      for (const id of plan.noWaitLocking.tableIds)
-        (ctx.statement.noWaitTableIds ??= new Set()).add(id);
+    if (plan.noWaitTableIds !== undefined)
+      for (const id of plan.noWaitTableIds) (ctx.statement.noWaitTableIds ??= new Set()).add(id);
   }
   ctx.block?.drawOrder.uses.add(plan.columnUses, statement);
   if (statement !== undefined) statement.isPure ??= plan.drawUses.isPure;
@@ -98,17 +97,17 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const { followsLocks, readsOtherRows } = plan.drawUses;
   if (followsLocks && block?.txn.hasDeferred === true) yield* endDeferral(ctx);
   // A retry must not mistake the locks of its failed run for those of another transaction.
-  if (plan.noWaitLocking !== undefined) yield* wait(ctx.reruns.unlocking);
+  if (plan.noWaitTableIds !== undefined) yield* wait(ctx.reruns.unlocking);
   const needsTurn = applyModes(ctx, plan);
   const isChange = block !== undefined && !plan.isReadOnly && !plan.changesOnlyTemporary;
   if (isChange) block.hasOpenedChange = true;
   // A copy whose function writes cannot be ordered at its snapshot.
   if (isChange && block.copies?.isUnreserved === true && ctx.routines.isRunning)
-    yield* reserveReads(ctx, block);
-  const followsEffect = isChange && block.isFresh && !ctx.effects.allowsRetry;
+    yield* reserveReads(block);
+  const isOnlyRun = isChange && needsOnlyRun(ctx, block);
   const waitedFrom =
-    needsTurn || followsEffect || ctx.reruns.isDue
-      ? yield* waitToBegin(ctx, plan, needsTurn, followsEffect)
+    needsTurn || isOnlyRun || ctx.reruns.isDue
+      ? yield* waitToBegin(ctx, plan, needsTurn, isOnlyRun)
       : undefined;
   const before: BeforeRun | undefined = block && {
     ts: readsOtherRows ? (waitedFrom ?? ctx.shared.kv.now()) : TS_MAX,
@@ -170,20 +169,20 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
 }
 
 /**
- * Waits for the plan's turn, and for firm reservations. Neither can renew a `now()` that has been used, as in
+ * Waits for the plan's turn, and for reservations. Neither can renew a `now()` that has been used, as in
  * the arguments of EXECUTE. This then returns the node's clock before the wait, for the check of the reads (TXN-41).
  */
 function* waitToBegin(
   ctx: SessionContext,
   plan: Plan,
   needsTurn: boolean,
-  followsEffect: boolean,
+  isOnlyRun: boolean,
 ): Steps<Timestamp | undefined> {
   const { block, effects, shared } = ctx;
   const [ts, waitCount] = [shared.kv.now(), block?.txn.waitCount];
   if (needsTurn) yield* takePlanTurn(ctx, plan);
   if (ctx.reruns.isDue) yield* protectRerun(ctx);
-  if (followsEffect) yield* protectAfterEffect(ctx, plan);
+  if (isOnlyRun) yield* beginOnlyRun(ctx, must(block));
   if (block?.drawOrder.hasTime !== true) return undefined;
   // A turn must not fail its transaction, so it counts only while a retry, which keeps the turn, is possible.
   const isAfterTurn = needsTurn && block.isFresh && effects.allowsRetry;

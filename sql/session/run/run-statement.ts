@@ -2,8 +2,8 @@
  * The life of a statement. Every statement of a client begins and ends in `runStatement`, whether it came as text, as
  * a portal or in a pipeline, and whether it is a query or DDL.
  *
- * **Lifecycle.** `runStatement` starts the timeout and the statistics. In a transaction block, it attaches the advisor
- * that decides on reservations, and records the response for a replay. It then executes the statement, commits an
+ * **Lifecycle.** `runStatement` starts the timeout and the statistics. In a transaction block, it describes the
+ * statement to its transaction, and records the response for a replay. It then executes the statement, commits an
  * implicit transaction if the message ends here, and sends the command tag. An error that leaves it goes through
  * statement-failure.ts.
  *
@@ -40,7 +40,8 @@ import type { FormatContext } from '../../types/format-context.ts';
 import { sourceOf, type StatementSource } from '../conflicts/block-log.ts';
 import { BlockStatement } from '../conflicts/block-statement.ts';
 import { Replayer } from '../conflicts/replay.ts';
-import { attachAdvisor } from '../conflicts/statement-advisor.ts';
+import { factsOf } from '../conflicts/statement-facts.ts';
+import { afterStatement, beforeStatement } from '../conflicts/statement-guards.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionState } from '../state/session-state.ts';
@@ -53,7 +54,6 @@ import { NO_PARAMETERS } from './bound-parameters.ts';
 import type { Job, RunMode } from './job.ts';
 import { liftedValues } from './lifted-literals.ts';
 import { parsedText, inStages } from './long-texts.ts';
-import { tryNewerSnapshot, wantsNewerSnapshot } from './newer-snapshot.ts';
 import { isReady, type ReadyPlan } from './plan-cache.ts';
 import { readyPlanFor } from './prepared-statement.ts';
 import { respond, runProgram, type ProgramCall, type ProgramResult } from './program-runner.ts';
@@ -67,10 +67,7 @@ import { expectSequences } from './expected-sequences.ts';
 import { cachedPartitionPlan } from './partition-plans.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
-import { takeTurn } from '../conflicts/table-modes.ts';
-import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import { SessionTracer } from '../stats/session-tracer.ts';
-import { protectRerun } from '../conflicts/protect-rerun.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
@@ -211,13 +208,9 @@ export class StatementLifecycle {
     if (traits.isTracked) beginTracking(ctx, job);
     try {
       const usesData = !traits.keepsBlockFresh && !traits.isAllowedInFailedBlock;
-      if (usesData && traits.dataStatement === undefined && startsTurn(ctx, job, traits))
-        yield* takeTurn(ctx, []);
-      if (usesData && wantsNewerSnapshot(ctx, traits.usesRows))
-        yield* tryNewerSnapshot(must(ctx.block));
+      const preparing = usesData ? beforeStatement(ctx, job.parsed, traits) : undefined;
+      if (preparing !== undefined) yield* preparing;
       const source = this.#joinBlock(statement, traits, job, mode);
-      if (ctx.reruns.clockReader !== undefined && !traits.keepsBlockFresh && ctx.reruns.isDue)
-        yield* protectBeforeClock(ctx, statement);
       let tag: string | undefined;
       for (;;) {
         const running = source === undefined ? mode : this.#record(statement, traits, job, mode);
@@ -269,8 +262,8 @@ export class StatementLifecycle {
           this.replayer.isFirstOfMessage = false;
           yield* commitBlock(ctx);
         } else {
-          const releasing = ctx.block.txn.releaseSpareLocks();
-          if (releasing !== undefined) yield* wait(releasing);
+          const finishing = afterStatement(ctx, ctx.block);
+          if (finishing !== undefined) yield* finishing;
         }
       }
       if (tag !== undefined) {
@@ -310,10 +303,9 @@ export class StatementLifecycle {
     // An autocommit statement is normally retried instead of replayed, so it is not recorded.
     if (mode.isAlone && ctx.block === undefined && this.replayer.unit?.needsReplay !== true)
       return undefined;
-    if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock)
-      ctx.reruns.noteStatement(statement, portal?.parameters ?? NO_PARAMETERS);
+    if (!traits.keepsBlockFresh && !traits.isAllowedInFailedBlock) ctx.reruns.noteStatement();
     if (traits.dataStatement !== undefined) {
-      attachAdvisor(ctx, statement, traits, text, parsed);
+      statement.facts = factsOf(ctx, statement.text, traits, text, parsed);
       expectSequences(ctx, statement, parsed ? parsed.end - parsed.start : text.length);
     }
     return sourceOf(statement, text, parsed?.start, portal, mode.maxRows);
@@ -422,20 +414,6 @@ export class StatementLifecycle {
     this.#evalContext.beginStatement();
     return this.#evalContext;
   }
-}
-
-function protectBeforeClock(ctx: SessionState, statement: BlockStatement): Steps<void> {
-  statement.noWaitTableIds = ctx.reruns.clockReader?.noWaitTableIds;
-  ctx.ensureBlock();
-  return protectRerun(ctx);
-}
-
-/** In a serial database, a block takes its turn before a statement such as TRUNCATE can lock anything. */
-function startsTurn(ctx: SessionState, { parsed }: ClientJob, traits: StatementTraits): boolean {
-  if (ctx.block?.isExplicit !== true || databaseMode(ctx.roles) !== 'serial') return false;
-  // These lock nothing themselves. A plan that one of them opens takes its own turn.
-  if (traits.isReadOnly || traits.replay === 'left out') return false;
-  return parsed?.statement.kind.startsWith('show') !== true;
 }
 
 function parametersOf(

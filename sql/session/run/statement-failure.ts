@@ -13,7 +13,7 @@ import { cacheConflictTable, explainConflict } from '../conflicts/conflict-messa
 import { blameStaleToken } from '../../coord/fencing/stale-tokens.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { abandonBlock } from '../statements/transaction-statements.ts';
-import { recordConflict } from '../stats/record-conflict.ts';
+import { recordConflict, recordReservationWaits } from '../stats/record-conflict.ts';
 
 export function translateError({ signal, shared }: SessionContext, error: unknown): unknown {
   // The commit detects a write that was planned with a stale schema. Invalidate the descriptor so that a retry plans it
@@ -36,10 +36,8 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   if (failure instanceof SqlError && failure.sqlState === SQLSTATE.DEADLOCK_DETECTED)
     ctx.databaseCounts.deadlocks++;
   ctx.tracer?.noteError(failure);
-  const announcing =
-    failure instanceof SqlError && failure.retry === 'transaction'
-      ? ctx.reruns.noteFailure(failure.cause)
-      : undefined;
+  recordReservationWaits(ctx.shared, ctx.statement);
+  if (failure instanceof SqlError && failure.retry === 'transaction') ctx.reruns.noteFailure();
   if (ctx.block?.isExplicit === true) ctx.block.fail(ctx.settings);
   else abandonBlock(ctx);
   if (isSerializationFailure(failure)) {
@@ -48,7 +46,6 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   }
   // Wait until the locks are released, because a client that sees the error may rely on that.
   if (block !== undefined) yield* block.whenUnlocked();
-  yield* wait(announcing);
   yield* wait(ctx.reruns.unlocking);
   ctx.reruns.unlocking = undefined;
   return failure;

@@ -387,7 +387,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     const { kv, catalogCache } = this.shared;
     const { isDefaultReadOnly } = this.settings.config;
     const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
-    const hasRecentConflict = !isQuery && !isReadOnly && this.reruns.isAfterFailure;
+    const repeats = isQuery || isReadOnly ? undefined : this.reruns.repeatedId;
     const { group } = this.advisory;
     const { signal } = this;
     const mayBackdate = this.#mayBackdate;
@@ -397,14 +397,15 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
         txnMaxBytes,
         signal,
         isQuery: isQuery && !callsVolatile,
-        hasRecentConflict,
+        repeats,
+        session: this.reruns,
         group,
         asOf,
         skipsRowLocks,
         mayBackdate,
         // A replay does not set presumed checks aside.
         mayPresume:
-          mayPresume === true && this.reruns.mayPresume && this.recorder.response === undefined,
+          mayPresume === true && !this.reruns.isDue && this.recorder.response === undefined,
         mayRunAgain: this.#mayRunAgain,
         hasSavepoints: this.#hasSavepoints,
         isInBlock: this.#isInBlock,

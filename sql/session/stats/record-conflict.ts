@@ -25,12 +25,14 @@ export function recordConflict(
   record(ctx.shared, event, statement, conflictTableId(error), conflictCauseOf(error));
 }
 
-export function recordReservationWait(
+/** Counts the statement's waits for reservations that have not been counted yet. */
+export function recordReservationWaits(
   shared: ConflictRecords,
-  statement: BlockStatement,
-  tableId: number,
+  statement: BlockStatement | undefined,
 ): void {
-  record(shared, 'reservation_waits', statement, tableId, 'data');
+  const tableIds = statement?.facts?.waitedTableIds;
+  if (tableIds === undefined) return;
+  for (const id of tableIds.splice(0)) record(shared, 'reservation_waits', statement, id, 'data');
 }
 
 function record(

@@ -77,6 +77,10 @@ export class AdvisoryLocks implements AdvisoryHooks {
     this.group = {
       isWaitingForTurn: false,
       hasAdvisoryLocks: false,
+      hasSessionLocks: () =>
+        [...this.#held.values()].some(
+          ({ counts: { session } }) => session.share + session.update > 0,
+        ),
       idleness: ctx.idleness,
       processId: ctx.options.processId,
     };

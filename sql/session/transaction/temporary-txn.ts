@@ -280,8 +280,12 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.hasSeveralRanges;
   }
 
-  get reruns(): SessionTxn['reruns'] {
-    return this.#txn.reruns;
+  get reservations(): SessionTxn['reservations'] {
+    return this.#txn.reservations;
+  }
+
+  get reservationReasons(): readonly string[] {
+    return this.#txn.reservationReasons;
   }
 
   get hasMissedLockWait(): boolean {

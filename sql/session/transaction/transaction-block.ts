@@ -18,7 +18,7 @@ import { DeferredConstraints } from '../../exec/constraints/deferred-constraints
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { AdvisoryLocks } from './advisory-locks.ts';
 import type { BlockLog } from '../conflicts/block-log.ts';
-import type { StatementAdvisor } from '../conflicts/statement-advisor.ts';
+import type { BlockStatementFacts } from '../conflicts/statement-facts.ts';
 import type { Notifications } from '../state/notifications.ts';
 import type { SessionPortals } from '../state/session-portals.ts';
 import type {
@@ -86,8 +86,8 @@ export class TransactionBlock {
   copies: CopyState | undefined;
   /** True once a plan that writes or locks rows of the cluster has started. */
   hasOpenedChange = false;
-  /** True once conflicts/only-run.ts has asked to protect all reads. */
-  isOnlyRun = false;
+  /** True once it has asked its transaction to reserve all reads, as a rerun or an only run (TXN-43). */
+  reservesAll = false;
   /** Locks taken with LOCK TABLE. */
   tableLocks: readonly TableLock[] = NO_LOCKS;
   /** Undefined until the block calls `coord.fence`. */
@@ -117,8 +117,8 @@ export class TransactionBlock {
   present: TransactionBlock | undefined;
   /** The statements that a replay would run. Undefined before the first query, or if the block is not recorded. */
   log: BlockLog | undefined;
-  /** The advisor of the block's last data statement, which is the context of the next one. */
-  lastAdvisor: StatementAdvisor | undefined;
+  /** Describes the block's last data statement, which is the context of the next one. */
+  lastFacts: BlockStatementFacts | undefined;
   /** Undefined until the first data statement of an explicit block that may write. */
   sequences: BlockSequences | undefined;
   /** The total length of the long messages that the block's `BlockStatement`s keep. */
@@ -184,6 +184,7 @@ export class TransactionBlock {
       uses: txn.tableUses(),
       tableLocks,
       hasChanges: txn.hasWrites,
+      reservationReasons: txn.reservationReasons,
       exported: this.exported,
     };
   }

@@ -12,6 +12,8 @@ import { ContentionTracker } from '../../../base/contention/contention-tracker.t
 import { DeadlockDetector } from '../../../cluster/gateway/locks/deadlock.ts';
 import { AdvisoryLockMonitor } from '../../../cluster/gateway/locks/advisory-lock-monitor.ts';
 import { LockCensus } from '../../../cluster/gateway/locks/lock-census.ts';
+import { HotRows } from '../../../cluster/gateway/reservations/hot-rows.ts';
+import { ReadEvidence } from '../../../cluster/gateway/reservations/read-evidence.ts';
 import { PeerQuestions } from '../../../cluster/gateway/peer-questions.ts';
 import { LeaderScans } from '../../../cluster/gateway/reads/leader-scans.ts';
 import type { OpenSnapshots } from '../../../cluster/gateway/reads/open-snapshots.ts';
@@ -115,6 +117,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
   const peers = (): readonly NodeId[] => membership.peers;
   const ids = new IdSource(self, hlc);
   const lockPorts = { env, self, router, transport, census, peers, ids };
+  const questions = new PeerQuestions(transport, peers);
   const services = {
     self,
     env,
@@ -155,6 +158,8 @@ export function makeGateway(parts: GatewayParts): Gateway {
     },
     disks: parts.disks,
     contention,
+    readEvidence: new ReadEvidence(),
+    hotRows: new HotRows(questions),
     bulkWindow: new BulkWindow(env),
     snapshots: parts.snapshots,
     replicas: store,
@@ -167,7 +172,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     leaderScans: new LeaderScans(env, transport),
     feeds: { env, self, transport, scratch: parts.scratch },
     version: parts.version,
-    questions: new PeerQuestions(transport, peers),
+    questions,
     nodes: () => membership.current.nodes.map(({ id }) => parts.nodeInfo(id)),
   };
   new FeedServer({

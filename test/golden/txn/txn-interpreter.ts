@@ -97,7 +97,9 @@ class TxnScript {
   static async start(command: Command): Promise<TxnScript> {
     const deferAfterWaits = command.number('defer', 16);
     const shortcutsOff = command.tag('default') ? [] : [...PLAIN, ...(command.tag('fast') ? [] : COMMIT_SHORTCUTS)];
-    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff });
+    // Most scripts show a first run as if its statements were known to need no reservation.
+    const contentionOff = command.tag('new') ? [] : (['new'] as const);
+    const setting = await Setting.start(1, { deferAfterWaits, shortcutsOff, contentionOff });
     const { world, cluster } = setting;
     const clients = await Promise.all(
       cluster.machines.map(({ id }) => world.settle(setting.connect(id))),

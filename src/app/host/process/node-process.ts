@@ -204,10 +204,6 @@ export async function runNode(started: NodeProcess): Promise<number> {
     onError: (error) => log.warn({ error: String(error) }, 'sql: could not analyze a table'),
   });
   autoAnalyze.start();
-  const learnedReads = sessions.learnedReadsStore((error) => {
-    log.warn({ error: String(error) }, 'sql: could not load or store the learned reservations');
-  });
-  learnedReads.start();
   sessions.coord.start({
     warn: (message, error, database) =>
       log.warn({ error: String(error), database }, `coord: ${message}`),
@@ -226,7 +222,6 @@ export async function runNode(started: NodeProcess): Promise<number> {
   service.reportStopping();
   sweeper.stop();
   autoAnalyze.stop();
-  learnedReads.stop();
   // A second signal ends the drain without waiting for clients.
   if (why !== 'SIGINT') {
     const drained = Promise.all([etcd?.drain(DRAIN_MAX_MS), node.drain(DRAIN_MAX_MS)]);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ContentionSettings } from '../../../../base/contention/contention-tracker.ts';
-import { ContentionTracker, SITES_MAX } from '../../../../base/contention/contention-tracker.ts';
+import { ContentionTracker } from '../../../../base/contention/contention-tracker.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -9,7 +9,7 @@ function start(
   time = { ms: 1e9 },
 ): { tracker: ContentionTracker; time: { ms: number } } {
   const env = {
-    clock: { wallMs: () => time.ms, monotonicMs: () => time.ms },
+    clock: { wallMs: () => time.ms },
     scheduler: { defer: queueMicrotask },
   };
   return { tracker: new ContentionTracker(env, { deferAfterWaits: 4, ...settings }), time };
@@ -48,76 +48,10 @@ describe('deferral', () => {
   });
 });
 
-describe('read sites', () => {
-  it('expire', () => {
-    const { tracker, time } = start();
-    tracker.learn('s', 1, 'write');
-    expect(tracker.reservationOf('s', 1)).toBe('exclusive');
-    time.ms += 7 * 24 * HOUR_MS;
-    expect([tracker.reservationOf('s', 1), tracker.all()]).toEqual([undefined, []]);
-  });
-
-  it('reserve a read that is seldom written only after a conflict', () => {
-    const { tracker } = start();
-    tracker.learn('s', 1, 'write');
-    for (let i = 0; i < 50; i++) tracker.noteReadEnd('s', 1, i % 5 === 0 ? 'written' : 'read only');
-    expect(tracker.reservationOf('s', 1)).toBeUndefined();
-    tracker.noteContention(1);
-    expect(tracker.reservationOf('s', 1)).toBe('exclusive');
-  });
-
-  it('reserve other reads of a contended table, until they turn out to be read-only', () => {
-    const { tracker, time } = start();
-    const modes = (...statements: string[]): unknown[] =>
-      statements.map((each) => tracker.reservationOf(each, 1));
-    tracker.noteContention(1);
-    expect([...modes('s'), tracker.reservationOf('s', 2)]).toEqual(['shared', undefined]);
-    for (let i = 0; i < 2; i++) tracker.noteReadEnd('s', 1, 'read only');
-    for (let i = 0; i < 9; i++) tracker.noteReadEnd('t', 1, 'unwritten');
-    expect(modes('s', 't')).toEqual([undefined, 'shared']);
-    tracker.learn('t', 1, 'write');
-    time.ms += 2 * HOUR_MS;
-    expect(modes('t', 'u')).toEqual(['exclusive', undefined]);
-  });
-
-  it('keep the format in which version 4 sends and stores them', () => {
-    const { tracker, time } = start();
-    const sites = [
-      { statement: '*', table: 1, until: { contention: time.ms + 1 }, written: 1, writing: 1 },
-      { statement: 's', table: 2, until: { write: time.ms + 1 }, written: 0.6, writing: 0.9 },
-    ];
-    tracker.merge(sites);
-    expect([tracker.reservationOf('s', 1), tracker.reservationOf('s', 2)]).toEqual([
-      'shared',
-      'exclusive',
-    ]);
-    expect(tracker.all()).toEqual(sites);
-  });
-
-  it('accept the kinds of evidence of release 5', () => {
-    const { tracker, time } = start();
-    const sites = Object.entries({ '*': 'explicit', s: 'writer' }).map(([statement, kind]) => ({
-      statement,
-      table: 1,
-      until: { [kind]: time.ms + 1 },
-      written: 1,
-      writing: 1,
-    }));
-    tracker.merge(sites);
-    expect([tracker.isUncontended(1), tracker.reservationOf('s', 1)]).toEqual([false, 'exclusive']);
-  });
-
-  it('are bounded', () => {
-    const { tracker } = start();
-    for (let table = 0; table <= SITES_MAX.usual; table++) tracker.learn('s', table, 'write');
-    expect([tracker.all().length, tracker.hasTable(0)]).toEqual([SITES_MAX.usual, false]);
-  });
-});
-
 describe('optimistic locks', () => {
   /** Returns how many writers have to commit before the next one need not wait, or Infinity. */
   function commitsNeeded({ tracker }: Node): number {
-    for (let count = 0; count < 100; count++) {
+    for (let count = 0; count < 1000; count++) {
       if (tracker.locksOptimistically(1)) return count;
       tracker.noteLocksFree(1);
     }
@@ -131,21 +65,47 @@ describe('optimistic locks', () => {
     expect(commitsNeeded(node)).toBe(50);
   });
 
-  it.each([
-    ['collision', HOUR_MS],
-    ['explicit', HOUR_MS],
-  ] as const)('stop on all nodes after the evidence %s', async (evidence, ms) => {
+  /** Returns a node, and a peer that has learned from it that the table is optimistic. */
+  async function optimisticPair(): Promise<[Node, Node]> {
     const node = start();
     const peer = start({}, node.time);
-    node.tracker.onEvidence = (sites) => peer.tracker.merge(sites);
+    node.tracker.onEvidence = (tables) => peer.tracker.merge(tables);
     commitsNeeded(node);
     await Promise.resolve();
     expect(commitsNeeded(peer)).toBe(0);
-    await node.tracker.noteLocking(1, evidence);
-    expect(node.tracker.noteLocking(1, evidence)).toBeUndefined();
-    node.time.ms += ms - 1;
+    return [node, peer];
+  }
+
+  it('stop on all nodes after a collision, until each has had many commits without one', async () => {
+    const [node, peer] = await optimisticPair();
+    await node.tracker.noteLocking(1, 'collision');
+    expect(node.tracker.noteLocking(1, 'collision')).toBeUndefined();
+    expect([node, peer].map(commitsNeeded)).toEqual([256, 256]);
+  });
+
+  it('stop on all nodes for an hour after an explicit lock', async () => {
+    const [node, peer] = await optimisticPair();
+    await node.tracker.noteLocking(1, 'explicit');
+    expect(node.tracker.noteLocking(1, 'explicit')).toBeUndefined();
+    node.time.ms += HOUR_MS - 1;
     expect(commitsNeeded(peer)).toBe(Infinity);
     node.time.ms++;
     expect(commitsNeeded(peer)).toBeLessThanOrEqual(2);
   });
+
+  it('ignore the evidence about statements that release 7 sends', async () => {
+    const [node] = await optimisticPair();
+    const until = { outsider: node.time.ms + 1, write: node.time.ms + 1 };
+    node.tracker.merge([{ statement: 's', table: 1, until, written: 1, writing: 1 }]);
+    expect(commitsNeeded(node)).toBe(0);
+  });
+});
+
+it('accepts the former names of mechanisms', () => {
+  const { tracker } = start({ contentionOff: ['first-run', 'admission', 'suspension'] });
+  expect(['new', 'reruns', 'written'].map((name) => tracker.isOff(name))).toEqual([
+    true,
+    true,
+    false,
+  ]);
 });

@@ -3,7 +3,6 @@ import { expect, it } from 'vitest';
 import type { Timestamp } from '../../../../base/timestamp.ts';
 import type {
   Access,
-  ClaimAccess,
   FirstAccess,
   ReadAccess,
   WriteAccess,
@@ -54,14 +53,6 @@ const read = (closure: ReadAccess['closure'], isLed = false): ReadAccess => ({
   closure,
   isLed,
 });
-const claim = (facts: Partial<ClaimAccess>): ClaimAccess => ({
-  kind: 'claim',
-  isLed: false,
-  hasRemoteRead: false,
-  isOptional: false,
-  mayOverlap: true,
-  ...facts,
-});
 const LED = { leader: 'here', replica: 'leader', isMajority: false } as const;
 const FAR = { replica: 'none', isMajority: false } as const;
 const ONE = { isOnlyRange: true };
@@ -76,7 +67,6 @@ const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [first('read', LED, ONE), 'clockOnly', 'clock round//'],
   [first('read', FAR, ONE, { leader: 'unknown' }), 'clockOnly', 'clock round//'],
   [first('none', OFF), 'clockOnly', 'clock round//'],
-  [first('queued', FAR), 'clockOnly', 'clock round//'],
   [first('read', LED, ALONE), 'clockForLocalReads', 'clock round//'],
   [first('read', FAR, BUSY, ALONE), 'clockBeforeRead', 'clock round//'],
   [first('read'), 'roundForReplica', 'opening round//closing'],
@@ -87,10 +77,7 @@ const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [first('read', FAR, BUSY), 'roundBeforeRead', 'opening round//'],
   [first('read', ONE), 'readAsGather', 'request/leader/'],
   [first('read', OFF), 'readAsGather', 'request/leader/'],
-  [first('reserved', ONE, { expectsOpenRanges: true }), 'readAsGather', 'request/leader/'],
-  [first('queued'), 'queuedRead', 'request/leader/'],
-  [first('reserved', ALONE), 'onlyRead', 'request/leader/'],
-  [first('reserved'), 'earlyRead', 'both/leader/'],
+  [first('read', ALONE, { replica: 'none' }), 'onlyRead', 'request/leader/'],
   [first('read', FAR), 'earlyRead', 'both/leader/'],
   [first('lock', ONE), 'lockAsGather', 'request/leader/locks'],
   [first('lock', ALONE), 'onlyLock', 'request/leader/locks'],
@@ -131,17 +118,12 @@ const TABLE: readonly [Access, keyof typeof PLANS, string][] = [
   [{ kind: 'prefetch', isOnlyRange: false, hasRounds: false }, 'noPrefetch', '//'],
   [{ kind: 'presumed', nodeCount: 3 }, 'prepareAsGather', 'request//'],
   [{ kind: 'presumed', nodeCount: 4 }, 'clockBeforePrepare', 'clock round//'],
-  [claim({ isLed: true, hasRemoteRead: true }), 'ledClaim', '//before the read'],
-  [claim({ hasRemoteRead: true, isOptional: true }), 'claimBesideRead', '//beside the read'],
-  [claim({ isOptional: true }), 'optionalClaim', '//without waiting'],
-  [claim({ mayOverlap: false, hasRemoteRead: true }), 'separateClaim', '//before the read'],
-  [claim({}), 'requiredClaim', '//before the read'],
 ];
 
 it.each(TABLE)('plans row %# of the table', (access, name, steps) => {
   const plan = planAccess(Object.freeze(access));
   expect(plan, name).toBe(PLANS[name]);
-  expect([plan.snapshot, plan.readsAt, plan.waitsFor ?? plan.reserves].join('/')).toBe(steps);
+  expect([plan.snapshot, plan.readsAt, plan.waitsFor].join('/')).toBe(steps);
 });
 
 it('has a row and a distinct description for every plan', () => {
@@ -170,8 +152,7 @@ it('lets no forecast decide whether an access waits for locks', () => {
 
 it('plans only what the layout and the mode allow', () => {
   const isAllowed = (access: Access): boolean => {
-    const { snapshot, reserves, trains } = planAccess(access);
-    if (access.kind === 'claim') return reserves !== 'without waiting' || access.isOptional;
+    const { snapshot, trains } = planAccess(access);
     if (access.kind === 'presumed') return trains === undefined;
     if (access.kind === 'read' || access.kind === 'prefetch') return snapshot === undefined;
     if (access.kind === 'write') {
@@ -182,7 +163,7 @@ it('plans only what the layout and the mode allow', () => {
     if (snapshot === 'own clock') return access.holdsEveryLease;
     if (snapshot === 'request') return access.isMajority;
     if (snapshot !== 'opening round' && snapshot !== 'both') return true;
-    return access.hasRounds && access.request !== 'queued' && trains !== undefined;
+    return access.hasRounds && trains !== undefined;
   };
   expect(ALL.filter((access) => !isAllowed(access))).toEqual([]);
 });

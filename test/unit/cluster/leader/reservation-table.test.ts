@@ -58,7 +58,7 @@ it("tests an unrelated reader only once against a waiting scan's filter", () => 
   const table = new ReservationTable(env, new LockTable(1, 1), new ClaimMemory());
   const claims = Array.from({ length: COUNT }, (_, i) => claimOf(`row ${i}`));
   const matches = vi.fn((_: Claim, row: string) => row === 'row 0');
-  const filter = { id: '', isRestricted: false, judgesAtCommit: () => false, matches };
+  const filter = { id: '', isRestricted: false, matches };
   const scan = {
     ...claimOf('scan'),
     span: { start: key('a'), end: key('z') },
@@ -71,13 +71,12 @@ it("tests an unrelated reader only once against a waiting scan's filter", () => 
   expect(matches.mock.calls.length).toBeLessThan(3 * COUNT);
 });
 
-it('charges the firm claims of all ranges to one limited budget', () => {
+it('charges the claims of all ranges to one limited budget', () => {
   const room = { freeBytes: 10 << 20 };
   const memory = new ClaimMemory(room);
   const tables = [1, 2, 3].map((id) => new ReservationTable(env, new LockTable(1, id), memory));
-  for (const table of tables)
-    void table.acquire({ ...claimOf('k'.repeat(1 << 20)), isFirm: true }, undefined);
-  expect(tables.map(({ hasFirmClaims }) => hasFirmClaims)).toEqual([true, true, false]);
+  for (const table of tables) void table.acquire(claimOf('k'.repeat(1 << 20)), undefined);
+  expect(tables.map(({ isEmpty }) => isEmpty)).toEqual([false, false, true]);
   expect(room.freeBytes).toBeLessThan(5 << 20);
   for (const table of tables) table.clear();
   expect(room.freeBytes).toBe(10 << 20);

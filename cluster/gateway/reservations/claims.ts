@@ -1,30 +1,39 @@
 /**
- * Chooses the firm reservations that cover a rerun's reads (TXN-43), and remembers them. It performs no I/O.
+ * Turns a transaction's reads into the claims that it still needs, and remembers them. It performs no I/O.
  *
- * They must cover at least what the commit validates. A large read set merges neighboring reads (read-set.ts), so many
- * reads of one index are reserved as one span too, and sooner.
+ * The claims of a run that must not fail are *complete*: they cover at least what the commit validates (TXN-43). A large
+ * read set merges neighboring reads (read-set.ts), so many reads of one index are then reserved as one span too, and
+ * sooner. Any other transaction stops reserving at that point.
  */
+import { must } from '../../../base/assert.ts';
 import { groupBy } from '../../../base/collections/group-by.ts';
 import { indexPrefixOf, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
-import type { ReservationMode } from '../../../base/kv/read-advisor.ts';
-import type { FailedRead } from '../../../base/kv/reruns.ts';
+import type { ReservationMode, ReservedRead } from '../../../base/kv/reservations.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { coveringSpan, isPoint, prefixSpan, spanCovers, spanHull } from '../../../base/span.ts';
-import type { FirmClaim } from '../../protocol/reservations.ts';
+import {
+  coveringSpan,
+  isPoint,
+  pointSpan,
+  prefixSpan,
+  spanCovers,
+  spanHull,
+} from '../../../base/span.ts';
+import type { RowClaim } from '../../protocol/reservations.ts';
 import { SPANS_MAX } from '../reads/read-set.ts';
 import type { SpillOptions } from '../writes/page-store.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
-/** The keys and claims in one index that are reserved exactly. Beyond either, one span covers them all. */
-export const EXACT_KEYS_MAX = threshold('firm-claims.EXACT_KEYS_MAX', 1000, 1);
-const EXACT_CLAIMS_MAX = threshold('firm-claims.EXACT_CLAIMS_MAX', 128, 1);
+/** A run with more reads or locks is large. Its failed reads in one index are then kept as one span. */
+export const EXACT_KEYS_MAX = threshold('claims.EXACT_KEYS_MAX', 1000, 1);
+/** The claims in one index that are exact. Of complete ones, only the spans count. */
+const EXACT_CLAIMS_MAX = threshold('claims.EXACT_CLAIMS_MAX', 128, 1);
 /** The span may grow until there are this many claims. The next one covers the whole index. */
-const CLAIMS_MAX = threshold('firm-claims.CLAIMS_MAX', 160, 2);
+const CLAIMS_MAX = threshold('claims.CLAIMS_MAX', 160, 2);
 /** The limit on the exact claims of a run in all indexes, and on the reads that a session keeps for its next run. */
-const EXACT_BYTES_MAX = threshold('firm-claims.EXACT_BYTES_MAX', 2 << 20, 200);
+const EXACT_BYTES_MAX = threshold('claims.EXACT_BYTES_MAX', 2 << 20, 200);
 /** The limit while the node's memory for transactions is exhausted. */
-const EXACT_BYTES_MIN = threshold('firm-claims.EXACT_BYTES_MIN', 64 << 10, 100);
+const EXACT_BYTES_MIN = threshold('claims.EXACT_BYTES_MIN', 64 << 10, 100);
 /** The memory for a key or a span, apart from its text. */
 const ENTRY_BYTES = 48;
 
@@ -33,29 +42,26 @@ export interface ClaimRule {
   readonly mode: ReservationMode;
   readonly policyRole: number | undefined;
   readonly usesFilters: boolean;
-  /** True if the claims must cover all that validation checks. */
-  readonly isStrict?: boolean;
+  readonly isComplete: boolean;
 }
 
 interface IndexClaims {
   /** The keys that are reserved or locked. */
-  readonly keys: Set<Key>;
-  readonly spans: FirmClaim[];
+  readonly keys: Map<Key, ReservationMode>;
+  readonly spans: RowClaim[];
   hull: Span;
   count: number;
 }
 
-export class FirmClaims {
+export class Claims {
   readonly #byIndex = new Map<Key, IndexClaims>();
-  readonly #isOnlyRun: boolean;
   /** The node's memory for transactions, to which `#bytes` are charged until `close`. */
   #room: SpillOptions['shared'];
   #bytes = 0;
+  #keyCount = 0;
 
-  /** An only run has had no conflict. It reserves the keys between its reads only once validation covers them too. */
-  constructor(room: SpillOptions['shared'], isOnlyRun: boolean) {
+  constructor(room: SpillOptions['shared']) {
     this.#room = room;
-    this.#isOnlyRun = isOnlyRun;
   }
 
   close(): void {
@@ -75,11 +81,11 @@ export class FirmClaims {
 
   /** Returns the claims that the reads still need, in key order. With `areLocked`, row locks protect the keys themselves. */
   add(
-    reads: readonly FailedRead[],
+    reads: readonly ReservedRead[],
     ruleOf: (tableId: number) => ClaimRule | undefined,
     areLocked = false,
-  ): FirmClaim[] {
-    const claims: FirmClaim[] = [];
+  ): RowClaim[] {
+    const claims: RowClaim[] = [];
     for (const [prefix, here] of groupBy(reads, indexOf)) {
       const rule = ruleOf(tableIdOf(prefix) ?? 0);
       if (rule !== undefined) claims.push(...this.#addInIndex(prefix, here, rule, areLocked));
@@ -87,39 +93,57 @@ export class FirmClaims {
     return claims.sort((a, b) => (a.span.start < b.span.start ? -1 : 1));
   }
 
+  /** Records that a leader has reserved only a part of a claim's span. */
+  narrow(claim: RowClaim, span: Span): void {
+    const spans: RowClaim[] = this.#byIndex.get(must(indexOf(claim.span)))?.spans ?? [];
+    const at = spans.indexOf(claim);
+    if (at < 0) return;
+    spans[at] = { ...claim, span };
+    this.#charge(bytesOf(span, undefined) - bytesOf(claim.span, undefined));
+  }
+
+  hasExclusive(key: Key): boolean {
+    return this.#byIndex.get(indexPrefixOf(key) ?? key)?.keys.get(key) === 'exclusive';
+  }
+
   #addInIndex(
     prefix: Key,
-    reads: readonly FailedRead[],
+    reads: readonly ReservedRead[],
     rule: ClaimRule,
     areLocked: boolean,
-  ): FirmClaim[] {
+  ): RowClaim[] {
     const hull = hullOf(reads);
-    const index = this.#byIndex.get(prefix) ?? { keys: new Set(), spans: [], hull, count: 0 };
+    const index: IndexClaims = this.#byIndex.get(prefix) ?? {
+      keys: new Map(),
+      spans: [],
+      hull,
+      count: 0,
+    };
     this.#byIndex.set(prefix, index);
-    if (isCovered(index, hull, undefined)) return [];
+    if (isCovered(index, hull, undefined, rule.mode)) return [];
     index.hull = spanHull(index.hull, hull);
     let claims = exactClaims(index, reads, rule);
     const keys = claims.flatMap((claim) => claim.keys);
     const fits = this.#fits(bytesOfKeys(keys) + bytesOfSpans(claims));
-    const hasFewKeys =
-      fits &&
-      index.keys.size + keys.length <= (this.#isOnlyRun ? SPANS_MAX.value : EXACT_KEYS_MAX.value);
+    const counted = claims.filter((claim) => !rule.isComplete || claim.keys.length === 0).length;
     const isExact =
-      hasFewKeys && (areLocked || index.count + claims.length <= EXACT_CLAIMS_MAX.value);
-    const isSkipped = !isExact && hasFewKeys && this.#isOnlyRun;
-    if (isExact || isSkipped) {
-      for (const key of keys) index.keys.add(key);
+      fits &&
+      this.#keyCount + keys.length <= SPANS_MAX.value / 2 &&
+      index.count + counted <= EXACT_CLAIMS_MAX.value;
+    if (isExact) {
+      this.#keyCount += keys.length;
+      for (const key of keys) index.keys.set(key, rule.mode);
       this.#charge(bytesOfKeys(keys));
     }
-    if (claims.length === 0 || isSkipped || (isExact && areLocked)) return [];
+    if (claims.length === 0 || (isExact && areLocked)) return [];
     if (!isExact) {
       // A wider span could contain hidden rows.
-      if (rule.policyRole !== undefined) return [];
+      if (!rule.isComplete || rule.policyRole !== undefined) return [];
       const span = index.count < CLAIMS_MAX.value ? index.hull : prefixSpan(prefix);
       this.#charge(-bytesOfSpans(index.spans.splice(0)));
       claims = [{ mode: rule.mode, span, keys: [], filter: undefined }];
     }
-    index.count += claims.length;
+    index.count += isExact ? counted : 1;
     this.#charge(bytesOfSpans(claims));
     index.spans.push(...claims.filter((claim) => claim.keys.length === 0));
     return claims;
@@ -127,9 +151,9 @@ export class FirmClaims {
 }
 
 /** Replaces the reads of each index by one span if there are too many, and leaves out those outside tables. */
-export function compacted(reads: readonly FailedRead[]): FailedRead[] {
+export function compacted(reads: readonly ReservedRead[]): ReservedRead[] {
   let bytesLeft = EXACT_BYTES_MAX.value;
-  const tryKeep = (some: readonly FailedRead[]): boolean => {
+  const tryKeep = (some: readonly ReservedRead[]): boolean => {
     const bytes = some.reduce((sum, read) => sum + bytesOf(read, read.rows), 0);
     if (bytes > bytesLeft) return false;
     bytesLeft -= bytes;
@@ -148,19 +172,19 @@ function bytesOfKeys(keys: readonly Key[]): number {
   return keys.reduce((sum, key) => sum + ENTRY_BYTES + key.length, 0);
 }
 
-function bytesOfSpans(claims: readonly FirmClaim[]): number {
+function bytesOfSpans(claims: readonly RowClaim[]): number {
   const spans = claims.filter(({ keys }) => keys.length === 0);
   return spans.reduce((sum, { span, filter }) => sum + bytesOf(span, filter), 0);
 }
 
-function bytesOf({ start, end }: Span, filter: FirmClaim['filter'] | FailedRead['rows']): number {
+function bytesOf({ start, end }: Span, filter: RowClaim['filter'] | ReservedRead['rows']): number {
   const ofFilter = filter === undefined ? 0 : filter.id.length + filter.bytes.length;
   return ENTRY_BYTES + start.length + end.length + ofFilter;
 }
 
 /** Each failed run reads the same rows, and may lock them too. It stops looking once there are too many. */
-function distinct(reads: FailedRead[]): FailedRead[] {
-  const byStart = new Map<Key, FailedRead[]>();
+function distinct(reads: ReservedRead[]): ReservedRead[] {
+  const byStart = new Map<Key, ReservedRead[]>();
   let count = 0;
   for (const read of reads) {
     const known = byStart.get(read.start) ?? [];
@@ -183,33 +207,49 @@ function hullOf(spans: readonly Span[]): Span {
   return { start, end };
 }
 
-function isCovered({ spans }: IndexClaims, read: Span, filterId: string | undefined): boolean {
+function isCovered(
+  { spans }: IndexClaims,
+  read: Span,
+  filterId: string | undefined,
+  wanted: ReservationMode,
+): boolean {
   return spans.some(
-    ({ span, filter }) =>
-      (filter === undefined || filter.id === filterId) && spanCovers(span, read),
+    ({ span, filter, mode }) =>
+      includes(mode, wanted) &&
+      (filter === undefined || filter.id === filterId) &&
+      spanCovers(span, read),
   );
+}
+
+function includes(held: RowClaim['mode'] | undefined, wanted: ReservationMode): boolean {
+  return held === 'exclusive' || held === wanted;
+}
+
+export function pointRead(key: Key, rows?: ReservedRead['rows']): ReservedRead {
+  const { start, end } = pointSpan(key);
+  return { start, end, rows };
 }
 
 /** A row that was read by its key needs a filter only for row security. */
 function exactClaims(
   index: IndexClaims,
-  reads: readonly FailedRead[],
-  { mode, policyRole, usesFilters, isStrict }: ClaimRule,
-): FirmClaim[] {
-  const claims: FirmClaim[] = [];
-  const points = new Map<string | undefined, Pick<FirmClaim, 'filter'> & { keys: Set<Key> }>();
+  reads: readonly ReservedRead[],
+  { mode, policyRole, usesFilters, isComplete }: ClaimRule,
+): RowClaim[] {
+  const claims: RowClaim[] = [];
+  const points = new Map<string | undefined, Pick<RowClaim, 'filter'> & { keys: Set<Key> }>();
   for (const { start, end, rows } of reads) {
     const span = { start, end };
-    const isReliable = isStrict !== true || rows?.mayGrow !== true;
+    const isReliable = !isComplete || rows?.mayGrow !== true;
     const isFiltered = policyRole !== undefined || (usesFilters && isReliable && !isPoint(span));
     const wanted = reservedRowsOf(
       isFiltered ? { forReservation: () => rows } : undefined,
       policyRole,
     );
-    if (wanted === undefined || isCovered(index, span, wanted.filter?.id)) continue;
+    if (wanted === undefined || isCovered(index, span, wanted.filter?.id, mode)) continue;
     const { filter } = wanted;
     if (!isPoint(span)) claims.push({ mode, span, keys: [], filter });
-    else if (!index.keys.has(start)) {
+    else if (!includes(index.keys.get(start), mode)) {
       const group = points.get(filter?.id) ?? { filter, keys: new Set() };
       points.set(filter?.id, group);
       group.keys.add(start);

@@ -1,0 +1,69 @@
+/**
+ * What `runStatement` does to avoid conflicts, before a statement and after it. Each function returns undefined if there
+ * is nothing to wait for, so that the common path creates no generator.
+ */
+import { must } from '../../../base/assert.ts';
+import { type Steps, wait } from '../../../base/steps.ts';
+import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
+import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
+import { tryNewerSnapshot, wantsNewerSnapshot } from '../run/newer-snapshot.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import type { StatementTraits } from '../statements/statement-traits.ts';
+import { recordReservationWaits } from '../stats/record-conflict.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
+import { beginOnlyRun, needsOnlyRun } from './only-run.ts';
+import { protectRerun } from './protect-rerun.ts';
+import { takeTurn } from './table-modes.ts';
+
+/** Call this before a statement that may use data. */
+export function beforeStatement(
+  ctx: SessionContext,
+  parsed: ParsedStatement | undefined,
+  traits: StatementTraits,
+): Steps<void> | undefined {
+  const needsTurn = traits.dataStatement === undefined && startsTurn(ctx, parsed, traits);
+  if (!needsTurn && !wantsNewerSnapshot(ctx, traits.usesRows) && !readsClockFirst(ctx))
+    return undefined;
+  return prepare(ctx, traits, needsTurn);
+}
+
+function* prepare(ctx: SessionContext, traits: StatementTraits, needsTurn: boolean): Steps<void> {
+  if (needsTurn) yield* takeTurn(ctx, []);
+  if (wantsNewerSnapshot(ctx, traits.usesRows)) yield* tryNewerSnapshot(must(ctx.block));
+  if (!readsClockFirst(ctx)) return;
+  must(ctx.statement).noWaitTableIds = ctx.reruns.clockReader?.noWaitTableIds;
+  ctx.ensureBlock();
+  yield* protectRerun(ctx);
+}
+
+function readsClockFirst({ reruns }: SessionContext): boolean {
+  return reruns.clockReader !== undefined && reruns.isDue;
+}
+
+/** In a serial database, a block takes its turn before a statement such as TRUNCATE can lock anything. */
+function startsTurn(
+  ctx: SessionContext,
+  parsed: ParsedStatement | undefined,
+  traits: StatementTraits,
+): boolean {
+  if (ctx.block?.isExplicit !== true || databaseMode(ctx.roles) !== 'serial') return false;
+  // These lock nothing themselves. A plan that one of them opens takes its own turn.
+  if (traits.isReadOnly || traits.replay === 'left out') return false;
+  return parsed?.statement.kind.startsWith('show') !== true;
+}
+
+/** Call this when a statement has succeeded, and its transaction continues. */
+export function afterStatement(
+  ctx: SessionContext,
+  block: TransactionBlock,
+): Steps<unknown> | undefined {
+  recordReservationWaits(ctx.shared, ctx.statement);
+  const releasing = block.txn.releaseSpareLocks();
+  if (needsOnlyRun(ctx, block) && block.txn.hasWrites) return protect(ctx, block, releasing);
+  return releasing === undefined ? undefined : wait(releasing);
+}
+
+function* protect(ctx: SessionContext, block: TransactionBlock, releasing: unknown): Steps<void> {
+  yield* wait(releasing);
+  yield* beginOnlyRun(ctx, block);
+}
