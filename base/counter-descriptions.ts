@@ -113,8 +113,8 @@ export const COUNTER_DESCRIPTIONS = {
     reservationWaits:
       'Reads and writes that had to wait for a reservation, in ranges that this node leads.',
     reservationTimeouts:
-      'Waits for a reservation that ended because its holder was idle or the wait was too long.',
-    reservationCycles: 'Reservations that were dropped because they could have caused a deadlock.',
+      'Waits for a reservation that ended because its holder was idle, or because a read reached its time limit.',
+    reservationCycles: 'Waits for a reservation that were ended to break a cycle.',
     lockWaitersNow: 'Requests that are waiting for a row lock, in ranges that this node leads.',
   },
   'Leases and locks of the coord extension': {

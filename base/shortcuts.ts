@@ -40,7 +40,7 @@ export const SHORTCUTS = [
   'reused-table-locks',
   /** The range of a hot row votes after the other participants, so that its update can stay deferred (TXN-8). */
   'last-vote',
-  /** A reservation travels beside a read or a release of locks, is not awaited, or replaces a restart's gather (TXN-43). */
+  /** A reservation travels beside a read or a release of locks (TXN-43). */
   'overlapped-claims',
   /** An advisory lock is kept in the memory of a majority instead of in a record (ADVISORY-1, ADVISORY-2). */
   'announced-locks',

@@ -33,7 +33,7 @@ const READ_UPDATE = autocommit('read-update', 'a read and an update', async (sql
   await sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row());
 });
 
-/** The alias makes each statement new to the cluster, so that it takes a trial reservation. */
+/** The alias makes each statement new to its node, so that it takes a reservation. */
 const NEW_READS = block('new-reads', 'three reads that have never run', async (sql, draw) => {
   for (let i = 0; i < 3; i++)
     await found(sql(`SELECT price AS p${draw.unique()} FROM products WHERE id = $1`, draw.row()));

@@ -120,7 +120,7 @@ export interface LockedReply {
 }
 export interface LockRefusedReply {
   readonly kind: 'lockRefused';
-  /** With `cycle`, the transaction is in a cycle of waits with the third run of another one (TXN-43). */
+  /** With `cycle`, the transaction is in a cycle of waits with an older one that has reserved its rows (TXN-43). */
   readonly reason: 'timeout' | 'notAvailable' | 'tooMany' | 'cycle';
 }
 interface ReservedReply {

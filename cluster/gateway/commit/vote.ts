@@ -37,7 +37,7 @@ const REASONS = [
   'invalid',
   /** A read is no longer valid, or a condition on `key` does not hold. */
   'conflict',
-  /** A rerun has reserved `key` (TXN-43). */
+  /** Another transaction has reserved `key` (TXN-22). */
   'reserved',
   /** Another transaction has locked the schema fence `key` (TXN-49). */
   'tableLock',

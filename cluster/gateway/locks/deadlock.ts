@@ -199,7 +199,7 @@ export class DeadlockDetector {
     const reservationCycle = isForReservation ? cycle : undefined;
     if (reservationCycle?.join() === waiter.reservationCycle?.join()) {
       if (waiter.confirmingUntilMs > nowMs) return;
-      // The cycle has outlasted its check. Giving up a reservation aborts nothing, so it needs no confirmation.
+      // The cycle has outlasted its check. A wait for a reservation ends without a further confirmation.
       if (isForReservation && !waiter.isForTurn) {
         this.#waiters.leaveCycle(waiter);
         return;

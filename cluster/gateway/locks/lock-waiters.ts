@@ -56,7 +56,7 @@ export interface Waiter {
   unknown: number;
   /** The last reported holders of the awaited lock. The waiters of one lock share the array. */
   holders: readonly TxnId[] | undefined;
-  /** Whether the last reported wait was for a reservation or a turn, so that ending it aborts nothing. */
+  /** Whether the last reported wait was for a reservation or a turn, so that a cycle through it is no deadlock. */
   isForReservation: boolean;
   /** The last reported harm of ending a wait for a reservation. */
   harm: number | undefined;

@@ -26,7 +26,7 @@
  *   0x02 't' <table>                    the table's automatically collected statistics
  *   0x02 'S' <subscription> ...         the state of a subscription (subscription-rows.ts)
  *   0x02 'J' <subscription> <table> ... the keys that an unfinished initial copy has written (copy-journal.ts)
- *   0x02 'r'                            the reads that take reservations (learned-reads-store.ts)
+ *   0x02 'r'                            unused since release 8
  *   0x02 'C' <number>                   a clock mark (clock-history.ts)
  *   0x02 'T' <database> <roles>         never stored, and only locked (turn-keys.ts)
  *   0x02 'm' <id>                       never stored, and only deleted: a relation's change marker (txn-catalog.ts)

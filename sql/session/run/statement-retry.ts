@@ -4,8 +4,8 @@
  * A retry unit is an autocommit statement, or a transaction block that either began in the current message or has so
  * far run only statements that read no data, such as BEGIN, SET and SAVEPOINT. A unit that aborts with a serialization
  * conflict runs again from its first statement, provided that none of its results has left the node, and that the
- * session can be rewound (TXN-25). A retry is protected against other writers (TXN-43), so it needs no time limit. The
- * limit of 10 retries is for the conflicts that protection does not prevent.
+ * session can be rewound (TXN-25). A retry reserves its reads (TXN-43), so it needs no time limit. The limit of 10
+ * retries is for the conflicts that reservations do not prevent.
  *
  * An abort by a failover or a delay gets 10 more retries. Each follows a pause, which gives the cluster time to recover.
  */

@@ -55,7 +55,7 @@ export const SETTING_DESCRIPTIONS: Readonly<Record<string, string>> = {
   concurrency_mode:
     'How the transactions of a database wait for each other. Only ALTER DATABASE sets it, and a table can override it.',
   read_reservations:
-    'Whether reads in a transaction block take reservations and wait for them, where the cluster has learned that this avoids conflicts.',
+    'Whether reads may take reservations and wait for them, which avoids conflicts. Writes wait for the reservations of other sessions in any case.',
   reservation_timeout:
     'How long the holder of a reservation or a turn may be idle while other transactions wait for it. 0 disables reservations.',
   role: 'Role whose privileges the session uses, as set by SET ROLE.',

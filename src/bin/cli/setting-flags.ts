@@ -3,7 +3,7 @@
  * flag is omitted keeps its value from `node.json`.
  */
 import path from 'node:path';
-import { MECHANISMS } from '../../../base/contention/mechanisms.ts';
+import { FORMER_MECHANISMS, MECHANISMS } from '../../../base/contention/mechanisms.ts';
 import { readLocality } from '../../../base/kv/locality.ts';
 import type { NodeSettings } from '../../app/node/config.ts';
 import {
@@ -151,7 +151,7 @@ export const SETTING_FLAGS = {
   },
   'contention-off': {
     value: 'name,...|none',
-    description: `For benchmarks: mechanisms against contention to switch off, out of ${MECHANISMS.join(', ')}.`,
+    description: `For benchmarks: mechanisms against contention to switch off, out of ${MECHANISMS.filter((name) => !(name in FORMER_MECHANISMS)).join(', ')}.`,
     shownDefault: 'none',
   },
   'shortcuts-off': {
