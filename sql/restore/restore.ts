@@ -87,7 +87,7 @@ export function* restoreFrom(ports: RestorePorts, request: RestoreRequest): Step
     indexesOf(after).map(({ id }) => ({ tableId: after.id, indexId: id })),
   );
   const key = loadKey(indexes[0]?.tableId ?? (yield* wait(ports.objectIds.next())));
-  const release = keepLoadLocked(kv, ports.scheduler, key);
+  const release = keepLoadLocked(kv, ports, key);
   try {
     yield* wait(beginLoad(kv, ports.signal, key, indexes));
     const loaded = yield* loadRows({ ...ports, ids }, tables);

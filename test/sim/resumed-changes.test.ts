@@ -119,6 +119,18 @@ function amid(pass: 'remove' | 'add'): When {
   return ({ round }) => round?.pass === pass && ++count % 3 === 0;
 }
 
+it('names the session whose running change the same statement waits for', async () => {
+  const pidOf = async (client: Client): Promise<string> =>
+    (await at.world.settle(client.run('SELECT pg_backend_pid()'))).replace('SELECT 1 ', '');
+  const [firstPid, secondPid] = [await pidOf(first), await pidOf(second)];
+  const observer = await at.world.settle(at.connect(at.leader));
+  await stopBefore(INCREMENT, amidRows);
+  void second.run(INCREMENT);
+  await at.world.run(500);
+  const blockers = await at.world.settle(observer.run(`SELECT pg_blocking_pids(${secondPid})`));
+  expect(blockers).toBe(`SELECT 1 {${firstPid}}`);
+});
+
 describe('the same statement continues', () => {
   describe.each([
     ['the same keys', ''],

@@ -10,6 +10,7 @@
  * **An online schema change** loads indexes of live tables, so it cannot use their fences. All its transactions read
  * its *step record* instead. That record also tells `discardLoad` whether the indexes have been published.
  */
+import { cancellationOf } from '../../../../base/cancellation.ts';
 import type { KvClient } from '../../../../base/kv/kv-client.ts';
 import type { KvTxn, LockOptions } from '../../../../base/kv/kv-txn.ts';
 import { releaseIn } from '../../../../base/kv/protection-rows.ts';
@@ -58,9 +59,17 @@ interface Scheduler {
   after(delayMs: number, fn: () => void): { cancel(): void };
 }
 
-/** Holds the lock that keeps the garbage sweeper from discarding the load. Returns a function that releases it. */
-export function keepLoadLocked(kv: KvClient, scheduler: Scheduler, key: Key): () => void {
+/**
+ * Holds the lock that keeps the garbage sweeper from discarding the load. Returns a function that releases it. The lock
+ * belongs to the session of `signal` (TXN-45), but outlasts a cancellation, because the cleanup needs it.
+ */
+export function keepLoadLocked(
+  kv: KvClient,
+  { scheduler, signal }: { readonly scheduler: Scheduler; readonly signal: AbortSignal },
+  key: Key,
+): () => void {
   const abort = new AbortController();
+  cancellationOf(abort.signal).group = cancellationOf(signal).group;
   const lock = new BuildLock(kv, abort.signal, keyAfter(key));
   let timer: { cancel(): void } | undefined;
   const renew = async (): Promise<void> => {

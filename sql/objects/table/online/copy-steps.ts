@@ -53,7 +53,7 @@ export class CopySteps {
     this.#ports = ports;
     this.#statement = digestOf(statement);
     this.#key = key;
-    this.#unlock = keepLoadLocked(ports.kv, ports.scheduler, key);
+    this.#unlock = keepLoadLocked(ports.kv, ports, key);
   }
 
   get protectionOwner(): string {
