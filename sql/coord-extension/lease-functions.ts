@@ -48,7 +48,8 @@ export const LEASE_FUNCTIONS: readonly CoordFunction[] = [
     *run(ctx, [given]) {
       const id = required(given, 'lease id') as bigint;
       const { catalog } = writableBlock(ctx, 'renew_lease');
-      const caller = { roleOid: ctx.settings.config.user.oid, signal: ctx.signal };
+      const { user, lockTimeoutMs } = ctx.settings.config;
+      const caller = { roleOid: user.oid, signal: ctx.signal, lockTimeoutMs };
       const ttlMs = yield* wait(ctx.shared.coord.leasesOf(catalog.database).renew(caller, id));
       if (ttlMs === undefined) throw leaseEnded(id);
       return true;

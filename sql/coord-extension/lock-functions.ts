@@ -92,7 +92,9 @@ function* acquire(
   const beginWait = fn === 'lock' ? () => limit.begin() : undefined;
   try {
     const call = { name, lease, value, role, checked: fence, signal: ctx.signal, beginWait };
-    const token = yield* wait(ctx.idleness.during(locks.acquire({ ...call, recheck, timeoutMs })));
+    const { lockTimeoutMs } = ctx.settings.config;
+    const acquiring = locks.acquire({ ...call, recheck, timeoutMs, lockTimeoutMs });
+    const token = yield* wait(ctx.idleness.during(acquiring));
     if (token !== undefined) rememberGrant(ctx.advisory.group, { name, lease, number: token });
     return token ?? null;
   } finally {

@@ -87,7 +87,8 @@ export const TRANSACTION_OUTCOME_FUNCTION: CoordFunction = {
 /** A retry after an unknown outcome is safe, because it finds the tombstone if there is one. */
 function decideSeparately(ctx: SessionContext, question: Question): Promise<Outcome> {
   const { shared, signal } = ctx;
-  const options = { txnMaxBytes: TXN_BYTES, signal, retry: 'ambiguous' } as const;
+  const lockTimeoutMs = (): number => ctx.settings.config.lockTimeoutMs;
+  const options = { txnMaxBytes: TXN_BYTES, signal, lockTimeoutMs, retry: 'ambiguous' } as const;
   return runTransaction(shared.kv, options, async (txn) => {
     const outcomes = await run(newestCoordTable(shared, 'outcomes', signal));
     try {

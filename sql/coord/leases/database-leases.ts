@@ -128,7 +128,7 @@ export class DatabaseLeases implements Leases {
   }
 
   async renew(caller: LeaseCaller, id: bigint): Promise<number | undefined> {
-    return this.#renewals.renew(id, await this.#roleOf(caller), caller.signal);
+    return this.#renewals.renew(id, await this.#roleOf(caller), caller);
   }
 
   async revoke(caller: LeaseCaller, id: bigint): Promise<boolean> {

@@ -4,6 +4,8 @@
 export interface LeaseCaller {
   readonly roleOid: number;
   readonly signal: AbortSignal;
+  /** Limits a renewal's wait for a table lock. The default of 0 means no limit. */
+  readonly lockTimeoutMs?: number;
 }
 
 export interface LeaseState {

@@ -1,8 +1,8 @@
 /** The tables that leases and locks use, and the transactions that a node runs on them outside any session. */
-import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
+import { cancellationOf } from '../../../base/cancellation.ts';
+import type { BeginOptions, SessionTxn } from '../../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../../base/kv/kv-errors.ts';
 import { runTransaction } from '../../../base/kv/run-transaction.ts';
-import type { LockGroup } from '../../../base/lock-group.ts';
 import { run, type Steps } from '../../../base/steps.ts';
 import type { TxnCatalog } from '../../catalog/store/txn-catalog.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
@@ -68,8 +68,14 @@ export async function retrying<T>(
     } catch (error) {
       if (error instanceof SchemaMismatch) database.catalogCache.forget(error.tableId);
       if (!isRetryable(error) || tries >= TRIES_MAX || signal.aborted) throw error;
+      // A session keeps its other locks, so a retry would close the same cycle.
+      if (isDeadlock(error) && cancellationOf(signal).group !== undefined) throw error;
     }
   }
+}
+
+export function isDeadlock(error: unknown): error is KvError {
+  return error instanceof KvError && error.code === 'deadlock';
 }
 
 export function spansOfTables({ leases, renewals, locks, queue }: LeaseTables): Span[] {
@@ -80,9 +86,9 @@ export function commitOnce<T>(
   { kv }: CoordDatabase,
   signal: AbortSignal,
   work: (txn: SessionTxn) => Steps<T>,
-  group?: LockGroup,
+  { group, lockTimeoutMs }: Pick<BeginOptions, 'group' | 'lockTimeoutMs'> = {},
 ): Promise<T> {
-  const options = { txnMaxBytes: TXN_BYTES, signal, group, retry: 'never' } as const;
+  const options = { txnMaxBytes: TXN_BYTES, signal, group, lockTimeoutMs, retry: 'never' } as const;
   return runTransaction(kv, options, async (txn) => run(work(txn)));
 }
 

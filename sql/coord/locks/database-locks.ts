@@ -15,7 +15,13 @@ import type { Timestamp } from '../../../base/timestamp.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { LeasePorts, LeaseTables } from '../leases/lease-tables.ts';
-import { commitOnce, inOwnTransaction, retrying, spansOfTables } from '../leases/lease-tables.ts';
+import {
+  commitOnce,
+  inOwnTransaction,
+  isDeadlock,
+  retrying,
+  spansOfTables,
+} from '../leases/lease-tables.ts';
 import { lockFeed, vacancySpan, waiterSpan, type LockEvent } from './lock-feed.ts';
 import type { LockRequest, RequestMode, RequestOutcome } from './lock-queue.ts';
 import { grantIfFree, requestLock, withdrawRequest } from './lock-queue.ts';
@@ -30,6 +36,8 @@ export interface LockCall extends Omit<LockRequest, 'callId'> {
   /** The version of `coord.locks` whose policies the caller has checked. */
   readonly checked: TableFence;
   readonly signal: AbortSignal;
+  /** Limits each wait for a table lock. 0 means no limit. */
+  readonly lockTimeoutMs: number;
   /** Called when the wait begins. The returned signal ends the wait. Without this function, the call does not wait. */
   readonly beginWait?: (() => AbortSignal) | undefined;
   /** Called after each wait. It fails if the caller may no longer take the lock, and else returns its privileges. */
@@ -38,7 +46,7 @@ export interface LockCall extends Omit<LockRequest, 'callId'> {
   readonly timeoutMs?: number | undefined;
 }
 
-interface Caller {
+interface Caller extends Pick<LockCall, 'lockTimeoutMs'> {
   readonly session: Cancellation;
   /** Aborted when the session no longer waits for the decision, or the node stops. */
   readonly detached: AbortSignal;
@@ -63,7 +71,7 @@ export class DatabaseLocks {
 
   /** Returns the token, or undefined if the call does not wait or times out. Only a long poll survives a failure. */
   async acquire(call: LockCall): Promise<bigint | undefined> {
-    const { name, lease, value, role, checked, signal, beginWait, timeoutMs } = call;
+    const { name, lease, value, role, checked, signal, beginWait, timeoutMs, lockTimeoutMs } = call;
     const { env, database } = this.#ports;
     const callId = timeoutMs === undefined ? database.kv.uniqueInt() : null;
     let request = { name, lease, value, role, callId, onHolder: this.#holders.noteGrant };
@@ -76,13 +84,9 @@ export class DatabaseLocks {
     const stopping = cancellationOf(this.#ports.signal);
     stopping.onCancel(detach);
     if (stopping.isCancelled) detach();
+    const caller = { session, detached: detached.signal, lockTimeoutMs };
     // The caller's signal does not cancel a decision, so that the withdrawal cannot overtake its commit.
-    let deciding = this.#decide(
-      { session, detached: detached.signal },
-      request,
-      beginWait === undefined ? 'try' : 'wait',
-      checked,
-    );
+    let deciding = this.#decide(caller, request, beginWait === undefined ? 'try' : 'wait', checked);
     try {
       let decision = await untilAborted(deciding, signal);
       if (typeof decision.outcome === 'bigint') return decision.outcome;
@@ -103,7 +107,7 @@ export class DatabaseLocks {
         // The transaction checks that the role may still use the lease.
         request = { ...request, role: roleNow };
         decision = await untilAborted(
-          (deciding = this.#decide({ session, detached: detached.signal }, request, 'resume')),
+          (deciding = this.#decide(caller, request, 'resume')),
           waitSignal,
         );
       }
@@ -128,7 +132,7 @@ export class DatabaseLocks {
   }
 
   async #decide(
-    { session, detached }: Caller,
+    { session, detached, lockTimeoutMs }: Caller,
     request: LockRequest,
     mode: RequestMode,
     checked?: TableFence,
@@ -140,16 +144,15 @@ export class DatabaseLocks {
         return new SchemaMismatch(checked.tableId, version);
       const work = (txn: KvTxn): Steps<Decision> => decide(txn, tables, request, mode);
       // TXN-45: the session keeps its own locks while this transaction waits for a table lock.
-      const deciding = commitOnce(database, detached, work, session.group).catch(
-        (error: unknown) => {
-          if (!detached.aborted || signal.aborted) throw error;
-          // A wait that stayed in the session's lock group could appear as a deadlock.
-          return commitOnce(database, signal, work);
-        },
-      );
+      const owner = { group: session.group, lockTimeoutMs: () => lockTimeoutMs };
+      const deciding = commitOnce(database, detached, work, owner).catch((error: unknown) => {
+        if (!detached.aborted || signal.aborted) throw error;
+        // A wait that stayed in the session's lock group could appear as a deadlock.
+        return commitOnce(database, signal, work);
+      });
       return delegatedWait(session, 'lease wait', deciding, () => spansOfTables(tables)).catch(
         (error: unknown) => {
-          if (error instanceof KvError && error.code === 'deadlock') return error;
+          if (isDeadlock(error)) return error;
           throw error;
         },
       );
