@@ -333,7 +333,7 @@ export interface BeginOptions {
   readonly hasSavepoints?: (() => boolean) | undefined;
   /** Tells whether this is a transaction block, whose commit may come much later than its statements. */
   readonly isInBlock?: (() => boolean) | undefined;
-  /** Returns how long the commit may wait for a table lock. 0 means no limit. */
+  /** Returns how long the commit may wait for a table lock or a reservation. 0 means no limit. */
   readonly lockTimeoutMs?: (() => number) | undefined;
 }
 

@@ -228,6 +228,16 @@ it('shows the blocker of a vote, and ends a cycle through it', async () => {
   expect(await within(stage, 900, committing)).toBe('COMMIT');
 });
 
+it("ends a commit's wait for a reservation at lock_timeout", async () => {
+  const { stage, holder, waiter } = await start('reserving');
+  const insert = "INSERT INTO t VALUES (5, 0, 'x'), (105, 0, 'x')";
+  await waiter.run('SET lock_timeout = 200', 'BEGIN', insert);
+  await holder.run('BEGIN', 'SELECT count(*) FROM t WHERE id > 100');
+  void holder.send('SELECT pg_sleep(5)');
+  expect(await within(stage, 500, waiter.send('COMMIT'))).toBe('55P03');
+  expect(await stage.sql(1, 'SELECT count(*) FROM t WHERE id IN (5, 105)')).toBe('0');
+});
+
 it('does not fill the trace with reports while it waits for an idle session', async () => {
   const { stage, holder, waiter, holderPid } = await start('reserving');
   // A deadlock makes the detector's rounds frequent.

@@ -35,7 +35,7 @@ export interface Granted {
 type Terms = Pick<ReserveRequest, 'timeoutMs' | 'waitMaxMs' | 'readTs' | 'reach'>;
 
 /** A commit waits for an idle holder no longer than this, whatever that holder's own timeout is. */
-const OF_COMMIT: Terms = { timeoutMs: 2500, waitMaxMs: 0, readTs: TS_MAX, reach: undefined };
+const OF_COMMIT: Omit<Terms, 'waitMaxMs'> = { timeoutMs: 2500, readTs: TS_MAX, reach: undefined };
 
 export class ClaimSender {
   readonly reports: HolderReports;
@@ -50,7 +50,7 @@ export class ClaimSender {
   async waitToWrite(key: Key, isLarge: boolean): Promise<void> {
     const span = isLarge ? prefixSpan(indexPrefixOf(key) || key) : pointSpan(key);
     const claim = { mode: 'write', span, keys: isLarge ? [] : [key], filter: undefined } as const;
-    await this.send([claim], OF_COMMIT);
+    await this.send([claim], { ...OF_COMMIT, waitMaxMs: this.#txn.options.lockTimeoutMs?.() ?? 0 });
   }
 
   send(claims: readonly RowClaim[], terms: Terms): MaybePromise<Granted> {
