@@ -36,6 +36,7 @@ import type { SpaceAdmin } from '../../base/kv/space-admin.ts';
 import { atKey, describeAt, unlessMoved } from './routing/by-range.ts';
 import type { ScanRequest, Unrouted } from '../protocol/requests.ts';
 import type { RangeReply } from '../protocol/replies.ts';
+import type { SendableRequest } from '../protocol/request-traits.ts';
 import { ClusterAdvisoryLock } from './locks/advisory-lock.ts';
 import { AdvisoryLockAnnouncer } from './locks/advisory-lock-announcer.ts';
 import { AdvisoryLockRestorer } from './locks/advisory-lock-restorer.ts';
@@ -330,7 +331,11 @@ export class ClusterKvClient implements KvClient {
   }
 
   /** Sends a latest read to the range's presumed leader, without retrying. Returns undefined if no reply arrives. */
-  #latest(at: Key, request: Unrouted, signal: AbortSignal): MaybePromise<RangeReply | undefined> {
+  #latest(
+    at: Key,
+    request: SendableRequest,
+    signal: AbortSignal,
+  ): MaybePromise<RangeReply | undefined> {
     const { router, env } = this.#services;
     env.counters.latestReads++;
     const descriptor = router.find(at);
@@ -516,7 +521,7 @@ export class ClusterKvClient implements KvClient {
     return this.#services.nodes();
   }
 
-  async #admin(at: Key, request: Unrouted, signal: AbortSignal): Promise<RangeReply> {
+  async #admin(at: Key, request: SendableRequest, signal: AbortSignal): Promise<RangeReply> {
     const { router } = this.#services;
     const options = { timeoutMs: REQUEST_TIMEOUT_MS, cancellation: cancellationOf(signal) };
     return atKey(router, at, async (range) =>

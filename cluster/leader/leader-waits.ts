@@ -1,7 +1,14 @@
 /** The waits of requests at a leader (TXN-46). */
-import type { RequestWait, Wait, WaitName, WaitOwner } from '../../base/waits.ts';
+import { assert } from '../../base/assert.ts';
+import type {
+  GraphWaitName,
+  PlainWaitName,
+  RequestWait,
+  Wait,
+  WaitOwner,
+} from '../../base/waits.ts';
 import { performWait, reportWait } from '../../base/waits.ts';
-import { waiterIdOf } from '../protocol/request-traits.ts';
+import { isWatched, waiterIdOf } from '../protocol/request-traits.ts';
 import type { RangeRequest } from '../protocol/requests.ts';
 import type { Key } from '../../base/span.ts';
 import { tableSpan } from '../../base/kv/keyspace.ts';
@@ -14,12 +21,34 @@ export interface LeaderWait extends Wait {
 export function leaderWait<Work>(
   leader: WaitOwner<LeaderWait> | undefined,
   request: RangeRequest,
-  name: WaitName,
+  name: PlainWaitName,
   work: Work,
   blockers?: Wait['blockers'],
 ): Work {
   if (leader !== undefined)
     performWait(leader, { name, request, blockers }, work, request.observer);
+  return work;
+}
+
+/**
+ * Like `leaderWait`, in the queue for a lock or a reservation. TXN-45: a request that is not in the waits-for graph must
+ * leave the queue at a deadline. Its gateway then sends one that is.
+ */
+export function queueWait<Work>(
+  leader: WaitOwner<LeaderWait>,
+  request: RangeRequest,
+  name: GraphWaitName,
+  work: Work,
+  {
+    blockers,
+    deadlineMs,
+  }: { readonly blockers: () => readonly string[]; readonly deadlineMs: number },
+): Work {
+  assert(
+    isWatched(request) || deadlineMs < Infinity,
+    'an unlimited wait is not in the waits-for graph',
+  );
+  performWait(leader, { name, request, blockers }, work, request.observer);
   return work;
 }
 

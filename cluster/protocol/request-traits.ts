@@ -1,6 +1,6 @@
 /** How routing, admission and statistics treat each kind of range request. A new kind must state all of its traits. */
 import { isPoint } from '../../base/span.ts';
-import type { RangeRequest, Unrouted } from './requests.ts';
+import type { LockRequest, RangeRequest, ReserveRequest, Unrouted } from './requests.ts';
 import type { RangeReply } from './replies.ts';
 
 interface RequestTraits {
@@ -55,6 +55,24 @@ export const REQUEST_TRAITS: Readonly<Record<RangeRequest['kind'], RequestTraits
 export function waitsForLocks(request: Unrouted): boolean {
   return REQUEST_TRAITS[request.kind].queues;
 }
+
+/** The requests that may stay in a queue without a limit. Their waits must be in the waits-for graph (TXN-45). */
+export type WatchedRequest = Unrouted<LockRequest | ReserveRequest>;
+
+export function isWatched({ kind }: Unrouted): boolean {
+  return kind === 'lock' || kind === 'reserve';
+}
+
+/** A lock request that never joins a queue. */
+export type NowaitRequest = Unrouted<LockRequest> & { readonly wait: 'nowait' };
+
+declare const FROM_LOCK_CLIENT: unique symbol;
+
+/** Only lock-client.ts casts to this type. It reports the request's wait to the deadlock detector. */
+export type LockClientRequest = WatchedRequest & { readonly [FROM_LOCK_CLIENT]: true };
+
+/** What the router accepts. Sending a `WatchedRequest` past `LockClient` does not compile. */
+export type SendableRequest = Exclude<Unrouted, WatchedRequest> | NowaitRequest | LockClientRequest;
 
 /**
  * A reply is late if it only confirms that a participant has applied or may forget a commit. Recovery waits for its

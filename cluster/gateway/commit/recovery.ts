@@ -21,7 +21,7 @@ import type { QuorumClock } from '../../clock/quorum-clock.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { byRange, placeSpan } from '../routing/by-range.ts';
 import type { RangeRouter } from '../routing/range-router.ts';
-import type { Unrouted } from '../../protocol/requests.ts';
+import type { SendableRequest } from '../../protocol/request-traits.ts';
 import type { RangeReply, VoteReply } from '../../protocol/replies.ts';
 import type { Urgency } from '../../transport/outgoing-frames.ts';
 import { ForgetQueue, type Forgettable } from './forget-queue.ts';
@@ -154,7 +154,7 @@ export class Recovery {
   /** Sends a request to each range that now overlaps one of the spans, and returns the replies. */
   async #cover(
     spans: readonly Span[],
-    make: (part: Span) => Unrouted,
+    make: (part: Span) => SendableRequest,
     urgency?: Urgency,
   ): Promise<RangeReply[]> {
     const options = { timeoutMs: TIMEOUT_MS, urgency: this.#mayBatch ? urgency : undefined };
@@ -200,7 +200,7 @@ export class Recovery {
 
   #forget(batches: readonly Forgettable[]): void {
     for (const batch of batches) {
-      const request = (span: Span): Unrouted => ({ ...batch, kind: 'forget', span });
+      const request = (span: Span): SendableRequest => ({ ...batch, kind: 'forget', span });
       this.#cover([batch.span], request, 'late').catch(ignoreKvError);
     }
   }

@@ -33,7 +33,8 @@ import { advisoryLockKey } from './advisory-lock-records.ts';
 import type { AdvisoryLockMonitor } from './advisory-lock-monitor.ts';
 import { partitionedError } from './advisory-lock-monitor.ts';
 import type { AdvisoryLockRestorer, HeldLock } from './advisory-lock-restorer.ts';
-import type { LockGrant, LockRequest, Unrouted } from '../../protocol/requests.ts';
+import type { NowaitRequest } from '../../protocol/request-traits.ts';
+import type { LockGrant } from '../../protocol/requests.ts';
 import { LockClient, lockedReplyOf } from './lock-client.ts';
 import type { TxnServices } from '../txn-services.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
@@ -295,11 +296,7 @@ export class ClusterAdvisoryLock implements KvAdvisoryLock, HeldLock {
   }
 }
 
-function restoreRequest(
-  txnId: TxnId,
-  key: Key,
-  strength: AdvisoryLockStrength,
-): Unrouted<LockRequest> {
+function restoreRequest(txnId: TxnId, key: Key, strength: AdvisoryLockStrength): NowaitRequest {
   return {
     kind: 'lock',
     txnId,

@@ -2,6 +2,8 @@
  * Sends a transaction's lock requests and waits for the replies. A wait is monitored for deadlocks, and ends when the
  * statement is cancelled. The request is resent if the leader has lost track of it. Every request is recorded in
  * `Grants` before it is sent, because the leader may grant it even if the reply is lost.
+ *
+ * TXN-45: the router takes a request that can queue without a limit only from here (`SendableRequest`).
  */
 import { Cancellation } from '../../../base/cancellation.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
@@ -13,6 +15,8 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockRequest, ReserveRequest, Unrouted, LockGrant } from '../../protocol/requests.ts';
 import type { LockRefusedReply, LockedReply, RangeReply } from '../../protocol/replies.ts';
+import type { LockClientRequest, WatchedRequest } from '../../protocol/request-traits.ts';
+import { performWait } from '../../../base/waits.ts';
 import type { WaitEnd } from './lock-waiters.ts';
 import type { Grants } from './grants.ts';
 import { withRemainingTimeout } from '../routing/range-router.ts';
@@ -85,7 +89,7 @@ export class LockClient {
    * `lock_timeout`.
    */
   #waitedMs = 0;
-  /** Whether a request may be in a lock queue. The deadlock detector knows only one wait for each owner. */
+  /** Whether a request may be in a lock queue. A leader keeps only one place in its queues for each owner. */
   isWaiting = false;
 
   constructor(owner: LockOwner, grants: Grants) {
@@ -140,10 +144,17 @@ export class LockClient {
   async #sendBrief(range: RangeDescriptor, request: Unrouted<LockRequest>): Promise<RangeReply> {
     const { services, cancellation } = this.#owner;
     this.#owner.checkActive();
+    assert(
+      request.wait !== 'block' || request.timeoutMs > 0,
+      'a brief lock request has no timeout',
+    );
     this.#grants.recordRequest(range.rangeId, request);
     try {
       const timeoutMs = request.timeoutMs + REPLY_MS;
-      return await services.router.send(range, request, { timeoutMs, cancellation });
+      return await services.router.send(range, request as LockClientRequest, {
+        timeoutMs,
+        cancellation,
+      });
     } catch (error) {
       this.#grants.noteUnanswered();
       throw error;
@@ -157,7 +168,7 @@ export class LockClient {
 
   #send(
     descriptor: RangeDescriptor,
-    request: Unrouted<LockRequest> | Unrouted<ReserveRequest>,
+    request: WatchedRequest,
     giveUp?: Cancellation,
     isClaim = false,
   ): MaybePromise<RangeReply> {
@@ -176,11 +187,16 @@ export class LockClient {
     const timeoutMs =
       isLock && request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;
     if (isLock) grants.recordRequest(descriptor.rangeId, request, isClaim);
-    const sent = router.send(descriptor, request, { timeoutMs, cancellation: given });
+    const sent = router.send(descriptor, request as LockClientRequest, {
+      timeoutMs,
+      cancellation: given,
+    });
     if (!isPromise(sent)) return sent;
     this.isWaiting = true;
     cancellation.onCancel(onCancel);
     giveUp?.onCancel(onCancel);
+    if (grants.group?.isWaitingForTurn === true)
+      performWait(given, { name: 'turn wait' }, sent, given.meter?.trace);
     const unwatch = deadlocks.watch(
       grants,
       descriptor,

@@ -74,8 +74,10 @@ export class LockWaiters {
   readonly #clock: Clock;
   readonly #router: RangeRouter;
   readonly #census: Census;
-  readonly #waiters = new ChurnMap<TxnId, Waiter>();
-  /** An index of `#waiters`, built on demand because most waits end before any round. */
+  /** By number. A transaction can have several waits, because a read that reserves may overlap its other calls. */
+  readonly #waiters = new ChurnMap<number, Waiter>();
+  /** Indexes of `#waiters`, built on demand because most waits end before any round. */
+  #byTxn: ReadonlyMap<TxnId, readonly Waiter[]> | undefined;
   #byGroup: ReadonlyMap<LockGroup, readonly Waiter[]> | undefined;
   /** The ids of the ranges whose leaders have not yet replied to a request for blockers. */
   readonly #pendingRanges = new Set<RangeId>();
@@ -114,14 +116,14 @@ export class LockWaiters {
       reservationCycle: undefined,
       cycleHolders: undefined,
     };
-    this.#waiters.set(txnId, waiter);
-    this.#byGroup = undefined;
+    this.#waiters.set(waiter.number, waiter);
+    this.#byTxn = this.#byGroup = undefined;
     return waiter;
   }
 
   remove(waiter: Waiter): void {
-    if (this.#waiters.get(waiter.txnId) === waiter) this.#waiters.delete(waiter.txnId);
-    this.#byGroup = undefined;
+    this.#waiters.delete(waiter.number);
+    this.#byTxn = this.#byGroup = undefined;
     if (waiter.group?.idleness !== undefined) waiter.group.idleness.blockerMs = 0;
   }
 
@@ -137,8 +139,9 @@ export class LockWaiters {
    * several while it runs transactions in parallel, as in a backfill.
    */
   of(txnId: TxnId): readonly Waiter[] {
-    const own = this.#waiters.get(txnId);
-    if (own !== undefined) return [own];
+    this.#byTxn ??= groupBy(this.#waiters.values(), (waiter) => waiter.txnId);
+    const own = this.#byTxn.get(txnId);
+    if (own !== undefined) return own;
     const group = this.#census.groupOf(txnId);
     this.#byGroup ??= groupBy(this.#waiters.values(), (waiter) => waiter.group);
     return (group && this.#byGroup.get(group)) ?? [];

@@ -142,8 +142,10 @@ export function graphOf(reports: Iterable<WaitReport>): Map<TxnId, readonly Wait
   const graph = new Map<TxnId, readonly Wait[]>();
   const add = (waits: readonly LockWaits[], isForReservation: boolean): void => {
     for (const { waiters, holders, harm } of waits) {
-      for (const waitsAs of waiters)
-        graph.set(waitsAs, [{ waitsAs, holders, isForReservation, harm }]);
+      for (const waitsAs of waiters) {
+        const wait: Wait = { waitsAs, holders, isForReservation, harm };
+        graph.set(waitsAs, (graph.get(waitsAs) ?? []).concat(wait));
+      }
     }
   };
   for (const { waits, reservationWaits, aliases } of reports) {

@@ -23,7 +23,7 @@ import { RangeDirectory } from './range-directory.ts';
 import type { LockRequest, RangeRequest, Unrouted } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import type { RangeSender, SendOptions, SendResult } from './range-sender.ts';
-import { waitsForLocks } from '../../protocol/request-traits.ts';
+import { type SendableRequest, waitsForLocks } from '../../protocol/request-traits.ts';
 import type { Trace } from '../../../base/trace.ts';
 import { sessionWait } from '../../../base/waits.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
@@ -158,7 +158,7 @@ export class RangeRouter extends RangeDirectory {
    */
   send(
     descriptor: RangeDescriptor,
-    request: Unrouted,
+    request: SendableRequest,
     options: SendOptions,
   ): MaybePromise<RangeReply> {
     const askedMs = this.#env.responsive.nowMs();
@@ -174,7 +174,7 @@ export class RangeRouter extends RangeDirectory {
 
   async #sendSlow(
     descriptor: RangeDescriptor,
-    request: Unrouted,
+    request: SendableRequest,
     options: SendOptions,
     first: { readonly askedMs: number; readonly beganMs: number; readonly attempted: SendResult },
   ): Promise<RangeReply> {
@@ -221,7 +221,7 @@ export class RangeRouter extends RangeDirectory {
   /** Sends a request to the presumed leader once, without retrying. */
   sendOnce(
     descriptor: RangeDescriptor,
-    request: Unrouted,
+    request: SendableRequest,
     options: SendOptions,
     tries = 0,
   ): MaybePromise<SendResult> {
@@ -239,7 +239,7 @@ export class RangeRouter extends RangeDirectory {
   /** Sends reads to a node once, in one message. Returns the replies to the first ones, or none after a failure. */
   async sendReads(
     node: NodeId,
-    wanted: readonly { readonly range: RangeDescriptor; readonly request: Unrouted }[],
+    wanted: readonly { readonly range: RangeDescriptor; readonly request: SendableRequest }[],
     bytesMax: number,
     cancellation: Cancellation,
   ): Promise<readonly RangeReply[]> {
@@ -339,10 +339,10 @@ export class RangeRouter extends RangeDirectory {
 }
 
 /** Returns the lock request for a retry, with its `lock_timeout` reduced by the time already waited. */
-export function withRemainingTimeout(
-  request: Unrouted<LockRequest>,
+export function withRemainingTimeout<Request extends Unrouted<LockRequest>>(
+  request: Request,
   waitedMs: number,
-): Unrouted<LockRequest> {
+): Request {
   if (request.timeoutMs === 0 || waitedMs === 0) return request;
   return { ...request, timeoutMs: Math.max(1, request.timeoutMs - waitedMs) };
 }

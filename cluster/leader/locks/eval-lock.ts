@@ -58,7 +58,7 @@ import type { LeaderState } from '../leader-state.ts';
 import { whenReleased } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
-import { leaderWait } from '../leader-waits.ts';
+import { leaderWait, queueWait } from '../leader-waits.ts';
 import { leaseRows } from './row-leases.ts';
 import { waitsOf } from './lock-reports.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -353,7 +353,8 @@ export function waitInQueue(
     // This wait may close a cycle that includes a reservation.
     leader.reservations.recheck();
   });
-  return leaderWait(leader, request, 'lock wait', waiting, () => leader.locks.blockersOf(txnId));
+  const blockers = (): readonly TxnId[] => leader.locks.blockersOf(txnId);
+  return queueWait(leader, request, 'lock wait', waiting, { blockers, deadlineMs });
 }
 
 /** Waits for pending writes to the locked keys, and then reads their newest values. Starts over after every wait. */

@@ -11,7 +11,7 @@ import type { CommitJob } from '../commit/commit-job.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { refused } from '../replies.ts';
 import { type Claim, claimedKeys } from './reservation-claims.ts';
-import { leaderWait } from '../leader-waits.ts';
+import { queueWait } from '../leader-waits.ts';
 
 /** A writer waits for an idle holder no longer than this, whatever that holder's own timeout is. */
 const WRITER_IDLE_MS = 2500;
@@ -27,7 +27,10 @@ export function acquireClaim(
   const queued = reservations.acquire(claim, cancellation);
   return (
     queued &&
-    leaderWait(leader, request, 'reservation wait', queued, () => reservations.blockersOf(claim))
+    queueWait(leader, request, 'reservation wait', queued, {
+      blockers: () => reservations.blockersOf(claim),
+      deadlineMs: Infinity,
+    })
   );
 }
 

@@ -20,8 +20,6 @@ import { databaseMode } from '../../catalog/tables/concurrency-mode.ts';
 import type { SessionEnv, SessionTimer } from '../../exec/session-env.ts';
 import type { Settings } from '../settings/settings.ts';
 import { turnKey } from './turn-keys.ts';
-import { sessionWait } from '../../../base/waits.ts';
-import { cancellationOf } from '../../../base/cancellation.ts';
 
 /** The idle timeout of a session that has switched reservations off. */
 const IDLE_MS = 1000;
@@ -87,12 +85,11 @@ export class Turn implements IdleListener {
     const helper = shared.kv.begin({ txnMaxBytes, signal, group });
     group.isWaitingForTurn = true;
     try {
-      const locking = helper.lock(keys, undefined, {
+      await helper.lock(keys, undefined, {
         strength: 'update',
         wait: 'block',
         timeoutMs,
       });
-      await sessionWait(cancellationOf(signal), 'turn wait', locking);
       signal.throwIfAborted();
       this.#helpers.push(helper);
     } catch (error) {

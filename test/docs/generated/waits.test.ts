@@ -3,6 +3,8 @@ import { it } from 'vitest';
 import { WAITS } from '../../../base/waits.ts';
 import { expectPage, codeBlock, prose, table } from './page.ts';
 
+const IN_CYCLE = { graph: 'detected', idle: 'idle', deadline: 'deadline', never: '' } as const;
+
 it('docs/reference/waits.md is up to date', async () => {
   await expectPage('waits.md', {
     title: 'Waits',
@@ -16,12 +18,23 @@ it('docs/reference/waits.md is up to date', async () => {
         'SELECT pid, wait_event, pg_blocking_pids(pid), query FROM pg_stat_activity WHERE wait_event IS NOT NULL;',
       ),
       table(
-        ['trace event', '`wait_event_type`', '`wait_event`', 'the statement waits for'],
-        Object.entries(WAITS).map(([name, { type, event, awaited }]) => [
+        [
+          'trace event',
+          '`wait_event_type`',
+          '`wait_event`',
+          'in a cycle',
+          'the statement waits for',
+        ],
+        Object.entries(WAITS).map(([name, { type, event, inCycle, awaited }]) => [
           ...[name, type, event].map((each) => `\`${each}\``),
+          IN_CYCLE[inCycle],
           awaited,
         ]),
       ),
+      prose(`The column "in a cycle" says what happens if the awaited session waits for this one, directly or through
+        others. A _detected_ wait takes part in deadlock detection. A session in an _idle_ wait counts as
+        [idle](transactions.md#idle-sessions), and [its cycle is not broken](coord.md#cycles-of-locks). A wait with a
+        _deadline_ ends after a few seconds. The other waits are for work that needs no client's lock.`),
       prose(`The blocker of \`coord lock\` is the session that took the lock, if it is still connected and has not taken 32
         further locks since. The lock itself belongs to a lease, which \`coord.locks\` shows, so ending that
         session does not release it. A node serves \`sequence\`, \`object id\`

@@ -34,6 +34,14 @@ test.each(['p', 'q'])(
   },
 );
 
+test.each(['a', 'x'])(
+  'finds a cycle through either wait of one transaction, first for %s',
+  (first) => {
+    const waits = [wait('a', 'b'), wait('b', first), wait('b', first === 'a' ? 'x' : 'a')];
+    expect(findCycles([{ waits, reservationWaits: [], aliases: [] }])).toEqual([['b', 'a']]);
+  },
+);
+
 test('a waiter inherits the longest idle time, but not through a wait that has ended', () => {
   const shared = { waiters: ['a'] as TxnId[], holders: ['x', 'b'] as TxnId[] };
   const waits = [shared, wait('b', 'y'), wait('c', 'ended'), wait('ended', 'x')];

@@ -1,9 +1,11 @@
 /**
  * Tests which node the router asks, and how it handles replies from nodes with older range descriptors than its own.
  */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, expectTypeOf, it } from 'vitest';
 import { nodeId, rangeId } from '../../../../base/ids.ts';
 import type { NodeId, TxnId } from '../../../../base/ids.ts';
+import type { sessionWait } from '../../../../base/waits.ts';
+import { queueWait } from '../../../../cluster/leader/leader-waits.ts';
 import { LockWaiters } from '../../../../cluster/gateway/locks/lock-waiters.ts';
 import type { Key } from '../../../../base/span.ts';
 import { KEY_MAX, KEY_MIN } from '../../../../base/span.ts';
@@ -12,6 +14,12 @@ import { firstReplicas } from '../../../../cluster/protocol/range-descriptor.ts'
 import { RangeRouter } from '../../../../cluster/gateway/routing/range-router.ts';
 import type { RangeSender } from '../../../../cluster/gateway/routing/range-sender.ts';
 import type { RangeReply } from '../../../../cluster/protocol/replies.ts';
+import type {
+  LockRequest,
+  RangeRequest,
+  ReserveRequest,
+  Unrouted,
+} from '../../../../cluster/protocol/requests.ts';
 import { SimClock, SimProcess, SimWorld } from '../../../../src/app/sim/world.ts';
 
 const MEMBERS = [nodeId(1), nodeId(2), nodeId(3)];
@@ -77,6 +85,28 @@ describe('the router', () => {
     const txn = { txnId: 'waiter' as TxnId, group: undefined };
     const waiter = waiters.add(txn, router.find('x' as Key), undefined);
     expect(await world.settle(waiters.blockersOf(waiter, false))).toEqual(blockers);
+  });
+
+  it("keeps a transaction's wait when an overlapping one ends", () => {
+    const { world, router } = make({});
+    const clock = new SimClock(world, { skewMs: 0, rate: 1 });
+    const waiters = new LockWaiters(clock, router, { groupOf: () => undefined, txnIds: () => [] });
+    const txn = { txnId: 'waiter' as TxnId, group: undefined };
+    const first = waiters.add(txn, router.find('a' as Key), undefined);
+    waiters.remove(waiters.add(txn, router.find('x' as Key), undefined));
+    expect(waiters.of(txn.txnId)).toEqual([first]);
+  });
+
+  it('lets no request that can queue bypass the deadlock detector', () => {
+    type Accepted = Parameters<RangeRouter['send' | 'sendOnce']>[1];
+    expectTypeOf<Unrouted<LockRequest>>().not.toExtend<Accepted>();
+    expectTypeOf<Unrouted<ReserveRequest>>().not.toExtend<Accepted>();
+    expectTypeOf<'lock wait'>().not.toExtend<Parameters<typeof sessionWait>[1]>();
+    const prepare = { kind: 'prepare' } as RangeRequest;
+    const forever = { blockers: () => [], deadlineMs: Infinity };
+    expect(() => queueWait({}, prepare, 'lock wait', undefined, forever)).toThrow(
+      'waits-for graph',
+    );
   });
 
   it('returns a reply with newer descriptors to the caller, and caches them', async () => {
