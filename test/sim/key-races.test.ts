@@ -269,7 +269,7 @@ describe.each(LAYOUTS)('in %s', (_, settings, splitTables) => {
       await succeed(one, ['COMMIT']);
       await at.world.settle(inserting);
     }
-    expect(areDone).toEqual([false, false, false, true]);
+    expect(areDone).toEqual([false, true, true, true]);
   });
 
   it('the hint does not recommend a locking clause that the read has', async () => {

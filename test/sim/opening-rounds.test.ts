@@ -370,7 +370,7 @@ describe('a snapshot does not change', () => {
     commitMs: number,
     prepare: (at: Reshaping) => void,
   ): Promise<(string | undefined)[]> {
-    const at = await start(nodes);
+    const at = await start(nodes, { contentionOff: ['new'] });
     const reader = await warmClient(at, nodes);
     const writer = await warmClient(at, nodes - 1);
     await at.setting.all(writer, ['begin', 'update t set n = 2 where id = 150']);

@@ -434,8 +434,10 @@ describe('a reservation', () => {
       for (const older of [0, 1]) {
         const shop = await Shop.open(2, isSplit);
         await shop.teach(read(0), write(0, 1));
-        for (const client of [older, 1 - older])
+        for (const client of [older, 1 - older]) {
           await shop.run(client, 'begin', client === 0 ? read(1) : `${read(7)} for update`);
+          await shop.at.world.run(100);
+        }
         const ends = [
           await shop.start(0, `${write(7, 2)}; commit`),
           await shop.start(1, `${write(1, 1)}; commit`),

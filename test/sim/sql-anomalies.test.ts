@@ -10,7 +10,8 @@ const world = new SimWorld(1);
 let server: Server;
 
 beforeAll(async () => {
-  server = await startServer(world, 3, []);
+  // The reservations of new statements would hide some anomalies.
+  server = await startServer(world, 3, ['new']);
 });
 
 it.each(ANOMALIES)('is no weaker than PostgreSQL, unless it says why: $name', async (anomaly) => {

@@ -39,10 +39,14 @@ export function drawShortcuts(random: Random): Partial<NodeSettings> {
   return drawn < 0.5 ? { readLeaseAfterMs: 0 } : {};
 }
 
-/** In every fourth draw, contended tables get optimistic locks too (TXN-34), so that many of those locks fail. */
-export function drawLockHistory(random: Random): Partial<NodeSettings> {
+/**
+ * Switches off one way of avoiding conflicts, each in every fourth draw. Without `lock-history`, contended tables get
+ * optimistic locks too (TXN-34), and many of those fail. Without `reservations`, transactions run the plain protocol.
+ */
+export function drawContention(random: Random): Partial<NodeSettings> {
   random.next();
-  return random.next() < 0.25 ? { contentionOff: ['lock-history'] } : {};
+  const off = (['lock-history', 'reservations', 'new'] as const)[Math.floor(4 * random.next())];
+  return off === undefined ? {} : { contentionOff: [off] };
 }
 
 /** In every fourth draw, allows so few gossip neighbors that a small cluster behaves like a large one. */

@@ -24,7 +24,7 @@ import { FaultInjector } from './faults.ts';
 import {
   drawBatching,
   drawGossip,
-  drawLockHistory,
+  drawContention,
   drawMemory,
   drawShortcuts,
 } from './drawn-settings.ts';
@@ -239,7 +239,7 @@ class Simulation {
     const drawn = {
       ...drawSettings(random),
       ...drawShortcuts(seededRandom(options.seed + 11)),
-      ...drawLockHistory(seededRandom(options.seed + 35)),
+      ...drawContention(seededRandom(options.seed + 35)),
       ...drawGossip(seededRandom(options.seed + 17)),
       deferAfterWaits: drawDeferring(options.seed),
       quietAfterMs: QUIESCE_AFTER_MS[options.seed % QUIESCE_AFTER_MS.length] ?? 0,

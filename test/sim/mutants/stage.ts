@@ -65,7 +65,8 @@ export function onStage(
   settings = {},
 ): Scenario['play'] {
   return async (broken, seed) => {
-    const stage = await Stage.start(nodes, settings, seed);
+    // The reservations of new statements would prevent the interleavings that the scripts need.
+    const stage = await Stage.start(nodes, { contentionOff: ['new'], ...settings }, seed);
     const observed = await withBroken(broken, () => script(stage));
     expect(stage.cluster.fatal).toEqual([]);
     return observed;

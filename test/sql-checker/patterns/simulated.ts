@@ -20,7 +20,9 @@ const SESSION_SWITCHES = [
   'backdate_commits',
   'row_programs',
 ];
-const SWITCHES = [...SHORTCUTS, ...SESSION_SWITCHES, 'deferral'];
+/** Without `reservations`, transactions run the plain protocol. */
+const CONTENTION_SWITCHES = ['reservations', 'new'] as const;
+const SWITCHES = [...SHORTCUTS, ...SESSION_SWITCHES, 'deferral', ...CONTENTION_SWITCHES];
 const TICK_MS = 5;
 /** A request that has no reply after this many ticks waits for another session. */
 const TICKS_MAX = 20;
@@ -82,6 +84,7 @@ export async function startServer(
 ): Promise<Server> {
   const settings: Partial<NodeSettings> = {
     shortcutsOff: SHORTCUTS.filter((name) => off.includes(name)),
+    contentionOff: CONTENTION_SWITCHES.filter((name) => off.includes(name)),
     deferAfterWaits: off.includes('deferral') ? Number.MAX_SAFE_INTEGER : 0,
   };
   const cluster = new EmbeddedCluster(world, { size, settings, hasScratch: true });

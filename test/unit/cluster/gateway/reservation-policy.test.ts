@@ -16,9 +16,9 @@ const KNOWN = { runs: 9, written: 0, followed: 0, conflictRuns: 0 };
 const WRITTEN = { ...KNOWN, written: 0.5, followed: 0.5 };
 const CONFLICTED = { ...KNOWN, conflictRuns: 1 };
 
-function choice(facts: Partial<ReadFacts>) {
+function choice(facts: Partial<ReadFacts>, off?: string) {
   const usual = { run: undefined, writesTable: false, tableMode: 'auto', isPlain: true } as const;
-  const chosen = chooseReservation({ ...usual, evidence: KNOWN, ...facts });
+  const chosen = chooseReservation({ ...usual, evidence: KNOWN, ...facts }, { isOff: (name) => name === off });
   return chosen === undefined ? 'nothing' : `${chosen.mode}: ${chosen.reason}`;
 }
 
@@ -122,4 +122,11 @@ describe('hot rows', () => {
     for (let i = 0; i < 16; i++) node.noteUse(new Set([a, b]), false);
     expect(node.isEmpty).toBe(true);
   });
+});
+
+it('a rule that is switched off affects neither the reason nor the mode', () => {
+  const evidence = { ...CONFLICTED, runs: 0 };
+  expect(choice({ evidence })).toBe('exclusive: conflicted');
+  expect(choice({ evidence }, 'new')).toBe('shared: conflicted');
+  expect(choice({ evidence }, 'conflicted')).toBe('exclusive: new');
 });
