@@ -4,7 +4,7 @@
  */
 import type { Application } from './application.ts';
 import { TRIES_MAX } from './client.ts';
-import type { Attempt, History, Interval, Request } from './history.ts';
+import type { Attempt, History, Interval, Request, Transaction } from './history.ts';
 import { NO_REPLY, SLOW_MS, failureOf, lengthOf, longestGapMs, overlaps } from './history.ts';
 
 export type Promised =
@@ -168,8 +168,16 @@ export class Judge {
       (other) =>
         other.pid !== attempt.pid &&
         overlaps(other, attempt) &&
-        (this.#mode === 'serial' || mayWaitFor(attempt, other, this.#runsOf)),
+        (this.#mode === 'serial' || mayWaitFor(attempt, other, this.#runsOf) || this.#scanTogether(attempt, other)),
     );
+  }
+
+  /** A scan that reserves exclusively and another scan of its table wait for each other, whatever their columns. */
+  #scanTogether({ transaction: a }: Attempt, { transaction: b }: Attempt): boolean {
+    if (this.#mode !== 'reserving' && this.#mode !== 'auto') return false;
+    const meets = (one: Transaction, other: Transaction): boolean =>
+      one.scans !== undefined && [other.scans, ...other.uses].includes(one.scans);
+    return meets(a, b) || meets(b, a);
   }
 
   readonly #runsOf = (attempt: Attempt): number =>

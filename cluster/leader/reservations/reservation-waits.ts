@@ -75,7 +75,7 @@ export function isReserved({ reservations }: LeaderState, txnId: TxnId, lock: Ro
 }
 
 /**
- * Refuses a commit that would invalidate a reservation. That wait has no limit, so the gateway must first
+ * Refuses a commit that would invalidate a reservation. That wait can be long, so the gateway must first
  * remove its prepare records, and tell the deadlock detector.
  */
 export function refuseIfReserved(

@@ -35,6 +35,7 @@ interface Release {
 export type Registry = keyof Release;
 
 const RELEASE_8: Release = {
+  column: 'pg_stat_activity.reservation_reason',
   setting: 'historical_copies',
 };
 

@@ -64,6 +64,20 @@ const OWN_VIEWS: readonly Listed[] = [
   },
 ];
 
+/** The columns that Quorate adds to the end of PostgreSQL's views. */
+const OWN_COLUMNS: Readonly<Record<string, string>> = {
+  pg_stat_activity: 'reservation_reason:text',
+};
+
+const CATALOG_VIEWS_WITH_OWN: readonly Listed[] = [
+  ...CATALOG_VIEWS.data.map((view) =>
+    view.name in OWN_COLUMNS
+      ? { ...view, columns: `${view.columns} ${OWN_COLUMNS[view.name]}` }
+      : view,
+  ),
+  ...OWN_VIEWS,
+];
+
 interface Definition {
   readonly schema: string;
   readonly version: ServerVersion;
@@ -76,7 +90,7 @@ interface Definition {
 
 const DEFINITIONS: ReadonlyMap<string, Definition> = new Map([
   ...definitions('pg_catalog', CATALOG_TABLES.data, false, {}),
-  ...definitions('pg_catalog', [...CATALOG_VIEWS.data, ...OWN_VIEWS], true, CATALOG_QUERIES),
+  ...definitions('pg_catalog', CATALOG_VIEWS_WITH_OWN, true, CATALOG_QUERIES),
   ...definitions('information_schema', INFORMATION_SCHEMA.data, true, INFORMATION_QUERIES),
 ]);
 

@@ -72,7 +72,7 @@ describe('settings flags', () => {
     });
     expect(settingsOf({ 'contention-off': 'none' })).toStrictEqual({ contentionOff: undefined });
     expect(() => settingsOf({ 'contention-off': 'order,' })).toThrow(
-      'takes none or some of deferral',
+      'takes none or some of reservations',
     );
   });
 
