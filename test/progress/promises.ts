@@ -168,7 +168,9 @@ export class Judge {
       (other) =>
         other.pid !== attempt.pid &&
         overlaps(other, attempt) &&
-        (this.#mode === 'serial' || mayWaitFor(attempt, other, this.#runsOf) || this.#scanTogether(attempt, other)),
+        (this.#mode === 'serial' ||
+          mayWaitFor(attempt, other, this.#runsOf) ||
+          this.#scanTogether(attempt, other)),
     );
   }
 

@@ -20,7 +20,10 @@ const COPY_PRICE = [
 
 /** Table `product` lies in the right range. Returns a client whose commits have been reading it for seven seconds. */
 async function start(settings: Partial<NodeSettings> = {}): Promise<[Reshaping, Client]> {
-  const test = await Reshaping.start({ joining: 0, settings: { contentionOff: ['new'], ...settings } });
+  const test = await Reshaping.start({
+    joining: 0,
+    settings: { contentionOff: ['new'], ...settings },
+  });
   await test.sql(1, 'create table product (id int primary key, price int)');
   await test.sql(1, 'insert into product values (1, 10)');
   await test.lead(LEFT, 1);

@@ -69,7 +69,12 @@ it('readers and writers between the rows of a slow large commit wait, and then s
   await test.sql(1, 'create table other (id int primary key)');
   const begin = async (text: string): Promise<Client> => {
     const client = await test.connect(3);
-    await test.setting.all(client, ['set transaction_replay = off', 'set read_reservations = off', 'begin', text]);
+    await test.setting.all(client, [
+      'set transaction_replay = off',
+      'set read_reservations = off',
+      'begin',
+      text,
+    ]);
     return client;
   };
   const small = [

@@ -93,7 +93,10 @@ export class ClaimSender {
 const placeClaim: Place<RowClaim> = (router, claim, add) => {
   const ranges = router.covering(claim.span);
   for (const range of ranges) {
-    if (ranges.length === 1) return add(range, claim);
+    if (ranges.length === 1) {
+      add(range, claim);
+      return;
+    }
     const span = intersectSpans(claim.span, range);
     const keys = claim.keys.filter((key) => spanContains(range, key));
     if (span !== undefined && (keys.length > 0 || claim.keys.length === 0))

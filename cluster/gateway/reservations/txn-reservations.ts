@@ -176,8 +176,11 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     const reserving =
       choice && this.#reserveKeys([key], table, filter, Object.assign(tracked, { choice }));
     // After a wait, the key usually has a row, and the block's outcome says nothing about misses.
-    const note = (): void => void (tracked.hasMissed = !tracked.hasMetConflict);
-    return reserving === undefined ? void note() : reserving.then(note);
+    return asPromise(
+      thenMaybe(reserving, () => {
+        tracked.hasMissed = !tracked.hasMetConflict;
+      }),
+    );
   }
 
   #reserveKeys(
@@ -407,7 +410,10 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     const { ts, isPinned, isHeld } = txn.snapshot;
     if (ts === undefined || isPinned || isHeld) return;
     const change = await txn.advanceSnapshot(maxTimestamp(ts, txn.services.hlc.read()));
-    if (change === undefined) return reached('reservation: the snapshot was advanced');
+    if (change === undefined) {
+      reached('reservation: the snapshot was advanced');
+      return;
+    }
     const conflict = txn.footprint.reads.conflictAt(change.key);
     const changed = this.#learnFrom(conflict);
     if (this.#statement?.mayReplay === true) {

@@ -18,7 +18,10 @@ const CONFLICTED = { ...KNOWN, conflictRuns: 1 };
 
 function choice(facts: Partial<ReadFacts>, off?: string) {
   const usual = { run: undefined, writesTable: false, tableMode: 'auto', isPlain: true } as const;
-  const chosen = chooseReservation({ ...usual, evidence: KNOWN, ...facts }, { isOff: (name) => name === off });
+  const chosen = chooseReservation(
+    { ...usual, evidence: KNOWN, ...facts },
+    { isOff: (name) => name === off },
+  );
   return chosen === undefined ? 'nothing' : `${chosen.mode}: ${chosen.reason}`;
 }
 
