@@ -111,6 +111,11 @@ export class Reruns implements ReservingSession {
     return this.#runs + this.#restarts + this.#tries > 0 || this.isDue;
   }
 
+  /** Whether a commit has just been refused, so that a retry may follow. */
+  get isRefused(): boolean {
+    return this.#refused !== undefined;
+  }
+
   get isAlone(): boolean {
     return this.#isAlone;
   }

@@ -354,7 +354,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     this.block = undefined;
     if (reason === 'retry') return;
     this.time.answered();
-    if (this.turn.isWanted) this.turn.end();
+    // A retry must keep the turn. Its reservations would delay the next holder, for which it would be waiting.
+    if (this.turn.isWanted && !this.reruns.isRefused) this.turn.end();
     this.reruns.noteEnd();
     this.#ctids?.endTransaction();
     this.onTransactionEnd?.();
