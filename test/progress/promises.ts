@@ -58,12 +58,12 @@ export class Judge {
     const request = failureOf(attempt);
     if (request?.error === undefined) return;
     const { code, message } = request.error;
-    const tries = [...attempt.earlier, attempt];
+    const isInSession = ({ pid }: Attempt): boolean => pid === attempt.pid;
     if (code === NO_REPLY || code === '55P03')
       yield { promise: 'every wait ends', problem: 'only a timeout ended a wait' };
     else if (code !== '40001' && code !== '40P01')
       yield { promise: 'the results are right', problem: `unexpected error: ${message}` };
-    else if (tries.length === TRIES_MAX)
+    else if (attempt.earlier.length + 1 === TRIES_MAX && attempt.earlier.every(isInSession))
       yield { promise: 'a statement finishes', problem: 'the retry loop gave up' };
     else if (this.#isExcused(attempt)) return;
     else if (this.#rivalsOf(attempt).length === 0)

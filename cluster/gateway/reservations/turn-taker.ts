@@ -6,7 +6,7 @@ import { threshold } from '../../../base/thresholds.ts';
 import { type HotRows, nameOfScan } from './hot-rows.ts';
 import type { TrackedRead } from './read-tracker.ts';
 
-/** Only the first rows of a request count, and the first rows that a transaction locks. */
+/** A transaction that locks more rows does not show which of them formed its cycle. Nor does a larger read. */
 const ROWS_MAX = threshold('turn-taker.ROWS_MAX', 16, 2);
 
 export class TurnTaker {
@@ -39,17 +39,18 @@ export class TurnTaker {
   }
 
   noteLock(key: Key): void {
-    if (this.#lockedKeys.length < ROWS_MAX.value) this.#lockedKeys.push(key);
+    if (this.#lockedKeys.length <= ROWS_MAX.value) this.#lockedKeys.push(key);
   }
 
   /** The rows of the cycle are those that it has locked, and those of `reads`, which have changed or waited. */
   noteLostCycle(reads: readonly TrackedRead[]): void {
     if (this.#hasReported) return;
     this.#hasReported = true;
+    if (this.#lockedKeys.length > ROWS_MAX.value) return;
     const names = new Set(this.#lockedKeys);
     for (const { tableId, scan, keys } of reads) {
       const own = scan ? [nameOfScan(tableId, scan.span, scan.filter)] : keys;
-      for (const name of own.slice(0, ROWS_MAX.value)) names.add(name);
+      if (own.length <= ROWS_MAX.value) for (const name of own) names.add(name);
     }
     this.#hot.noteCycle([...names].filter((name) => this.#allows(name)));
   }

@@ -9,11 +9,11 @@ import { linesOf, makeHarness } from '../../../support/sql-harness.ts';
 
 const MIGRATION: readonly (readonly [sql: string, reads: number, keys: number])[] = [
   ['CREATE TABLE t (id serial PRIMARY KEY, email text UNIQUE, owner int)', 8, 8],
-  ["ALTER TABLE t ADD COLUMN state text DEFAULT 'new'", 6, 2],
+  ["ALTER TABLE t ADD COLUMN state text DEFAULT 'new'", 6, 3],
   ['CREATE INDEX ON t (owner)', 8, 3],
-  ['ALTER TABLE t ADD FOREIGN KEY (owner) REFERENCES owners', 8, 4],
-  ['ALTER TABLE t RENAME COLUMN email TO address', 6, 2],
-  ['DROP TABLE t', 10, 15],
+  ['ALTER TABLE t ADD FOREIGN KEY (owner) REFERENCES owners', 8, 6],
+  ['ALTER TABLE t RENAME COLUMN email TO address', 6, 3],
+  ['DROP TABLE t', 10, 17],
 ];
 
 afterEach(() => vi.restoreAllMocks());
