@@ -55,7 +55,7 @@ export function checkProgress(seed: number, fixed: Partial<Application> = {}): P
     if (cluster.fatal.length > 0) throw new Error('a node has failed', { cause: cluster.fatal[0] });
     const all = [
       ...(await world.settle(checkData(stage))),
-      ...new Judge(history, application.mode).violations(),
+      ...new Judge(history, application).violations(),
     ];
     const violations = all.filter(
       (each) => each === all.find(({ promise }) => promise === each.promise),

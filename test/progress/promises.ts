@@ -34,8 +34,11 @@ const SAME_AGE_MS = 10;
 export class Judge {
   readonly #history: History;
   readonly #mode: Application['mode'];
+  readonly #bulk: Application['bulk'];
+  #secondIndexMs: number | undefined;
 
-  constructor(history: History, mode: Application['mode']) {
+  constructor(history: History, { mode, bulk }: Application) {
+    this.#bulk = bulk;
     this.#history = history;
     this.#mode = mode;
   }
@@ -170,7 +173,8 @@ export class Judge {
         overlaps(other, attempt) &&
         (this.#mode === 'serial' ||
           mayWaitFor(attempt, other, this.#runsOf) ||
-          this.#scanTogether(attempt, other)),
+          this.#scanTogether(attempt, other) ||
+          this.#mayCommitInParts(attempt, other)),
     );
   }
 
@@ -180,6 +184,19 @@ export class Judge {
     const meets = (one: Transaction, other: Transaction): boolean =>
       one.scans !== undefined && [other.scans, ...other.uses].includes(one.scans);
     return meets(a, b) || meets(b, a);
+  }
+
+  /** Under small bulk sizes, a second index makes even a transfer a large commit, which covers the rows between its own. */
+  #mayCommitInParts(a: Attempt, b: Attempt): boolean {
+    if (this.#bulk === 'default') return false;
+    const usesAccounts = ({ transaction: { uses, scans } }: Attempt): boolean =>
+      scans === 'account' || uses.some((used) => isShared(used, 'account'));
+    if (!usesAccounts(a) || !usesAccounts(b)) return false;
+    this.#secondIndexMs ??=
+      this.#history.attempts
+        .flatMap(({ requests }) => requests)
+        .filter(({ text }) => text.startsWith('CREATE INDEX'))[1]?.startMs ?? Infinity;
+    return this.#secondIndexMs < a.endMs;
   }
 
   readonly #runsOf = (attempt: Attempt): number =>
@@ -243,7 +260,8 @@ function* checkVisibility(
 
 /** The longest time that a request can take without waiting. */
 function ownMs({ transaction }: Attempt): number {
-  return SLOW_MS + USUAL_RUNS * (transaction.workMs ?? 0);
+  const { workMs } = transaction;
+  return workMs === undefined ? SLOW_MS : USUAL_RUNS * (SLOW_MS + workMs);
 }
 
 function firstStatementOf({ transaction, requests }: Attempt): Request | undefined {

@@ -224,7 +224,9 @@ export class LockWaiters {
     const mustWin = awaited !== waiter.txnId && waiter.group?.hasSessionLocks?.() === true;
     if (waiter.isForTurn) this.interrupt(waiter);
     else void this.#requestBlockers(waiter, { inCycleWith: next, mustWin });
-    waiter.holders = undefined;
+    // Another blocker in the queue may lead into the same cycle, which then needs its own confirmation at once.
+    waiter.holders = waiter.reservationCycle = undefined;
+    waiter.confirmingUntilMs = 0;
   }
 
   async #requestBlockers(
