@@ -196,6 +196,20 @@ describe('a statement beside steady writers', () => {
     }));
 });
 
+it.each([1, 101])(
+  'a migration wins a cycle with an older block that has reserved row %i',
+  async (id) => {
+    const stage = await Stage.start(3);
+    const [older, migration] = [await stage.connect(1), await stage.connect(3)];
+    await older.run('BEGIN', read(id));
+    await stage.world.run(100);
+    await migration.run('BEGIN', 'ALTER TABLE t ADD c int');
+    const waiting = older.send(increment(id), 'COMMIT');
+    expect(await migration.run('UPDATE t SET c = n', 'COMMIT')).toBe('COMMIT');
+    expect(await stage.world.settle(waiting)).toBe('COMMIT');
+  },
+);
+
 it('a migration reserves its earlier reads at its schema change', async () => {
   const stage = await start();
   const [actor, writer] = [await stage.connect(3), await stage.connect(2)];

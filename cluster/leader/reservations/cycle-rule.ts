@@ -2,7 +2,8 @@
  * Decides which wait of a cycle ends (TXN-43). The oldest transaction of a cycle always wins: only an older one can take
  * its reservations, and it is never refused. A repeated transaction has the age of its first try.
  *
- * The exception is a cycle through a session-level advisory lock, which no abort releases. Its holder wins.
+ * Two holders count as the oldest. One has a session-level advisory lock, which no abort releases. The other has the
+ * exclusive lock of the reserved table, as a migration does. PostgreSQL would run it before all blocks that wait for it.
  */
 import type { TxnId } from '../../../base/ids.ts';
 import { HARMS } from '../../protocol/reservations.ts';
@@ -11,8 +12,8 @@ import type { Claim } from './reservation-claims.ts';
 export type Harm = (typeof HARMS)[number];
 
 /** Returns what it means if the claim stops waiting for these transactions. Their ids sort by age. */
-export function harmOf({ txnId, mode, held }: Claim, holders: readonly TxnId[]): Harm {
-  const isOlder = holders.every((holder) => txnId < holder);
+export function harmOf({ txnId, mode, held, ownsTable }: Claim, holders: readonly TxnId[]): Harm {
+  const isOlder = ownsTable === true || holders.every((holder) => txnId < holder);
   if (mode !== 'write') return isOlder ? 'older reads' : 'younger reads';
   if (isOlder) return 'older writes';
   return held === undefined ? 'younger locks' : 'younger commits';

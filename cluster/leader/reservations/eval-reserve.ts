@@ -4,6 +4,8 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
+import type { TxnId } from '../../../base/ids.ts';
+import { fenceKey, tableIdOf } from '../../../base/kv/keyspace.ts';
 import { type Steps, run, wait } from '../../../base/steps.ts';
 import { type MaybePromise, isPromise } from '../../../base/maybe-promise.ts';
 import type { Span } from '../../../base/span.ts';
@@ -65,6 +67,7 @@ function* reserve(
   for (const wanted of claims) {
     const held = { txnId, wanted, timeoutMs };
     const claim = claimOf(replica, held, waitMaxMs > 0 ? waitMaxMs : Infinity, reached && asked);
+    claim.ownsTable = wanted.mode === 'write' && ownerOfTable(replica, leader, wanted) === txnId;
     const queued = acquireClaim(leader, request, claim, cancellation);
     if (queued === undefined) continue;
     followsCommit ||= spansOf(wanted).some(
@@ -93,6 +96,17 @@ function* reserve(
     hasWaited: hasWaited && (isChanged || !followsCommit),
     reached,
   };
+}
+
+function ownerOfTable(
+  { state }: Replica,
+  { locks }: LeaderState,
+  { span }: RowClaim,
+): TxnId | undefined {
+  const tableId = tableIdOf(span.start);
+  return tableId === undefined
+    ? undefined
+    : locks.ownerOf(fenceKey(tableId, state.descriptor.start));
 }
 
 /** Returns the part of its span that a scan's next batch would cover now. */

@@ -48,6 +48,8 @@ export interface Claim extends ClaimedKeys {
   readonly waitMaxMs: number;
   /** Set for the claim of a `reserve` request. A writer has it if its commit was refused. */
   readonly held?: HeldClaim;
+  /** True for a commit that holds the exclusive lock of the table. */
+  ownsTable?: boolean;
   /** The start of the idle time that its holder has last reported. */
   idleSinceMs?: number;
   /** Set if the wait has ended without a grant. */
