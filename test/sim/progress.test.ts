@@ -1,16 +1,14 @@
-/**
- * Runs the progress checker on a few seeds, and on the mutant of each promise. `npm run progress` runs more. The seeds
- * ignore `PROPERTY_SEED`, because about one seed in a hundred fails (docs/internals/testing.md).
- */
+/** Runs the progress checker on a few seeds, and on the mutant of each promise. `npm run progress` runs more. */
 import { expect, it } from 'vitest';
 import { withBroken } from '../../src/app/sim/mutants.ts';
 import { checkProgress, reportOf } from '../progress/checker.ts';
 import { PROGRESS_MUTANTS } from '../progress/mutants.ts';
-import { scaledRuns } from '../support/property-runs.ts';
+import { scaledSample, scaledSeeds } from '../support/property-runs.ts';
 
 const CHEAP = { nodes: 3, ranges: 'one', isPooled: false } as const;
+const FAILED_BEFORE = [1010, 2079, 2113, 2353, 2601108863, 3083, 3092, 3218, 3251];
 
-it.each(Array.from({ length: scaledRuns(3) }, (_, i) => 1 + i))(
+it.each([...scaledSeeds(3), ...scaledSample(FAILED_BEFORE)])(
   'keeps every promise with seed %i',
   async (seed) => {
     expect(reportOf(await checkProgress(seed))).toBeUndefined();
