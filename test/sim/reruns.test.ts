@@ -348,6 +348,16 @@ describe('a block that its client repeats', () => {
     },
   );
 
+  it('wins against a later statement of a session whose older block was never repeated', async () => {
+    const stage = await start();
+    const [other, actor] = [await failed(stage, 1), await failed(stage, 1)];
+    await actor.run('BEGIN', read(1));
+    const statement = other.send(`DO $$ BEGIN ${increment(101)}; ${increment(1)}; END $$`);
+    await stage.untilBlocked();
+    const both = [statement, actor.send(increment(101), 'COMMIT')];
+    expect(await stage.finish(Promise.all(both))).toEqual(['DO', 'COMMIT']);
+  });
+
   it('reserves nothing on another connection', async () => {
     const stage = await start();
     await failed(stage, 1);

@@ -96,9 +96,13 @@ export class Reruns implements ReservingSession {
       : { role, isInDefiner: settings.config.user.oid !== role };
   }
 
-  /** See `BeginOptions.repeats`. */
-  get repeatedId(): string | undefined {
-    return (this.#retried ?? this.#last?.failed)?.txnId;
+  /**
+   * See `BeginOptions.repeats`. A statement that is a whole transaction repeats no block. If it took that block's age,
+   * all such statements would win against newer reruns until the session begins another block.
+   */
+  repeatedId(isExplicit: boolean): string | undefined {
+    const last = isExplicit || !this.#isAlone ? this.#last : undefined;
+    return (this.#retried ?? last?.failed)?.txnId;
   }
 
   /** Whether the next statement must call `protect` before it uses a table. */

@@ -388,7 +388,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     const { kv, catalogCache } = this.shared;
     const { isDefaultReadOnly } = this.settings.config;
     const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
-    const repeats = isQuery || isReadOnly ? undefined : this.reruns.repeatedId;
+    const repeats = isQuery || isReadOnly ? undefined : this.reruns.repeatedId(isExplicit);
     const { group } = this.advisory;
     const { signal } = this;
     const mayBackdate = this.#mayBackdate;
