@@ -1,6 +1,7 @@
 /** Tests that work which runs again after a conflict finishes, and delays only the writers of its rows (TXN-43). */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
+import { nodeId, rangeId } from '../../base/ids.ts';
 import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
 import type { Actor } from './mutants/stage.ts';
 import { Stage, increment, read } from './mutants/stage.ts';
@@ -356,6 +357,29 @@ describe('a block that its client repeats', () => {
     await stage.untilBlocked();
     const both = [statement, actor.send(increment(101), 'COMMIT')];
     expect(await stage.finish(Promise.all(both))).toEqual(['DO', 'COMMIT']);
+  });
+
+  it.each([
+    ['a leadership transfer', 'before'],
+    ['a leadership transfer', 'during'],
+    ['a split', 'before'],
+    ['a split', 'during'],
+  ])('leaves no reservation behind if %s happens %s its end', async (change, when) => {
+    const stage = await start();
+    const [actor, writer] = [await failed(stage, 1), await stage.connect(2)];
+    await actor.run('BEGIN', read(2));
+    // The holder's node learns nothing from the range's log.
+    stage.holdRaft(LEFT, ({ to }) => to === 3 || when === 'during');
+    const changing =
+      change === 'a split'
+        ? writer.send('ALTER TABLE t SPLIT AT VALUES (2)')
+        : stage.at
+            .node(1)
+            .kv.transferLeader(rangeId(LEFT), nodeId(2), new AbortController().signal);
+    await (when === 'before' ? stage.world.settle<unknown>(changing) : stage.world.run(10));
+    await actor.run('ROLLBACK');
+    await stage.finish<unknown>(changing);
+    expect(await isBlocked(stage, writer.send(increment(2)))).toBe(false);
   });
 
   it('reserves nothing on another connection', async () => {

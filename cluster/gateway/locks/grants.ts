@@ -95,6 +95,8 @@ const NO_LOCKS: ReadonlyMap<Key, LockStrength> = new Map();
 export class Grants {
   readonly txnId: TxnId;
   readonly group: LockGroup | undefined;
+  /** Set once the transaction requests reservations, which another range can inherit too. */
+  reservations: { noteHeldAt(rangeId: number): void } | undefined;
   readonly #services: GrantPorts;
   #isInCensus = false;
   #grants = NO_GRANTS;
@@ -264,6 +266,7 @@ export class Grants {
   /** Records that a range has inherited locks of the transaction by a split or merge, so that it gets a release too. */
   noteHeldAt(rangeId: number): void {
     if (this.#ranges !== NO_RANGES) this.#addRange(rangeId);
+    this.reservations?.noteHeldAt(rangeId);
   }
 
   /** True after `unlock`. A leader then ignores the transaction's cast lock requests, so it must await them (TXN-34). */

@@ -4,8 +4,8 @@
  * the ids of its transactions that have held locks for a while. The gateway sends a release for each transaction that
  * it no longer knows.
  *
- * A leader also does this after it inherits locks by a leadership transfer, split or merge. That tells the gateway
- * where to send the release when the transaction ends.
+ * A leader also does this after it inherits locks or reservations by a leadership transfer, split or merge. That tells
+ * the gateway where to send the release when the transaction ends.
  */
 import { Cancellation } from '../../../base/cancellation.ts';
 import { ChurnMap } from '../../../base/collections/churn-map.ts';

@@ -39,6 +39,7 @@ export class HolderReports implements IdleListener {
     this.#ports = ports;
     this.#grants = grants;
     this.#idleness = grants.group?.idleness;
+    grants.reservations = this;
   }
 
   /** Records a request before it is sent, because the leader may grant it even if the reply is lost. */
@@ -50,6 +51,11 @@ export class HolderReports implements IdleListener {
     this.#grants.enterCensus();
     this.#idleness?.listeners.add(this);
     this.#reportLater();
+  }
+
+  /** Records that a range has inherited reservations of the transaction (lock-census.ts). */
+  noteHeldAt(rangeId: number): void {
+    if (!this.#ranges.has(rangeId)) this.#ranges.set(rangeId, -Infinity);
   }
 
   #followSplits(): void {

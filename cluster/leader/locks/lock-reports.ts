@@ -11,14 +11,11 @@ import { threshold } from '../../../base/thresholds.ts';
 
 const SAMPLED_HOLDERS = threshold('lock-reports.SAMPLED_HOLDERS', 8, 1);
 
-/**
- * Returns the transactions whose lock epoch number is at most `epoch`, and those with a reserved queue position,
- * grouped by gateway.
- */
-export function txnsUpTo(state: LockState, epoch: number): Map<NodeId, TxnId[]> {
+/** Returns the transactions whose lock epoch number is at most `epoch`, and those with a reserved queue position. */
+export function txnsUpTo(state: LockState, epoch: number): Set<TxnId> {
   const all = new Set(state.heldPlaces.keys());
   for (const [txnId, { number }] of state.txns) if (number <= epoch) all.add(txnId);
-  return groupBy(all, txnNode);
+  return all;
 }
 
 /** Returns the locks that these transactions wait for, each with its waiters and holders. */

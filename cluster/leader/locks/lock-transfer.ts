@@ -3,7 +3,8 @@
  * split carry the locks in their log entry. Both ranges of a merge are led by the same node, so the locks are passed in
  * memory, and the right range keeps its own until it is removed.
  */
-import type { TxnId } from '../../../base/ids.ts';
+import { groupBy } from '../../../base/collections/group-by.ts';
+import { type TxnId, txnNode } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { KEY_MIN, type Key, type Span } from '../../../base/span.ts';
 import { isFenceKey, tableIdOf, tableSpan } from '../../../base/kv/keyspace.ts';
@@ -118,7 +119,7 @@ export function installTransferredLocks(
   else joinLocks(locks.state, transferred, halves, tableOf);
   const { held, places, claims = [] } = transferred;
   adoptClaims(replica, leader, claims);
-  if (held.length + places.length === 0) return;
+  if (held.length + places.length + claims.length === 0) return;
   reached(
     halves === undefined
       ? 'lock: adopted by the next leader'
@@ -127,17 +128,24 @@ export function installTransferredLocks(
   if (places.length > 0) {
     replica.host.env.scheduler.after(QUEUE_PLACE_MS, () => dropPlaces(locks.state, places));
   }
-  // The census releases the locks of transactions that have ended meanwhile, and tells the other transactions' gateways
-  // where their locks are now.
-  takeCensus(replica, leader, locks.lastEpoch);
+  // The census releases the locks and reservations of transactions that have ended meanwhile, and tells the other
+  // transactions' gateways where theirs are now.
+  const reservers = claims.map(({ txnId }) => txnId);
+  takeCensus(replica, leader, locks.lastEpoch, reservers);
 }
 
 /**
- * Asks the gateways whether the transactions with lock epoch numbers up to `upToEpoch` are still running
- * (lock-census.ts).
+ * Asks the gateways whether the transactions with lock epoch numbers up to `upToEpoch`, and `others`, are still
+ * running (lock-census.ts).
  */
-export function takeCensus(replica: Replica, leader: LeaderState, upToEpoch: number): void {
-  for (const [gateway, txnIds] of txnsUpTo(leader.locks.state, upToEpoch)) {
+export function takeCensus(
+  replica: Replica,
+  leader: LeaderState,
+  upToEpoch: number,
+  others: readonly TxnId[] = [],
+): void {
+  const all = new Set([...txnsUpTo(leader.locks.state, upToEpoch), ...others]);
+  for (const [gateway, txnIds] of groupBy(all, txnNode)) {
     replica.host.takeCensus(gateway, replica.rangeId, txnIds);
   }
 }

@@ -159,7 +159,7 @@ function transactionsIn(groups: Iterable<RaftGroup>): NodeReport['transactions']
     const votes = votesIn(group);
     const txns = new Set(votes.keys());
     if (leader !== undefined) {
-      const holding = [...txnsUpTo(leader.locks.state, Infinity).values()].flat();
+      const holding = [...txnsUpTo(leader.locks.state, Infinity)];
       for (const txn of [...holding, ...leader.lockJobs.keys(), ...leader.passing.keys()]) {
         txns.add(txn);
       }
