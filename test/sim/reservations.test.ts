@@ -161,6 +161,23 @@ describe('a read that no transaction has run before', () => {
     ]);
   });
 
+  it.each([
+    'select sum(v) from t where k in (1, 8)',
+    'select value_of(1) + value_of(2) + value_of(3)',
+  ])('waits that long only once, however many requests it makes: %s', async (query) => {
+    const shop = await Shop.open(2, true);
+    const body = 'begin return (select v from t where k = i); end';
+    await shop.run(0, `create function value_of(i int) returns int language plpgsql as '${body}'`);
+    await shop.run(0, 'begin', 'select * from t where k in (1, 2, 3, 8)');
+    await shop.start(0, 'select pg_sleep(5)');
+    await shop.run(1, 'begin');
+    const second = await shop.start(1, query);
+    expect([await shop.after(800, second), await shop.after(200, second)]).toEqual([
+      undefined,
+      'SELECT 1 0',
+    ]);
+  });
+
   it('obeys statement_timeout, and does not wait in a read-only block', async () => {
     const shop = await begun();
     await shop.run(3, 'set statement_timeout = 30');

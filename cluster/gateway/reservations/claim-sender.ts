@@ -32,18 +32,28 @@ export interface Granted {
   reached: Span | undefined;
 }
 
-type Terms = Pick<ReserveRequest, 'timeoutMs' | 'waitMaxMs' | 'readTs' | 'reach'>;
+type Terms = Pick<ReserveRequest, 'timeoutMs' | 'waitMaxMs' | 'readTs' | 'reach'> & {
+  /** If set, `waitMaxMs` limits all such requests of the statement together. Later ones are not sent. */
+  readonly sharesWaitMax?: boolean;
+};
 
 /** A commit waits for an idle holder no longer than this, whatever that holder's own timeout is. */
 const OF_COMMIT: Omit<Terms, 'waitMaxMs'> = { timeoutMs: 2500, readTs: TS_MAX, reach: undefined };
 
 export class ClaimSender {
   readonly reports: HolderReports;
+  /** How long the running statement has waited in requests with `sharesWaitMax`. */
+  #sharedWaitMs = 0;
   readonly #txn: ClaimingTxn;
 
   constructor(txn: ClaimingTxn) {
     this.#txn = txn;
     this.reports = new HolderReports(txn.services, txn.footprint.grants);
+  }
+
+  beginStatement(): void {
+    this.#sharedWaitMs = 0;
+    this.reports.report();
   }
 
   /** Waits for the reservations at which a commit was refused. A leader knows only the spans of a large commit. */
@@ -60,10 +70,14 @@ export class ClaimSender {
     const granted: Granted = { isChanged: false, hasWaited: false, reached: undefined };
     const visit = (range: RangeDescriptor, here: readonly RowClaim[]): MaybePromise<boolean> => {
       txn.checkActive();
+      const { timeoutMs, readTs, sharesWaitMax = false } = terms;
+      const waitMaxMs = terms.waitMaxMs - (sharesWaitMax ? this.#sharedWaitMs : 0);
+      if (sharesWaitMax && waitMaxMs <= 0) return true;
+      const { clock } = txn.services.env;
+      const sentMs = sharesWaitMax ? clock.monotonicMs() : 0;
       this.reports.noteRequest(range, terms.timeoutMs);
       // After a split, the scan's span has several parts, and only one of them could use the reach.
       const reach = here[0]?.span === claims[0]?.span ? terms.reach : undefined;
-      const { timeoutMs, waitMaxMs, readTs } = terms;
       const { txnId } = txn;
       const sent = client.reserve(range, {
         kind: 'reserve',
@@ -83,6 +97,8 @@ export class ClaimSender {
         granted.hasWaited ||= reply.hasWaited;
         granted.reached = reply.reached;
         if (reply.hasWaited) txn.waitCount++;
+        if (reply.hasWaited && sharesWaitMax)
+          this.#sharedWaitMs += Math.ceil(clock.monotonicMs() - sentMs);
         return true;
       });
     };

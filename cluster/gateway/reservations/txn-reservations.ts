@@ -100,7 +100,7 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
 
   beginStatement({ facts }: TxnStatement): void {
     this.#statement = facts;
-    this.#sender?.reports.report();
+    this.#sender?.beginStatement();
   }
 
   /* ---------- runs that reserve all their reads ---------- */
@@ -383,7 +383,7 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     // A new statement may belong to blocks that only read. They must not wait for the end of a long job.
     const waitMaxMs = isNew ? Math.min(timeoutMs, lockTimeoutMs || timeoutMs) : lockTimeoutMs;
     this.#sender ??= new ClaimSender(this.#txn);
-    return this.#sender.send(claims, { timeoutMs, waitMaxMs, readTs, reach });
+    return this.#sender.send(claims, { timeoutMs, waitMaxMs, readTs, reach, sharesWaitMax: isNew });
   }
 
   #leadsAll(claims: readonly RowClaim[]): boolean {
