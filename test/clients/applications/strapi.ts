@@ -25,6 +25,7 @@ export const strapi: Application = {
   ],
   npmFlags: ['--legacy-peer-deps'],
   isStrict: true,
+  mode: 'serial',
   drive,
 };
 

@@ -4,7 +4,8 @@
  * clients. The exit code is 1 if a client failed, or with `CI=true` if one could not be installed.
  *
  * `--applications` drives complete applications with concurrent users instead, `--count` times per operation. With
- * `--only TEXT`, an operation whose title lacks that text runs once per client, to create what later ones need.
+ * `--only TEXT`, an operation whose title lacks that text runs once per client, to create what later ones need. Each
+ * database has the `concurrency_mode` that the guide recommends for its application, unless `--mode` names another.
  *
  * `--suites` runs the test suites of Python libraries on PostgreSQL and on Quorate, and compares the outcomes. With
  * `--failed`, only the tests that differed in the previous run are repeated.
@@ -45,6 +46,7 @@ const { values: options, positionals: names } = parseArgs({
     count: { type: 'string', default: '100' },
     failed: { type: 'boolean' },
     migration: { type: 'boolean' },
+    mode: { type: 'string' },
     only: { type: 'string', default: '' },
     suites: { type: 'boolean' },
     url: { type: 'string' },
@@ -175,12 +177,15 @@ try {
     print(
       `${application.name} ${(await installedVersion(application, application.packages[0] ?? '')) ?? ''}`,
     );
-    const isPassed = await driveApplication(application, {
-      serverUrl: url,
-      nodes,
-      count,
-      only: options.only,
-    });
+    const isPassed = await driveApplication(
+      { ...application, mode: options.mode ?? application.mode },
+      {
+        serverUrl: url,
+        nodes,
+        count,
+        only: options.only,
+      },
+    );
     print(`${application.name}: ${isPassed ? 'passes' : 'fails'}`);
     if (!isPassed) process.exitCode = 1;
   }
