@@ -96,8 +96,6 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
   const { block } = ctx;
   const { followsLocks, readsOtherRows } = plan.drawUses;
   if (followsLocks && block?.txn.hasDeferred === true) yield* endDeferral(ctx);
-  // A retry must not mistake the locks of its failed run for those of another transaction.
-  if (plan.noWaitTableIds !== undefined) yield* wait(ctx.reruns.unlocking);
   const needsTurn = applyModes(ctx, plan);
   const isChange = block !== undefined && !plan.isReadOnly && !plan.changesOnlyTemporary;
   if (isChange) block.hasOpenedChange = true;

@@ -1,6 +1,6 @@
 /** Turns an error that ends a client's message into the error that the client gets, and updates the session. */
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
-import { type Steps, wait } from '../../../base/steps.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { fromKv } from '../../errors/from-kv.ts';
 import {
   SqlError,
@@ -46,7 +46,5 @@ export function* failureOf(ctx: SessionContext, error: unknown): Steps<unknown> 
   }
   // Wait until the locks are released, because a client that sees the error may rely on that.
   if (block !== undefined) yield* block.whenUnlocked();
-  yield* wait(ctx.reruns.unlocking);
-  ctx.reruns.unlocking = undefined;
   return failure;
 }

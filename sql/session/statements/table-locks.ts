@@ -57,7 +57,7 @@ interface Locking {
 }
 
 export function* lockTables(
-  ctx: LockContext & Pick<SessionContext, 'reruns' | 'routines'>,
+  ctx: LockContext & Pick<SessionContext, 'routines'>,
   { tables, mode, nowait }: LockTable,
 ): Steps<string> {
   const block = requireTransactionBlock(ctx, 'LOCK TABLE');
@@ -65,7 +65,6 @@ export function* lockTables(
   if (strength === undefined) {
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, `unrecognized lock mode ${mode}`);
   }
-  if (nowait) yield* wait(ctx.reruns.unlocking);
   const how = { ...lockOptions(ctx), strength, wait: nowait ? 'nowait' : 'block' } as const;
   for (const name of tables) yield* lockNamed({ ctx, block, mode, how, viewIds: new Set() }, name);
   return 'LOCK TABLE';

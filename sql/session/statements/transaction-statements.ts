@@ -251,13 +251,7 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
     while (!(yield* tryCommit(ctx, block)));
   } catch (error) {
     if (isAbort(error)) ctx.reruns.noteRefusedCommit();
-    if (isAbort(error) && ctx.effects.allowsRetry && ctx.shared.kv.shortcuts['overlapped-claims']) {
-      // A retry requests its reservations in the round trip of the release.
-      abandonBlock(ctx);
-      yield* wait(ctx.reruns.unlocking);
-      ctx.reruns.unlocking = block.txn.whenUnlocked();
-      yield* block.whenReleased();
-    } else yield* rollBackAndWait(ctx);
+    yield* rollBackAndWait(ctx);
     throw yield* blameStaleToken(ctx, block.fencingTokens, error);
   }
   endCommitted(ctx, block);

@@ -313,11 +313,6 @@ export class TransactionBlock {
   /** Waits until the row locks and advisory locks that this block released are available to other transactions. */
   *whenUnlocked(): Steps<void> {
     yield* wait(this.txn.whenUnlocked());
-    yield* this.whenReleased();
-  }
-
-  /** Like `whenUnlocked`, for everything but the row locks. */
-  *whenReleased(): Steps<void> {
     yield* wait(this.#advisory.whenReleased());
     if (this.versions !== undefined) yield* wait(this.versions.aborting);
   }
