@@ -40,7 +40,7 @@ export const SHORTCUTS = [
   'reused-table-locks',
   /** The range of a hot row votes after the other participants, so that its update can stay deferred (TXN-8). */
   'last-vote',
-  /** A reservation travels beside a read or a release of locks (TXN-43). */
+  /** A reservation travels beside the read that it protects (TXN-22). */
   'overlapped-claims',
   /** An advisory lock is kept in the memory of a majority instead of in a record (ADVISORY-1, ADVISORY-2). */
   'announced-locks',
@@ -54,6 +54,14 @@ export const SHORTCUTS = [
   'delegated-rounds',
   /** The reply to a first lock request stays valid until the gather beside it has ended (TXN-50). */
   'row-leases',
+  /** A lock request includes the rows of the statements that the client has pipelined behind it. */
+  'look-ahead-locks',
+  /** In a single range, a first lock request has no opening round beside it if no further reads are expected. */
+  'first-lock-forecast',
+  /** A gateway without a replica caches the rows that it reads under a read lease (TXN-38). */
+  'leased-rows',
+  /** A transaction's first lock request travels beside the round that takes its snapshot (TXN-31). */
+  'round-beside-lock',
 ] as const;
 
 /** Earlier releases had these too. The flag still accepts them. */

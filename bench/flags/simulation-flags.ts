@@ -27,13 +27,13 @@ export const ROUND_TRIPS_FLAGS = {
 export type RoundTripsFlags = FlagValues<typeof ROUND_TRIPS_FLAGS>;
 
 export const SHORTCUTS_FLAGS = {
-  only: names('Shortcuts to measure.', 'all shortcuts'),
+  only: names('Shortcuts to measure, or `batched-lookups` or `runahead`.', 'all of them'),
   workload: names(
     'Workloads to run for each of these shortcuts.',
     'those in which the shortcut can matter',
   ),
   layout: names(
-    'Layouts to measure: `one-range`, `3-split`, `6-split` or `24-split`.',
+    'Layouts to measure: `one-range`, `3-split`, `6-split`, `24-split` or `24-busy`. The last one runs `event` or the workloads of `bench scale`, and ignores the seed.',
     'those in which the shortcut can matter',
   ),
   seed: integer('Seed of the simulator and the clients.', 1, 1, 1_000_000),

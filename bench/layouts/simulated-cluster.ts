@@ -4,7 +4,8 @@ import { QuorateError } from '../../base/errors.ts';
 import { nodeId } from '../../base/ids.ts';
 import { isSettled } from '../../cluster/protocol/range-descriptor.ts';
 import type { RaftGroup } from '../../cluster/store/raft-group.ts';
-import type { Session } from '../../sql/session/session-api.ts';
+import type { Session, UpcomingStatement } from '../../sql/session/session-api.ts';
+import type { Datum } from '../../sql/types/datum.ts';
 import type { SqlType } from '../../sql/types/sql-type.ts';
 import { decodeText } from '../../sql/types/text-format.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
@@ -87,7 +88,7 @@ export class SimulatedCluster implements Database {
       processId: client,
       onFatal: () => undefined,
     });
-    return { sql: sqlOn(session), close: () => session.close() };
+    return { sql: pipelining(session, sqlOn(session)), close: () => session.close() };
   }
 
   /** Gives every message between nodes exactly this latency. */
@@ -146,11 +147,7 @@ function sqlOn(session: Session): Sql {
         await session.parse(text, text, []);
         prepared.set(text, (await session.describeStatement(text)).parameterTypes);
       }
-      const parameters = must(prepared.get(text)).map((type, i) => {
-        const field = values[i]?.toString();
-        return field === undefined ? null : decodeText(type, field, session.reading());
-      });
-      session.bind('', text, parameters);
+      session.bind('', text, decodeAll(session, must(prepared.get(text)), values));
       await session.execute('', 0, true, sink);
     } catch (error) {
       session.fail();
@@ -164,4 +161,34 @@ function sqlOn(session: Session): Sql {
     await (values.length === 0 ? session.simpleQuery(text, sink) : execute(text, values, sink));
     return sink.results.at(-1)?.rows ?? [];
   };
+}
+
+/** Runs overlapping calls in order. As on a real connection, the session sees the statements that are waiting. */
+function pipelining(session: Session, sql: Sql): Sql {
+  const waiting: UpcomingStatement[] = [];
+  let last: Promise<unknown> | undefined;
+  session.upcoming = () => waiting;
+  return (text, ...values) => {
+    const parameters: UpcomingStatement['parameters'] = ({ parameterTypes }) =>
+      decodeAll(session, parameterTypes, values);
+    const start = (): ReturnType<Sql> => {
+      waiting.shift();
+      return sql(text, ...values);
+    };
+    waiting.push({ statement: text, parameters });
+    const result = last === undefined ? start() : last.then(start, start);
+    const end = (): void => {
+      if (last === result) last = undefined;
+    };
+    last = result;
+    result.then(end, end);
+    return result;
+  };
+}
+
+function decodeAll(session: Session, types: readonly SqlType[], values: readonly Value[]): Datum[] {
+  return types.map((type, i) => {
+    const field = values[i]?.toString();
+    return field === undefined ? null : decodeText(type, field, session.reading());
+  });
 }

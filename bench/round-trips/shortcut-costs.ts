@@ -28,15 +28,13 @@ const ATTEMPTS_MAX = 100;
 /** Placement needs lasting traffic. With a low `busyRequests`, a few transactions per second are enough. */
 const PLACEMENT = { ms: 60_000, pauseMs: 200, busyRequests: 100 };
 
-export const METRICS = ['trips', 'messages', 'entries', 'calls'] as const;
-
-/** Means per committed transaction, summed over all nodes. */
-export type Cost = Readonly<Record<(typeof METRICS)[number], number>>;
+/** Means per committed transaction by their unit, summed over all nodes. */
+export type Cost = Readonly<Record<string, number>>;
 
 export interface Measurement {
-  readonly alone: Cost;
-  /** The round trips of the single client through each node. */
-  readonly tripsByGateway: readonly number[];
+  /** The costs of a single client, with its round trips through each node. */
+  readonly alone?: { readonly cost: Cost; readonly tripsByGateway: readonly number[] };
+  readonly clients: number;
   readonly concurrent: Cost;
 }
 
@@ -70,9 +68,10 @@ export async function measureTrial(trial: Trial, shortcutsOff: Shortcut[]): Prom
     await runner.measure(workload);
     const stop = startCounting(simulated, calls);
     const tripsByGateway = await runner.measure(workload);
-    const alone = stop(nodes * RUNS_PER_GATEWAY, meanOf(tripsByGateway));
+    const cost = stop(nodes * RUNS_PER_GATEWAY, meanOf(tripsByGateway));
     runner.close();
-    return { alone, tripsByGateway, concurrent: await runConcurrently(simulated, trial) };
+    const concurrent = await runConcurrently(simulated, trial);
+    return { alone: { cost, tripsByGateway }, clients: CLIENTS, concurrent };
   };
   return simulated.run(measure());
 }

@@ -1,9 +1,10 @@
 /** The workloads of `quorate bench shortcuts`, and the workloads and layouts in which each shortcut can matter. */
-import type { Shortcuts } from '../../base/shortcuts.ts';
+import type { Mechanism } from './mechanisms.ts';
 import type { Schema, Transaction } from '../layouts/schema.ts';
 import { autocommit, block, found } from '../layouts/schema.ts';
 import { shopOf } from '../layouts/shop.ts';
 import { tpcbOf } from '../layouts/tpcb.ts';
+import { trackerOf } from '../layouts/tracker.ts';
 import { createPartitions } from '../workloads/partitions.ts';
 
 export const CLIENTS = 16;
@@ -24,7 +25,8 @@ function workloadOf(tables: Pick<Schema, 'setUp' | 'splits'>, transaction: Trans
 }
 
 const SHOP = shopOf(ROWS);
-const STANDARD: readonly Workload[] = [SHOP, tpcbOf(ROWS)].flatMap((schema) =>
+const TPCB = tpcbOf(ROWS);
+const STANDARD: readonly Workload[] = [SHOP, TPCB, trackerOf(ROWS)].flatMap((schema) =>
   schema.transactions.map((transaction) => ({ ...transaction, schema })),
 );
 
@@ -33,10 +35,41 @@ const READ_UPDATE = autocommit('read-update', 'a read and an update', async (sql
   await sql('UPDATE products SET price = price + 1 WHERE id = $1', draw.row());
 });
 
-/** The alias makes each statement new to its node, so that it takes a reservation. */
-const NEW_READS = block('new-reads', 'three reads that have never run', async (sql, draw) => {
-  for (let i = 0; i < 3; i++)
-    await found(sql(`SELECT price AS p${draw.unique()} FROM products WHERE id = $1`, draw.row()));
+/** The query reserves its row, because its blocks go on to write it. */
+const READ_WRITE = block('read-write', 'a read of a row and its update', async (sql, draw) => {
+  const id = draw.row();
+  const [price] = await found(sql('SELECT price FROM products WHERE id = $1', id));
+  await sql('UPDATE products SET price = $2 WHERE id = $1', id, Number(price) + 1);
+});
+
+const PIPELINE = autocommit('pipeline', 'a lock and five updates, sent at once', (sql, draw) => {
+  const ids = Array.from({ length: 6 }, () => draw.row());
+  return Promise.all([
+    sql('BEGIN'),
+    sql('SELECT name FROM customers WHERE id = $1 FOR UPDATE', ids.pop()),
+    ...ids.map((id) => sql('UPDATE products SET price = price + 1 WHERE id = $1', id)),
+    sql('COMMIT'),
+  ]);
+});
+
+const SIMPLE_UPDATE = block('simple-update', 'pgbench -N', async (sql, draw) => {
+  const account = draw.row();
+  await sql('UPDATE accounts SET balance = balance + 1 WHERE id = $1', account);
+  await found(sql('SELECT balance FROM accounts WHERE id = $1', account));
+  await sql('INSERT INTO history VALUES (1, 1, $1, 1, now())', account);
+});
+
+/** With fewer rows, the planner would read a whole table instead of looking rows up. */
+const LARGE_SHOP = shopOf(10 * ROWS);
+const ORDER_TOTALS = `SELECT o.id, (SELECT sum(l.quantity * p.price) FROM order_lines l
+    JOIN products p ON p.id = l.product_id WHERE l.order_id = o.id)
+  FROM orders o WHERE o.id >= $1 AND o.id < $1 + 20`;
+const TOTALS = autocommit('totals', '20 orders with the sum of their lines', (sql, draw) =>
+  found(sql(ORDER_TOTALS, draw.row())),
+);
+const PRELOAD = autocommit('preload', 'the lines of a list of ten orders', (sql, draw) => {
+  const ids = Array.from({ length: 10 }, () => draw.row());
+  return found(sql('SELECT * FROM order_lines WHERE order_id = ANY($1)', `{${ids.join()}}`));
 });
 
 const NOTES = {
@@ -97,7 +130,11 @@ export const WORKLOADS: readonly Workload[] = [
     usesPlacement: true,
   })),
   workloadOf(SHOP, READ_UPDATE),
-  workloadOf(SHOP, NEW_READS),
+  workloadOf(SHOP, READ_WRITE),
+  workloadOf(SHOP, PIPELINE),
+  workloadOf(TPCB, SIMPLE_UPDATE),
+  workloadOf(LARGE_SHOP, TOTALS),
+  workloadOf(LARGE_SHOP, PRELOAD),
   workloadOf(SHOP, LOCKED_UPDATE),
   workloadOf(SHOP, NOTIFY),
   workloadOf(SHOP, HEARD_NOTIFY),
@@ -106,36 +143,43 @@ export const WORKLOADS: readonly Workload[] = [
   { ...workloadOf(EMPTY_TABLES, MIGRATE), runs: 2 * CLIENTS },
 ];
 
+const ONE = ['one-range'];
+const THREE = ['3-split'];
 const SIX = ['6-split'];
-const SPLIT = ['3-split', ...SIX];
-const ALL = ['one-range', ...SPLIT];
+const BUSY = ['24-busy'];
 
 type Cases = readonly [workloads: readonly string[], layouts: readonly string[]];
 
-export const CASES: Readonly<Record<keyof Shortcuts, Cases>> = {
-  'opening-round': [['reads'], ALL],
-  'early-reply': [['update'], ALL],
-  'early-publish': [['update', 'insert'], SIX],
-  'overlapping-rounds': [['update', 'insert'], SPLIT],
-  'relayed-gather': [['update', 'insert'], SIX],
-  'covered-reads': [['read-update'], ALL],
-  gossip: [['key'], [...SIX, '24-split']],
-  'batched-decisions': [['insert'], SPLIT],
+export const CASES: Readonly<Record<Mechanism, Cases>> = {
+  'opening-round': [['reads'], THREE],
+  'early-reply': [['update'], ONE],
+  'early-publish': [['update'], SIX],
+  'overlapping-rounds': [['update', 'insert'], SIX],
+  'relayed-gather': [['update'], SIX],
+  'covered-reads': [['read-update'], THREE],
+  gossip: [['key'], ['24-split']],
+  'batched-decisions': [['insert'], THREE],
   'read-leases': [['reads'], SIX],
-  'presumed-checks': [['insert'], ALL],
-  'sequence-loans': [['order'], ALL],
-  'sequence-keepers': [['order'], SIX],
-  'partition-fences': [['tenant'], ALL],
-  'gathered-leaders': [['placed-transfer', 'placed-order'], ['3-split']],
-  'optimistic-locks': [['order'], ALL],
-  'predicate-reads': [['booking'], ['one-range', '3-split']],
-  'reused-table-locks': [['migration'], ALL],
-  'shared-frames': [['transfer'], ['24-split']],
-  'delegated-rounds': [['update'], ['24-split']],
-  'row-leases': [['transfer'], [...SIX, '24-split']],
-  'last-vote': [['tpcb'], SPLIT],
-  'overlapped-claims': [['new-reads'], ['3-split']],
-  'announced-locks': [['advisory'], ['one-range']],
-  'unheard-notifications': [['notify'], ['one-range']],
-  'notify-at-leader': [['listen'], ['one-range']],
+  'presumed-checks': [['insert'], THREE],
+  'sequence-loans': [['order'], [...ONE, ...THREE]],
+  'sequence-keepers': [['event'], BUSY],
+  'partition-fences': [['tenant'], THREE],
+  'gathered-leaders': [['placed-order'], THREE],
+  'optimistic-locks': [['order'], THREE],
+  'predicate-reads': [['booking'], THREE],
+  'reused-table-locks': [['migration'], THREE],
+  'last-vote': [['tpcb'], THREE],
+  'overlapped-claims': [['read-write'], THREE],
+  'announced-locks': [['advisory'], ONE],
+  'unheard-notifications': [['notify'], ONE],
+  'notify-at-leader': [['listen'], ONE],
+  'shared-frames': [['transfer'], BUSY],
+  'delegated-rounds': [['transfer'], BUSY],
+  'row-leases': [['transfer'], SIX],
+  'look-ahead-locks': [['pipeline'], ONE],
+  'first-lock-forecast': [['simple-update'], ONE],
+  'leased-rows': [['join'], SIX],
+  'round-beside-lock': [['locked'], THREE],
+  'batched-lookups': [['totals'], SIX],
+  runahead: [['preload'], SIX],
 };

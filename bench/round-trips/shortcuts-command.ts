@@ -1,19 +1,30 @@
-/** `quorate bench shortcuts` switches off one shortcut at a time, and compares the costs with those of the defaults. */
+/** `quorate bench shortcuts` switches off one mechanism at a time, and compares the costs with those of the defaults. */
 import { must } from '../../base/assert.ts';
-import { SHORTCUTS } from '../../base/shortcuts.ts';
+import type { Shortcut } from '../../base/shortcuts.ts';
 import { chosen } from '../chosen.ts';
 import { CallCounter } from '../cost/v8-counts.ts';
 import type { ShortcutsFlags } from '../flags/simulation-flags.ts';
+import type { Layout } from '../layouts/layouts.ts';
 import { LAYOUTS } from '../layouts/layouts.ts';
+import { meanOf } from '../statistics.ts';
 import { aligned, print } from '../table.ts';
+import { BUSY_WORKLOADS, measureBusy } from './busy-costs.ts';
+import { MECHANISMS, without } from './mechanisms.ts';
 import type { Cost, Measurement } from './shortcut-costs.ts';
-import { METRICS, measureTrial } from './shortcut-costs.ts';
-import { CASES, CLIENTS, WORKLOADS } from './shortcut-workloads.ts';
+import { measureTrial } from './shortcut-costs.ts';
+import { CASES, WORKLOADS } from './shortcut-workloads.ts';
 
 /** Gossip saves pings only in a cluster of more than seven nodes. */
-const OFFERED = [...LAYOUTS, { name: '24-split', title: '24 nodes', nodes: 24, isSplit: true }];
+const MANY: Layout = { name: '24-split', title: '24 nodes', nodes: 24, isSplit: true };
+const BUSY: Layout = { ...MANY, name: '24-busy', title: '24 saturated nodes' };
+const OFFERED = [...LAYOUTS, MANY, BUSY];
 /** A lower count per transaction is background work, such as the log entries during a read-only workload. */
 const COUNT_MIN = 0.5;
+
+interface Case {
+  readonly where: string;
+  readonly measure: (off: Shortcut[]) => Promise<Measurement>;
+}
 
 interface Comparison {
   readonly where: string;
@@ -22,55 +33,69 @@ interface Comparison {
 }
 
 export async function runShortcutsCommand(flags: ShortcutsFlags): Promise<number> {
-  const offered = SHORTCUTS.map((name) => ({ name }));
+  const offered = MECHANISMS.map((name) => ({ name }));
   const baselines = new Map<string, Measurement>();
-  const calls = new CallCounter();
-  try {
-    for (const { name } of chosen('--only', flags.only, offered)) {
-      const [workloads, layouts] = CASES[name];
-      const comparisons: Comparison[] = [];
-      for (const workload of chosen('--workload', flags.workload ?? workloads.join(), WORKLOADS)) {
-        for (const layout of chosen('--layout', flags.layout ?? layouts.join(), OFFERED)) {
-          const trial = { workload, layout, seed: flags.seed, calls };
-          const where = `${workload.name}, ${layout.name}`;
-          const on = baselines.get(where) ?? (await measureTrial(trial, []));
-          baselines.set(where, on);
-          comparisons.push({ where, on, off: await measureTrial(trial, [name]) });
-        }
-      }
-      print(`${name}: on / off\n${formatCosts(comparisons)}${formatBest(comparisons)}`);
+  for (const { name } of chosen('--only', flags.only, offered)) {
+    const [workloads, layouts] = CASES[name];
+    const cases = chosen('--layout', flags.layout ?? layouts.join(), OFFERED).flatMap((layout) =>
+      casesOf(layout, flags.workload ?? workloads.join(), flags.seed),
+    );
+    const comparisons: Comparison[] = [];
+    for (const { where, measure } of cases) {
+      const on = baselines.get(where) ?? (await measure([]));
+      baselines.set(where, on);
+      comparisons.push({ where, on, off: await without(name, measure) });
     }
-  } finally {
-    calls.close();
+    print(`${name}: on / off\n${comparisons.map(formatCosts).join('')}${formatBest(comparisons)}`);
   }
   return 0;
 }
 
-function formatCosts(comparisons: readonly Comparison[]): string {
+function casesOf(layout: Layout, workloads: string, seed: number): Case[] {
+  if (layout === BUSY) {
+    return chosen('--workload', workloads, BUSY_WORKLOADS).map((workload) => ({
+      where: `${workload.name}, ${layout.name}`,
+      measure: (off) => measureBusy(workload, layout.nodes, off),
+    }));
+  }
+  return chosen('--workload', workloads, WORKLOADS).map((workload) => ({
+    where: `${workload.name}, ${layout.name}`,
+    measure(off) {
+      const calls = new CallCounter();
+      return measureTrial({ workload, layout, seed, calls }, off).finally(() => calls.close());
+    },
+  }));
+}
+
+function formatCosts({ where, on, off }: Comparison): string {
+  const units = Object.keys(on.concurrent);
   const cells = (...costs: readonly Cost[]): string[] =>
-    METRICS.map((metric) =>
-      costs.map((cost) => cost[metric].toFixed(metric === 'calls' ? 0 : 2)).join(' / '),
+    units.map((unit) =>
+      costs.map((cost) => must(cost[unit]).toFixed(unit === 'calls' ? 0 : 2)).join(' / '),
     );
-  const rows = comparisons.flatMap(({ where, on, off }) => [
-    [where, '1', ...cells(on.alone, off.alone)],
-    [where, `${CLIENTS}`, ...cells(on.concurrent, off.concurrent)],
+  return aligned([
+    ['workload', 'clients', ...units],
+    ...(on.alone === undefined ? [] : [[where, '1', ...cells(on.alone.cost, must(off.alone).cost)]]),
+    [where, `${on.clients}`, ...cells(on.concurrent, off.concurrent)],
   ]);
-  return aligned([['workload', 'clients', ...METRICS], ...rows]);
 }
 
 function formatBest(comparisons: readonly Comparison[]): string {
   const gains = comparisons.flatMap(({ where, on, off }) =>
-    METRICS.filter((metric) => off.concurrent[metric] >= COUNT_MIN).map((metric) => {
-      const value = 100 * (1 - on.concurrent[metric] / off.concurrent[metric]);
-      return { value, text: `${value.toFixed(0)}% of ${metric} (${where})` };
-    }),
+    Object.entries(off.concurrent)
+      .filter(([, cost]) => cost >= COUNT_MIN)
+      .map(([unit, cost]) => {
+        const value = 100 * (1 - must(on.concurrent[unit]) / cost);
+        return { value, text: `best gain with ${on.clients} clients: ${value.toFixed(0)}% of ${unit} (${where})\n` };
+      }),
   );
-  const savings = comparisons.map(({ where, on, off }) => {
-    const saved = off.tripsByGateway.map((trips, i) => trips - must(on.tripsByGateway[i]));
-    const [value, mean] = [Math.max(...saved), (off.alone.trips - on.alone.trips).toFixed(1)];
-    const text = `${value.toFixed(1)} through one gateway, ${mean} on average (${where})`;
-    return { value, text };
+  const savings = comparisons.flatMap(({ where, on: { alone }, off }) => {
+    if (alone === undefined) return [];
+    const saved = must(off.alone).tripsByGateway.map((trips, i) => trips - must(alone.tripsByGateway[i]));
+    const [value, mean] = [Math.max(...saved), meanOf(saved).toFixed(1)];
+    const text = `most round trips saved: ${value.toFixed(1)} through one gateway, ${mean} on average (${where})\n`;
+    return [{ value, text }];
   });
-  const bestOf = (all: typeof gains) => all.sort((a, b) => b.value - a.value)[0]?.text;
-  return `best gain with ${CLIENTS} clients: ${bestOf(gains)}\nmost round trips saved: ${bestOf(savings)}\n`;
+  const bestOf = (all: typeof gains): string => all.sort((a, b) => b.value - a.value)[0]?.text ?? '';
+  return bestOf(gains) + bestOf(savings);
 }

@@ -2,6 +2,7 @@
 import { must } from '../../base/assert.ts';
 import type { Shortcut } from '../../base/shortcuts.ts';
 import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
+import type { TaskTimer } from '../../src/app/sim/cpu.ts';
 import { sqlOf } from '../driver/database.ts';
 import type { Latency } from '../driver/latency.ts';
 import type { RangePlace } from '../layouts/layouts.ts';
@@ -32,6 +33,8 @@ export interface RunOptions {
   readonly warmUpSeconds: number;
   readonly latency: Latency | undefined;
   readonly shortcutsOff?: readonly Shortcut[];
+  /** By default, a task takes its real time. */
+  readonly timerOf?: (machines: Machines) => TaskTimer;
 }
 
 export interface ScaleSample extends Sample {
@@ -124,12 +127,12 @@ async function measureAll(
   data: DataSet,
   scenarios: readonly Scenario[],
   ranges: readonly RangePlace[],
-  { clientsPerNode, seconds, warmUpSeconds, latency }: RunOptions,
+  { clientsPerNode, seconds, warmUpSeconds, latency, timerOf }: RunOptions,
 ): Promise<ClusterResult> {
   const [parts, clients] = [partsOf(machines.count), clientsPerNode * machines.count];
   const realSeconds = (seconds * machines.count) / REPLICAS;
   const leaderOf = (index: number): number => must(ranges[index % ranges.length]?.leader);
-  machines.startCpus(new RealTime(), latency);
+  machines.startCpus(timerOf?.(machines) ?? new RealTime(), latency);
   const samples = new Map<Scenario, ScaleSample>();
   for (const scenario of scenarios) {
     const loop = new ClosedLoop(machines, {

@@ -21,7 +21,7 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { meterRound } from '../routing/metering.ts';
 
-type Txn = TxnContext<'self' | 'clock' | 'router' | 'replicas' | 'openingRounds'>;
+type Txn = TxnContext<'self' | 'clock' | 'router' | 'replicas' | 'openingRounds' | 'shortcuts'>;
 
 /** A read or lock request that can travel before the transaction has a snapshot. */
 export interface FirstRequest<Reply> {
@@ -70,7 +70,7 @@ export class AccessExecutor {
     first?: RangeDescriptor,
     request?: FirstRequest<Reply>,
   ): MaybePromise<Timestamp | undefined> {
-    const { self, clock, router, replicas, openingRounds } = this.#txn.services;
+    const { self, clock, router, replicas, openingRounds, shortcuts } = this.#txn.services;
     const { rangeId, start, end } = first ?? router.find(KEY_MIN);
     const leader = router.leaderOf(rangeId);
     const isOnlyRange = start === KEY_MIN && end === KEY_MAX;
@@ -85,7 +85,7 @@ export class AccessExecutor {
       isMajority: leader !== undefined && clock.isMajorityWith(leader),
       replica: isLed ? 'leader' : isFollower ? 'follower' : 'none',
       holdsEveryLease: local !== undefined,
-      hasRounds: openingRounds.isEnabled,
+      hasRounds: openingRounds.isEnabled && (request?.kind !== 'lock' || shortcuts['round-beside-lock']),
       clock: clock.isCrowded ? 'crowded' : clock.hasRounds ? 'shared' : 'idle',
       expectsRemoteReads:
         this.rounds?.forecast.isAnyLikely ?? openingRounds.expectsRemoteReads(first?.rangeId),

@@ -17,7 +17,7 @@ interface Layout {
   readonly replica: 'leader' | 'follower' | 'none';
   /** The gateway's clock alone is a gather (CLOCK-5). */
   readonly holdsEveryLease: boolean;
-  /** The shortcut `opening-round` is on. */
+  /** The shortcut `opening-round` is on, and for a lock request `round-beside-lock` too. */
   readonly hasRounds: boolean;
   /** Clock rounds of other transactions are in flight, or go through a delegate (CLOCK-8). */
   readonly clock: 'idle' | 'shared' | 'crowded';

@@ -60,7 +60,7 @@ import { includes } from '../../../base/kv/lock-strength.ts';
 import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
-type Txn = TxnContext<'clock' | 'openingRounds'> &
+type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
   LockOwner &
   OptimisticTxn &
   LargeValueReader &
@@ -163,7 +163,7 @@ export class TxnLocks implements LockRequests {
   /* ---------- optimistic locks (TXN-34) ---------- */
 
   #planWrite({ keys, wanted, options }: LockCall, table: TableFence): AccessPlan {
-    const { self, router, clock, contention, openingRounds } = this.#services;
+    const { self, router, clock, contention, openingRounds, shortcuts } = this.#services;
     const {
       snapshot: { ts },
       footprint,
@@ -193,7 +193,7 @@ export class TxnLocks implements LockRequests {
       isOnlyRange: range.start === KEY_MIN && range.end === KEY_MAX,
       isMajority: ts === undefined && isRemote && clock.isMajorityWith(leader),
       expectsReadsAfterLock:
-        ts === undefined && openingRounds.forecasts.expectsReadsAfterLock(tableId),
+        ts === undefined && (!shortcuts['first-lock-forecast'] || openingRounds.forecasts.expectsReadsAfterLock(tableId)),
       hasSnapshot: ts !== undefined,
       isModeOptimistic,
       mayBeOptimistic,
@@ -377,7 +377,8 @@ export class TxnLocks implements LockRequests {
     const { deferred, grants } = this.#txn.footprint;
     const upcoming = deferred.isEmpty ? this.#txn.statement?.upcomingLocks : undefined;
     if (upcoming === undefined || !this.#mayLockAhead || options.inSpans === true) return undefined;
-    const { router, self } = this.#services;
+    const { router, self, shortcuts } = this.#services;
+    if (!shortcuts['look-ahead-locks']) return undefined;
     if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
     // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
     if (keys.some((key) => grants.locks.has(key))) return undefined;

@@ -128,7 +128,7 @@ export function makeGateway(parts: GatewayParts): Gateway {
     readLeases: new ReadLeases({
       self,
       // The cache is part of the old space.
-      rowBytesMax: settings.oldSpaceBytes / 32,
+      rowBytesMax: shortcuts['leased-rows'] ? settings.oldSpaceBytes / 32 : 0,
       env,
       hlc,
       router,
