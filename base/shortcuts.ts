@@ -52,8 +52,6 @@ export const SHORTCUTS = [
   'shared-frames',
   /** While many nodes run clock rounds, one node of each group runs them for the others (CLOCK-8). */
   'delegated-rounds',
-  /** The reply to a first lock request stays valid until the gather beside it has ended (TXN-50). */
-  'row-leases',
   /** A lock request includes the rows of the statements that the client has pipelined behind it. */
   'look-ahead-locks',
   /** In a single range, a first lock request has no opening round beside it if no further reads are expected. */
@@ -69,6 +67,7 @@ export const REMOVED_SHORTCUTS = [
   'batched-requests',
   'skipped-heartbeats',
   'adaptive-delays',
+  'row-leases',
 ] as const;
 
 export type Shortcut = (typeof SHORTCUTS | typeof REMOVED_SHORTCUTS)[number];

@@ -126,7 +126,6 @@ export const RULES = [
   'TXN-48',
   'TXN-48 order',
   'TXN-49',
-  'TXN-50',
   'TXN-52',
   'TXN-53',
   'TXN-54',

@@ -119,8 +119,6 @@ export const PROBES = [
   'read lease: ended before the commit',
   'read lease: ended by a write',
   'read lease: spared a vote',
-  'row lease: a write had to pass it',
-  'row lease: spared a second request',
   'recovery: aborted',
   'recovery: committed',
   'recovery: the anchor range had forgotten the outcome',

@@ -25,13 +25,18 @@ const EVENTS: DataSet = {
       title: 'insert with an identity column',
       client(_index, random, parts) {
         const statement = { name: 'event', text: 'INSERT INTO events VALUES ($1)' };
-        return { run: (session) => session.execute(statement, [`${random.between(1, parts)}`]).then(() => 'event') };
+        return {
+          run: (session) =>
+            session.execute(statement, [`${random.between(1, parts)}`]).then(() => 'event'),
+        };
       },
     },
   ],
   async load(session, parts) {
     const starts = Array.from({ length: parts }, (_, i) => `(${i + 1})`);
-    await session.query('CREATE TABLE events (tenant int, id bigint GENERATED ALWAYS AS IDENTITY, PRIMARY KEY (tenant, id))');
+    await session.query(
+      'CREATE TABLE events (tenant int, id bigint GENERATED ALWAYS AS IDENTITY, PRIMARY KEY (tenant, id))',
+    );
     await session.query(`ALTER TABLE events SPLIT AT VALUES ${starts.join()}`);
   },
   partRanges: async (sql, parts) => (await rangesOf(sql)).slice(-parts),
@@ -48,14 +53,19 @@ export async function measureBusy(
   shortcutsOff: Shortcut[],
 ): Promise<Measurement> {
   const data = must(BUSY_DATA.find(({ scenarios }) => scenarios.includes(scenario)));
-  const { samples, violations } = await simulateCluster(data, [scenario], { nodes, isSplit: true }, {
-    clientsPerNode: CLIENTS_PER_NODE,
-    seconds: 0,
-    warmUpSeconds: 0,
-    latency: undefined,
-    shortcutsOff,
-    timerOf: (machines) => new CostModel(machines),
-  });
+  const { samples, violations } = await simulateCluster(
+    data,
+    [scenario],
+    { nodes, isSplit: true },
+    {
+      clientsPerNode: CLIENTS_PER_NODE,
+      seconds: 0,
+      warmUpSeconds: 0,
+      latency: undefined,
+      shortcutsOff,
+      timerOf: (machines) => new CostModel(machines),
+    },
+  );
   if (violations.length > 0) throw new QuorateError('bench', violations.join('; '));
   const sample = must(samples.get(scenario));
   const countOf = (name: string): number => perTransaction(sample, (node) => node.counters[name]);

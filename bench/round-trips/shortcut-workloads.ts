@@ -175,7 +175,6 @@ export const CASES: Readonly<Record<Mechanism, Cases>> = {
   'notify-at-leader': [['listen'], ONE],
   'shared-frames': [['transfer'], BUSY],
   'delegated-rounds': [['transfer'], BUSY],
-  'row-leases': [['transfer'], SIX],
   'look-ahead-locks': [['pipeline'], ONE],
   'first-lock-forecast': [['simple-update'], ONE],
   'leased-rows': [['join'], SIX],

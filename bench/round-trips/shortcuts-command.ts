@@ -75,7 +75,9 @@ function formatCosts({ where, on, off }: Comparison): string {
     );
   return aligned([
     ['workload', 'clients', ...units],
-    ...(on.alone === undefined ? [] : [[where, '1', ...cells(on.alone.cost, must(off.alone).cost)]]),
+    ...(on.alone === undefined
+      ? []
+      : [[where, '1', ...cells(on.alone.cost, must(off.alone).cost)]]),
     [where, `${on.clients}`, ...cells(on.concurrent, off.concurrent)],
   ]);
 }
@@ -86,16 +88,22 @@ function formatBest(comparisons: readonly Comparison[]): string {
       .filter(([, cost]) => cost >= COUNT_MIN)
       .map(([unit, cost]) => {
         const value = 100 * (1 - must(on.concurrent[unit]) / cost);
-        return { value, text: `best gain with ${on.clients} clients: ${value.toFixed(0)}% of ${unit} (${where})\n` };
+        return {
+          value,
+          text: `best gain with ${on.clients} clients: ${value.toFixed(0)}% of ${unit} (${where})\n`,
+        };
       }),
   );
   const savings = comparisons.flatMap(({ where, on: { alone }, off }) => {
     if (alone === undefined) return [];
-    const saved = must(off.alone).tripsByGateway.map((trips, i) => trips - must(alone.tripsByGateway[i]));
+    const saved = must(off.alone).tripsByGateway.map(
+      (trips, i) => trips - must(alone.tripsByGateway[i]),
+    );
     const [value, mean] = [Math.max(...saved), meanOf(saved).toFixed(1)];
     const text = `most round trips saved: ${value.toFixed(1)} through one gateway, ${mean} on average (${where})\n`;
     return [{ value, text }];
   });
-  const bestOf = (all: typeof gains): string => all.sort((a, b) => b.value - a.value)[0]?.text ?? '';
+  const bestOf = (all: typeof gains): string =>
+    all.sort((a, b) => b.value - a.value)[0]?.text ?? '';
   return bestOf(gains) + bestOf(savings);
 }

@@ -88,8 +88,8 @@ export function transferLeadership(
   const leased = leaderWait(leader, request, 'sequence wait', leader.keyLeases.whenFree());
   if (leased !== undefined) return leased.then(() => replica.handle(request, undefined));
   const locks = locksForSuccessor(leader);
-  // TXN-38, TXN-50: the entry lowers the read ceiling to the clock.
-  host.hlc.forward(leader.endLeases());
+  // TXN-38: the entry lowers the read ceiling to the clock.
+  host.hlc.forward(leader.readLeases.endAll());
   const command = { kind: 'handover', ts: host.hlc.next(), locks } as const;
   return new Promise((resolve) => {
     const done = (isApplied: boolean): void => {

@@ -100,7 +100,7 @@ function dispatch(
     case 'awaitCommit':
       return awaitCommit(replica, leader, request);
     case 'release':
-      return releaseLocks(replica, leader, request);
+      return releaseLocks(leader, request);
     case 'idle':
       leader.reservations.noteIdle(request.txnId, request.idleMs);
       return { kind: 'done' };

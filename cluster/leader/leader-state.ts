@@ -18,7 +18,7 @@ import { LruCache } from '../../base/lru-cache.ts';
 import type { Key } from '../../base/span.ts';
 import { spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { TS_MAX, TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO } from '../../base/timestamp.ts';
 import { ClaimMemory } from './reservations/granted-claims.ts';
 import { LockTable } from './locks/lock-table.ts';
 import { LeaderStats } from '../placement/leader-stats.ts';
@@ -32,7 +32,6 @@ import type { ReservationEnv } from './reservations/reservation-table.ts';
 import { ReservationTable } from './reservations/reservation-table.ts';
 import { DelayedProposals } from './delayed-proposals.ts';
 import { ReadLeaseTable } from './reads/read-lease-table.ts';
-import type { RowLeases } from './locks/row-leases.ts';
 import { KeyLeases } from './reads/key-leases.ts';
 import { SparseReads } from './reads/sparse-reads.ts';
 import type { LeaderWait } from './leader-waits.ts';
@@ -59,8 +58,6 @@ export class LeaderState {
   readonly locks: LockTable;
   readonly reservations: ReservationTable;
   readonly readLeases = new ReadLeaseTable();
-  /** Created on first use. A cluster of three nodes needs none. */
-  rowLeases: RowLeases | undefined;
   readonly guard = new LatestReadGuard();
   readonly keyLeases: KeyLeases;
   readonly earlyReplies: EarlyReplies;
@@ -140,25 +137,6 @@ export class LeaderState {
     this.locks.release(txnId);
     this.reservations.release(txnId);
     this.recentReads?.release(txnId);
-  }
-
-  /**
-   * TXN-50: ends a transaction's row lease. The clock must have reached `readTs`, and the gateway must not use the
-   * lease above it. Only a backdated commit could then write below the snapshot, and the record of reads prevents that.
-   */
-  endRowLease(txnId: TxnId, readTs: Timestamp): void {
-    const lease = this.rowLeases?.remove(txnId);
-    if (lease !== undefined) this.recentReads?.noteKeys(lease.keys, readTs);
-  }
-
-  dropExpiredRowLeases(now: Timestamp): void {
-    for (const { txnId, until } of [...(this.rowLeases?.byTxn.values() ?? [])])
-      if (until <= now) this.endRowLease(txnId, until);
-  }
-
-  /** Returns the timestamp that the writes of a successor must exceed, if it does not start above the read ceiling. */
-  endLeases(): Timestamp {
-    return maxTimestamp(this.readLeases.endAll(), this.rowLeases?.until ?? TS_ZERO);
   }
 
   /** From now on, the optimistic locks that the transaction has sent earlier must not be granted (TXN-34). */

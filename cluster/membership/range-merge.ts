@@ -63,8 +63,8 @@ async function freeze(right: LedRange, merge: Timestamp): Promise<string | undef
   if (!isIdle()) return 'the right range has transactions in progress';
   // Stop serving until the freeze entry is applied. From then on, the range's state decides whether it serves.
   leader.isServing = isBroken('RANGE-3');
-  // TXN-38, TXN-50: the left range's leader does not know of these leases.
-  group.replica.host.hlc.forward(leader.endLeases());
+  // TXN-38: the left range's leader does not know of these leases.
+  group.replica.host.hlc.forward(leader.readLeases.endAll());
   const isApplied = await step(right, 'freeze', merge);
   if (!isApplied) group.replica.raft.stepDown();
   if (!isApplied || group.state.merges.frozenBy !== merge) return 'the right range lost its leader';

@@ -293,7 +293,7 @@ export const REPLY = union<RangeReply>(FIRST_TAG, {
     hasNoLaterCommit: BOOL,
     changedKey: optional(KEY),
     // A batch of replies has only those of reads, so nothing follows this field.
-    leasedUntil: trailing(TS),
+    leasedUntil: retired(trailing(TS), undefined),
   },
   lockRefused: { reason: plain() },
   revalidated: { isUnchanged: BOOL, changedKey: optional(KEY) },

@@ -115,8 +115,8 @@ export interface LockedReply {
   readonly hasNoLaterCommit?: boolean | undefined;
   /** A key inside a read that is no longer valid, if the leader found one. */
   readonly changedKey?: Key | undefined;
-  /** The locked rows and the schema versions are valid up to here (TXN-50). */
-  readonly leasedUntil?: Timestamp | undefined;
+  /** Release 7 sends the end of a lease on the rows, which a gateway is free to ignore. */
+  readonly leasedUntil?: undefined;
 }
 export interface LockRefusedReply {
   readonly kind: 'lockRefused';

@@ -695,7 +695,6 @@ export class Replica {
       if (soon > this.#pendingCeiling(leader)) this.#extendCeiling(leader, soon);
     }
     if (now >= (leader.recentReads?.untilMs ?? Infinity)) leader.recentReads = undefined;
-    leader.dropExpiredRowLeases(this.host.hlc.highestSeen);
     leader.guard.dropCovered(this.host.clock);
     this.#raiseThreshold(leader);
     const undecidedBeforeMs = this.host.env.responsive.nowMs() - UNDECIDED_MS;

@@ -30,7 +30,6 @@ const DIRECTED_TESTS: Readonly<Record<Rule, Scenario | `${string}.test.ts`>> = {
   'CLOCK-6 overlap': 'commit-shortcuts.test.ts',
   'CLOCK-6': 'commit-shortcuts.test.ts',
   'CLOCK-8': 'delegated-rounds.test.ts',
-  'TXN-50': 'row-leases.test.ts',
   'CLOCK-7': 'commit-shortcuts.test.ts',
   'COORD-1': 'coord-leases.test.ts',
   'COORD-2': 'coord-locks.test.ts',

@@ -81,8 +81,8 @@ describe('the simulator', () => {
     expect([...missed]).toEqual([]);
   });
 
-  it('finds no violation on ten nodes, with delegates and row leases', async () => {
-    const missed = new Set(['clock: a delegate ran a round', 'row lease: spared a second request']);
+  it('finds no violation on ten nodes, with delegates', async () => {
+    const missed = new Set(['clock: a delegate ran a round']);
     for (const seed of searchSeeds(3)) {
       if (missed.size === 0) break;
       const { failure, story, reached } = await simulate({

@@ -4,7 +4,6 @@
  * The requests themselves are built by follower-reads.ts and txn-locks.ts.
  */
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
-import type { EarlyRequests } from '../reads/early-requests.ts';
 import { TxnRounds } from '../reads/txn-rounds.ts';
 import { describePlan, planAccess } from './access-plan.ts';
 import type { TxnContext } from '../txn.ts';
@@ -53,7 +52,7 @@ export class AccessExecutor {
     if (plan.trains === 'leaders' || plan.trains === 'leaders and early')
       this.rounds ??= new TxnRounds(this.#txn, rangeId);
     if (plan.trains === 'leaders and early')
-      this.#early(plan.waitsFor === 'locks').noteTransaction(services.clock);
+      services.openingRounds.early.noteTransaction(services.clock);
     const trace = cancellation.meter?.trace;
     if (trace !== undefined && plan !== this.#lastTraced) {
       this.#lastTraced = plan;
@@ -85,11 +84,12 @@ export class AccessExecutor {
       isMajority: leader !== undefined && clock.isMajorityWith(leader),
       replica: isLed ? 'leader' : isFollower ? 'follower' : 'none',
       holdsEveryLease: local !== undefined,
-      hasRounds: openingRounds.isEnabled && (request?.kind !== 'lock' || shortcuts['round-beside-lock']),
+      hasRounds:
+        openingRounds.isEnabled && (request?.kind !== 'lock' || shortcuts['round-beside-lock']),
       clock: clock.isCrowded ? 'crowded' : clock.hasRounds ? 'shared' : 'idle',
       expectsRemoteReads:
         this.rounds?.forecast.isAnyLikely ?? openingRounds.expectsRemoteReads(first?.rangeId),
-      expectsEarlySuccess: this.#early(request?.kind === 'lock').admits(clock),
+      expectsEarlySuccess: openingRounds.early.admits(clock),
       expectsOpenRanges: isOnlyRange && openingRounds.areRangesLeftOpen,
     };
     const { snapshot, waitsFor } = this.plan(access, first?.rangeId);
@@ -98,11 +98,6 @@ export class AccessExecutor {
       return must(this.rounds).open(waitsFor === 'closing' ? rangeId : undefined);
     if (snapshot === undefined || snapshot === 'clock round') return undefined;
     return this.#send(must(request), snapshot);
-  }
-
-  #early(isLock: boolean): EarlyRequests {
-    const { early, earlyLocks } = this.#txn.services.openingRounds;
-    return isLock ? earlyLocks : early;
   }
 
   /** Returns the present, by a clock round: the snapshot of a plan that has no other, or the target of a move. */
@@ -139,7 +134,7 @@ export class AccessExecutor {
       let ts = snapshotFor(validity, gathered);
       if (gathered !== undefined) {
         if (!validity.isGather)
-          this.#early(request.kind === 'lock').note(gathered, ts ?? validity.until);
+          this.#txn.services.openingRounds.early.note(gathered, ts ?? validity.until);
         const isUnchecked =
           request.kind === 'lock' ? isBroken('TXN-31 first lock') : isBroken('TXN-31');
         if (isUnchecked && gathered > validity.until) ts = gathered;

@@ -3,7 +3,7 @@
  * transaction may use them only at a snapshot within that interval (TXN-31).
  */
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
+import { maxTimestamp } from '../../../base/timestamp.ts';
 
 /** Both ends are included. */
 export interface Validity {
@@ -16,8 +16,6 @@ export interface FirstReply extends Validity {
   /** Whether `until` is the result of a gather (TXN-1). */
   readonly isGather: boolean;
   readonly hasWaited: boolean;
-  /** The end of a row lease, which extends the interval into the future (TXN-50). */
-  readonly leasedUntil?: Timestamp | undefined;
 }
 
 export function isValidAt({ since, until }: Validity, ts: Timestamp): boolean {
@@ -34,8 +32,6 @@ export function snapshotFor(
   gathered: Timestamp | undefined,
 ): Timestamp | undefined {
   const lowest = gathered && maxTimestamp(gathered, reply.since);
-  if (lowest !== undefined && lowest > reply.until && lowest <= (reply.leasedUntil ?? TS_ZERO))
-    return lowest;
   if (lowest === undefined || !isValidAt(reply, lowest))
     return reply.isGather ? reply.until : undefined;
   return reply.hasWaited ? reply.until : lowest;

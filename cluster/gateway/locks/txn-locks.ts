@@ -193,7 +193,9 @@ export class TxnLocks implements LockRequests {
       isOnlyRange: range.start === KEY_MIN && range.end === KEY_MAX,
       isMajority: ts === undefined && isRemote && clock.isMajorityWith(leader),
       expectsReadsAfterLock:
-        ts === undefined && (!shortcuts['first-lock-forecast'] || openingRounds.forecasts.expectsReadsAfterLock(tableId)),
+        ts === undefined &&
+        (!shortcuts['first-lock-forecast'] ||
+          openingRounds.forecasts.expectsReadsAfterLock(tableId)),
       hasSnapshot: ts !== undefined,
       isModeOptimistic,
       mayBeOptimistic,
@@ -335,17 +337,12 @@ export class TxnLocks implements LockRequests {
           extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) };
         return this.request(range, { keys, fences, options: asked, opening });
       },
-      validityOf: (reply) => validityOf(reply, call, footprint.grants.hasReleasedLocks),
+      validityOf,
       accept: (reply, ts) => {
-        const { grant, rows, hlc } = must(reply);
+        const { grant, rows } = must(reply);
         reached('lock: the reply served as the gather');
         this.keepGrant(grant, range);
         const values = rows.map(({ value }) => value);
-        if (ts > hlc) {
-          reached('row lease: spared a second request');
-          // The lease does not cover prefetched rows.
-          extra = [];
-        }
         extra.forEach((each, i) =>
           footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
         );
@@ -645,15 +642,8 @@ export class TxnLocks implements LockRequests {
 }
 
 /** There is no reply if the range has split or merged, which may have ended a long wait. */
-function validityOf(
-  reply: LockedReply | undefined,
-  { keys, wanted }: LockCall,
-  hasReleasedLocks: boolean,
-): FirstReply | 'outdated' {
+function validityOf(reply: LockedReply | undefined): FirstReply | 'outdated' {
   if (reply === undefined) return 'outdated';
   const { newestTs, hlc, isGather, hasWaited } = reply;
-  // TXN-50: an earlier release could arrive late, and end the lease. Rows without a lock are not leased.
-  const isLeased = !isGather && !hasReleasedLocks && wanted.length === keys.length;
-  const leasedUntil = isLeased ? reply.leasedUntil : undefined;
-  return { since: newestTs, until: hlc, isGather, hasWaited, leasedUntil };
+  return { since: newestTs, until: hlc, isGather, hasWaited };
 }

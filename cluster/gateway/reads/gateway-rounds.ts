@@ -29,8 +29,6 @@ export class OpeningRounds {
   readonly forecasts = new LeaderForecasts();
   readonly times = new ReplyTimes();
   readonly early = new EarlyRequests();
-  /** Most lock requests get a row lease, and so succeed where reads would not (TXN-50). */
-  readonly earlyLocks = new EarlyRequests();
   readonly #ports: RoundPorts;
   /** The most recently read ranges. Only a node with many replicas keeps this. */
   readonly #recent = new LruCache<RangeId, RangeId>(LIKELY_RANGES_MAX.value);

@@ -99,8 +99,6 @@ function mayWriteAt(
   const keys = commit.writes.map(({ key }) => key);
   if (keys.length === 0) return true;
   if (leader.readLeases.forbids(commit.writes, ts)) return false;
-  // TXN-50: a snapshot under a row lease is not in the record of reads yet.
-  if (ts <= (leader.rowLeases?.floorFor(commit, commit.writes, []) ?? TS_ZERO)) return false;
   const { mvcc, hlc } = replica.host;
   const before = (ts - 1) as Timestamp;
   if (keys.some((key) => mvcc.newerInMemory(pointSpan(key), before))) return false;

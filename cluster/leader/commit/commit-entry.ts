@@ -38,12 +38,7 @@ export function proposeCommit(
     const { hlc } = replica.host;
     hlc.forward(leader.readLeases.endFor(writes, stagedSpans, hlc.read()));
   }
-  if (leader.rowLeases !== undefined)
-    replica.host.hlc.forward(leader.rowLeases.floorFor(commit, writes, stagedSpans));
   const ts = timestampOf(job);
-  // TXN-50: an attempt without grants may be older than the lease.
-  if (leader.rowLeases !== undefined && commit.grants.length > 0)
-    leader.endRowLease(commit.txnId, job.snapshot ?? ts);
   if (ts > (commit.notAfter ?? TS_MAX) && !isBroken('TXN-38 late commit')) {
     return Promise.resolve(refused('late'));
   }

@@ -59,7 +59,6 @@ import { whenReleased } from '../leader-state.ts';
 import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { leaderWait, queueWait } from '../leader-waits.ts';
-import { leaseRows } from './row-leases.ts';
 import { waitsOf } from './lock-reports.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
@@ -461,7 +460,6 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     hasNoLaterCommit: leader.lastCommitTs <= request.readTs,
     hasOverlap: leader.hasWritersBeside(txnNode(txnId)),
     changedKey,
-    leasedUntil: request.isOpening && !isGather ? leaseRows(replica, leader, request) : undefined,
   };
 }
 
@@ -544,12 +542,7 @@ export function grantOf(replica: Replica, leader: LeaderState, txnId: TxnId): Lo
   return { rangeId, generation, term, epoch };
 }
 
-export function releaseLocks(
-  replica: Replica,
-  leader: LeaderState,
-  request: ReleaseRequest,
-): RangeReply {
-  leader.endRowLease(request.txnId, replica.host.hlc.read());
+export function releaseLocks(leader: LeaderState, request: ReleaseRequest): RangeReply {
   leader.closeToLateLocks(request.txnId);
   leader.release(request.txnId);
   return { kind: 'done' };
@@ -565,7 +558,6 @@ export function unlockKeys(
   { txnId, keys, weakened, fences, endsSpans, generation }: UnlockRequest,
 ): RangeReply {
   const { locks } = leader;
-  leader.endRowLease(txnId, replica.host.hlc.read());
   leader.closeToLateLocks(txnId);
   if (endsSpans === true) locks.unlockSpans(txnId);
   locks.unlock(txnId, [...keys, ...fences.map((id) => replica.fences.keyOf(id))]);

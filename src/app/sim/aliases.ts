@@ -25,6 +25,7 @@ const ALIASES = new Map<string, string>([
   ['TXN-39', 'TXN-31 first lock'],
   ['TXN-39 holders', 'TXN-31 holders'],
   ['TXN-40', 'TXN-34'],
+  ['TXN-50', 'TXN-31 first lock'],
 ]);
 
 /** Returns the current name for a former one. Any other name is returned unchanged. */

@@ -1,17 +1,18 @@
-/** Row leases (TXN-50). The gateway is node 5, and node 4 leads row 101. Neither is an acceptor. */
+/**
+ * The reply to a first lock request is older than the snapshot (TXN-31). The gateway is node 5, and node 4 leads row 101.
+ * Neither is an acceptor.
+ */
 import { expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';
-import { unixMsOf } from '../../base/timestamp.ts';
-import { withBroken } from '../../src/app/sim/mutants.ts';
 import { Stage, increment, read } from './mutants/stage.ts';
 import { RIGHT } from './reshaping.ts';
 
 const LOCK = `${read(101)} FOR UPDATE`;
 const SCAN = 'SELECT sum(n) FROM t WHERE id BETWEEN 101 AND 102';
 
-async function start(settings = {}) {
-  const stage = await Stage.start(5, settings);
+async function start() {
+  const stage = await Stage.start(5);
   await stage.at.move(RIGHT, [2, 3, 4]);
   await stage.at.lead(RIGHT, 4);
   await stage.world.run(6000);
@@ -33,16 +34,15 @@ async function start(settings = {}) {
   return { stage, client, first, loseLocks, requests };
 }
 
-it.each([
-  ['FOR UPDATE', [], ['lock']],
-  ['FOR UPDATE', ['row-leases'], ['lock', 'get']],
-  ['FOR KEY SHARE', [], ['lock', 'get']],
-])('%s below the snapshot, with %j off, sends %j', async (clause, shortcutsOff, kinds) => {
-  const { first, client, requests } = await start({ shortcutsOff });
-  expect(await first(`${read(101)} ${clause}`)).toBe('0');
-  expect(requests).toEqual(kinds);
-  expect(await client.run(increment(101), 'COMMIT', read(101))).toBe('1');
-});
+it.each(['FOR UPDATE', 'FOR KEY SHARE'])(
+  '%s reads its row again without a second lock request',
+  async (clause) => {
+    const { first, client, requests } = await start();
+    expect(await first(`${read(101)} ${clause}`)).toBe('0');
+    expect(requests).toEqual(['lock', 'get']);
+    expect(await client.run(increment(101), 'COMMIT', read(101))).toBe('1');
+  },
+);
 
 it('sees an update that FOR KEY SHARE allowed before the snapshot, and keeps the lock', async () => {
   const { stage, first } = await start();
@@ -50,21 +50,13 @@ it('sees an update that FOR KEY SHARE allowed before the snapshot, and keeps the
   expect(await (await stage.connect(4)).run(`${LOCK} NOWAIT`)).toBe('55P03');
 });
 
-it.each([
-  [undefined, ['1', '1']],
-  ['TXN-50', ['0', '1']],
-] as const)(
-  'with %s broken, a write after the loss of the lock is seen as %j',
-  async (rule, seen) => {
-    const { stage, first, client, loseLocks } = await start();
-    await withBroken(rule, async () => {
-      const locked = await first(LOCK, () => (loseLocks(), stage.sql(4, increment(101))));
-      expect([locked, await client.run(SCAN)]).toEqual(seen);
-    });
-  },
-);
+it('sees a write that follows the loss of the lock', async () => {
+  const { stage, first, client, loseLocks } = await start();
+  const locked = await first(LOCK, () => (loseLocks(), stage.sql(4, increment(101))));
+  expect([locked, await client.run(SCAN)]).toEqual(['1', '1']);
+});
 
-it('binds the next leader after a leadership transfer', async () => {
+it('sees a write of the next leader', async () => {
   const { stage, first, client, loseLocks } = await start();
   const locked = await first(LOCK, async () => {
     loseLocks();
@@ -72,15 +64,4 @@ it('binds the next leader after a leadership transfer', async () => {
     await stage.sql(2, increment(101));
   });
   expect([locked, await client.run(SCAN)]).toEqual(['1', '1']);
-});
-
-it('ends with its locks, so that the next writer does not move the clock ahead', async () => {
-  const { stage, first, client } = await start();
-  for (const end of [[increment(101), 'COMMIT'], ['ROLLBACK'], ['ROLLBACK TO s']]) {
-    await first(`SAVEPOINT s; ${LOCK}`);
-    await client.run(...end);
-    await stage.sql(4, increment(101));
-    const aheadMs = unixMsOf(await stage.gather(4)) - stage.cluster.at(4).clock.wallMs();
-    expect(aheadMs, end.join()).toBeLessThan(10);
-  }
 });
