@@ -33,7 +33,7 @@ export const SHORTCUTS_FLAGS = {
     'those in which the shortcut can matter',
   ),
   layout: names(
-    'Layouts to measure: `one-range`, `3-split`, `6-split`, `24-split` or `24-busy`. The last one runs `event` or the workloads of `bench scale`, and ignores the seed.',
+    'Layouts to measure: `one-range`, `3-split`, `6-split`, `6-far`, `24-split` or `24-busy`. The last one runs `event` or the workloads of `bench scale`, and ignores the seed.',
     'those in which the shortcut can matter',
   ),
   seed: integer('Seed of the simulator and the clients.', 1, 1, 1_000_000),

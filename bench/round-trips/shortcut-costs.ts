@@ -38,16 +38,21 @@ export interface Measurement {
   readonly concurrent: Cost;
 }
 
+export interface TrialLayout extends Layout {
+  /** The round-trip time between nodes, if it is not the usual one. */
+  readonly rttMs?: number;
+}
+
 export interface Trial {
   readonly workload: Workload;
-  readonly layout: Layout;
+  readonly layout: TrialLayout;
   readonly seed: number;
   readonly calls: Pick<CallCounter, 'take'>;
 }
 
 export async function measureTrial(trial: Trial, shortcutsOff: Shortcut[]): Promise<Measurement> {
   const { workload, layout, seed, calls } = trial;
-  const { nodes, isSplit } = layout;
+  const { nodes, isSplit, rttMs = RTT_MS } = layout;
   const { busyRequests } = PLACEMENT;
   const settings = { autovacuum: false, autoSplit: false, busyRequests, shortcutsOff };
   const simulated = await SimulatedCluster.start(seed, nodes, settings);
@@ -57,8 +62,8 @@ export async function measureTrial(trial: Trial, shortcutsOff: Shortcut[]): Prom
     await loadSchema(sql, workload.schema, isSplit);
     await simulated.spreadReplicas(sql);
     await spreadLeaders(simulated, sql, nodes);
-    simulated.setLatency(RTT_MS / 2);
-    const runner = await connectRunner(simulated, workload.schema, { nodes, rttMs: RTT_MS });
+    simulated.setLatency(rttMs / 2);
+    const runner = await connectRunner(simulated, workload.schema, { nodes, rttMs });
     await runner.measure(workload);
     // A table gets read leases only after it has stayed unwritten for this long.
     await simulated.sleep(SETTLE_MS);
@@ -79,6 +84,7 @@ export async function measureTrial(trial: Trial, shortcutsOff: Shortcut[]): Prom
 /** The clients run before and after the measured window, so background work crosses both of its ends alike. */
 async function runConcurrently(simulated: SimulatedCluster, trial: Trial): Promise<Cost> {
   const { workload, layout, seed, calls } = trial;
+  const { rttMs = RTT_MS } = layout;
   const runs = workload.runs ?? RUNS;
   const warmUpRuns = workload.runs ?? WARM_UP_RUNS_PER_NODE * Math.min(layout.nodes, CLIENTS);
   let [committed, totalMs, lastUnique] = [0, 0, 10_000];
@@ -90,13 +96,13 @@ async function runConcurrently(simulated: SimulatedCluster, trial: Trial): Promi
       1 + client + CLIENTS * random.between(0, workload.schema.rows / CLIENTS - 1);
     while (window.cost === undefined) {
       // Without a pause, the clients would run in lockstep and share all their messages.
-      await simulated.sleep(random.next() * RTT_MS);
+      await simulated.sleep(random.next() * rttMs);
       const startMs = simulated.nowMs();
       await runUntilCommitted(workload, connection.sql, { row, unique: () => ++lastUnique });
       if (++committed > warmUpRuns) totalMs += simulated.nowMs() - startMs;
       if (committed === warmUpRuns) window.stop = startCounting(simulated, calls);
       if (committed === warmUpRuns + runs)
-        window.cost = must(window.stop)(runs, totalMs / runs / RTT_MS);
+        window.cost = must(window.stop)(runs, totalMs / runs / rttMs);
     }
     connection.close();
   };

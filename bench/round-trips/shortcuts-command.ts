@@ -10,14 +10,21 @@ import { meanOf } from '../statistics.ts';
 import { aligned, print } from '../table.ts';
 import { BUSY_WORKLOADS, measureBusy } from './busy-costs.ts';
 import { MECHANISMS, without } from './mechanisms.ts';
-import type { Cost, Measurement } from './shortcut-costs.ts';
+import type { Cost, Measurement, TrialLayout } from './shortcut-costs.ts';
 import { measureTrial } from './shortcut-costs.ts';
 import { CASES, WORKLOADS } from './shortcut-workloads.ts';
 
 /** Gossip saves pings only in a cluster of more than seven nodes. */
 const MANY: Layout = { name: '24-split', title: '24 nodes', nodes: 24, isSplit: true };
 const BUSY: Layout = { ...MANY, name: '24-busy', title: '24 saturated nodes' };
-const OFFERED = [...LAYOUTS, MANY, BUSY];
+const FAR: TrialLayout = {
+  name: '6-far',
+  title: '6 distant nodes',
+  nodes: 6,
+  isSplit: true,
+  rttMs: 50,
+};
+const OFFERED = [...LAYOUTS, FAR, MANY, BUSY];
 /** A lower count per transaction is background work, such as the log entries during a read-only workload. */
 const COUNT_MIN = 0.5;
 
@@ -51,7 +58,7 @@ export async function runShortcutsCommand(flags: ShortcutsFlags): Promise<number
   return 0;
 }
 
-function casesOf(layout: Layout, workloads: string, seed: number): Case[] {
+function casesOf(layout: TrialLayout, workloads: string, seed: number): Case[] {
   if (layout === BUSY) {
     return chosen('--workload', workloads, BUSY_WORKLOADS).map((workload) => ({
       where: `${workload.name}, ${layout.name}`,

@@ -288,7 +288,7 @@ export const BENCH: CommandDefinition = {
       summary: 'Measure each protocol shortcut on and off',
       details:
         'Counts round trips, messages, log entries and function calls per transaction in the simulator, with 1 and ' +
-        '16 clients.',
+        '16 clients, or on saturated nodes.',
       examples: ['bench shortcuts', 'bench shortcuts --only early-reply --layout 3-split'],
       flags: SHORTCUTS_FLAGS,
       run: async ({ flags }) =>

@@ -1,11 +1,11 @@
 /** Tests the layouts and the report of `quorate bench scale`, and the split tables of `bench no-retry`. */
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { must } from '../../../base/assert.ts';
 import { SeededRandom } from '../../../bench/driver/random.ts';
 import { evenLeaders, rangesOf } from '../../../bench/layouts/layouts.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import { CostModel } from '../../../bench/machines/cost-model.ts';
-import { Machines } from '../../../bench/machines/machines.ts';
+import type { Machines } from '../../../bench/machines/machines.ts';
 import { perTransaction } from '../../../bench/scale/calibration.ts';
 import { splitTables } from '../../../bench/no-retry/split-tables.ts';
 import { DATA_SETS } from '../../../bench/scale/data-sets.ts';
@@ -108,14 +108,10 @@ it('split tables have two ranges with different leaders', () =>
 
 it('a transfer on 24 busy nodes takes at most ten socket writes, and one lock request for each row', async () => {
   // Counted CPU time makes the result independent of this machine.
-  const startCpus = vi.spyOn(Machines.prototype, 'startCpus');
-  startCpus.mockImplementation(function (this: Machines) {
-    startCpus.mockRestore();
-    this.startCpus(new CostModel(this));
-  });
+  const timerOf = (machines: Machines) => new CostModel(machines);
   const data = must(DATA_SETS[0]);
   const scenarios = data.scenarios.filter(({ name }) => name === 'transfer');
-  const options = { clientsPerNode: 24, seconds: 0, warmUpSeconds: 0, latency: undefined };
+  const options = { clientsPerNode: 24, seconds: 0, warmUpSeconds: 0, latency: undefined, timerOf };
   const result = await simulateCluster(data, scenarios, { nodes: 24, isSplit: true }, options);
   const sample = must([...result.samples.values()][0]);
   const countOf = (name: string) => perTransaction(sample, (node) => node.counters[name]);
