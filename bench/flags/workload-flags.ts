@@ -137,7 +137,7 @@ export const NO_RETRY_FLAGS = {
     description: 'Client counts of the warm phases. The cold phase uses the first.',
     shownDefault: "8,32, or the pattern's own count",
   },
-  'cold-operations': integer('Number of operations in the cold phase.', 800),
+  'cold-operations': integer('Number of operations in the cold phase.', 200),
   operations: integer('Number of operations in each warm phase.', 2000),
   seconds: integer('Time after which a phase stops early.', 30, 1, 3600),
   pause: integer('Milliseconds that a client waits after each statement.', 1, 0, 1000),

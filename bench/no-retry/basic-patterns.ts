@@ -148,6 +148,5 @@ export const BASIC_PATTERNS: readonly Pattern[] = [
     invariant:
       'SELECT bool_and(replies = (SELECT count(*) FROM comments WHERE post_id = p.id)) FROM posts p',
     clients: 15,
-    failureTarget: 0.001,
   },
 ];

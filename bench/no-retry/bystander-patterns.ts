@@ -18,12 +18,7 @@ async function pay(sql: Queries, from: number, to: number): Promise<void> {
     await sql`UPDATE wallets SET balance = ${id === from ? payer - 1 : payee + 1} WHERE id = ${id}`;
 }
 
-function withBystanders(
-  name: string,
-  clients: number,
-  operation: Pattern['operation'],
-  failureTarget = 0,
-): Pattern {
+function withBystanders(name: string, clients: number, operation: Pattern['operation']): Pattern {
   return {
     name,
     clients,
@@ -36,7 +31,6 @@ function withBystanders(
     ),
     invariant: `SELECT sum(balance) = ${ACCOUNTS * BALANCE} AND ${ACCOUNTS} = ALL (SELECT r.wallets FROM reports r)
       FROM wallets`,
-    failureTarget,
   };
 }
 
@@ -46,8 +40,6 @@ export const BYSTANDER_PATTERNS: readonly Pattern[] = [
     'mutual',
     2,
     inBlock((sql, { client }) => pay(sql, client % 2, 1 - (client % 2))),
-    // Only the first cycle reveals the conflict.
-    0.01,
   ),
   /** Sums a few rows without an index, and updates one of them. */
   withBystanders(

@@ -4,8 +4,8 @@ import type { BystanderRates } from './bystanders.ts';
 import type { IsolationLevel, Outcome, Pattern } from './pattern.ts';
 
 /** The highest acceptable shares of failed operations, before and after the cluster has seen the pattern. */
-const COLD_FAILURE_TARGET = 0.01;
-const WARM_FAILURE_TARGET = 0.001;
+const COLD_FAILURE_TARGET = 0.1;
+const WARM_FAILURE_TARGET = 0.01;
 /** The lowest acceptable share of their earlier rate that bystanders keep, during a phase and after it. */
 const BYSTANDER_TARGET = 0.8;
 

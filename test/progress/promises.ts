@@ -282,7 +282,7 @@ function mayWaitFor(
   const hasTableLock = both.some(({ transaction }) => transaction.locksTable === true);
   const usedBy = (attempt: Attempt): readonly string[] => {
     const { uses, scans } = attempt.transaction;
-    const isWide = hasTableLock || reservesSpans(attempt, runsOf(attempt));
+    const isWide = hasTableLock || reservesSpans(attempt, runsOf(attempt)) || queuesWhole(attempt);
     return scans !== undefined && isWide ? [...uses, scans] : uses;
   };
   return usedBy(waiter).some((a) => usedBy(holder).some((b) => isShared(a, b)));
@@ -292,6 +292,12 @@ function mayWaitFor(
 function reservesSpans(attempt: Attempt, runs: number): boolean {
   const { reservesFromRun, isLarge = false } = attempt.transaction;
   return runs >= (reservesFromRun ?? (isLarge ? 2 : WIDE_RUN));
+}
+
+/** While a large commit waits for a reservation, later reservations in its index queue behind it. */
+function queuesWhole({ transaction, requests }: Attempt): boolean {
+  const sightings = requests.at(-1)?.sightings ?? [];
+  return transaction.isLarge === true && sightings.some(({ wait }) => wait === 'reservation');
 }
 
 function isShared(a: string, b: string): boolean {

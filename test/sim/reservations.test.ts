@@ -519,6 +519,34 @@ describe('a reservation', () => {
     expect((await shop.start(2, write(1, 3))).output).toBe('UPDATE 1');
   });
 
+  it('stays while a scan waits at its first batch for rows that appear in a later one', async () => {
+    const shop = await Shop.open(4);
+    const find = (v: number): string => `select 1 from log where v = ${v} limit 1`;
+    const add = (v: number): string => `insert into log values (${v})`;
+    let next = 0;
+    const runAlone = async (count: number): Promise<void> => {
+      for (const end = next + count; next < end; next++)
+        await shop.run(0, 'begin', find(next), ...(next % 4 === 1 ? [add(next)] : []), 'commit');
+    };
+    await shop.run(0, 'insert into log select -generate_series(10, 500)');
+    await runAlone(8);
+    await shop.run(0, 'begin', find(-1));
+    await shop.run(2, add(-1));
+    expect(await shop.run(0, add(-1), 'commit')).not.toBe('COMMIT');
+    await runAlone(200);
+
+    await shop.run(0, 'begin', find(-2));
+    await shop.run(3, 'begin');
+    const rival = await shop.start(3, find(-2));
+    await shop.run(0, add(-2), 'commit');
+    expect(await shop.after(100, rival)).toBe('SELECT 1 1');
+    await shop.run(3, 'commit');
+
+    await runAlone(100);
+    await shop.run(0, 'begin', find(-3));
+    expect((await shop.start(2, add(-3))).output).toBeUndefined();
+  });
+
   it('is given up by a block whose earlier reserved read has changed', async () => {
     const shop = await Shop.open();
     await shop.teach(read(0), read(1), write(0, 1), write(1, 1));

@@ -87,8 +87,10 @@ function* reserve(
     if (leader.isClosed) return yield* again();
   }
   const { mvcc } = replica.host;
+  // A scan waits at its first batch, but the holder may have written in a later one.
+  const judged = hasWaited && reached !== undefined ? [must(asked)] : spans;
   const isChanged =
-    readTs < mvcc.windowFloor() || spans.some((span) => mvcc.newerInMemory(span, readTs));
+    readTs < mvcc.windowFloor() || judged.some((span) => mvcc.newerInMemory(span, readTs));
   // A session can overtake the release of its own last commit. Such a wait says nothing about contention.
   return {
     kind: 'reserved',
