@@ -150,6 +150,10 @@ export const NO_RETRY_FLAGS = {
       "The `concurrency_mode` of Quorate's tables. With `serial`, any failure misses the target.",
     shownDefault: 'auto',
   },
+  retry: {
+    description:
+      'Try each operation up to ten times, on a new connection each time. One that is given up misses the target.',
+  },
   split: {
     description: "Split each of Quorate's tables in two, and spread the leaders over the nodes.",
   },

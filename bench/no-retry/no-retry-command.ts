@@ -8,7 +8,7 @@ import { QuorateError } from '../../base/errors.ts';
 import { MODE_VALUES } from '../../sql/catalog/tables/concurrency-mode.ts';
 import { chosen, numbersIn } from '../chosen.ts';
 import type { ClusterFinder } from '../driver/cluster.ts';
-import type { Database, Sql } from '../driver/database.ts';
+import type { Connection, Database, Sql } from '../driver/database.ts';
 import { databaseOf } from '../driver/database.ts';
 import { cannotDelay, latencyOf } from '../driver/latency.ts';
 import type { NoRetryFlags } from '../flags/workload-flags.ts';
@@ -25,6 +25,7 @@ import type { IsolationLevel, Outcome, Pattern } from './pattern.ts';
 import { PatternRun } from './pattern.ts';
 import type { Phase } from './report.ts';
 import { formatPattern } from './report.ts';
+import { withRetryLoop } from './retry-loop.ts';
 import { splitTables } from './split-tables.ts';
 
 export const PATTERNS: readonly Pattern[] = [
@@ -80,7 +81,8 @@ export async function runNoRetryCommand(
         const server = await runner.postgres(level === 'serializable' ? SERIALIZABLE : '');
         postgres.set(level, await work(databaseOf(server), onPostgres));
       }
-      const judged = flags.mode === 'serial' ? { ...pattern, failureTarget: 0 } : pattern;
+      const judged =
+        flags.mode === 'serial' || flags.retry ? { ...pattern, failureTarget: 0 } : pattern;
       print(formatPattern({ pattern: judged, quorate, postgres }));
       if (quorate.some(({ isInvariantTrue }) => !isInvariantTrue)) exitCode = 1;
     }
@@ -98,15 +100,19 @@ async function measurePattern(
   const connections = [await database.connect(0)];
   try {
     const admin = must(connections[0]).sql;
-    const run = new PatternRun(pattern, admin);
-    await run.load(flags.mode);
-    if (flags.split) await splitTables(database, admin);
     const hasBystanders = pattern.bystander !== undefined;
     const pauseMs = hasBystanders ? flags['bystander-pause'] : flags.pause;
-    const connect = async (count: number): Promise<Sql[]> => {
-      for (let i = 0; i < count; i++) connections.push(await database.connect(i));
-      return connections.slice(-count).map(({ sql }) => withPause(sql, database, pauseMs));
+    const connectOne = async (client: number): Promise<Connection> => {
+      const connection = await database.connect(client);
+      return { sql: withPause(connection.sql, database, pauseMs), close: () => connection.close() };
     };
+    const connect = async (count: number): Promise<Sql[]> => {
+      for (let i = 0; i < count; i++) connections.push(await connectOne(i));
+      return connections.slice(-count).map(({ sql }) => sql);
+    };
+    const run = new PatternRun(flags.retry ? withRetryLoop(pattern, connectOne) : pattern, admin);
+    await run.load(flags.mode);
+    if (flags.split) await splitTables(database, admin);
     const bystanders = hasBystanders
       ? new Bystanders(run, await connect(flags.bystanders), database)
       : undefined;

@@ -7,14 +7,13 @@ import { must } from '../../base/assert.ts';
 import type { Sql, Value } from '../driver/database.ts';
 import { sqlStateOf } from '../driver/database.ts';
 import { SeededRandom } from '../driver/random.ts';
-import type { Random } from '../workload.ts';
 
 export interface Call {
   /** A number that no other operation on the same tables has. */
   readonly serial: number;
   /** The client's index, starting at 0. */
   readonly client: number;
-  readonly random: Random;
+  readonly random: SeededRandom;
 }
 
 /**
@@ -57,6 +56,7 @@ export interface Outcome {
 }
 
 const SCHEMA = 'bench_no_retry';
+export const USE_SCHEMA = `SET search_path = ${SCHEMA}`;
 
 /** One pattern's tables in one database, and the operations that have run on them. */
 export class PatternRun {
@@ -73,7 +73,7 @@ export class PatternRun {
   /** `mode` is the `concurrency_mode` of the tables. */
   async load(mode?: string): Promise<void> {
     await this.drop();
-    await this.#admin(`CREATE SCHEMA ${SCHEMA}; SET search_path = ${SCHEMA}`);
+    await this.#admin(`CREATE SCHEMA ${SCHEMA}; ${USE_SCHEMA}`);
     await this.#admin(this.#pattern.setup);
     if (mode === undefined) return;
     const tables = await this.#admin(
@@ -106,7 +106,7 @@ export class PatternRun {
     const seed = this.#serial;
     const runClient = async (sql: Queries, client: number): Promise<void> => {
       const random = new SeededRandom(seed, client);
-      await sql(`SET search_path = ${SCHEMA}`);
+      await sql(USE_SCHEMA);
       for (let i = client; i < operations && !isOver(); i += clients.length) {
         try {
           await operation(sql, { serial: this.#serial++, client, random });
@@ -130,7 +130,7 @@ export class PatternRun {
   }
 }
 
-function queriesOf(sql: Sql): Queries {
+export function queriesOf(sql: Sql): Queries {
   const rows = (text: string | TemplateStringsArray, ...values: Value[]) =>
     sql(
       typeof text === 'string' ? text : text.reduce((all, part, i) => `${all}$${i}${part}`),

@@ -8,6 +8,7 @@ import { MECHANISM_PATTERNS } from '../../../bench/no-retry/mechanism-patterns.t
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import type { Phase } from '../../../bench/no-retry/report.ts';
 import { formatPattern } from '../../../bench/no-retry/report.ts';
+import { withRetryLoop } from '../../../bench/no-retry/retry-loop.ts';
 import type { Mechanism } from '../../../base/contention/mechanisms.ts';
 import { must } from '../../../base/assert.ts';
 import type { Cluster } from '../../../src/testing/index.ts';
@@ -65,6 +66,23 @@ it('the simulator shows that reservations prevent failures, unless they are swit
   expect(await failures(['write', 'writer', 'reader', 'contention', 'reruns'])).toBeGreaterThan(4);
 });
 
+it('the retry loop finishes the operations that fail without it', async () => {
+  const pattern = must(MECHANISM_PATTERNS.find(({ name }) => name === 'random-rows'));
+  const failures = (retries: boolean): Promise<number> =>
+    simulate(1, {}, async (database) => {
+      const connections = await Promise.all([0, 1, 2, 3, 4, 5].map((i) => database.connect(i)));
+      const clients = connections.map(({ sql }) => sql);
+      const looped = withRetryLoop(pattern, (client) => database.connect(client));
+      const run = new PatternRun(retries ? looped : pattern, must(clients[0]));
+      await run.load();
+      const { failed } = await run.run(clients, 48);
+      expect(await run.isInvariantTrue()).toBe(true);
+      return failed;
+    });
+  expect(await failures(false)).toBeGreaterThan(0);
+  expect(await failures(true)).toBe(0);
+});
+
 it('reports bystanders that a phase has blocked, and their recovery', async () => {
   const pattern = must(PATTERNS.find(({ name }) => name === 'mutual'));
   const { bystanders } = await simulate(1, {}, async (database) => {
@@ -109,13 +127,13 @@ it('the report compares failures and rates with the targets', () => {
   });
   const report = formatPattern({
     pattern: must(PATTERNS.find(({ name }) => name === 'checkout')),
-    quorate: [phase(true, 5, 4), phase(false, 5, 1)],
+    quorate: [phase(true, 50, 4), phase(false, 50, 1)],
     postgres: new Map([['read committed', [phase(true, 0, 1), phase(false, 0, 1)]]]),
   });
   expect(report.match(/\w+ [<>]= \S+ \w+/g)).toEqual([
-    'failed <= 1%: met',
+    'failed <= 10%: met',
     'ratio >= 0.5: MISSED',
-    'failed <= 0.1%: MISSED',
+    'failed <= 1%: MISSED',
     'ratio >= 0.5: met',
   ]);
 });
