@@ -108,7 +108,7 @@ export class Judge {
   *#checkCause(attempt: Attempt, request: Request): Iterable<Violation> {
     const rivals = this.#rivalsOf(attempt);
     const waitsBeyond = (causes: readonly Interval[]): boolean =>
-      longestGapMs(request, [...causes, ...this.#history.rangeChanges]) > ownMs(attempt);
+      longestGapMs(request, [...causes, ...this.#rangeChangesFor(request)]) > ownMs(attempt);
     const waited = `waited for ${Math.round(lengthOf(request))} ms`;
     if (waitsBeyond([...rivals, ...this.#takingTurnsWith(attempt)]))
       yield { promise: 'only conflicts wait', problem: `a request ${waited} without a conflict` };
@@ -118,6 +118,16 @@ export class Judge {
     if (this.#sessionTries(attempt).length > 1 || !soFar.every(isPlainRead)) return;
     if (waitsBeyond(rivals.filter(({ transaction }) => transaction.locksTable === true)))
       yield { promise: 'a set mode holds', problem: `a plain read ${waited}` };
+  }
+
+  /** A split's statement can end before its new range has a leader. A request that began earlier waits for that too. */
+  #rangeChangesFor({ startMs, sightings }: Request): Interval[] {
+    const leaderlessMs = sightings.findLast(({ wait }) => wait === 'leader')?.atMs ?? 0;
+    return this.#history.rangeChanges.map((change) =>
+      change.startMs <= startMs && startMs <= change.endMs
+        ? { startMs: change.startMs, endMs: Math.max(change.endMs, leaderlessMs) }
+        : change,
+    );
   }
 
   /** Blocks take turns for rows that failed blocks have used together, directly or through further rows. */
