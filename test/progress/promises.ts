@@ -209,8 +209,12 @@ export class Judge {
     return this.#secondIndexMs < a.endMs;
   }
 
-  readonly #runsOf = (attempt: Attempt): number =>
-    (attempt.transaction.isBlock ? this.#sessionTries(attempt).length : 1) + attempt.reruns;
+  /** The block that follows a failed large one in its session is a large rerun, whatever its own statements are. */
+  readonly #runsOf = (attempt: Attempt): number => {
+    const tries = attempt.transaction.isBlock ? this.#sessionTries(attempt) : [attempt];
+    const followsLarge = tries.slice(0, -1).some(({ transaction }) => transaction.isLarge === true);
+    return followsLarge ? WIDE_RUN : tries.length + attempt.reruns;
+  };
 
   #mayDeadlock(attempt: Attempt): boolean {
     return this.#history.attempts.some((each) => {
