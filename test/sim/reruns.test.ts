@@ -211,6 +211,24 @@ it.each([1, 101])(
   },
 );
 
+it.each([
+  ['SHARE', 1],
+  ['SHARE ROW EXCLUSIVE', 1],
+  ['SHARE ROW EXCLUSIVE', 101],
+])(
+  'a block with a table lock in %s mode wins a cycle with an older one that has reserved row %i',
+  async (mode, id) => {
+    const stage = await Stage.start(3);
+    const [older, locker] = [await stage.connect(1), await stage.connect(3)];
+    await older.run('BEGIN', read(id));
+    await stage.world.run(100);
+    await locker.run('BEGIN', `LOCK TABLE t IN ${mode} MODE`);
+    const waiting = older.send(increment(id), 'COMMIT');
+    expect(await locker.run(increment(id), 'COMMIT')).toBe('COMMIT');
+    expect(await stage.world.settle(waiting)).toBe('40001');
+  },
+);
+
 it('a migration reserves its earlier reads at its schema change', async () => {
   const stage = await start();
   const [actor, writer] = [await stage.connect(3), await stage.connect(2)];

@@ -2,8 +2,8 @@
  * Decides which wait of a cycle ends (TXN-43). The oldest transaction of a cycle always wins: only an older one can take
  * its reservations, and it is never refused. A repeated transaction has the age of its first try.
  *
- * Two holders count as the oldest. One has a session-level advisory lock, which no abort releases. The other has the
- * exclusive lock of the reserved table, as a migration does. PostgreSQL would run it before all blocks that wait for it.
+ * Two holders count as the oldest. One has a session-level advisory lock, which no abort releases. The other has
+ * locked the reserved table against writers, as a migration does. PostgreSQL would run it before the blocks that wait.
  */
 import type { TxnId } from '../../../base/ids.ts';
 import { HARMS } from '../../protocol/reservations.ts';

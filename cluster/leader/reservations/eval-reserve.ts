@@ -4,7 +4,6 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
-import type { TxnId } from '../../../base/ids.ts';
 import { fenceKey, tableIdOf } from '../../../base/kv/keyspace.ts';
 import { type Steps, run, wait } from '../../../base/steps.ts';
 import { type MaybePromise, isPromise } from '../../../base/maybe-promise.ts';
@@ -67,7 +66,7 @@ function* reserve(
   for (const wanted of claims) {
     const held = { txnId, wanted, timeoutMs };
     const claim = claimOf(replica, held, waitMaxMs > 0 ? waitMaxMs : Infinity, reached && asked);
-    claim.ownsTable = wanted.mode === 'write' && ownerOfTable(replica, leader, wanted) === txnId;
+    claim.ownsTable = wanted.mode === 'write' && ownsTable(replica, leader, held);
     const queued = acquireClaim(leader, request, claim, cancellation);
     if (queued === undefined) continue;
     followsCommit ||= spansOf(wanted).some(
@@ -100,15 +99,14 @@ function* reserve(
   };
 }
 
-function ownerOfTable(
+function ownsTable(
   { state }: Replica,
   { locks }: LeaderState,
-  { span }: RowClaim,
-): TxnId | undefined {
-  const tableId = tableIdOf(span.start);
-  return tableId === undefined
-    ? undefined
-    : locks.ownerOf(fenceKey(tableId, state.descriptor.start));
+  { txnId, wanted }: HeldClaim,
+): boolean {
+  const tableId = tableIdOf(wanted.span.start);
+  if (tableId === undefined) return false;
+  return locks.writersOf([fenceKey(tableId, state.descriptor.start)], () => true).includes(txnId);
 }
 
 /** Returns the part of its span that a scan's next batch would cover now. */

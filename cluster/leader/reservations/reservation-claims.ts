@@ -48,7 +48,7 @@ export interface Claim extends ClaimedKeys {
   readonly waitMaxMs: number;
   /** Set for the claim of a `reserve` request. A writer has it if its commit was refused. */
   readonly held?: HeldClaim;
-  /** True for a commit that holds the exclusive lock of the table. */
+  /** True for a commit that holds a table lock which blocks all other writers. */
   ownsTable?: boolean;
   /** The start of the idle time that its holder has last reported. */
   idleSinceMs?: number;
