@@ -2,7 +2,6 @@
 import { must } from '../../base/assert.ts';
 import type { Shortcut } from '../../base/shortcuts.ts';
 import { DEFAULT_SETTINGS } from '../../src/app/node/config.ts';
-import type { TaskTimer } from '../../src/app/sim/cpu.ts';
 import { sqlOf } from '../driver/database.ts';
 import type { Latency } from '../driver/latency.ts';
 import type { RangePlace } from '../layouts/layouts.ts';
@@ -34,7 +33,7 @@ export interface RunOptions {
   readonly latency: Latency | undefined;
   readonly shortcutsOff?: readonly Shortcut[];
   /** By default, a task takes its real time. */
-  readonly timerOf?: (machines: Machines) => TaskTimer;
+  readonly timerOf?: (machines: Machines) => Parameters<Machines['startCpus']>[0];
 }
 
 export interface ScaleSample extends Sample {

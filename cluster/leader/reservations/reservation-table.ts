@@ -419,7 +419,10 @@ export class ReservationTable {
   #pass(waiter: Waiter, txnId: TxnId, mustWin = false): void {
     const harm = harmOfWait(waiter, mustWin ? [] : [txnId]);
     if (harm !== 'overtakes') this.#env.counters.reservationCycles++;
-    if (harm === 'younger commits') return this.#refuse(waiter, 'cycle');
+    if (harm === 'younger commits') {
+      this.#refuse(waiter, 'cycle');
+      return;
+    }
     for (const held of harm === 'older writes' ? this.#blocking(waiter) : []) {
       if (held.txnId !== txnId) continue;
       reached('reservation: a cycle dropped it');
