@@ -188,7 +188,7 @@ export class RangeRouter extends RangeDirectory {
       if (attempted.kind === 'reply' && isAnswer(attempted.reply)) {
         return attempted.reply;
       }
-      if (options.cancellation?.isCancelled === true) throw new KvError('cancelled', 'cancelled');
+      throwIfCancelled(options);
       const isLate = attempted.kind === 'unknown' && tookMs >= options.timeoutMs - RETRY_MAX_MS;
       const isApplying = isLate && (await this.#isApplying(descriptor, tries - 1));
       if (isApplying || isBusyReply(attempted)) deadline = responsive.nowMs() + FIND_LEADER_MS;
@@ -201,6 +201,8 @@ export class RangeRouter extends RangeDirectory {
           this.#env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * tries)),
         );
       }
+      // The transaction may have sent its release meanwhile, so a lock or a reservation would stay behind.
+      throwIfCancelled(options);
       askedMs = responsive.nowMs();
       const again =
         request.kind === 'lock'
@@ -366,4 +368,8 @@ function isBusyReply(attempted: SendResult): boolean {
 /** Returns false for a reply that means that the request should be retried, at the same node or another. */
 function isAnswer(reply: RangeReply): boolean {
   return reply.kind !== 'notLeader' && reply.kind !== 'unavailable' && reply.kind !== 'lost';
+}
+
+function throwIfCancelled({ cancellation }: SendOptions): void {
+  if (cancellation?.isCancelled === true) throw new KvError('cancelled', 'cancelled');
 }

@@ -2,6 +2,7 @@
  * Tests which node the router asks, and how it handles replies from nodes with older range descriptors than its own.
  */
 import { describe, expect, expectTypeOf, it } from 'vitest';
+import { Cancellation } from '../../../../base/cancellation.ts';
 import { nodeId, rangeId } from '../../../../base/ids.ts';
 import type { NodeId, TxnId } from '../../../../base/ids.ts';
 import type { sessionWait } from '../../../../base/waits.ts';
@@ -62,6 +63,16 @@ const GET = { kind: 'describe' } as const;
 const DONE: RangeReply = { kind: 'done' };
 
 describe('the router', () => {
+  it('does not resend a request that was cancelled during its pause', async () => {
+    const busy: RangeReply = { kind: 'unavailable', reason: 'not serving' };
+    const { world, router, asked } = make({ 1: busy, 2: DONE, 3: DONE });
+    const cancellation = new Cancellation();
+    const sent = router.send(router.find('x' as Key), GET, { timeoutMs: 1000, cancellation });
+    cancellation.cancel();
+    await expect(world.settle(Promise.resolve(sent))).rejects.toMatchObject({ code: 'cancelled' });
+    expect(asked).toEqual([1]);
+  });
+
   it('tries another node when one lacks the range or has not applied the split', async () => {
     const old: RangeReply = { kind: 'moved', descriptors: [descriptor(1, KEY_MIN, KEY_MAX, 1)] };
     const left: RangeReply = { kind: 'moved', descriptors: [descriptor(1, KEY_MIN, 'm', 2)] };
