@@ -50,8 +50,6 @@ export class Reruns implements ReservingSession {
    * time (TXN-41), so the next retry reserves before its statement begins.
    */
   clockReader: BlockStatement | undefined;
-  /** The release of a refused commit's locks. A retry does not wait for it, but an error for the client must. */
-  unlocking: ReturnType<SessionTxn['whenUnlocked']> = undefined;
   readonly #ctx: RerunContext;
   /** The failed runs of the client's current message, up to its last retry, and the restarts of one statement since. */
   #runs = 0;
