@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Session } from '../../../sql/session/session-api.ts';
 import { linesOf, makeHarness } from '../../support/sql-harness.ts';
+import { expectEnoughCases } from '../../support/enough-cases.ts';
 import { scaledRuns } from '../../support/property-runs.ts';
 
 /** `t` has every combination of some values. `plain` is a copy that never has an index. */
@@ -216,6 +217,6 @@ describe('a partial index', () => {
       ),
       { numRuns: Math.max(12, scaledRuns(12)) },
     );
-    expect(uses).toBeGreaterThan(10);
+    expectEnoughCases(uses, 10);
   });
 });
