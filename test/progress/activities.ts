@@ -306,7 +306,14 @@ export const ACTIVITIES: Readonly<Record<string, readonly Role[]>> = {
   refresh: occasional((dice) => {
     const how = dice.pick('', 'CONCURRENTLY ');
     const refresh = single('refresh', [], `REFRESH MATERIALIZED VIEW ${how}standing`);
-    return { ...refresh, scans: 'account', reservesFromRun: how === '' ? 1 : 2, workMs: WORK_MS };
+    const isPlain = how === '';
+    return {
+      ...refresh,
+      scans: 'account',
+      reservesFromRun: isPlain ? 1 : 2,
+      changesView: isPlain,
+      workMs: WORK_MS,
+    };
   }),
   migration: occasional((dice) => {
     const column = `c${dice.fresh()}`;

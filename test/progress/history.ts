@@ -26,6 +26,8 @@ export interface Transaction {
   /** Whether it counts as large under the bulk sizes of the run. */
   readonly isLarge?: boolean;
   readonly locksTable?: boolean;
+  /** Whether it changes a view in the catalog, which a schema change of the view's table has read. */
+  readonly changesView?: boolean;
   /** Whether it locks rows in no fixed order, so that it can cause a deadlock in PostgreSQL too. */
   readonly isUnordered?: boolean;
   /** The time that one run of a statement spends in `pg_sleep`, which stands for the work on many rows. */

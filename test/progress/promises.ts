@@ -90,7 +90,10 @@ export class Judge {
   #mayFailAgain(attempt: Attempt): boolean {
     const ageOf = (each: Attempt): number => (this.#sessionTries(each)[0] ?? each).startMs;
     return this.#rivalsOf(attempt).some(
-      (each) => each.transaction.locksTable === true || ageOf(each) < ageOf(attempt) + SAME_AGE_MS,
+      (each) =>
+        each.transaction.locksTable === true ||
+        (each.transaction.changesView === true && attempt.transaction.locksTable === true) ||
+        ageOf(each) < ageOf(attempt) + SAME_AGE_MS,
     );
   }
 
@@ -177,15 +180,24 @@ export class Judge {
 
   /** Returns the concurrent attempts for which this one may wait. */
   #rivalsOf(attempt: Attempt): Attempt[] {
+    const meet = (one: Attempt, other: Attempt): boolean =>
+      mayWaitFor(one, other, this.#runsOf) ||
+      this.#scanTogether(one, other) ||
+      this.#mayCommitInParts(one, other);
+    const own = this.#reservedTries(attempt);
     return this.#history.attempts.filter(
       (other) =>
         other.pid !== attempt.pid &&
         overlaps(other, attempt) &&
         (this.#mode === 'serial' ||
-          mayWaitFor(attempt, other, this.#runsOf) ||
-          this.#scanTogether(attempt, other) ||
-          this.#mayCommitInParts(attempt, other)),
+          this.#reservedTries(other).some((theirs) => own.some((ours) => meet(ours, theirs)))),
     );
+  }
+
+  /** After two failed blocks, a session's next one reserves their rows too, even if it is another transaction. */
+  #reservedTries(attempt: Attempt): Attempt[] {
+    const tries = attempt.transaction.isBlock ? this.#sessionTries(attempt) : [];
+    return tries.length > 2 ? tries : [attempt];
   }
 
   /** A scan that reserves exclusively and another scan of its table wait for each other, whatever their columns. */
