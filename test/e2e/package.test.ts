@@ -220,7 +220,7 @@ it('has the database twice: as modules, and in one script', () => {
 });
 
 it('keeps the names of private methods, for stack traces and profiles', () => {
-  const file = 'cluster/gateway/reservations/read-tracker';
+  const file = 'cluster/gateway/reservations/turn-taker';
   const names = new Set(fs.readFileSync(path.join(ROOT, `${file}.ts`), 'utf8').match(/#\w+\(/g));
   expect(names.size).toBeGreaterThan(0);
   for (const code of [read(`dist/${file}.js`), read('dist/src/bin/database.cjs')]) {
