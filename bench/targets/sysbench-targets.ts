@@ -90,8 +90,8 @@ function targetOf(name: string, script: string, threads: number, limits: Limits)
 }
 
 /**
- * Most of these transactions read rows that concurrent ones change. READ COMMITTED ignores that, while Quorate runs them
- * one at a time. So the limits ask for about the rate of one client, at any number of threads.
+ * Most of these transactions read rows that concurrent ones change. READ COMMITTED ignores that, while in Quorate they
+ * wait for each other or fail. So the limits ask for about the rate of one client, at any number of threads.
  */
 export const SYSBENCH_GROUP: Group = [
   targetOf('sysbench-16', READ_WRITE, 16, { bar: 0.2, aim: 0.5 }),
