@@ -12,8 +12,8 @@ import { ALL_SCRIPTS, SCRIPTS_DIR } from '../support/script-shards.ts';
 import { checkShrunk } from '../support/shrunk-runs.ts';
 
 /**
- * The thresholds whose effect a script can print. They keep their usual values if the first pattern matches the script's
- * name or text.
+ * The thresholds whose effect a script can print. They keep their usual values if the first pattern matches the
+ * script's name or text.
  */
 const VISIBLE: readonly (readonly [script: RegExp, thresholds: RegExp])[] = [
   // Lock escalation, coarsened read sets and the limits of replays change which of several sessions waits, and which
@@ -63,6 +63,9 @@ describe('sql scripts over many ranges', () => {
 
   it('a block that is retried after SET LOCAL ROLE', () =>
     checkScript('read-filters.txt', { at: 'other', isSplit: true }, {}, 14_715_010));
+
+  it('a DISTINCT ON of which only one of two equal calls is inlined', () =>
+    checkScript('grouping-keys.txt', { at: 'other', isSplit: true }, {}, 7_984_820));
 });
 
 describe('sql scripts with large values', () => {

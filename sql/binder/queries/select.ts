@@ -561,9 +561,12 @@ class SelectBinder {
 
   #checkDistinctOn(on: readonly Scalar[], keys: readonly SortKeyRel[]): void {
     const wanted = new Set(on.map((expr) => valueKey(expr, this.#copies)));
-    const leading = keys.slice(0, wanted.size);
+    // At the limit of inlining, only one of two equal calls may have been inlined.
+    const written = new Set(on.map((expr) => writtenKey(expr)));
+    const leading = keys.slice(0, Math.min(wanted.size, written.size));
     const at = leading.findIndex(({ expr }) => {
-      return !wanted.has(valueKey(isImplicitCollate(expr) ? expr.operand : expr, this.#copies));
+      const key = isImplicitCollate(expr) ? expr.operand : expr;
+      return !written.has(writtenKey(key)) && !wanted.has(valueKey(key, this.#copies));
     });
     if (at < 0) return;
     const { distinct } = this.#select;
