@@ -1,6 +1,6 @@
 /**
- * Gives each mutant a directed test. Its scenario runs twice: clients must observe the right result with the rule intact,
- * and the violation with the rule broken. The searches with random workloads are in test/soak.
+ * Gives each mutant a directed test. Its scenario runs twice: clients must observe the right result with the rule
+ * intact, and the violation with the rule broken. The searches with random workloads are in test/soak.
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -101,3 +101,11 @@ it('shows the mutant RANGE-1 also if its reader has noticed the loss of its majo
   const { play, broken } = REPLICAS['RANGE-1'];
   expect(await play('RANGE-1', 14_638_385)).toEqual(broken);
 });
+
+it.each(['CLOCK-2', 'TXN-9'] as const)(
+  'shows the mutant %s also after uncovered latest reads',
+  async (rule) => {
+    const { play, broken } = DIRECTED_TESTS[rule] as Scenario;
+    expect(await play(rule, 7_984_820)).toEqual(broken);
+  },
+);

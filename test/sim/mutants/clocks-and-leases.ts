@@ -41,6 +41,8 @@ export const CLOCKS_AND_LEASES = {
   'CLOCK-2': {
     violation: 'a snapshot lies below an acknowledged commit',
     play: onStage(async (stage) => {
+      // Otherwise the commit may need a clock round, because of the latest reads of the setup (TXN-5).
+      await stage.gather(1);
       const writer = await stage.connect(1, 'BEGIN', increment(1));
       const beforeCommit = stage.leap(1);
       const commit = await writer.run('COMMIT');

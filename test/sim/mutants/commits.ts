@@ -28,6 +28,8 @@ export const COMMITS = {
   'TXN-9': {
     violation: 'a commit is acknowledged before another node knows of it, and is lost',
     play: onStage(async (stage) => {
+      // Otherwise the commit may need a clock round, because of the latest reads of the setup (TXN-5).
+      await stage.gather(1);
       const writer = await stage.connect(1, 'BEGIN', increment(1));
       stage.at.cutOff([1]);
       const commit = await unlessBlocked(stage, writer.send('COMMIT'));
