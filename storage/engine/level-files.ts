@@ -7,16 +7,13 @@
  *
  * LevelDB also silently skips damaged parts of its write-ahead log. `CheckedEngine` detects that.
  */
-import type { Disk, DiskFile } from '../../base/env/disk.ts';
-import { DiskError } from '../../base/env/disk.ts';
+import type { Disk } from '../../base/env/disk.ts';
 import type { Scheduler } from '../../base/env/env.ts';
 import { allEnded } from '../../base/maybe-promise.ts';
-import { EngineError } from './engine.ts';
-import { manifestName, tablesIn } from './manifest.ts';
+import { CURRENT, LiveTables, damaged, openIfPresent } from './live-tables.ts';
 import { findDamage } from './table-file.ts';
 import { yieldToForeground } from '../../base/run-queue.ts';
 
-const CURRENT = 'CURRENT';
 /** Pause between two files during background verification. */
 const PAUSE_MS = 1_000;
 /** At startup, this many files are read at a time, so that the disk works while the checksums are computed. */
@@ -25,34 +22,35 @@ const READERS = 4;
 export class LevelFiles {
   readonly #disk: Disk;
   readonly #scheduler: Scheduler;
+  readonly #live: LiveTables;
 
   /** `disk` must be rooted at the LevelDB directory. */
   constructor(disk: Disk, scheduler: Scheduler) {
     this.#disk = disk;
     this.#scheduler = scheduler;
+    this.#live = new LiveTables(disk);
   }
 
   /** Verifies every live table file. Rejects with `engine_corrupt` at the first one that is damaged or missing. */
   async check(pauseMs = 0): Promise<void> {
-    const numbers = [...(await this.#tables())].reverse();
+    const names = (await this.#tables()).toReversed();
     const readers = Array.from({ length: pauseMs > 0 ? 1 : READERS }, () =>
-      this.#checkEach(numbers, pauseMs),
+      this.#checkEach(names, pauseMs),
     );
     await allEnded(readers);
   }
 
   /** Takes files from the end of the list, and empties it if one is damaged. */
-  async #checkEach(numbers: number[], pauseMs: number): Promise<void> {
+  async #checkEach(names: string[], pauseMs: number): Promise<void> {
     const reader = new FileReader(this.#disk);
-    for (let number = numbers.pop(); number !== undefined; number = numbers.pop()) {
-      const name = `${String(number).padStart(6, '0')}.ldb`;
+    for (let name = names.pop(); name !== undefined; name = names.pop()) {
       const file = await (pauseMs > 0 ? this.#disk : reader).readAll(name);
       const offset =
         file === undefined ? 0 : await findDamage(file, () => yieldToForeground(this.#scheduler));
       // A compaction may have removed the file in the meantime, so check that it is still live.
-      if (offset !== undefined && (await this.#tables()).has(number)) {
+      if (offset !== undefined && (await this.#tables()).includes(name)) {
         const how = file === undefined ? 'is missing' : `has an invalid block at offset ${offset}`;
-        numbers.length = 0;
+        names.length = 0;
         throw damaged(name, how);
       }
       if (pauseMs > 0) await this.#scheduler.sleep(pauseMs);
@@ -67,21 +65,13 @@ export class LevelFiles {
     this.#scheduler.after(PAUSE_MS, next);
   }
 
-  async #tables(): Promise<ReadonlySet<number>> {
-    const current = await this.#disk.readAll(CURRENT);
-    if (current === undefined) {
-      const names = await this.#disk.list();
-      // Without table files this is a new database. Any other files are left over from an interrupted first open.
-      if (!names.some((name) => name.endsWith('.ldb'))) return new Set();
-      throw damaged(CURRENT, 'is missing');
-    }
-    const name = manifestName(current);
-    if (name === undefined) throw damaged(CURRENT, 'does not name a manifest');
-    const manifest = await this.#disk.readAll(name);
-    if (manifest === undefined) throw damaged(name, 'is missing');
-    const tables = tablesIn(manifest);
-    if (tables === undefined) throw damaged(name, 'contains an invalid record');
-    return tables;
+  async #tables(): Promise<readonly string[]> {
+    const version = await this.#live.read();
+    if (version !== undefined) return version.tables;
+    const names = await this.#disk.list();
+    // Without table files this is a new database. Any other files are left over from an interrupted first open.
+    if (!names.some((name) => name.endsWith('.ldb'))) return [];
+    throw damaged(CURRENT, 'is missing');
   }
 }
 
@@ -96,13 +86,8 @@ class FileReader {
 
   /** The result is valid until the next call. */
   async readAll(name: string): Promise<Buffer | undefined> {
-    let file: DiskFile;
-    try {
-      file = await this.#disk.open(name, true);
-    } catch (error) {
-      if (error instanceof DiskError && error.code === 'disk_missing') return undefined;
-      throw error;
-    }
+    const file = await openIfPresent(this.#disk, name);
+    if (file === undefined) return undefined;
     try {
       const size = await file.size();
       if (size > this.#buffer.length) this.#buffer = Buffer.allocUnsafeSlow(size);
@@ -111,8 +96,4 @@ class FileReader {
       await file.close();
     }
   }
-}
-
-function damaged(name: string, how: string): EngineError {
-  return new EngineError('engine_corrupt', `state/${name} is damaged: it ${how}`);
 }

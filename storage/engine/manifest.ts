@@ -4,6 +4,9 @@
  *
  * The manifest uses LevelDB's log format: blocks of 32 KiB that contain record fragments, each with a checksum, a
  * length and a fragment type. A truncated record at the very end is an interrupted write and is ignored.
+ *
+ * LevelDB starts a new manifest only when it opens, and then appends to it for as long as the node runs. So the parser
+ * takes the bytes in parts, and keeps only the live files.
  */
 import { ByteReader } from '../../base/bytes.ts';
 import { crc32c, unmaskCrc } from '../../base/crc32c/crc32c.ts';
@@ -27,31 +30,37 @@ export function manifestName(current: Buffer): string | undefined {
   return /^(MANIFEST-\d+)\n$/.exec(current.toString('latin1'))?.[1];
 }
 
-/** Returns the numbers of the live table files, or undefined if the manifest is damaged. */
-export function tablesIn(manifest: Buffer): Set<number> | undefined {
-  const tables = new Set<number>();
-  const records = recordsIn(manifest);
-  // LevelDB installs a manifest only after it has written the next file number, and cannot open one without it.
-  const isComplete = records?.map((record) => applyRecord(new ByteReader(record), tables));
-  return isComplete?.includes(true) === true ? tables : undefined;
-}
+export class ManifestParser {
+  /** The numbers of the live table files. */
+  readonly tables = new Set<number>();
+  /** The end of the last complete fragment. */
+  offset = 0;
+  /** LevelDB installs a manifest only after it has written the next file number, and cannot open one without it. */
+  isComplete = false;
+  #pieces: Buffer[] = [];
 
-function recordsIn(bytes: Buffer): Buffer[] | undefined {
-  const records: Buffer[] = [];
-  let pieces: Buffer[] = [];
-  for (let at = 0; ;) {
-    const blockEnd = at - (at % BLOCK_BYTES) + BLOCK_BYTES;
-    if (blockEnd - at < HEADER_BYTES) at = blockEnd;
-    const data = at + HEADER_BYTES;
-    if (data > bytes.length) return records;
-    const end = data + bytes.readUInt16LE(at + 4);
-    if (end > bytes.length) return records;
-    if (crc32c(bytes, at + 6, end) !== unmaskCrc(bytes.readUInt32LE(at))) return undefined;
-    const piece = bytes[at + 6];
-    if (piece === WHOLE || piece === FIRST) pieces = [];
-    pieces.push(bytes.subarray(data, end));
-    if (piece === WHOLE || piece === LAST) records.push(Buffer.concat(pieces));
-    at = end;
+  /** Parses the bytes that follow `offset`, as far as their fragments are complete. Returns false if one is damaged. */
+  add(bytes: Buffer): boolean {
+    const start = this.offset;
+    for (let at = 0; ; this.offset = start + at) {
+      const leftInBlock = BLOCK_BYTES - ((start + at) % BLOCK_BYTES);
+      if (leftInBlock < HEADER_BYTES) at += leftInBlock;
+      const data = at + HEADER_BYTES;
+      if (data > bytes.length) return true;
+      const end = data + bytes.readUInt16LE(at + 4);
+      if (end > bytes.length) return true;
+      if (crc32c(bytes, at + 6, end) !== unmaskCrc(bytes.readUInt32LE(at))) return false;
+      this.#addFragment(bytes[at + 6], bytes.subarray(data, end));
+      at = end;
+    }
+  }
+
+  #addFragment(type: number | undefined, piece: Buffer): void {
+    if (type === WHOLE || type === FIRST) this.#pieces = [];
+    this.#pieces.push(piece);
+    if (type !== WHOLE && type !== LAST) return;
+    const record = new ByteReader(Buffer.concat(this.#pieces.splice(0)));
+    if (applyRecord(record, this.tables)) this.isComplete = true;
   }
 }
 

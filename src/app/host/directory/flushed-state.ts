@@ -4,14 +4,16 @@
  *
  * The subdirectory `flushed` is therefore a second LevelDB database. It has hard links to the table and log files, and
  * a copy of the manifest. Invariant: its files have been flushed, and contain every synced batch that has resolved. A
- * link is removed only after its replacement has been flushed, so the drive cannot reuse the blocks of an input earlier.
- * If a power cut has damaged the directory, the next start returns to the flushed manifest.
+ * link is removed only after its replacement has been flushed, so the drive cannot reuse the blocks of an input
+ * earlier. If a power cut has damaged the directory, the next start returns to the flushed manifest.
  */
 import fs from 'node:fs';
 import path from 'node:path';
+import { must } from '../../../../base/assert.ts';
 import { EngineError } from '../../../../storage/engine/engine.ts';
 import { LevelFiles } from '../../../../storage/engine/level-files.ts';
-import { manifestName, tablesIn } from '../../../../storage/engine/manifest.ts';
+import type { TableVersion } from '../../../../storage/engine/live-tables.ts';
+import { CURRENT, LiveTables } from '../../../../storage/engine/live-tables.ts';
 import type { Logger } from '../../../../base/env/env.ts';
 import { syncDirectory } from '../../../../base/env/node/disk/directory-sync.ts';
 import { NodeDisk } from '../../../../base/env/node/disk/node-disk.ts';
@@ -19,7 +21,6 @@ import { nodeScheduler } from '../../../../base/env/node/node-scheduler.ts';
 import { platform } from '../../../../base/env/node/platform.ts';
 
 export const FLUSHED_DIR = 'flushed';
-const CURRENT = 'CURRENT';
 const TABLE_OR_LOG = /^\d+\.(ldb|log)$/;
 const NO_HARD_LINKS: readonly unknown[] = ['ENOTSUP', 'EPERM', 'ENOSYS'];
 /** The space of a compaction's input is freed within this time. */
@@ -27,8 +28,8 @@ const REFRESH_MS = 1000;
 
 /** The files that make up the database at one moment. */
 interface Version {
-  readonly name: string;
-  readonly manifest: Buffer;
+  readonly live: TableVersion;
+  /** The logs and the tables. */
   readonly files: readonly string[];
 }
 
@@ -36,6 +37,7 @@ export class FlushedState {
   readonly #dir: string;
   readonly #copyDir: string;
   readonly #state: NodeDisk;
+  readonly #live: LiveTables;
   readonly #log: Pick<Logger, 'warn'>;
   /** Undefined where no copy is needed or possible. */
   #copy: NodeDisk | undefined;
@@ -50,12 +52,13 @@ export class FlushedState {
     this.#dir = dir;
     this.#copyDir = path.join(dir, FLUSHED_DIR);
     this.#state = NodeDisk.inBackground(dir);
+    this.#live = new LiveTables(this.#state);
     this.#log = log;
   }
 
   /**
-   * Verifies the directory, and undoes the effects of a power cut. Rejects with `engine_corrupt` if damage remains. Call
-   * it before LevelDB opens the directory, which is itself a compaction.
+   * Verifies the directory, and undoes the effects of a power cut. Rejects with `engine_corrupt` if damage remains.
+   * Call it before LevelDB opens the directory, which is itself a compaction.
    */
   async prepare(): Promise<void> {
     const names = fs.existsSync(this.#copyDir) ? fs.readdirSync(this.#copyDir) : [];
@@ -81,13 +84,11 @@ export class FlushedState {
   /** A manifest that has lost its last records is valid, but may name a log that has been deleted since. */
   async #check(copied: readonly string[]): Promise<void> {
     await check(this.#state);
-    const own = copied.includes(CURRENT) ? await versionIn(this.#state) : undefined;
-    if (own === undefined || !copied.includes(own.name)) return;
-    const flushed = fs.readFileSync(path.join(this.#copyDir, own.name));
-    if (
-      flushed.length > own.manifest.length &&
-      own.manifest.equals(flushed.subarray(0, own.manifest.length))
-    )
+    const live = copied.includes(CURRENT) ? await new LiveTables(this.#state).read() : undefined;
+    if (live === undefined || !copied.includes(live.manifest)) return;
+    const own = fs.readFileSync(path.join(this.#dir, live.manifest));
+    const flushed = fs.readFileSync(path.join(this.#copyDir, live.manifest));
+    if (flushed.length > own.length && own.equals(flushed.subarray(0, own.length)))
       throw new EngineError('engine_corrupt', 'state is damaged: its manifest has lost records');
   }
 
@@ -95,11 +96,11 @@ export class FlushedState {
     const copy = NodeDisk.inBackground(this.#copyDir);
     // Damage that the copy shares has another cause. The directory then stays as it is.
     const version = await check(copy).then(
-      () => versionIn(copy),
+      () => versionIn(copy, new LiveTables(copy)),
       () => undefined,
     );
     if (version === undefined) throw damage;
-    await install(this.#state, version);
+    await install(copy, this.#state, version.live);
     // LevelDB may use their numbers again, and would then overwrite a file that has other links.
     for (const name of await this.#state.list())
       if (name.endsWith('.ldb') && !version.files.includes(name))
@@ -141,9 +142,9 @@ export class FlushedState {
   async #advance(copy: NodeDisk, version: Version): Promise<void> {
     // This also flushes the drive's whole cache, and so the contents of the linked files.
     await syncDirectory({ directory: this.#copyDir });
-    await install(copy, version);
+    await install(this.#state, copy, version.live);
     this.#flushed = version;
-    const needed = new Set([CURRENT, version.name, ...version.files]);
+    const needed = new Set([CURRENT, version.live.manifest, ...version.files]);
     for (const name of await copy.list()) {
       if (needed.has(name)) continue;
       this.#linked.delete(name);
@@ -153,7 +154,7 @@ export class FlushedState {
 
   /** Links the files of the current version, and starts again if a compaction has ended meanwhile. */
   async #linkVersion(): Promise<Version | undefined> {
-    for (let version = await versionIn(this.#state, this.#flushed); ;) {
+    for (let version = await versionIn(this.#state, this.#live, this.#flushed); ;) {
       if (version === undefined || version === this.#flushed) return version;
       try {
         for (const name of version.files) if (!this.#linked.has(name)) await this.#link(name);
@@ -162,7 +163,7 @@ export class FlushedState {
         this.#giveUp(error);
         return undefined;
       }
-      const later = await versionIn(this.#state, version);
+      const later = await versionIn(this.#state, this.#live, version);
       if (later === version) return version;
       version = later;
     }
@@ -209,23 +210,27 @@ function check(disk: NodeDisk): Promise<void> {
  * Returns `known` itself if nothing has changed, and undefined for a new database. LevelDB appends to the manifest
  * before it deletes a file, so a version that is the same at two moments has all its files in between.
  */
-async function versionIn(disk: NodeDisk, known?: Version): Promise<Version | undefined> {
-  const current = await disk.readAll(CURRENT);
-  if (current === undefined) return undefined;
-  const name = manifestName(current) ?? '';
-  const manifest = name === '' ? undefined : await disk.readAll(name);
+async function versionIn(
+  disk: NodeDisk,
+  tables: LiveTables,
+  known?: Version,
+): Promise<Version | undefined> {
+  const live = await tables.read();
+  if (live === undefined) return undefined;
   const logs = (await disk.list()).filter((each) => each.endsWith('.log'));
-  const isKnown = known?.name === name && manifest?.equals(known.manifest) === true;
-  if (isKnown && logs.every((log) => known.files.includes(log))) return known;
-  const tables = manifest && tablesIn(manifest);
-  if (manifest === undefined || tables === undefined)
-    throw new EngineError('engine_corrupt', 'state is damaged: its manifest is missing or invalid');
-  const files = [...tables].map((number) => `${String(number).padStart(6, '0')}.ldb`);
-  return { name, manifest, files: [...logs, ...files] };
+  if (known?.live === live && logs.every((log) => known.files.includes(log))) return known;
+  return { live, files: [...logs, ...live.tables] };
 }
 
-async function install(disk: NodeDisk, { name, manifest }: Version): Promise<void> {
-  await disk.replace(name, manifest);
-  const current = Buffer.from(`${name}\n`);
-  if ((await disk.readAll(CURRENT))?.equals(current) !== true) await disk.replace(CURRENT, current);
+/** Copies the manifest. The copy is replaced as a whole, because a torn append would leave an invalid record. */
+async function install(
+  from: NodeDisk,
+  to: NodeDisk,
+  { manifest, manifestBytes }: TableVersion,
+): Promise<void> {
+  const bytes = await from.readAll(manifest);
+  // LevelDB deletes a manifest only while it opens, when no refresh runs.
+  await to.replace(manifest, must(bytes).subarray(0, manifestBytes));
+  const current = Buffer.from(`${manifest}\n`);
+  if ((await to.readAll(CURRENT))?.equals(current) !== true) await to.replace(CURRENT, current);
 }
