@@ -186,6 +186,7 @@ export const COUNTER_DESCRIPTIONS = {
     etcdWatchEvents: 'Events sent to watches.',
   },
   Storage: {
+    diskFullNow: '1 if the disk has no space for new data beside its reserve, otherwise 0.',
     stateStallMs: 'Time for which a read or write of the storage engine has been waiting.',
     memoryTableBytes:
       'Size of the memtables, which hold the changes that are not yet in a checkpoint.',

@@ -28,4 +28,10 @@ export const OLDEST_PEER_VERSION = 7;
 export const SINCE = {
   /** Every schema change writes the change markers of its tables and views (TXN-54). */
   changeMarkers: 8,
+  /** Every lease ends within its followers' promise, which is shorter than the election timeout (LEASE-8). */
+  shortLeases: 8,
+  /** Backups have format 2, whose segments leave out unchanged large values. */
+  backupReferences: 8,
+  /** No replica leaves orphaned large values behind, or sends new ones in a Raft snapshot. */
+  noOrphans: 8,
 } as const;

@@ -44,6 +44,7 @@ export const RULES = [
   'LEASE-5',
   'LEASE-6',
   'LEASE-7',
+  'LEASE-8',
   'NODE-1',
   'NODE-2',
   'NODE-3',

@@ -23,8 +23,9 @@ const KINDS = [
 /** Bit flags in append and heartbeat replies. */
 const IS_OK = 1;
 const IS_NON_VOTING = 2;
-/** An optional last byte of those replies. */
+/** The values of an optional last byte of those replies. Version 7 ignores the second. */
 const IS_CONGESTED = 1;
+const IS_FULL = 2;
 
 const writer = new ByteWriter(64 * 1024);
 
@@ -54,7 +55,7 @@ export function encodeMessage(message: Message): Buffer {
       out.varint(message.hintIndex);
       out.varint(message.hintTerm);
       out.f64(message.sentAt);
-      if (message.isCongested === true) out.u8(IS_CONGESTED);
+      writeStatus(out, message);
       break;
     case 'heartbeat':
       out.varint(message.commit);
@@ -63,7 +64,7 @@ export function encodeMessage(message: Message): Buffer {
     case 'heartbeatReply':
       out.f64(message.sentAt);
       out.u8(message.abstains === true ? IS_NON_VOTING : 0);
-      if (message.isCongested === true) out.u8(IS_CONGESTED);
+      writeStatus(out, message);
       break;
     case 'vote':
     case 'prevote':
@@ -123,13 +124,20 @@ export function decodeMessage(bytes: Uint8Array): Message {
   }
 }
 
+function writeStatus(out: ByteWriter, reply: AppendReply | HeartbeatReply): void {
+  if (reply.isFull === true) out.u8(IS_FULL);
+  else if (reply.isCongested === true) out.u8(IS_CONGESTED);
+}
+
 function withStatus(
   reply: AppendReply | HeartbeatReply,
   abstains: boolean,
   rest: ByteReader,
 ): Message {
+  const status = rest.remaining > 0 ? rest.u8() : 0;
+  if (status === IS_FULL) return { ...reply, abstains, isFull: true };
   if (abstains) return { ...reply, abstains };
-  return rest.remaining > 0 && rest.u8() === IS_CONGESTED ? { ...reply, isCongested: true } : reply;
+  return status === IS_CONGESTED ? { ...reply, isCongested: true } : reply;
 }
 
 function decodeAppend(reader: ByteReader, from: NodeId, to: NodeId, term: number): Append {

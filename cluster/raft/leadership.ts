@@ -77,6 +77,7 @@ export interface PeerStatus {
   readonly inflightCount: number;
   readonly quietTicks: number;
   readonly abstains: boolean;
+  readonly isFull: boolean;
 }
 
 export class Leadership {
@@ -172,7 +173,7 @@ export class Leadership {
     for (const progress of this.#peers) {
       // Each quorum check clears `isActive` until the peer's next reply.
       const isRecent = progress.isActive || (progress.match > 0 && this.#isLive(progress));
-      if (isRecent) lowest = Math.min(lowest, progress.match);
+      if (isRecent && !progress.isFull) lowest = Math.min(lowest, progress.match);
     }
     return lowest;
   }
@@ -188,10 +189,10 @@ export class Leadership {
     return this.#peers.some((progress) => progress.isCongested && this.#isLive(progress));
   }
 
-  /** Returns whether it is worth waiting for a peer: it follows the log, and is neither silent nor stuck. */
-  #isLive({ state, quietTicks, stalledTicks }: Progress): boolean {
+  /** Returns whether it is worth waiting for a peer: it follows the log, and is not silent, stuck or full. */
+  #isLive({ state, quietTicks, stalledTicks, isFull }: Progress): boolean {
     const { electionTicks } = this.#options;
-    if (state === 'snapshot' || quietTicks > electionTicks) return false;
+    if (state === 'snapshot' || isFull || quietTicks > electionTicks) return false;
     return stalledTicks <= STUCK_TIMEOUTS * electionTicks;
   }
 
@@ -230,13 +231,25 @@ export class Leadership {
     const { voters, outgoing } = this.#configuration;
     if (outgoing.length > 0 || voters.length > 3 || !voters.includes(peer)) return undefined;
     const progress = this.progressOf(peer);
-    return progress?.state === 'replicate' && !progress.abstains ? progress : undefined;
+    if (progress?.state !== 'replicate') return undefined;
+    return progress.abstains || progress.isFull ? undefined : progress;
   }
 
   status(): PeerStatus[] {
-    return this.#peers.map(({ peer, state, match, next, inflight, quietTicks, abstains }) => {
-      return { peer, state, match, next, inflightCount: inflight.length, quietTicks, abstains };
-    });
+    return this.#peers.map(
+      ({ peer, state, match, next, inflight, quietTicks, abstains, isFull }) => {
+        return {
+          peer,
+          state,
+          match,
+          next,
+          inflightCount: inflight.length,
+          quietTicks,
+          abstains,
+          isFull,
+        };
+      },
+    );
   }
 
   /* ---------- timers ---------- */
@@ -499,7 +512,7 @@ export class Leadership {
       return;
     }
     this.wantsAppends = true;
-    if (progress.state !== 'replicate') return;
+    if (progress.state !== 'replicate' || progress.isFull) return;
     // Detect lost appends by sending another one, which the peer rejects if it has a gap. An empty append is enough.
     if (progress.isWindowFull(this.#options.inflightMax)) progress.freeOldest();
     if (progress.next > this.#log.lastIndex) {
@@ -511,6 +524,7 @@ export class Leadership {
 
   #noteHeard(progress: Progress, message: AppendReply | HeartbeatReply): boolean {
     progress.isCongested = message.isCongested === true;
+    progress.isFull = message.isFull === true;
     return progress.onHeard(message.sentAt, message.abstains === true, this.#log.lastIndex);
   }
 

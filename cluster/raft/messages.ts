@@ -58,6 +58,7 @@ export interface AppendReply extends Addressed {
   readonly sentAt: number;
   readonly abstains?: boolean;
   readonly isCongested?: boolean;
+  readonly isFull?: boolean;
 }
 export interface Heartbeat extends Addressed {
   readonly kind: 'heartbeat';
@@ -69,6 +70,7 @@ export interface HeartbeatReply extends Addressed {
   readonly sentAt: number;
   readonly abstains?: boolean;
   readonly isCongested?: boolean;
+  readonly isFull?: boolean;
 }
 export interface TimeoutNow extends Addressed {
   readonly kind: 'timeoutNow';

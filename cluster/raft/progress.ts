@@ -36,6 +36,8 @@ export class Progress {
   stalledTicks = 0;
   /** True if the peer's last reply asked for a pause of bulk writes. */
   isCongested = false;
+  /** True if the peer's last reply said that its disk is full. It gets no entries, and the log does not wait for it. */
+  isFull = false;
   /** In the `probe` state, true while an append is outstanding or the peer is unreachable. The next reply clears it. */
   isPaused = false;
   /** In the `snapshot` state, true once a `Ready` batch has requested the snapshot. */
@@ -81,7 +83,7 @@ export class Progress {
   }
 
   canSend(inflightMax: number): boolean {
-    if (this.state === 'snapshot' || this.isReading) return false;
+    if (this.state === 'snapshot' || this.isReading || this.isFull) return false;
     return this.state === 'probe' ? !this.isPaused : !this.isWindowFull(inflightMax);
   }
 
@@ -97,7 +99,7 @@ export class Progress {
 
   /** Returns true if the peer is in the `replicate` state and is not slow to acknowledge appends. */
   isPrompt(now: number, waitMaxMs: number): boolean {
-    if (this.state !== 'replicate') return false;
+    if (this.state !== 'replicate' || this.isFull) return false;
     return this.inflight.length === 0 || now - this.ackedSentAt < waitMaxMs;
   }
 

@@ -17,11 +17,12 @@
  *
  * Durability: a leader counts its own log only as far as it is persisted. Followers can form a majority without it.
  *
- * Leases: a node does not vote or campaign within `electionTicks` full ticks of hearing from a leader or of starting,
+ * Leases: a node does not vote or campaign within `promiseTicksOf` full ticks of hearing from a leader or of starting,
  * unless `TimeoutNow` forces the election. The leader can therefore derive a lease from the send time of the newest
  * message that a quorum has acknowledged. The caller must never deliver ticks faster than one per tick interval, even
  * to make up for a delay, because a burst of ticks would end this waiting period early. During the period a node
- * ignores pre-votes, so a pre-candidate repeats its request every tick until it has seen a first leader.
+ * ignores pre-votes, so a pre-candidate repeats its request every tick if it has seen no leader yet, or has lost its
+ * connection to the last one.
  */
 import { assert } from '../../base/assert.ts';
 import type { Counters } from '../../base/counters.ts';
@@ -244,8 +245,12 @@ export class RaftNode {
     const isDue = this.#clock.tick();
     if (!mayCampaign) return;
     if (isDue && this.#isVoter()) this.#campaign(false);
-    else if (this.#role === 'precandidate' && this.#clock.isFirstElection)
+    else if (this.#role === 'precandidate' && this.#repeatsPrevotes)
       this.#requestVotes('prevote', this.#term + 1);
+  }
+
+  get #repeatsPrevotes(): boolean {
+    return this.#clock.isFirstElection || this.#clock.lostLeader !== undefined;
   }
 
   /** Sends heartbeats now instead of at the next tick, if this node is the leader. */
@@ -424,6 +429,11 @@ export class RaftNode {
 
   reportUnreachable(peer: NodeId): void {
     this.#leadership?.reportUnreachable(peer);
+  }
+
+  /** Reports a lost connection. If the peer is the leader, this node waits only for its promise (LEASE-8). */
+  reportLeaderLost(peer: NodeId): void {
+    if (this.#role === 'follower' && this.#leader === peer) this.#clock.onLeaderLost(peer);
   }
 
   /**
@@ -621,11 +631,18 @@ export class RaftNode {
 
   #countVote(from: NodeId, isGranted: boolean): void {
     const result = this.#ballot.count(from, isGranted);
-    if (result === 'lost') this.#becomeFollower(this.#term, undefined);
-    else if (result === 'won') {
+    if (result === 'won') {
       if (this.#role === 'precandidate') this.#becomeCandidate();
       else this.#becomeLeader();
+      return;
     }
+    const { lostLeader } = this.#clock;
+    const isSplit =
+      this.#role === 'candidate' &&
+      lostLeader !== undefined &&
+      (result === 'lost' || this.#ballot.unanswered().every((voter) => voter === lostLeader));
+    if (result === 'lost') this.#becomeFollower(this.#term, undefined);
+    if (isSplit) this.#clock.onSplitVote();
   }
 
   #becomeLeader(): void {

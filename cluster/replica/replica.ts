@@ -110,9 +110,7 @@ export interface ReplicaHost {
   snapshotFloor(): Timestamp | undefined;
   /** Returns the highest GC threshold that the protections allow (see `protection-follower.ts`). */
   protectedFrom(range: Span): Timestamp;
-  /**
-   * Whether the disk of one of the range's replicas is nearly full. History is then kept only for open transactions.
-   */
+  /** Whether the range needs a replica whose disk is nearly full. History is then kept only for open transactions. */
   isDiskNearlyFull(range: RangeDescriptor): boolean;
   /** Runs a row program that another node has sent. Returns false if it cannot run on this node. */
   readonly runProgram: ProgramRunner;
@@ -346,7 +344,9 @@ export class Replica {
     return hasPatches(command) ? this.#applyPatched(entry, command) : this.#apply(entry, command);
   }
 
-  /** RANGE-10: everything that follows an entry, such as the keys that a prepare record blocks, needs all its writes. */
+  /**
+   * RANGE-10: everything that follows an entry, such as the keys that a prepare record blocks, needs all its writes.
+   */
   #applyPatched(
     entry: { index: number; term: number },
     command: CommitCommand | PrepareCommand,

@@ -14,6 +14,7 @@ import type {
   SpaceAdmin,
 } from '../../base/kv/space-admin.ts';
 import { DroppedSpans } from './dropped-spans.ts';
+import { OrphanRemover, type OrphanPorts } from './orphan-remover.ts';
 import type { ReclaimerPorts } from './space-reclaimer.ts';
 import { SpaceReclaimer } from './space-reclaimer.ts';
 import { MESSAGES } from '../protocol/peer-messages.ts';
@@ -28,6 +29,7 @@ export interface SpacePorts extends Omit<ReclaimerPorts, 'dropped'> {
   readonly kv: FollowerPorts['kv'] & Pick<KvClient, 'clockHistory' | 'now'>;
   readonly gossip: FollowerPorts['gossip'];
   readonly feedRetentionMs: number;
+  readonly version: OrphanPorts['version'];
   readonly self: NodeId;
   readonly transport: Transport;
   readonly peers: () => readonly NodeId[];
@@ -40,6 +42,7 @@ const CATCH_UP_MS = 1000;
 
 export class ClusterSpace implements SpaceAdmin {
   readonly reclaimer: SpaceReclaimer;
+  readonly orphans: OrphanRemover;
   readonly follower: ProtectionFollower;
   readonly monitor: ProtectionMonitor;
   readonly #ports: SpacePorts;
@@ -51,6 +54,7 @@ export class ClusterSpace implements SpaceAdmin {
     const dropped = new DroppedSpans(store, mvcc);
     this.#ports = ports;
     this.reclaimer = new SpaceReclaimer({ ...ports, dropped });
+    this.orphans = new OrphanRemover(ports);
     this.follower = new ProtectionFollower(ports);
     this.monitor = new ProtectionMonitor({
       env: ports.env,
@@ -60,7 +64,7 @@ export class ClusterSpace implements SpaceAdmin {
       now: () => ports.kv.now(),
       ageMsOf: (ts) => ports.kv.clockHistory().ageMsOf(ts),
       leadsRows: () => store.groupAt(PROTECTIONS_SPAN.start)?.raft.isLeader === true,
-      isDiskNearlyFull: () => ports.disk.isNearlyFull,
+      isDiskNearlyFull: () => ports.disk.isInNearlyFullRange,
       hasGarbageAbove: (ts) => this.reclaimer.hasGarbageAbove(ts),
       onFatal: ports.onFatal,
     });

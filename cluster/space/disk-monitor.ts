@@ -3,8 +3,14 @@
  * what the next checkpoint will write. It reports that to its peers, so every gateway knows the room at all replicas of
  * a key. In a large cluster, the reports travel by gossip until the room is below `SHORT_BYTES`.
  *
- * A write needs room at each replica whose node is up. Deletions may also use most of the reserve. This protects only
- * availability. Measurements are up to 100 ms old, and a node whose disk does fill up still exits safely (LOG-2).
+ * A write needs room at a majority of its replicas. Deletions may also use most of the reserve.
+ *
+ * A node that lacks room keeps following its ranges until half of its reserve is used. So disks of one size fill up
+ * together, and all get the deletions that free them. Beyond that the node is *full*, provided that a majority has
+ * room. It then gives up its leaderships, and takes no entries of the ranges that can commit without it.
+ *
+ * This protects only availability. Measurements are up to 100 ms old, and a node whose disk has no byte left for a
+ * write still exits safely (LOG-2).
  */
 import type { NodeId } from '../../base/ids.ts';
 import type { Env } from '../../base/env/env.ts';
@@ -32,6 +38,9 @@ const COPIES = 3;
 /** The share of the reserve that deletions may use; a transaction up to `SMALL_BYTES` may always delete. */
 const DELETION_SHARE = 0.9;
 const SMALL_BYTES = MIB;
+/** A node becomes full when it has used the first share of its reserve, and stays so until it uses only the second. */
+const FULL_SHARE = 0.5;
+const RESUME_SHARE = 0.25;
 /** Commits smaller than this fraction of the available disk space are not tracked individually. */
 const UNCOUNTED_SHARE = 1 / 4096;
 /**
@@ -58,6 +67,9 @@ export interface DiskMonitorPorts {
   /** The estimated bytes that the next checkpoint will write. */
   readonly unflushedBytes: () => number;
   readonly isFreeing: (roomBytes: number) => boolean;
+  /** Returns the voters of each range that has a replica on this node. */
+  readonly voterSets: () => readonly (readonly NodeId[])[];
+  readonly onFull: () => void;
 }
 
 export class DiskMonitor {
@@ -66,10 +78,12 @@ export class DiskMonitor {
   readonly #reports = new Map<NodeId, SpaceReport & { readonly atMs: number }>();
   #leastBytes = Infinity;
   #freeBytes = Infinity;
-  #lastReport = { roomBytes: Infinity, isFreeing: false, atMs: -Infinity };
+  #lastReport = { roomBytes: Infinity, isFreeing: false, isFull: false, atMs: -Infinity };
   /** The bytes of this gateway's commits that the measurements may not reflect yet. */
   #admittedBytes = 0;
   #wasNearlyFull = false;
+  /** The monotonic time at which this node became full. */
+  #fullSinceMs: number | undefined;
   #isStopped = false;
 
   constructor(ports: DiskMonitorPorts) {
@@ -107,18 +121,49 @@ export class DiskMonitor {
   }
 
   get isNearlyFull(): boolean {
-    return this.isNearlyFullAt(this.#ports.self);
+    return isNearlyFull(this.#reports.get(this.#ports.self));
+  }
+
+  get isFull(): boolean {
+    return this.#fullSinceMs !== undefined;
+  }
+
+  /** Whether this node takes no entries of a range, because it is full and the other voters can commit without it. */
+  standsAside(voters: readonly NodeId[]): boolean {
+    return this.isFull && this.#isMajority(voters, (node) => !this.isFullAt(node));
+  }
+
+  /** Whether this node's disk is one of those that leave a range without a majority that has space. */
+  get isInNearlyFullRange(): boolean {
+    return this.isNearlyFull && this.#ports.voterSets().some((each) => this.isNearlyFullIn(each));
   }
 
   /* ---------- all disks ---------- */
 
-  /**
-   * Returns true if the node's disk is nearly full. This starts before small writes are rejected, because large ones
-   * already are.
-   */
-  isNearlyFullAt(node: NodeId): boolean {
-    const room = this.#reports.get(node);
-    return room !== undefined && room.roomBytes < room.reserveBytes / 4;
+  isFullAt(node: NodeId): boolean {
+    return this.#reports.get(node)?.isFull === true;
+  }
+
+  /** Whether a range needs a replica whose disk is nearly full. */
+  isNearlyFullIn(replicas: readonly NodeId[]): boolean {
+    return this.#blockers(replicas, isNearlyFull).length > 0;
+  }
+
+  /** Returns the replicas that lack room, or none if the others are a majority. */
+  #blockers(replicas: readonly NodeId[], lacksRoom: (report: SpaceReport) => boolean): NodeId[] {
+    const lacking = replicas.filter((node) => {
+      const report = this.#reports.get(node);
+      return report !== undefined && lacksRoom(report);
+    });
+    return this.#isMajority(replicas, (node) => !lacking.includes(node)) ? [] : lacking;
+  }
+
+  #isMajority(replicas: readonly NodeId[], counts: (node: NodeId) => boolean): boolean {
+    const { self, transport } = this.#ports;
+    const counted = replicas.filter(
+      (node) => (node === self || transport.isUp(node)) && counts(node),
+    );
+    return counted.length * 2 > replicas.length;
   }
 
   /** Whether writes must avoid the fast paths, which do not check disk space. */
@@ -134,13 +179,11 @@ export class DiskMonitor {
   /** Throws `disk_full` unless a transaction of this size may put, or delete, a key with these replicas. */
   check(replicas: readonly NodeId[], txnBytes: number, write: 'put' | 'delete'): void {
     if (write === 'delete' && txnBytes <= SMALL_BYTES) return;
-    for (const node of replicas) {
-      const room = this.#reports.get(node);
-      if (room === undefined) continue;
+    const full = this.#blockers(replicas, (room) => {
       const share = write === 'delete' ? DELETION_SHARE : room.isFreeing ? FREEING_SHARE : 0;
-      if (txnBytes * COPIES >= room.roomBytes + room.reserveBytes * share)
-        throw diskFullError(node, write);
-    }
+      return txnBytes * COPIES >= room.roomBytes + room.reserveBytes * share;
+    });
+    if (full.length > 0) throw diskFullError(full, write);
   }
 
   /** Whether a commit of this size has to go through `admit`. */
@@ -160,15 +203,18 @@ export class DiskMonitor {
   ): Promise<() => void> {
     const { scheduler, clock } = this.#ports.env;
     const cost = txnBytes * COPIES;
-    const roomAt = (node: NodeId): number => this.#reports.get(node)?.roomBytes ?? Infinity;
     const startMs = clock.monotonicMs();
     for (;;) {
-      const crowded = replicas.find((node) => this.#admittedBytes + cost >= roomAt(node));
-      if (crowded === undefined) break;
+      const crowded = this.#blockers(
+        replicas,
+        (room) => this.#admittedBytes + cost >= room.roomBytes,
+      );
+      if (crowded.length === 0) break;
       this.check(replicas, txnBytes, 'put');
-      const full = replicas.find((node) => cost >= roomAt(node));
-      const maxMs = full === undefined ? QUEUE_MAX_MS : WAIT_MAX_MS;
-      if (clock.monotonicMs() - startMs > maxMs) throw diskFullError(full ?? crowded, 'put');
+      const full = this.#blockers(replicas, (room) => cost >= room.roomBytes);
+      const maxMs = full.length === 0 ? QUEUE_MAX_MS : WAIT_MAX_MS;
+      if (clock.monotonicMs() - startMs > maxMs)
+        throw diskFullError(full.length === 0 ? crowded : full, 'put');
       await sessionWait(session, 'disk wait', scheduler.sleep(MEASURE_MS));
       checkLive();
     }
@@ -181,8 +227,17 @@ export class DiskMonitor {
     const reserveBytes = reserveOf(space);
     const roomBytes = space.freeBytes - reserveBytes - unflushedBytes();
     this.#freeBytes = space.freeBytes;
-    const room = { roomBytes, reserveBytes, isFreeing: isFreeing(roomBytes) };
+    const isFull = this.#isFullWith(-roomBytes / reserveBytes);
+    const room = { roomBytes, reserveBytes, isFreeing: isFreeing(roomBytes), isFull };
     this.#note(self, room);
+    if (isFull !== this.isFull) {
+      this.#fullSinceMs = isFull ? env.clock.monotonicMs() : undefined;
+      env.log.warn(
+        room,
+        isFull ? 'disk: full; the replicas fall behind' : 'disk: the replicas catch up',
+      );
+      if (isFull) this.#ports.onFull();
+    }
     if (this.isNearlyFull !== this.#wasNearlyFull) {
       this.#wasNearlyFull = this.isNearlyFull;
       env.log.warn(room, this.isNearlyFull ? 'disk: nearly full' : 'disk: enough free space again');
@@ -190,7 +245,8 @@ export class DiskMonitor {
     const atMs = env.clock.monotonicMs();
     const hasChanged =
       Math.abs(roomBytes - this.#lastReport.roomBytes) > Math.abs(roomBytes) / 32 ||
-      room.isFreeing !== this.#lastReport.isFreeing;
+      room.isFreeing !== this.#lastReport.isFreeing ||
+      isFull !== this.#lastReport.isFull;
     const { gossip } = this.#ports;
     const isGossiped = gossip.isSparse && roomBytes >= SHORT_BYTES;
     const intervalMs = isGossiped ? 2 * gossip.reportMs : REPORT_MS;
@@ -199,6 +255,19 @@ export class DiskMonitor {
     this.#lastReport = { ...room, atMs };
     if (isGossiped) gossip.report(TOPICS.diskRoom, room);
     else for (const peer of peers()) transport.cast(peer, MESSAGES.diskRoom, room);
+  }
+
+  /**
+   * A node that has fallen behind stays full when the others fill up too, because it has no room to catch up. That
+   * begins only after `FORGET_MS`, because the reports of nodes that have filled up together may be late.
+   */
+  #isFullWith(usedShare: number): boolean {
+    const { env, self, voterSets } = this.#ports;
+    if (usedShare <= (this.isFull ? RESUME_SHARE : FULL_SHARE)) return false;
+    if (env.clock.monotonicMs() - (this.#fullSinceMs ?? Infinity) > FORGET_MS) return true;
+    const hasRoom = (node: NodeId): boolean =>
+      node !== self && (this.#reports.get(node)?.roomBytes ?? Infinity) > 0;
+    return voterSets().some((each) => this.#isMajority(each, hasRoom));
   }
 
   #note(from: NodeId, room: SpaceReport): void {
@@ -220,7 +289,16 @@ export class DiskMonitor {
   }
 }
 
-function diskFullError(node: NodeId, write: 'put' | 'delete'): KvError {
+/** This starts before small writes are rejected, because large ones already are. */
+function isNearlyFull(report: SpaceReport | undefined): boolean {
+  return report !== undefined && report.roomBytes < report.reserveBytes / 4;
+}
+
+function diskFullError(nodes: readonly NodeId[], write: 'put' | 'delete'): KvError {
   const what = write === 'put' ? 'new data' : 'this many deletions in one transaction';
-  return new KvError('disk_full', `the disk of node ${node} has too little free space for ${what}`);
+  const disks =
+    nodes.length === 1
+      ? `the disk of node ${nodes.join()} has`
+      : `the disks of nodes ${nodes.join(', ')} have`;
+  return new KvError('disk_full', `${disks} too little free space for ${what}`);
 }

@@ -14,6 +14,7 @@ import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { TS_ZERO, maxTimestamp } from '../../base/timestamp.ts';
+import { SINCE } from '../../base/version.ts';
 import type { Env } from '../../base/env/env.ts';
 import type { LogAppend, LogEntry, RaftLogStore } from '../../storage/raftlog/raft-log-store.ts';
 import { pickRoundRobin } from '../placement/leader-choice.ts';
@@ -72,6 +73,8 @@ export interface GroupPorts {
   readonly isVotingMember: () => boolean;
   /** Returns whether this node's checkpoints have fallen so far behind that it must not take more entries. */
   readonly isOverfull: () => boolean;
+  /** Returns whether this node leaves a range with these voters to the others, because its disk is full. */
+  readonly standsAside: (voters: readonly NodeId[]) => boolean;
   /** Returns whether the backlogs of all ranges together exceed the memory for Raft entries. */
   readonly isBacklogged: () => boolean;
   /** Returns whether the replica is about to run out of room, so that its leader should delay bulk writes. */
@@ -252,8 +255,12 @@ export class RaftGroup {
    * merge.
    */
   #lacksRoom(): boolean {
-    if (this.#ports.isOverfull()) return true;
+    if (this.#ports.isOverfull() || this.#standsAside) return true;
     return this.#raft.backlogBytes > this.#options.tailBytesMax && this.#ports.isBacklogged();
+  }
+
+  get #standsAside(): boolean {
+    return this.#ports.standsAside(this.state.descriptor.replicas);
   }
 
   /**
@@ -275,11 +282,11 @@ export class RaftGroup {
   }
 
   /**
-   * Returns false if the replica lacks data or this node may have lost data (NODE-1). A replica that only lacks data
-   * still votes and accepts entries.
+   * Returns false if the replica lacks data or room, or this node may have lost data (NODE-1). A replica that only
+   * lacks data still votes and accepts entries.
    */
   #mayLead(): boolean {
-    return !this.data.needsSnapshot && this.#ports.isVotingMember();
+    return !this.data.needsSnapshot && this.#ports.isVotingMember() && !this.#standsAside;
   }
 
   /**
@@ -309,8 +316,8 @@ export class RaftGroup {
     if (!this.#raft.isLeader) return [];
     const silent = this.silentPeers();
     const { peers, lastIndex } = this.#raft.status();
-    return peers.flatMap(({ peer, state, abstains, match }) => {
-      const isFollowing = state === 'replicate' && !abstains && !silent.includes(peer);
+    return peers.flatMap(({ peer, state, abstains, isFull, match }) => {
+      const isFollowing = state === 'replicate' && !abstains && !isFull && !silent.includes(peer);
       // A peer that is being sent a snapshot may accept entries while it still has no data.
       const isWhole = !this.#receivers.has(peer);
       return isFollowing && isWhole && lastIndex - match <= lagMax ? [peer] : [];
@@ -339,6 +346,7 @@ export class RaftGroup {
 
   reportUnreachable(peer: NodeId): void {
     this.#raft.reportUnreachable(peer);
+    if (this.#host.version.current >= SINCE.shortLeases) this.#raft.reportLeaderLost(peer);
   }
 
   /** Serves a follower read (TXN-16). Returns undefined if this replica cannot serve it now. */
@@ -702,6 +710,7 @@ export class RaftGroup {
   /** Adds to a reply what the leader must know about this node. */
   #withStatus(message: Message, abstains: boolean): Message {
     if (message.kind !== 'appendReply' && message.kind !== 'heartbeatReply') return message;
+    if (this.#standsAside) return { ...message, abstains, isFull: true };
     if (abstains) return { ...message, abstains };
     return this.#ports.isCongested(this) ? { ...message, isCongested: true } : message;
   }

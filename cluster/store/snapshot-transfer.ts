@@ -57,6 +57,8 @@ export interface SnapshotPorts {
   readonly store: () => Store;
   /** Returns true if the disk has space for another replica. */
   readonly hasDiskSpace: () => boolean;
+  /** Returns true if the disk has no room even for a replica that it already has. */
+  readonly isDiskFull: () => boolean;
 }
 
 /**
@@ -278,7 +280,7 @@ export class SnapshotTransfer {
   }
 
   async #onBegin(from: NodeId, body: SnapshotBegin): Promise<SnapshotAnswer> {
-    if (this.#isFinishing) return REFUSED;
+    if (this.#isFinishing || this.#ports.isDiskFull()) return REFUSED;
     const store = this.#store();
     const state = RangeState.decode(body.state);
     const now = this.#env.clock.monotonicMs();
@@ -348,7 +350,7 @@ export class SnapshotTransfer {
 
   async #onChunk(from: NodeId, body: SnapshotChunk): Promise<SnapshotAnswer> {
     const receiving = this.#receivingOf(from, body);
-    if (receiving === undefined) return REFUSED;
+    if (receiving === undefined || this.#ports.isDiskFull()) return REFUSED;
     if (body.number < receiving.nextChunk) return { index: CONTINUE };
     if (body.number > receiving.nextChunk) return REFUSED;
     receiving.nextChunk++;
@@ -364,7 +366,7 @@ export class SnapshotTransfer {
 
   async #onStaged(from: NodeId, body: SnapshotStaged): Promise<SnapshotAnswer> {
     const receiving = this.#receivingOf(from, body);
-    if (receiving === undefined) return REFUSED;
+    if (receiving === undefined || this.#ports.isDiskFull()) return REFUSED;
     const chunk = Buffer.from(body.chunk);
     receiving.group.data.noteInstallProgress();
     const installation = await receiving.installation;

@@ -81,6 +81,7 @@ export interface StorePorts {
    * (NODE-1).
    */
   readonly isVotingMember: () => boolean;
+  readonly standsAside: GroupPorts['standsAside'];
   /** Terminates the node after a failure that leaves it unable to keep its guarantees. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -627,6 +628,7 @@ export class Store {
       requestSnapshot,
       onFatal,
       isVotingMember,
+      standsAside: this.#ports.standsAside,
       isOverfull: () => this.#ports.mvcc.isOverfull(),
       isCongested: ({ raft }) =>
         this.#ports.mvcc.hasCheckpointBacklog() ||

@@ -88,6 +88,14 @@ groups:
         annotations:
           summary: |-
             The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync the Raft log.
+      - alert: QuorateDiskFull
+        expr: |
+          quorate_disk_full > 0
+        for: 1m
+        labels: { condition: disk-full, severity: warning }
+        annotations:
+          summary: |-
+            The disk of {{ $labels.instance }} is full, so its replicas fall behind. Free some space on it, or enlarge it.
       - alert: QuorateDiskSpace
         expr: |
           quorate_disk_free_bytes < 536870912 or (quorate_disk_free_bytes < 5368709120

@@ -196,6 +196,10 @@ export class MvccStore extends MvccReader implements Mvcc {
     this.#maybeRequestCheckpoint();
   }
 
+  get mayHaveLargeValues(): boolean {
+    return this.#largeWrites.mayExist;
+  }
+
   applyStaged(
     names: readonly Key[],
     ts: Timestamp,

@@ -94,6 +94,9 @@ export interface Mvcc {
   /** Returns the highest timestamp of any version ever applied or installed on this node. */
   highestTs(): Timestamp;
 
+  /** False if the store has had no large value since it was opened. */
+  readonly mayHaveLargeValues: boolean;
+
   // Change feeds.
 
   /**
@@ -103,8 +106,8 @@ export interface Mvcc {
   hasChangesInMemory(span: Span, afterTs: Timestamp): boolean | undefined;
 
   /**
-   * Returns the first page of a query's changes. Its values may be views into the memtables. Large values count toward
-   * its size, although the rows only reference them.
+   * Returns the first page of a query's changes. Its values may be views into the memtables. Its rows only reference
+   * their large values.
    */
   changes(query: ChangeQuery): Promise<ChangePage>;
 

@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { GarbageSweeper } from '../../sql/objects/table/indexes/garbage-sweeper.ts';
 import { GARBAGE_SPAN } from '../../sql/catalog/store/catalog-keys.ts';
 import { must } from '../../base/assert.ts';
+import { resourceFindings } from '../../src/app/admin/diagnose-resources.ts';
 import { nodeId } from '../../base/ids.ts';
 import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
 import type { NodeSettings } from '../../src/app/node/config.ts';
@@ -165,24 +166,98 @@ describe('the disk space of removed rows', () => {
 });
 
 describe('a nearly full disk', () => {
-  /** Restarts a follower with a 100 MiB disk, of which 48 MiB are reserved. */
-  async function withSmallDisk(): Promise<[Setting, Client, (freeMib: number) => Promise<void>]> {
-    const [at, client] = await start({ historyMs: 600_000 });
-    await load(at, client);
-    const [, id] = at.others;
-    const setFree = async (freeMib: number): Promise<void> => {
-      at.cluster.at(id).diskSpace = { freeBytes: freeMib * MIB, sizeBytes: 100 * MIB };
+  type SetFree = (freeMib: number, ids?: readonly number[]) => Promise<void>;
+
+  /** Restarts both followers with 100 MiB disks, of which 48 MiB are reserved. */
+  async function withSmallDisks(): Promise<[Setting, Client, SetFree]> {
+    const [at, loader] = await start({ historyMs: 600_000 });
+    await load(at, loader);
+    const small = at.others;
+    const setFree: SetFree = async (freeMib, ids = small) => {
+      for (const id of ids)
+        at.cluster.at(id).diskSpace = { freeBytes: freeMib * MIB, sizeBytes: 100 * MIB };
       await at.world.run(500);
     };
-    at.cluster.crash(id);
-    await setFree(90);
-    await at.cluster.boot(id);
-    await at.world.run(2000);
-    return [at, client, setFree];
+    for (const id of small) {
+      at.cluster.crash(id);
+      await setFree(90, [id]);
+      await at.cluster.boot(id);
+      startSweeper(at, id);
+      await at.world.run(2000);
+    }
+    return [at, await at.world.settle(at.connect(small[0])), setFree];
   }
 
+  const smallOf = ({ cluster }: Setting): number[] =>
+    cluster.machines.flatMap(({ id, diskSpace }) => (diskSpace ? id : []));
+  const statusOf = (at: Setting, id: number) => must(at.cluster.at(id).node).status();
+  const logEndsOf = (at: Setting, id: number): number[] =>
+    statusOf(at, id).ranges.map(({ lastIndex }) => lastIndex);
+
+  it('of a minority falls behind and gives up its leaderships, and then catches up', async () => {
+    const [at, client, setFree] = await withSmallDisks();
+    const [other = 0, full = 0] = smallOf(at);
+    const { kv, store } = must(at.cluster.at(other).node);
+    const { signal } = new AbortController();
+    for (const { rangeId } of store.groups())
+      await at.world.settle(kv.transferLeader(rangeId, nodeId(full), signal));
+    await setFree(20, [full]);
+    expect(statusOf(at, full).ranges.filter(({ isLeader }) => isLeader)).toEqual([]);
+    expect(statusOf(at, full).whyNotReady).toContain(`the disk of node ${full} is full`);
+    const found = resourceFindings([1, 2, 3].map((id) => statusOf(at, id)));
+    expect(found.filter(({ id }) => id === 'disk-full')).toMatchObject([{ node: full }]);
+
+    const ends = logEndsOf(at, full);
+    const own = await at.world.settle(at.connect(full));
+    const copy = 'INSERT INTO t SELECT -id, pad FROM t WHERE id > 0';
+    expect(await at.all(client, [copy])).toEqual(['INSERT 0 650']);
+    const block = 'BEGIN; INSERT INTO t VALUES (0), (700); SELECT count(*) FROM t; COMMIT';
+    expect(await at.all(own, [block])).toEqual(['BEGIN; INSERT 0 2; SELECT 1 1302; COMMIT']);
+    await at.all(client, ['ALTER TABLE t SPLIT AT VALUES (0)', 'DELETE FROM t WHERE id < 0']);
+    await at.world.run(20_000);
+    for (const { id, node } of at.cluster.machines)
+      if (id !== full) await at.world.settle(must(node).store.checkpoints.takeNext());
+    expect(logEndsOf(at, full)).toEqual(ends);
+    // The others neither keep their logs for it, nor give up their history.
+    for (const { raft } of must(at.cluster.at(at.leader).node).store.groups())
+      if (raft.isLeader) expect(raft.lowestMatch()).toBeGreaterThan(raft.lastIndex - 2);
+    const past = "SELECT count(*) FROM t AS OF SYSTEM TIME '-24s'";
+    expect(await at.all(client, [past])).toEqual(['SELECT 1 650']);
+
+    await setFree(90, [full]);
+    await at.world.run(15_000);
+    expect(statusOf(at, full).isReady).toBe(true);
+    at.cluster.crash(other);
+    expect(await at.all(own, ['DELETE FROM t'])).toEqual(['DELETE 652']);
+    expect(at.cluster.fatal).toEqual([]);
+  });
+
+  it('that has fallen behind takes entries again only if the majority needs it', async () => {
+    const [at, client, setFree] = await withSmallDisks();
+    const [other = 0, full = 0] = smallOf(at);
+    await setFree(20, [full]);
+    await at.world.run(6000);
+    const ends = logEndsOf(at, full);
+    await setFree(20, [other]);
+    const writes = ['INSERT INTO t VALUES (0)', 'DELETE FROM t WHERE id = (SELECT min(id) FROM t)'];
+    expect(await at.all(client, writes)).toEqual(['53100', 'DELETE 1']);
+    expect(logEndsOf(at, full)).toEqual(ends);
+    at.cluster.crash(6 - other - full);
+    expect(await at.all(client, writes)).toEqual(['53100', 'DELETE 1']);
+  });
+
+  it('stays ready and gets the deletions if the majority fills up at the same time', async () => {
+    const [at, client, setFree] = await withSmallDisks();
+    await setFree(10);
+    await at.world.run(6000);
+    expect([1, 2, 3].map((id) => statusOf(at, id).isReady)).toEqual([true, true, true]);
+    await at.all(client, ['TRUNCATE t']);
+    await at.world.run(40_000);
+    await expectReclaimed(at);
+  });
+
   it('has room for a commit while another one waits for a lock', async () => {
-    const [at, client] = await withSmallDisk();
+    const [at, client] = await withSmallDisks();
     const connect = (): Promise<Client> => at.world.settle(at.connect(at.others[0]));
     const [waiter, bystander] = [await connect(), await connect()];
     // Either fits, but not both at once.
@@ -198,8 +273,8 @@ describe('a nearly full disk', () => {
     expect(await at.world.settle(committing)).toBe('COMMIT');
   });
 
-  it('rejects new data on every gateway, allows deletes, and discards old versions', async () => {
-    const [at, client, setFree] = await withSmallDisk();
+  it('of a majority rejects new data on every gateway, allows deletes, and discards old versions', async () => {
+    const [at, client, setFree] = await withSmallDisks();
     const writes = ['INSERT INTO t VALUES (0)', 'UPDATE t SET n = 0 WHERE id = 1'];
     const again = [...writes, 'DELETE FROM t WHERE id = 0'];
     // Run each statement twice, because the second execution takes the route that runs it at the leader.
@@ -228,14 +303,15 @@ describe('a nearly full disk', () => {
     ]);
   });
 
-  it('rejects a transaction larger than the free space, but not once the full node is down', async () => {
-    const [at, client, setFree] = await withSmallDisk();
+  it('of a majority rejects a transaction larger than the free space', async () => {
+    const [at, client, setFree] = await withSmallDisks();
     await setFree(52);
-    const copy = 'INSERT INTO t SELECT -id, pad FROM t';
-    expect(await at.all(client, [copy, `${copy} WHERE id = 1`])).toEqual(['53100', 'INSERT 0 1']);
-    await setFree(0);
-    at.cluster.crash(must(at.cluster.machines.find(({ diskSpace }) => diskSpace)).id);
-    await at.world.run(6000);
-    expect(await at.all(client, [`${copy} WHERE id = 2`])).toEqual(['INSERT 0 1']);
+    const copy = 'INSERT INTO t SELECT -id, pad FROM t WHERE id > 1';
+    expect(await at.all(client, [copy, 'INSERT INTO t VALUES (0)'])).toEqual([
+      '53100',
+      'INSERT 0 1',
+    ]);
+    await setFree(90, smallOf(at).slice(1));
+    expect(await at.all(client, [copy])).toEqual(['INSERT 0 649']);
   });
 });

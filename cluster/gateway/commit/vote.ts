@@ -19,15 +19,12 @@ import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import type { Participant } from './participants.ts';
 import type { TxnContext } from '../txn.ts';
 import type { SendResult } from '../routing/range-sender.ts';
-import { sessionWait } from '../../../base/waits.ts';
 import { isPromise } from '../../../base/maybe-promise.ts';
 
 export type VotingTxn = TxnContext<'env' | 'router' | 'commits' | 'recovery' | 'deadlocks'> & {
   readonly footprint: { readonly grants: Grants };
 };
 
-const RETRY_MS = 20;
-const RETRY_MAX_MS = 200;
 /** The time allowed for applying one staged part on a busy disk. A one-phase commit replies after applying them all. */
 const APPLY_PART_MS = 1000;
 
@@ -128,12 +125,7 @@ export async function requestVote(
       const why = 'a range of this transaction is unavailable; nothing was committed';
       return refusal('unavailable', new KvError('unavailable', why));
     }
-    if (!isHinted)
-      await sessionWait(
-        cancellation,
-        'leader wait',
-        env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * (tries + 1))),
-      );
+    if (!isHinted) await router.pause(tries + 1, cancellation);
   }
 }
 

@@ -37,7 +37,10 @@ export const FIND_LEADER_MS = 4000;
  */
 const LEADER_ANSWERS_MS = 1000;
 const SOLE_LEADER_RANGES_MAX = threshold('range-router.SOLE_LEADER_RANGES_MAX', 16, 1);
+/** The pause between two tries grows to `ELECTION_RETRY_MS`. It is `RETRY_MAX_MS` once an election should be over. */
 const RETRY_MS = 20;
+const ELECTION_RETRY_MS = 50;
+const ELECTION_TRIES = 30;
 const RETRY_MAX_MS = 200;
 
 /** The router's sources of information besides the replies to its requests. */
@@ -194,13 +197,7 @@ export class RangeRouter extends RangeDirectory {
       if (isApplying || isBusyReply(attempted)) deadline = responsive.nowMs() + FIND_LEADER_MS;
       const isHinted = isApplying || this.noteFailure(descriptor, attempted);
       if (this.hasGivenUp(deadline)) throw this.#unavailable(descriptor, attempted);
-      if (!isHinted) {
-        await sessionWait(
-          options.cancellation,
-          'leader wait',
-          this.#env.scheduler.sleep(Math.min(RETRY_MAX_MS, RETRY_MS * tries)),
-        );
-      }
+      if (!isHinted) await this.pause(tries, options.cancellation);
       // The transaction may have sent its release meanwhile, so a lock or a reservation would stay behind.
       throwIfCancelled(options);
       askedMs = responsive.nowMs();
@@ -210,6 +207,13 @@ export class RangeRouter extends RangeDirectory {
           : request;
       attempted = await this.sendOnce(descriptor, again, options, tries);
     }
+  }
+
+  /** Waits after `tries` tries that have found no leader. */
+  pause(tries: number, cancellation: Cancellation | undefined): Promise<void> {
+    const pauseMs =
+      tries > ELECTION_TRIES ? RETRY_MAX_MS : Math.min(ELECTION_RETRY_MS, RETRY_MS * tries);
+    return sessionWait(cancellation, 'leader wait', this.#env.scheduler.sleep(pauseMs));
   }
 
   /** Asks whether the leader is slow because it is applying a large commit. That may take long, but always finishes. */

@@ -63,13 +63,13 @@ export class QuiescentFollowers {
     for (const leader of this.#sessions.keys()) this.#end(leader);
   }
 
-  /** Withdraws the grace period of a leader that is down, so that rare beats do not delay the elections. */
+  /** Wakes the ranges of a leader that is down. Its grace period is withdrawn, so that it does not delay elections. */
   onPeerDown(leader: NodeId): void {
     const session = this.#sessions.get(leader);
     if (session === undefined) return;
     const { silentTicks, graceTicks } = session;
     session.silentTicks = Math.min(silentTicks + graceTicks, this.#ports.silentTicks - 1);
-    session.graceTicks = 0;
+    this.#end(leader);
   }
 
   onHeartbeat(from: NodeId, beat: CoalescedHeartbeat): void {

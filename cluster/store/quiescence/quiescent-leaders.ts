@@ -86,7 +86,10 @@ export class QuiescentLeaders {
     const renew = (): void => {
       this.#renew(group, term, holders);
       // The lease is in use, so it must not lapse during a long round.
-      for (const link of links) if (link.ticksSinceBeat > ROUND_TICKS) this.#beat(link);
+      for (const link of links) {
+        const ticksMax = link.beatTicks > ROUND_TICKS ? ROUND_TICKS - 1 : ROUND_TICKS;
+        if (link.ticksSinceBeat > ticksMax) this.#beat(link);
+      }
     };
     const wake = (): void => {
       this.#renew(group, term, holders);

@@ -45,10 +45,14 @@ function slowDiskFindings(node: NodeStatus, nodes: readonly NodeStatus[]): reado
   return [aboutNode(node.nodeId, 'slow-disk', text, isSevere ? 'warning' : 'notice')];
 }
 
-function diskSpaceFindings({ nodeId, disk, recent }: NodeStatus): readonly Finding[] {
+function diskSpaceFindings({ nodeId, disk, recent, counters }: NodeStatus): readonly Finding[] {
   const { freeBytes, sizeBytes } = disk;
   const free = `only ${formatBytes(freeBytes)} of disk space is free`;
   const remedy = 'free some space, or add a node';
+  if (counters.diskFullNow === 1) {
+    const text = `its disk is full: ${free}. Its replicas fall behind, and writes fail if a majority is full: free some space on it, or enlarge it`;
+    return [aboutNode(nodeId, 'disk-full', text)];
+  }
   if (!takesReplicas(disk)) {
     return [aboutNode(nodeId, 'disk-space', `${free}, so it accepts no new replicas: ${remedy}`)];
   }

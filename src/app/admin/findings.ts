@@ -17,6 +17,7 @@ export const CONDITIONS = [
   'partition',
   'hung-disk',
   'slow-disk',
+  'disk-full',
   'disk-space',
   'disk-filling',
   'log-lines-dropped',

@@ -125,7 +125,7 @@ export abstract class KvNode {
   readonly #gateway: Gateway;
   readonly #fitness: LeaderFitnessMonitor;
   protected readonly diskStalls: DiskStallMonitor;
-  readonly #disks: DiskMonitor;
+  protected readonly disks: DiskMonitor;
   readonly space: ClusterSpace;
   /** True once the transport has stopped and the node's files are being closed. */
   #isClosing = false;
@@ -234,7 +234,7 @@ export abstract class KvNode {
         isBootstrapVersion(this.membership.current) ? this.mvcc.highestTs() : this.hlc.read(),
     });
     this.#transfers = this.#makeTransfers();
-    this.#disks = this.#makeDiskMonitor();
+    this.disks = this.#makeDiskMonitor();
     this.store = this.#makeStore(ceiling, durable.recovered);
     this.diskStalls = new DiskStallMonitor(env, durable, this.store, transport);
     this.#closedTimes = new ClosedTimestamps({
@@ -264,6 +264,7 @@ export abstract class KvNode {
       transport,
       store: this.store,
       leaders: this.placement.leaders,
+      disks: this.disks,
     });
     this.#applyMembership(membership);
     this.membership.onChange((changed) => this.#applyMembership(changed));
@@ -391,6 +392,8 @@ export abstract class KvNode {
       space: () => this.ports.usage().disk,
       unflushedBytes: () => this.mvcc.unflushed().bytes,
       isFreeing: (roomBytes) => this.space.reclaimer.isFreeing(roomBytes),
+      voterSets: () => Array.from(this.store.groups(), ({ state }) => state.descriptor.replicas),
+      onFull: () => this.#fitness.check(),
     });
   }
 
@@ -404,8 +407,9 @@ export abstract class KvNode {
       store: this.store,
       mvcc: this.mvcc,
       log: this.raftLog,
-      disk: this.#disks,
+      disk: this.disks,
       kv: this.kv,
+      version: this.version,
       feedRetentionMs: this.config.settings.feedRetentionMs,
       onFatal: this.#onFatal,
     });
@@ -419,6 +423,7 @@ export abstract class KvNode {
       mvcc: this.mvcc,
       store: () => this.store,
       hasDiskSpace: () => takesReplicas(this.ports.usage().disk),
+      isDiskFull: () => this.disks.isFull,
     });
   }
 
@@ -457,9 +462,10 @@ export abstract class KvNode {
         successorOf: (group, able) =>
           this.placement.leaders.successorOf(
             group,
-            able.filter((peer) => !this.diskStalls.isHungAt(peer)),
+            able.filter((peer) => this.#hasWorkingDisk(peer)),
           ),
         isVotingMember: () => this.ownMembership.isVotingMember,
+        standsAside: (voters) => this.disks.standsAside(voters),
         onFatal: this.#onFatal,
       },
       {
@@ -484,7 +490,7 @@ export abstract class KvNode {
         announcePrepare: (attemptId, ts) => this.#gateway.notices.announce(attemptId, ts),
         snapshotFloor: () => this.#floor.lowest(),
         protectedFrom: (range) => this.space.follower.limitOf(range),
-        isDiskNearlyFull: ({ replicas }) => replicas.some((id) => this.#disks.isNearlyFullAt(id)),
+        isDiskNearlyFull: ({ replicas }) => this.disks.isNearlyFullIn(replicas),
         runProgram: (program, txn) => this.kv.runProgram(program, txn),
         claimMemory: new ClaimMemory(this.#txnRoom),
         decodeFilter: (bytes, budget) =>
@@ -551,7 +557,7 @@ export abstract class KvNode {
       closedTimes: this.#closedTimes,
       nodeInfo: (node) => this.#nodeInfo(node),
       accepts: (peer) => this.ownMembership.accepts(peer),
-      disks: this.#disks,
+      disks: this.disks,
       witnessStorage: witnessStorageOf(this.#self, this.ownMembership, clock),
       whole: () => ({ placement: this.placement, space: this.space, clocks: this.clocks }),
     });
@@ -577,7 +583,7 @@ export abstract class KvNode {
       isFit: (peer) =>
         transport.isAsConnected(peer) &&
         !this.#guard.isTooFarAhead(peer) &&
-        !this.diskStalls.isHungAt(peer),
+        this.#hasWorkingDisk(peer),
       distances: new Distances({
         transport,
         gossip: this.gossip,
@@ -586,6 +592,10 @@ export abstract class KvNode {
         hosts: () => new Map(this.membership.current.nodes.map(({ id, host }) => [id, host])),
       }),
     });
+  }
+
+  #hasWorkingDisk(peer: NodeId): boolean {
+    return !this.diskStalls.isHungAt(peer) && !this.disks.isFullAt(peer);
   }
 
   #nodeInfo(nodeId: NodeId): NodeInfo {
@@ -607,7 +617,7 @@ export abstract class KvNode {
     await this.transport.start();
     this.ownMembership.start();
     this.store.start();
-    this.#disks.start();
+    this.disks.start();
     this.#floor.start();
     this.#closedTimes.start();
     this.#gateway.hints.start();
@@ -623,6 +633,9 @@ export abstract class KvNode {
       store: this.store,
       gateway: this.#gateway,
       diskStalls: this.diskStalls,
+      disks: this.disks,
+      self: this.#self,
+      members: () => [this.#self, ...this.membership.peers],
       isUp: (node) => this.#isUp(node),
     });
   }
@@ -634,8 +647,9 @@ export abstract class KvNode {
     this.#fitness.check();
     this.clocks.poll();
     this.upgrade.poll();
-    this.#disks.forgetSilent();
+    this.disks.forgetSilent();
     this.space.reclaimer.poll();
+    this.space.orphans.poll();
     this.space.monitor.poll();
   }
 
@@ -648,10 +662,10 @@ export abstract class KvNode {
     this.#gateway.hints.stop();
     this.#maintenance.stop();
     this.placement.stop();
-    this.#disks.stop();
+    this.disks.stop();
     this.space.follower.stop();
     this.space.monitor.stop();
-    const reclaimed = this.space.reclaimer.stop();
+    const reclaimed = Promise.all([this.space.reclaimer.stop(), this.space.orphans.stop()]);
     await stopClients();
     await this.#gateway.kv.stopAdvisoryLocks();
     this.#gateway.recovery.sendForgets();

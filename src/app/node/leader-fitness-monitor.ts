@@ -1,12 +1,14 @@
 /**
  * Transfers a node's range leaderships to a peer when the node is unfit to lead. That is the case if:
  * - Its wall clock is far ahead of the others (CLOCK-4). The node also logs a warning.
+ * - Its disk is full (disk-monitor.ts).
  * - The peer can reach nodes that this node cannot. Clients of those nodes could not reach a leader here. This happens
  *   only where no relay works.
  */
 import type { Logger } from '../../../base/env/env.ts';
 import type { ClockGuard } from '../../../cluster/clock/clock-guard.ts';
 import type { LeaderManager } from '../../../cluster/placement/leader-manager.ts';
+import type { DiskMonitor } from '../../../cluster/space/disk-monitor.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { PeerEcho } from '../../../cluster/transport/peer-echo.ts';
 import type { Transport } from '../../../cluster/transport/transport.ts';
@@ -19,6 +21,7 @@ interface FitnessPorts {
   readonly transport: Transport;
   readonly store: Store;
   readonly leaders: LeaderManager;
+  readonly disks: Pick<DiskMonitor, 'isFull'>;
 }
 
 export class LeaderFitnessMonitor {
@@ -30,7 +33,7 @@ export class LeaderFitnessMonitor {
   }
 
   check(): void {
-    const { log, guard, transport, store, leaders } = this.#ports;
+    const { log, guard, transport, store, leaders, disks } = this.#ports;
     const aheadMs = guard.aheadMs();
     const isAhead = aheadMs > 0 && (this.#wasAhead || this.#confirmAhead());
     if (isAhead !== this.#wasAhead) {
@@ -40,7 +43,7 @@ export class LeaderFitnessMonitor {
       log.warn({ aheadMs: Math.round(aheadMs) }, `clock: the wall clock is ${what}`);
     }
     this.#wasAhead = isAhead;
-    if (isAhead) {
+    if (isAhead || disks.isFull) {
       store.transferLeaderships((peer) => !guard.isTooFarAhead(peer));
       return;
     }

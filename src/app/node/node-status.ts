@@ -47,6 +47,7 @@ export interface NodeParts {
   readonly clock: QuorumClock;
   readonly diskStallMs: number;
   readonly stateStallMs: number;
+  readonly diskRoomBytes: number;
   readonly clockGapMs: number;
   readonly store: Store;
   readonly transport: Transport;
@@ -171,6 +172,7 @@ function countersOf(node: NodeParts): Readonly<Record<string, number>> {
     deadKeysScanned: node.mvcc.deadKeysScanned,
     versionsCollected: node.store.checkpoints.versionsCollected,
     stateStallMs: Math.round(node.stateStallMs),
+    diskFullNow: Number(node.diskRoomBytes <= 0),
     memoryTableBytes: node.mvcc.memoryBytes(),
     raftInflightNow: inflightOf(node.store),
     lockWaitersNow: lockWaitersOf(node.store),

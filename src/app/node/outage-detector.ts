@@ -1,7 +1,7 @@
 /**
  * Detects that a node that has started cannot serve any statement. Every statement needs a majority of the quorum
  * clock's acceptors, and the leader of the range that stores the catalog. Other ranges do not count: a load balancer
- * must not drop all nodes because one table is unavailable. A hung disk counts if other nodes work without it.
+ * must not drop all nodes because one table is unavailable. A hung or full disk counts if other nodes work without it.
  *
  * An outage is reported only after a grace period in responsive time, so that an election or a stall does not count. It
  * ends as soon as its cause does. While the cluster is healthy, the detector only reads local state, and sends nothing.
@@ -12,6 +12,7 @@ import type { Env } from '../../../base/env/env.ts';
 import { CATALOG_SPAN } from '../../../base/kv/keyspace.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { QuorumClock } from '../../../cluster/clock/quorum-clock.ts';
+import type { DiskMonitor } from '../../../cluster/space/disk-monitor.ts';
 import type { Store } from '../../../cluster/store/store.ts';
 import type { MajorityMonitor } from '../../../cluster/transport/majority-monitor.ts';
 import type { DiskStallMonitor } from './disk-stall-monitor.ts';
@@ -28,6 +29,9 @@ interface OutagePorts {
   readonly clock: QuorumClock;
   readonly store: Store;
   readonly diskStalls: DiskStallMonitor;
+  readonly disks: Pick<DiskMonitor, 'standsAside'>;
+  readonly self: NodeId;
+  readonly members: () => readonly NodeId[];
   readonly gateway: Pick<Gateway, 'kv' | 'router'>;
   /** True for this node, and for the peers that it can reach. */
   readonly isUp: (node: NodeId) => boolean;
@@ -50,6 +54,9 @@ export class OutageDetector {
     const { majority, clock, diskStalls } = this.#ports;
     if (majority.isPartitioned) return 'this node cannot reach a majority of the cluster';
     if (diskStalls.isOvertaken) return 'the disk of this node does not respond';
+    const { disks, self, members } = this.#ports;
+    if (disks.standsAside(members()))
+      return `the disk of node ${self} is full, so its replicas fall behind: free some space on it, or enlarge it`;
     const isClockStuck =
       this.#hasLasted(this.#round?.sinceMs, OUTAGE_AFTER_MS) &&
       this.#round?.number === clock.oldestOpenRound;

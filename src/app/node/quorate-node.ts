@@ -3,8 +3,8 @@
  *
  * At startup, the node opens the MVCC store, recovers the Raft log, resumes the clock from its durable ceiling,
  * connects to its peers, and starts its ranges. It accepts SQL clients once the catalog is available and the other
- * ranges have leaders. Until then clients get 57P03. From then on the node `hasStarted`, and it `isReady` whenever it can
- * serve. A node that is not ready still accepts clients, so that an operator can connect to it.
+ * ranges have leaders. Until then clients get 57P03. From then on the node `hasStarted`, and it `isReady` whenever it
+ * can serve. A node that is not ready still accepts clients, so that an operator can connect to it.
  *
  * At shutdown, it stops clients, then ranges, takes a checkpoint, and closes the log. Any failure that puts a guarantee
  * in doubt terminates the node.
@@ -281,6 +281,7 @@ export class QuorateNode extends KvNode {
       clock: this.clock,
       diskStallMs: this.diskStalls.stallMs,
       stateStallMs: this.diskStalls.stateStallMs,
+      diskRoomBytes: this.disks.roomBytes,
       clockGapMs: this.clocks.history().gapMs,
       store: this.store,
       transport: this.transport,

@@ -1,4 +1,5 @@
 /** Derives the Raft options and the lease duration from a node's settings. */
+import { promiseTicksOf } from '../../../cluster/raft/election-clock.ts';
 import type { RaftOptions } from '../../../cluster/raft/raft-node.ts';
 import { TICK_MS } from '../../../base/responsive-clock.ts';
 import type { NodeSettings } from './config.ts';
@@ -6,7 +7,7 @@ import { threshold } from '../../../base/thresholds.ts';
 
 const ELECTION_TICKS = 10;
 /**
- * Fraction by which the lease is shorter than the election timeout, to allow for clocks that run at different rates.
+ * Fraction by which the lease is shorter than the followers' promise, to allow for clocks that run at different rates.
  */
 const DRIFT_SHARE = 0.1;
 /**
@@ -32,7 +33,7 @@ export function raftOptionsOf(settings: NodeSettings): RaftOptions {
   };
 }
 
-/** Returns the duration of a leader lease, or 0 if leases are disabled. */
+/** Returns the duration of a leader lease (LEASE-8), or 0 if leases are disabled. */
 export function leaseMsOf({ reads }: NodeSettings): number {
-  return reads === 'lease' ? ELECTION_TICKS * TICK_MS * (1 - DRIFT_SHARE) : 0;
+  return reads === 'lease' ? promiseTicksOf(ELECTION_TICKS) * TICK_MS * (1 - DRIFT_SHARE) : 0;
 }

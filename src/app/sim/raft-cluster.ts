@@ -6,6 +6,7 @@
  * RAFT-1, RAFT-4 and RAFT-5 are checked after every step. The caller checks log matching with `checkLogs` and, if it
  * keeps time, leases with `checkLease`.
  */
+import { promiseTicksOf } from '../../../cluster/raft/election-clock.ts';
 import type { Entry, Message } from '../../../cluster/raft/messages.ts';
 import type { Configuration } from '../../../cluster/raft/quorum.ts';
 import { RaftNode } from '../../../cluster/raft/raft-node.ts';
@@ -436,7 +437,7 @@ export class RaftCluster {
   /** Checks that no node leads a later term while an older leader still has a valid lease. */
   checkLease(): void {
     const newest = this.leader()?.node.term ?? 0;
-    const leaseMs = this.#options.electionTicks * TICK_MS;
+    const leaseMs = promiseTicksOf(this.#options.electionTicks) * TICK_MS;
     for (const { node, id } of this.members) {
       if (!node.isLeader || node.hasSentTimeoutNow) continue;
       if (this.now - node.leaseQuorumSentAt() > leaseMs) continue;

@@ -79,6 +79,7 @@ const RULES: readonly Rule[] = [
   ['hung-disk', 'warning', `quorate_log_stall_seconds >= ${T.diskStallMs / 1000} or quorate_state_stall_seconds >= ${T.stateStallMs / 1000}`, '0m', `The disk of ${NODE} has not completed a write for ${DURATION}.`],
   ['slow-disk', 'warning', `${IS_SLOW_DISK} and (${IS_VERY_SLOW_DISK})`, '1m', SLOW_DISK],
   ['slow-disk', 'notice', `${IS_SLOW_DISK} unless (${IS_VERY_SLOW_DISK})`, '1m', SLOW_DISK],
+  ['disk-full', 'warning', 'quorate_disk_full > 0', '1m', `The disk of ${NODE} is full, so its replicas fall behind. Free some space on it, or enlarge it.`],
   ['disk-space', 'warning', `quorate_disk_free_bytes < ${FREE_BYTES_MIN} or (quorate_disk_free_bytes < ${T.diskFreeBytes}
     and quorate_disk_free_bytes < ${T.diskFreeShare} * quorate_disk_size_bytes)`, '1m', `${NODE} has only ${BYTES} of free disk space.`],
   ['disk-filling', 'warning', `predict_linear(quorate_disk_free_bytes[1h], ${T.diskFullInMs / 1000}) < 0

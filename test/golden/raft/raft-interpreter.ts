@@ -147,6 +147,12 @@ class RaftScript {
         cluster.collect(from);
         return;
       }
+      case 'disconnect': {
+        const leader = id();
+        cluster.isolate(leader);
+        for (const { node } of cluster.members) node.reportLeaderLost(nodeId(leader));
+        return;
+      }
       case 'step-down': {
         const node = id();
         cluster.at(node).node.stepDown();

@@ -38,6 +38,10 @@ const EVENTS: readonly (readonly [event: Event, weights: readonly number[]])[] =
   [(cluster) => cluster.cut.clear(), [0.5, 2]],
   [(cluster, _, id) => void cluster.leader()?.node.transferLeader(nodeId(id)), [0, 0.5, 2]],
   [(cluster, _, id) => cluster.leader()?.node.reportUnreachable(nodeId(id)), [0, 0.5]],
+  [
+    (cluster, _, id) => cluster.at(id).node.reportLeaderLost(nodeId(cluster.leader()?.id ?? id)),
+    [0, 3, 20],
+  ],
   [(cluster, _, id) => campaign(cluster, id), [0, 1, 10]],
   [(cluster) => cluster.checkLogs(), [1]],
 ];

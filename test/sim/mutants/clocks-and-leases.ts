@@ -1,5 +1,6 @@
 /** The scenarios of the clock and lease rules. */
 import { must } from '../../../base/assert.ts';
+import { nodeId } from '../../../base/ids.ts';
 import { unixMsOf } from '../../../base/timestamp.ts';
 import { LEFT } from '../reshaping.ts';
 import type { Scenarios, Stage } from './stage.ts';
@@ -68,6 +69,25 @@ export const CLOCKS_AND_LEASES = {
     play: onStage(async (stage) => {
       await stage.leadEverything(1);
       return atDeposedLeader(stage, 'paused', 'BEGIN', read(1));
+    }),
+    intact: '1',
+    broken: '0',
+  },
+  'LEASE-8': {
+    violation: 'a leader whose connections were reset serves a stale read',
+    play: onStage(async (stage) => {
+      const reader = await stage.connect(1, read(1));
+      const writer = await stage.connect(2, read(1));
+      // A split vote would outlast the lease.
+      stage.holdRaft(LEFT, ({ kind, from }) => kind === 'prevote' && from === 3);
+      stage.at.cutOff([1]);
+      // Only the followers notice.
+      for (const id of [2, 3])
+        stage.cluster.net['ports'].get(nodeId(id))?.handlers.onPeerDown(nodeId(1));
+      await stage.at.until(() => stage.at.replica(2, LEFT)?.raft.isLeader === true);
+      stage.leap(2);
+      await writer.run(increment(1));
+      return stage.finish(reader.send(read(1)));
     }),
     intact: '1',
     broken: '0',

@@ -19,6 +19,8 @@ it('fails a commit with disk_full if it waits too long for another that never en
     space: () => ({ freeBytes: 90 * MIB, sizeBytes: 100 * MIB }),
     unflushedBytes: () => 0,
     isFreeing: () => false,
+    voterSets: () => [[self]],
+    onFull: () => undefined,
   });
   disks.start();
   const admit = (): Promise<unknown> =>
