@@ -107,14 +107,6 @@ export class ChaosClients {
     fs.closeSync(this.#history);
   }
 
-  /** Maps each leader's node ID to the indexes of the table's ranges that it leads. */
-  async led(): Promise<Map<number, Set<number>>> {
-    const led = new Map<number, Set<number>>();
-    for (const [range, { leader = 0 }] of (await this.ranges('lists')).entries())
-      led.set(leader, (led.get(leader) ?? new Set()).add(range));
-    return led;
-  }
-
   /** Returns the ranges of the cluster or of one table, in key order. */
   async ranges(table?: string): Promise<readonly RangePlace[]> {
     const running = this.#cluster.nodes.find(({ id }) => this.#cluster.isRunning(id));
@@ -163,7 +155,7 @@ export class ChaosClients {
     while (!this.#isOver && this.#cluster.nodes.includes(node)) {
       try {
         client ??= await connect(this.#cluster, node.id);
-        await this.#transaction(client, node.id);
+        await this.#transaction(client);
         if (this.#thinkMs > 0) await pause(this.#thinkMs);
       } catch (error) {
         const state = sqlStateOf(error);
@@ -177,23 +169,11 @@ export class ChaosClients {
   }
 
   /** Runs one random transaction. Throws if the connection is no longer usable. */
-  async #transaction(client: pg.Client, node: number): Promise<void> {
+  async #transaction(client: pg.Client): Promise<void> {
     const plan = Array.from({ length: this.#random.int(1, 4) }, () => this.#operation());
-    const startMs = performance.now();
-    const isBlock = plan.length > 1;
-    const ask = async <T>(work: () => Promise<T>): Promise<T> => {
-      const answered = this.#availability.asked(node);
-      return work().finally(answered);
-    };
-    const done = await this.#record(
-      plan,
-      (op) => ask(() => execute(client, op)),
-      isBlock ? (text) => ask(() => client.query(text)) : undefined,
-    );
-    const ranges = plan.filter(([kind]) => kind === 'append').map(([, key]) => rangeOf(key));
-    if (done && ranges.length > 0) {
-      this.#availability.committed({ node, startMs, endMs: performance.now(), ranges });
-    }
+    const control = plan.length > 1 ? (text: string) => client.query(text) : undefined;
+    const done = await this.#record(plan, (op) => execute(client, op), control);
+    if (done && plan.some(([kind]) => kind === 'append')) this.#availability.committed();
   }
 
   /**
@@ -252,10 +232,6 @@ const ignore = (): void => undefined;
 /** Returns the time in whole microseconds, because histories use integers. */
 function now(): number {
   return Math.round(performance.now() * 1000);
-}
-
-function rangeOf(key: string): number {
-  return Math.floor(Number(key) / BUCKET_KEYS / (BUCKETS / TABLE_RANGES));
 }
 
 /** Returns a key in the given range of the table that no list uses. Nearby numbers give different keys. */

@@ -10,6 +10,8 @@ import { EXPECTED, connect, sqlStateOf } from './clients.ts';
 
 const SIZES = [900, 70_000, 2_000_000, 5000];
 const RETRY_MS = 100;
+/** These writes are far larger than the others, so they are rarer. */
+const THINK_FACTOR = 3;
 
 /** A body does not compress, and follows from its row and edition. */
 function bodyOf(id: number, edition: number): Buffer {
@@ -28,7 +30,7 @@ export class DocumentLoad {
 
   constructor(cluster: ProcessCluster, thinkMs: number) {
     this.#cluster = cluster;
-    this.#thinkMs = RETRY_MS + thinkMs;
+    this.#thinkMs = RETRY_MS + THINK_FACTOR * thinkMs;
   }
 
   async setUp(): Promise<void> {

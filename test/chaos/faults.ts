@@ -1,181 +1,226 @@
-/**
- * The faults that the chaos test injects into a cluster of real processes. Each fault reports what it did, which nodes
- * and ranges it affected, and how long it lasts. Every round ends with all faults healed and all nodes running.
- */
-import { setTimeout as pause } from 'node:timers/promises';
-import type { Random } from '../../base/env/env.ts';
+/** The faults that `npm run chaos` injects into a cluster of real processes. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { must } from '../../base/assert.ts';
 import type { ProcessCluster } from '../support/process-cluster.ts';
-import type { ChaosClients } from './clients.ts';
-import { connect } from './clients.ts';
 import { damageFile } from './damage.ts';
-import type { FakeClock } from './fake-clock.ts';
-import type { SmallDisk } from './small-disk.ts';
+import type { Machines } from './machines.ts';
+import { killing, pausingWithReads } from './process-faults.ts';
+import { pick } from './random-choice.ts';
+import type { UnnamedInjection } from './rounds.ts';
+import type { Stage } from './stage.ts';
 
+export const LINK_FAULTS = ['minority cut off', 'pair cut', 'one-way cut', 'links reset'] as const;
 export const FAULTS = [
   'leader killed',
   'leader stopped',
   'follower killed',
-  'minority cut off',
-  'pair cut',
-  'one-way cut',
-  'links reset',
+  ...LINK_FAULTS,
   'all killed',
   'rolling restart',
   'clock jump',
   'full disk',
+  'slow disk',
+  'read-only disk',
+  'out of memory',
+  'out of descriptors',
   'damaged file',
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
-export interface Room {
-  readonly cluster: ProcessCluster;
-  readonly clients: ChaosClients;
-  readonly random: Random;
-  /** The fake clock of each node. Empty if libfaketime is not installed. */
-  readonly clocks: ReadonlyMap<number, FakeClock>;
-  readonly disk: { readonly node: number; readonly disk: SmallDisk } | undefined;
-  /** The leader of the most-written range, and all the ranges that this node leads. */
-  readonly leader: { readonly node: number; readonly ranges: ReadonlySet<number> };
+export interface Room extends Stage {
+  readonly machines: Machines;
+  /** The nodes that a fault may hit. */
+  readonly victims: readonly number[];
+  /** A random one of them that leads a range of the clients' table. */
+  readonly leader: number;
 }
 
-export interface Hit {
-  readonly words: string;
-  /** Ranges that lost their leader and must fail over to another node. */
-  readonly ranges?: ReadonlySet<number>;
-  /** A node that is partitioned from all others. It must respond with errors instead of hanging. */
-  readonly minority?: number;
-  /** The time when the fault took effect, if that was not immediately. */
-  readonly beganMs?: number;
-  readonly holdMs: number;
-}
-
-const STOP_MS = 5000;
-const CUT_MS = 8000;
 const KILL_MS = 4000;
-/** Enough data to make a node notice a full disk, by filling a log file or a memtable. */
-const BALLAST_ROWS = 100;
-const BALLAST_BYTES = 1_000_000;
+const HOLD_MS = 7000;
 
-/** Injects a fault and resolves once it is in effect. Returns undefined if this machine cannot produce it. */
-export async function begin(fault: Fault, room: Room): Promise<Hit | undefined> {
-  const { cluster, random, leader } = room;
-  const ids = cluster.nodes.map(({ id }) => id);
-  const victim = ids[random.int(0, ids.length - 1)] ?? 1;
-  const others = ids.filter((id) => id !== victim);
-  const other = others[random.int(0, others.length - 1)] ?? 1;
+/** Returns the rounds of one fault. */
+export async function injectionsOf(fault: Fault, room: Room): Promise<UnnamedInjection[]> {
+  const { cluster, machines, random, victims, leader } = room;
+  const killed = (id: number, signal?: 'SIGTERM'): UnnamedInjection => ({
+    ...killing(cluster, id, signal),
+    holdMs: KILL_MS,
+  });
+  const other = pick(
+    random,
+    victims.filter((id) => id !== leader),
+  );
   switch (fault) {
     case 'leader killed':
-      void cluster.kill(leader.node);
-      return {
-        words: `node ${leader.node} (leader of ${leader.ranges.size} ranges) killed`,
-        ranges: leader.ranges,
-        holdMs: KILL_MS,
-      };
+      return [killed(leader)];
     case 'leader stopped':
-      return stopLeader(room);
-    case 'follower killed': {
-      const follower = ids.find((id) => id !== leader.node) ?? 1;
-      void cluster.kill(follower);
-      return { words: `node ${follower} killed`, holdMs: KILL_MS };
-    }
-    case 'minority cut off':
-      for (const id of ids) {
-        if (id === leader.node) continue;
-        cluster.relays.cut(leader.node, id);
-        cluster.relays.cut(id, leader.node);
-      }
-      return {
-        words: `node ${leader.node} (leader of ${leader.ranges.size} ranges) partitioned from the cluster`,
-        ranges: leader.ranges,
-        minority: leader.node,
-        holdMs: CUT_MS,
-      };
-    case 'pair cut':
-      cluster.relays.cut(victim, other);
-      cluster.relays.cut(other, victim);
-      return { words: `nodes ${victim} and ${other} partitioned from each other`, holdMs: CUT_MS };
-    case 'one-way cut':
-      cluster.relays.cut(victim, other);
-      return { words: `messages from node ${victim} to node ${other} dropped`, holdMs: CUT_MS };
-    case 'links reset':
-      for (const id of others) {
-        cluster.relays.reset(victim, id);
-        cluster.relays.reset(id, victim);
-      }
-      return { words: `all peer connections of node ${victim} reset`, holdMs: 2000 };
-    case 'all killed':
-      await Promise.all(ids.map((id) => cluster.kill(id)));
-      for (const id of ids) cluster.startNode(id);
-      return { words: 'all nodes killed at once and restarted', holdMs: 2 * KILL_MS };
+      return [{ ...(await pausingWithReads(room, leader)), holdMs: HOLD_MS }];
+    case 'follower killed':
+      return [killed(other)];
     case 'rolling restart':
-      for (const id of ids) {
-        await cluster.kill(id, 'SIGTERM');
-        cluster.startNode(id);
-        await cluster.whenReady(id);
-      }
-      return { words: 'all nodes shut down and restarted, one at a time', holdMs: 1000 };
+      return victims.map((id) => killed(id, 'SIGTERM'));
+    case 'all killed':
+      return [killingAll(cluster)];
+    case 'minority cut off':
+    case 'pair cut':
+    case 'one-way cut':
+    case 'links reset':
+      return [cutting(fault, cluster, leader, other)];
     case 'clock jump':
-      return jumpClock(room, victim);
-    case 'full disk':
-      return fillDisk(room);
+      return [jumpingClock(room)];
+    case 'full disk': {
+      const { node, disk } = must(machines.small);
+      return [
+        breaking(
+          cluster,
+          node,
+          'filled its disk',
+          () => disk.fill(),
+          () => disk.free(),
+        ),
+      ];
+    }
+    case 'slow disk': {
+      const disk = must(machines.disks.get(leader));
+      const [begin, end] = [(): void => disk.set('slow'), (): void => disk.set('healthy')];
+      const words = `node ${leader} needs 300 ms for a sync`;
+      return [{ words, kind: 'pause', lost: [], holdMs: HOLD_MS, begin, end }];
+    }
+    case 'read-only disk': {
+      const disk = must(machines.disks.get(leader));
+      const words = 'has a read-only disk';
+      return [
+        breaking(
+          cluster,
+          leader,
+          words,
+          () => disk.set('read-only'),
+          () => disk.set('healthy'),
+        ),
+      ];
+    }
+    case 'out of memory':
+      return [limiting(cluster, leader, 'cannot allocate memory', '--data')];
+    case 'out of descriptors':
+      return [limiting(cluster, leader, 'cannot open files or sockets', '--nofile')];
     case 'damaged file':
-      // The files on the size-limited disk are in another mount namespace and cannot be damaged from here.
-      if (victim === room.disk?.node) return undefined;
-      return { words: await damageFile(cluster, random, victim), holdMs: 2000 };
+      return [damaging(room)];
   }
 }
 
-/** Ends all faults, and resolves when all nodes are serving again. */
-export async function heal({ cluster, disk }: Room): Promise<void> {
-  cluster.relays.heal();
-  disk?.disk.free();
-  for (const { id } of cluster.nodes) {
-    cluster.signal(id, 'SIGCONT');
-    if (!cluster.isRunning(id)) cluster.startNode(id);
-  }
-  await cluster.whenReady();
-}
-
-async function stopLeader({ cluster, clients, leader }: Room): Promise<Hit> {
-  await clients.openProbes(leader.node);
-  const beganMs = performance.now();
-  cluster.signal(leader.node, 'SIGSTOP');
-  void clients.probe(leader.node);
+function killingAll(cluster: ProcessCluster): UnnamedInjection {
+  const ids = cluster.nodes.map(({ id }) => id);
   return {
-    words: `node ${leader.node} (leader of ${leader.ranges.size} ranges) paused for ${STOP_MS / 1000} s`,
-    beganMs,
-    ranges: leader.ranges,
-    holdMs: STOP_MS,
+    words: 'all nodes killed at once',
+    kind: 'restart',
+    lost: ids,
+    holdMs: 1,
+    begin: async () => {
+      await Promise.all(ids.map((id) => cluster.kill(id)));
+    },
+    end: () => ids.forEach((id) => cluster.startNode(id)),
   };
 }
 
-function jumpClock({ clocks, random }: Room, victim: number): Hit | undefined {
-  const clock = clocks.get(victim);
-  if (clock === undefined) return undefined;
-  const seconds = Math.round((random.next() - 0.5) * 10 ** random.int(1, 5));
-  clock.jump(seconds);
-  return { words: `the wall clock of node ${victim} jumped by ${seconds} s`, holdMs: 4000 };
-}
-
-/** Creates the table that the `full disk` fault writes to. */
-export async function setUpBallast(cluster: ProcessCluster): Promise<void> {
-  const client = await connect(cluster);
-  await client.query('CREATE TABLE ballast (id integer PRIMARY KEY, data text NOT NULL)');
-  await client.end();
-}
-
-async function fillDisk({ cluster, disk }: Room): Promise<Hit | undefined> {
-  if (disk === undefined) return undefined;
-  disk.disk.fill();
-  // A node notices a full disk only when it needs new space, so write enough to force that.
-  const writer = await connect(cluster, (disk.node % cluster.nodes.length) + 1);
-  const text =
-    'INSERT INTO ballast VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET data = excluded.data';
-  for (let id = 0; id < BALLAST_ROWS && cluster.isRunning(disk.node); id++) {
-    await writer.query(text, [id, 'x'.repeat(BALLAST_BYTES)]).catch(() => undefined);
+function cutting(
+  fault: (typeof LINK_FAULTS)[number],
+  { nodes, relays }: ProcessCluster,
+  leader: number,
+  other: number,
+): UnnamedInjection {
+  const rest = nodes.map(({ id }) => id).filter((id) => id !== leader);
+  const bothWays = (action: 'cut' | 'reset', peers: readonly number[]) => (): void => {
+    for (const id of peers) {
+      relays[action](leader, id);
+      relays[action](id, leader);
+    }
+  };
+  const cut = {
+    kind: 'network',
+    lost: [],
+    holdMs: HOLD_MS,
+    end: (): void => relays.heal(),
+  } as const;
+  switch (fault) {
+    case 'minority cut off':
+      return {
+        ...cut,
+        words: `node ${leader} cut off`,
+        lost: [leader],
+        begin: bothWays('cut', rest),
+      };
+    case 'pair cut':
+      return {
+        ...cut,
+        words: `nodes ${leader} and ${other} cut apart`,
+        begin: bothWays('cut', [other]),
+      };
+    case 'one-way cut': {
+      const words = `messages from node ${leader} to node ${other} dropped`;
+      return { ...cut, words, begin: () => relays.cut(leader, other) };
+    }
+    case 'links reset': {
+      const words = `all peer connections of node ${leader} reset`;
+      return { ...cut, words, holdMs: 0, begin: bothWays('reset', rest) };
+    }
   }
-  await writer.end().catch(() => undefined);
-  await pause(1000);
-  const state = cluster.isRunning(disk.node) ? 'the node keeps running' : 'the node exited';
-  return { words: `the disk of node ${disk.node} filled up: ${state}`, holdMs: 2000 };
+}
+
+function jumpingClock({ machines, random, leader }: Room): UnnamedInjection {
+  const seconds = Math.round((random.next() - 0.5) * 10 ** random.int(1, 5));
+  return {
+    words: `the wall clock of node ${leader} jumped by ${seconds} s`,
+    kind: 'pause',
+    lost: [],
+    holdMs: KILL_MS,
+    begin: () => must(machines.clocks.get(leader)).jump(seconds),
+    end: () => undefined,
+  };
+}
+
+/** A fault that the node may or may not survive. If it exits, it is started again, as its supervisor would do. */
+function breaking(
+  cluster: ProcessCluster,
+  id: number,
+  words: string,
+  begin: () => Promise<void> | void,
+  repair: () => void,
+): UnnamedInjection {
+  const end = async (): Promise<void> => {
+    repair();
+    await cluster.until(`node ${id} to serve`, async () => {
+      if (!cluster.isRunning(id)) cluster.startNode(id);
+      return (await cluster.status(id))?.isReady === true;
+    });
+  };
+  return { words: `node ${id} ${words}`, kind: 'restart', lost: [id], holdMs: HOLD_MS, begin, end };
+}
+
+/** Lowers a soft limit of the node's process to 1. */
+function limiting(
+  cluster: ProcessCluster,
+  id: number,
+  words: string,
+  limit: string,
+): UnnamedInjection {
+  const target = ['--pid', String(cluster.pidOf(id))];
+  const query = [...target, limit, '--output=SOFT', '--noheadings'];
+  const before = execFileSync('prlimit', query, { encoding: 'utf8' }).trim();
+  const begin = (): void => void execFileSync('prlimit', [...target, `${limit}=1:`]);
+  const repair = (): void => {
+    if (cluster.isRunning(id)) spawnSync('prlimit', [...target, `${limit}=${before}:`]);
+  };
+  return breaking(cluster, id, words, begin, repair);
+}
+
+function damaging({ cluster, machines, random, victims, print }: Room): UnnamedInjection {
+  // The files on the small disk are in another mount namespace.
+  const id = pick(
+    random,
+    victims.filter((each) => each !== machines.small?.node),
+  );
+  const begin = async (): Promise<void> => print(await damageFile(cluster, random, id));
+  return {
+    ...breaking(cluster, id, 'restarted with a damaged file', begin, () => undefined),
+    holdMs: KILL_MS,
+  };
 }

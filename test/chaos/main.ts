@@ -1,46 +1,39 @@
 /**
  * `npm run chaos` tests a cluster of real processes with real clients (the `pg` driver and pgbench). It kills and
- * pauses nodes, partitions the network, shifts clocks and fills a disk. It needs no privileges, and reports any fault
+ * pauses nodes, partitions the network, shifts clocks and breaks disks. It needs no privileges, and reports any fault
  * that this machine cannot produce.
  *
- * The exit code is 0 if the history is strictly serializable, no acknowledged write is lost, and pgbench's balances
- * agree. Recovery times fail the run only in the scenarios `network` and `members`.
+ * The exit code is 0 if the history is strictly serializable, no acknowledged write is lost, pgbench's balances agree,
+ * and the majority has served during every fault, within the times of report.ts.
  */
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Random } from '../../base/env/env.ts';
 import { seededRandom } from '../../src/app/sim/world.ts';
 import { startOnHosts } from '../hosts/host-cluster.ts';
 import { HostNetwork } from '../hosts/host-network.ts';
 import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
 import { releasedProgram } from '../support/released-program.ts';
-import { Availability, quantile } from './availability.ts';
+import { Availability } from './availability.ts';
 import { ChaosClients } from './clients.ts';
-import { DocumentLoad } from './documents.ts';
-import { FakeClock, findFakeTime } from './fake-clock.ts';
-import type { Fault, Hit, Room } from './faults.ts';
-import { FAULTS, begin, heal, setUpBallast } from './faults.ts';
+import { Endurance, backupFlags } from './endurance.ts';
+import { FaultScenario } from './fault-scenario.ts';
+import { FAULTS, LINK_FAULTS } from './faults.ts';
+import { Machines } from './machines.ts';
 import { MEMBER_FLAGS, MemberChanges } from './members.ts';
 import { NETWORK_SCENARIO_FAULTS } from './network-faults.ts';
 import { NetworkScenario } from './network.ts';
 import type { Options } from './options.ts';
 import { readOptions } from './options.ts';
-import { PgbenchLoad } from './pgbench-load.ts';
 import { inPrivateNetwork } from './private-network.ts';
-import { shuffled } from './random-choice.ts';
-import type { Round } from './report.ts';
-import { lineOf, summary } from './report.ts';
-import { SmallDisk } from './small-disk.ts';
 import type { Stage } from './stage.ts';
 import { PREVIOUS_RELEASE } from './upgrade.ts';
 
-const DISK_BYTES = 1 << 30;
-const CALM_MS = 2500;
-const SETTLE_MS = 4000;
+/** Old versions of the large values would otherwise fill the small disk. */
+const SHORT_HISTORY = ['--history', '10'];
 
 class Chaos {
   readonly #options: Options;
@@ -48,21 +41,21 @@ class Chaos {
   readonly #historyFile: string;
   readonly #random: Random;
   readonly #availability = new Availability();
-  readonly #clocks = new Map<number, FakeClock>();
-  readonly #rounds: Round[] = [];
-  #disk: Room['disk'];
+  readonly #machines: Machines;
 
   constructor(options: Options) {
     this.#options = options;
     this.#dir = options.dir ?? fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chaos-'));
     this.#historyFile = path.join(this.#dir, 'history.jsonl');
     this.#random = seededRandom(options.seed);
+    fs.mkdirSync(this.#dir, { recursive: true });
+    this.#machines = new Machines(this.#chosenOf(FAULTS), options.nodes, this.#dir);
   }
 
   async run(): Promise<number> {
-    fs.mkdirSync(this.#dir, { recursive: true });
     switch (this.#options.scenario) {
       case 'faults':
+      case 'endurance':
         return this.#runFaults();
       case 'network':
         return this.#runNetwork();
@@ -79,16 +72,20 @@ class Chaos {
   }
 
   async #runFaults(): Promise<number> {
+    const machines = this.#machines;
+    const faults = this.#chosenOf(FAULTS);
+    const isEndurance = this.#options.scenario === 'endurance';
     const cluster = await ProcessCluster.start({
       nodes: this.#options.nodes,
-      hasRelays: true,
-      prepare: (node) => this.#prepare(node.id, node.dir),
+      flags: [...SHORT_HISTORY, ...(isEndurance ? backupFlags(this.#dir) : [])],
+      hasRelays: this.#chosenOf(LINK_FAULTS).length > 0,
+      prepare: (node) => machines.prepare(node),
     });
-    return this.#using(cluster, async ({ clients }) => {
-      const pgbench = this.#options.hasPgbench ? new PgbenchLoad(cluster) : undefined;
-      const problems = await this.#play(cluster, clients, pgbench);
-      print(summary(this.#rounds));
-      return this.#judge(problems);
+    return this.#using(cluster, async (stage) => {
+      const side = isEndurance ? new Endurance(stage, machines, this.#dir) : undefined;
+      return this.#judge(
+        await new FaultScenario(stage, this.#options, machines, side).play(faults),
+      );
     });
   }
 
@@ -126,9 +123,9 @@ class Chaos {
       });
       return await play({ cluster, clients, availability, random, print });
     } finally {
-      keepLogs(cluster, this.#disk, this.#dir);
+      for (const node of cluster.allNodes) this.#machines.keepLog(node, this.#dir);
       await cluster.stop();
-      this.#disk?.disk.close();
+      this.#machines.close();
     }
   }
 
@@ -148,153 +145,6 @@ class Chaos {
 
   #chosenOf<T extends string>(known: readonly T[]): T[] {
     return this.#options.faults.flatMap((name) => known.filter((fault) => fault === name));
-  }
-
-  async #prepare(
-    id: number,
-    dir: string,
-  ): Promise<{ prefix: readonly string[]; environment: Readonly<Record<string, string>> }> {
-    const { faults, nodes } = this.#options;
-    let environment: Readonly<Record<string, string>> = {};
-    let prefix: readonly string[] = [];
-    const library = faults.includes('clock jump') ? findFakeTime() : undefined;
-    if (library !== undefined) {
-      const clock = new FakeClock(library, path.join(path.dirname(dir), `clock${id}`));
-      this.#clocks.set(id, clock);
-      ({ environment } = clock);
-    }
-    if (id === nodes && faults.includes('full disk')) {
-      const disk = await SmallDisk.mount(dir, DISK_BYTES);
-      if (disk !== undefined) {
-        this.#disk = { node: id, disk };
-        ({ prefix } = disk);
-      }
-    }
-    return { prefix, environment };
-  }
-
-  /** Runs the fault rounds under load and returns the violations found. */
-  async #play(
-    cluster: ProcessCluster,
-    clients: ChaosClients,
-    pgbench: PgbenchLoad | undefined,
-  ): Promise<string[]> {
-    await clients.setUp();
-    await pgbench?.setUp();
-    const documents = new DocumentLoad(cluster, this.#options.thinkMs);
-    await documents.setUp();
-    if (this.#disk !== undefined) await setUpBallast(cluster);
-    await clients.spreadRanges(this.#options.replicas);
-    clients.start();
-    pgbench?.start();
-    documents.start();
-    const kinds = this.#possible();
-    await pause(SETTLE_MS);
-    const end = performance.now() + this.#options.minutes * 60_000;
-    const roundsMin = this.#options.minutes === 0 ? kinds.length : 1;
-    for (let at = 0; performance.now() < end || at < roundsMin; at++) {
-      const fault = kinds[at % kinds.length];
-      if (fault === undefined) break;
-      await this.#round(fault, cluster, clients);
-    }
-    await clients.stop();
-    await pgbench?.stop();
-    const { writes, problems } = await documents.stop();
-    print(`documents: ${writes} writes`);
-    const audit = await pgbench?.audit();
-    if (audit !== undefined) print(`pgbench: ${audit.transfers} transactions`);
-    return [
-      ...new Set(clients.surprises),
-      ...problems,
-      ...(audit?.problem === undefined ? [] : [audit.problem]),
-    ];
-  }
-
-  /** Returns the faults that this machine can produce, shuffled by the seed. */
-  #possible(): Fault[] {
-    const faults = this.#chosenOf(FAULTS);
-    const missing = new Set<Fault>();
-    if (this.#clocks.size === 0) missing.add('clock jump');
-    if (this.#disk === undefined) missing.add('full disk');
-    for (const fault of faults)
-      if (missing.has(fault))
-        print(`skipping the fault "${fault}", which this machine cannot produce`);
-    return shuffled(
-      this.#random,
-      faults.filter((fault) => !missing.has(fault)),
-    );
-  }
-
-  async #round(fault: Fault, cluster: ProcessCluster, clients: ChaosClients): Promise<void> {
-    const availability = this.#availability;
-    const calmFromMs = performance.now();
-    await pause(CALM_MS);
-    const leader = await this.#busiestLeader(clients, calmFromMs);
-    const room: Room = {
-      cluster,
-      clients,
-      leader,
-      random: this.#random,
-      clocks: this.#clocks,
-      disk: this.#disk,
-    };
-    const askedMs = performance.now();
-    const hit = await begin(fault, room);
-    if (hit === undefined) return;
-    const fromMs = hit.beganMs ?? askedMs;
-    await pause(hit.holdMs);
-    const toMs = performance.now();
-    await heal(room);
-    const healedMs = performance.now() - toMs;
-    // Wait for the transactions that the fault blocked, so that their latencies are counted too.
-    await pause(500);
-    const untilMs = performance.now();
-    const round: Round = {
-      fault,
-      words: hit.words,
-      healedMs,
-      gapMs: availability.longestGapMs(fromMs, toMs),
-      resumedMs: resumed(availability, hit, fromMs, toMs),
-      answerMs:
-        hit.minority === undefined
-          ? undefined
-          : availability.slowestAnswerMs(hit.minority, fromMs, toMs),
-      p99Ms: quantile(availability.latenciesMs(fromMs, untilMs), 0.99),
-      calmP99Ms: quantile(availability.latenciesMs(calmFromMs, fromMs), 0.99),
-    };
-    this.#rounds.push(round);
-    print(lineOf(round));
-  }
-
-  async #busiestLeader(clients: ChaosClients, sinceMs: number): Promise<Room['leader']> {
-    const led = await clients.led();
-    const counts = [...this.#availability.busiest(sinceMs)].sort((a, b) => b[1] - a[1]);
-    for (const [range] of counts) {
-      for (const [node, ranges] of led) if (ranges.has(range)) return { node, ranges };
-    }
-    return { node: 1, ranges: led.get(1) ?? new Set() };
-  }
-}
-
-function resumed(
-  availability: Availability,
-  { ranges }: Hit,
-  fromMs: number,
-  toMs: number,
-): Round['resumedMs'] {
-  if (ranges === undefined) return undefined;
-  return availability.resumedMs(fromMs, toMs, ranges) ?? Infinity;
-}
-
-/**
- * Copies the nodes' logs to `dir`. The log of a node on the size-limited disk is read through that disk's mount
- * namespace.
- */
-function keepLogs(cluster: ProcessCluster, small: Room['disk'], dir: string): void {
-  for (const node of cluster.allNodes) {
-    const from = small?.node === node.id ? small.disk.pathOf(node.dir) : node.dir;
-    const to = path.join(dir, `node${node.id}.log`);
-    if (fs.existsSync(path.join(from, 'log'))) fs.copyFileSync(path.join(from, 'log'), to);
   }
 }
 

@@ -14,9 +14,9 @@ import {
   survives,
   without,
 } from './network-faults.ts';
-import { lineOf, problemsOf, tableOf } from './network-report.ts';
+import { lineOf, problemsOf, tableOf } from './report.ts';
 import { Probes } from './probes.ts';
-import { killing, pausing } from './process-faults.ts';
+import { killing, pausing, pausingWithReads } from './process-faults.ts';
 import { pick, shuffled } from './random-choice.ts';
 import type { UnnamedInjection } from './rounds.ts';
 import { Rounds } from './rounds.ts';
@@ -108,7 +108,7 @@ export class NetworkScenario {
       case 'leader killed':
         return killing(cluster, leader);
       case 'leader stopped':
-        return this.#pauseWithReads(leader);
+        return pausingWithReads(this.#stage, leader);
       case 'killed in schema change':
         return this.#interruptChange((id) => killing(cluster, id));
       case 'stopped in schema change':
@@ -145,18 +145,6 @@ export class NetworkScenario {
     if (first === undefined || ranges.length !== TABLE_RANGES)
       throw new Error(`the table has ${ranges.length} ranges instead of ${TABLE_RANGES}`);
     return { first, ranges };
-  }
-
-  /** The reads wait in the node's sockets. When it resumes, it must not answer them with stale data. */
-  async #pauseWithReads(id: number): Promise<UnnamedInjection> {
-    const { cluster, clients } = this.#stage;
-    const fault = pausing(cluster, id);
-    await clients.openProbes(id);
-    const begin = async (): Promise<void> => {
-      await fault.begin();
-      void clients.probe(id);
-    };
-    return { ...fault, begin };
   }
 
   /** Starts a schema change. The victim is its gateway, or in every fourth change the leader of the table's range. */

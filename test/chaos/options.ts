@@ -5,9 +5,11 @@ import { FAULTS } from './faults.ts';
 import { NETWORK_SCENARIO_FAULTS, NODES } from './network-faults.ts';
 import { hasPgbench } from './pgbench-load.ts';
 
-const SCENARIOS = ['faults', 'network', 'members', 'growth'] as const;
+const SCENARIOS = ['faults', 'endurance', 'network', 'members', 'growth'] as const;
 /** Five nodes and the probes must fit on two cores. */
 const NETWORK_THINK_MS = 1000;
+/** Two cores can carry this load, at any number of nodes. */
+const THINK_MS_PER_NODE = 100;
 
 export interface Options {
   readonly scenario: (typeof SCENARIOS)[number];
@@ -18,7 +20,7 @@ export interface Options {
   readonly replicas: number | undefined;
   /** The names of the chosen faults. */
   readonly faults: readonly string[];
-  /** In the network scenario: each fault lasts only until its effects have been seen, and no time is judged. */
+  /** Each fault lasts only until its effects have been seen, and no time is judged. */
   readonly isShort: boolean;
   readonly hasPgbench: boolean;
   /** The pause of a list client between its transactions. */
@@ -63,7 +65,11 @@ export function readOptions(): Options {
     usage(`--scenario must be one of ${SCENARIOS.join(', ')}`);
   const isNetwork = scenario === 'network';
   const known: readonly string[] = isNetwork ? NETWORK_SCENARIO_FAULTS : FAULTS;
-  const faults = values.faults?.split(',').map((name) => name.trim()) ?? known;
+  const hasFaults = scenario === 'faults' || scenario === 'endurance';
+  // One node of the endurance scenario must never restart.
+  const usual = known.filter((name) => scenario !== 'endurance' || name !== 'all killed');
+  const faults =
+    values.faults?.split(',').map((name) => name.trim()) ?? (hasFaults || isNetwork ? usual : []);
   for (const name of faults)
     if (!known.includes(name)) usage(`unknown fault "${name}"; choose from: ${known.join(', ')}`);
   const replicas = values.replicas === undefined ? undefined : Number(values.replicas);
@@ -72,17 +78,19 @@ export function readOptions(): Options {
   const nodes = numberOf('nodes', isNetwork ? NODES.length : 3, 3, 7);
   if (isNetwork && nodes !== NODES.length)
     usage(`--scenario network always runs ${NODES.length} nodes`);
-  if (values.short && !isNetwork) usage('--short needs --scenario network');
+  if (values.short && !isNetwork && !hasFaults) usage(`--scenario ${scenario} has no short form`);
+  const minutes = scenario === 'endurance' ? 60 : 5;
+  const thinkMs = hasFaults ? THINK_MS_PER_NODE * nodes : 0;
   return {
     replicas,
     scenario,
     faults,
     nodes,
     isShort: values.short,
-    minutes: numberOf('minutes', values.short ? 0 : 5, 0, 10_000),
+    minutes: numberOf('minutes', values.short ? 0 : minutes, 0, 10_000),
     seed: numberOf('seed', 1, 1, 0xffffffff),
-    hasPgbench: scenario === 'faults' && values.pgbench !== 'off' && hasPgbench(),
-    thinkMs: numberOf('think', isNetwork ? NETWORK_THINK_MS : 0, 0, 60_000),
+    hasPgbench: hasFaults && values.pgbench !== 'off' && hasPgbench(),
+    thinkMs: numberOf('think', isNetwork ? NETWORK_THINK_MS : thinkMs, 0, 60_000),
     dir: values.dir,
   };
 }

@@ -10,10 +10,10 @@ import { connect } from './clients.ts';
 
 const SCALE = 2;
 /**
- * Transactions per second for each node. It is kept low because the clients whose latency is measured share the
+ * Transactions per second of all nodes together. It is kept low because the clients whose latency is measured share the
  * machine.
  */
-const RATE = 20;
+const RATE = 30;
 const RESTART_MS = 500;
 /** The tables are split at these keys, so that most transactions commit in several ranges. */
 const MIDDLE_KEYS = {
@@ -82,7 +82,8 @@ export class PgbenchLoad {
   }
 
   #run(node: ClusterNode): void {
-    const args = ['-n', '-c', '1', '-T', '3600', '-R', String(RATE), '--max-tries', '10'];
+    const rate = String(RATE / this.#cluster.nodes.length);
+    const args = ['-n', '-c', '1', '-T', '3600', '-R', rate, '--max-tries', '10'];
     const child = spawn('pgbench', [...this.#target(node), ...args], { stdio: 'ignore' });
     this.#children.set(node.id, child);
     child.once('exit', () => {

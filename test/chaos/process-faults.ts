@@ -1,7 +1,8 @@
-/** The faults of the network scenario that end or pause a node's process. */
+/** The faults that end or pause a node's process. */
 import type { ProcessCluster } from '../support/process-cluster.ts';
 import { HOLD_MS } from './network-faults.ts';
 import type { UnnamedInjection } from './rounds.ts';
+import type { Stage } from './stage.ts';
 
 /** Ends a node's process. The fault is over when `restart` has spawned the next one. */
 export function killing(
@@ -29,4 +30,18 @@ export function pausing(cluster: ProcessCluster, id: number): UnnamedInjection {
     begin: () => cluster.signal(id, 'SIGSTOP'),
     end: () => cluster.signal(id, 'SIGCONT'),
   };
+}
+
+/** The reads wait in the node's sockets. When it resumes, it must not answer them with stale data. */
+export async function pausingWithReads(
+  { cluster, clients }: Stage,
+  id: number,
+): Promise<UnnamedInjection> {
+  const fault = pausing(cluster, id);
+  await clients.openProbes(id);
+  const begin = async (): Promise<void> => {
+    await fault.begin();
+    void clients.probe(id);
+  };
+  return { ...fault, begin };
 }

@@ -1,104 +1,147 @@
-/** Formats the measurements of a chaos run. */
-import { quantile } from './availability.ts';
-import type { Fault } from './faults.ts';
+/** Judges and formats the rounds of a chaos run. */
+import type { Write } from './probe-log.ts';
+import type { Measured } from './rounds.ts';
+import { RECOVERY_MAX_MS, describeRoutes } from './rounds.ts';
 
-export interface Round {
-  readonly fault: Fault;
-  readonly words: string;
-  /** The longest time without a commit anywhere in the cluster. */
-  readonly gapMs: number;
-  /** Time until all ranges that lost their leader committed again. Undefined if no range lost its leader. */
-  readonly resumedMs: number | undefined;
-  /** The longest wait for a response from a node that was partitioned from the cluster. */
-  readonly answerMs: number | undefined;
-  /** The p99 commit latency during the fault. `calmP99Ms` is the value before it. */
-  readonly p99Ms: number;
-  readonly calmP99Ms: number;
-  /** Time from the end of the fault until all nodes were serving again. */
-  readonly healedMs: number;
-}
-
-interface Target {
-  readonly fault: Fault;
-  readonly of: 'resumedMs' | 'answerMs';
-  readonly mostMs: number;
-  readonly words: string;
-}
-
-const TARGETS: readonly Target[] = [
-  {
-    fault: 'leader killed',
-    of: 'resumedMs',
-    mostMs: 2000,
-    words: 'commits resume after kill -9 of a leader (median)',
-  },
-  {
-    fault: 'leader stopped',
-    of: 'resumedMs',
-    mostMs: 2500,
-    words: 'commits resume elsewhere when a leader is stopped (median)',
-  },
-  {
-    fault: 'minority cut off',
-    of: 'answerMs',
-    mostMs: 5000,
-    words: 'a partitioned node responds (slowest)',
-  },
+const HEAD = [
+  'fault',
+  'rounds',
+  'write pause',
+  'errors on serving nodes',
+  'errors on lost nodes',
+  '/ready 503 after',
+  'recovery',
 ];
 
-export const seconds = (ms: number): string =>
-  ms === Infinity ? 'never' : `${(ms / 1000).toFixed(2)} s`;
+/** The most time that a share of a fault's rounds may pause the writes through the other nodes. */
+const FAILOVER_TARGETS = [
+  { name: 'leader killed', share: 0.5, mostMs: 1000 },
+  { name: 'leader killed', share: 0.99, mostMs: 2000 },
+  { name: 'leader stopped', share: 0.5, mostMs: 2500 },
+];
+/** Fewer rounds say too little about a quantile. */
+const FAILOVER_ROUNDS_MIN = 20;
 
-export function lineOf(round: Round): string {
-  const parts = [
-    `${round.words}: nothing committed for ${seconds(round.gapMs)}`,
-    round.resumedMs === undefined
-      ? undefined
-      : `its ranges resumed after ${seconds(round.resumedMs)}`,
-    round.answerMs === undefined ? undefined : `it responded within ${seconds(round.answerMs)}`,
-    `p99 ${round.p99Ms.toFixed(0)} ms (before: ${round.calmP99Ms.toFixed(0)} ms)`,
-    `all nodes were serving ${seconds(round.healedMs)} after the fault ended`,
-  ];
-  return parts.filter((part) => part !== undefined).join('; ');
-}
-
-export function summary(rounds: readonly Round[]): string {
-  const kinds = [...new Set(rounds.map(({ fault }) => fault))];
-  const rows = kinds.map((kind) => {
-    const own = rounds.filter(({ fault }) => fault === kind);
-    const gaps = sorted(own.map(({ gapMs }) => gapMs));
-    const p99s = sorted(own.map(({ p99Ms }) => p99Ms));
-    return [
-      kind.padEnd(18),
-      String(own.length).padStart(6),
-      seconds(quantile(gaps, 0.5)).padStart(10),
-      seconds(gaps.at(-1) ?? 0).padStart(10),
-      `${quantile(p99s, 0.5).toFixed(0)} ms`.padStart(10),
-    ].join('');
+/** Judges the write pauses of the faults that have had enough rounds. */
+export function failoversOf(rounds: readonly Measured[]): { line: string; isMet: boolean }[] {
+  return FAILOVER_TARGETS.flatMap(({ name, share, mostMs }) => {
+    const own = rounds.filter(({ injection }) => injection.name === name);
+    if (own.length < FAILOVER_ROUNDS_MIN) return [];
+    const pauses = own.map(({ pauseMs = Infinity }) => pauseMs).sort((a, b) => a - b);
+    const ms = Math.round(quantile(pauses, share));
+    const line = `${name}: ${share * 100}% of ${own.length} rounds paused for at most ${ms} ms (target: ${mostMs} ms)`;
+    return { line, isMet: ms <= mostMs };
   });
-  const head = `${'fault'.padEnd(18)}rounds   gap median   gap max  p99`;
-  return [
-    '',
-    head,
-    ...rows,
-    '',
-    ...TARGETS.flatMap((target) => describeTarget(target, rounds)),
-  ].join('\n');
 }
 
-function describeTarget({ fault, of, mostMs, words }: Target, rounds: readonly Round[]): string[] {
-  const values = sorted(
-    rounds.flatMap((round) => (round.fault === fault ? [round[of] ?? Infinity] : [])),
-  );
-  if (values.length === 0) return [];
-  const value = (of === 'answerMs' ? values.at(-1) : quantile(values, 0.5)) ?? Infinity;
-  const verdict = value <= mostMs ? 'met' : 'NOT met';
+/** Returns the promises that a round has broken. The short form does not judge times. */
+export function problemsOf(round: Measured, isShort: boolean): string[] {
+  const { injection, unserved, unreadyMs, pauseMs = 0, recoveryMs, relapseMs } = round;
+  const isSlow = (ms: number): boolean => !isShort && ms > RECOVERY_MAX_MS;
   return [
-    `${words}: ${seconds(value)} over ${values.length} rounds, target at most ${seconds(mostMs)}: ${verdict} ` +
-      `(${values.map(seconds).join(', ')})`,
+    unserved.length > 0 && `no write during the fault ${describeRoutes(unserved)}`,
+    unreadyMs === Infinity && 'a node without a majority stayed ready',
+    unreadyMs !== undefined &&
+      round.lostFailures.some(({ startMs, endMs }) => isSlow(endMs - startMs)) &&
+      `a node without a majority did not answer within ${seconds(RECOVERY_MAX_MS)}`,
+    isSlow(pauseMs) && `the other nodes paused for ${seconds(pauseMs)}`,
+    injection.kind !== 'restart' &&
+      isSlow(recoveryMs) &&
+      `the recovery took ${seconds(recoveryMs)}`,
+    isSlow(relapseMs) && `writes paused again for ${seconds(relapseMs)}`,
+  ].flatMap((problem) => (problem === false ? [] : `${injection.name}: ${problem}`));
+}
+
+export function lineOf(round: Measured): string {
+  const { injection, pauseMs, servingFailures, lostFailures, unreadyMs } = round;
+  const { name, words, lostRanges = [] } = injection;
+  const parts = [
+    `${name}: ${words}`,
+    lostRanges.length > 0 && `ranges without a majority: ${lostRanges.join(', ')}`,
+    pauseMs !== undefined && `write pause ${seconds(pauseMs)}`,
+    servingFailures.length > 0 && `errors on serving nodes: ${countsOf(servingFailures)}`,
+    lostFailures.length > 0 && `errors on lost nodes: ${countsOf(lostFailures)}`,
+    unreadyMs !== undefined && `/ready 503 after ${seconds(unreadyMs)}`,
+    `recovery ${seconds(round.recoveryMs)}`,
+    `longest pause afterwards ${seconds(round.relapseMs)}`,
+  ];
+  return parts.filter((part) => part !== false).join('; ');
+}
+
+/** Returns a Markdown table with a row for each name that has a round, and its legend. */
+export function tableOf(
+  names: readonly string[],
+  rounds: readonly Measured[],
+  probeMs: number,
+): string {
+  const rows = names.flatMap((name) => {
+    const own = rounds.filter(({ injection }) => injection.name === name);
+    return own.length === 0 ? [] : [rowOf(name, own)];
+  });
+  const widths = HEAD.map((head, i) => Math.max(head.length, ...rows.map((row) => row[i]!.length)));
+  const lines = [HEAD, widths.map((width) => '-'.repeat(width)), ...rows].map(
+    (row) => `| ${row.map((cell, i) => cell.padEnd(widths[i]!)).join(' | ')} |`,
+  );
+  return `
+${lines.join('\n')}
+
+Times are the median and the maximum of the rounds. They include up to ${2 * probeMs} ms between probes.
+Serving nodes reach a majority, directly or through another node. Lost nodes are cut off, killed, paused or broken.
+The write pause is the longest time during the fault in which a serving node committed nothing on some range.
+Ranges that have most of their replicas on lost nodes are left out of it.
+Errors are those of single-row writes and their logins, with the longest wait for an SQLSTATE.
+"No answer" is a write that waited for 6 s.
+Recovery lasts from the end of the fault until a new write has committed on every range through every node.
+Forgotten connections never work again, so their recovery counts from the moment at which they are forgotten.
+A kill ends when the new process is spawned, so its recovery includes the startup. A pause ends with SIGCONT.
+Every write pause, and every recovery without a startup, must stay within ${seconds(RECOVERY_MAX_MS)}.
+`;
+}
+
+function rowOf(name: string, rounds: readonly Measured[]): string[] {
+  return [
+    name,
+    String(rounds.length),
+    spreadOf(rounds.map(({ pauseMs }) => pauseMs)),
+    errorsOf(rounds.flatMap(({ servingFailures }) => servingFailures)),
+    errorsOf(rounds.flatMap(({ lostFailures }) => lostFailures)),
+    spreadOf(rounds.map(({ unreadyMs }) => unreadyMs)),
+    spreadOf(rounds.map(({ recoveryMs }) => recoveryMs)),
   ];
 }
 
-function sorted(values: readonly number[]): number[] {
-  return [...values].sort((a, b) => a - b);
+function spreadOf(times: readonly (number | undefined)[]): string {
+  const sorted = times.filter((ms) => ms !== undefined).sort((a, b) => a - b);
+  if (sorted.length === 0) return '-';
+  return `${seconds(quantile(sorted, 0.5))} / ${seconds(quantile(sorted, 1))}`;
+}
+
+function errorsOf(failures: readonly Write[]): string {
+  if (failures.length === 0) return '-';
+  const waits = failures
+    .filter(({ error = '' }) => /^\d/.test(error))
+    .map(({ startMs, endMs }) => endMs - startMs);
+  const kinds = kindsOf(failures).join(', ');
+  return waits.length === 0
+    ? kinds
+    : `${kinds} (${seconds(waits.reduce((a, b) => Math.max(a, b)))})`;
+}
+
+function countsOf(failures: readonly Write[]): string {
+  return kindsOf(failures)
+    .map((kind) => `${failures.filter(({ error }) => error === kind).length} x ${kind}`)
+    .join(', ');
+}
+
+function kindsOf(failures: readonly Write[]): string[] {
+  return [...new Set(failures.flatMap(({ error }) => error ?? []))].sort();
+}
+
+/** Returns the nearest-rank quantile of sorted values. */
+function quantile(sorted: readonly number[], share: number): number {
+  return sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? 0;
+}
+
+export function seconds(ms: number): string {
+  return ms === Infinity ? 'never' : `${(ms / 1000).toFixed(1)} s`;
 }

@@ -1,5 +1,5 @@
 /**
- * Runs one fault of the network scenario, and measures it with the probes. A round has three phases: the fault, the
+ * Runs one fault, and measures it with the probes. A round has three phases: the fault, the
  * recovery, and a few more seconds that would show a relapse.
  */
 import { setTimeout as pause } from 'node:timers/promises';
@@ -21,14 +21,14 @@ export interface Injection {
   readonly words: string;
   /** The recovery from a restart has no target, because it depends on how much of the log the node must replay. */
   readonly kind: 'network' | 'pause' | 'restart';
-  /** The nodes that cannot serve, because they are cut off, killed or paused. */
+  /** The nodes that cannot serve, because they are cut off, killed, paused or broken. */
   readonly lost: readonly number[];
   /** The ranges that have no majority without the lost nodes. */
   readonly lostRanges?: readonly number[];
   /** Zero for an instantaneous fault, whose recovery is measured from that instant. */
   readonly holdMs: number;
   readonly begin: () => Promise<void> | void;
-  readonly end: () => void;
+  readonly end: () => Promise<void> | void;
 }
 
 export type UnnamedInjection = Omit<Injection, 'name'>;
@@ -99,7 +99,7 @@ export class Rounds {
     const unserved = holdMs === 0 ? [] : log.stalled(serving, windowMs);
     const unreadyMs = cutOff.length === 0 ? undefined : unreadyAfterMs();
 
-    injection.end();
+    await injection.end();
     await waitFor(() => log.stalled(routes, toMs).length === 0);
     const recoveryMs = log.resumedMs(routes, toMs);
     const recoveredMs = Math.min(toMs + recoveryMs, performance.now());

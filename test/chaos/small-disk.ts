@@ -37,16 +37,17 @@ export class SmallDisk {
     return ['nsenter', '-t', String(this.#holder.pid), '-U', '-m', '--preserve-credentials'];
   }
 
-  fill(): void {
-    const file = fs.openSync(this.#fillerPath(), 'a');
+  /** It must not block the event loop, because this process relays the traffic between nodes. */
+  async fill(): Promise<void> {
+    const file = await fs.promises.open(this.#fillerPath(), 'a');
     for (let bytes = FILL_BYTES; bytes >= 1;) {
       try {
-        fs.writeSync(file, Buffer.alloc(bytes));
+        await file.write(Buffer.alloc(bytes));
       } catch {
         bytes = Math.floor(bytes / 16);
       }
     }
-    fs.closeSync(file);
+    await file.close();
   }
 
   free(): void {

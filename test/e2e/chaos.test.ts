@@ -32,11 +32,10 @@ async function chaos(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
-it('survives a killed leader and a clock jump, and reports the results', async () => {
-  const light = ['--minutes', '0', '--pgbench', 'off', '--think', '200'];
-  const output = await chaos(...light, '--seed', '2', '--faults', 'leader killed,clock jump');
-  expect(output).toMatch(/node \d \(leader of \d ranges\) killed: nothing committed for/);
-  expect(output).toContain('commits resume after kill -9 of a leader');
+it('serves while a leader is killed, its clock jumps, its disk breaks or it has no descriptors', async () => {
+  const faults = 'leader killed,clock jump,read-only disk,out of descriptors';
+  const output = await chaos('--short', '--pgbench', 'off', '--seed', '2', '--faults', faults);
+  expect(output).toMatch(/^\| leader killed +\| 1 /m);
 });
 
 it.skipIf(!hasNamespaces)(

@@ -1,9 +1,10 @@
-/** Tests how the network scenario of the chaos test measures and judges a fault. */
+/** Tests how the chaos test measures and judges a fault. */
 import { expect, it } from 'vitest';
-import { problemsOf } from '../../chaos/network-report.ts';
+import { failoversOf, problemsOf } from '../../chaos/report.ts';
 import type { Route } from '../../chaos/probe-log.ts';
 import { ProbeLog } from '../../chaos/probe-log.ts';
 import type { Measured } from '../../chaos/rounds.ts';
+import { UsageLog } from '../../chaos/usage-log.ts';
 
 const FAST: Route = { node: 1, range: 0 };
 const SLOW: Route = { node: 2, range: 0 };
@@ -48,4 +49,25 @@ it('judges times only in the full run, and service always', () => {
     'cut: no write during the fault through node 2 on ranges 0',
     'cut: a node without a majority stayed ready',
   ]);
+});
+
+it('judges failovers by their quantiles, once there are enough rounds', () => {
+  const verdicts = (...pauses: number[]): boolean[] =>
+    failoversOf(
+      pauses.map((pauseMs) => ({ injection: { name: 'leader killed' }, pauseMs }) as Measured),
+    ).map(({ isMet }) => isMet);
+  const quick = Array<number>(98).fill(900);
+  expect(verdicts(3000)).toEqual([]);
+  expect(verdicts(...quick, 1900, 3000)).toEqual([true, true]);
+  expect(verdicts(...quick, 2100, 3000)).toEqual([true, false]);
+  expect(verdicts(...quick.map(() => 1100))).toEqual([false, true]);
+});
+
+it('notices usage that keeps growing', () => {
+  const log = new UsageLog();
+  for (let i = 0; i < 90; i++) {
+    log.add('leak', 300 + 2 * i);
+    log.add('cache', Math.min(10 * i, 400) + (i % 7));
+  }
+  expect(log.problems()).toEqual(['the leak did not level off']);
 });
