@@ -132,7 +132,7 @@ module.exports = {
     only(
       'backup-format',
       '^storage/backup/',
-      `^(${BASICS}|base/(env/object-store|kv/(backups|keyspace))\\.ts|storage/backup/|node_modules/@types|crypto$)`,
+      `^(${BASICS}|base/(env/object-store|kv/(backups|keyspace|value-references))\\.ts|storage/backup/|node_modules/@types|crypto$)`,
     ),
     only(
       'backup-jobs',

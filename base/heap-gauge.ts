@@ -6,6 +6,8 @@
 import { threshold } from './thresholds.ts';
 
 export interface HeapGauge {
+  /** The size of the heap. */
+  readonly heapBytes?: number;
   /** Returns whether `bytes` more can be allocated safely. It may run a garbage collection to find out. */
   hasRoomFor(bytes: number): boolean;
   /**
@@ -13,7 +15,9 @@ export interface HeapGauge {
    * collection to find out.
    */
   isExhausted(): boolean;
-  /** Returns whether the heap is so full that data should spill to disk. It may run a garbage collection to find out. */
+  /**
+   * Returns whether the heap is so full that data should spill to disk. It may run a garbage collection to find out.
+   */
   isTight?(): boolean;
 }
 
@@ -32,6 +36,10 @@ export function heapHasRoomFor(bytes: number): boolean {
   if (uncheckedBytes < CHECK_EVERY_BYTES.value) return true;
   uncheckedBytes = 0;
   return gauge?.hasRoomFor(bytes) !== false;
+}
+
+export function heapSizeBytes(): number {
+  return gauge?.heapBytes ?? Infinity;
 }
 
 export function isHeapExhausted(): boolean {

@@ -206,6 +206,12 @@ export interface KvClient {
   replicasOf(k: Key): readonly NodeId[];
 
   /**
+   * Keeps the versions that latest reads see from now on, as an open transaction does, until the result is closed. A
+   * caller needs that if it fetches their large values later.
+   */
+  keepVersions(): { close(): void };
+
+  /**
    * Leases catalog keys (TXN-37). Returns undefined unless this node leads their range under a lease, and no write to
    * them is pending. `onWanted` is called when a request waits for the lease.
    */

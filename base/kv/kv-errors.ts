@@ -31,7 +31,9 @@ export type KvErrorCode =
   | 'too_large'
   /** The transaction has reached a leader's limit on row locks (54000). */
   | 'too_many_locks'
-  /** A replica's disk has too little free space for the transaction's writes (53100). */
+  /** The node has too little free memory for the large values of a read (53200). */
+  | 'out_of_memory'
+  /** A range needs a replica whose disk has too little free space for the transaction's writes (53100). */
   | 'disk_full'
   /** The snapshot is below the GC threshold ("snapshot too old", 72000). */
   | 'too_old'
@@ -98,7 +100,9 @@ export class LeaderChange extends KvError {
   }
 }
 
-/** Returns whether the error is an abort by a failover or a delay, which a retry overcomes once the cluster recovers. */
+/**
+ * Returns whether the error is an abort by a failover or a delay, which a retry overcomes once the cluster recovers.
+ */
 export function isFaultAbort(error: unknown): boolean {
   if (!(error instanceof BlockedCommit)) return error instanceof LeaderChange;
   return error.obstacle === 'earlierCommit' || error.obstacle === 'timeout';
@@ -147,6 +151,7 @@ const DEFAULT_FLAGS: Readonly<Record<KvErrorCode, Partial<ErrorFlags>>> = {
   overloaded: {},
   too_large: {},
   too_many_locks: {},
+  out_of_memory: {},
   disk_full: {},
   too_old: {},
   cancelled: {},

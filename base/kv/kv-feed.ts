@@ -18,6 +18,11 @@ export interface FeedOptions {
   readonly after: Timestamp;
   /** Whether changes carry the value that they replaced. */
   readonly wantsOld?: boolean;
+  /**
+   * The large values (value-references.ts) that the changes must have inside their rows: by default all, or only those
+   * that the change has stored, or none. In place of any other, a row has either its reference or its content.
+   */
+  readonly largeValues?: 'all' | 'new' | 'none';
   /** Whether a schema change of a table whose prefix lies in the spans is delivered, as a change of that prefix. */
   readonly wantsFences?: boolean;
   /** Whether the changes of a transaction are ordered by `rankOfChange` first. It needs `wantsOld`. */

@@ -55,6 +55,11 @@ export interface TableFence {
    * (value-references.ts). Undefined means all columns.
    */
   readonly largeColumns?: readonly number[] | undefined;
+  /**
+   * True if a read of several keys leaves their values unfetched when they exceed `FETCHED_BYTES`. The caller then gets
+   * them in pieces (whole-rows.ts).
+   */
+  readonly mayDeferValues?: boolean;
 }
 
 /** A new version of a table's schema. Version 0 means that the table is dropped. */
@@ -318,6 +323,8 @@ export interface BeginOptions {
    * behaves as if it had begun together with that transaction.
    */
   readonly asOf?: Timestamp | undefined;
+  /** For `getMany` without a fence: the ids of the columns whose large values it needs. The default is all. */
+  readonly largeColumns?: readonly number[] | undefined;
   /**
    * If true, `lock` only reads the rows at the snapshot, and never waits for another transaction's lock. The commit
    * validates those reads, so whichever of the two commits later gets a conflict.
@@ -414,8 +421,8 @@ export interface KvTxn {
    */
   prefetch(keys: () => readonly FencedKey[]): MaybePromise<void>;
   /**
-   * Like `prefetch`, for the many keys of a statement's later rows. The values may serve only to choose what to prefetch
-   * or lock next. Returns undefined after an error.
+   * Like `prefetch`, for the many keys of a statement's later rows. The values may serve only to choose what to
+   * prefetch or lock next. Returns undefined after an error.
    */
   lookAhead(
     keys: readonly FencedKey[],
@@ -558,7 +565,10 @@ export interface SnapshotTime {
 
 /** Exempts the sources of copies from validation (TXN-48). It is always safe to validate them anyway. */
 export interface KvSources {
-  /** While this is on, a table's first use makes it a *past table*, whose reads take no reservations. Any use at another time ends that. */
+  /**
+   * While this is on, a table's first use makes it a *past table*, whose reads take no reservations. Any use at another
+   * time ends that.
+   */
   readPast(isOn: boolean): void;
   /** Drops the reads of the past tables, except those in which the transaction has written or locked. */
   forgetPast(): void;
@@ -587,7 +597,9 @@ export interface SessionTxn extends KvTxn {
    * had changed. A replay ends the hold, and so does a restart from an earlier mark. The commit is not affected.
    */
   holdSnapshot(): void;
-  /** Like `holdSnapshot`, but the snapshot can advance while these keys are unchanged. They replace any earlier keys. */
+  /**
+   * Like `holdSnapshot`, but the snapshot can advance while these keys are unchanged. They replace any earlier keys.
+   */
   guardSnapshot(keys: readonly Key[]): void;
   /**
    * Checks a key like `haveRows`, and returns the row's value, which is not validated. The existence check stays in the
@@ -611,7 +623,9 @@ export interface SessionTxn extends KvTxn {
    * `to` replaces the present. It must be published, and not below the snapshot.
    */
   tryAdvance(to?: Timestamp): Promise<ReadConflict | undefined>;
-  /** Returns the first of the transaction's writes in the span, up to about `bytesMax`. Deferred statements run first. */
+  /**
+   * Returns the first of the transaction's writes in the span, up to about `bytesMax`. Deferred statements run first.
+   */
   ownWrites(span: Span, bytesMax: number): MaybePromise<readonly KvWrite[]>;
   /**
    * Waits until the optimistic locks are granted (TXN-34), so that an advisory lock is taken after them. Throws like

@@ -151,6 +151,57 @@ export function withReferences(value: Uint8Array, references: readonly LargeValu
   return encodeRow([...others, ...references], entries);
 }
 
+/** Returns what a row has inside it in the columns of the references, if that has their size. */
+export function contentsIn(
+  value: Uint8Array,
+  references: readonly LargeValue[],
+): (Uint8Array | undefined)[] {
+  const entries = entriesOf(asBuffer(value)) ?? [];
+  return references.map(
+    ({ columnId, size }) =>
+      entries.find(({ id, content }) => id === columnId && content.length === size)?.content,
+  );
+}
+
+/** Returns whether a row has a value or a reference in a column that `isKnown` rejects. */
+export function hasOtherColumn(
+  key: Key,
+  value: Uint8Array,
+  isKnown: (columnId: number) => boolean,
+): boolean {
+  let isFound = referencesOf(key, value).some(({ columnId }) => !isKnown(columnId));
+  visitEntries(asBuffer(value), 0, value.length, (id) => (isFound ||= !isKnown(id)));
+  return isFound;
+}
+
+/** A column that `withoutLongValues` has taken out. It returns a version of the row with that column. */
+export type TakenColumn = (value: Uint8Array) => Uint8Array;
+
+/** Takes the values of at least `bytesMin` out of a row that has no references. They stay views of `value`. */
+export function withoutLongValues(
+  key: Key,
+  value: Uint8Array,
+  bytesMin: number,
+): { readonly row: Uint8Array; readonly columns: readonly TakenColumn[] } {
+  const entries = entriesOf(asBuffer(value)) ?? malformed();
+  const isLong = ({ content }: Entry): boolean => content.length >= bytesMin;
+  const columns = entries.filter(isLong).map(
+    (entry): TakenColumn =>
+      (row) =>
+        encodeRow(
+          referencesOf(key, row).filter(({ columnId }) => columnId !== entry.id),
+          [...(entriesOf(asBuffer(row)) ?? malformed()).filter(({ id }) => id !== entry.id), entry],
+        ),
+  );
+  return {
+    row: encodeRow(
+      [],
+      entries.filter((entry) => !isLong(entry)),
+    ),
+    columns,
+  };
+}
+
 /** The size down to which values leave a row. */
 function targetBytes(rowBytesMax: number): number {
   return (rowBytesMax * 3) >>> 3;

@@ -24,11 +24,24 @@ export interface LargeValueReader {
   largeValues(references: readonly LargeValue[]): MaybePromise<readonly Uint8Array[]>;
 }
 
-/** A scan, or one request, fetches large values of about this size together, and at least those of one row. */
+/** A scan, or one request, fetches large values up to this size together, and at least those of one row. */
 export const FETCHED_BYTES = threshold('whole-rows.FETCHED_BYTES', 1 << 20, 100);
 
 /** Names the columns whose large values a read needs. The default is all. */
-export type WantedValues = Pick<TableFence, 'largeColumns'>;
+export type WantedValues = Pick<TableFence, 'largeColumns' | 'mayDeferValues'>;
+
+const deferringFences = new WeakMap<TableFence, TableFence>();
+
+/**
+ * Returns the fence for a read by key whose caller passes the rows to `UnfetchedRows.ofDeferred`, with the original
+ * fence.
+ */
+export function deferring(fence: TableFence): TableFence {
+  if (fence.largeColumns?.length === 0) return fence;
+  let found = deferringFences.get(fence);
+  if (found === undefined) deferringFences.set(fence, (found = { ...fence, mayDeferValues: true }));
+  return found;
+}
 
 type Value = Uint8Array | undefined;
 
@@ -57,6 +70,7 @@ export function wholeValues(
   const wanted = values.map((value, i) => wantedOf(keys[i] as Key, value, table));
   const all = wanted.flat();
   if (all.length === 0) return values;
+  if (table?.mayDeferValues === true && totalSize(all) > FETCHED_BYTES.value) return values;
   return thenMaybe(reader.largeValues(all), (contents) => {
     let next = 0;
     return wanted.map((references, i) => {
@@ -85,6 +99,12 @@ export function mayHaveReferences(rows: readonly { readonly value: Value }[]): b
   return false;
 }
 
+/** Returns the size of the large values that the rows still lack. */
+export function unfetchedBytes(rows: readonly KvRow[], table: WantedValues): number {
+  if (!mayHaveReferences(rows)) return 0;
+  return totalSize(rows.flatMap(({ key, value }) => wantedOf(key, value, table)));
+}
+
 export type RowBatch = readonly KvRow[] | { readonly parts: readonly PackedPart[] };
 
 /** A batch of a scan whose large values are still to be fetched. It returns its rows in pieces of bounded size. */
@@ -105,6 +125,11 @@ export class UnfetchedRows {
     return isNeeded ? new UnfetchedRows(batch, table) : undefined;
   }
 
+  /** Like `of`, for the rows of a read with a `deferring` fence. */
+  static ofDeferred(rows: readonly KvRow[], table: WantedValues): UnfetchedRows | undefined {
+    return unfetchedBytes(rows, table) === 0 ? undefined : new UnfetchedRows(rows, table);
+  }
+
   private constructor(batch: RowBatch, table: WantedValues | undefined) {
     this.#table = table;
     this.#isPacked = 'parts' in batch;
@@ -116,6 +141,11 @@ export class UnfetchedRows {
     return this.#next === this.#rows.length && this.#parts.length === 0;
   }
 
+  /** Like `next`, for a batch that was not packed. */
+  nextRows(reader: LargeValueReader): MaybePromise<readonly KvRow[]> {
+    return this.next(reader) as MaybePromise<readonly KvRow[]>;
+  }
+
   next(reader: LargeValueReader): MaybePromise<RowBatch> {
     if (this.#next === this.#rows.length) {
       const part = must(this.#parts.pop());
@@ -123,8 +153,10 @@ export class UnfetchedRows {
       [this.#rows, this.#next] = [unpacked(part), 0];
     }
     let end = this.#next;
-    for (let bytes = 0, row; bytes < FETCHED_BYTES.value && (row = this.#rows[end]); end++)
+    for (let bytes = 0, row; (row = this.#rows[end]); end++) {
       bytes += totalSize(wantedOf(row.key, row.value, this.#table));
+      if (bytes > FETCHED_BYTES.value && end > this.#next) break;
+    }
     return thenMaybe(wholeRows(reader, this.#rows.slice(this.#next, end), this.#table), (rows) => {
       this.#next = end;
       return this.#isPacked ? { parts: [allOf(packRows(rows))] } : rows;

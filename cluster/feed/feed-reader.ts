@@ -4,7 +4,7 @@
  * transactions.
  *
  * The reader does no routing. It asks a node for the spans that the node last answered for, and all nodes for the rest.
- * At most one pull to each node is outstanding.
+ * At most one pull to each node is outstanding. Rows keep their references to large values (whole-feed.ts).
  */
 import { bulkSizes } from '../../base/bulk-sizes.ts';
 import { Cancellation } from '../../base/cancellation.ts';
@@ -266,6 +266,7 @@ export class FeedReader implements KvFeed {
     const body = {
       spans,
       wantsOld,
+      keepsReferences: true,
       mayHold: isPrompt,
       closeAt,
       ...(wantsFences && { wantsFences }),

@@ -241,14 +241,14 @@ export class FeedServer {
 
   /** Returns the first page of the part's changes, or undefined if the replica changed during the read. */
   async #page(part: Part, pull: FeedPull, limitBytes: number): Promise<FeedSection | undefined> {
-    const { wantsOld, wantsFences = false } = pull;
+    const { wantsOld, wantsFences = false, keepsReferences = false } = pull;
     const { start, end, after, resolved: upTo } = part;
     const { state } = part.group;
     if (!isIntact(part)) return undefined;
-    const query = { span: { start, end }, after, upTo, wantsOld, limitBytes };
+    const query = { span: { start, end }, after, upTo, wantsOld, keepsReferences, limitBytes };
     const { mvcc } = this.#ports;
     const page = await mvcc.changes(query);
-    const changes = await run(wholeChanges(mvcc, page.changes));
+    const changes = keepsReferences ? page.changes : await run(wholeChanges(mvcc, page.changes));
     if (!isIntact(part)) return undefined;
     if (isTooOld(part)) return tooOld(part);
     if (changes === undefined) {

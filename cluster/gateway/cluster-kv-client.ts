@@ -44,6 +44,7 @@ import { AdvisoryLockRecords } from './locks/advisory-lock-records.ts';
 import { areSpansUnchanged } from './reads/revalidation.ts';
 import type { FeedStatus } from '../../base/kv/feed-status.ts';
 import type { FeedOptions, KvFeed } from '../../base/kv/kv-feed.ts';
+import { WholeFeed, type WholeFeedPorts } from '../feed/whole-feed.ts';
 import { FeedReader } from '../feed/feed-reader.ts';
 import { ClusterTxn } from './cluster-txn.ts';
 import { newRangeId, clearAutoSplitMarker } from './routing/range-ids.ts';
@@ -180,6 +181,17 @@ export class ClusterKvClient implements KvClient {
   }
 
   feed(options: FeedOptions): KvFeed {
+    const reader = this.#openFeed(options);
+    if (options.largeValues === 'none') return reader;
+    const services = this.#services;
+    const ports: WholeFeedPorts = {
+      scheduler: services.env.scheduler,
+      fetch: (references, cancellation) => fetchLargeValues(services, references, cancellation),
+    };
+    return new WholeFeed(reader, ports, options);
+  }
+
+  #openFeed(options: FeedOptions): FeedReader {
     const { purpose, signal } = options;
     if (purpose === undefined || signal.aborted)
       return new FeedReader(this.#services.feeds, options);
@@ -255,6 +267,10 @@ export class ClusterKvClient implements KvClient {
     signal: AbortSignal,
   ): MaybePromise<readonly Uint8Array[]> {
     return fetchLargeValues(this.#services, references, cancellationOf(signal));
+  }
+
+  keepVersions(): { close(): void } {
+    return this.#services.snapshots.enter();
   }
 
   #wholeRow(

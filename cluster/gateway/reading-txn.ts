@@ -151,8 +151,10 @@ export abstract class ReadingTxn {
     table: TableFence | undefined,
   ): MaybePromise<Values> {
     if (table?.largeColumns?.length === 0) return values;
-    if (values instanceof Promise) return values.then((all) => wholeValues(this, keys, all, table));
-    return wholeValues(this, keys, values, table);
+    const wanted = table ?? this.options;
+    if (values instanceof Promise)
+      return values.then((all) => wholeValues(this, keys, all, wanted));
+    return wholeValues(this, keys, values, wanted);
   }
 
   largeValues(references: readonly LargeValue[]): MaybePromise<readonly Uint8Array[]> {

@@ -188,6 +188,12 @@ function sqlErrorOf(error: KvError): SqlError {
           hint: 'Lock fewer rows in one transaction, or retry the transaction later.',
         },
       );
+    case 'out_of_memory':
+      return new SqlError(SQLSTATE.OUT_OF_MEMORY, 'out of memory', {
+        ...cause,
+        detail: error.message,
+        hint: 'Name fewer rows in one statement, or give the node more memory with --memory.',
+      });
     case 'disk_full':
       return new SqlError(SQLSTATE.DISK_FULL, `could not write: ${error.message}`, {
         ...cause,

@@ -34,8 +34,13 @@ export type DistributionMode = 'never' | 'where it pays' | 'always';
 export interface Execution extends SpeculativePorts {
   /** Set in a runahead task, which may use the finished results in the memo of the real execution. */
   readonly realMemo?: ReadonlyMap<object, unknown>;
-  readonly kv: Pick<KvClient, 'latestGet' | 'latestScan' | 'largeValues' | 'uniqueInt'>;
-  /** Undefined if the statement is to be answered by a single latest read (`Plan.isLatestRead`), and in a runahead task. */
+  readonly kv: Pick<
+    KvClient,
+    'latestGet' | 'latestScan' | 'largeValues' | 'keepVersions' | 'uniqueInt'
+  >;
+  /**
+   * Undefined if the statement is to be answered by a single latest read (`Plan.isLatestRead`), and in a runahead task.
+   */
   txn: KvTxn | undefined;
   /** Called whenever a scan of current rows is opened. `describe` is the same function for each execution. */
   onScan?: ((describe: () => FilteredScan, frame: Frame) => void) | undefined;
@@ -51,8 +56,8 @@ export interface Execution extends SpeculativePorts {
   /** Set in a rerun of an ordinary role. Its filters then say whether they have only exposed rows (exposure.ts). */
   exposedTo?: { readonly role: number; readonly isInDefiner: boolean } | undefined;
   /**
-   * True if the transaction may write. Only point lookups are then batched, because the frames of a batch share one read
-   * filter and may read too far. Both would add conflicts.
+   * True if the transaction may write. Only point lookups are then batched, because the frames of a batch share one
+   * read filter and may read too far. Both would add conflicts.
    */
   needsExactReads?: boolean | undefined;
   together?: SharedChangeState | undefined;
@@ -91,4 +96,9 @@ export interface Execution extends SpeculativePorts {
 /** Returns the view that the statement's non-volatile routines read, if it may run any. */
 export function routineReadsOf({ isInterleaved, reads }: Execution): KvReads | undefined {
   return isInterleaved === true ? reads : undefined;
+}
+
+/** For an execution that reads no tables. */
+export function keepNoVersions(): { close(): void } {
+  return { close: () => undefined };
 }

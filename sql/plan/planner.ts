@@ -455,13 +455,15 @@ function* openQuery(
 ): Steps<Running | undefined> {
   const tag = selectTag;
   let rows: Operator | undefined;
+  const kept = execution.txn === undefined ? execution.kv.keepVersions() : undefined;
   try {
     rows = openRows(node, project, rootFrame(execution));
     if (late.length > 0) rows = new FetchOperator(rows, late, largeValuesOf(execution));
-    if (execution.txn !== undefined) return { rows, tag };
+    if (kept === undefined) return { rows, tag };
     const first = yield* rows.next();
-    return { rows: new ResumedOperator(first, rows), tag };
+    return { rows: new ResumedOperator(first, rows, kept), tag };
   } catch (error) {
+    kept?.close();
     rows?.close();
     if (error instanceof NeedsSnapshot) return undefined;
     throw error;

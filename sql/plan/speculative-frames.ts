@@ -1,6 +1,7 @@
 /**
  * Runs parts of a plan as runahead tasks (sql/exec/runahead.ts). A task's frame has no transaction, no session and its
- * own memo. Whatever could have a side effect, such as a lock, a routine or `nextval`, therefore throws and ends the task.
+ * own memo. Whatever could have a side effect, such as a lock, a routine or `nextval`, therefore throws and ends the
+ * task.
  */
 import type { Steps } from '../../base/steps.ts';
 import type { Scalar } from '../algebra/scalar.ts';
@@ -14,6 +15,7 @@ import type { Speculation } from '../exec/speculation.ts';
 import { abandonTask } from '../exec/speculation.ts';
 import type { Row } from '../types/datum.ts';
 import type { Execution } from './execution.ts';
+import { keepNoVersions } from './execution.ts';
 import type { Frame } from './frame.ts';
 import { rootFrame } from './frame.ts';
 
@@ -21,6 +23,7 @@ const NO_KV: Execution['kv'] = {
   latestGet: abandonTask,
   latestScan: abandonTask,
   largeValues: abandonTask,
+  keepVersions: keepNoVersions,
   uniqueInt: abandonTask,
 };
 

@@ -43,6 +43,7 @@ import { listArray } from '../types/arrays/array.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { DEFAULT_FORMAT } from '../types/format-context.ts';
 import type { Execution } from './execution.ts';
+import { keepNoVersions } from './execution.ts';
 import type { Plan, PlanRequest } from './statement-planner.ts';
 import type { ParsedStatement } from '../parser/ast/ast-statement.ts';
 
@@ -203,7 +204,13 @@ export class StoredCalls implements RoutineHost {
       slice: this.#pace,
       parameters,
       evalContext: this.evalContext,
-      kv: { latestGet: refuse, latestScan: refuse, largeValues: refuse, uniqueInt: refuse },
+      kv: {
+        latestGet: refuse,
+        latestScan: refuse,
+        largeValues: refuse,
+        keepVersions: keepNoVersions,
+        uniqueInt: refuse,
+      },
       txn: undefined,
       openSystemRows: refuse,
       lock: { strength: 'update', wait: 'nowait', timeoutMs: 0 },

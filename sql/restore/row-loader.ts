@@ -2,14 +2,18 @@
  * Loads the rows and index entries of unpublished tables, in one pass over the backup and in many transactions. Rows
  * stay packed, and only the table id in their keys changes. No other transaction uses the tables, and writing a batch
  * twice gives the same result, so a batch is simply repeated if its commit is ambiguous.
+ *
+ * A huge row is written one value at a time, as it may have been built. The node may lack the memory to write it whole.
  */
 import { must } from '../../base/assert.ts';
 import type { BackupSnapshot } from '../../base/kv/backups.ts';
 import { indexPrefix, tablePrefix } from '../../base/kv/keyspace.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
-import type { TableFence } from '../../base/kv/kv-txn.ts';
+import type { SessionTxn, TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError, SchemaMismatch } from '../../base/kv/kv-errors.ts';
-import { unpacked } from '../../base/packed-rows.ts';
+import { withoutLongValues } from '../../base/kv/value-references.ts';
+import type { PackedRows } from '../../base/packed-rows.ts';
+import { rowsOfPart, unpacked } from '../../base/packed-rows.ts';
 import type { Span } from '../../base/span.ts';
 import { prefixSpan } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
@@ -28,6 +32,9 @@ import { threshold } from '../../base/thresholds.ts';
 
 /** The most rows that are decoded between two yields. */
 const DECODED_ROWS = threshold('row-loader.DECODED_ROWS', 500, 1);
+/** A row of this size is huge. Each of its values of at least `LONG_VALUE_SHARE` of that size gets its own commit. */
+const HUGE_ROW_BYTES = threshold('row-loader.HUGE_ROW_BYTES', 8 << 20, 3000);
+const LONG_VALUE_SHARE = 1 / 128;
 const TRIES_MAX = 10;
 
 export interface LoadPorts {
@@ -92,7 +99,9 @@ export function* loadRows(ports: LoadPorts, tables: readonly TableLoad[]): Steps
           tablePrefix(storageIdOf(before)).length,
           tablePrefix(storageIdOf(after)),
         );
-        yield* batches.addPacked(after.id, moved);
+        if (isPrimary && moved.sizeOf(0, moved.count) >= HUGE_ROW_BYTES.value)
+          yield* addAroundHugeRows(ports, batches, after.id, moved);
+        else yield* batches.addPacked(after.id, moved);
         yield* wait(ports.pause());
       }
     }
@@ -101,6 +110,35 @@ export function* loadRows(ports: LoadPorts, tables: readonly TableLoad[]): Steps
   } finally {
     cursor.close();
     yield* batches.close();
+  }
+}
+
+function* addAroundHugeRows(
+  ports: LoadPorts,
+  batches: LoadBatches,
+  tableId: number,
+  rows: PackedRows,
+): Steps<void> {
+  for (let from = 0, to = 0; to <= rows.count; to++) {
+    const isHuge = to < rows.count && rows.value(to).length >= HUGE_ROW_BYTES.value;
+    if (!isHuge && to < rows.count) continue;
+    if (from < to) yield* batches.addPacked(tableId, rowsOfPart({ rows, from, to }));
+    from = to + 1;
+    if (!isHuge) continue;
+    const key = rows.key(to);
+    const { row, columns } = withoutLongValues(
+      key,
+      rows.value(to),
+      HUGE_ROW_BYTES.value * LONG_VALUE_SHARE,
+    );
+    yield* batches.addEntries([{ key, value: row, tableId }]);
+    yield* batches.flush();
+    const fence = { ...loading(tableId), largeColumns: [] };
+    for (const withColumn of columns) {
+      const writeTo = async (txn: SessionTxn): Promise<void> =>
+        txn.put(key, withColumn(must(await txn.get(key, fence))), fence);
+      yield* wait(commitBatch(ports, { firstTableId: tableId, isAbandoned: false, writeTo }));
+    }
   }
 }
 
@@ -125,7 +163,10 @@ function loading(tableId: number): TableFence {
   return { tableId, version: LOADING_VERSION };
 }
 
-async function commitBatch({ kv, signal }: LoadPorts, batch: LoadBatch): Promise<void> {
+async function commitBatch(
+  { kv, signal }: LoadPorts,
+  batch: Pick<LoadBatch, 'firstTableId' | 'isAbandoned' | 'writeTo'>,
+): Promise<void> {
   const { firstTableId } = batch;
   for (let tries = 1; !batch.isAbandoned; tries++) {
     const txn = kv.begin({ txnMaxBytes: Infinity, signal });

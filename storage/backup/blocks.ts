@@ -7,6 +7,7 @@
  *
  * A block of a segment is a sequence of versions in the order of key and timestamp: the key with its length, the
  * timestamp, and the value's length plus one followed by the value. The numbers are varints, and 0 marks a deletion.
+ * From format 2 on, a value may have references (newest-versions.ts).
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ByteDecodeError } from '../../base/bytes.ts';

@@ -9,13 +9,14 @@
 import { BackupError } from '../../base/kv/backups.ts';
 import type { Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { RELEASE_VERSION } from '../../base/version.ts';
+import { RELEASE_VERSION, SINCE } from '../../base/version.ts';
 import type { Archive } from './archive.ts';
 import { DamagedFile, newerFormat } from './archive.ts';
 import { FileCipher, sha256, unwrapKey } from './encryption.ts';
 import { isBody, isHeader } from './manifest-shapes.ts';
 
-export const BACKUP_FORMAT = 1;
+/** Format 2 allows references in the versions of a segment (newest-versions.ts). */
+export const BACKUP_FORMAT = 2;
 const CHECKSUM_BYTES = 32;
 /** A larger object is not read. The manifest of a full backup grows by about 300 kB per terabyte. */
 const MANIFEST_BYTES_MAX = 16 << 20;
@@ -74,7 +75,8 @@ export function encodeManifest(
   body: Body,
   dataKey: Uint8Array | undefined,
 ): Buffer {
-  const line = Buffer.from(`${JSON.stringify({ format: BACKUP_FORMAT, ...header })}\n`);
+  const format = header.release >= SINCE.backupReferences ? BACKUP_FORMAT : 1;
+  const line = Buffer.from(`${JSON.stringify({ format, ...header })}\n`);
   const sealed = new FileCipher(dataKey, header.name).seal(
     0,
     Buffer.from(JSON.stringify(body)),
@@ -96,7 +98,7 @@ async function readChecked(
     throw new DamagedFile(archive, name, 'is damaged: checksum mismatch');
   const format = Number(/^\{"format":(\d+)/.exec(content.toString('latin1', 0, 20))?.[1]);
   if (format > BACKUP_FORMAT) throw newerThanFormat(archive, name, format);
-  if (format !== BACKUP_FORMAT) throw new DamagedFile(archive, name, 'is not a manifest');
+  if (!(format >= 1)) throw new DamagedFile(archive, name, 'is not a manifest');
   const line = content.subarray(0, content.indexOf('\n') + 1);
   const header = parseJson(archive, name, line, isHeader);
   if (header.release > RELEASE_VERSION) {
@@ -109,7 +111,7 @@ async function readChecked(
 }
 
 export function newerThanFormat(archive: Archive, name: string, format: number): BackupError {
-  const what = `has format ${format}, but this release reads only format ${BACKUP_FORMAT}`;
+  const what = `has format ${format}, but this release reads only formats up to ${BACKUP_FORMAT}`;
   return newerFormat(archive, name, what);
 }
 

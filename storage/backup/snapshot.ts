@@ -7,6 +7,7 @@
  */
 import { must } from '../../base/assert.ts';
 import { SortedSpool } from '../../base/collections/sorted-spool.ts';
+import { hasReferences } from '../../base/kv/value-references.ts';
 import type { PackedPart, PackedRows } from '../../base/packed-rows.ts';
 import { patchedParts, rowsOfPart } from '../../base/packed-rows.ts';
 import type { Key, Span } from '../../base/span.ts';
@@ -23,6 +24,7 @@ import { segmentFile, segmentsBetween } from './chains.ts';
 import type { Manifest, ManifestFile } from './manifest.ts';
 import { ManifestReader, notEncrypted, notLikeChain } from './manifest.ts';
 import { parseDataName, parseManifestName } from './names.ts';
+import { filledFrom, newestVersions } from './newest-versions.ts';
 import { prefetch } from './prefetch.ts';
 import type { RestorePoint } from './restore-point.ts';
 
@@ -115,10 +117,11 @@ export class Snapshot {
           }
           const blockEnd = rows === undefined ? KEY_MAX : keyAfter(rows.key(rows.count - 1));
           const { versions, until } = await changes.take(blockEnd < span.end ? blockEnd : span.end);
+          const whole = versions.map((version) => this.#whole(version, full, rows));
           const parts: PackedPart[] = [];
           if (rows !== undefined)
             parts.push({ rows, from: rows.firstFrom(start), to: rows.firstFrom(until) });
-          for (const part of patchedParts(parts, versions))
+          for (const part of patchedParts(parts, whole))
             if (part.from < part.to) yield rowsOfPart(part);
           start = until;
           await archive.pause();
@@ -129,6 +132,22 @@ export class Snapshot {
       changes.close();
       await blocks.return();
     }
+  }
+
+  /** Takes the large values that have not changed since the full backup from its `rows`. */
+  #whole(version: Version, full: Manifest, rows: PackedRows | undefined): Version {
+    const { key, value } = version;
+    if (value === undefined || !hasReferences(key, value)) return version;
+    const at = rows?.firstFrom(key) ?? 0;
+    const base =
+      rows !== undefined && at < rows.count && rows.key(at) === key ? rows.value(at) : undefined;
+    const whole = filledFrom({ key, ts: full.to, value: base }, version);
+    if (!hasReferences(key, must(whole.value))) return whole;
+    throw new DamagedFile(
+      this.#archive,
+      full.name,
+      'lacks a large value that a later segment refers to',
+    );
   }
 
   #load(blocks: AsyncIterable<Block>): AsyncGenerator<{ block: Block; bytes: Buffer }, void> {
@@ -148,12 +167,15 @@ export class Snapshot {
         const { key, ts } = version;
         if (ts <= after || ts > target) continue;
         if ((spans[spanFrom(spans, key)]?.start ?? KEY_MAX) > key) continue;
-        if (wanted.at(-1)?.key === key) wanted.pop();
         wanted.push(version);
       }
       // The copies do not keep the whole block alive.
       await changes.add(
-        wanted.map(({ key, ts, value }) => ({ key, ts, value: value && Buffer.from(value) })),
+        newestVersions(wanted).map(({ key, ts, value }) => ({
+          key,
+          ts,
+          value: value && Buffer.from(value),
+        })),
       );
       await this.#archive.pause();
     }
@@ -210,12 +232,9 @@ class Changes {
   /** Removes and returns all changes below `until`, which is at most `end`. */
   async take(end: Key): Promise<{ versions: Version[]; until: Key }> {
     const { items, nextKey } = await this.#spool.take(end, this.#batchBytes);
-    const versions = this.#unfinished === undefined ? [] : [this.#unfinished];
-    for (const item of items) {
-      const last = versions.at(-1);
-      if (last?.key !== item.key) versions.push(item);
-      else if (item.ts > last.ts) versions[versions.length - 1] = item;
-    }
+    const versions = newestVersions(
+      this.#unfinished === undefined ? items : [this.#unfinished, ...items],
+    );
     const isUnfinished = nextKey !== undefined && versions.at(-1)?.key === nextKey;
     this.#unfinished = isUnfinished ? versions.pop() : undefined;
     return { versions, until: nextKey ?? end };

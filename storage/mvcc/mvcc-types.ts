@@ -115,6 +115,8 @@ export interface ChangeQuery {
   readonly after: Timestamp;
   readonly upTo: Timestamp;
   readonly wantsOld: boolean;
+  /** True if the caller does not fetch large values, so that they do not count toward `limitBytes`. */
+  readonly keepsReferences?: boolean;
   /** A page ends after the change at which it reaches about this size. */
   readonly limitBytes: number;
 }

@@ -4,33 +4,16 @@ import { must } from '../../base/assert.ts';
 import { nodeId } from '../../base/ids.ts';
 import { PREVIOUS_VERSION as OLD, RELEASE_VERSION as NEW } from '../../base/version.ts';
 import { MESSAGES } from '../../cluster/protocol/peer-messages.ts';
-import { decodeCheckedJson } from '../../src/app/node/checked-json.ts';
-import type { MemberRecord } from '../../src/app/node/member-record.ts';
-import { writeRecord } from '../../src/app/node/member-record.ts';
-import { StateMark } from '../../storage/engine/state-mark.ts';
+import { holdUpgrade, markOf } from './held-upgrade.ts';
 import { Setting } from './setting.ts';
 
-const NODES = [1, 2, 3];
 const FINALIZE = 'ALTER CLUSTER FINALIZE UPGRADE';
 
 /** Returns a cluster in which every node has just been upgraded, and node 3 holds back the finalization. */
 async function startHeld(seed: number) {
   const at = await Setting.start(seed);
   const { world, cluster } = at;
-  const markOf = async (id: number): Promise<StateMark> => {
-    const mark = new StateMark(cluster.at(id).disk);
-    await mark.read();
-    return mark;
-  };
-  for (const id of NODES) cluster.crash(id);
-  for (const id of NODES) {
-    const { disk } = cluster.at(id);
-    const record = decodeCheckedJson(String(await disk.readAll('member.json'))) as MemberRecord;
-    await writeRecord(disk, { ...record, clusterVersion: OLD });
-    await (await markOf(id)).setVersion(OLD);
-  }
-  cluster.at(3).settings = { autoFinalize: false };
-  await cluster.start();
+  await holdUpgrade(cluster);
   const nodeAt = (id: number) => must(cluster.at(id).node);
   return {
     world,
@@ -39,7 +22,8 @@ async function startHeld(seed: number) {
     finalizeAt: (id: number) => nodeAt(id).admin.finalizeUpgrade(),
     run: async (id: number, text: string) =>
       world.settle((await world.settle(at.connect(id))).run(text)),
-    formats: () => Promise.all(cluster.members().map(async ({ id }) => (await markOf(id)).version)),
+    formats: () =>
+      Promise.all(cluster.members().map(async ({ id }) => (await markOf(cluster, id)).version)),
     versions: () => cluster.alive().map(({ id }) => nodeAt(id).version.current),
   };
 }

@@ -330,6 +330,11 @@ export class LocalKv implements KvClient, LocalStore {
     return [this.nodeId];
   }
 
+  /** Nothing is ever collected. */
+  keepVersions(): { close(): void } {
+    return { close: () => undefined };
+  }
+
   leaseKeys(): undefined {
     return undefined;
   }

@@ -1,10 +1,12 @@
 /**
- * Fetches large values (base/kv/value-references.ts) for a gateway. A value never changes, so any replica that has it may
- * serve it, without a lease or a timestamp. The leader is asked only if the local replica lacks it.
+ * Fetches large values (base/kv/value-references.ts) for a gateway. A value never changes, so any replica that has it
+ * may serve it, without a lease or a timestamp. The leader is asked only if the local replica lacks it.
  */
 import type { Cancellation } from '../../../base/cancellation.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { LargeValue } from '../../../base/kv/value-references.ts';
+import { totalSize } from '../../../base/kv/value-references.ts';
+import { heapHasRoomFor } from '../../../base/heap-gauge.ts';
 import { FETCHED_BYTES } from '../../../base/kv/whole-rows.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
@@ -16,11 +18,15 @@ import { must } from '../../../base/assert.ts';
 
 type Services = Pick<TxnServices, 'env' | 'router' | 'replicas'>;
 
+/** A value is joined from its pieces, and then copied into its row. */
+const FETCHED_COPIES = 2;
+
 export function fetchLargeValues(
   services: Services,
   references: readonly LargeValue[],
   cancellation: Cancellation,
 ): MaybePromise<readonly Uint8Array[]> {
+  requireMemoryFor(references);
   services.env.counters.largeValuesRead += references.length;
   return thenMaybe(services.replicas.largeValues(references), (local) => {
     if (local.every((content) => content !== undefined)) return local;
@@ -29,6 +35,13 @@ export function fetchLargeValues(
       references.map((reference, i) => local[i] ?? must(found.get(reference))),
     );
   });
+}
+
+/** The values of one row are always fetched, because a row that was accepted must stay readable. */
+function requireMemoryFor(references: readonly LargeValue[]): void {
+  const bytes = totalSize(references) * FETCHED_COPIES;
+  if (references.every(({ key }) => key === references[0]?.key) || heapHasRoomFor(bytes)) return;
+  throw new KvError('out_of_memory', `Fetching large values needs ${bytes} bytes.`);
 }
 
 async function askLeaders(

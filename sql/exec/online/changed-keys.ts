@@ -1,5 +1,6 @@
 /** The keys that were written in some spans between two timestamps. They come from a change feed, and spill to disk. */
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
+import { wholeSize } from '../../../base/kv/value-references.ts';
 import { KEY_MIN, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
@@ -42,14 +43,22 @@ export class ChangedKeys {
     const { kv, signal } = this.#ports;
     const sorters = Object.values(this.#passes);
     const yielder = new Yielder(this.#ports);
-    const feed = kv.feed({ spans, after, wantsOld: true, isPrompt: true, signal });
+    const feed = kv.feed({
+      spans,
+      after,
+      wantsOld: true,
+      largeValues: 'none',
+      isPrompt: true,
+      signal,
+    });
     try {
       feed.resolveSoon(upTo);
       for (let position = after; position < upTo;) {
         const { changes, resolved } = yield* wait(feed.next());
         for (const { key, ts, value, old } of changes) {
           if (ts > upTo) break;
-          const bytes = key.length + Math.max(value?.length ?? 0, old?.length ?? 0);
+          const bytes =
+            key.length + Math.max(value ? wholeSize(key, value) : 0, old ? wholeSize(key, old) : 0);
           for (const sorter of sorters) sorter.add(key, String(bytes));
           this.count++;
           this.#bytes += bytes;

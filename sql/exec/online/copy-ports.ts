@@ -87,10 +87,16 @@ export interface Copy {
   /** The live keys, in key order. */
   readonly sources: readonly Span[];
   fill(fill: Fill, from: FillPlace): Steps<void>;
-  /** Deletes what was derived from the keys. `before` reads the snapshot that the copy reflects. */
-  remove(txn: KvTxn, keys: readonly Key[], before: CheckReads): Steps<void>;
-  /** Writes what is derived from the keys at the snapshot of `after`. */
-  add(txn: KvTxn, keys: readonly Key[], after: CheckReads): Steps<void>;
+  /** Deletes what was derived from the keys, except for rows that `add` will overwrite. */
+  remove(txn: KvTxn, keys: readonly Key[], reads: RoundReads): Steps<void>;
+  /** Writes what is derived from the keys at the snapshot of `reads.after`. */
+  add(txn: KvTxn, keys: readonly Key[], reads: RoundReads): Steps<void>;
+}
+
+/** The snapshot that the copy reflects, and the one to which a round moves it. */
+export interface RoundReads {
+  readonly before: CheckReads;
+  readonly after: CheckReads;
 }
 
 /** Thrown if the statement cannot run online. It then runs as it would in a transaction block. */

@@ -38,8 +38,12 @@ export class SnapshotReads implements CheckReads {
     return (await this.getMany([key]))[0];
   }
 
-  getMany(keys: readonly Key[]): MaybePromise<readonly (Uint8Array | undefined)[]> {
-    return this.#read(keys, (txn) => txn.getMany(keys, undefined));
+  /** As in `scan`, the fence only names the large values to fetch. */
+  getMany(
+    keys: readonly Key[],
+    table?: TableFence,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
+    return this.#read(keys, (txn) => txn.getMany(keys, undefined), table?.largeColumns);
   }
 
   getVersions(keys: readonly Key[]): MaybePromise<readonly (KvVersion | undefined)[]> {
@@ -47,7 +51,8 @@ export class SnapshotReads implements CheckReads {
   }
 
   async haveRows(keys: readonly Key[]): Promise<readonly boolean[]> {
-    return (await this.getMany(keys)).map((value) => value !== undefined);
+    const values = await this.#read(keys, (txn) => txn.getMany(keys, undefined), []);
+    return values.map((value) => value !== undefined);
   }
 
   prefetcher(): undefined {
@@ -63,10 +68,13 @@ export class SnapshotReads implements CheckReads {
   #read<T>(
     [first]: readonly Key[],
     read: (txn: SessionTxn) => MaybePromise<readonly T[]>,
+    largeColumns?: readonly number[],
   ): MaybePromise<readonly T[]> {
     if (first === undefined) return [];
     const ports = this.#ports;
-    return run(retrying(ports, () => readOnce(beginAt(ports, this.#tsOf(first)), read)));
+    return run(
+      retrying(ports, () => readOnce(beginAt(ports, this.#tsOf(first), largeColumns), read)),
+    );
   }
 }
 
@@ -78,8 +86,12 @@ export function published(ports: ReadPorts, least = TS_ZERO): Steps<Timestamp> {
   );
 }
 
-function beginAt({ kv, signal }: ReadPorts, asOf: Timestamp): SessionTxn {
-  return kv.begin({ txnMaxBytes: 0, signal, asOf });
+function beginAt(
+  { kv, signal }: ReadPorts,
+  asOf: Timestamp,
+  largeColumns?: readonly number[],
+): SessionTxn {
+  return kv.begin({ txnMaxBytes: 0, signal, asOf, largeColumns });
 }
 
 function* readOnce<T>(txn: SessionTxn, read: (txn: SessionTxn) => MaybePromise<T>): Steps<T> {

@@ -9,8 +9,7 @@ import { storageIdOf } from '../../catalog/descriptors.ts';
 import { Yielder } from '../operator.ts';
 import { withPrefix } from '../tables/load-batches.ts';
 import { eachPart } from '../tables/packed-parts.ts';
-import type { CheckReads } from '../tables/table-checks.ts';
-import type { Copy, CopyPorts, Fill, FillPlace } from './copy-ports.ts';
+import type { Copy, CopyPorts, Fill, FillPlace, RoundReads } from './copy-ports.ts';
 
 export class TableClone implements Copy {
   readonly oid: number;
@@ -55,7 +54,7 @@ export class TableClone implements Copy {
     for (const key of keys) yield* wait(txn.delete(this.#copyOf(key), undefined));
   }
 
-  *add(txn: KvTxn, keys: readonly Key[], after: CheckReads): Steps<void> {
+  *add(txn: KvTxn, keys: readonly Key[], { after }: RoundReads): Steps<void> {
     const values = yield* wait(after.getMany(keys, undefined));
     for (const [i, key] of keys.entries()) {
       const value = values[i];

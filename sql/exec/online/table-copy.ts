@@ -5,11 +5,15 @@
  * A new primary key may be volatile, so a changed row cannot compute where its earlier copy is. A temporary *key map*
  * therefore leads from each old key to the new one, unless the two are equal. A statement that only chooses other
  * columns as the key needs no map, and reuses the stored values.
+ *
+ * A round of catching up fetches only the large values that it needs. A copy that keeps its key also keeps those that
+ * have not changed (kept-values.ts).
  */
 import { must } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { ROW_END, indexPrefix } from '../../../base/kv/keyspace.ts';
-import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
+import type { KvRow, KvTxn, TableFence } from '../../../base/kv/kv-txn.ts';
+import { mayHaveReferences, wholeRows } from '../../../base/kv/whole-rows.ts';
 import { allOf, packRows, valuesOfPart, type PackedPart } from '../../../base/packed-rows.ts';
 import { keyAfter, prefixSpan, type Key, type Span } from '../../../base/span.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
@@ -17,6 +21,7 @@ import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';
+import { NeedsLargeValues } from '../../types/unfetched-value.ts';
 import { uniqueIndexBuildFailure } from '../constraints/constraint-details.ts';
 import { evaluatingEach } from '../evaluation-wait.ts';
 import { EntrySorter } from '../indexes/entry-sorter.ts';
@@ -26,7 +31,8 @@ import { eachPart, nextParts } from '../tables/packed-parts.ts';
 import { needsVerification, verifyIndex, type CheckReads } from '../tables/table-checks.ts';
 import { codecOf, type IndexCodec, type TableCodec } from '../tables/table-codec.ts';
 import { emptyRow } from '../tables/table-writer.ts';
-import type { Copy, CopyPorts, Fill, FillPlace } from './copy-ports.ts';
+import type { Copy, CopyPorts, Fill, FillPlace, RoundReads } from './copy-ports.ts';
+import { KeptValues } from './kept-values.ts';
 import { RowPipeline } from './row-pipeline.ts';
 import type { RowStep, TableWork } from './row-work.ts';
 import { storableRowCheck } from '../tables/storable-rows.ts';
@@ -46,6 +52,12 @@ interface KeyedRow {
   readonly pieces: string;
 }
 
+interface Converted {
+  readonly rows: readonly Row[];
+  readonly pieces: readonly string[];
+  readonly values: readonly Uint8Array[];
+}
+
 export class TableCopy implements Copy {
   readonly oid: number;
   readonly sources: readonly Span[];
@@ -58,8 +70,8 @@ export class TableCopy implements Copy {
   readonly #isRewritten: boolean;
   readonly #hasNewKeys: boolean;
   readonly #keepsValues: boolean;
-  /** The ids of the columns whose large values the steps need. Undefined means all. */
-  readonly #largeColumns: readonly number[] | undefined;
+  /** The ids of the columns whose large values the checks need. Undefined means all. */
+  readonly #checkedColumns: readonly number[] | undefined;
   readonly #keyMap: Key | undefined;
 
   constructor(ports: CopyPorts, work: TableWork, { table, indexIds, keyMapId }: CopyTarget) {
@@ -71,9 +83,8 @@ export class TableCopy implements Copy {
     this.#hasSteps = work.steps.length > 0;
     this.#isRewritten = table.primary.id !== work.source.primary.id;
     this.#hasNewKeys = keyMapId !== undefined;
-    const needsAll =
-      this.#isRewritten || storableRowCheck(table, ports.kv.clusterVersion()) !== undefined;
-    this.#largeColumns = needsAll ? undefined : work.steps.flatMap(columnsNeededBy);
+    const needsAll = storableRowCheck(table, ports.kv.clusterVersion()) !== undefined;
+    this.#checkedColumns = needsAll ? undefined : work.steps.flatMap(columnsCheckedBy);
     this.#keepsValues = keepsValues(work, table);
     this.#keyMap =
       keyMapId === undefined || this.#keepsValues
@@ -121,7 +132,9 @@ export class TableCopy implements Copy {
     }
   }
 
-  /** Without a key map, rows overwrite their leftovers. With one, their keys may differ when they are computed again. */
+  /**
+   * Without a key map, rows overwrite their leftovers. With one, their keys may differ when they are computed again.
+   */
   *#deleteLeftovers(fill: Fill, { next, last }: FillPlace): Steps<void> {
     if (this.#keyMap === undefined) return;
     const { prefix, span } = this.#writer;
@@ -132,15 +145,15 @@ export class TableCopy implements Copy {
   }
 
   /**
-   * Writes the rows as they are read, for as long as their new keys are in order. The others must be sorted. Returns the
-   * number of rows.
+   * Writes the rows as they are read, for as long as their new keys are in order. The others must be sorted. Returns
+   * the number of rows.
    */
   *#fillRows(fill: Fill, from: FillPlace): Steps<number> {
     const writer = this.#writer;
     const { start, end } = this.#reader.span;
     yield* this.#deleteLeftovers(fill, from);
     const cursor = fill.source.scan({ start: from.next ?? start, end }, undefined, {
-      largeColumns: this.#largeColumns,
+      largeColumns: this.#isRewritten ? undefined : this.#checkedColumns,
     });
     const sorter = new EntrySorter(writer.prefix, this.#ports);
     const yielder = new Yielder(this.#ports, ROWS_PER_WRITE);
@@ -268,22 +281,28 @@ export class TableCopy implements Copy {
 
   /* ---------- catching up ---------- */
 
-  *remove(txn: KvTxn, keys: readonly Key[], before: CheckReads): Steps<void> {
+  *remove(txn: KvTxn, keys: readonly Key[], { before, after }: RoundReads): Steps<void> {
     const writer = this.#writer;
-    const old = withValues(keys, yield* wait(before.getMany(keys, undefined)));
-    const stored = this.#isRewritten ? yield* this.#removeRows(txn, old) : old;
-    for (const each of stored) {
+    const fence = this.#keepsValues && this.#hasNewKeys ? undefined : this.#reader.keyFence;
+    const old = withValues(keys, yield* wait(before.getMany(keys, fence)));
+    const stored = this.#isRewritten ? yield* this.#removeRows(txn, old, after) : old;
+    for (const each of yield* wait(wholeRows(txn, stored, this.#indexedValues))) {
       const [row, pieces] = [writer.readRow(each), writer.piecesOfKey(each.key)];
       for (const { key } of this.indexes.flatMap((index) => index.entries(row, pieces)))
         yield* wait(txn.delete(key, undefined));
     }
   }
 
-  /** Deletes the copies of the rows and their entries in the key map. Returns the copies. */
-  *#removeRows(txn: KvTxn, old: readonly KvRow[]): Steps<readonly KvRow[]> {
-    const oldPieces = this.#keepsValues
-      ? (yield* this.#convertPart(allOf(packRows(old)))).pieces
-      : old.map(({ key }) => this.#reader.piecesOfKey(key));
+  get #indexedValues(): TableFence {
+    return this.#writer.fenceFor(this.indexes.flatMap(({ ordinals }) => ordinals));
+  }
+
+  /** Deletes the copies that `add` will not overwrite, and their entries in the key map. Returns all the copies. */
+  *#removeRows(txn: KvTxn, old: readonly KvRow[], after: CheckReads): Steps<readonly KvRow[]> {
+    const oldPieces =
+      this.#keepsValues && this.#hasNewKeys
+        ? (yield* this.#convertPart(allOf(packRows(old)))).pieces
+        : old.map(({ key }) => this.#reader.piecesOfKey(key));
     const inMap = this.#keyMap === undefined ? [] : oldPieces.map((each) => this.#keyInMap(each));
     const moved = yield* wait(txn.getMany(inMap, undefined));
     const keys = oldPieces.map((pieces, i) => {
@@ -293,22 +312,34 @@ export class TableCopy implements Copy {
       );
     });
     const values = yield* wait(txn.getMany(keys, undefined));
-    for (const key of [...keys, ...inMap.filter((_, i) => moved[i] !== undefined)])
+    const remains = this.#hasNewKeys
+      ? []
+      : yield* wait(
+          after.haveRows(
+            old.map(({ key }) => key),
+            this.#reader.keyFence,
+          ),
+        );
+    for (const key of [
+      ...keys.filter((_, i) => remains[i] !== true),
+      ...inMap.filter((_, i) => moved[i] !== undefined),
+    ])
       yield* wait(txn.delete(key, undefined));
     return withValues(keys, values);
   }
 
-  *add(txn: KvTxn, keys: readonly Key[], after: CheckReads): Steps<void> {
+  *add(txn: KvTxn, keys: readonly Key[], reads: RoundReads): Steps<void> {
     const [reader, writer] = [this.#reader, this.#writer];
-    const stored = withValues(keys, yield* wait(after.getMany(keys, undefined)));
-    const { rows, pieces } = yield* this.#convertPart(allOf(packRows(stored)));
+    const stored = withValues(keys, yield* wait(reads.after.getMany(keys, reader.keyFence)));
+    const { rows, pieces, values } = yield* this.#convertChanged(txn, stored, reads);
     const added = rows.map((row, i) => ({ row, pieces: must(pieces[i]) }));
     if (this.#hasNewKeys)
       yield* this.#requireUnused(txn, writer.table.primary, added, (each) =>
         writer.keyOfPieces(each.pieces),
       );
-    for (const [i, { row, pieces: now }] of this.#isRewritten ? added.entries() : []) {
-      yield* wait(txn.put(writer.keyOfPieces(now), writer.encodeValue(row), undefined));
+    for (const [i, value] of values.entries()) {
+      const now = must(pieces[i]);
+      yield* wait(txn.put(writer.keyOfPieces(now), value, undefined));
       const before = reader.piecesOfKey(must(stored[i]).key);
       if (before !== now && this.#keyMap !== undefined)
         yield* wait(txn.put(this.#keyInMap(before), Buffer.from(now, 'latin1'), undefined));
@@ -325,6 +356,33 @@ export class TableCopy implements Copy {
         yield* wait(txn.put(key, value, undefined));
     }
     this.#pipeline.throwViolation();
+  }
+
+  /** Converts rows that have none of their large values yet. The result has no `values` unless they are rewritten. */
+  *#convertChanged(txn: KvTxn, stored: readonly KvRow[], { before }: RoundReads): Steps<Converted> {
+    const [reader, writer] = [this.#reader, this.#writer];
+    const used = this.#checkedColumns && [
+      ...this.#checkedColumns,
+      ...must(this.#indexedValues.largeColumns),
+    ];
+    if (!this.#isRewritten) {
+      const rows = yield* wait(wholeRows(txn, stored, { largeColumns: used }));
+      return { ...(yield* this.#convertPart(allOf(packRows(rows)))), values: [] };
+    }
+    if (used !== undefined && !this.#hasNewKeys && mayHaveReferences(stored)) {
+      const kept = yield* KeptValues.of(stored, { txn, before, reader, writer, used });
+      try {
+        const converted = yield* this.#convertPart(allOf(packRows(kept.rows)));
+        return { ...converted, values: converted.rows.map((row, i) => kept.encode(row, i)) };
+      } catch (error) {
+        // A conversion reads one of the kept values.
+        if (!(error instanceof NeedsLargeValues)) throw error;
+      }
+    }
+    const converted = yield* this.#convertPart(
+      allOf(packRows(yield* wait(wholeRows(txn, stored, undefined)))),
+    );
+    return { ...converted, values: converted.rows.map((row) => writer.encodeValue(row)) };
   }
 
   /** All outdated entries have been removed, so a key that is in use belongs to another row of the same snapshot. */
@@ -370,8 +428,8 @@ function withValues(keys: readonly Key[], values: readonly (Uint8Array | undefin
   });
 }
 
-function columnsNeededBy(step: RowStep): number[] {
-  const { table } = step;
-  const ordinals = step.kind === 'check' ? step.ordinals : table.columns.keys();
-  return Array.from(ordinals, (ordinal) => must(table.columns[ordinal]).id);
+function columnsCheckedBy(step: RowStep): number[] {
+  return step.kind === 'check'
+    ? step.ordinals.map((ordinal) => must(step.table.columns[ordinal]).id)
+    : [];
 }

@@ -11,6 +11,7 @@ import type {
   UpcomingLock,
 } from '../../../base/kv/kv-txn.ts';
 import { KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
+import { UnfetchedRows, deferring, wantedOf } from '../../../base/kv/whole-rows.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -43,6 +44,9 @@ export class LockedPointsOperator implements Operator {
   readonly #reads: KvReads | undefined;
   readonly #yielder: Yielder;
   readonly #tally: ScanTally | undefined;
+  /** The rows that follow the first batch, because their large values are fetched in pieces. */
+  readonly #deferred: KvRow[] = [];
+  #pieces: UnfetchedRows | undefined;
   #isDone = false;
 
   constructor(
@@ -62,17 +66,30 @@ export class LockedPointsOperator implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    if (this.#isDone) return undefined;
+    if (this.#isDone) return this.#pieces && (yield* this.#nextDeferred(this.#pieces));
     this.#isDone = true;
     const asked = yield* evaluating(this.#input.access);
     const access = asked.kind === 'pending' ? yield* asked.finish(this.#yielder) : asked;
     if (access.kind !== 'points') return undefined;
-    // Return a single batch, so that all rows are read before the statement writes any. An update could otherwise move
-    // a row to one of the later keys.
+    // All rows are read before the statement writes any. An update could otherwise move a row to one of the later keys.
     const batch: Batch = [];
     for (let at = 0; at < access.keys.length; at += LOCKS_AT_ONCE.value) {
       if (at > 0) yield* this.#yielder.yieldNow();
       yield* this.#lockAndRead(access.keys.slice(at, at + LOCKS_AT_ONCE.value), batch);
+    }
+    this.#pieces = UnfetchedRows.ofDeferred(this.#deferred, this.#spec.fence);
+    if (batch.length > 0) return batch;
+    return this.#pieces && (yield* this.#nextDeferred(this.#pieces));
+  }
+
+  *#nextDeferred(pieces: UnfetchedRows): Steps<Batch | undefined> {
+    const { predicate } = this.#input;
+    const batch: Batch = [];
+    while (batch.length === 0 && !pieces.isDone) {
+      for (const stored of yield* wait(pieces.nextRows(this.#txn))) {
+        const row = decodeRow(this.#spec, stored);
+        if (predicate === undefined || (yield* evaluating(() => predicate(row)))) batch.push(row);
+      }
     }
     return batch.length === 0 ? undefined : batch;
   }
@@ -80,7 +97,7 @@ export class LockedPointsOperator implements Operator {
   *#lockAndRead(keys: readonly Key[], batch: Batch): Steps<void> {
     const { predicate } = this.#input;
     const { fence } = this.#spec;
-    const target = { table: this.#spec.codec.table, fence };
+    const target = { table: this.#spec.codec.table, fence: deferring(fence) };
     let locked: readonly LockedRow[];
     try {
       locked = yield* lockRows(this.#txn, keys, target, this.#lock);
@@ -98,6 +115,10 @@ export class LockedPointsOperator implements Operator {
       if (value === undefined || this.#written?.has(key) === true) continue;
       if (this.#tally !== undefined) this.#tally.rows++;
       this.#input.countReads?.(1);
+      if (this.#deferred.length > 0 || wantedOf(key, value, fence).length > 0) {
+        this.#deferred.push({ key, value });
+        continue;
+      }
       const row = decodeRow(this.#spec, { key, value });
       if (predicate === undefined || (yield* evaluating(() => predicate(row)))) batch.push(row);
     }
@@ -105,6 +126,7 @@ export class LockedPointsOperator implements Operator {
 
   close(): void {
     this.#isDone = true;
+    this.#pieces = undefined;
   }
 }
 

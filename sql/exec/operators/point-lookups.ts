@@ -9,8 +9,13 @@ import type { KvRow } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { RowSource, ScanSpec } from './scan-operators.ts';
+import { presentRows } from './scan-operators.ts';
+import { deferring, mayHaveReferences } from '../../../base/kv/whole-rows.ts';
 import { noteFetchedRows } from './key-chunks.ts';
 import { appended } from '../../../base/short-list.ts';
+
+/** Fetches the large values that a read has deferred, or throws if they need too much memory. */
+export type Completion = (rows: readonly KvRow[]) => Steps<readonly KvRow[]>;
 
 /**
  * Fetches the rows of several lookups, and returns one list of rows per lookup. `keys` has one list of index keys per
@@ -21,9 +26,10 @@ export function* fetchPoints(
   source: RowSource,
   keys: readonly (readonly Key[])[],
   filter: ReadFilter | undefined,
+  complete: Completion,
 ): Steps<readonly (readonly KvRow[])[]> {
   const { codec, isPrimary, isReverse } = spec;
-  const entries = yield* fetchDistinct(keys, source, spec, filter);
+  const entries = yield* fetchDistinct(keys, source, spec, filter, complete);
   const found = keys.map((each) => {
     let rows: KvRow[] = [];
     for (const key of each) {
@@ -37,7 +43,7 @@ export function* fetchPoints(
     return found;
   }
   const primary = found.map((each) => each.map((entry) => codec.keyOfEntry(entry)));
-  const rows = yield* fetchDistinct(primary, source, spec, filter);
+  const rows = yield* fetchDistinct(primary, source, spec, filter, complete);
   noteFetchedRows(codec, rows.values());
   return primary.map((each) =>
     each.map((key) => {
@@ -53,6 +59,7 @@ function* fetchDistinct(
   source: RowSource,
   { fence }: ScanSpec,
   filter: ReadFilter | undefined,
+  complete: Completion,
 ): Steps<ReadonlyMap<Key, KvRow>> {
   const found = new Map<Key, KvRow>();
   const keys = new Set<Key>();
@@ -65,10 +72,10 @@ function* fetchDistinct(
     if (value !== undefined) found.set(only, { key: only, value });
     return found;
   }
-  const values = yield* wait(source.getMany(distinct, fence, filter));
-  distinct.forEach((key, i) => {
-    const value = values[i];
-    if (value !== undefined) found.set(key, { key, value });
-  });
+  const rows = presentRows(
+    distinct,
+    yield* wait(source.getMany(distinct, deferring(fence), filter)),
+  );
+  for (const row of mayHaveReferences(rows) ? yield* complete(rows) : rows) found.set(row.key, row);
   return found;
 }

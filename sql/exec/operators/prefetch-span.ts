@@ -1,5 +1,6 @@
 /** The runahead task of a loop over index spans. */
 import type { KvCursor, KvReads, KvRow, ScanOptions, TableFence } from '../../../base/kv/kv-txn.ts';
+import { deferring } from '../../../base/kv/whole-rows.ts';
 import type { Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
@@ -33,7 +34,9 @@ export function* prefetchSpan(
       left -= entries.length;
       const keys = fetchesRows ? entries.map((entry) => codec.keyOfEntry(entry)) : [];
       while (keys.length > 0)
-        yield* wait(reads.getMany(keys.splice(0, keysPerRequest(codec, keys.length)), fence));
+        yield* wait(
+          reads.getMany(keys.splice(0, keysPerRequest(codec, keys.length)), deferring(fence)),
+        );
     }
   } finally {
     cursor.close();

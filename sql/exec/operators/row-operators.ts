@@ -387,13 +387,17 @@ export class IterableOperator implements Operator {
 /** Wraps an operator whose first batch has already been read, and returns that batch again before the rest. */
 export class ResumedOperator implements Operator {
   readonly #rest: Operator;
+  readonly #kept: { close(): void } | undefined;
   #first: Batch | undefined;
   #isEmpty: boolean;
 
-  constructor(first: Batch | undefined, rest: Operator) {
+  /** `kept` is closed after the last row. */
+  constructor(first: Batch | undefined, rest: Operator, kept?: { close(): void }) {
     this.#first = first;
     this.#rest = rest;
+    this.#kept = kept;
     this.#isEmpty = first === undefined;
+    if (this.#isEmpty) kept?.close();
   }
 
   *next(): Steps<Batch | undefined> {
@@ -403,10 +407,12 @@ export class ResumedOperator implements Operator {
     if (this.#isEmpty) return undefined;
     const batch = yield* this.#rest.next();
     this.#isEmpty = batch === undefined;
+    if (this.#isEmpty) this.#kept?.close();
     return batch;
   }
 
   close(): void {
+    this.#kept?.close();
     this.#rest.close();
   }
 }

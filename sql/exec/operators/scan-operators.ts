@@ -28,7 +28,7 @@ import { Runahead } from '../runahead.ts';
 import { batchOf, prefetchSpan } from './prefetch-span.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { PackedRows } from '../../../base/packed-rows.ts';
-import { mayHaveReferences } from '../../../base/kv/whole-rows.ts';
+import { UnfetchedRows, deferring, mayHaveReferences } from '../../../base/kv/whole-rows.ts';
 import { type LargeSlot, LateRows } from '../tables/unfetched-values.ts';
 import { type RuntimeFilter, adaptiveFilter } from '../vectors/row-tests.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -155,6 +155,8 @@ export class ScanOperator implements Operator {
   readonly #fence: TableFence;
   /** The rows that have passed the predicate, and wait for their large values. */
   #late: LateRows | undefined;
+  /** The rows of the last read by key that have not been returned, because their large values are fetched in pieces. */
+  #deferred: UnfetchedRows | undefined;
   /** Set if there are several spans. They are in the order of the scan. */
   #ahead:
     | {
@@ -180,7 +182,8 @@ export class ScanOperator implements Operator {
   }
 
   get #isAtEnd(): boolean {
-    const hasRows = this.#unfetched !== undefined || this.#late?.isEmpty === false;
+    const hasRows =
+      (this.#unfetched ?? this.#deferred) !== undefined || this.#late?.isEmpty === false;
     return this.#isDone && !hasRows && !this.#mayHavePacked;
   }
 
@@ -249,6 +252,7 @@ export class ScanOperator implements Operator {
     this.#parts = [];
     this.#unfetched = undefined;
     this.#late = undefined;
+    this.#deferred = undefined;
     this.#ahead?.runahead.close();
     this.#cursor?.close();
     this.#cursor = undefined;
@@ -291,13 +295,15 @@ export class ScanOperator implements Operator {
 
   *#nextRows(): Steps<readonly KvRow[] | undefined> {
     if (this.#spec.isPrimary) {
-      const rows = this.#isDone ? undefined : yield* this.#entries();
+      const rows =
+        this.#isDone && this.#deferred === undefined ? undefined : yield* this.#entries();
       if (rows === undefined) return undefined;
       this.#input.source.noteEntries?.(rows);
       // A scan with keys feeds locks, and rows that are read early are more often outdated when they are locked.
       const gathersRows = this.#ahead?.gathersKeys === true && !this.#spec.withKey;
       return gathersRows ? yield* this.#withLaterRows(rows) : rows;
     }
+    if (this.#deferred !== undefined) return yield* this.#nextDeferred(this.#deferred);
     let keys = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#nextKeys());
     if (keys === undefined) return undefined;
     if (this.#unfetched === undefined) {
@@ -390,6 +396,7 @@ export class ScanOperator implements Operator {
   }
 
   *#nextPoints(all: readonly Key[]): Steps<readonly KvRow[]> {
+    if (this.#deferred !== undefined) return yield* this.#nextDeferred(this.#deferred);
     const from = this.#nextEntry;
     const count = keysPerRequest(this.#spec.codec, all.length);
     const to = (this.#nextEntry = Math.min(from + count, all.length));
@@ -406,8 +413,16 @@ export class ScanOperator implements Operator {
       return value === undefined ? [] : [{ key: only, value }];
     }
     if (keys.length === 0) return [];
-    const rows = presentRows(keys, yield* wait(source.getMany(keys, fence, filter)));
-    if (this.#spec.isPrimary) noteFetchedRows(this.#spec.codec, rows);
+    const rows = presentRows(keys, yield* wait(source.getMany(keys, deferring(fence), filter)));
+    if (!this.#spec.isPrimary) return rows;
+    noteFetchedRows(this.#spec.codec, rows);
+    const deferred = UnfetchedRows.ofDeferred(rows, fence);
+    return deferred === undefined ? rows : yield* this.#nextDeferred(deferred);
+  }
+
+  *#nextDeferred(deferred: UnfetchedRows): Steps<readonly KvRow[]> {
+    const rows = yield* wait(deferred.nextRows(largeValuesOf(this.#ports)));
+    this.#deferred = deferred.isDone ? undefined : deferred;
     return rows;
   }
 
@@ -478,14 +493,15 @@ export class ScanOperator implements Operator {
   *#rowsOf(keys: readonly Key[]): Steps<readonly KvRow[]> {
     const { codec } = this.#spec;
     if (keys.length === 0) return [];
-    const values = this.#input.source.getMany(keys, this.#fence, this.#input.filter);
+    const values = this.#input.source.getMany(keys, deferring(this.#fence), this.#input.filter);
     const rows = presentRows(keys, values instanceof Promise ? yield* wait(values) : values);
     // A queue claim advances the snapshot without validating its scan, so a candidate may be gone by now.
     const isSameSnapshot = this.#entriesTs === this.#input.txn?.snapshotTs;
     if (rows.length < keys.length && isSameSnapshot)
       throw internalError('an index entry has no row');
     noteFetchedRows(codec, rows);
-    return rows;
+    const deferred = UnfetchedRows.ofDeferred(rows, this.#fence);
+    return deferred === undefined ? rows : yield* this.#nextDeferred(deferred);
   }
 
   #visitRows(rows: readonly KvRow[], visit: Visit): Steps<void> {

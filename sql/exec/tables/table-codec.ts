@@ -56,6 +56,7 @@ import {
   hasUnfetched,
   referencesIn,
 } from '../../types/unfetched-value.ts';
+import { checkGrownRow } from './row-size.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 export interface IndexEntry {
@@ -228,7 +229,9 @@ export class TableCodec {
     // A large value cannot follow its row to another key.
     if (row.some(isForeign)) throw new NeedsLargeValues(referencesIn(row.filter(isForeign)));
     const inner = row.map((datum) => (datum instanceof UnfetchedValue ? null : datum));
-    return withReferences(this.encodeValue(inner), references);
+    const value = this.encodeValue(inner);
+    checkGrownRow(this.table, value, references);
+    return withReferences(value, references);
   }
 
   /**

@@ -130,8 +130,10 @@ function* wholeSample({ kv, signal }: SamplePorts, rows: Sample['rows']): Steps<
   const keys: Key[] = [];
   let bytes = 0;
   for (const { key, value } of rows.toSorted((a, b) => a.place - b.place)) {
-    bytes += wholeSize(key, value);
-    if (bytes > SAMPLE_BYTES_MAX.value && keys.length > 0) break;
+    const size = wholeSize(key, value);
+    if (size > SAMPLE_BYTES_MAX.value) continue;
+    bytes += size;
+    if (bytes > SAMPLE_BYTES_MAX.value) break;
     keys.push(key);
   }
   keys.sort();

@@ -64,8 +64,8 @@ export interface OwnedRows {
 }
 
 /**
- * Runs `compute`, and again after fetching each large value of the rows that it turns out to use. So the caller need not
- * know which columns a constraint, an index or an error message reads. `compute` must not change any state.
+ * Runs `compute`, and again after fetching each large value of the rows that it turns out to use. So the caller need
+ * not know which columns a constraint, an index or an error message reads. `compute` must not change any state.
  */
 export function fetchingOnDemand<T>(owned: OwnedRows, compute: () => T): Steps<T> {
   return evaluating(() => computedOrFetching(owned, compute));
@@ -108,14 +108,15 @@ export class LateRows {
 
   *take(): Steps<Row[]> {
     const taken: Row[] = [];
-    for (let bytes = 0; bytes < FETCHED_BYTES.value && !this.isEmpty;) {
-      const row = must(this.#rows[this.#next]).slice();
-      this.#rows[this.#next++] = undefined;
-      taken.push(row);
+    for (let bytes = 0; !this.isEmpty;) {
+      const row = must(this.#rows[this.#next]);
       for (const { slot } of this.#slots) {
         const datum: unknown = row[slot];
         if (datum instanceof UnfetchedValue) bytes += datum.reference.size;
       }
+      if (bytes > FETCHED_BYTES.value && taken.length > 0) break;
+      this.#rows[this.#next++] = undefined;
+      taken.push(row.slice());
     }
     if (this.isEmpty) [this.#rows, this.#next] = [[], 0];
     yield* fetchInto(this.#reader, taken, this.#slots);

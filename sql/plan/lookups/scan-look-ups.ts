@@ -6,6 +6,14 @@ import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import { internalError } from '../../errors/sql-error.ts';
+import {
+  deferring,
+  mayHaveReferences,
+  unfetchedBytes,
+  wholeRows,
+} from '../../../base/kv/whole-rows.ts';
+import { largeValuesOf } from '../../exec/operator.ts';
+import type { Completion } from '../../exec/operators/point-lookups.ts';
 import { keysPerRequest, noteFetchedRows } from '../../exec/operators/key-chunks.ts';
 import { fetchPoints } from '../../exec/operators/point-lookups.ts';
 import type { RowSource } from '../../exec/operators/scan-operators.ts';
@@ -37,6 +45,7 @@ interface Reading {
   readonly source: RowSource;
   readonly filter: ReadFilter | undefined;
   readonly batch: LookUpBatch;
+  readonly complete: Completion;
   /** The positions of the frames whose spans were not read to the end. */
   readonly unfinished: number[];
 }
@@ -66,7 +75,18 @@ function* lookUp(
   const own = scan.filters.ofLookups(first);
   const indexFilter = indexFilterOf(scan, own, first, 'ofLookups');
   const source = sourceOf(scan, first);
-  const reading: Reading = { scan, source, filter: indexFilter ?? own, batch, unfinished: [] };
+  const complete: Completion = (rows) => {
+    batch.charge(unfetchedBytes(rows, spec.fence), 0);
+    return wait(wholeRows(largeValuesOf(first.execution), rows, spec.fence));
+  };
+  const reading: Reading = {
+    scan,
+    source,
+    filter: indexFilter ?? own,
+    batch,
+    complete,
+    unfinished: [],
+  };
   const fetched = yield* isPoint
     ? readPoints(reading, frames)
     : readSpans(reading, frames, most, factor);
@@ -105,7 +125,7 @@ function charged(rows: readonly KvRow[], batch: LookUpBatch): readonly KvRow[] {
 }
 
 function* readPoints(
-  { scan: { access, spec }, source, filter, batch }: Reading,
+  { scan: { access, spec }, source, filter, batch, complete }: Reading,
   frames: readonly Frame[],
 ): Steps<Fetched> {
   const fetched: Fetched = [];
@@ -120,7 +140,7 @@ function* readPoints(
       keys.push(found.keys);
       count += found.keys.length;
     }
-    for (const rows of yield* fetchPoints(spec, source, keys, filter))
+    for (const rows of yield* fetchPoints(spec, source, keys, filter, complete))
       fetched.push(charged(rows, batch));
     if (at < frames.length) yield* batch.yielder.after(most);
   }
@@ -202,19 +222,23 @@ function* entriesOf(
 }
 
 /** Replaces the entries of a secondary index by their rows. */
-function* rowsOf({ scan, source, filter, batch }: Reading, entries: Fetched): Steps<Fetched> {
+function* rowsOf(
+  { scan, source, filter, batch, complete }: Reading,
+  entries: Fetched,
+): Steps<Fetched> {
   const { codec, fence } = scan.spec;
   const keys: Key[] = [];
   for (const list of entries) list?.forEach((entry) => keys.push(codec.keyOfEntry(entry)));
   const rows: KvRow[] = [];
   while (rows.length < keys.length) {
     const some = keys.slice(rows.length, rows.length + keysPerRequest(codec, keys.length));
-    const values = yield* wait(source.getMany(some, fence, filter));
-    const found = some.map((key, i) => {
+    const values = yield* wait(source.getMany(some, deferring(fence), filter));
+    const stored = some.map((key, i) => {
       const value = values[i];
       if (value === undefined) throw internalError('an index entry has no row');
       return { key, value };
     });
+    const found = mayHaveReferences(stored) ? yield* complete(stored) : stored;
     noteFetchedRows(codec, found);
     rows.push(...charged(found, batch));
     yield* batch.yielder.after(found.length);

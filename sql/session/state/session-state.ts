@@ -118,6 +118,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly kvOfPlans: Execution['kv'] = {
     latestGet: (key, table, signal) => this.shared.kv.latestGet(key, table, signal),
     latestScan: (...request) => this.shared.kv.latestScan(...request),
+    keepVersions: () => this.shared.kv.keepVersions(),
     largeValues: (...request) => this.shared.kv.largeValues(...request),
     uniqueInt: () => this.recorder.draw('row id', () => this.shared.kv.uniqueInt()),
   };

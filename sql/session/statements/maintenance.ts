@@ -18,6 +18,7 @@ import { mayMaintain, owns, ownsDatabase } from './privilege-checks.ts';
 import type { Job, RunMode } from '../run/job.ts';
 import { analyzeRelations } from '../../objects/table/analyze.ts';
 import { requireNoTransactionBlock } from './block-checks.ts';
+import { freeDroppedColumns } from './dropped-columns.ts';
 import { runSchemaChange } from './schema-changes.ts';
 import { moveIntoGroup, scheduleMove } from './move-completion.ts';
 
@@ -51,7 +52,7 @@ export function* maintain(
       ctx.warn('01000', `VACUUM ONLY of partitioned table "${relation.name}" has no effect`);
   });
   const { isSuperuser } = ctx.settings.config.user;
-  if (tables.length === 0 && (isAnalyzing || !isSuperuser)) {
+  if (tables.length === 0 && (isAnalyzing || !isSuperuser || isOn('full'))) {
     const all = yield* withCatalog(ctx, (catalog) => catalog.scans.all());
     const mayMaintainAll = ownsDatabase(ctx);
     for (const each of all) {
@@ -64,6 +65,7 @@ export function* maintain(
       if (ctx.block === undefined) yield* moveIntoGroup(ctx, table);
       else scheduleMove(ctx, table);
     }
+    for (const table of isOn('full') ? stored : []) yield* freeDroppedColumns(ctx, table);
     const spans =
       isSuperuser && tables.length === 0 ? undefined : stored.map(storageIdOf).map(tableSpan);
     if (spans?.length !== 0) yield* wait(ctx.shared.kv.space.vacuum(spans, ctx.signal));

@@ -58,6 +58,8 @@ export type RunHooks = () => Omit<EditorHooks, 'note'>;
 interface OnlineStatement {
   readonly tag: string;
   readonly text: string;
+  /** True if a rewrite changes no visible value, so that replication slots do not need its rows. */
+  readonly keepsValues?: boolean;
   readonly events: DdlEvents | undefined;
   run(hooks: RunHooks): Steps<Applied>;
 }
@@ -255,7 +257,7 @@ class OnlineChange {
   }
 
   *#checkSlots({ editor, plan, ports }: CopyRun): Steps<void> {
-    if (!plan.rewritesTables) return;
+    if (!plan.rewritesTables || this.#statement.keepsValues === true) return;
     // The list below has the slots up to the snapshot, and a later one aborts the commit.
     yield* wait(editor.ports.txn.get(NEWEST_SLOT_KEY, undefined));
     const slots = yield* wait(new SlotStore(ports.kv, ports.signal).definitions());

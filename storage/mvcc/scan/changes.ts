@@ -58,13 +58,16 @@ export async function readChanges(sources: ChangeSources, query: ChangeQuery): P
   let bytes = 0;
   for (const [count, change] of page.changes.entries()) {
     if (bytes >= query.limitBytes || change === incomplete) return cut(page, count);
-    bytes += sizeOf(change);
+    bytes += sizeOf(change, query);
   }
   return page;
 }
 
-function sizeOf({ key, value, old }: KeyVersion): number {
-  const bytes = (value ? wholeSize(key, value) : 0) + (old ? wholeSize(key, old) : 0);
+function sizeOf({ key, value, old }: KeyVersion, { keepsReferences }: ChangeQuery): number {
+  const bytes =
+    keepsReferences === true
+      ? (value?.length ?? 0) + (old?.length ?? 0)
+      : (value ? wholeSize(key, value) : 0) + (old ? wholeSize(key, old) : 0);
   return CHANGE_BYTES + key.length + bytes;
 }
 
@@ -110,7 +113,7 @@ class PageBuilder {
       this.#changes.push(change);
       this.#isOver = this.#bytes >= limitBytes;
       if (this.#isOver) return false;
-      this.#bytes += sizeOf(change);
+      this.#bytes += sizeOf(change, this.#query);
     }
     return true;
   }
@@ -236,8 +239,9 @@ async function oldestOf(
   tables: readonly Memtable[],
   { engine, snapshot }: { engine: Engine; snapshot: ReturnType<Engine['snapshot']> },
   key: Key,
-  { after, upTo, limitBytes }: ChangeQuery,
+  query: ChangeQuery,
 ): Promise<Version[]> {
+  const { after, upTo, limitBytes } = query;
   const versions = versionsIn(tables, key, after);
   versions.push(...tables.flatMap((table) => table.at(key, after) ?? []));
   const heads = engine.iterate(headKey(key), headKey(keyAfter(key)), { snapshot, limit: 1 });
@@ -252,7 +256,7 @@ async function oldestOf(
         const value = decodeHistoryValue(stored);
         versions.push({ ts: decodeHistoryKey(engineKey).ts, value });
         if (bytes >= limitBytes) return versions;
-        bytes += sizeOf({ key, ts: after, value, old: undefined });
+        bytes += sizeOf({ key, ts: after, value, old: undefined }, query);
       }
     }
   } finally {

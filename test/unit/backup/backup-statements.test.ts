@@ -1,4 +1,4 @@
-/** Takes backups through SQL, and restores the frozen backups of format 1. */
+/** Takes backups through SQL, and restores the frozen backups of each format. */
 import fs from 'node:fs';
 import { brotliDecompressSync } from 'node:zlib';
 import { expect, it } from 'vitest';
@@ -69,13 +69,20 @@ interface Fixture {
   readonly objects: Readonly<Record<string, string>>;
 }
 
-// The fixture must never be regenerated. A new format gets a fixture of its own.
-it.each(['file:plain', 'file:encrypted'])('restores format 1 from %s', async (location) => {
-  const packed = fs.readFileSync(new URL('../../fixtures/backup-1.json.br', import.meta.url));
+/** A fixture must never be regenerated. A new format gets one of its own. */
+async function startWithFixture(format: number) {
+  const packed = fs.readFileSync(
+    new URL(`../../fixtures/backup-${format}.json.br`, import.meta.url),
+  );
   const { objects } = JSON.parse(brotliDecompressSync(packed).toString()) as Fixture;
   const { run, stores } = await start();
   for (const [path, text] of Object.entries(objects))
     stores.objects.set(path, Buffer.from(text, 'base64'));
+  return run;
+}
+
+it.each(['file:plain', 'file:encrypted'])('restores format 1 from %s', async (location) => {
+  const run = await startWithFixture(1);
   expect(await run(`VERIFY BACKUP '${location}' WITH (deep)`)).toEqual([
     expect.stringMatching(/^1\|2\|/),
   ]);
@@ -88,4 +95,15 @@ it.each(['file:plain', 'file:encrypted'])('restores format 1 from %s', async (lo
   expect(await run("SELECT id FROM shop.customers WHERE name = 'Bo'")).toEqual(['2']);
   expect(await run('SELECT body FROM notes')).toEqual(['{"late": true}']);
   expect(await run("SELECT has_table_privilege('clerk', 'shop.orders', 'select')")).toEqual(['t']);
+});
+
+it.each(['file:plain', 'file:encrypted'])('restores format 2 from %s', async (location) => {
+  const run = await startWithFixture(2);
+  await run(`VERIFY BACKUP '${location}' WITH (deep)`);
+  await run(`RESTORE CLUSTER FROM '${location}'`);
+  expect(await run('SELECT * FROM files ORDER BY id')).toEqual([
+    `1|2|${'a1'.repeat(2000)}|${'b1'.repeat(2000)}`,
+    `2|2|${'c'.repeat(5000)}|${'b2'.repeat(2000)}`,
+    expect.stringMatching(/^4\|1\|d{6000}\|/),
+  ]);
 });

@@ -45,6 +45,10 @@ export class V8HeapGauge implements HeapGauge {
     this.#limits = limits;
   }
 
+  get heapBytes(): number {
+    return this.#limits.heapBytes;
+  }
+
   hasRoomFor(bytes: number): boolean {
     const isPossible = bytes <= this.#limits.heapBytes * FOR_ALLOCATIONS.refuseAbove;
     return isPossible && this.#fits(bytes, FOR_ALLOCATIONS);

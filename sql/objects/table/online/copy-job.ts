@@ -170,12 +170,14 @@ export class CopyJob {
   *#catchUp(ports: CopyPorts, copies: Copies, ts: Timestamp, done?: RoundPlace): Steps<number> {
     const from = must(this.#position);
     if (ts <= from) return 0;
-    const before = new SnapshotReads(ports, () => from);
-    const after = new SnapshotReads(ports, () => ts);
+    const reads = {
+      before: new SnapshotReads(ports, () => from),
+      after: new SnapshotReads(ports, () => ts),
+    };
     const remove = (txn: KvTxn, keys: readonly Key[]): Steps<void> =>
-      eachCopy(copies, keys, (copy, own) => copy.remove(txn, own, before));
+      eachCopy(copies, keys, (copy, own) => copy.remove(txn, own, reads));
     const add = (txn: KvTxn, keys: readonly Key[]): Steps<void> =>
-      eachCopy(copies, keys, (copy, own) => copy.add(txn, own, after));
+      eachCopy(copies, keys, (copy, own) => copy.add(txn, own, reads));
     const changed = new ChangedKeys(ports);
     try {
       yield* changed.collect(sourcesOf(copies), from, ts);

@@ -123,7 +123,10 @@ export class CopySteps {
     yield* wait(batch.writeTo(txn));
   }
 
-  /** Commits `work` exactly once, with the checkpoint that is valid after it. Returns the record that this step has written. */
+  /**
+   * Commits `work` exactly once, with the checkpoint that is valid after it. Returns the record that this step has
+   * written.
+   */
   *step(
     checkpoint: Checkpoint | undefined,
     work?: (txn: SessionTxn) => Steps<void>,
@@ -173,11 +176,11 @@ export class CopySteps {
     }
   }
 
-  /** Runs and commits a transaction, and retries it even after an ambiguous commit. */
+  /** Runs and commits a transaction, and retries it even after an ambiguous commit. It fetches no large values. */
   inTransaction<T>(work: (txn: SessionTxn) => Steps<T>): Steps<T> {
     const { kv, signal } = this.#ports;
     return retrying(this.#ports, () =>
-      committing(kv.begin({ txnMaxBytes: Infinity, signal }), work),
+      committing(kv.begin({ txnMaxBytes: Infinity, signal, largeColumns: [] }), work),
     );
   }
 

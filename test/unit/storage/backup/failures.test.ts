@@ -153,7 +153,7 @@ describe('reading', () => {
     const { model, full, segments } = await chain();
     for (const name of [full, ...segments]) {
       for (const edit of [
-        rewrite('"format":1', '"format":2'),
+        rewrite(/"format":\d+/, '"format":99'),
         rewrite(/"release":\d+/, '"release":999'),
       ]) {
         const undo = model.change(name, edit);

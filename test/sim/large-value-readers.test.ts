@@ -1,0 +1,244 @@
+/** Backups, slots, rewrites and slow queries get whole rows, and pay only for the large values that have changed. */
+import { expect, it, onTestFinished } from 'vitest';
+import { must } from '../../base/assert.ts';
+import type { Random } from '../../base/env/env.ts';
+import { installHeapGauge } from '../../base/heap-gauge.ts';
+import { makeAttemptId, nodeId } from '../../base/ids.ts';
+import { TABLES_SPAN } from '../../base/kv/keyspace.ts';
+import { TS_MAX } from '../../base/timestamp.ts';
+import type { NodeSettings } from '../../src/app/node/config.ts';
+import { withThresholds } from '../../src/app/sim/shrunk-thresholds.ts';
+import { withBulkSizes } from '../../src/app/sim/small-bulk.ts';
+import { seededRandom } from '../../src/app/sim/world.ts';
+import { pieceSpanOf } from '../../storage/mvcc/large/piece-keys.ts';
+import { scaledRuns, shiftedSeed } from '../support/property-runs.ts';
+import { holdUpgrade } from './held-upgrade.ts';
+import { Setting } from './setting.ts';
+
+const SEEDS = Array.from({ length: scaledRuns(3) }, (_, i) => shiftedSeed(i + 1));
+const CHECK = 'SELECT problem FROM quorate_check_large_values()';
+
+/** The text does not compress. */
+const text = (seed: string | number, bytes = 6400): string =>
+  `(SELECT string_agg(md5(${seed} || ' ' || k), '') FROM generate_series(1, ${bytes / 32}) k)`;
+const checksum = (table: string): string =>
+  `SELECT count(*), md5(string_agg(concat_ws(',', id, n, a, b), ';' ORDER BY id)) FROM ${table}`;
+
+async function start(seed: number, settings: Partial<NodeSettings> = {}, isHeld = false) {
+  const at = await Setting.start(seed, settings);
+  if (isHeld) await holdUpgrade(at.cluster);
+  const client = await at.world.settle(at.connect(at.others[0]));
+  const run = async (sql: string): Promise<string> => {
+    const answer = await at.world.settle(client.run(sql));
+    expect(answer, sql).toMatch(/^[A-Z]{2}[A-Z ]/);
+    return answer.replace(/^SELECT \d+ ?/, '');
+  };
+  await run(`CREATE TABLE t (id int PRIMARY KEY, n int, a text, b text);
+    INSERT INTO t SELECT i, 0, ${text('i')}, ${text('-i')} FROM generate_series(1, 4) i`);
+  const fetched = (): number =>
+    at.cluster.machines.reduce(
+      (sum, { node }) => sum + (node?.status().counters['largeValuesRead'] ?? 0),
+      0,
+    );
+  const pieces = async (id: number) => {
+    const { mvcc } = must(at.cluster.at(id).node);
+    return (
+      await at.world.settle(Promise.resolve(mvcc.scan(must(pieceSpanOf(TABLES_SPAN)), TS_MAX, {})))
+    ).rows;
+  };
+  return { at, world: at.world, client, run, fetched, pieces };
+}
+
+/** Returns a change that has the same effect on any table with the same rows. */
+function drawChange(random: Random): (table: string) => string {
+  const [id, other, value] = [random.int(1, 5), random.int(1, 5), random.int(0, 1e6)];
+  const set = (what: string) => (table: string) => `UPDATE ${table} SET ${what} WHERE id = ${id}`;
+  const changes = [
+    set('n = n + 1'),
+    set('n = n + 1'),
+    set(`a = ${text(value)}`),
+    set(`b = ${text(value)}`),
+    set('a = b, b = a'),
+    set(value % 2 === 0 ? 'a = NULL' : "b = 'short'"),
+    (table: string) => `DELETE FROM ${table} WHERE id = ${id} AND ${value % 3} = 0`,
+    (table: string) =>
+      `INSERT INTO ${table} VALUES (${id}, 0, ${text(value)}) ON CONFLICT DO NOTHING`,
+    (table: string) =>
+      `${set(`id = ${other}`)(table)} AND NOT EXISTS (SELECT FROM ${table} WHERE id = ${other})`,
+  ];
+  return must(changes[random.int(0, changes.length - 1)]);
+}
+
+it.each(SEEDS)('restores every moment of random changes (seed %i)', async (seed) => {
+  const { world, run } = await start(seed);
+  const random = seededRandom(seed);
+  await run("BACKUP TO 'file:b' WITH (continuous)");
+  const moments: (readonly [time: string, rows: string])[] = [];
+  for (let step = 1; step <= 48; step++) {
+    await run(drawChange(random)('t'));
+    if (random.next() < 0.15) await run("BACKUP TO 'file:b' WITH (incremental)");
+    if (step === 25) await run("BACKUP TO 'file:b'");
+    if (step % 6 > 0) continue;
+    await world.run(10);
+    moments.push([await run('SELECT clock_timestamp()'), await run(checksum('t'))]);
+    await world.run(10);
+  }
+  await run("BACKUP TO 'file:b' WITH (incremental)");
+  await run("VERIFY BACKUP 'file:b' WITH (deep)");
+  for (const [i, [time, rows]] of moments.entries()) {
+    // Every other restore writes its rows value by value.
+    await withThresholds(
+      ({ name }) => (name === 'row-loader.HUGE_ROW_BYTES' && i % 2 === 0 ? 3000 : undefined),
+      () => run(`RESTORE TABLE t AS copy${i} FROM 'file:b' AS OF SYSTEM TIME '${time}'`),
+    );
+    expect(await run(checksum(`copy${i}`))).toBe(rows);
+  }
+  expect(await run(CHECK)).toBe('');
+});
+
+it.each([
+  ['stores an unchanged value once', false, 2],
+  ['writes format 1 while a node may return to version 7', true, 1],
+])('a backup %s', async (_, isHeld, format) => {
+  const { at, run } = await start(1, {}, isHeld);
+  const objects = (): Buffer[] =>
+    [...at.cluster.stores.objects.values()].map((each) => Buffer.from(each));
+  await run("BACKUP TO 'file:b'");
+  const before = Buffer.concat(objects()).length;
+  for (let i = 0; i < 20; i++) await run('UPDATE t SET n = n + 1 WHERE id = 1');
+  await run("BACKUP TO 'file:b' WITH (incremental)");
+  const added = Buffer.concat(objects()).length - before;
+  expect(added < 5000).toBe(format === 2);
+  expect(Buffer.concat(objects()).includes(`{"format":${3 - format}`)).toBe(false);
+  await run("RESTORE TABLE t AS copy FROM 'file:b'");
+  expect(await run(checksum('copy'))).toBe(await run(checksum('t')));
+});
+
+it('a slot gets the unchanged values of an update', async () => {
+  const { run } = await start(1);
+  await run('ALTER TABLE t REPLICA IDENTITY FULL');
+  await run("SELECT pg_create_logical_replication_slot('s', 'test_decoding')");
+  await run('UPDATE t SET n = 1 WHERE id = 1');
+  const values = await run(`SELECT format('a[text]:%L b[text]:%L', a, b) FROM t WHERE id = 1`);
+  const changes = await run("SELECT data FROM pg_logical_slot_get_changes('s', NULL, NULL)");
+  expect(changes.split(values)).toHaveLength(3);
+});
+
+const REWRITES = [
+  'ALTER TABLE % ALTER n TYPE bigint',
+  'ALTER TABLE % ALTER id TYPE bigint',
+  'ALTER TABLE % ADD size int GENERATED ALWAYS AS (length(a)) STORED',
+  'ALTER TABLE % ALTER b TYPE varchar(9000) USING b::varchar(9000)',
+  "ALTER TABLE % ALTER n TYPE numeric, ADD CHECK (b <> '')",
+];
+
+it.each(SEEDS)('an online rewrite follows random changes (seed %i)', async (seed) => {
+  const { at, world, run } = await start(seed);
+  const random = seededRandom(seed);
+  const writer = await world.settle(at.connect(at.others[1]));
+  await run('CREATE TABLE twin (LIKE t INCLUDING ALL); INSERT INTO twin TABLE t');
+  for (const rewrite of REWRITES) {
+    const made: string[] = [];
+    const state = { isOver: false };
+    const writing = (async () => {
+      while (!state.isOver && made.length < 40) {
+        const change = drawChange(random);
+        if (/^[A-Z]/.test(await writer.run(change('t')))) made.push(change('twin'));
+      }
+    })();
+    await withBulkSizes({ onlineRowsMin: 1 }, () => run(rewrite.replace('%', 't')));
+    state.isOver = true;
+    await world.settle(writing);
+    expect(made.length).toBeGreaterThan(1);
+    for (const change of made) await run(change);
+    expect(await run(checksum('t')), rewrite).toBe(await run(checksum('twin')));
+  }
+  expect(await run('SELECT count(*) FROM t WHERE size IS DISTINCT FROM length(a)')).toBe('0');
+  expect(await run(CHECK)).toBe('');
+});
+
+it('an online rewrite fetches each value once, however often its row is updated', async () => {
+  const { at, world, run, fetched } = await start(1);
+  const writer = await world.settle(at.connect(at.others[1]));
+  const state = { updates: 0, isOver: false };
+  const writing = (async () => {
+    for (; !state.isOver; state.updates++) await writer.run('UPDATE t SET n = n + 1');
+  })();
+  const before = fetched();
+  await withBulkSizes({ onlineRowsMin: 1 }, () => run('ALTER TABLE t ALTER n TYPE bigint'));
+  state.isOver = true;
+  await world.settle(writing);
+  expect(state.updates).toBeGreaterThan(2);
+  expect(fetched() - before).toBe(8);
+});
+
+it('VACUUM FULL frees a dropped column, and sends a slot nothing', async () => {
+  const { run } = await start(1);
+  await run("SELECT pg_create_logical_replication_slot('s', 'test_decoding')");
+  await run('ALTER TABLE t DROP a');
+  const rows = await run('SELECT id, n, md5(b) FROM t');
+  const size = async (): Promise<number> => Number(await run("SELECT pg_table_size('t')"));
+  const before = await size();
+  await run('VACUUM FULL t');
+  expect(await size()).toBeLessThan(0.7 * before);
+  expect(await run('SELECT id, n, md5(b) FROM t')).toBe(rows);
+  const changes = await run("SELECT data FROM pg_logical_slot_get_changes('s', NULL, NULL)");
+  expect(changes).not.toContain('table');
+});
+
+it('refuses the update that makes a row too large for a restore, but no other', async () => {
+  const { world, client, run } = await start(1);
+  installHeapGauge({ heapBytes: 100_000, hasRoomFor: () => true, isExhausted: () => false });
+  onTestFinished(() => installHeapGauge(undefined));
+  const grow = client.run(`UPDATE t SET a = ${text(0)} WHERE id = 1`);
+  expect(await world.settle(grow)).toBe('54000');
+  await run('UPDATE t SET n = 1');
+  await run(`UPDATE t SET a = ${text(0, 3200)} WHERE id = 1`);
+});
+
+it('fetches the values of a lookup in small groups, after a query that needed none', async () => {
+  const { run } = await start(1);
+  await run(`CREATE INDEX ON t (n);
+    INSERT INTO t SELECT i, 1, repeat(md5(i::text), 8000) FROM generate_series(10, 49) i`);
+  await run('SET enable_seqscan = off; SELECT b FROM t WHERE n = 1');
+  // The values take 10 MB together.
+  const hasRoomFor = (bytes: number): boolean => bytes < 5 << 20;
+  installHeapGauge({ hasRoomFor, isExhausted: () => false });
+  onTestFinished(() => installHeapGauge(undefined));
+  for (const rows of [
+    'n = 1',
+    'id = ANY (ARRAY(SELECT generate_series(10, 49)))',
+    'n = 1 FOR UPDATE',
+  ])
+    expect(
+      await run(`SELECT count(DISTINCT h) FROM (SELECT md5(a) h FROM t WHERE ${rows}) s`),
+    ).toBe('40');
+});
+
+it('removes the orphans of version 7 once the upgrade is finalized, and nothing else', async () => {
+  const short = { historyMs: 0, retentionMs: 2000, checkpointSpreadMs: 0 };
+  const { at, world, run, pieces } = await start(1, short, true);
+  await world.run(1000);
+  const stored = await pieces(1);
+  await run('DELETE FROM t WHERE id = 1; UPDATE t SET a = NULL WHERE id = 2');
+  const rows = await run(checksum('t'));
+  await world.run(1000);
+  for (const { node, process } of at.cluster.machines) {
+    const { mvcc } = must(node);
+    // Version 7 could miss the tombstones of the values that a large transaction dropped.
+    const dropped = stored.filter(({ key }) => !mvcc.newest(key)?.value);
+    const ts = must(at.cluster.kv(1)).now();
+    must(process).run(() => mvcc.apply(dropped, ts, makeAttemptId(ts, nodeId(1), 0)));
+  }
+  await run('UPDATE t SET n = 0');
+  await world.run(20_000);
+  expect(await run(CHECK)).toContain('orphaned');
+  await run('ALTER CLUSTER FINALIZE UPGRADE');
+  for (let second = 0; second < 30; second++) {
+    await run('UPDATE t SET n = 0');
+    await world.run(1000);
+  }
+  expect(await run(CHECK)).toBe('');
+  for (const id of [1, 2, 3]) expect(await pieces(id)).toHaveLength(stored.length - 3);
+  expect(await run(checksum('t'))).toBe(rows);
+});
