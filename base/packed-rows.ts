@@ -218,6 +218,17 @@ export function rowsOfPart(part: PackedPart): PackedRows {
   return part.to - part.from === part.rows.count ? part.rows : patchedPart(part, []);
 }
 
+/** Wraps one row without a copy of its value. */
+export function singleRow(key: Key, value: Uint8Array): PackedRows {
+  return new PackedRows({
+    count: 1,
+    keys: key,
+    values: Buffer.from(value.buffer, value.byteOffset, value.length),
+    keyStarts: Uint32Array.of(0, key.length),
+    valueStarts: Uint32Array.of(0, value.length),
+  });
+}
+
 /** Returns a view of the rows whose keys are in the span. */
 export function partOf(rows: PackedRows, { start, end }: Span, annex?: CacheAllowance): PackedPart {
   return { rows, from: rows.firstFrom(start), to: rows.firstFrom(end), annex };

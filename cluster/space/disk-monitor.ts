@@ -41,6 +41,8 @@ const SMALL_BYTES = MIB;
 /** A node becomes full when it has used the first share of its reserve, and stays so until it uses only the second. */
 const FULL_SHARE = 0.5;
 const RESUME_SHARE = 0.25;
+/** The smallest log segment and its spares. */
+const LAST_BYTES = 3 * MIB;
 /** Commits smaller than this fraction of the available disk space are not tracked individually. */
 const UNCOUNTED_SHARE = 1 / 4096;
 /**
@@ -81,6 +83,8 @@ export class DiskMonitor {
   #lastReport = { roomBytes: Infinity, isFreeing: false, isFull: false, atMs: -Infinity };
   /** The bytes of this gateway's commits that the measurements may not reflect yet. */
   #admittedBytes = 0;
+  /** The space that the entries since the last measurement need. */
+  #takenBytes = 0;
   #wasNearlyFull = false;
   /** The monotonic time at which this node became full. */
   #fullSinceMs: number | undefined;
@@ -131,6 +135,20 @@ export class DiskMonitor {
   /** Whether this node takes no entries of a range, because it is full and the other voters can commit without it. */
   standsAside(voters: readonly NodeId[]): boolean {
     return this.isFull && this.#isMajority(voters, (node) => !this.isFullAt(node));
+  }
+
+  /**
+   * Returns false if entries of this size might use the disk's last bytes. The gateways have checked only that a
+   * majority has room, and a replica that has fallen behind gets its whole backlog once the others need it.
+   */
+  tryTake(bytes: number): boolean {
+    const report = this.#reports.get(this.#ports.self);
+    if (report === undefined) return true;
+    const taken = this.#takenBytes + bytes * COPIES;
+    if (report.roomBytes < 0 && taken > report.roomBytes + report.reserveBytes - LAST_BYTES)
+      return false;
+    this.#takenBytes = taken;
+    return true;
   }
 
   /** Whether this node's disk is one of those that leave a range without a majority that has space. */
@@ -227,6 +245,7 @@ export class DiskMonitor {
     const reserveBytes = reserveOf(space);
     const roomBytes = space.freeBytes - reserveBytes - unflushedBytes();
     this.#freeBytes = space.freeBytes;
+    this.#takenBytes = 0;
     const isFull = this.#isFullWith(-roomBytes / reserveBytes);
     const room = { roomBytes, reserveBytes, isFreeing: isFreeing(roomBytes), isFull };
     this.#note(self, room);

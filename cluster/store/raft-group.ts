@@ -22,7 +22,7 @@ import type { ReplicaSet } from '../protocol/range-descriptor.ts';
 import { replicaNodesOf } from '../protocol/range-descriptor.ts';
 import type { LogPosition, RangeReply } from '../protocol/replies.ts';
 import { decodeMessage, encodeMessage } from '../raft/codec.ts';
-import type { Message } from '../raft/messages.ts';
+import type { Append, Message } from '../raft/messages.ts';
 import type { Configuration } from '../raft/quorum.ts';
 import type { RaftOptions } from '../raft/raft-node.ts';
 import { RaftNode } from '../raft/raft-node.ts';
@@ -75,6 +75,8 @@ export interface GroupPorts {
   readonly isOverfull: () => boolean;
   /** Returns whether this node leaves a range with these voters to the others, because its disk is full. */
   readonly standsAside: (voters: readonly NodeId[]) => boolean;
+  /** Counts entries of this size against the disk's free space. Returns false if they do not fit. */
+  readonly takeDiskSpace: (bytes: number) => boolean;
   /** Returns whether the backlogs of all ranges together exceed the memory for Raft entries. */
   readonly isBacklogged: () => boolean;
   /** Returns whether the replica is about to run out of room, so that its leader should delay bulk writes. */
@@ -239,7 +241,7 @@ export class RaftGroup {
     if (isCandidacy(message) && !this.#ports.isVotingMember()) return;
     // A majority commits without waiting for a slow follower, whose memory would grow without limit. To Raft this is a
     // lost message, and the leader sends the entries again after a heartbeat.
-    if (message.kind === 'append' && message.entries.length > 0 && this.#lacksRoom()) {
+    if (message.kind === 'append' && message.entries.length > 0 && this.#lacksRoom(message)) {
       reached('raft: a follower without room ignored entries');
       this.#ports.env.counters.raftAppendsIgnored++;
       return;
@@ -254,9 +256,11 @@ export class RaftGroup {
    * A range within its share always takes entries, because the backlog of another range may be waiting for it in a
    * merge.
    */
-  #lacksRoom(): boolean {
+  #lacksRoom({ entries }: Append): boolean {
     if (this.#ports.isOverfull() || this.#standsAside) return true;
-    return this.#raft.backlogBytes > this.#options.tailBytesMax && this.#ports.isBacklogged();
+    if (this.#raft.backlogBytes > this.#options.tailBytesMax && this.#ports.isBacklogged())
+      return true;
+    return !this.#ports.takeDiskSpace(entries.reduce((sum, { data }) => sum + data.length, 0));
   }
 
   get #standsAside(): boolean {

@@ -271,7 +271,8 @@ export class SnapshotTransfer {
       if (isMerged) store.discard(group, descriptor);
     }
     if (others.length > 0) return false;
-    if (own !== undefined || hasRoom()) return true;
+    // A voter that has missed its range's split needs no more room than it would have had with the split.
+    if (own !== undefined || descriptor.replicas.includes(self) || hasRoom()) return true;
     env.log.warn(
       { range: descriptor.rangeId },
       'snapshot: refused because the disk is nearly full',

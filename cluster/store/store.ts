@@ -82,6 +82,7 @@ export interface StorePorts {
    */
   readonly isVotingMember: () => boolean;
   readonly standsAside: GroupPorts['standsAside'];
+  readonly takeDiskSpace: GroupPorts['takeDiskSpace'];
   /** Terminates the node after a failure that leaves it unable to keep its guarantees. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -629,6 +630,7 @@ export class Store {
       onFatal,
       isVotingMember,
       standsAside: this.#ports.standsAside,
+      takeDiskSpace: this.#ports.takeDiskSpace,
       isOverfull: () => this.#ports.mvcc.isOverfull(),
       isCongested: ({ raft }) =>
         this.#ports.mvcc.hasCheckpointBacklog() ||

@@ -8,8 +8,8 @@
 import { must } from '../../base/assert.ts';
 import { SortedSpool } from '../../base/collections/sorted-spool.ts';
 import { hasReferences } from '../../base/kv/value-references.ts';
-import type { PackedPart, PackedRows } from '../../base/packed-rows.ts';
-import { patchedParts, rowsOfPart } from '../../base/packed-rows.ts';
+import type { PackedRows } from '../../base/packed-rows.ts';
+import { partOf, patchedParts, rowsOfPart, singleRow } from '../../base/packed-rows.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, intersectSpans, keyAfter } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -118,11 +118,7 @@ export class Snapshot {
           const blockEnd = rows === undefined ? KEY_MAX : keyAfter(rows.key(rows.count - 1));
           const { versions, until } = await changes.take(blockEnd < span.end ? blockEnd : span.end);
           const whole = versions.map((version) => this.#whole(version, full, rows));
-          const parts: PackedPart[] = [];
-          if (rows !== undefined)
-            parts.push({ rows, from: rows.firstFrom(start), to: rows.firstFrom(until) });
-          for (const part of patchedParts(parts, whole))
-            if (part.from < part.to) yield rowsOfPart(part);
+          yield* changedRows(rows, { start, end: until }, whole, archive.sizes.blockBytes);
           start = until;
           await archive.pause();
           archive.signal.throwIfAborted();
@@ -201,6 +197,23 @@ export class Snapshot {
 
 export function notConsecutive(archive: Archive, name: string): DamagedFile {
   return new DamagedFile(archive, name, 'does not begin where the previous segment ends');
+}
+
+/** Returns the rows of a span with the versions applied. A version of `largeBytes` or more is not copied. */
+function* changedRows(
+  rows: PackedRows | undefined,
+  { start, end }: Span,
+  versions: readonly Version[],
+  largeBytes: number,
+): Generator<PackedRows, void> {
+  const at = versions.findIndex(({ value }) => value !== undefined && value.length >= largeBytes);
+  const large = versions[at];
+  const parts = rows === undefined ? [] : [partOf(rows, { start, end: large?.key ?? end })];
+  for (const part of patchedParts(parts, large === undefined ? versions : versions.slice(0, at)))
+    if (part.from < part.to) yield rowsOfPart(part);
+  if (large === undefined) return;
+  yield singleRow(large.key, must(large.value));
+  yield* changedRows(rows, { start: keyAfter(large.key), end }, versions.slice(at + 1), largeBytes);
 }
 
 function fullsFor({ chain, ts }: RestorePoint): ListedFull[] {

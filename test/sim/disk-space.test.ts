@@ -232,6 +232,20 @@ describe('a nearly full disk', () => {
     expect(at.cluster.fatal).toEqual([]);
   });
 
+  it('that the majority needs takes no backlog for which it has no space', async () => {
+    const [at, client, setFree] = await withSmallDisks();
+    const [other = 0, full = 0] = smallOf(at);
+    await setFree(4, [full]);
+    const ends = logEndsOf(at, full);
+    await at.all(client, ["INSERT INTO t SELECT -1, repeat(md5('x'), 20000)"]);
+    at.cluster.crash(other);
+    await at.world.run(5000);
+    expect(logEndsOf(at, full)).toEqual(ends);
+    await setFree(20, [full]);
+    await at.world.run(3000);
+    expect(await at.all(client, ['DELETE FROM t WHERE id = -1'])).toEqual(['DELETE 1']);
+  });
+
   it('that has fallen behind takes entries again only if the majority needs it', async () => {
     const [at, client, setFree] = await withSmallDisks();
     const [other = 0, full = 0] = smallOf(at);

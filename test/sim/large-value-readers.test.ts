@@ -190,10 +190,12 @@ it('refuses the update that makes a row too large for a restore, but no other', 
   const { world, client, run } = await start(1);
   installHeapGauge({ heapBytes: 100_000, hasRoomFor: () => true, isExhausted: () => false });
   onTestFinished(() => installHeapGauge(undefined));
-  const grow = client.run(`UPDATE t SET a = ${text(0)} WHERE id = 1`);
-  expect(await world.settle(grow)).toBe('54000');
-  await run('UPDATE t SET n = 1');
-  await run(`UPDATE t SET a = ${text(0, 3200)} WHERE id = 1`);
+  for (const rows of ['id = 1', 'n >= 0']) {
+    const grow = client.run(`UPDATE t SET a = ${text(0, 9600)} WHERE ${rows}`);
+    expect(await world.settle(grow)).toBe('54000');
+    await run(`UPDATE t SET n = length(a) WHERE ${rows} RETURNING md5(b)`);
+    await run(`UPDATE t SET a = left(a, -100) WHERE ${rows}`);
+  }
 });
 
 it('fetches the values of a lookup in small groups, after a query that needed none', async () => {

@@ -439,19 +439,23 @@ it('a database is copied online, with the writes of a session that connects mean
 });
 
 it.each(['copy', 'publish'] as const)(
-  'a disk that is full in the %s phase fails the rewrite, and the copy is removed',
+  'a majority of full disks in the %s phase fails the rewrite, and the copy is removed',
   async (phase) => {
     await start(6);
     await createTable();
     const { world, cluster, leader, others } = setting;
     const setFree = (mib: number): Promise<void> => {
-      cluster.at(others[1]).diskSpace = { freeBytes: mib * 2 ** 20, sizeBytes: 100 * 2 ** 20 };
+      for (const id of others)
+        cluster.at(id).diskSpace = { freeBytes: mib * 2 ** 20, sizeBytes: 100 * 2 ** 20 };
       return new Promise((resolve) => world.after(2000, resolve));
     };
-    cluster.crash(others[1]);
-    await world.settle(setFree(90));
-    await cluster.boot(others[1]);
-    await world.run(2000);
+    for (const id of others) {
+      cluster.crash(id);
+      await world.settle(setFree(90));
+      await cluster.boot(id);
+      await world.run(2000);
+    }
+    client = await world.settle(setting.connect(others[0]));
     other = await world.settle(setting.connect(leader));
     const { output } = await interrupted(INCREMENT, phase, async () => {
       expect(await other.run('UPDATE t SET n = 0 WHERE id = 1')).toBe('UPDATE 1');

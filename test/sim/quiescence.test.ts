@@ -127,10 +127,10 @@ describe('quiescent ranges', () => {
     const followed = (): number =>
       idle.rowsAt(one).filter(({ raft }) => raft.leader === leader).length;
     const before = followed();
-    // Followers give up on the leader between 1 and 1.5 election timeouts after the last coalesced heartbeat.
-    await world.run(900);
+    // Followers give up on the leader once their promise has ended, which began with the last coalesced heartbeat.
+    await world.run(500);
     expect(followed()).toBe(before);
-    await world.run(800);
+    await world.run(400);
     expect(followed()).toBe(0);
     expect(await idle.run(one, 'UPDATE t SET n = 2')).toEqual([`UPDATE ${ROWS}`]);
     await idle.untilQuiet();

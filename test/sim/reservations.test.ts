@@ -114,6 +114,8 @@ describe('a read that no transaction has run before', () => {
   it('reserves only the first batch of a long scan', async () => {
     const shop = await Shop.open();
     await shop.run(0, 'insert into t select generate_series(10, 2500), 0');
+    // Until the leader has applied these rows, the first batch seems to reach to the end.
+    await shop.at.world.run(100);
     await shop.run(0, 'begin', 'select sum(k + v) from t');
     expect((await shop.start(1, write(2400, 1))).output).toBe('UPDATE 1');
     expect((await shop.start(1, write(1, 1))).output).toBeUndefined();

@@ -7,9 +7,11 @@ beforeAll(async () => {
   nodes = await SequenceCluster.start(3);
 });
 
-it('needs no round trip after its first value, across refills and pauses', async () => {
+it('needs no round trip once it has its lease, across refills and pauses', async () => {
   const [id] = nodes.at.others;
   await nodes.run(id, "CREATE SEQUENCE fast NO ORDER; COMMIT; SELECT nextval('fast')");
+  // The first request for a lease is refused if the refill has not been applied yet.
+  await nodes.at.world.run(300);
   for (let i = 0; i < 40; i++) {
     await nodes.at.world.run(i === 20 ? 10_000 : 20);
     const found = await nodes.timed(() => nodes.load('fast', 10, [id]));

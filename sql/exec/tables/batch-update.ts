@@ -17,7 +17,7 @@ import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { isLargeRow } from '../../../base/kv/value-references.ts';
 import { type PackedPart, type PackedValues, packRows } from '../../../base/packed-rows.ts';
-import { keepingLargeValues, mayRepeatLargeValue, writeKeepingValues } from './needed-values.ts';
+import { writesKeepingValues, mayRepeatLargeValue, writeKeepingValues } from './needed-values.ts';
 import { hasUnfetched } from '../../types/unfetched-value.ts';
 import { fetchingOnDemand } from './unfetched-values.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -91,8 +91,7 @@ function* tryPutRows(ports: BatchUpdatePorts, updates: readonly RowUpdate[]): St
     rows.some(hasUnfetched) ? encoded(codec, updates, rows) : undefined,
   );
   if (part !== undefined && hasLargeRow(part)) {
-    const kept = yield* keepingLargeValues(ports.txn, codec, updates);
-    part = codec.packed(pieces, encoded(codec, updates, kept));
+    part = codec.packed(pieces, packRows(yield* writesKeepingValues(ports.txn, codec, updates)));
   }
   if (part !== undefined) yield* wait(writes.putPacked(part, codec.fence));
   return part !== undefined;

@@ -1,10 +1,10 @@
 /**
  * Which large values the rules of a table need when a row is written: its keys, constraints, generated columns and
- * indexes. A read fetches them with the row, which saves the writer a round trip for each. An update keeps the references
- * to all others, without reading or logging the values.
+ * indexes. A read fetches them with the row, which saves the writer a round trip for each. An update keeps the
+ * references to all others, without reading or logging the values.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvTxn, KvWrite, TableFence } from '../../../base/kv/kv-txn.ts';
+import type { KvRow, KvTxn, KvWrite, TableFence } from '../../../base/kv/kv-txn.ts';
 import { isLargeRow, mayBeLargeValue, referencesOf } from '../../../base/kv/value-references.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { Key } from '../../../base/span.ts';
@@ -17,6 +17,7 @@ import { checksOf } from '../../compile/table-checks.ts';
 import type { Row } from '../../types/datum.ts';
 import { isIdentical } from '../../types/identity.ts';
 import { partitionKeyOrdinals } from './partition-routes.ts';
+import { checkGrownRows } from './row-size.ts';
 import type { TableCodec } from './table-codec.ts';
 import { codecOf, ordinalOf } from './table-codec.ts';
 import { unfetchedDatum } from '../../types/datum.ts';
@@ -110,7 +111,7 @@ export interface StoredUpdate {
  * Returns the new rows, with references in place of the stored large values that they leave unchanged. The references
  * come from the version that the transaction sees, and whose key it has locked.
  */
-export function* keepingLargeValues(
+function* keepingLargeValues(
   txn: Pick<KvTxn, 'getMany'>,
   { table, keyFence }: TableCodec,
   updates: readonly StoredUpdate[],
@@ -152,12 +153,25 @@ export function keepsLongValue(
   return false;
 }
 
-/** Returns the write of the row itself, for an update that keeps its key. */
+/** Returns the writes of the rows themselves, for updates that keep their keys. */
+export function* writesKeepingValues(
+  txn: Pick<KvTxn, 'getMany'>,
+  codec: TableCodec,
+  updates: readonly StoredUpdate[],
+): Steps<KvRow[]> {
+  const rows = yield* keepingLargeValues(txn, codec, updates);
+  const writes = updates.map(({ key }, i) => ({
+    key,
+    value: codec.encodeUpdated(key, must(rows[i])),
+  }));
+  yield* checkGrownRows(txn, codec, writes);
+  return writes;
+}
+
 export function* writeKeepingValues(
   txn: Pick<KvTxn, 'getMany'>,
   codec: TableCodec,
   update: StoredUpdate,
 ): Steps<KvWrite> {
-  const [row] = yield* keepingLargeValues(txn, codec, [update]);
-  return { key: update.key, value: codec.encodeUpdated(update.key, must(row)) };
+  return must((yield* writesKeepingValues(txn, codec, [update]))[0]);
 }

@@ -4,11 +4,18 @@
  */
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { heapSizeBytes } from '../../../base/heap-gauge.ts';
-import type { LargeValue } from '../../../base/kv/value-references.ts';
-import { totalSize } from '../../../base/kv/value-references.ts';
+import type { KvRow, KvTxn } from '../../../base/kv/kv-txn.ts';
+import {
+  beginsWithReferences,
+  referencesOf,
+  totalSize,
+} from '../../../base/kv/value-references.ts';
+import type { Key } from '../../../base/span.ts';
+import { wait, type Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import type { TableCodec } from './table-codec.ts';
 
 /** A node can write a row of about this fraction of its heap at once. */
 const HEAP_SHARE = 0.1;
@@ -16,20 +23,31 @@ const HEAP_SHARE = 0.1;
 const ROW_BYTES_MAX = 128 << 20;
 
 /**
- * Throws if an update stores a new large value in a row that is then too large. `value` is the row without the values
- * that it keeps. Other updates are allowed, so a row from an earlier release or a larger node can still be changed.
+ * Throws if an update that keeps some large values makes its row too large. A row from an earlier release or a larger
+ * node may be too large already, and can be changed in any way that adds no large value's worth of bytes.
  */
-export function checkGrownRow(
-  table: TableDescriptor,
-  value: Uint8Array,
-  kept: readonly LargeValue[],
-): void {
-  if (value.length <= bulkSizes.rowBytesMax.value) return;
-  const bytes = value.length + totalSize(kept);
+export function* checkGrownRows(
+  txn: Pick<KvTxn, 'getMany'>,
+  { table, keyFence }: TableCodec,
+  writes: readonly KvRow[],
+): Steps<void> {
   const bytesMax = Math.floor(Math.min(ROW_BYTES_MAX, heapSizeBytes() * HEAP_SHARE));
-  if (bytes <= bytesMax) return;
+  for (const { key, value } of writes) {
+    const bytes = beginsWithReferences(value) ? wholeBytesOf(key, value) : 0;
+    if (bytes <= bytesMax) continue;
+    const [old] = yield* wait(txn.getMany([key], keyFence));
+    if (bytes > wholeBytesOf(key, old) + bulkSizes.rowBytesMax.value)
+      throw rowTooBig(table, bytes, bytesMax);
+  }
+}
+
+function wholeBytesOf(key: Key, value: Uint8Array | undefined): number {
+  return (value?.length ?? 0) + totalSize(referencesOf(key, value));
+}
+
+function rowTooBig(table: TableDescriptor, bytes: number, bytesMax: number): SqlError {
   const more = bytesMax < ROW_BYTES_MAX ? ', or give the node more memory with --memory' : '';
-  throw new SqlError(
+  return new SqlError(
     SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
     `row is too big: size ${bytes}, maximum size ${bytesMax}`,
     {

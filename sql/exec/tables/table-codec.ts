@@ -56,7 +56,6 @@ import {
   hasUnfetched,
   referencesIn,
 } from '../../types/unfetched-value.ts';
-import { checkGrownRow } from './row-size.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 export interface IndexEntry {
@@ -230,7 +229,6 @@ export class TableCodec {
     if (row.some(isForeign)) throw new NeedsLargeValues(referencesIn(row.filter(isForeign)));
     const inner = row.map((datum) => (datum instanceof UnfetchedValue ? null : datum));
     const value = this.encodeValue(inner);
-    checkGrownRow(this.table, value, references);
     return withReferences(value, references);
   }
 

@@ -10,7 +10,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../../types/type-registry.ts';
 import { LSN_OFFSET, xidOf } from '../../catalog/replication/lsn.ts';
 import { OptionReader, publishWhole, type Plugin, type PluginHost, writeText } from './plugin.ts';
-import { perRelation, type Relation, type RelationChange } from './relation.ts';
+import { requireHeapToPrint, perRelation, type Relation, type RelationChange } from './relation.ts';
 import { isUnquotedNumber, withTypeSchema, type Print } from './value-printer.ts';
 
 /** These options change nothing, because Quorate has no empty transactions, origins or uncommitted changes to show. */
@@ -78,6 +78,7 @@ export class TestDecoding implements Plugin {
   }
 
   change(ts: Timestamp, offset: number, change: RelationChange): void {
+    requireHeapToPrint(change);
     const { kind, relation, row, oldRelation, old } = change;
     let text = `table ${fullName(relation.table)}: ${kind.toUpperCase()}:`;
     if (old !== undefined && row === undefined)

@@ -465,6 +465,7 @@ export abstract class KvNode {
             able.filter((peer) => this.#hasWorkingDisk(peer)),
           ),
         isVotingMember: () => this.ownMembership.isVotingMember,
+        takeDiskSpace: (bytes) => this.disks.tryTake(bytes),
         standsAside: (voters) => this.disks.standsAside(voters),
         onFatal: this.#onFatal,
       },

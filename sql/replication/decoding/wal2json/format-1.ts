@@ -7,7 +7,12 @@ import type { LogicalMessage } from '../../../functions/session-hooks.ts';
 import type { Row } from '../../../types/datum.ts';
 import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../../catalog/replication/lsn.ts';
 import { writeText, type PluginHost, textUpToNul } from '../plugin.ts';
-import { perRelation, type Relation, type RelationChange } from '../relation.ts';
+import {
+  requireHeapToPrint,
+  perRelation,
+  type Relation,
+  type RelationChange,
+} from '../relation.ts';
 import { jsonColumnsOf, type JsonColumn } from './columns.ts';
 import type { Wal2jsonFlags, Wal2jsonOptions } from './options.ts';
 
@@ -60,6 +65,7 @@ export class Format1 {
   }
 
   change(ts: Timestamp, offset: number, change: RelationChange): void {
+    requireHeapToPrint(change);
     const { kind, relation, row, oldRelation, old } = change;
     const { columns, names, descriptions, primaryKey } = this.#tableOf(relation);
     const members = [

@@ -88,6 +88,7 @@ async function restart(
       onMerged: () => undefined,
       isVotingMember,
       isOverfull,
+      takeDiskSpace: () => true,
       standsAside: () => false,
       isBacklogged: () => false,
       isCongested: isOverfull,
