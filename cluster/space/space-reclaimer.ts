@@ -55,9 +55,6 @@ interface ThresholdBounds {
   readonly highest: Timestamp;
 }
 
-/** LevelDB writes a checkpoint to its log, and then to table files. */
-const CHECKPOINT_COPIES = 2;
-
 export class SpaceReclaimer {
   readonly #ports: ReclaimerPorts;
   /** The running round or log trim. The promise never rejects. */
@@ -79,11 +76,11 @@ export class SpaceReclaimer {
 
   /** Starts reclaiming space or trimming the log if either is due. Called several times a second. */
   poll(): void {
-    const { env, store, log, disk, mvcc } = this.#ports;
+    const { env, store, log, disk } = this.#ports;
     const now = env.clock.monotonicMs();
     if (this.#running !== undefined || this.#isStopped) return;
-    // The others do not wait for a full node, so it need not risk its last bytes on a checkpoint or a compaction.
-    if (disk.isFull && disk.freeBytes < mvcc.unflushed().bytes * CHECKPOINT_COPIES) return;
+    // A full node gets no deletions, and nobody waits for it. A checkpoint or a compaction could use its last bytes.
+    if (disk.isFull && !disk.isInNearlyFullRange) return;
     if (!disk.isShort && now - this.#checkedMs < CHECK_INTERVAL_MS) return;
     this.#checkedMs = now;
     const isLogIdle = log.stats().bytes - this.#logBytes < IDLE_LOG_BYTES;

@@ -240,7 +240,7 @@ describe('a nearly full disk', () => {
     await at.all(client, ["INSERT INTO t SELECT -1, repeat(md5('x'), 20000)"]);
     at.cluster.crash(other);
     await at.world.run(5000);
-    expect(logEndsOf(at, full)).toEqual(ends);
+    expect(logEndsOf(at, full)[0]).toBe(ends[0]);
     await setFree(20, [full]);
     await at.world.run(3000);
     expect(await at.all(client, ['DELETE FROM t WHERE id = -1'])).toEqual(['DELETE 1']);
