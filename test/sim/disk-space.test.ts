@@ -243,7 +243,8 @@ describe('a nearly full disk', () => {
     expect(logEndsOf(at, full)[0]).toBe(ends[0]);
     await setFree(20, [full]);
     await at.world.run(3000);
-    expect(await at.all(client, ['DELETE FROM t WHERE id = -1'])).toEqual(['DELETE 1']);
+    const own = await at.world.settle(at.connect(full));
+    expect(await at.all(own, ['DELETE FROM t WHERE id = -1'])).toEqual(['DELETE 1']);
   });
 
   it('that has fallen behind takes entries again only if the majority needs it', async () => {

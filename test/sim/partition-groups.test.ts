@@ -119,6 +119,8 @@ it('RANGE-7: a change of the parent alone reaches a node that has cached plans',
     const { setting, owner, stale } = await start();
     const insert = (id: number): string =>
       `INSERT INTO customer (t, id) VALUES (1, ${id}) RETURNING n`;
+    // The stale node may load the table again while it has not noticed the cut.
+    await setting.world.run(3000);
     const before = await setting.all(stale, [insert(1), insert(2)]);
     await setting.all(owner, ['ALTER TABLE ONLY customer ALTER n SET DEFAULT 7']);
     return [...before, ...(await setting.all(stale, [insert(3)]))];

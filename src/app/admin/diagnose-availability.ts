@@ -114,7 +114,7 @@ function redundancyFindings(
   const remedy =
     up === voters.length
       ? 'add nodes until there are three, so that one of them can fail'
-      : 'start the other nodes before you stop, restart or upgrade any node';
+      : 'start or repair the other nodes before you stop, restart or upgrade any node';
   return [{ id: 'no-redundancy', severity: 'warning', text: `${state}: ${remedy}` }];
 }
 

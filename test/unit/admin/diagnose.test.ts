@@ -64,7 +64,7 @@ it.each([
     undefined,
     [
       'b:7480 does not answer: start the node',
-      '2 of 3 nodes are ready, and a majority needs 2: start the other nodes before',
+      '2 of 3 nodes are ready, and a majority needs 2: start or repair the other nodes before',
     ],
   ],
   [
