@@ -38,7 +38,10 @@ export function backupFlags(dir: string): string[] {
 }
 
 export class Endurance implements SideWork {
-  /** This node runs from the beginning to the end, so that a leak would show. */
+  /**
+   * This node runs from the beginning to the end, so that a leak would show. The others' memory depends on their last
+   * restart.
+   */
   readonly spared = 1;
   readonly #stage: Stage;
   readonly #machines: Machines;
@@ -70,16 +73,13 @@ export class Endurance implements SideWork {
   async betweenFaults(): Promise<void> {
     await pause(CALM_MS);
     const { cluster } = this.#stage;
-    for (const node of cluster.nodes) {
-      this.#usage.add(
-        `memory of node ${node.id}`,
-        await kibOf('ps', '-o', 'rss=', '-p', String(cluster.pidOf(node.id))),
-      );
+    const pid = String(cluster.pidOf(this.spared));
+    this.#usage.add(`memory of node ${this.spared}`, await kibOf('ps', '-o', 'rss=', '-p', pid));
+    for (const node of cluster.nodes)
       this.#usage.add(
         `disk of node ${node.id}`,
         await kibOf('du', '-sk', this.#machines.dirOf(node)),
       );
-    }
     this.#usage.add('backup', await kibOf('du', '-sk', path.join(this.#dir, 'backups')));
   }
 

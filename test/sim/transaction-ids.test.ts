@@ -1,4 +1,6 @@
-/** Tests transaction ids, snapshots and row versions across nodes (XID-1 to XID-3). The workload `outbox` adds faults. */
+/**
+ * Tests transaction ids, snapshots and row versions across nodes (XID-1 to XID-3). The workload `outbox` adds faults.
+ */
 import { describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
 import { withBroken } from '../../src/app/sim/mutants.ts';
@@ -142,16 +144,21 @@ it('writers that wait for one row get ids in their order, and store the snapshot
     `WITH h AS (${bump} AND txid_current() > 0 RETURNING n) INSERT INTO events TABLE h`,
     `SELECT txid_current() > 0; ${bump}; ${append}`,
     count,
-    'BEGIN',
-    'SELECT txid_current() > 0',
-    bump,
-    append,
-    'COMMIT',
   ];
+  const block = ['BEGIN', 'SELECT txid_current() > 0', bump, append];
   const write = async (node: number): Promise<void> => {
     const client = await at.connect(node);
-    for (const text of [...script, ...script])
-      expect(await client.run(text), text).not.toMatch(/^\d/);
+    const run = async (texts: readonly string[]): Promise<void> => {
+      for (const text of texts) expect(await client.run(text), text).not.toMatch(/^\d/);
+    };
+    for (let round = 0; round < 2; round++) {
+      await run(script);
+      // The block may have shown its id, so it fails if its commit meets the reservation of an older `count`.
+      for (let outcome = '40001'; outcome !== 'COMMIT'; outcome = await client.run('COMMIT')) {
+        expect(outcome).toBe('40001');
+        await run(block);
+      }
+    }
   };
   await at.world.settle(Promise.all([at.leader, ...at.others, ...at.others].map(write)));
   expect(await fast(READY)).toBe(Array.from({ length: 40 }, (_, i) => i + 1).join(' '));
