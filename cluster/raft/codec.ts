@@ -55,7 +55,8 @@ export function encodeMessage(message: Message): Buffer {
       out.varint(message.hintIndex);
       out.varint(message.hintTerm);
       out.f64(message.sentAt);
-      writeStatus(out, message);
+      if (message.isFull === true) out.u8(IS_FULL);
+      else if (message.isCongested === true) out.u8(IS_CONGESTED);
       break;
     case 'heartbeat':
       out.varint(message.commit);
@@ -64,7 +65,8 @@ export function encodeMessage(message: Message): Buffer {
     case 'heartbeatReply':
       out.f64(message.sentAt);
       out.u8(message.abstains === true ? IS_NON_VOTING : 0);
-      writeStatus(out, message);
+      if (message.isFull === true) out.u8(IS_FULL);
+      else if (message.isCongested === true) out.u8(IS_CONGESTED);
       break;
     case 'vote':
     case 'prevote':
@@ -122,11 +124,6 @@ export function decodeMessage(bytes: Uint8Array): Message {
     case 'timeoutNow':
       return { kind, from, to, term };
   }
-}
-
-function writeStatus(out: ByteWriter, reply: AppendReply | HeartbeatReply): void {
-  if (reply.isFull === true) out.u8(IS_FULL);
-  else if (reply.isCongested === true) out.u8(IS_CONGESTED);
 }
 
 function withStatus(

@@ -75,6 +75,9 @@ export interface DiskMonitorPorts {
 }
 
 export class DiskMonitor {
+  /** Raft reads these two for every message. */
+  isFull = false;
+  isInReserve = false;
   readonly #ports: DiskMonitorPorts;
   /** The latest reports of the live nodes that have less than `AMPLE_BYTES` available, including this node. */
   readonly #reports = new Map<NodeId, SpaceReport & { readonly atMs: number }>();
@@ -128,10 +131,6 @@ export class DiskMonitor {
     return isNearlyFull(this.#reports.get(this.#ports.self));
   }
 
-  get isFull(): boolean {
-    return this.#fullSinceMs !== undefined;
-  }
-
   /** Whether this node takes no entries of a range, because it is full and the other voters can commit without it. */
   standsAside(voters: readonly NodeId[]): boolean {
     return this.isFull && this.#isMajority(voters, (node) => !this.isFullAt(node));
@@ -145,8 +144,7 @@ export class DiskMonitor {
     const report = this.#reports.get(this.#ports.self);
     if (report === undefined) return true;
     const taken = this.#takenBytes + bytes * COPIES;
-    if (report.roomBytes < 0 && taken > report.roomBytes + report.reserveBytes - LAST_BYTES)
-      return false;
+    if (taken > report.roomBytes + report.reserveBytes - LAST_BYTES) return false;
     this.#takenBytes = taken;
     return true;
   }
@@ -246,10 +244,12 @@ export class DiskMonitor {
     const roomBytes = space.freeBytes - reserveBytes - unflushedBytes();
     this.#freeBytes = space.freeBytes;
     this.#takenBytes = 0;
+    this.isInReserve = roomBytes < 0;
     const isFull = this.#isFullWith(-roomBytes / reserveBytes);
     const room = { roomBytes, reserveBytes, isFreeing: isFreeing(roomBytes), isFull };
     this.#note(self, room);
     if (isFull !== this.isFull) {
+      this.isFull = isFull;
       this.#fullSinceMs = isFull ? env.clock.monotonicMs() : undefined;
       env.log.warn(
         room,

@@ -22,6 +22,7 @@ import type { ReplicaSet } from '../protocol/range-descriptor.ts';
 import { replicaNodesOf } from '../protocol/range-descriptor.ts';
 import type { LogPosition, RangeReply } from '../protocol/replies.ts';
 import { decodeMessage, encodeMessage } from '../raft/codec.ts';
+import type { DiskMonitor } from '../space/disk-monitor.ts';
 import type { Append, Message } from '../raft/messages.ts';
 import type { Configuration } from '../raft/quorum.ts';
 import type { RaftOptions } from '../raft/raft-node.ts';
@@ -73,10 +74,7 @@ export interface GroupPorts {
   readonly isVotingMember: () => boolean;
   /** Returns whether this node's checkpoints have fallen so far behind that it must not take more entries. */
   readonly isOverfull: () => boolean;
-  /** Returns whether this node leaves a range with these voters to the others, because its disk is full. */
-  readonly standsAside: (voters: readonly NodeId[]) => boolean;
-  /** Counts entries of this size against the disk's free space. Returns false if they do not fit. */
-  readonly takeDiskSpace: (bytes: number) => boolean;
+  readonly disk: Pick<DiskMonitor, 'isFull' | 'isInReserve' | 'standsAside' | 'tryTake'>;
   /** Returns whether the backlogs of all ranges together exceed the memory for Raft entries. */
   readonly isBacklogged: () => boolean;
   /** Returns whether the replica is about to run out of room, so that its leader should delay bulk writes. */
@@ -257,14 +255,17 @@ export class RaftGroup {
    * merge.
    */
   #lacksRoom({ entries }: Append): boolean {
-    if (this.#ports.isOverfull() || this.#standsAside) return true;
+    const { disk } = this.#ports;
+    if (this.#ports.isOverfull() || (disk.isFull && this.#standsAside)) return true;
     if (this.#raft.backlogBytes > this.#options.tailBytesMax && this.#ports.isBacklogged())
       return true;
-    return !this.#ports.takeDiskSpace(entries.reduce((sum, { data }) => sum + data.length, 0));
+    return (
+      disk.isInReserve && !disk.tryTake(entries.reduce((sum, { data }) => sum + data.length, 0))
+    );
   }
 
   get #standsAside(): boolean {
-    return this.#ports.standsAside(this.state.descriptor.replicas);
+    return this.#ports.disk.standsAside(this.state.descriptor.replicas);
   }
 
   /**
@@ -290,7 +291,11 @@ export class RaftGroup {
    * lacks data still votes and accepts entries.
    */
   #mayLead(): boolean {
-    return !this.data.needsSnapshot && this.#ports.isVotingMember() && !this.#standsAside;
+    return (
+      !this.data.needsSnapshot &&
+      this.#ports.isVotingMember() &&
+      !(this.#ports.disk.isFull && this.#standsAside)
+    );
   }
 
   /**
@@ -714,7 +719,7 @@ export class RaftGroup {
   /** Adds to a reply what the leader must know about this node. */
   #withStatus(message: Message, abstains: boolean): Message {
     if (message.kind !== 'appendReply' && message.kind !== 'heartbeatReply') return message;
-    if (this.#standsAside) return { ...message, abstains, isFull: true };
+    if (this.#ports.disk.isFull && this.#standsAside) return { ...message, abstains, isFull: true };
     if (abstains) return { ...message, abstains };
     return this.#ports.isCongested(this) ? { ...message, isCongested: true } : message;
   }

@@ -81,8 +81,7 @@ export interface StorePorts {
    * (NODE-1).
    */
   readonly isVotingMember: () => boolean;
-  readonly standsAside: GroupPorts['standsAside'];
-  readonly takeDiskSpace: GroupPorts['takeDiskSpace'];
+  readonly disk: GroupPorts['disk'];
   /** Terminates the node after a failure that leaves it unable to keep its guarantees. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -629,8 +628,7 @@ export class Store {
       requestSnapshot,
       onFatal,
       isVotingMember,
-      standsAside: this.#ports.standsAside,
-      takeDiskSpace: this.#ports.takeDiskSpace,
+      disk: this.#ports.disk,
       isOverfull: () => this.#ports.mvcc.isOverfull(),
       isCongested: ({ raft }) =>
         this.#ports.mvcc.hasCheckpointBacklog() ||

@@ -465,8 +465,7 @@ export abstract class KvNode {
             able.filter((peer) => this.#hasWorkingDisk(peer)),
           ),
         isVotingMember: () => this.ownMembership.isVotingMember,
-        takeDiskSpace: (bytes) => this.disks.tryTake(bytes),
-        standsAside: (voters) => this.disks.standsAside(voters),
+        disk: this.disks,
         onFatal: this.#onFatal,
       },
       {
