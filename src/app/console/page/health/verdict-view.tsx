@@ -27,6 +27,7 @@ const EVIDENCE: Readonly<Record<Condition, Evidence>> = {
   partition: { tab: 'Live' },
   'hung-disk': { chart: 'lag', tab: 'Live' },
   'slow-disk': { chart: 'sync' },
+  'disk-full': { chart: 'disk-free' },
   'disk-space': { chart: 'disk-free' },
   'disk-filling': { chart: 'disk-free' },
   'log-lines-dropped': { chart: 'disk-free' },
