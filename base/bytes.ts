@@ -127,6 +127,9 @@ export function latin1Text(bytes: Buffer, length: number): string {
 
 /** If it is shrunk, every writer has to grow, whatever size its caller expects. */
 const INITIAL_BYTES_MAX = threshold('bytes.INITIAL_BYTES_MAX', Infinity, 1);
+/** A writer that is used again does not keep a larger buffer, so that one large row does not occupy memory for good. */
+const KEPT_BYTES_MAX = threshold('bytes.KEPT_BYTES_MAX', 8 << 20, 64);
+const NO_BUFFER = Buffer.alloc(0);
 
 /** A growable output buffer, which at least doubles its capacity when it is full. */
 export class ByteWriter {
@@ -148,12 +151,12 @@ export class ByteWriter {
   }
 
   u16(value: number): void {
-    this.#reserve(2);
+    this.reserve(2);
     this.length = this.#buffer.writeUInt16BE(value, this.length);
   }
 
   u32(value: number): void {
-    this.#reserve(4);
+    this.reserve(4);
     this.length = putUint32(this.#buffer, this.length, value);
   }
 
@@ -241,7 +244,7 @@ export class ByteWriter {
 
   utf8(value: string): void {
     const units = value.length;
-    this.#reserve(units * 3);
+    this.reserve(units * 3);
     if (units <= SHORT_TEXT.value) {
       // For short ASCII text, a loop is faster than the native encoder.
       let i = 0;
@@ -271,11 +274,23 @@ export class ByteWriter {
     return this.#buffer.subarray(0, this.length);
   }
 
-  reset(): void {
+  /** Returns the written bytes, which the caller owns, and empties the writer. */
+  take(): Buffer {
+    const { length } = this;
+    const buffer = this.#buffer;
     this.length = 0;
+    if (buffer.length <= KEPT_BYTES_MAX.value) return copyOfPart(buffer, 0, length);
+    this.#buffer = NO_BUFFER;
+    return buffer.subarray(0, length);
   }
 
-  #reserve(count: number): void {
+  reset(): void {
+    this.length = 0;
+    if (this.#buffer.length > KEPT_BYTES_MAX.value) this.#buffer = NO_BUFFER;
+  }
+
+  /** Makes room for `count` more bytes. */
+  reserve(count: number): void {
     if (this.length + count > this.#buffer.length) this.#grow(count);
   }
 

@@ -38,6 +38,11 @@ export function heapHasRoomFor(bytes: number): boolean {
   return gauge?.hasRoomFor(bytes) !== false;
 }
 
+/** Frees what it can before an allocation that is made in any case. */
+export function makeHeapRoomFor(bytes: number): void {
+  heapHasRoomFor(bytes);
+}
+
 export function heapSizeBytes(): number {
   return gauge?.heapBytes ?? Infinity;
 }

@@ -6,7 +6,7 @@ import { must } from '../assert.ts';
 import type { MaybePromise } from '../maybe-promise.ts';
 import { thenMaybe } from '../maybe-promise.ts';
 import type { PackedPart } from '../packed-rows.ts';
-import { allOf, packRows, unpacked } from '../packed-rows.ts';
+import { allOf, packRows, singleRow, unpacked } from '../packed-rows.ts';
 import type { Key } from '../span.ts';
 import type { KvRow, TableFence } from './kv-txn.ts';
 import type { LargeValue } from './value-references.ts';
@@ -159,7 +159,9 @@ export class UnfetchedRows {
     }
     return thenMaybe(wholeRows(reader, this.#rows.slice(this.#next, end), this.#table), (rows) => {
       this.#next = end;
-      return this.#isPacked ? { parts: [allOf(packRows(rows))] } : rows;
+      if (!this.#isPacked) return rows;
+      const { key, value } = must(rows[0]);
+      return { parts: [allOf(rows.length === 1 ? singleRow(key, value) : packRows(rows))] };
     });
   }
 }

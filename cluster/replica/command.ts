@@ -197,7 +197,7 @@ export function encodeCommand(command: Command): Buffer {
   writer.u8(KINDS.indexOf(command.kind));
   writer.f64(command.ts);
   encodeFields(writer, command);
-  return writer.copy();
+  return writer.take();
 }
 
 /** Reads the kind of an encoded command without decoding the rest. */

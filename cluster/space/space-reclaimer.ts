@@ -79,8 +79,7 @@ export class SpaceReclaimer {
     const { env, store, log, disk } = this.#ports;
     const now = env.clock.monotonicMs();
     if (this.#running !== undefined || this.#isStopped) return;
-    // A full node gets no deletions, and nobody waits for it. A checkpoint or a compaction could use its last bytes.
-    if (disk.isFull && !disk.isInNearlyFullRange) return;
+    if (this.#mustSpareDisk) return;
     if (!disk.isShort && now - this.#checkedMs < CHECK_INTERVAL_MS) return;
     this.#checkedMs = now;
     const isLogIdle = log.stats().bytes - this.#logBytes < IDLE_LOG_BYTES;
@@ -132,6 +131,14 @@ export class SpaceReclaimer {
     this.#isStopped = true;
     this.#ports.mvcc.disableCheckpointPacing();
     await this.#running;
+  }
+
+  /**
+   * A full node gets no deletions, and no write waits for it. A checkpoint or a compaction could use its last bytes.
+   */
+  get #mustSpareDisk(): boolean {
+    const { disk } = this.#ports;
+    return disk.isFull && !disk.isInNearlyFullRange;
   }
 
   #run(work: () => Promise<void>): void {
@@ -203,7 +210,7 @@ export class SpaceReclaimer {
   ): Promise<void> {
     const { env, store, mvcc, disk, dropped } = this.#ports;
     const { checkpoints } = store;
-    const isStopped = (): boolean => this.#isStopped;
+    const isStopped = (): boolean => this.#isStopped || this.#mustSpareDisk;
     // Skip the checkpoint if it might run out of disk space, which would terminate the node.
     if (needsCheckpoint && disk.freeBytes > mvcc.unflushed().bytes / 2) {
       const ready = dropped.ready();

@@ -88,7 +88,7 @@ export class ChangeEncoder {
     out.f64(Number(frame.ctx.statementMicros));
     out.text(frame.ctx.timeZone.name);
     writeRow(out, searchPath);
-    return out.copy();
+    return out.take();
   }
 }
 

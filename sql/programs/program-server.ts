@@ -134,7 +134,7 @@ export class ProgramServer {
     writeRow(out, row);
     // One more byte says that an upsert has updated its row. A gateway of version 6 ignores it.
     if (hasMetConflict) out.u8(1);
-    return out.copy();
+    return out.take();
   }
 
   #compile({ hash, body, table: fence }: ReceivedChange): CompiledChange {

@@ -103,7 +103,7 @@ export function encodeInsert(table: TableFence, { unused, writes, present }: Row
     out.key(key);
     writeFence(out, referenced);
   }
-  return out.copy();
+  return out.take();
 }
 
 /** Reads what follows the tag. */

@@ -84,7 +84,7 @@ function entriesOf([table, row]: readonly [TableDescriptor, Row]): TableEntry[] 
   const codec = codecOf(table);
   const pieces = codec.primaryPieces(row);
   return [
-    { key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) },
+    { key: codec.keyOfPieces(pieces), value: codec.encodeValue(row, Infinity) },
     ...codec.indexes.flatMap((index) => index.entries(row, pieces)),
   ].map(({ key, value }) => ({ key, value, tableId: table.id }));
 }

@@ -124,6 +124,65 @@ it('a slot gets the unchanged values of an update', async () => {
   expect(changes.split(values)).toHaveLength(3);
 });
 
+it.each(['hex', 'escape'])(
+  'plugins print long values in pieces as they do whole, with bytea_output %s',
+  async (form) => {
+    const { run } = await start(1);
+    await run(`SET bytea_output = ${form}; CREATE DOMAIN blob AS bytea;
+    CREATE TABLE v (id int PRIMARY KEY, t text, b bytea, d blob, j jsonb, bits varbit);
+    ALTER TABLE v REPLICA IDENTITY FULL; CREATE PUBLICATION p FOR TABLE v`);
+    for (const plugin of ['pgoutput', 'test_decoding', 'wal2json'])
+      await run(`SELECT pg_create_logical_replication_slot('${plugin}', '${plugin}')`);
+    await run(String.raw`INSERT INTO v SELECT i, t, convert_to(t, 'UTF8'), '\x005c7827ff', to_jsonb(t), B'10110'
+    FROM generate_series(1, 5) i, concat(repeat('a', i), repeat(e'😀''"\\x\né', 9)) t`);
+    await run("UPDATE v SET t = t || '.' WHERE id < 3");
+    await run('UPDATE v SET j = NULL WHERE id = 3; DELETE FROM v WHERE id = 4');
+    for (const [plugin, options] of [
+      ['pgoutput', ", 'proto_version', '1', 'publication_names', 'p'"],
+      ['test_decoding', ''],
+      ['wal2json', ''],
+      ['wal2json', ", 'format-version', '2', 'include-domain-data-type', '1'"],
+      ['wal2json', ", 'write-in-chunks', '1', 'include-domain-data-type', '1'"],
+    ]) {
+      const peek = (): Promise<string> =>
+        run(
+          `SELECT data FROM pg_logical_slot_peek_binary_changes('${plugin}', NULL, NULL${options})`,
+        );
+      const whole = await peek();
+      expect(whole.length).toBeGreaterThan(2000);
+      const shrunk = {
+        'long-values.PIECE_BYTES': 3,
+        'characters.PIECE_LENGTH': 2,
+        'row-change.LARGE_ROW_BYTES': 50,
+        'bytes.KEPT_BYTES_MAX': 64,
+      };
+      const choose = ({ name }: { name: string }) => shrunk[name as keyof typeof shrunk];
+      expect(await withThresholds(choose, peek), plugin).toBe(whole);
+    }
+  },
+);
+
+it.each([1, 5000])(
+  'rewrites the largest row that the heap has accepted, online from %i rows',
+  async (onlineRowsMin) => {
+    const { world, client, run } = await start(1);
+    // The stored row and its decoded form take some of the heap during a rewrite.
+    const heap = { freeBytes: 11 << 20 };
+    installHeapGauge({ hasRoomFor: (bytes) => bytes < heap.freeBytes, isExhausted: () => false });
+    onTestFinished(() => installHeapGauge(undefined));
+    await run("INSERT INTO t VALUES (9, 0, repeat('x', 2 << 20))");
+    heap.freeBytes = 5 << 20;
+    await withBulkSizes({ onlineRowsMin }, async () => {
+      await run('ALTER TABLE t ALTER n TYPE bigint');
+      const grow = client.run(
+        "ALTER TABLE t ALTER b TYPE text USING repeat('y', length(a) / 4 * 3)",
+      );
+      heap.freeBytes = 11 << 20;
+      expect(await world.settle(grow)).toBe('53200');
+    });
+  },
+);
+
 const REWRITES = [
   'ALTER TABLE % ALTER n TYPE bigint',
   'ALTER TABLE % ALTER id TYPE bigint',

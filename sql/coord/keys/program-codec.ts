@@ -36,7 +36,7 @@ export function encodeProgram(tables: KeyCodecs, request: TxnRequest, hasResult:
   }
   out.u8(Number(hasResult));
   writeTxn(request);
-  return out.copy();
+  return out.take();
 }
 
 export function decodeProgram(bytes: Uint8Array): EncodedProgram {
@@ -56,7 +56,7 @@ export function encodeOutcome({ base, branches, writes }: TxnOutcome): Buffer {
     out.varint(count);
     writeList(previous, writeKeyValue);
   });
-  return out.copy();
+  return out.take();
 }
 
 export function decodeOutcome(bytes: Uint8Array): TxnOutcome {

@@ -166,8 +166,9 @@ export class TableCopy implements Copy {
           const isNext =
             writtenCount === rowCount && (last === undefined || last < must(pieces[0]));
           const stored = this.#keepsValues ? valuesOfPart(part) : undefined;
+          const bytes = part.rows.sizeOf(part.from, part.to);
           const packed =
-            this.#isRewritten && isNext ? writer.tryPack(rows, pieces, stored) : undefined;
+            this.#isRewritten && isNext ? writer.tryPack(rows, pieces, stored, bytes) : undefined;
           if (packed !== undefined) {
             yield* fill.write(packed.rows);
             writtenCount += rows.length;
@@ -176,7 +177,7 @@ export class TableCopy implements Copy {
             for (const [i, row] of rows.entries())
               sorter.add(
                 must(pieces[i]) + ROW_END,
-                asBuffer(writer.encodeValue(row)).toString('latin1'),
+                asBuffer(writer.encodeValue(row, bytes)).toString('latin1'),
               );
             yield* sorter.spillIfFull();
           }
@@ -379,10 +380,10 @@ export class TableCopy implements Copy {
         if (!(error instanceof NeedsLargeValues)) throw error;
       }
     }
-    const converted = yield* this.#convertPart(
-      allOf(packRows(yield* wait(wholeRows(txn, stored, undefined)))),
-    );
-    return { ...converted, values: converted.rows.map((row) => writer.encodeValue(row)) };
+    const whole = packRows(yield* wait(wholeRows(txn, stored, undefined)));
+    const converted = yield* this.#convertPart(allOf(whole));
+    const values = converted.rows.map((row, i) => writer.encodeValue(row, whole.sizeOf(i, i + 1)));
+    return { ...converted, values };
   }
 
   /** All outdated entries have been removed, so a key that is in use belongs to another row of the same snapshot. */

@@ -142,7 +142,7 @@ export class LoadBatches {
 
   *#sendIfFull(): Steps<void> {
     const { bytes, packed } = this.#next;
-    const isLarge = bytes >= BATCH_PARTS.value * bulkSizes.partBytes.value;
+    const isLarge = bytes >= batchBytes();
     if (isLarge && this.#isFirst && this.#maySplit) {
       // A large load gets its own range, so that it does not delay the writes to live tables.
       this.#isFirst = false;
@@ -156,17 +156,24 @@ export class LoadBatches {
 
   *#send(): Steps<void> {
     if (this.#next.bytes === 0) return;
-    yield* this.#settle(IN_FLIGHT_MAX.value - 1);
+    // A huge row takes the memory of all batches, so nothing else is in flight or being collected beside it.
+    const isHuge = this.#next.bytes > IN_FLIGHT_MAX.value * batchBytes();
+    yield* this.#settle(isHuge ? 0 : IN_FLIGHT_MAX.value - 1);
     const done = this.#ports.commit(this.#next);
     // Avoid an unhandled rejection. `#settle` reports the error.
     done.catch(() => undefined);
     this.#sent.push({ batch: this.#next, done });
     this.#next = new LoadBatch();
+    if (isHuge) yield* this.#settle(0);
   }
 
   *#settle(count: number): Steps<void> {
     while (this.#sent.length > count) yield* wait(this.#sent.shift()?.done);
   }
+}
+
+function batchBytes(): number {
+  return BATCH_PARTS.value * bulkSizes.partBytes.value;
 }
 
 /** Replaces the first `length` bytes of every key. The values are shared. */

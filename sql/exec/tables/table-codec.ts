@@ -13,6 +13,7 @@
  * Primary key pieces are copied between keys unchanged, so going from an index entry to its row needs no decoding.
  * INCLUDE columns are also stored in the value: see entry-values.ts.
  */
+import { makeHeapRoomFor } from '../../../base/heap-gauge.ts';
 import type { PackedPart, PackedRows, PackedValues } from '../../../base/packed-rows.ts';
 import { allOf, keyedValues } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
@@ -82,9 +83,17 @@ const LARGE_ROW_BYTES = threshold('table-codec.LARGE_ROW_BYTES', 1 << 20, 16);
  * memtable.
  */
 const WRITE_COPIES = 5;
+/**
+ * The number for the rewrite of a stored row. It is lower, so that the node that has accepted a row can also rewrite
+ * it, although the stored row and its decoded form are in memory then.
+ */
+const REWRITE_COPIES = 2;
 
-function requireHeapToWrite({ length }: Uint8Array): void {
-  if (length > LARGE_ROW_BYTES.value) requireHeap(length * WRITE_COPIES);
+function requireHeapToWrite({ length }: Uint8Array, storedBytes: number): void {
+  if (length <= LARGE_ROW_BYTES.value) return;
+  const hasGrown = length > storedBytes + LARGE_ROW_BYTES.value;
+  if (!hasGrown) makeHeapRoomFor(length * WRITE_COPIES);
+  requireHeap(length * (hasGrown ? WRITE_COPIES : REWRITE_COPIES));
 }
 
 const codecs = new WeakMap<TableDescriptor, TableCodec>();
@@ -212,9 +221,10 @@ export class TableCodec {
     );
   }
 
-  encodeValue(row: Row): Uint8Array {
+  /** `storedBytes` is the size of the stored row, if `row` is its rewritten form. */
+  encodeValue(row: Row, storedBytes = 0): Uint8Array {
     const value = this.#encodeValue(row);
-    requireHeapToWrite(value);
+    requireHeapToWrite(value, storedBytes);
     return value;
   }
 
@@ -240,11 +250,12 @@ export class TableCodec {
     rows: readonly Row[],
     pieces: readonly string[],
     stored?: PackedValues,
+    storedBytes = 0,
   ): PackedPart | undefined {
     const areRising = pieces.every((each, i) => i === 0 || (pieces[i - 1] ?? '') < each);
     if (!areRising) return undefined;
     const all = stored ?? this.#encodeValue.all(rows);
-    requireHeapToWrite(all.values);
+    requireHeapToWrite(all.values, storedBytes);
     return this.packed(pieces, all);
   }
 

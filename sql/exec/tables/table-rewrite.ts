@@ -213,7 +213,7 @@ export class TableRewrite implements SchemaRows {
         keys.areRising &&= key > keys.last;
         keys.last = key;
         pieces.push(key);
-        if (!keepsValues) values.push(writer.encodeValue(row));
+        if (!keepsValues) values.push(writer.encodeValue(row, part.rows.sizeOf(place, place + 1)));
       };
       yield* evaluatingEach(places, convert, yielder);
       const put = (place: number): MaybePromise<void> => {

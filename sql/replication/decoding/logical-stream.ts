@@ -97,7 +97,7 @@ export class LogicalStream {
     const names = streamNames(options.builtIns, () => must(this.#feed));
     this.#plugin = PLUGINS[options.plugin]({
       out: this.#out,
-      printer: new ValuePrinter(options.format, options.encoding, names),
+      printer: new ValuePrinter(options, names, this.#out.longValues),
       options: options.options,
       warn: (message) => options.onWarning?.(message),
     });

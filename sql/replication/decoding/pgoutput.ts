@@ -19,7 +19,7 @@ import { typeOid, withoutDomain, type SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf } from '../../types/type-registry.ts';
 import { namedPart, userTypeName } from '../../types/user-types.ts';
 import { commitMicros, LSN_OFFSET, lsnHigh, lsnLow, xidOf } from '../../catalog/replication/lsn.ts';
-import { OptionReader, writeText, type Output, type Plugin, type PluginHost } from './plugin.ts';
+import { OptionReader, type Output, type Plugin, type PluginHost } from './plugin.ts';
 import {
   perRelation,
   withFullIdentity,
@@ -190,11 +190,11 @@ export class Pgoutput implements Plugin {
       const write: ColumnWriter['write'] = (value, writer) => encode(value, writer, encoding);
       return { ordinal, isKey, kind: VALUE.binary, write };
     }
-    const print = this.#printer.of(type);
-    const write: ColumnWriter['write'] =
-      encoding.name === 'UTF8'
-        ? (value, writer) => writeText(writer, print(value))
-        : (value, writer) => writer.raw(encoding.encode(print(value)));
+    const isUtf8 = encoding.name === 'UTF8';
+    const print = isUtf8 ? this.#printer.escaped(type, (piece) => piece) : this.#printer.of(type);
+    const write: ColumnWriter['write'] = isUtf8
+      ? (value, writer) => this.#out.longValues.write(writer, print(value))
+      : (value, writer) => writer.raw(encoding.encode(print(value)));
     return { ordinal, isKey, kind: VALUE.text, write };
   }
 

@@ -10,12 +10,12 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Descriptors } from '../../feed/followed-tables.ts';
 import type { LogicalMessage } from '../../functions/session-hooks.ts';
+import { LongValues } from './long-values.ts';
 import type { Relation, RelationChange } from './relation.ts';
 import type { OutputBatch, PluginOptions } from './stream-api.ts';
 import type { ValuePrinter } from './value-printer.ts';
 import type { PluginName } from '../../catalog/replication/slot-rows.ts';
 import type { OutputMessage } from '../../session/replication-channel.ts';
-import { threshold } from '../../../base/thresholds.ts';
 
 /** `offset` is the position of a change within its transaction's LSNs. */
 export interface Plugin {
@@ -40,11 +40,9 @@ export interface PluginHost {
   warn(message: string): void;
 }
 
-/** A buffer that has grown beyond this size is not used again. */
-const KEPT_BYTES_MAX = threshold('plugin.KEPT_BYTES_MAX', 4 << 20, 16);
-
 export class Output {
-  writer = new ByteWriter();
+  readonly writer = new ByteWriter();
+  readonly longValues = new LongValues();
   #messages: OutputMessage[] = [];
   #start = 0;
 
@@ -56,7 +54,7 @@ export class Output {
   }
 
   text(ts: Timestamp, offset: number, text: string): void {
-    writeText(this.writer, text);
+    this.longValues.write(this.writer, text);
     this.end(ts, offset);
   }
 
@@ -66,22 +64,12 @@ export class Output {
   }
 
   take(resolved: Timestamp): OutputBatch {
-    const { writer } = this;
-    const isLarge = writer.length > KEPT_BYTES_MAX.value;
-    const bytes = isLarge ? writer.view() : writer.copy();
+    const bytes = this.writer.take();
     const messages = this.#messages;
-    if (isLarge) this.writer = new ByteWriter();
-    else writer.reset();
     this.#messages = [];
     this.#start = 0;
     return { bytes, messages, resolved };
   }
-}
-
-/** Writes UTF-8. `ByteWriter.utf8` reserves three bytes for each character, which is too much for a long text. */
-export function writeText(writer: ByteWriter, text: string): void {
-  if (text.length < KEPT_BYTES_MAX.value) writer.utf8(text);
-  else writer.raw(Buffer.from(text));
 }
 
 /** Reads the content of a logical decoding message as text, which cannot contain a zero byte. */

@@ -1,7 +1,6 @@
 /** A table as a consumer sees it: the columns that are sent, and those that identify a row. */
 import type { ColumnDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
 import { replicaIdentityOf } from '../../catalog/tables/replica-identity.ts';
-import { requireHeap } from '../../errors/out-of-memory.ts';
 import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 
@@ -30,23 +29,6 @@ export interface RelationChange {
   readonly row: Row | undefined;
   readonly oldRelation: Relation;
   readonly old: Row | undefined;
-}
-
-/** The heap that a byte of a `bytea` needs while it is printed. A text needs one more copy of itself. */
-const PRINTED_FACTOR = 3;
-
-/** Fails with 53200 if the node lacks the memory to print the change as one text. */
-export function requireHeapToPrint({ row, old }: RelationChange): void {
-  requireHeap(printedLengthOf(row) + printedLengthOf(old));
-}
-
-function printedLengthOf(row: Row = []): number {
-  let length = 0;
-  for (const datum of row) {
-    if (typeof datum === 'string') length += datum.length;
-    else if (datum instanceof Uint8Array) length += PRINTED_FACTOR * datum.length;
-  }
-  return length;
 }
 
 export function relationOf(table: TableDescriptor, columnIds: readonly number[]): Relation {

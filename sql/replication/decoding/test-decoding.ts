@@ -9,9 +9,14 @@ import type { Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { catalogNameOf, displayName } from '../../types/type-registry.ts';
 import { LSN_OFFSET, xidOf } from '../../catalog/replication/lsn.ts';
-import { OptionReader, publishWhole, type Plugin, type PluginHost, writeText } from './plugin.ts';
-import { requireHeapToPrint, perRelation, type Relation, type RelationChange } from './relation.ts';
-import { isUnquotedNumber, withTypeSchema, type Print } from './value-printer.ts';
+import { OptionReader, publishWhole, type Plugin, type PluginHost } from './plugin.ts';
+import { perRelation, type Relation, type RelationChange } from './relation.ts';
+import {
+  isUnquotedNumber,
+  withTypeSchema,
+  type Print,
+  type ValuePrinter,
+} from './value-printer.ts';
 
 /** These options change nothing, because Quorate has no empty transactions, origins or uncommitted changes to show. */
 const IGNORED = [
@@ -31,7 +36,7 @@ export class TestDecoding implements Plugin {
   readonly #columnsOf = perRelation(({ columns }) =>
     columns.map(({ column, ordinal, type, isKey }) => ({
       label: ` ${quoteIdentifier(column.name)}[${withTypeSchema(type, displayName(type))}]:`,
-      print: literalPrinter(type, this.#host.printer.of(type)),
+      print: literalPrinter(type, this.#host.printer),
       ordinal,
       isKey,
     })),
@@ -67,7 +72,7 @@ export class TestDecoding implements Plugin {
   ): void {
     const { out } = this.#host;
     const head = `message: transactional: ${Number(isTransactional)} prefix: ${prefix}`;
-    writeText(out.writer, `${head}, sz: ${content.length} content:`);
+    out.writer.utf8(`${head}, sz: ${content.length} content:`);
     out.writer.raw(content);
     out.end(ts, offset);
   }
@@ -78,7 +83,6 @@ export class TestDecoding implements Plugin {
   }
 
   change(ts: Timestamp, offset: number, change: RelationChange): void {
-    requireHeapToPrint(change);
     const { kind, relation, row, oldRelation, old } = change;
     let text = `table ${fullName(relation.table)}: ${kind.toUpperCase()}:`;
     if (old !== undefined && row === undefined)
@@ -104,10 +108,11 @@ export class TestDecoding implements Plugin {
   }
 }
 
-function literalPrinter(type: SqlType, print: Print): Print {
-  if (isUnquotedNumber(type)) return print;
+function literalPrinter(type: SqlType, printer: ValuePrinter): Print {
+  if (isUnquotedNumber(type)) return printer.of(type);
   const name = type.domain === undefined ? catalogNameOf(type) : undefined;
   if (name === 'bool') return String;
-  if (name === 'bit' || name === 'varbit') return (value) => `B'${print(value)}'`;
-  return (value) => `'${print(value).replaceAll("'", "''")}'`;
+  const print = printer.escaped(type, (piece) => piece.replaceAll("'", "''"));
+  const prefix = name === 'bit' || name === 'varbit' ? 'B' : '';
+  return (value) => `${prefix}'${print(value)}'`;
 }

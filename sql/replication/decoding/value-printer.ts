@@ -10,16 +10,28 @@ import type { TextEncoding } from '../../types/text/encoding.ts';
 import { catalogNameOf } from '../../types/type-registry.ts';
 import { namedPart, userTypeName } from '../../types/user-types.ts';
 import { commitMicros } from '../../catalog/replication/lsn.ts';
+import type { LongValues } from './long-values.ts';
 import type { RelationChange } from './relation.ts';
 
 export type Print = (value: Datum) => string;
 
+interface PrinterOptions {
+  readonly format: FormatContext;
+  readonly encoding: TextEncoding;
+}
+
 export class ValuePrinter {
   readonly encoding: TextEncoding;
+  readonly longValues: LongValues;
   readonly #format: FormatContext;
   readonly #names: Pick<ObjectNames, 'nameOf'>;
 
-  constructor(format: FormatContext, encoding: TextEncoding, names: Pick<ObjectNames, 'nameOf'>) {
+  constructor(
+    { format, encoding }: PrinterOptions,
+    names: Pick<ObjectNames, 'nameOf'>,
+    longValues: LongValues,
+  ) {
+    this.longValues = longValues;
     this.encoding = encoding;
     this.#format = format;
     this.#names = names;
@@ -32,6 +44,18 @@ export class ValuePrinter {
     const format = this.#format;
     if (isReg(type)) return (value) => encode(withNames(type, value, this.#names), format);
     return (value) => encode(value, format);
+  }
+
+  /** Like `of`, for a text that goes to `longValues.write`. `escape` may get it in pieces. */
+  escaped(type: SqlType, escape: (piece: string) => string): Print {
+    const { longValues } = this;
+    const print = this.of(type);
+    if (type.name !== 'bytea') return (value) => longValues.text(print(value), escape);
+    const prefixLength = print(new Uint8Array(0)).length;
+    return (value) =>
+      longValues.bytes(value as Uint8Array, (piece, isFirst) =>
+        escape(print(piece).slice(isFirst ? 0 : prefixLength)),
+      );
   }
 
   commitTime(ts: Timestamp): string {

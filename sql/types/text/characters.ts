@@ -16,8 +16,8 @@ const PIECE_LENGTH = threshold('characters.PIECE_LENGTH', 1 << 14, 1);
  * Applies `change` to consecutive pieces of a string, without splitting a character. This keeps temporary data small
  * for long strings.
  */
-export function mapPieces(text: string, change: (piece: string) => string): string[] {
-  const pieces: string[] = [];
+export function mapPieces<T>(text: string, change: (piece: string) => T): T[] {
+  const pieces: T[] = [];
   for (let from = 0; from < text.length;) {
     const last = from + PIECE_LENGTH.value - 1;
     const to = last + ((text.codePointAt(last) ?? 0) > 0xffff ? 2 : 1);

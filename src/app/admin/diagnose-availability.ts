@@ -53,7 +53,9 @@ export function availabilityFindings(asked: readonly QueriedNode[]): readonly Fi
       return { id: 'node-down', severity, node, text };
     }),
     ...redundancy,
-    ...nodes.flatMap(({ nodeId, isReady, whyNotReady, waitsFor }) => {
+    ...nodes.flatMap(({ nodeId, isReady, whyNotReady, waitsFor, counters }) => {
+      // A full disk has its own finding.
+      if (counters.diskFullNow === 1) return [];
       const text = whyNotReady ?? waitsFor ?? 'not ready for clients yet: see its log';
       return isReady ? [] : aboutNode(nodeId, 'node-not-ready', text, severity);
     }),

@@ -2,6 +2,7 @@
  * The CopyBoth mode of START_REPLICATION. The server's CopyData messages carry XLogData and keepalives, and the
  * client's carry status updates. A message that does not belong here ends the connection with 08P01.
  */
+import { makeHeapRoomFor } from '../../../base/heap-gauge.ts';
 import { lsnHigh, lsnLow } from '../../../sql/catalog/replication/lsn.ts';
 import type {
   ChannelListener,
@@ -74,6 +75,7 @@ export class CopyBoth implements ReplicationChannel {
     header.writeUInt32BE(low, 5);
     header.writeUInt32BE(high, 9);
     header.writeUInt32BE(low, 13);
+    makeHeapRoomFor(end - start);
     encoder.begin(COPY_DATA);
     encoder.raw(header);
     encoder.rawPart(bytes, start, end);

@@ -1,4 +1,5 @@
 /** What both formats of `wal2json` print about a column. Every string is already JSON. */
+import { asBuffer } from '../../../../base/bytes.ts';
 import { attributeNumber } from '../../../catalog/tables/attribute-numbers.ts';
 import { deparseDefault } from '../../../pg-catalog/deparse/deparse-expressions.ts';
 import { namedIndexes, type TableDescriptor } from '../../../catalog/descriptors.ts';
@@ -33,7 +34,7 @@ export function jsonColumnsOf(
     const base = (flags['include-domain-data-type'] ? type.domain?.base : undefined) ?? type;
     // Format 2 uses a domain's base type only for its name.
     const effective = version === 1 ? base : type;
-    const print = jsonPrinter(effective, printer.of(type), flags['numeric-data-types-as-string']);
+    const print = jsonPrinter(printer, type, effective, flags['numeric-data-types-as-string']);
     return {
       name: JSON.stringify(column.name),
       type: typeName(base, version === 2 || flags['include-typmod']),
@@ -62,15 +63,28 @@ function typeName(type: SqlType, hasModifier: boolean): string {
   return JSON.stringify(withTypeSchema(type, formatType(type)).replace(/^"([^"]*)"$/, '$1'));
 }
 
-function jsonPrinter(type: SqlType, print: Print, quotesNumbers: boolean): Print {
-  if (isUnquotedNumber(type) && !quotesNumbers) {
+/** `effective` decides how a value of `type` is quoted. */
+function jsonPrinter(
+  printer: ValuePrinter,
+  type: SqlType,
+  effective: SqlType,
+  quotesNumbers: boolean,
+): Print {
+  if (isUnquotedNumber(effective) && !quotesNumbers) {
+    const print = printer.of(type);
     return (value) => {
       const text = print(value);
       return /NaN|Infinity/.test(text) ? 'null' : text;
     };
   }
-  const name = userTypeName(type) === undefined ? catalogNameOf(type) : undefined;
+  const name = userTypeName(effective) === undefined ? catalogNameOf(effective) : undefined;
   if (name === 'bool') return String;
-  if (name === 'bytea') return (value) => `"${Buffer.from(value as Uint8Array).toString('hex')}"`;
-  return (value) => JSON.stringify(print(value));
+  if (name === 'bytea')
+    return (value) => `"${printer.longValues.bytes(value as Uint8Array, hexOf)}"`;
+  const print = printer.escaped(type, (piece) => JSON.stringify(piece).slice(1, -1));
+  return (value) => `"${print(value)}"`;
+}
+
+function hexOf(bytes: Uint8Array): string {
+  return asBuffer(bytes).toString('hex');
 }

@@ -6,13 +6,8 @@ import { SQLSTATE } from '../../../errors/sqlstate.ts';
 import type { LogicalMessage } from '../../../functions/session-hooks.ts';
 import type { Row } from '../../../types/datum.ts';
 import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../../catalog/replication/lsn.ts';
-import { writeText, type PluginHost, textUpToNul } from '../plugin.ts';
-import {
-  requireHeapToPrint,
-  perRelation,
-  type Relation,
-  type RelationChange,
-} from '../relation.ts';
+import { type PluginHost, textUpToNul } from '../plugin.ts';
+import { perRelation, type Relation, type RelationChange } from '../relation.ts';
 import { jsonColumnsOf, type JsonColumn } from './columns.ts';
 import type { Wal2jsonFlags, Wal2jsonOptions } from './options.ts';
 
@@ -32,7 +27,7 @@ export class Format1 {
     readonly descriptions: readonly Member[];
     readonly primaryKey: Member;
   };
-  #message = new ByteWriter();
+  readonly #message = new ByteWriter();
   #isFirstChange = true;
 
   constructor(host: PluginHost, options: Wal2jsonOptions) {
@@ -65,7 +60,6 @@ export class Format1 {
   }
 
   change(ts: Timestamp, offset: number, change: RelationChange): void {
-    requireHeapToPrint(change);
     const { kind, relation, row, oldRelation, old } = change;
     const { columns, names, descriptions, primaryKey } = this.#tableOf(relation);
     const members = [
@@ -110,7 +104,7 @@ export class Format1 {
     if (this.#flags['write-in-chunks']) return;
     out.writer.raw(this.#message.view());
     out.end(ts, LSN_OFFSET.end);
-    this.#message = new ByteWriter();
+    this.#message.reset();
   }
 
   #write(ts: Timestamp, offset: number, text: string): void {
@@ -118,14 +112,15 @@ export class Format1 {
       this.#host.out.text(ts, offset, text);
       return;
     }
-    if (this.#message.length + text.length > WAL2JSON_MESSAGE_BYTES_MAX) {
+    const { longValues } = this.#host.out;
+    if (this.#message.length + longValues.sizeOf(text) > WAL2JSON_MESSAGE_BYTES_MAX) {
       throw new SqlError(
         SQLSTATE.PROGRAM_LIMIT_EXCEEDED,
         `the transaction at ${formatLsn(lsnOf(ts, LSN_OFFSET.commit))} exceeds the ${WAL2JSON_MESSAGE_BYTES_MAX >> 20} MiB that wal2json can send as one message`,
         { hint: 'Use the option format-version = 2, or write-in-chunks.' },
       );
     }
-    writeText(this.#message, offset === LSN_OFFSET.end ? text : text + this.#newLine(0));
+    longValues.write(this.#message, offset === LSN_OFFSET.end ? text : text + this.#newLine(0));
   }
 
   #describe(columns: readonly JsonColumn[]): Member[] {

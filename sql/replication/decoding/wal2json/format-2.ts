@@ -4,12 +4,7 @@ import type { LogicalMessage } from '../../../functions/session-hooks.ts';
 import type { Row } from '../../../types/datum.ts';
 import { formatLsn, LSN_OFFSET, lsnOf, xidOf } from '../../../catalog/replication/lsn.ts';
 import { type PluginHost, textUpToNul } from '../plugin.ts';
-import {
-  requireHeapToPrint,
-  perRelation,
-  type Relation,
-  type RelationChange,
-} from '../relation.ts';
+import { perRelation, type Relation, type RelationChange } from '../relation.ts';
 import { jsonColumnsOf, type JsonColumn } from './columns.ts';
 import type { Wal2jsonFlags, Wal2jsonOptions } from './options.ts';
 
@@ -61,7 +56,6 @@ export class Format2 {
   }
 
   change(ts: Timestamp, offset: number, change: RelationChange): void {
-    requireHeapToPrint(change);
     const { kind, relation, row, oldRelation, old } = change;
     const { names, columns, primaryKey } = this.#tableOf(relation);
     let text = this.#head(ACTIONS[kind], ts, offset) + names;
