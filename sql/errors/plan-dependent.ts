@@ -15,3 +15,13 @@ const VALUE_CLASSES = /^2[123]/;
 export function isValueError(error: unknown): error is SqlError {
   return error instanceof SqlError && VALUE_CLASSES.test(error.sqlState);
 }
+
+/** Errors of the connection, the transaction or the node. */
+const SYSTEM_CLASSES = /^(08|25|40|5|72|XX)/;
+
+/** Like `isValueError`, but includes what a user's function raises, because that can have any code. */
+export function mayDependOnRow(error: unknown): error is SqlError {
+  if (!(error instanceof SqlError)) return false;
+  const isRaised = error.context !== undefined && !SYSTEM_CLASSES.test(error.sqlState);
+  return isRaised || VALUE_CLASSES.test(error.sqlState);
+}

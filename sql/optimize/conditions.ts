@@ -1,7 +1,14 @@
 /** Helpers that split conditions into conjuncts and classify them. */
 import type { BinaryScalar, LogicalScalar, Scalar } from '../algebra/scalar.ts';
 import { scalarKey } from '../algebra/scalar-key.ts';
-import { isVolatile, mayWait, isLeakproof } from '../algebra/walk.ts';
+import {
+  columnsIn,
+  hasSubquery,
+  isLeakproof,
+  isVolatile,
+  mayBeObserved,
+  mayWait,
+} from '../algebra/walk.ts';
 import { TRUE } from '../binder/expressions/coerce.ts';
 import { and, onlyWhere } from '../binder/expressions/predicates.ts';
 import { expandArrayComparison } from './array-comparisons.ts';
@@ -52,6 +59,17 @@ export function isEquality(scalar: Scalar): scalar is BinaryScalar {
 /** Returns true for an equality that can be a hash join key. Its evaluation must never suspend, as a subquery can. */
 export function isHashable(conjunct: Scalar): boolean {
   return isEquality(conjunct) && !mayWait(conjunct);
+}
+
+/** Recognizes an expression that passes columns to a user's function, and that the planner may evaluate for any row. */
+export function isRowCall(scalar: Scalar): boolean {
+  return (
+    mayWait(scalar) &&
+    mayBeObserved(scalar) &&
+    !hasSubquery(scalar) &&
+    !isVolatile(scalar) &&
+    columnsIn(scalar).size > 0
+  );
 }
 
 /**

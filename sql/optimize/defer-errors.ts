@@ -8,8 +8,9 @@
  * the earlier conditions yielding NULL on failure and the later ones passing. If no check finds a row, no failed
  * evaluation can affect the result: replacing them by NULL, one condition at a time, never changes it.
  *
- * The error of a subquery cannot be caught, so conditions with subqueries run after the joins instead.
+ * The error of a subquery or of a user's function cannot be caught, so such conditions run after the joins instead.
  */
+import { must } from '../../base/assert.ts';
 import { fallibleColumns, mayFail } from '../algebra/partial-operations.ts';
 import type { FilterRel, JoinRel, Rel } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
@@ -33,9 +34,10 @@ import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { COMPARISONS } from '../types/comparisons.ts';
 import { BOOL } from '../types/sql-type.ts';
-import { conjunctsOf } from './conditions.ts';
+import { conjunctsOf, isRowCall } from './conditions.ts';
 import type { JoinContext } from './join-look-ups.ts';
 import { filtered, pushFilters, split } from './push-filters.ts';
+import { isCallKey } from './subquery-join-keys.ts';
 import { isPassedThrough, passedThrough } from './substitution.ts';
 
 /** The most relations in all checks of a block. Each check copies the block, including the checks of nested blocks. */
@@ -53,10 +55,26 @@ interface Site {
 export function hasEarlyErrors(rel: Rel): boolean {
   const rels = relsIn(rel);
   const isDeferred = (each: Scalar): boolean => hasSubquery(each) || isFallible(each);
+  if (!rels.some(({ kind }) => kind === 'join')) return false;
   return (
-    rels.some(({ kind }) => kind === 'join') &&
-    rels.some((each) => isPart(each) && conjunctsOf(each.condition).some(isDeferred))
+    rels.some((each) => isPart(each) && conjunctsOf(each.condition).some(isDeferred)) ||
+    withoutEarlyCalls(rel) !== rel
   );
+}
+
+/** Removes the conditions whose calls of a user's function may run before a join. */
+export function withoutEarlyCalls(given: Rel, isJoined = false): Rel {
+  const inputs = inputsOf(given);
+  const stripped = inputs.map((input) =>
+    withoutEarlyCalls(input, isJoined || given.kind === 'join'),
+  );
+  const rel = stripped.every((each, i) => each === inputs[i])
+    ? given
+    : mapInputs(given, (input) => must(stripped[inputs.indexOf(input)]));
+  if (rel.kind !== 'filter' && rel.kind !== 'join') return rel;
+  const isEarly = isJoined && rel.kind === 'filter' ? isRowCall : isCallKey;
+  const { yes, no } = split(conjunctsOf(rel.condition), isEarly);
+  return yes.length === 0 ? rel : withConjuncts(rel, no);
 }
 
 export function deferErrors(rel: Rel, search: JoinContext): Rel {
@@ -179,7 +197,10 @@ function failingRows(block: Rel, site: Site, operand: Scalar, later: readonly Si
   return visit(block);
 }
 
-/** Returns a condition that raises an error if `rel` has a row. The aggregate keeps the planner from expecting one early. */
+/**
+ * Returns a condition that raises an error if `rel` has a row. The aggregate keeps the planner from expecting one
+ * early.
+ */
 function assertEmpty(rel: Rel): Scalar {
   // Without an argument, the call would run before the first row is read.
   const call = sessionCall(
@@ -212,7 +233,10 @@ function subqueriesLast(rel: Rel): Rel {
   return filtered(withoutSubqueries(rel, late), late);
 }
 
-/** Moves the filters with subqueries to `late`, or to the condition of the outer or semi join that they belong to. */
+/**
+ * Moves the filters with subqueries or calls to `late`, or to the condition of the outer or semi join that they belong
+ * to.
+ */
 function withoutSubqueries(rel: Rel, late: Scalar[]): Rel {
   if (rel.kind === 'project' && rel.isBarrier !== true) {
     const computed = rel.items.filter((item) => !isPassedThrough(item));
@@ -227,7 +251,10 @@ function withoutSubqueries(rel: Rel, late: Scalar[]): Rel {
   const conjuncts = conjunctsOf(rel.condition);
   if (rel.kind === 'filter') {
     const input = withoutSubqueries(rel.input, late);
-    const { yes, no } = split(conjuncts, (c) => hasSubquery(c) && usesAny(c, outputIds(input)));
+    const { yes, no } = split(
+      conjuncts,
+      (c) => (hasSubquery(c) || isRowCall(c)) && usesAny(c, outputIds(input)),
+    );
     late.push(...yes);
     return filtered(input, no);
   }

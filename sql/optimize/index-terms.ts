@@ -25,6 +25,9 @@ interface Terms {
   readonly expressions: readonly (BoundOverRow | undefined)[];
 }
 
+/** Real columns have positive ids, and those that the plan builder adds count down from -1. */
+const FIRST_VIRTUAL_ID = -(1 << 29);
+
 const known = new WeakMap<TableDescriptor, Map<number, Terms>>();
 
 function termsOf(table: TableDescriptor, index: IndexDescriptor): Terms {
@@ -107,8 +110,7 @@ export function virtualIndexFor(
     const bound = expressions[i];
     if (bound === undefined) return key;
     const scalar = within(scan, bound);
-    // Negative ids cannot clash with real columns.
-    const id = -1 - i;
+    const id = FIRST_VIRTUAL_ID - i;
     const column = { id, name: '', type: scalar.type };
     columns.push(column);
     descriptors.push({

@@ -25,6 +25,7 @@ import { splitRowSubqueries } from './row-subqueries.ts';
 import { inlineTablelessSubqueries } from './tableless-subqueries.ts';
 import { prune } from './prune.ts';
 import { offsetBeforeJoins } from './order/offset-before-joins.ts';
+import { callsBeforeJoins } from './calls-before-joins.ts';
 import { subqueriesBeforeJoins } from './subqueries-before-joins.ts';
 
 interface Pass {
@@ -53,6 +54,7 @@ const QUERY_PASSES: readonly Pass[] = [
   { name: 'rewrite ctid comparisons', run: rewriteCtidComparisons },
   { name: 'join through semi joins', run: joinThroughSemiJoins },
   { name: 'link CTE sources', run: withCteSources },
+  { name: 'calls before joins', run: callsBeforeJoins },
   { name: 'subqueries before joins', run: subqueriesBeforeJoins },
   { name: 'order joins', run: orderJoins },
 ];

@@ -4,7 +4,7 @@
  * simplified on the way (outer-joins.ts). Running the pass again adds no condition twice.
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import type { JoinRel, ProjectRel, Rel, SetRel } from '../algebra/rel.ts';
+import type { JoinRel, ProjectItem, ProjectRel, Rel, SetRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import {
   canRepeat,
@@ -23,7 +23,8 @@ import { and } from '../binder/expressions/predicates.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { unreachable } from '../../base/assert.ts';
 import { checksBeforeBarrier } from './barrier-conditions.ts';
-import { conditionsOf, conjunctsOf } from './conditions.ts';
+import { conditionsOf, conjunctsOf, isRowCall } from './conditions.ts';
+import { indexesOnExpression } from './index-terms.ts';
 import { equalitiesWithin, impliedBy } from './implied.ts';
 import { uncollated, mentionsNondeterministic } from '../algebra/collated.ts';
 import { fallibleColumns, mayFailOn } from '../algebra/partial-operations.ts';
@@ -170,9 +171,9 @@ function columnsEqualInGroups(on: readonly Scalar[]): ReadonlySet<ColumnId> {
 }
 
 function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel {
-  const fixed = new Set(
-    rel.items.filter(({ expr }) => isVolatile(expr) || mayWait(expr)).map((i) => i.column.id),
-  );
+  const isFixed = ({ expr }: ProjectItem): boolean =>
+    isVolatile(expr) || (mayWait(expr) && !isIndexedCall(expr, rel.input));
+  const fixed = new Set(rel.items.filter(isFixed).map(({ column }) => column.id));
   // A subquery would compute a substituted expression for each of its rows.
   const computed = new Set(
     rel.items.filter(({ expr }) => expr.kind !== 'column').map((item) => item.column.id),
@@ -191,6 +192,14 @@ function pushThroughProject(rel: ProjectRel, conjuncts: readonly Scalar[]): Rel 
   if (rel.guarded !== undefined) return filtered({ ...rel, input: pushed }, above);
   const { input, oneTime } = liftOneTimeFilter(pushed);
   return filtered({ ...rel, input }, [...oneTime, ...above]);
+}
+
+/** A condition on such a call repeats it, but lets the index find the rows. */
+function isIndexedCall(expr: Scalar, input: Rel): boolean {
+  const source = input.kind === 'filter' ? input.input : input;
+  if (source.kind !== 'scan' || !isRowCall(expr) || !isRewriteOn('calls as join keys'))
+    return false;
+  return indexesOnExpression(source, expr).length > 0;
 }
 
 function pushIntoSet(rel: SetRel, conjuncts: readonly Scalar[]): Rel {

@@ -80,6 +80,8 @@ export const REWRITES = [
   // Subqueries and calls for each row
   'stop at first match',
   'subqueries before joins',
+  'calls before joins',
+  'calls as join keys',
   'bound cached scans',
   'reuse policy calls',
   'reuse lateral rows',

@@ -27,7 +27,7 @@ import { isNeverNull } from './nullability.ts';
 import type { Pulled } from './pull-conditions.ts';
 import { pullConditions } from './pull-conditions.ts';
 import { isRewriteOn } from './rewrites.ts';
-import { hasKeys, deduplicatedRightSide } from './subquery-join-keys.ts';
+import { hasKeys, deduplicatedRightSide, isCallKey } from './subquery-join-keys.ts';
 import { mayFailOnRows } from '../algebra/partial-operations.ts';
 import { threshold } from '../../base/thresholds.ts';
 
@@ -180,7 +180,8 @@ function join(
       ? { ...c, left: side(c.left), right: side(c.right) }
       : c,
   );
-  if (conditions.some(mayWait) && !conditions.some(isHashable)) return undefined;
+  const isKey = (c: Scalar): boolean => isHashable(c) || isCallKey(c);
+  if (conditions.some(mayWait) && !conditions.some(isKey)) return undefined;
   // Every column in the conditions must be an output of one side or come from an outer query.
   const known = (id: ColumnId): boolean => given.has(id) || !insideOnly(pulled.rel, id);
   if (!conditions.every((c) => [...columnsIn(c)].every(known))) return undefined;

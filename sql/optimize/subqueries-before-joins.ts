@@ -43,7 +43,9 @@ export function subqueriesBeforeJoins(given: Rel): Rel {
   const above: Scalar[] = [];
   for (const condition of conjunctsOf(rel.condition)) {
     const canMove = hasCorrelatedSubquery(condition) && acceptsAllRows(condition);
-    const moved: Rel | undefined = canMove ? atInput(input, condition, rowsMax) : undefined;
+    const moved: Rel | undefined = canMove
+      ? atInput(input, condition, (side) => rowsOf(side) <= rowsMax)
+      : undefined;
     if (moved === undefined) above.push(condition);
     else input = moved;
   }
@@ -64,16 +66,19 @@ function acceptsAllRows(condition: Scalar): boolean {
   return fallibleColumns(rest).size === 0;
 }
 
-/** Filters the one input of the joins that has the condition's columns. Returns undefined if it has too many rows. */
-function atInput(rel: Rel, condition: Scalar, rowsMax: number): Rel | undefined {
-  if (rel.kind !== 'join')
-    return rowsOf(rel) <= rowsMax ? withConditions(rel, [condition]) : undefined;
+/** Filters the one input of the joins that has the condition's columns. Returns undefined unless that `pays`. */
+export function atInput(
+  rel: Rel,
+  condition: Scalar,
+  pays: (input: Rel) => boolean,
+): Rel | undefined {
+  if (rel.kind !== 'join') return pays(rel) ? withConditions(rel, [condition]) : undefined;
   const { joinKind, left, right } = rel;
   const usesLeft = usesAny(condition, outputIds(left));
   if (usesLeft === usesAny(condition, outputIds(right))) return undefined;
   const canEnter = usesLeft
     ? joinKind !== 'right' && joinKind !== 'full'
     : joinKind === 'inner' && freeColumns(right).size === 0;
-  const side = canEnter ? atInput(usesLeft ? left : right, condition, rowsMax) : undefined;
+  const side = canEnter ? atInput(usesLeft ? left : right, condition, pays) : undefined;
   return side && (usesLeft ? { ...rel, left: side } : { ...rel, right: side });
 }

@@ -1,14 +1,22 @@
 /**
- * Rewrites joins whose sides are linked only through a subquery into equi-joins. Otherwise every pair of rows would be
- * tested.
+ * Rewrites joins whose sides are linked only through a subquery or a user's function into equi-joins. Otherwise every
+ * pair of rows would be tested.
  */
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { FilterRel, JoinRel, ProjectItem, Rel } from '../algebra/rel.ts';
 import { outputColumns, outputIds } from '../algebra/rel.ts';
-import { columnsIn, hasSubquery, isVolatile, mapInputs, usesAny } from '../algebra/walk.ts';
+import {
+  columnsIn,
+  hasSubquery,
+  isVolatile,
+  mapInputs,
+  mayWait,
+  usesAny,
+} from '../algebra/walk.ts';
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
-import { conjunctsOf, isEquality, isHashable } from './conditions.ts';
+import { rowsOf } from './cardinality.ts';
+import { conjunctsOf, isEquality, isHashable, isRowCall } from './conditions.ts';
 import { filtered } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
 
@@ -53,26 +61,47 @@ export function hasKeys({ left, right, condition }: JoinRel): boolean {
   });
 }
 
+/** Estimates the pairs of rows that pass those conditions of a join that cannot wait. */
+export function pairsOf(join: JoinRel): number {
+  const direct = conjunctsOf(join.condition).filter((each) => !mayWait(each));
+  const condition = direct.length === 0 ? undefined : and(direct);
+  return rowsOf({ ...join, joinKind: 'inner', condition, rows: undefined });
+}
+
+export function isCallKey(conjunct: Scalar): boolean {
+  return isEquality(conjunct) && isRowCall(conjunct) && isRewriteOn('calls as join keys');
+}
+
 /**
- * Turns a condition such as `a.x = (SELECT ... b.y)` into a join key, by computing the subquery as a column of its
- * side. Returns undefined if there is no such condition.
+ * Turns a condition such as `a.x = (SELECT ... b.y)` or `a.x = f(b.y)` into a join key, by computing the subquery or
+ * the call as a column of its side. Returns undefined if there is no such condition. Without `takesCalls`, calls stay.
  */
-export function withSubqueryKey(rel: FilterRel | JoinRel, newId: () => ColumnId): Rel | undefined {
+export function withSubqueryKey(
+  rel: FilterRel | JoinRel,
+  newId: () => ColumnId,
+  takesCalls: boolean,
+): Rel | undefined {
   const conjuncts = conjunctsOf(rel.condition);
   for (const conjunct of conjuncts) {
-    if (!isEquality(conjunct) || !hasSubquery(conjunct) || isVolatile(conjunct)) continue;
+    const isCall = takesCalls && isCallKey(conjunct);
+    if (!isEquality(conjunct) || !(isCall || hasSubquery(conjunct)) || isVolatile(conjunct))
+      continue;
     const others = conjuncts.filter((other) => other !== conjunct);
     const join = rel.kind === 'join' ? rel : lowestJoin(rel.input, columnsIn(conjunct));
-    if (join === undefined || hasKeys(join)) continue;
+    if (join === undefined || (hasKeys(join) && !isCall)) continue;
     const [ofLeft, ofRight] = [outputIds(join.left), outputIds(join.right)];
     const isTurned = usesAny(conjunct.left, ofRight);
     const operands = isTurned ? [conjunct.right, conjunct.left] : [conjunct.left, conjunct.right];
     const [a, b] = operands as [Scalar, Scalar];
     if (!usesAny(a, ofLeft) || usesAny(a, ofRight) || !usesAny(b, ofRight) || usesAny(b, ofLeft))
       continue;
+    const calls = (mayWait(a) ? rowsOf(join.left) : 0) + (mayWait(b) ? rowsOf(join.right) : 0);
+    if (hasKeys(join) && pairsOf(join) <= calls) continue;
     const [left, right] = [computed(join.left, a, newId), computed(join.right, b, newId)];
     const [first, second] = isTurned ? [right, left] : [left, right];
     const key = { ...conjunct, left: first.value, right: second.value };
+    // The operator itself may be a user's function.
+    if (mayWait(key)) continue;
     const sides = { ...join, left: left.rel, right: right.rel, rows: undefined };
     if (rel.kind === 'join') return { ...sides, condition: and([key, ...others]) };
     if (join.joinKind !== 'inner') continue;
@@ -88,7 +117,7 @@ function computed(
   expr: Scalar,
   newId: () => ColumnId,
 ): { readonly rel: Rel; readonly value: Scalar } {
-  if (!hasSubquery(expr)) return { rel: input, value: expr };
+  if (!mayWait(expr)) return { rel: input, value: expr };
   const column = { id: newId(), name: 'key', type: expr.type };
   const items = outputColumns(input).map((each): ProjectItem => {
     return { column: each, expr: columnScalar(each) };

@@ -159,6 +159,7 @@ interface PlanSummary {
   isUnread: IsUnread;
   /** False below a relation that has an error fallback or needs none, and in such a fallback. */
   needsErrorFallback: boolean;
+  isFallback: boolean;
 }
 
 /** Dependencies shared by all builders of one plan. */
@@ -198,6 +199,7 @@ export class PlanBuilder {
       hasChangesWithin: false,
       isUnread: READS_ALL,
       needsErrorFallback: isRewriteOn('defer errors'),
+      isFallback: false,
     },
   ) {
     this.#parts = parts;
@@ -296,6 +298,7 @@ export class PlanBuilder {
   #fallbackBuilder(): PlanBuilder {
     const builder = new PlanBuilder(this.#parts);
     builder.found.needsErrorFallback = false;
+    builder.found.isFallback = true;
     builder.found.made = this.found.made;
     builder.found.isUnread = this.found.isUnread;
     return builder;
@@ -461,7 +464,7 @@ export class PlanBuilder {
       const node = this.#scan(scan, others, needs);
       return mayCache ? withAdaptiveCache(this, node, { scan, conjuncts: others }, needs) : node;
     }
-    const tied = withSubqueryKey(rel, this.newId);
+    const tied = withSubqueryKey(rel, this.newId, !this.found.isFallback);
     if (tied !== undefined) return this.buildFor(tied, needs);
     const columns = columnsIn(rel.condition, new Set(needs.columns));
     const { order } = needs;
@@ -498,7 +501,7 @@ export class PlanBuilder {
   }
 
   #join(rel: JoinRel, needs: Needs): PlanNode {
-    const tied = withSubqueryKey(rel, this.newId);
+    const tied = withSubqueryKey(rel, this.newId, !this.found.isFallback);
     if (tied !== undefined) return this.buildFor(tied, needs);
     return buildJoin(this, rel, needs);
   }

@@ -1,9 +1,9 @@
 /**
- * Holds back the first rows of a plan, and replaces the plan if a value makes it fail meanwhile. The result always comes
- * from a single plan. If the replacement fails too, the consumer sees the rows and the error of the first plan.
+ * Holds back the first rows of a plan, and replaces the plan if a value makes it fail meanwhile. The result always
+ * comes from a single plan. If the replacement fails too, the consumer sees the rows and the error of the first plan.
  */
 import type { Steps } from '../../../base/steps.ts';
-import { isPlanDependent, isValueError } from '../../errors/plan-dependent.ts';
+import { isPlanDependent, mayDependOnRow } from '../../errors/plan-dependent.ts';
 import { MemoryBudget } from '../memory-budget.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 
@@ -50,7 +50,7 @@ export class ErrorFallbackOperator implements Operator {
     try {
       return yield* this.#readInto(batches);
     } catch (error) {
-      if (!isValueError(error)) throw error;
+      if (!mayDependOnRow(error)) throw error;
       const replaced = yield* this.#trySecond();
       if (replaced === undefined) this.#error = error;
       return replaced ?? batches;
@@ -63,7 +63,7 @@ export class ErrorFallbackOperator implements Operator {
       this.#input = this.#plans.second();
       return yield* this.#readInto([]);
     } catch (error) {
-      if (!isValueError(error) && !isPlanDependent(error)) throw error;
+      if (!mayDependOnRow(error) && !isPlanDependent(error)) throw error;
       return undefined;
     }
   }

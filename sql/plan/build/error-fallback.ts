@@ -1,14 +1,15 @@
 /**
  * Protects a query from errors that only its join order causes. If its plan fails, a plan with deferred errors
  * (defer-errors.ts) takes its place. That plan is built for the one execution, so other queries do not pay for it. Both
- * read the same snapshot and have no side effects, and the reads of both are validated.
+ * read the same snapshot and have no side effects, and the reads of both are validated. A function
+ * in a condition may therefore run twice for a row, and repeat its notices.
  */
 import type { Rel } from '../../algebra/rel.ts';
 import { canRepeat, freeColumns, mayBeObservedRel, relsIn } from '../../algebra/walk.ts';
 import type { Operator } from '../../exec/operator.ts';
 import { ErrorFallbackOperator } from '../../exec/operators/error-fallback-operator.ts';
 import { ProjectOperator } from '../../exec/operators/row-operators.ts';
-import { deferErrors } from '../../optimize/defer-errors.ts';
+import { deferErrors, withoutEarlyCalls } from '../../optimize/defer-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Frame } from '../frame.ts';
 import { rootFrame } from '../frame.ts';
@@ -18,7 +19,8 @@ import { withCacheCleanup } from './build-shared.ts';
 
 /** Checks whether a second plan can compute the relation without any state of the first, such as the rows of a CTE. */
 export function isSelfContained(rel: Rel): boolean {
-  if (mayBeObservedRel(rel) || freeColumns(rel).size > 0 || !canRepeat(rel)) return false;
+  if (mayBeObservedRel(withoutEarlyCalls(rel)) || freeColumns(rel).size > 0 || !canRepeat(rel))
+    return false;
   const parts = relsIn(rel);
   const queries = parts.flatMap((part) => (part.kind === 'with' ? part.queries : []));
   const recursions = parts.filter((part) => part.kind === 'recursion');

@@ -92,6 +92,8 @@ export function schemaOf(rows: number): string[] {
     "create function next_of(n bigint) returns bigint language sql immutable as 'select n + 1'",
     "create function strict_one(n numeric) returns int language sql immutable strict as 'select 1'",
     "create function group_of(n numeric) returns int language sql stable as 'select g from items where id = n::int'",
+    `create function same(n anyelement) returns anyelement language plpgsql immutable as 'begin n := n + 0; return n; end'`,
+    'create index on notes (same(k))',
     `grant usage on schema plan_fuzzer to ${READER}`,
     `grant all on all tables in schema plan_fuzzer to ${READER}`,
     'analyze kinds, owners, items, notes, pairs, secured, parts',
