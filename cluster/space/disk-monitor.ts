@@ -43,6 +43,7 @@ const FULL_SHARE = 0.5;
 const RESUME_SHARE = 0.25;
 /** The smallest log segment and its spares. */
 const LAST_BYTES = 3 * MIB;
+const BACKLOG_BYTES_MIN = MIB / 16;
 /** Commits smaller than this fraction of the available disk space are not tracked individually. */
 const UNCOUNTED_SHARE = 1 / 4096;
 /**
@@ -138,13 +139,16 @@ export class DiskMonitor {
 
   /**
    * Returns false if entries of this size might use the disk's last bytes. The gateways have checked only that a
-   * majority has room, and a replica that has fallen behind gets its whole backlog once the others need it.
+   * majority has room, and a replica that has fallen behind gets its whole backlog once the others need it. That must
+   * leave space for the next checkpoint. Other entries need only the log, so that elections and deletions go on.
    */
   tryTake(bytes: number): boolean {
     const report = this.#reports.get(this.#ports.self);
     if (report === undefined) return true;
     const taken = this.#takenBytes + bytes * COPIES;
-    if (taken > report.roomBytes + report.reserveBytes - LAST_BYTES) return false;
+    const isBacklog = this.isFull && bytes > BACKLOG_BYTES_MIN;
+    const freeBytes = isBacklog ? report.roomBytes + report.reserveBytes : this.#freeBytes;
+    if (taken > freeBytes - LAST_BYTES) return false;
     this.#takenBytes = taken;
     return true;
   }

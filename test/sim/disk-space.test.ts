@@ -271,6 +271,16 @@ describe('a nearly full disk', () => {
     await expectReclaimed(at);
   });
 
+  it('of a majority allows reads and deletions without space for a checkpoint', async () => {
+    const [at, client, setFree] = await withSmallDisks();
+    await at.all(client, ["INSERT INTO t SELECT -1, repeat(md5('x'), 30000)"]);
+    await setFree(3.25);
+    at.cluster.crash(6 - smallOf(at).reduce((sum, id) => sum + id));
+    expect(
+      await at.all(client, ['SELECT FROM t WHERE id = -1', 'DELETE FROM t WHERE id = -1']),
+    ).toEqual(['SELECT 1', 'DELETE 1']);
+  });
+
   it('has room for a commit while another one waits for a lock', async () => {
     const [at, client] = await withSmallDisks();
     const connect = (): Promise<Client> => at.world.settle(at.connect(at.others[0]));
