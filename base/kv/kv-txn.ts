@@ -189,14 +189,20 @@ export interface FencedKey {
 export interface TxnStatement {
   /** Without these, a read reserves only if its whole transaction does. */
   readonly facts?: StatementFacts | undefined;
-  /**
-   * Returns the locks that the client's next statements will request, in order. It may be set only while a statement
-   * runs that makes a single lock request.
-   */
-  readonly upcomingLocks?: (() => Iterable<UpcomingLock>) | undefined;
+  readonly upcoming?: UpcomingStatements | undefined;
+}
+
+/** The statements that the client has sent after the running one, in the same transaction. */
+export interface UpcomingStatements {
+  /** Starts to fetch what they will read. */
+  prefetch(): void;
+  /** Predicts their locks and those of the running statement, in order. Undefined if no later one is known to lock. */
+  locks(): MaybePromise<Iterable<UpcomingLock>> | undefined;
 }
 
 export interface UpcomingLock {
+  /** The place of its statement after the running one. The default is 0, for the running one. */
+  readonly distance?: number;
   readonly keys: readonly Key[];
   readonly table: TableFence;
   readonly strength: LockStrength;
@@ -429,8 +435,8 @@ export interface KvTxn {
   ): MaybePromise<readonly (Uint8Array | undefined)[] | undefined>;
   /** Fetches the values that the rows of a read with `largeColumns` reference. */
   largeValues: LargeValueReader['largeValues'];
-  /** Returns undefined while this node has had a replica of every range that it has read. */
-  prefetcher(): KvPrefetcher | undefined;
+  /** Unless `isNeeded`, returns undefined while this node has had a replica of every range that it has read. */
+  prefetcher(isNeeded?: boolean): KvPrefetcher | undefined;
   /** Returns false only if the transaction has neither put nor deleted the key. Adds nothing to the read set. */
   wrote(k: Key): boolean;
   /** Scans a span at the snapshot. Only the part of the span that was actually read is added to the read set. */

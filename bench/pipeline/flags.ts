@@ -7,7 +7,7 @@ export const PIPELINE_FLAGS = {
   only: {
     value: 'name,...',
     description:
-      'Sweeps to run: `clients`, `across-ranges`, `raft-batch`, `raft-pipeline`, `group-commit` or `client-pipelining`.',
+      'Sweeps to run: `clients`, `across-ranges`, `raft-batch`, `raft-pipeline`, `group-commit`, `client-pipelining` or `scans`.',
     shownDefault: 'all sweeps',
   },
   clients: integer('Largest number of clients. The steps are 1, 4, 16, 64 and 256.', 64, 64, 256),

@@ -19,6 +19,7 @@ import { withRunner } from '../runner.ts';
 import type { Session, Workload } from '../workload.ts';
 import { SqlFailure } from '../workload.ts';
 import { DisjointUpserts } from '../workloads/disjoint-upserts.ts';
+import { ScanningBlocks } from '../workloads/scanning-blocks.ts';
 import type { PipelineFlags } from './flags.ts';
 import { SIMULATED } from './summary.ts';
 import type { Cell, CellGroup } from './sweeps.ts';
@@ -42,7 +43,7 @@ export interface Experiment extends CellGroup {
 }
 
 export async function simulateCells(experiment: Experiment): Promise<Measurement[]> {
-  const { cells, ranges, latency, script } = experiment;
+  const { cells, latency, script } = experiment;
   const first = must(cells[0]);
   const limit = (flag: string, on: number): number => ({ on, off: 1 })[flag] ?? Number(flag);
   const simulated = await SimulatedCluster.start(1, NODES, {
@@ -55,7 +56,7 @@ export async function simulateCells(experiment: Experiment): Promise<Measurement
   });
   simulated.stopPlacement();
   const machines = new Machines(simulated);
-  const workload = script ?? new DisjointUpserts(ranges);
+  const workload = workloadOf(experiment);
   const session = await simulated.run(machines.connect(1));
   await simulated.run(arrange(simulated, session, workload));
   machines.startCpus(new CostModel(machines), latency);
@@ -66,7 +67,7 @@ export async function simulateCells(experiment: Experiment): Promise<Measurement
   for (const cell of cells) {
     if (warmUpSecondsOf(cell, measurements.at(-1)) === undefined) continue;
     const options = configure(workload, cell, latency);
-    const operations = STATEMENTS_MIN / cell.pipeline;
+    const operations = STATEMENTS_MIN / must(options.units).perOperation;
     measurements.push(await measureSteadyState(machines, workload, options, operations));
   }
   return checked(measurements, () => simulated.run(workload.check(session)));
@@ -121,15 +122,16 @@ async function measureSteadyState(
 }
 
 export function measureProcesses(
-  { cells, ranges, flags: settings, latency, script }: Experiment,
+  experiment: Experiment,
   flags: PipelineFlags,
   repetition: number,
 ): Promise<Measurement[]> {
+  const { cells, flags: settings, latency } = experiment;
   // Without automatic splits, a busy table keeps the number of ranges that its cell names.
   const all = [...settings, '--auto-split', 'off'];
   return withRunner(flags, async (runner) => {
     const cluster = await runner.cluster({ flags: all, latency });
-    const workload = script ?? new DisjointUpserts(ranges);
+    const workload = workloadOf(experiment);
     await withSession(cluster.target, (session) => arrange(REAL_CLOCK, session, workload));
     const run = (cell: Cell, warmUpSeconds: number, seconds: number): Promise<Measurement> =>
       measure(cluster.target, workload, {
@@ -152,6 +154,13 @@ export function measureProcesses(
   });
 }
 
+function workloadOf({ script, cells, ranges }: Experiment): Workload {
+  return (
+    script ??
+    (cells[0]?.transaction === 'scans' ? new ScanningBlocks() : new DisjointUpserts(ranges))
+  );
+}
+
 /** Node 1 leads the first range and serves the first client, so a single client is connected to that leader. */
 async function arrange(clock: Clock, session: Session, workload: Workload): Promise<void> {
   await workload.load(session);
@@ -159,8 +168,12 @@ async function arrange(clock: Clock, session: Session, workload: Workload): Prom
 }
 
 function configure(workload: Workload, cell: Cell, latency: Latency | undefined): Shape {
-  if (workload instanceof DisjointUpserts) workload.statements = cell.pipeline;
-  const units = { name: 'statements', perOperation: cell.pipeline };
+  const isFixed = workload instanceof ScanningBlocks;
+  if (isFixed || workload instanceof DisjointUpserts) workload.statements = cell.pipeline;
+  const units = {
+    name: 'statements',
+    perOperation: isFixed ? ScanningBlocks.STATEMENTS : cell.pipeline,
+  };
   return { clients: cell.clients, parameters: { ...cell, ...latencySettings(latency) }, units };
 }
 

@@ -17,9 +17,11 @@ export interface Cell {
   /** Number of statements per Sync. */
   readonly pipeline: number;
   readonly clients: number;
+  /** The default is upserts. */
+  readonly transaction?: 'scans';
 }
 
-type Axis = keyof Cell;
+type Axis = Exclude<keyof Cell, 'transaction'>;
 
 export interface Line {
   readonly label: string;
@@ -151,6 +153,18 @@ export const SWEEPS: readonly Sweep[] = [
       { label: '1 client', cell: { clients: 1 } },
     ],
   },
+  {
+    name: 'scans',
+    title: 'Client pipelining in a transaction that scans and locks',
+    what:
+      'A transaction locks 16 rows with ORDER BY ... LIMIT 1 FOR UPDATE, and then updates 16 key ranges. Another ' +
+      'node leads the rows. The statements that the client sends together get their locks in one round trip.',
+    axis: 'pipeline',
+    axisLabel: 'statements per Sync',
+    values: [1, 2, 4, 8, 16, 32],
+    quickValues: [1, 8, 32],
+    lines: [{ label: '3 clients', cell: { clients: 3, ranges: 3, transaction: 'scans' } }],
+  },
 ];
 
 export function cellAt(sweep: Sweep, line: Line, value: string | number): Cell {
@@ -158,6 +172,7 @@ export function cellAt(sweep: Sweep, line: Line, value: string | number): Cell {
 }
 
 export function isCell(parameters: Settings, cell: Cell): boolean {
+  if (parameters['transaction'] !== cell.transaction) return false;
   return (Object.keys(cell) as Axis[]).every((name) => parameters[name] === cell[name]);
 }
 
@@ -176,7 +191,9 @@ export function planCells(names: readonly string[] | undefined, isQuick: boolean
     return values.flatMap((value) => sweep.lines.map((line) => cellAt(sweep, line, value)));
   });
   const distinct = new Map(all.map((cell) => [JSON.stringify(cell), cell]));
-  const groups = groupBy([...distinct.values()], (cell) => [...flagsOf(cell), cell.ranges].join());
+  const groups = groupBy([...distinct.values()], (cell) =>
+    [...flagsOf(cell), cell.ranges, cell.transaction].join(),
+  );
   return Array.from(groups.values(), (cells) => {
     const [first = DEFAULT_CELL] = cells.sort((a, b) => a.pipeline - b.pipeline);
     return { flags: flagsOf(first), ranges: first.ranges, cells };

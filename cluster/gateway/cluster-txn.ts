@@ -114,7 +114,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
       return thenMaybe(this.flush(before), () => this.lock(keys, table, options));
     }
     if (table !== undefined && !this.#parents().tryAddWriter(table.tableId))
-      return thenMaybe(this.#createdLocks?.releaseLaterRows(), () =>
+      return thenMaybe(this.#createdLocks?.releaseAhead(), () =>
         this.#parents()
           .queueAsWriter(table.tableId, options)
           .then(() => this.lock(keys, table, options)),
@@ -190,7 +190,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     options: ConstraintLockOptions,
   ): MaybePromise<boolean> {
     if (this.options.skipsRowLocks === true) return false;
-    const releasing = this.#locks.releaseLaterRows();
+    // The locks of later statements stay. This request waits only for the deletion of a referenced row.
+    const releasing = this.#locks.releaseAhead(0);
     if (isPromise(releasing))
       return releasing.then(() => this.lockConstraintKeys(keys, table, options));
     this.#constraintLocks ??= new ConstraintLocks(this, this.#locks);

@@ -260,8 +260,10 @@ export abstract class ReadingTxn {
     return keys.length === 0 ? [] : lookAhead(this, keys);
   }
 
-  prefetcher(writes?: () => WriteBuffer): KvPrefetcher | undefined {
-    return this.services.router.hasReadRemotely ? new Prefetcher(this, writes) : undefined;
+  prefetcher(isNeeded = false, writes?: () => WriteBuffer): KvPrefetcher | undefined {
+    return isNeeded || this.services.router.hasReadRemotely
+      ? new Prefetcher(this, writes)
+      : undefined;
   }
 
   wrote(key: Key): boolean {
@@ -312,7 +314,7 @@ export abstract class ReadingTxn {
         getVersions: (keys, table) =>
           thenMaybe(this.flush(table), () => this.#versionsOf(keys, table, frozen())),
         scan: (span, table, options) => this.#scan(span, table, options, frozen),
-        prefetcher: () => this.prefetcher(frozen),
+        prefetcher: () => this.prefetcher(false, frozen),
       };
     });
   }

@@ -1,4 +1,5 @@
 /** The environment of one execution of a plan: its transaction, parameters and limits. */
+import type { RowLocker } from '../exec/operators/lock-operators.ts';
 import type { FilteredScan } from './filters/scan-filter.ts';
 import type { Frame } from './frame.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
@@ -42,6 +43,8 @@ export interface Execution extends SpeculativePorts {
    * Undefined if the statement is to be answered by a single latest read (`Plan.isLatestRead`), and in a runahead task.
    */
   txn: KvTxn | undefined;
+  /** Takes the place of `txn` for the row locks of a rehearsal. */
+  readonly locker?: RowLocker;
   /** Called whenever a scan of current rows is opened. `describe` is the same function for each execution. */
   onScan?: ((describe: () => FilteredScan, frame: Frame) => void) | undefined;
   /** The view that scans read (statement-view.ts). If absent, they see the transaction's current state. */

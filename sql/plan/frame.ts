@@ -1,4 +1,5 @@
 /** The frame (sql/compile/frame.ts) in which plan nodes run. */
+import type { RowLocker } from '../exec/operators/lock-operators.ts';
 import type { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import type { KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { LockTarget } from '../algebra/rel.ts';
@@ -45,6 +46,10 @@ export function candidatesOf({ skipping }: Frame, keyColumn: ColumnId): Candidat
 export function txnOf({ execution }: Frame): KvTxn {
   if (execution.txn === undefined) throw internalError('cannot modify rows without a transaction');
   return execution.txn;
+}
+
+export function lockerOf(frame: Frame): RowLocker {
+  return frame.execution.locker ?? txnOf(frame);
 }
 
 export function lockOptionsOf(

@@ -97,6 +97,8 @@ import { hasParentLock } from '../catalog/partitions/partition-groups.ts';
 import { withVirtualColumns } from './virtual-columns.ts';
 import { mentionsVersion } from '../algebra/row-version.ts';
 import { checkXminUses } from '../binder/xmin-uses.ts';
+import { rehearsalOf } from './rehearsal.ts';
+import { mayClaimKeys } from './changes/change-writing.ts';
 import { goalOfCaller } from './row-goal.ts';
 import { markExposed } from '../algebra/exposure.ts';
 import { inlineLookups } from './inline-lookups.ts';
@@ -307,6 +309,7 @@ function* planQuery(
     program,
     ineligibility,
     partitions,
+    rehearsal: isCursor || tables.some(isTemporary) ? undefined : rehearsalOf(rel, node, false),
     choosePartition: isCursor ? undefined : partitionChoiceOf(ctx, rel),
     ...counter,
     open: (execution) =>
@@ -606,6 +609,9 @@ function* planChange(
     program,
     ineligibility,
     partitions,
+    rehearsal: tables.some(isTemporary)
+      ? undefined
+      : rehearsalOf(rel, node.source, node.queuesNoEvents !== true || mayClaimKeys(change)),
     choosePartition: partitionChoiceOf(ctx, rel),
     open: (execution) =>
       checkingViews(ctx, execution, () =>

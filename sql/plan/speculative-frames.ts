@@ -33,7 +33,7 @@ const UNCOUNTED: Pick<RelatedTables, 'countReads' | 'countScans'> = {
   countScans: () => undefined,
 };
 
-function speculativeExecution(
+export function speculativeExecution(
   { execution, memo, ctx }: Frame,
   speculation: Speculation,
 ): Execution {

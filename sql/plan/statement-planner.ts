@@ -3,6 +3,7 @@
  * planner never waits for I/O: for a name that is not cached it throws `CatalogMiss`, and the session reads the catalog
  * and plans again. Plans are immutable and shared between sessions.
  */
+import type { Rehearsal } from './rehearsal.ts';
 import type { Rel } from '../algebra/rel.ts';
 import type { Execution } from './execution.ts';
 import type { TableFence } from '../../base/kv/kv-txn.ts';
@@ -99,7 +100,11 @@ export interface Plan {
   /** The views that the statement was planned with. The plan is valid while these versions are current. */
   readonly views: readonly ViewDescriptor[];
   readonly isReadOnly: boolean;
-  /** The ids of the partitioned tables and triggered views through which the statement changes or locks rows (RANGE-8). */
+  /** Undefined if the look-ahead cannot run the statement's reads. */
+  readonly rehearsal?: Rehearsal | undefined;
+  /**
+   * The ids of the partitioned tables and triggered views through which the statement changes or locks rows (RANGE-8).
+   */
   readonly parents: readonly number[];
   /** True if the statement changes or locks only rows of temporary tables. */
   readonly changesOnlyTemporary: boolean;
@@ -126,7 +131,9 @@ export interface Plan {
   readonly cursorKeys: readonly CursorKey[];
   /** The tables and views read with `AS OF SYSTEM TIME`, with the versions that they must have had at that time. */
   readonly past: readonly HistoricalRelation[];
-  /** True if the plan does so much work that planning each execution for its exact values costs little in comparison. */
+  /**
+   * True if the plan does so much work that planning each execution for its exact values costs little in comparison.
+   */
   readonly prefersCustomPlan: boolean;
   /** Set for a generic plan if some values need a variant of it. */
   readonly classify: Classifier | undefined;

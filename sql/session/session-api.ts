@@ -281,6 +281,9 @@ export interface BoundStatement {
 export interface UpcomingStatement {
   /** Name of the prepared statement. */
   readonly statement: string;
+  /** Set if a Parse message before it replaces the unnamed statement. */
+  readonly unnamed?: { readonly text: string; readonly typeOids: readonly number[] } | undefined;
+  readonly isAfterSync?: boolean;
   /** Decodes the parameters. Throws if they are invalid. */
   parameters(description: PreparedDescription, reading: ReadContext): readonly Datum[];
 }
@@ -375,7 +378,9 @@ export interface NodeStatusReport {
 export interface ClientRules {
   /** Returns the rules as currently written, with any errors. They may differ from the rules in effect. */
   written(): readonly WrittenRule[];
-  /** Puts the written rules into effect on all nodes of the host. Rejects with a `SqlError` if any keeps its old ones. */
+  /**
+   * Puts the written rules into effect on all nodes of the host. Rejects with a `SqlError` if any keeps its old ones.
+   */
   reload(): Promise<void>;
 }
 

@@ -13,7 +13,6 @@ import type { Steps } from '../../base/steps.ts';
 import { runGuarded, type Guard } from '../../base/steps.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
-import { upcomingLocks } from './run/upcoming-locks.ts';
 import {
   knownStatement,
   bindPortal,
@@ -95,13 +94,15 @@ export class QuorateSession implements Session {
         this.#progress = 'ran a statement';
         this.#transactionTimeout.update();
       },
-      upcomingLocks: () => upcomingLocks(ctx, this.upcoming?.() ?? []),
+      upcoming: () => this.upcoming?.() ?? [],
     });
     ctx.replayer = this.#statements.replayer;
     this.#transactionTimeout = new TransactionTimeout(ctx, (error) =>
       this.#ctx.isRunning ? ctx.abort(error) : this.#terminate(error),
     );
     ctx.onTransactionEnd = () => {
+      const { lookAhead } = this.#statements;
+      if (lookAhead.window !== undefined) lookAhead.close();
       this.#progress = 'ended a transaction';
       this.#transactionTimeout.stop();
       // A procedure continues in a new transaction.

@@ -13,6 +13,7 @@ const STATEMENTS = {
   claim: 'UPDATE wide SET body = body WHERE id = $1',
   take: 'UPDATE item SET n = n - 1 WHERE id = $1 AND n > 0 RETURNING n',
   sum: 'SELECT sum(n) FROM item WHERE id < $1',
+  sleep: 'SELECT pg_sleep($1::int)',
 };
 type Call = readonly [name: keyof typeof STATEMENTS, id: number];
 
@@ -55,7 +56,7 @@ async function open() {
   for (const [name, text] of Object.entries(STATEMENTS)) {
     await setting.world.settle(Promise.resolve(client.session.parse(name, text, [])));
     await setting.world.settle(Promise.resolve(client.session.describeStatement(name)));
-    await setting.world.settle(pipeline(client, [[name as Call[0], 200]]));
+    await setting.world.settle(pipeline(client, [[name as Call[0], name === 'sleep' ? 0 : 200]]));
   }
   await setting.all(client, ['ROLLBACK', 'BEGIN', 'SELECT n FROM item WHERE id = 1']);
   /** Returns the results, and the number of lock requests. */
@@ -96,10 +97,10 @@ describe('pipelined single-row statements in a block', () => {
     ]);
   });
 
-  it('need a request for every 48 rows', async () => {
+  it('need a request for every 65 statements', async () => {
     const { counted } = await open();
     const ids = Array.from({ length: 150 }, (_, i) => 100 + i);
-    expect((await counted(ids.map((id) => ['note', 1000 + id])))[1]).toBe(4);
+    expect((await counted(ids.map((id) => ['note', 1000 + id])))[1]).toBe(3);
   });
 
   it('report a duplicate key for the statement that inserts it', async () => {
@@ -108,9 +109,10 @@ describe('pipelined single-row statements in a block', () => {
     expect(await counted(notes)).toEqual([['', '', '23505'], 1]);
   });
 
-  it('do not lock past a statement whose rows are unknown', async () => {
+  it('lock past a query, but not past one that waits', async () => {
     const { counted } = await open();
-    expect((await counted([...adds(2, 3), ['sum', 9], ...adds(4, 5)]))[1]).toBe(2);
+    expect((await counted([...adds(2, 3), ['sum', 9], ...adds(4, 5)]))[1]).toBe(1);
+    expect((await counted([...adds(6, 7), ['sleep', 0], ...adds(8, 9)]))[1]).toBe(2);
   });
 
   it('see a row that has changed since the snapshot', async () => {

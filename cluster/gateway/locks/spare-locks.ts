@@ -10,6 +10,7 @@ import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import type { KvSpareLocks, LockedRow } from '../../../base/kv/kv-txn.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Footprint } from '../footprint.ts';
+import type { AheadLock } from './lock-ahead.ts';
 
 type Parts = Pick<Footprint, 'grants' | 'writes' | 'rows'>;
 
@@ -18,10 +19,9 @@ export class SpareLocks implements KvSpareLocks {
   readonly #footprint: Parts;
   /** Each key has the `lockCount` from which its requests may be undone. */
   #spare: Map<Key, number> | undefined;
-  /** Likewise, the keys that were locked for statements that have not run yet (lock-ahead.ts). */
-  #ahead: Map<Key, number> | undefined;
-  /** Likewise, the keys that were locked for rows that the current statement has not reached yet. */
-  #laterRows: Map<Key, number> | undefined;
+  /** Likewise, the keys that were locked before their turn (lock-ahead.ts), with the number of their statement. */
+  #ahead: Map<Key, { readonly since: number; readonly statement: number }> | undefined;
+  #statement = 0;
 
   constructor(footprint: Parts) {
     this.#footprint = footprint;
@@ -34,38 +34,44 @@ export class SpareLocks implements KvSpareLocks {
   add(keys: readonly Key[], since: number): void {
     const spare = (this.#spare ??= new Map<Key, number>());
     for (const key of keys) {
-      this.#laterRows?.delete(key);
+      const first = this.#ahead?.get(key)?.since ?? since;
+      this.#ahead?.delete(key);
       // Further rows have span locks, which cannot be released one by one.
       if (spare.size >= bulkSizes.rowLocks.value) continue;
-      spare.set(key, Math.min(since, spare.get(key) ?? this.#ahead?.get(key) ?? since));
+      spare.set(key, Math.min(since, spare.get(key) ?? first));
     }
   }
 
-  /** Call this before the request. The keys replace those of the previous one, whose statements have run. */
-  noteAhead(keys: readonly Key[]): void {
-    this.#ahead = new Map(keys.map((key) => [key, this.lockCount]));
-  }
-
   /** Call this before the request. */
-  noteLaterRows(keys: readonly Key[]): void {
-    const { locks } = this.#footprint.grants;
-    for (const key of keys)
-      if (!locks.has(key)) (this.#laterRows ??= new Map<Key, number>()).set(key, this.lockCount);
+  noteAhead(locks: readonly Pick<AheadLock, 'key' | 'distance'>[]): void {
+    const { grants } = this.#footprint;
+    for (const { key, distance } of locks) {
+      if (grants.locks.has(key)) continue;
+      (this.#ahead ??= new Map()).set(key, {
+        since: grants.count,
+        statement: this.#statement + distance,
+      });
+    }
   }
 
-  /** Returns whether there was a lock to release. */
-  releaseLaterRows(): boolean {
-    const later = this.#laterRows;
-    this.#laterRows = undefined;
-    return later !== undefined && this.#undo(later);
+  /** Releases the unused locks of the next statements, up to this distance. Returns whether there was one. */
+  releaseAhead(distanceMax: number): boolean {
+    if (this.#ahead === undefined) return false;
+    const due = new Map<Key, number>();
+    for (const [key, { since, statement }] of this.#ahead) {
+      if (statement > this.#statement + distanceMax) continue;
+      due.set(key, since);
+      this.#ahead.delete(key);
+    }
+    if (this.#ahead.size === 0) this.#ahead = undefined;
+    return this.#undo(due);
   }
 
   keep(keys: readonly Key[]): void {
-    if ((this.#spare ?? this.#ahead ?? this.#laterRows) === undefined) return;
+    if ((this.#spare ?? this.#ahead) === undefined) return;
     for (const key of keys) {
       this.#spare?.delete(key);
       this.#ahead?.delete(key);
-      this.#laterRows?.delete(key);
     }
   }
 
@@ -73,12 +79,13 @@ export class SpareLocks implements KvSpareLocks {
     for (const { key, value } of rows) if (value === undefined) this.keep([key]);
   }
 
-  /** Returns whether there was a lock to release. */
+  /** Ends a statement. Returns whether there was a lock to release. */
   release(): boolean {
-    const hadLaterRows = this.releaseLaterRows();
+    const hadUnused = this.#ahead !== undefined && this.releaseAhead(0);
+    this.#statement++;
     const spare = this.#spare;
     this.#spare = undefined;
-    return (spare !== undefined && this.#undo(spare)) || hadLaterRows;
+    return (spare !== undefined && this.#undo(spare)) || hadUnused;
   }
 
   #undo(spare: Map<Key, number>): boolean {

@@ -39,13 +39,19 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant } from '../../protocol/requests.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
 import type { Opener, TxnSnapshot } from '../reads/txn-snapshot.ts';
-import { byRange, groupByRange, placeKey } from '../routing/by-range.ts';
-import { keysWithUpcoming } from './lock-ahead.ts';
+import { byRange, placeKey } from '../routing/by-range.ts';
+import {
+  AHEAD_KEYS_MAX,
+  type AheadLock,
+  type AheadRequests,
+  tryLockAll,
+  withUpcoming,
+} from './lock-ahead.ts';
 import { OptimisticLocks } from './optimistic-locks.ts';
 import type { SpareLocks } from './spare-locks.ts';
 import { lockFreeRows } from './skip-locked.ts';
 import type { WantedLocks, LockOwner, LockRequests } from './lock-client.ts';
-import { LockClient, lockedReplyOf, ignoreNotAvailable } from './lock-client.ts';
+import { LockClient, lockedReplyOf } from './lock-client.ts';
 import type { TxnEnd } from '../txn.ts';
 import { type KvError, isSnapshotMoved } from '../../../base/kv/kv-errors.ts';
 import type { TxnContext } from '../txn.ts';
@@ -70,7 +76,7 @@ type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
     readonly followerReads: Pick<FollowerReads, 'isLocal'>;
     readonly access: AccessExecutor;
     readonly statement: TxnStatement | undefined;
-    readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'noteLaterRows' | 'releaseLaterRows'>;
+    readonly spareLocks: Pick<SpareLocks, 'noteAhead' | 'releaseAhead'>;
     readonly avoidance: { excludesWriters(keys: readonly Key[]): boolean };
     waitCount: number;
     peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
@@ -97,15 +103,15 @@ interface LockCall {
   lockedSince?: Timestamp;
 }
 
-export class TxnLocks implements LockRequests {
+export class TxnLocks implements LockRequests, AheadRequests {
   readonly optimistic: OptimisticLocks;
   readonly #services: Txn['services'];
   readonly #txn: Txn;
   readonly client: LockClient;
   /** False once a request for the locks of several statements has been refused. */
   #mayLockAhead = true;
-  /** Whether a statement may hold the locks of rows that it has not reached yet. */
-  #hasLaterRows = false;
+  /** Whether the transaction may hold locks whose turn has not come. */
+  #hasAhead = false;
   /** Whether the last lock request included the read set for validation. */
   #hasSentReads = false;
   /** Whether an explicit lock has been requested after the snapshot was taken. */
@@ -125,8 +131,8 @@ export class TxnLocks implements LockRequests {
     table: TableFence | undefined,
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
-    if (this.#hasLaterRows && !this.#holdsAll(keys, options.strength))
-      return thenMaybe(this.releaseLaterRows(), () => this.lock(keys, table, options));
+    if (this.#hasAhead && !this.#holdsAll(keys, options.strength))
+      return thenMaybe(this.releaseAhead(), () => this.lock(keys, table, options));
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
     const call: LockCall = { keys, wanted, table, options, rows: undefined };
     if (table === undefined) return this.#confirmAndLock(call);
@@ -152,10 +158,10 @@ export class TxnLocks implements LockRequests {
   }
 
   /** Call this before a request that may wait. Waiting with the locks of later rows could add a deadlock. */
-  releaseLaterRows(): MaybePromise<void> {
-    if (!this.#hasLaterRows) return undefined;
-    this.#hasLaterRows = false;
-    if (!this.#txn.spareLocks.releaseLaterRows()) return undefined;
+  releaseAhead(distanceMax = Infinity): MaybePromise<void> {
+    if (!this.#hasAhead) return undefined;
+    this.#hasAhead = distanceMax < Infinity;
+    if (!this.#txn.spareLocks.releaseAhead(distanceMax)) return undefined;
     this.#mayLockAhead = false;
     return thenMaybe(this.#txn.footprint.grants.whenUnlocked(), () => this.#txn.checkActive());
   }
@@ -358,43 +364,44 @@ export class TxnLocks implements LockRequests {
 
   #lock(call: LockCall): MaybePromise<LockedRow[]> {
     this.#hasExplicitLock ||= call.options.isImplicit !== true;
-    const withLaterRows = this.#lockWithLaterRows(call);
-    if (withLaterRows !== undefined) return withLaterRows;
     const [first] = call.keys;
-    const range = first === undefined ? undefined : this.#services.router.find(first);
-    if (range === undefined || !spanHasAll(range, call.wanted)) return this.#lockSlow(call);
-    const locked = this.#lockAhead(range, call) ?? this.#lockInRange(range, call);
-    return thenMaybe(locked, (rows) => rows ?? this.#lockSlow(call));
-  }
-
-  /** Locks the keys together with those of the next statements. Returns undefined if that would save no request. */
-  #lockAhead(range: RangeDescriptor, call: LockCall): Promise<LockedRow[]> | undefined {
-    const { keys, table, options } = call;
-    if (table === undefined || options.alsoRead !== undefined) return undefined;
-    const { deferred, grants } = this.#txn.footprint;
-    const upcoming = deferred.isEmpty ? this.#txn.statement?.upcomingLocks : undefined;
-    if (upcoming === undefined || !this.#mayLockAhead || options.inSpans === true) return undefined;
-    const { router, self, shortcuts } = this.#services;
-    if (!shortcuts['look-ahead-locks']) return undefined;
-    if (options.wait !== 'block' || router.leaderOf(range.rangeId) === self) return undefined;
-    // The lock is being upgraded, or the snapshot has moved since it was taken ahead.
-    if (keys.some((key) => grants.locks.has(key))) return undefined;
-    const { strength } = options;
-    const tables = keysWithUpcoming({ keys, table, strength }, upcoming(), range, grants.locks);
-    if (tables === undefined || grants.needsSpans([...tables.keys()])) return undefined;
-    this.#txn.spareLocks.noteAhead([...tables.keys()].filter((key) => !keys.includes(key)));
-    return this.#tryLockAll(range, tables, options).then((values) =>
-      values === undefined
-        ? this.#lock(call)
-        : this.#rowsOf(
-            keys,
-            keys.map((key) => values.get(key)),
-            options,
-          ),
+    if (first === undefined) return this.#lockSlow(call);
+    const range = this.#services.router.find(first);
+    return (
+      this.#lockWithLaterRows(call) ?? this.#lockAhead(range, call) ?? this.#lockOwn(range, call)
     );
   }
 
-  /** Like `#lockAhead`, for the later rows of the same statement. They may lie in any range. */
+  /** `range` has the first key. */
+  #lockOwn(range: RangeDescriptor, call: LockCall): MaybePromise<LockedRow[]> {
+    if (!spanHasAll(range, call.wanted)) return this.#lockSlow(call);
+    return thenMaybe(this.#lockInRange(range, call), (rows) => rows ?? this.#lockSlow(call));
+  }
+
+  /** Locks the keys together with those of the next statements. Returns undefined if that would save no request. */
+  #lockAhead(range: RangeDescriptor, call: LockCall): MaybePromise<LockedRow[]> | undefined {
+    const { keys, table, options } = call;
+    const upcoming = this.#txn.statement?.upcoming;
+    if (upcoming === undefined || table === undefined || !this.#mayLockAhead) return undefined;
+    if (options.alsoRead !== undefined || options.inSpans === true || options.wait !== 'block')
+      return undefined;
+    const { router, self, shortcuts } = this.#services;
+    if (!shortcuts['look-ahead-locks'] || router.leaderOf(range.rangeId) === self) return undefined;
+    const { deferred, grants } = this.#txn.footprint;
+    const predicted = deferred.isEmpty ? upcoming.locks() : undefined;
+    if (predicted === undefined) return undefined;
+    return thenMaybe(predicted, (later) => {
+      const own = { keys, table, strength: options.strength };
+      const all = withUpcoming(own, later, grants.locks, AHEAD_KEYS_MAX.value);
+      if (all === undefined || grants.needsSpans(all.map(({ key }) => key)))
+        return this.#lockOwn(range, call);
+      this.#hasAhead = true;
+      this.#txn.spareLocks.noteAhead(all.slice(new Set(keys).size));
+      return this.#lockAll(all, call);
+    });
+  }
+
+  /** Like `#lockAhead`, for the later rows of the same statement. */
   #lockWithLaterRows(call: LockCall): Promise<LockedRow[]> | undefined {
     const { keys, table, options } = call;
     const { upcoming, strength } = options;
@@ -409,73 +416,29 @@ export class TxnLocks implements LockRequests {
       keys.some((key) => grants.locks.has(key))
     )
       return undefined;
-    const anywhere = { start: KEY_MIN, end: KEY_MAX };
-    const tables = keysWithUpcoming(
-      { keys, table, strength },
-      upcoming(),
-      anywhere,
-      grants.locks,
-      Infinity,
-    );
-    const all = [...(tables?.keys() ?? [])];
-    if (tables === undefined || grants.needsSpans(all)) return undefined;
-    this.#hasLaterRows = true;
-    this.#txn.spareLocks.noteLaterRows(all.slice(new Set(keys).size));
-    return this.#tryLockRanges(tables, options).then(() => {
-      const known = rows.find(keys, table, this.#txn.snapshot.ts, strength);
-      return known === undefined ? this.#lockSlow(call) : this.#rowsOf(keys, known, options);
-    });
+    const all = withUpcoming({ keys, table, strength }, upcoming(), grants.locks, Infinity);
+    if (all === undefined || grants.needsSpans(all.map(({ key }) => key))) return undefined;
+    this.#hasAhead = true;
+    this.#txn.spareLocks.noteAhead(all.slice(new Set(keys).size));
+    return this.#lockAll(all, call);
   }
 
-  /** Takes all the locks or none, so that the transaction never waits while it holds the lock of a later row. */
-  async #tryLockRanges(all: ReadonlyMap<Key, TableFence>, options: LockOptions): Promise<void> {
-    const keys = [...all.keys()];
-    const { grants, rows } = this.#txn.footprint;
-    const marks = new Map(keys.map((key) => [key, grants.count]));
-    let moved: KvError | undefined;
-    for (const { range, items } of groupByRange(this.#services.router, keys, placeKey)) {
-      try {
-        const tables = new Map(items.map((key) => [key, must(all.get(key))]));
-        if ((await this.#tryLockAll(range, tables, options)) !== undefined) continue;
-      } catch (error) {
-        if (!isSnapshotMoved(error)) throw error;
-        moved ??= error;
-        continue;
-      }
-      grants.releaseKeys(marks);
-      rows.forget(keys);
-      await grants.whenUnlocked();
-      this.#txn.checkActive();
-      return;
-    }
-    if (moved !== undefined) throw moved;
-  }
-
-  /** Locks all the keys and returns their values. Returns undefined if one is not free, or the range has changed. */
-  async #tryLockAll(
-    range: RangeDescriptor,
-    tables: ReadonlyMap<Key, TableFence>,
-    { strength, timeoutMs }: LockOptions,
-  ): Promise<ReadonlyMap<Key, Uint8Array | undefined> | undefined> {
-    const keys = [...tables.keys()];
-    const fences = [...new Set(tables.values())].flatMap((each) =>
-      this.#txn.footprint.fences.fencesToCheck(each),
+  /** `all` begins with the call's own keys. */
+  async #lockAll(all: readonly AheadLock[], call: LockCall): Promise<LockedRow[]> {
+    const { keys, options } = call;
+    let values = await tryLockAll(this.#txn, this, all, options);
+    // If the snapshot has moved beyond a reply, one more round trip gets all those rows.
+    if (values !== undefined && values.size < all.length)
+      values = await tryLockAll(this.#txn, this, all, options);
+    this.#mayLockAhead = values !== undefined;
+    if (values === undefined) await this.releaseAhead();
+    if (options.alsoRead !== undefined || !keys.every((key) => values?.has(key) === true))
+      return this.#lockSlow(call);
+    return this.#rowsOf(
+      keys,
+      keys.map((key) => values?.get(key)),
+      options,
     );
-    const options = { strength, timeoutMs, wait: 'nowait' } as const;
-    let reply: LockedReply | undefined;
-    try {
-      reply = await this.request(range, { keys, fences, options, isAhead: true });
-    } catch (error) {
-      ignoreNotAvailable(error);
-      this.#txn.footprint.grants.noteSkipped(new Set(keys));
-    }
-    this.#mayLockAhead = reply !== undefined;
-    if (reply === undefined) return undefined;
-    await this.onLocked(range, reply);
-    const values = new Map(keys.map((key, i) => [key, reply.rows[i]?.value]));
-    this.#txn.footprint.rows.enlarge();
-    for (const [key, table] of tables) this.keepRows([key], [values.get(key)], table, strength);
-    return values;
   }
 
   async #lockSlow({
@@ -620,6 +583,10 @@ export class TxnLocks implements LockRequests {
    */
   onLocked(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
     this.keepGrant(reply.grant, descriptor);
+    return this.catchUpWith(descriptor, reply);
+  }
+
+  catchUpWith(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
     // An explicit lock often guards other rows. Its previous holder may have changed them after the snapshot, and only
     // an ordinary request advances the snapshot.
     if (this.#hasExplicitLock && reply.hasNoLaterCommit !== true) this.optimistic.stop();

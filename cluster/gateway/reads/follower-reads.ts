@@ -3,17 +3,18 @@
  * replica can serve a read if the leader has closed the range at the transaction's snapshot (TXN-16), or at a later
  * timestamp (TXN-19).
  *
- * An opening round closes the ranges that this node has replicas of (txn-rounds.ts), and any reply of a leader can close
- * its range for further reads. This file keeps those positions, and sends each read where access-plan.ts says.
+ * An opening round closes the ranges that this node has replicas of (txn-rounds.ts), and any reply of a leader can
+ * close its range for further reads. This file keeps those positions, and sends each read where access-plan.ts says.
  *
- * The rule holds for the leader's own replica too. A transaction with many reads uses it to bypass routing and admission.
- * Its first reads do not, because placement counts the requests that a leader admits.
+ * The rule holds for the leader's own replica too. A transaction with many reads uses it to bypass routing and
+ * admission. Its first reads do not, because placement counts the requests that a leader admits.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { KEY_MAX, KEY_MIN } from '../../../base/span.ts';
+import type { TxnStatement } from '../../../base/kv/kv-txn.ts';
 import type { RangeId } from '../../../base/ids.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
@@ -33,7 +34,7 @@ import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<
   'self' | 'env' | 'hlc' | 'router' | 'replicas' | 'openingRounds' | 'closedTimes' | 'contention'
-> & { readonly access: AccessExecutor };
+> & { readonly access: AccessExecutor; readonly statement: TxnStatement | undefined };
 
 interface ClosedPosition extends ClosedAt, LogPosition {
   readonly ts: Timestamp;
@@ -119,6 +120,7 @@ export class FollowerReads {
     if (this.isRemote(range)) {
       this.remoteReads++;
       router.hasReadRemotely = true;
+      this.#txn.statement?.upcoming?.prefetch();
     }
     return router.send(range, request, { timeoutMs: REQUEST_TIMEOUT_MS, cancellation });
   }

@@ -11,7 +11,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { evaluating } from '../evaluation-wait.ts';
 
 interface Lookup {
-  readonly txn: KvTxn;
+  readonly txn: Pick<KvTxn, 'getMany' | 'haveRows'>;
   readonly fence: TableFence;
   readonly keys: readonly Key[];
   /** The conditions other than the key. Undefined if there are none. */

@@ -5,6 +5,7 @@ import { wait } from '../../../base/steps.ts';
 import type {
   KvReads,
   KvRow,
+  KvSpareLocks,
   KvTxn,
   LockedRow,
   LockOptions,
@@ -28,6 +29,12 @@ import { decodeRow, type ScanInput, type ScanSpec } from './scan-operators.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
+/** The part of a transaction that these operators use. A rehearsal has its own (sql/plan/rehearsal.ts). */
+export type RowLocker = Pick<
+  KvTxn,
+  'lock' | 'noteLockingScan' | 'wrote' | 'getMany' | 'haveRows' | 'largeValues'
+> & { readonly spareLocks: Pick<KvSpareLocks, 'lockCount' | 'releaseCount' | 'add' | 'keep'> };
+
 const LOCKS_AT_ONCE = threshold('lock-operators.LOCKS_AT_ONCE', 2048, 1);
 
 /**
@@ -38,7 +45,7 @@ const LOCKS_AT_ONCE = threshold('lock-operators.LOCKS_AT_ONCE', 2048, 1);
 export class LockedPointsOperator implements Operator {
   readonly #spec: ScanSpec;
   readonly #input: Omit<ScanInput, 'limit' | 'source'>;
-  readonly #txn: KvTxn;
+  readonly #txn: RowLocker;
   readonly #lock: LockOptions;
   readonly #written: RowKeySet | undefined;
   readonly #reads: KvReads | undefined;
@@ -134,10 +141,10 @@ export class LockedPointsOperator implements Operator {
 export class KeepLocksOperator implements Operator {
   readonly #input: Operator;
   readonly #target: LockSlot;
-  readonly #txn: KvTxn;
+  readonly #txn: RowLocker;
   readonly #releaseCount: number;
 
-  constructor(input: Operator, target: LockSlot, txn: KvTxn) {
+  constructor(input: Operator, target: LockSlot, txn: RowLocker) {
     this.#input = input;
     this.#target = target;
     this.#txn = txn;
@@ -162,7 +169,7 @@ export class KeepLocksOperator implements Operator {
 }
 
 export interface LockPorts {
-  readonly txn: KvTxn;
+  readonly txn: RowLocker;
   /** Keys of the rows that this statement has already written. These rows are skipped. */
   readonly written: RowKeySet | undefined;
 }
@@ -182,7 +189,7 @@ export interface LockSlot {
 export class LockOperator implements Operator {
   readonly #input: Operator;
   readonly #targets: readonly LockSlot[];
-  readonly #txn: KvTxn;
+  readonly #txn: RowLocker;
   /** The number of rows that the statement will consume. No more than that are locked at a time. */
   readonly #limit: () => number;
   readonly #written: RowKeySet | undefined;
@@ -305,7 +312,7 @@ function sortedKeys(keys: Key[]): Key[] {
 }
 
 export function* lockRows(
-  txn: KvTxn,
+  txn: RowLocker,
   keys: readonly Key[],
   { fence, table }: Pick<TableCodec, 'fence' | 'table'>,
   lock: LockOptions,
@@ -334,7 +341,7 @@ export function endOfTable(keys: readonly Key[], codecAt: CodecAt, from: number)
 
 /** Locks rows that may belong to several tables, all of them even if one has changed. `keys` must be sorted. */
 export function* lockRowsAt(
-  txn: KvTxn,
+  txn: RowLocker,
   keys: readonly Key[],
   codecAt: CodecAt,
   lock: LockOptions,

@@ -15,7 +15,12 @@ import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { CandidateOutcome, CandidateReads } from '../../../base/kv/candidate-reads.ts';
-import type { SkipLockedOptions, SkipLockedResult, LockOptions } from '../../../base/kv/kv-txn.ts';
+import type {
+  SkipLockedOptions,
+  SkipLockedResult,
+  LockOptions,
+  KvTxn,
+} from '../../../base/kv/kv-txn.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import type { Row } from '../../types/datum.ts';
 import { evaluating } from '../evaluation-wait.ts';
@@ -49,6 +54,7 @@ export interface SkipLockedTarget {
 }
 
 export interface SkipOptions extends LockPorts {
+  readonly txn: KvTxn;
   /** The number of rows that the statement will consume. */
   readonly limit: () => number;
   /** Receives the reads of the scans whose rows may be skipped. */
@@ -63,8 +69,8 @@ export interface SkipOptions extends LockPorts {
 }
 
 /**
- * The number of candidates that recent executions of a plan had to skip. It is shared between executions, and determines
- * only how many candidates are read at first.
+ * The number of candidates that recent executions of a plan had to skip. It is shared between executions, and
+ * determines only how many candidates are read at first.
  */
 export interface Contention {
   skipped: number;

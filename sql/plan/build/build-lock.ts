@@ -25,7 +25,7 @@ import { conjunctsOf } from '../../optimize/conditions.ts';
 import { split } from '../../optimize/push-filters.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
-import { lockOptionsOf, txnOf } from '../frame.ts';
+import { lockOptionsOf, lockerOf, txnOf } from '../frame.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { RowGoal } from '../row-goal.ts';
 import type { RowEnv } from '../../compile/row-env.ts';
@@ -38,8 +38,8 @@ import { codecOf } from '../../exec/tables/table-codec.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /**
- * Returns the storage ids of the tables that the parts with NOWAIT or SKIP LOCKED read, or undefined if the statement has
- * neither.
+ * Returns the storage ids of the tables that the parts with NOWAIT or SKIP LOCKED read, or undefined if the statement
+ * has neither.
  */
 export function noWaitTableIdsOf(rel: Rel): readonly number[] | undefined {
   const locks = relsIn(rel).filter((part): part is LockRel => {
@@ -134,7 +134,7 @@ export function keepingLocks(node: PlanNode, target: LockRel['targets'][number])
     ...node,
     open: (frame) => {
       const lock = lockOptionsOf(target, frame);
-      return new KeepLocksOperator(node.open(frame), { slot, codecAt, lock }, txnOf(frame));
+      return new KeepLocksOperator(node.open(frame), { slot, codecAt, lock }, lockerOf(frame));
     },
   };
 }
@@ -155,7 +155,7 @@ function openWaiting(
       input.open(frame),
       slots.map(({ target, ...slot }) => ({ ...slot, lock: lockOptionsOf(target, frame) })),
       {
-        txn: txnOf(frame),
+        txn: lockerOf(frame),
         written: frame.execution.together?.written,
         limit: () => limitOf(frame),
       },

@@ -321,8 +321,8 @@ function memoized<T>(
     else {
       const real = (realMemo.get(subplan) as Results<T> | undefined)?.get(key);
       if (real !== undefined && decides?.(real, row, frame) !== false) return real;
-      // Every runahead task would compute this result again.
-      if (inner.outer.length === 0) abandonTask();
+      // Every runahead task of a loop would compute this result again. A rehearsal is a single task.
+      if (inner.outer.length === 0 && frame.execution.locker === undefined) abandonTask();
     }
     const kept = results;
     const keep = (result: T): void => kept.keep(key, result, frame.execution.workMemBytes);

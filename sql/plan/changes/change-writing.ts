@@ -126,6 +126,17 @@ export function assignsIndexedColumn(table: TableDescriptor, set: readonly Assig
   );
 }
 
+/** Whether the change may lock new unique keys. */
+export function mayClaimKeys(change: Change): boolean {
+  if (change.kind !== 'update') return change.kind !== 'delete';
+  const { table } = change.scan;
+  const { primaryOrdinals, indexes } = codecOf(table);
+  const isInKey = (ordinal: number): boolean =>
+    primaryOrdinals.includes(ordinal) ||
+    indexes.some(({ index, ordinals }) => index.isUnique && ordinals.includes(ordinal));
+  return change.set.some(({ ordinal }) => isInKey(ordinal));
+}
+
 /** Builds the source of a change with the columns that it needs, and locates the target table's columns in its rows. */
 export function locatedSource(
   builder: PlanBuilder,

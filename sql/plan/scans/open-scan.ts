@@ -14,7 +14,7 @@ import type { RuntimeFilter } from '../../exec/vectors/row-tests.ts';
 import { TentativeScan } from '../../exec/operators/tentative-scan.ts';
 import type { Access } from './compile-access.ts';
 import type { Frame } from '../frame.ts';
-import { candidatesOf, lockOptionsOf, txnOf } from '../frame.ts';
+import { candidatesOf, lockOptionsOf, lockerOf } from '../frame.ts';
 import { predicateIn } from '../../compile/row-env.ts';
 import type { IndexScanFilter } from '../filters/predicate-reads.ts';
 import { reportingClose } from '../filters/predicate-reads.ts';
@@ -103,7 +103,7 @@ export function openScan(
   } else {
     const written = frame.execution.together?.written;
     const locking = {
-      txn: txnOf(frame),
+      txn: lockerOf(frame),
       lock: lockOptionsOf(lock, frame, true),
       written,
       reads: execution.reads,

@@ -8,6 +8,8 @@ import type { CurrentUser } from '../state/session-user.ts';
 import type { StatementFacts } from '../../../base/kv/reservations.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { Key } from '../../../base/span.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
+import type { Datum } from '../../types/datum.ts';
 import type { DrawUses } from '../../plan/draw-uses.ts';
 
 /**
@@ -31,7 +33,9 @@ export class BlockStatement {
   readonly user: CurrentUser;
   /** See statement-facts.ts. */
   facts: (StatementFacts & { hasEffects: boolean }) | undefined;
-  upcomingLocks: TxnStatement['upcomingLocks'];
+  upcoming: TxnStatement['upcoming'];
+  /** Set while its own plan runs, for the look-ahead. */
+  running: { readonly plan: Plan; readonly parameters: readonly Datum[] } | undefined;
   /** What the statement's own plan does with columns (TXN-27). */
   columnUses: readonly ColumnUse[] | undefined;
   /** True if it has run plans, and their only effects were its response and its locks. */

@@ -534,6 +534,8 @@ export class PlannedRunner {
       const { plan, parameters } = executable;
       if (past !== undefined && !(yield* past.matchesSchema(plan))) continue;
       start.isWriting = !plan.isReadOnly;
+      if (ctx.statement && !ctx.routines.isRunning && !past && !start.messageContext.isSuspending)
+        ctx.statement.running = executable;
       if (ctx.tally !== undefined && !ctx.routines.isRunning) ctx.tracker.notePlan(plan);
       const result =
         past === undefined && plan.program ? instead && (yield* instead(executable)) : undefined;
@@ -574,6 +576,11 @@ export class PlannedRunner {
       isSuspending: messageContext.isSuspending,
     });
   }
+}
+
+export function cachedPlanOf({ settings, kept }: SessionContext, source: Source): Plan | undefined {
+  const { config } = settings;
+  return kept.plans.get(planKey(source, config.searchPath, privilegesKey(config)))?.plan;
 }
 
 export function needsCustomPlan(

@@ -30,8 +30,9 @@
  *
  * The functions are generators (base/steps.ts), so a statement that never has to wait creates no promise.
  */
+import { LookAhead } from './look-ahead.ts';
+import { upcomingExecutions, upcomingInMessage } from './upcoming-statements.ts';
 import { must } from '../../../base/assert.ts';
-import type { UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { SqlError, inFailedTransaction } from '../../errors/sql-error.ts';
 import { Yielder } from '../../exec/operator.ts';
@@ -43,7 +44,7 @@ import { Replayer } from '../conflicts/replay.ts';
 import { factsOf } from '../conflicts/statement-facts.ts';
 import { afterStatement, beforeStatement } from '../conflicts/statement-guards.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
-import type { ResultSink } from '../session-api.ts';
+import type { ResultSink, UpcomingStatement } from '../session-api.ts';
 import type { SessionState } from '../state/session-state.ts';
 import { statementKind } from '../statements/statement-kinds.ts';
 import type { StatementRunner } from '../statements/statement-runner.ts';
@@ -87,12 +88,13 @@ export type ClientJob = (Job | KnownText) & {
 export interface LifecycleHooks {
   /** Called when a statement begins, which may be in a new transaction. */
   onStatement(): void;
-  /** The locks of the statements that wait behind the running one. */
-  readonly upcomingLocks: () => Iterable<UpcomingLock>;
+  /** The executions that wait in the connection's input. */
+  upcoming(): Iterable<UpcomingStatement>;
 }
 
 export class StatementLifecycle {
   readonly replayer: Replayer;
+  readonly lookAhead: LookAhead;
   readonly #ctx: SessionState;
   readonly #runner: StatementRunner;
   readonly #hooks: LifecycleHooks;
@@ -100,12 +102,19 @@ export class StatementLifecycle {
   /** Reused for all row programs that run directly, because each ends before the next begins. */
   #evalContext: SessionEvalContext | undefined;
   #format: FormatContext | undefined;
+  /** The statements of the running Query message, if it has several, and the place of the next one. */
+  #message: { readonly jobs: readonly Job[]; next: number } | undefined;
 
   constructor(ctx: SessionState, runner: StatementRunner, hooks: LifecycleHooks) {
     this.#ctx = ctx;
     this.#runner = runner;
     this.#hooks = hooks;
     this.#timeout = new StatementTimeout(ctx);
+    this.lookAhead = new LookAhead(ctx, () =>
+      this.#message === undefined
+        ? upcomingExecutions(ctx, hooks.upcoming())
+        : upcomingInMessage(ctx, this.#message.jobs, this.#message.next),
+    );
     this.replayer = new Replayer(ctx, {
       run: (job, mode) => this.#runHandler(job, mode),
       describe: (prepared) => runner.describe(prepared),
@@ -132,7 +141,12 @@ export class StatementLifecycle {
     // A retry does not repeat the parser's notices, so it must not withdraw them.
     sink.beginResults();
     const jobs = statements.map((parsed): Job => ({ text, parsed, parameters: NO_PARAMETERS }));
-    yield* this.runMessage(jobs, sink, true, 0);
+    if (jobs.length > 1) this.#message = { jobs, next: 0 };
+    try {
+      yield* this.runMessage(jobs, sink, true, 0);
+    } finally {
+      this.#message = undefined;
+    }
   }
 
   /** Runs the statements of one message in order. `endsTransaction` is false if more messages precede the Sync. */
@@ -173,6 +187,7 @@ export class StatementLifecycle {
         ctx.reruns.beginMessage(isAlone);
         unit = unitAt(ctx, i);
       }
+      if (this.#message !== undefined) this.#message.next = i + 1;
       this.replayer.unit = unit;
       this.replayer.isFirstOfMessage = i === 0;
       try {
@@ -205,6 +220,7 @@ export class StatementLifecycle {
     const ctx = this.#ctx;
     const statement = this.#begin(job, traits);
     const timer = this.#timeout.start(job);
+    const lookAhead = (statement.upcoming = this.lookAhead);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
       const usesData = !traits.keepsBlockFresh && !traits.isAllowedInFailedBlock;
@@ -230,7 +246,6 @@ export class StatementLifecycle {
               // A restart may need a new plan, so it goes to the handler.
               yield* wait(restartOrThrow(ctx, point, error));
             } finally {
-              statement.upcomingLocks = undefined;
               if (job.portal !== undefined) job.portal.isRunning = false;
             }
           }
@@ -247,6 +262,8 @@ export class StatementLifecycle {
           yield* this.#replayOrThrow(job, source, error);
         }
       }
+      if (lookAhead.window !== undefined) yield* wait(lookAhead.advance());
+      statement.running = undefined;
       if (ctx.block !== undefined) {
         if (!traits.keepsBlockFresh) ctx.block.isFresh = false;
         // The command tag of a message's last statement implies that it has committed, so commit before sending it.
@@ -273,6 +290,10 @@ export class StatementLifecycle {
       else if (job.portal !== undefined) ctx.tracker.suspend(job.portal, mode.maxRows);
       ctx.tracer?.endStatement(traits.endsBlock);
       if (timer !== undefined && traits.endsBlock) this.#timeout.noteSuccess();
+    } catch (error) {
+      statement.running = undefined;
+      lookAhead.close();
+      throw error;
     } finally {
       timer?.cancel();
     }
@@ -381,13 +402,9 @@ export class StatementLifecycle {
     { portal }: ClientJob,
   ): Steps<ProgramResult | undefined> {
     const ctx = this.#ctx;
-    const { program } = call.plan;
     ctx.tracker.notePlan(call.plan);
-    if (portal !== undefined) {
-      portal.isRunning = true;
-      if (program?.kind !== 'change' || program.locksOnce)
-        statement.upcomingLocks = this.#hooks.upcomingLocks;
-    }
+    statement.running = call;
+    if (portal !== undefined) portal.isRunning = true;
     return runProgram(ctx, call);
   }
 

@@ -1,68 +1,88 @@
 /**
- * Predicts the locks of the row programs that a client has pipelined in a transaction block, so that one request can
- * take them (cluster/gateway/locks/lock-ahead.ts). Their keys are computed without the session. That can have no
- * effect, and a statement that needs a sequence or random numbers ends the prediction.
+ * Finds the cached plans of the statements that a client has sent after the running one, in the same transaction. It
+ * stops at the first statement that has none, such as COMMIT or SET.
  */
-import type { UpcomingLock } from '../../../base/kv/kv-txn.ts';
-import { programFrame } from '../../plan/frame.ts';
-import { programContext } from '../../programs/no-session.ts';
+import { liftLiterals } from '../../parser/literals.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { UpcomingStatement } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
-import { executionOf } from './execution.ts';
-import { readyPlanFor } from './prepared-statement.ts';
-import { rowRouteOf } from './statement-route.ts';
+import { plannedOf } from '../../parser/planned-statement.ts';
+import type { Job } from './job.ts';
+import { kindType, liftedValues } from './lifted-literals.ts';
 import { cachedPartitionPlan } from './partition-plans.ts';
-import type { Datum } from '../../types/datum.ts';
-import { shareParents } from './open-plan.ts';
-import { threshold } from '../../../base/thresholds.ts';
+import { type Executable, cachedPlanOf, sourceOf } from './planned-runner.ts';
+import { readyPlanFor } from './prepared-statement.ts';
+import { cachedVariantOf } from './variant-plans.ts';
 
-/** The prediction looks at no more statements than this, including those that only read. */
-const STATEMENTS_MAX = threshold('upcoming-locks.STATEMENTS_MAX', 64, 1);
-
-/** Yields the lock requests of the statements in order, and stops at the first statement that it cannot predict. */
-export function* upcomingLocks(
+/** For the executions in a connection's input. */
+export function upcomingExecutions(
   ctx: SessionContext,
   statements: Iterable<UpcomingStatement>,
-): Generator<UpcomingLock, void> {
-  let reading: SessionEvalContext | undefined;
-  let count = 0;
-  for (const upcoming of statements) {
-    const prepared = ctx.prepared.get(upcoming.statement);
-    if (prepared?.description === undefined) return;
+): Iterable<Executable> {
+  return planned(ctx, statements, (upcoming) => {
+    const { statement, unnamed, isAfterSync } = upcoming;
+    if (isAfterSync === true && ctx.block?.isExplicit !== true) return undefined;
+    const prepared =
+      unnamed === undefined
+        ? ctx.prepared.get(statement)
+        : ctx.kept.unnamed.find(unnamed.text, unnamed.typeOids, ctx);
+    if (prepared?.description === undefined) return undefined;
     const { description } = prepared;
     const ready = readyPlanFor(prepared, { types: description.parameterTypes }, ctx.settings);
-    if (ready === undefined) return;
-    if (++count > STATEMENTS_MAX.value) return;
-    let { plan } = ready.known;
-    let lock: UpcomingLock | undefined;
-    try {
-      let parameters: readonly Datum[] | undefined;
-      if (plan.choosePartition !== undefined) {
-        parameters = upcoming.parameters(description, (reading ??= new SessionEvalContext(ctx)));
-        plan = cachedPartitionPlan(ctx, plan, parameters);
+    return (
+      ready && {
+        plan: ready.known.plan,
+        parameters: upcoming.parameters(description, new SessionEvalContext(ctx)),
       }
-      if (rowRouteOf(ctx, plan, { isAlone: false }) !== 'row in the block') return;
-      if (plan.isReadOnly) continue;
-      reading ??= new SessionEvalContext(ctx);
-      parameters ??= upcoming.parameters(description, reading);
-      const evalContext = programContext(
-        reading,
-        reading.offloader !== undefined,
-        reading.clusterVersion,
-      );
-      lock = plan.program?.upcomingLock(
-        programFrame(executionOf(ctx, { parameters, evalContext })),
-      );
+    );
+  });
+}
+
+/** For the statements of a Query message, from the one at `from` on. */
+export function upcomingInMessage(
+  ctx: SessionContext,
+  jobs: readonly Job[],
+  from: number,
+): Iterable<Executable> {
+  return planned(ctx, after(jobs, from), (job) => {
+    const { text, parsed } = job;
+    if (plannedOf(parsed.statement) === undefined || parsed.asOf !== undefined) return undefined;
+    const lifted = liftLiterals(text.slice(parsed.start, parsed.end));
+    const source = lifted
+      ? { text: lifted.text, declaredTypes: Array.from(lifted.kinds, kindType) }
+      : sourceOf(job);
+    const plan = cachedPlanOf(ctx, source);
+    if (plan === undefined) return undefined;
+    return {
+      plan,
+      parameters: lifted
+        ? liftedValues(lifted, plan.parameterTypes, new SessionEvalContext(ctx))
+        : [],
+    };
+  });
+}
+
+function* after<T>(items: readonly T[], from: number): Generator<T, void> {
+  for (let i = from; i < items.length; i++) yield items[i] as T;
+}
+
+function* planned<T>(
+  ctx: SessionContext,
+  statements: Iterable<T>,
+  genericOf: (statement: T) => Executable | undefined,
+): Generator<Executable, void> {
+  for (const statement of statements) {
+    let found: Executable;
+    try {
+      const generic = genericOf(statement);
+      if (generic === undefined || generic.plan.changesSettings) return;
+      const { parameters } = generic;
+      const plan = cachedPartitionPlan(ctx, generic.plan, parameters);
+      found = { plan: cachedVariantOf(ctx, plan, parameters), parameters };
     } catch {
       // A real error is reported when the statement runs.
       return;
     }
-    if (lock === undefined || lock.keys.length === 0) return;
-    if (plan.parents.length > 0) {
-      if (ctx.shared.kv.admitsWriters(plan.parents) !== true) return;
-      void shareParents(ctx, plan);
-    }
-    yield lock;
+    yield found;
   }
 }

@@ -80,6 +80,20 @@ export function* variantOf(
   return plan;
 }
 
+/** Like `variantOf`, but returns `generic` if the variant has not been planned. */
+export function cachedVariantOf(
+  ctx: SessionContext,
+  generic: Plan,
+  parameters: readonly Datum[],
+): Plan {
+  const variants = ofPlans.get(generic);
+  if (variants === undefined) return generic;
+  const sample = sampleFor(ctx, generic, parameters);
+  const key = variants.keys.get(generic.classify?.(sample) ?? '');
+  const known = key === undefined ? undefined : ctx.kept.plans.variant(key);
+  return known === undefined || known.admits?.(sample) === false ? generic : known;
+}
+
 function hasSameSchema(variant: Plan, generic: Plan): boolean {
   const versions = new Map(
     [...generic.tables, ...generic.views].map(({ id, version }) => [id, version]),

@@ -165,8 +165,8 @@ export class TemporaryTxn implements SessionTxn {
     return this.#txn.largeValues(references);
   }
 
-  prefetcher(): KvPrefetcher | undefined {
-    return this.#txn.prefetcher();
+  prefetcher(isNeeded?: boolean): KvPrefetcher | undefined {
+    return this.#txn.prefetcher(isNeeded);
   }
 
   view(tables?: readonly TableFence[]): MaybePromise<KvReads> {

@@ -61,9 +61,11 @@ export class ExtendedProtocol {
   }
 
   *#upcoming(): Generator<UpcomingStatement, void> {
-    for (const bind of this.#input.peekExecutions()) {
+    for (const { bind, unnamed, isAfterSync } of this.#input.peekExecutions()) {
       yield {
         statement: bind.statement,
+        unnamed: bind.statement === '' ? unnamed : undefined,
+        isAfterSync,
         parameters: (description, reading) => this.#parametersOf(bind, description, reading),
       };
     }

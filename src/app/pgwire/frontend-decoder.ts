@@ -103,11 +103,19 @@ const GSSENC_REQUEST = 80877104;
  */
 const TLS_HANDSHAKE = 0x1603;
 const COPY_DATA = 0x64;
+const PARSE = 0x50;
 const BIND = 0x42;
 const EXECUTE = 0x45;
 const SYNC_TYPE = 0x53;
 /** Describe, Flush and Sync. */
 const PASSED_OVER: readonly number[] = [0x44, 0x48, 0x53];
+
+interface PeekedExecution {
+  readonly bind: Extract<FrontendMessage, { kind: 'bind' }>;
+  /** The last Parse message before it. */
+  readonly unnamed: Extract<FrontendMessage, { kind: 'parse' }> | undefined;
+  readonly isAfterSync: boolean;
+}
 
 export class FrontendDecoder {
   #buffer: Buffer = Buffer.alloc(0);
@@ -307,22 +315,27 @@ export class FrontendDecoder {
 
   /**
    * Yields the buffered Bind messages whose portals are executed next, without consuming anything. It passes over
-   * Describe, Flush and Sync, and stops at any other message. It must be finished or dropped before the next `push`.
+   * Describe, Flush, Sync and the Parse of an unnamed statement, and stops at any other message. It must be finished or
+   * dropped before the next `push`.
    */
-  *peekExecutions(): Generator<Extract<FrontendMessage, { kind: 'bind' }>, void> {
+  *peekExecutions(): Generator<PeekedExecution, void> {
     const buffer = this.#buffer;
-    let bind: Extract<FrontendMessage, { kind: 'bind' }> | undefined;
+    let bind: PeekedExecution['bind'] | undefined;
+    let unnamed: PeekedExecution['unnamed'];
+    let isAfterSync = false;
     for (let at = this.#offset; at + 5 <= buffer.length;) {
       const type = buffer[at] ?? 0;
       const [start, end] = [at + 5, at + 1 + buffer.readUInt32BE(at + 1)];
       if (end < start || end > buffer.length) return;
       at = end;
+      isAfterSync ||= type === SYNC_TYPE;
       if (PASSED_OVER.includes(type)) continue;
-      if (type !== (bind === undefined ? BIND : EXECUTE)) return;
+      if (bind === undefined ? type !== BIND && type !== PARSE : type !== EXECUTE) return;
       const message = tryDecode(type, new MessageReader(buffer, start, end, this.encoding));
       if (message?.kind === 'bind') bind = message;
+      else if (message?.kind === 'parse' && message.name === '') unnamed = message;
       else if (message?.kind === 'execute' && message.portal === bind?.portal) {
-        yield bind;
+        yield { bind, unnamed, isAfterSync };
         bind = undefined;
       } else return;
     }

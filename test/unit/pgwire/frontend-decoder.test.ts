@@ -158,7 +158,7 @@ describe('peeking at pipelined executions', () => {
     const decoder = new FrontendDecoder();
     const bytes = Buffer.concat([...first, ...rest]);
     decoder.push(bytes);
-    expect([...decoder.peekExecutions()].map(({ statement }) => statement).join('')).toBe(names);
+    expect([...decoder.peekExecutions()].map(({ bind }) => bind.statement).join('')).toBe(names);
     expect(decoder.bufferedBytes()).toBe(bytes.length);
   });
 });

@@ -1,0 +1,175 @@
+/**
+ * Lets the statements that a client has sent together share their round trips. When one of them has to ask another
+ * node, the later ones are *rehearsed*: their cached plans run as speculative tasks (sql/exec/runahead.ts), which
+ * prefetch their reads and report the rows that they would lock (cluster/gateway/locks/lock-ahead.ts).
+ *
+ * A rehearsal has no effect, and does not see what the statements before it will write. Each statement still runs in
+ * its turn, and asks for whatever was not predicted.
+ */
+import { must } from '../../../base/assert.ts';
+import type { UpcomingLock, UpcomingStatements } from '../../../base/kv/kv-txn.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { isPromise } from '../../../base/maybe-promise.ts';
+import { threshold } from '../../../base/thresholds.ts';
+import type { StatementMemory } from '../../exec/node-memory.ts';
+import { Speculation } from '../../exec/speculation.ts';
+import { isRewriteOn } from '../../optimize/rewrites.ts';
+import { programFrame } from '../../plan/frame.ts';
+import { rehearse } from '../../plan/rehearsal.ts';
+import { programContext } from '../../programs/no-session.ts';
+import { applyModes } from '../conflicts/table-modes.ts';
+import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
+import type { SessionContext } from '../state/session-context.ts';
+import { execPorts, executionOf } from './execution.ts';
+import { shareParents } from './open-plan.ts';
+import type { Executable } from './planned-runner.ts';
+import { rowRouteOf } from './statement-route.ts';
+
+/** The look-ahead covers no more statements than this at a time. */
+const STATEMENTS_MAX = threshold('look-ahead.STATEMENTS_MAX', 64, 1);
+
+/** Undefined if they are unknown. */
+type Locks = readonly UpcomingLock[] | undefined;
+
+interface Entry extends Executable {
+  /** The result of its rehearsal. */
+  rehearsed?: Promise<Locks> | undefined;
+}
+
+export class LookAhead implements UpcomingStatements {
+  /** The running statement and the known ones after it. Undefined until the transaction has asked for them. */
+  window: Entry[] | undefined;
+  readonly #ctx: SessionContext;
+  readonly #upcoming: () => Iterable<Executable>;
+  #tasks: { readonly speculation: Speculation; readonly memory: StatementMemory } | undefined;
+
+  /** `upcoming` gives the next statements of the transaction, as far as they have cached plans. */
+  constructor(ctx: SessionContext, upcoming: () => Iterable<Executable>) {
+    this.#ctx = ctx;
+    this.#upcoming = upcoming;
+  }
+
+  prefetch(): void {
+    if (!isRewriteOn('runahead') || this.#ctx.block?.txn.snapshotTs === undefined) return;
+    for (const entry of this.#entries().slice(1)) void this.#rehearse(entry);
+  }
+
+  locks(): MaybePromise<Iterable<UpcomingLock>> | undefined {
+    const all = this.#entries();
+    const unknown = all.findIndex((entry, distance) => !this.#hasKnownLocks(entry, distance));
+    const entries = unknown < 0 ? all : all.slice(0, unknown);
+    if (!entries.some(({ plan }, distance) => distance > 0 && !plan.isReadOnly)) return undefined;
+    const predicted = entries.map((entry, distance) => this.#locksOf(entry, distance));
+    if (!predicted.some(isPromise)) return this.#inOrder(entries, predicted as Locks[]);
+    // The reads of the others cost no further round trip now.
+    if (this.#ctx.block?.txn.prefetcher() !== undefined) this.prefetch();
+    return Promise.all(predicted.map(async (each) => each)).then((locks) =>
+      this.#inOrder(entries, locks),
+    );
+  }
+
+  /** Call this after a statement has succeeded, if there is a window. No task runs between statements. */
+  async advance(): Promise<void> {
+    await Promise.all(must(this.window).map(async ({ rehearsed }) => rehearsed));
+    this.window?.shift();
+    // After an error between two statements, the next one is not the expected one.
+    if (this.window?.length === 0 || this.#ctx.statement?.running === undefined) this.close();
+  }
+
+  close(): void {
+    this.#endTasks();
+    this.window = undefined;
+  }
+
+  #endTasks(): void {
+    this.#tasks?.speculation.close();
+    this.#tasks?.memory.end();
+    this.#tasks = undefined;
+    for (const entry of this.window ?? []) entry.rehearsed = undefined;
+  }
+
+  #entries(): readonly Entry[] {
+    const { block, recorder, routines } = this.#ctx;
+    const running = this.#ctx.statement?.running;
+    if (running === undefined || block === undefined || recorder.isReplaying || routines.isRunning)
+      return [];
+    if (block.catalog.isPrivate || block.asOf !== undefined) return [];
+    if (this.#tasks?.speculation.prefetch.isStale === true) this.#endTasks();
+    if (this.window !== undefined) return this.window;
+    const entries: Entry[] = [{ plan: running.plan, parameters: running.parameters }];
+    for (const each of this.#upcoming()) if (entries.push(each) > STATEMENTS_MAX.value) break;
+    if (entries.length > 1) this.window = entries;
+    return entries;
+  }
+
+  /** Later locks must not be held while a statement waits for something else. */
+  #hasKnownLocks({ plan }: Entry, distance: number): boolean {
+    const ctx = this.#ctx;
+    const route = rowRouteOf(ctx, plan, { isAlone: false });
+    if (route !== undefined) {
+      const { program } = plan;
+      return (
+        (route === 'row in the block' || distance === 0) &&
+        (program?.kind !== 'change' || program.locksOnce)
+      );
+    }
+    if (plan.rehearsal?.hasAllLocks !== true || applyModes(ctx, plan)) return false;
+    return plan.isReadOnly || !must(ctx.block).isReadOnly;
+  }
+
+  #locksOf(entry: Entry, distance: number): MaybePromise<Locks> {
+    const ctx = this.#ctx;
+    const { plan, parameters } = entry;
+    if (plan.isReadOnly) return [];
+    if (rowRouteOf(ctx, plan, { isAlone: false }) === undefined) return this.#rehearse(entry);
+    // The running program is making its only request.
+    if (distance === 0) return [];
+    try {
+      // This context has no session, so a sequence or a random number ends the prediction.
+      const reading = new SessionEvalContext(ctx);
+      const evalContext = programContext(
+        reading,
+        reading.offloader !== undefined,
+        reading.clusterVersion,
+      );
+      const lock = plan.program?.upcomingLock(
+        programFrame(executionOf(ctx, { parameters, evalContext })),
+      );
+      return lock === undefined || lock.keys.length === 0 ? undefined : [lock];
+    } catch {
+      // A real error is reported when the statement runs.
+      return undefined;
+    }
+  }
+
+  *#inOrder(entries: readonly Entry[], predicted: readonly Locks[]): Generator<UpcomingLock, void> {
+    const ctx = this.#ctx;
+    for (const [distance, locks] of predicted.entries()) {
+      const { plan } = must(entries[distance]);
+      if (locks === undefined) return;
+      if (distance > 0 && locks.length > 0 && plan.parents.length > 0) {
+        if (ctx.shared.kv.admitsWriters(plan.parents) !== true) return;
+        void shareParents(ctx, plan);
+      }
+      for (const lock of locks) yield { ...lock, distance };
+    }
+  }
+
+  #rehearse(entry: Entry): Promise<Locks> | undefined {
+    const ctx = this.#ctx;
+    const { plan, parameters } = entry;
+    const { rehearsal } = plan;
+    if (entry.rehearsed !== undefined || rehearsal === undefined) return entry.rehearsed;
+    if (this.#tasks === undefined) {
+      const prefetcher = ctx.block?.txn.prefetcher(true);
+      if (prefetcher?.isReady !== true) return undefined;
+      const memory = ctx.keptMemory.forStatement();
+      this.#tasks = {
+        memory,
+        speculation: new Speculation(prefetcher, { ...execPorts(ctx), memory }),
+      };
+    }
+    const execution = executionOf(ctx, { parameters, evalContext: new SessionEvalContext(ctx) });
+    return (entry.rehearsed = rehearse(rehearsal, execution, this.#tasks.speculation));
+  }
+}

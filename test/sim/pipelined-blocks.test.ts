@@ -1,0 +1,266 @@
+/** The statements that a client sends together share their round trips, and behave as if they ran one by one. */
+import { expect, it } from 'vitest';
+import { must } from '../../base/assert.ts';
+import { sqlOf } from '../../bench/driver/database.ts';
+import { SeededRandom } from '../../bench/driver/random.ts';
+import { placeLeaders } from '../../bench/layouts/layouts.ts';
+import { SimulatedCluster } from '../../bench/layouts/simulated-cluster.ts';
+import { Machines } from '../../bench/machines/machines.ts';
+import type { Call, Random, Result, Session } from '../../bench/workload.ts';
+import { TEST_SCALE } from '../../bench/workloads/tpcc/scale.ts';
+import { Tpcc } from '../../bench/workloads/tpcc/tpcc.ts';
+import { scaledSeeds } from '../support/property-runs.ts';
+
+const RTT_MS = 20;
+
+const STATEMENTS = {
+  point: 'SELECT n FROM t WHERE g = $1 AND id = $2',
+  sum: 'SELECT sum(n) FROM t WHERE g = $1 AND id >= $2',
+  byTag: 'SELECT g, id, n FROM t WHERE tag = $1 * 10 + $2 ORDER BY 1, 2',
+  first: 'SELECT id, n FROM t WHERE g = $1 AND id >= $2 ORDER BY id LIMIT 1 FOR UPDATE',
+  share: 'SELECT id, n FROM t WHERE g = $1 AND id <= $2 AND n % 2 = 0 ORDER BY id FOR SHARE',
+  add: 'UPDATE t SET n = n + 1 WHERE g = $1 AND id = $2 RETURNING n',
+  addIfEven: 'UPDATE t SET n = n + 1 WHERE g = $1 AND id = $2 AND n % 2 = 0',
+  addAll: 'UPDATE t SET n = n + 1 WHERE g = $1 AND id BETWEEN $2 AND $2 + 2',
+  addByTag: 'UPDATE t SET n = n + 1 WHERE tag = $1 * 10 + $2',
+  retag: 'UPDATE t SET tag = tag + 1 WHERE g = $1 AND id = $2',
+  joined:
+    'UPDATE t SET n = t.n + u.n % 3 FROM t u WHERE u.g = $1 AND u.id = $2 AND t.g = 9 - $1 AND t.id = u.id',
+  take: `DELETE FROM t WHERE g = $1 AND id = (SELECT min(id) FROM t WHERE g = $1 AND id >= $2) RETURNING id`,
+  put: 'INSERT INTO t VALUES ($1, $2, 0, 0) ON CONFLICT DO NOTHING',
+  fail: 'UPDATE t SET n = n / (id - 5) WHERE g = $1 AND id > $2 + 3',
+};
+type Name = keyof typeof STATEMENTS;
+type Step = readonly [name: Name, g: number, id: number];
+const NAMES = Object.keys(STATEMENTS) as Name[];
+const FORMS = ['named', 'unnamed', 'message'] as const;
+type Form = (typeof FORMS)[number];
+
+const FILL = `DELETE FROM t; INSERT INTO t
+  SELECT g, id, g * 10 + id, id FROM generate_series(0, 9) g, generate_series(0, 5) id`;
+
+async function send(session: Session, form: Form, steps: readonly Step[]): Promise<Result[]> {
+  return (await sendAs(session, form, steps)).map(({ rows, tag }) => ({ rows, tag }));
+}
+
+function sendAs(session: Session, form: Form, steps: readonly Step[]): Promise<Result[]> {
+  if (form === 'message') {
+    const texts = steps.map(([name, g, id]) =>
+      STATEMENTS[name].replaceAll('$1', `${g}`).replaceAll('$2', `${id}`),
+    );
+    return session.query(texts.join(';'));
+  }
+  return session.pipeline(
+    steps.map(([name, g, id]): Call => {
+      const text = STATEMENTS[name].replaceAll(/\$\d/g, '$&::int');
+      return [{ name: form === 'named' ? name : '', text }, [`${g}`, `${id}`]];
+    }),
+  );
+}
+
+async function oneByOne(session: Session, steps: readonly Step[]): Promise<Result[]> {
+  const results: Result[] = [];
+  for (const step of steps) results.push(...(await send(session, 'named', [step])));
+  return results;
+}
+
+function drawSteps(random: Random, names: readonly Name[], groups: number): Step[] {
+  return Array.from({ length: random.between(2, 7) }, (): Step => [
+    must(names[random.between(0, names.length - 1)]),
+    (random.between(1, groups) * 3) % 10,
+    random.between(0, 5),
+  ]);
+}
+
+/** The table has three ranges. The last node leads none, and on six nodes it has no replica. */
+async function start(seed: number, nodes: number, isOptimistic = false) {
+  const simulated = await SimulatedCluster.start(seed, nodes, {
+    autovacuum: false,
+    autoSplit: false,
+    shortcutsOff: isOptimistic ? [] : ['optimistic-locks'],
+  });
+  simulated.stopPlacement();
+  const machines = new Machines(simulated);
+  await machines.withSession(async (session) => {
+    await session.query(`CREATE TABLE t (g int, id int, tag int, n int, PRIMARY KEY (g, id));
+      CREATE INDEX ON t (tag); CREATE TABLE position (n int); INSERT INTO position VALUES (0); ${FILL}`);
+    await session.query('ALTER TABLE t SPLIT AT VALUES (3), (7)');
+    await placeLeaders(
+      simulated,
+      sqlOf(session),
+      (all) => new Map(all.map(({ id }, i) => [id, 1 + (i % 2)])),
+    );
+  });
+  const connect = async (node: number): Promise<Session> => {
+    const session = await machines.connect(node);
+    // This caches the plans, and ends the reservations of new statements.
+    for (const form of FORMS) {
+      await session.query('BEGIN');
+      for (const name of NAMES) await send(session, form, [[name, 0, 5]]);
+      await session.query('ROLLBACK');
+    }
+    return session;
+  };
+  return { simulated, connect };
+}
+
+it.each([3, 6])(
+  'a pipeline on %i nodes takes a few round trips, whatever its length',
+  async (nodes) => {
+    const { simulated, connect } = await start(1, nodes);
+    const session = await simulated.run(connect(nodes));
+    await simulated.run(session.query('SET reservation_timeout = 0'));
+    simulated.setLatency(RTT_MS / 2);
+    const trips: Record<string, number> = {};
+    for (const name of [
+      'point',
+      'sum',
+      'byTag',
+      'first',
+      'share',
+      'add',
+      'addAll',
+      'addByTag',
+      'take',
+    ] as const) {
+      for (const form of FORMS) {
+        for (const isExplicit of [true, false]) {
+          const steps = Array.from({ length: 10 }, (_, g): Step => [name, g, 1]);
+          await simulated.run(session.query(FILL));
+          await simulated.run(simulated.sleep(200));
+          const startMs = simulated.nowMs();
+          if (isExplicit) await simulated.run(session.query('BEGIN'));
+          await simulated.run(send(session, form, steps));
+          if (isExplicit) await simulated.run(session.query('COMMIT'));
+          const count = Math.round((simulated.nowMs() - startMs) / RTT_MS);
+          trips[name] = Math.max(trips[name] ?? 0, count);
+        }
+      }
+    }
+    // A locking scan asks each range once before it reads its own replica.
+    expect(trips).toEqual(
+      nodes === 3
+        ? {
+            point: 1,
+            sum: 1,
+            byTag: 1,
+            first: 6,
+            share: 6,
+            add: 3,
+            addAll: 3,
+            addByTag: 3,
+            take: 3,
+          }
+        : {
+            point: 2,
+            sum: 2,
+            byTag: 3,
+            first: 7,
+            share: 7,
+            add: 5,
+            addAll: 5,
+            addByTag: 7,
+            take: 6,
+          },
+    );
+  },
+);
+
+it('Delivery and New-Order take at most five round trips through a follower', async () => {
+  const { simulated, connect } = await start(1, 3);
+  const session = await simulated.run(connect(3));
+  const scale = { ...TEST_SCALE, warehouses: 1 };
+  const tpcc = new Tpcc({ scale, isPipelined: true, isSplit: false });
+  await simulated.run(tpcc.load(session));
+  simulated.setLatency(RTT_MS / 2);
+  const terminal = tpcc.client(0, new SeededRandom(2));
+  const trips = new Map<unknown, number>();
+  for (let i = 0; i < 69; i++) {
+    const startMs = simulated.nowMs();
+    const kind = await simulated.run(terminal.run(session));
+    trips.set(kind, Math.round((simulated.nowMs() - startMs) / RTT_MS));
+  }
+  for (const kind of ['delivery', 'neworder']) expect(trips.get(kind)).toBeLessThanOrEqual(5);
+});
+
+it.each(scaledSeeds(2))(
+  'has the results, errors and locks of single statements (seed %i)',
+  async (seed) => {
+    const nodes = seed % 2 === 0 ? 3 : 6;
+    const { simulated, connect } = await start(seed, nodes);
+    const random = new SeededRandom(seed);
+    const run = async (): Promise<void> => {
+      const [session, holder, observer] = [
+        await connect(nodes),
+        await connect(1),
+        await connect(2),
+      ];
+      await session.query("SET lock_timeout = '200ms'; SET reservation_timeout = 0");
+      await holder.query('SET reservation_timeout = 0');
+      const outcomeOf = async (work: () => Promise<Result[]>): Promise<unknown> => {
+        await session.query('BEGIN');
+        const results = await work().catch((error: Error) => error.message);
+        const free =
+          typeof results === 'string' ||
+          (await observer.query(
+            `SELECT g, id FROM t ORDER BY 1, 2 FOR SHARE SKIP LOCKED;
+         SELECT g, id FROM t ORDER BY 1, 2 FOR UPDATE SKIP LOCKED`,
+          ));
+        await session.query('ROLLBACK');
+        await simulated.sleep(50);
+        return { results, free };
+      };
+      for (let round = 0; round < 40; round++) {
+        const steps = drawSteps(random, NAMES, 3);
+        await holder.query('BEGIN');
+        if (round % 2 === 0)
+          await oneByOne(holder, drawSteps(random, ['first', 'add', 'share'], 3).slice(0, 1));
+        const form = must(FORMS[round % FORMS.length]);
+        const expected = await outcomeOf(() => oneByOne(session, steps));
+        expect(
+          await outcomeOf(() => send(session, form, steps)),
+          `${form} ${steps.join(' ')}`,
+        ).toEqual(expected);
+        await holder.query('ROLLBACK');
+      }
+    };
+    await simulated.run(run());
+  },
+);
+
+it.each(scaledSeeds(3))(
+  'is equal to a serial order beside other writers (seed %i)',
+  async (seed) => {
+    const nodes = seed % 2 === 0 ? 3 : 6;
+    const { simulated, connect } = await start(seed, nodes, seed % 3 === 0);
+    const committed: { position: number; steps: Step[]; results: Result[] }[] = [];
+    const client = async (session: Session, random: Random): Promise<void> => {
+      for (let round = 0; round < 15; round++) {
+        const steps = drawSteps(random, NAMES.slice(0, -1), 10);
+        try {
+          await session.query('BEGIN');
+          const results = await send(session, must(FORMS[round % FORMS.length]), steps);
+          const [last] = await session.query('UPDATE position SET n = n + 1 RETURNING n; COMMIT');
+          committed.push({ position: Number(last?.rows[0]?.[0]), steps, results });
+        } catch (error) {
+          expect(error).toMatchObject({ sqlState: expect.stringMatching(/^40(001|P01)$/) });
+          await session.query('ROLLBACK');
+        }
+      }
+    };
+    const run = async (): Promise<void> => {
+      const sessions: Session[] = [];
+      for (const node of [nodes, nodes, 1, 3]) sessions.push(await connect(node));
+      await Promise.all(sessions.map((each, i) => client(each, new SeededRandom(seed * 10 + i))));
+      expect(committed.length).toBeGreaterThan(20);
+      const serial = must(sessions[2]);
+      const table = (): Promise<Result[]> => serial.query('SELECT * FROM t ORDER BY g, id');
+      const final = await table();
+      await serial.query(FILL);
+      for (const { steps, results } of committed.sort((a, b) => a.position - b.position))
+        expect(results, steps.join(' ')).toEqual(await oneByOne(serial, steps));
+      expect(final).toEqual(await table());
+    };
+    await simulated.run(run());
+  },
+);
