@@ -1,10 +1,11 @@
 /**
  * The process in which `quorate bench cost` measures. Its arguments are the names of workloads, and it prints a `Cost`
- * for each as JSON. It needs the V8 flags of cost-command.ts.
+ * for each as JSON, or with `--inclusive=GROUPING` an `InclusiveCost`. It needs the V8 flags of cost-command.ts.
  *
  * Allocation is measured first, in optimized code. Counting calls disables the optimizing compiler, so it comes last.
  * The clients run before and after each measured window, so work in progress crosses both of its ends alike.
  */
+import { parseArgs } from 'node:util';
 import { must } from '../../base/assert.ts';
 import type { TaskTimer } from '../../src/app/sim/cpu.ts';
 import { sqlOf } from '../driver/database.ts';
@@ -13,9 +14,16 @@ import { REPLICAS, spreadLeaders } from '../layouts/layouts.ts';
 import { SimulatedCluster } from '../layouts/simulated-cluster.ts';
 import { ClosedLoop } from '../machines/closed-loop.ts';
 import { Machines } from '../machines/machines.ts';
-import type { Cost } from './cost-command.ts';
+import type { Cost, InclusiveCost } from './cost-command.ts';
+import { GROUPINGS } from './groupings.ts';
 import type { Counts } from './v8-counts.ts';
-import { CallCounter, countAllocations } from './v8-counts.ts';
+import {
+  CallCounter,
+  countAllocations,
+  inclusiveCounts,
+  sampleAllocations,
+  sampleTime,
+} from './v8-counts.ts';
 import type { CostDatabase } from './workloads.ts';
 import { COST_WORKLOADS } from './workloads.ts';
 
@@ -80,4 +88,30 @@ async function measureCosts(names: readonly string[]): Promise<Cost[]> {
   return costs;
 }
 
-process.stdout.write(JSON.stringify(await measureCosts(process.argv.slice(2))));
+async function measureInclusive(names: readonly string[], by: string): Promise<InclusiveCost[]> {
+  const { groupOf } = must(GROUPINGS.find(({ name }) => name === by));
+  const costs: InclusiveCost[] = [];
+  for (const { database, client, runs } of COST_WORKLOADS.filter(({ name }) =>
+    names.includes(name),
+  )) {
+    const loop = new ClosedLoop(await startMachines(database), { clients: CLIENTS, client });
+    await loop.run(2 * WARM_UP_FACTOR * runs);
+    const time = await sampleTime(() => loop.run(WARM_UP_FACTOR * runs));
+    const heap = await sampleAllocations(() => loop.run(runs));
+    await loop.stop();
+    costs.push({
+      micros: perRun(inclusiveCounts(time, groupOf), WARM_UP_FACTOR * runs),
+      bytes: perRun(inclusiveCounts(heap, groupOf), runs),
+    });
+  }
+  return costs;
+}
+
+const { values, positionals } = parseArgs({
+  options: { inclusive: { type: 'string' } },
+  allowPositionals: true,
+});
+const { inclusive } = values;
+const measuring =
+  inclusive === undefined ? measureCosts(positionals) : measureInclusive(positionals, inclusive);
+process.stdout.write(JSON.stringify(await measuring));

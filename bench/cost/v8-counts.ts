@@ -12,7 +12,13 @@ export type Counts = Readonly<Record<string, number>>;
 type Coverage = Profiler.TakePreciseCoverageReturnType;
 type Sampled = HeapProfiler.StopSamplingReturnType;
 
+type CallTree = Pick<HeapProfiler.SamplingHeapProfileNode, 'callFrame' | 'selfSize'> & {
+  readonly children: readonly CallTree[];
+};
+
+export const TOTAL = 'total';
 const SAMPLE_BYTES = 1024;
+const SAMPLE_MICROS = 200;
 const NOT_THE_SERVER = /^(bench|src\/app\/(sim|client)|node_modules\/pg-protocol)\//;
 
 /** Returns undefined for Node.js's own modules and V8's builtins. */
@@ -63,6 +69,18 @@ export class CallCounter {
  * were inlined into it. The contents of large buffers are outside the heap.
  */
 export async function countAllocations(work: () => Promise<void>): Promise<Counts> {
+  const bytes: Record<string, number> = {};
+  const visit = (node: CallTree, caller: string | undefined): void => {
+    const name = keyOf(node) ?? caller;
+    if (name !== undefined && node.selfSize > 0 && !NOT_THE_SERVER.test(name))
+      bytes[name] = (bytes[name] ?? 0) + node.selfSize;
+    for (const child of node.children) visit(child, name);
+  };
+  visit(await sampleAllocations(work), undefined);
+  return bytes;
+}
+
+export async function sampleAllocations(work: () => Promise<void>): Promise<CallTree> {
   const session = new Session();
   session.connect();
   ask(session, 'HeapProfiler.startSampling', {
@@ -73,17 +91,48 @@ export async function countAllocations(work: () => Promise<void>): Promise<Count
   await work();
   const { profile } = ask(session, 'HeapProfiler.stopSampling') as Sampled;
   session.disconnect();
-  const bytes: Record<string, number> = {};
-  const visit = (node: HeapProfiler.SamplingHeapProfileNode, caller: string | undefined): void => {
-    const { url, functionName, lineNumber } = node.callFrame;
-    const file = fileOf(url);
-    const name = file === undefined ? caller : `${file}:${functionName}@${lineNumber + 1}`;
-    if (name !== undefined && node.selfSize > 0 && !NOT_THE_SERVER.test(name))
-      bytes[name] = (bytes[name] ?? 0) + node.selfSize;
-    for (const child of node.children) visit(child, name);
+  return profile.head;
+}
+
+/** Samples the main thread. The sizes in the result are microseconds. */
+export async function sampleTime(work: () => Promise<void>): Promise<CallTree> {
+  const session = new Session();
+  session.connect();
+  ask(session, 'Profiler.enable');
+  ask(session, 'Profiler.setSamplingInterval', { interval: SAMPLE_MICROS });
+  ask(session, 'Profiler.start');
+  const before = process.cpuUsage();
+  await work();
+  const { user } = process.cpuUsage(before);
+  const { nodes, samples = [] } = (ask(session, 'Profiler.stop') as Profiler.StopReturnType)
+    .profile;
+  session.disconnect();
+  const byId = new Map(nodes.map((node) => [node.id, node]));
+  const treeOf = ({ callFrame, hitCount = 0, children = [] }: Profiler.ProfileNode): CallTree => ({
+    callFrame,
+    selfSize: (hitCount * user) / samples.length,
+    children: children.map((id) => treeOf(must(byId.get(id)))),
+  });
+  return treeOf(must(nodes[0]));
+}
+
+/** Charges each sample once to every group that has a function on its stack, and to `TOTAL`. */
+export function inclusiveCounts(root: CallTree, groupOf: (key: string) => string): Counts {
+  const sums: Record<string, number> = {};
+  const visit = (node: CallTree, above: ReadonlySet<string>, isInServer: boolean): void => {
+    const key = keyOf(node);
+    const isCounted = key === undefined ? isInServer : !NOT_THE_SERVER.test(key);
+    const groups = key !== undefined && isCounted ? new Set([...above, groupOf(key)]) : above;
+    if (isCounted) for (const group of groups) sums[group] = (sums[group] ?? 0) + node.selfSize;
+    for (const child of node.children) visit(child, groups, isCounted);
   };
-  visit(profile.head, undefined);
-  return bytes;
+  visit(root, new Set([TOTAL]), false);
+  return sums;
+}
+
+function keyOf({ callFrame: { url, functionName, lineNumber } }: CallTree): string | undefined {
+  const file = fileOf(url);
+  return file === undefined ? undefined : `${file}:${functionName}@${lineNumber + 1}`;
 }
 
 export function sumOf(counts: Counts): number {

@@ -50,6 +50,9 @@ export const COST_FLAGS = {
     default: 'pgbench-N,tpcb-split,comment,order',
   },
   by: { ...text('folder|file|function', 'How the counts are grouped.'), default: 'folder' },
+  inclusive: {
+    description: 'Show the CPU time and the bytes of each group together with all that it calls.',
+  },
   top: integer('Number of groups to show.', 20, 0, 10_000),
 } as const satisfies Flags;
 
