@@ -64,8 +64,9 @@ export class Endurance implements SideWork {
       `INSERT INTO archive SELECT i, repeat(md5(i::text), CASE i % 100 WHEN 0 THEN 2000 ELSE 1 END)
        FROM generate_series(1, ${CHANGED_ROWS}) i`,
     );
+    // If both periods were equal, chance would decide whether two or three full backups remain.
     await client.query(
-      `BACKUP TO ${LOCATION} WITH (continuous, full_every = '5 minutes', keep = '5 minutes')`,
+      `BACKUP TO ${LOCATION} WITH (continuous, full_every = '3 minutes', keep = '2 minutes')`,
     );
     this.#changing = this.#change(client).finally(() => client.end());
   }

@@ -1,7 +1,9 @@
 /** Samples of memory and disk usage over a long run, and the check that they level off. */
 
-/** Usage has levelled off if its peak in the last third is at most this much above the peak before. */
+/** Usage has levelled off if its median in the last third is at most this much above that of an earlier third. */
 const GROWTH_MAX = 1.1;
+/** Files also follow the tables, to which the clients add rows. A steady leak would add about 60%. */
+const FILE_GROWTH_MAX = 1.25;
 /** With fewer samples, a third is too short for caches and logs to fill. */
 const SAMPLES_MIN = 45;
 
@@ -14,24 +16,32 @@ export class UsageLog {
 
   table(): string {
     const lines = [...this.#kib].map(([name, samples]) => {
-      const peaks = peaksOf(samples).map((kib) => Math.round(kib / 1024));
-      return `  ${name}: ${peaks.join(', ')}${samples.length < SAMPLES_MIN ? ' (too short to judge)' : ''}`;
+      const mib = (kib: number): number => Math.round(kib / 1024);
+      const thirds = thirdsOf(samples).map(
+        (third) => `${mib(medianOf(third))} (${mib(Math.max(...third))})`,
+      );
+      return `  ${name}: ${thirds.join(', ')}${samples.length < SAMPLES_MIN ? ' (too short to judge)' : ''}`;
     });
-    return ['peak usage in each third of the run, in MiB:', ...lines].join('\n');
+    return ['median (and peak) usage in each third of the run, in MiB:', ...lines].join('\n');
   }
 
   problems(): string[] {
     return [...this.#kib].flatMap(([name, samples]) => {
-      const [first, second, third] = peaksOf(samples);
-      const isLevel = third <= GROWTH_MAX * Math.max(first, second);
+      // Compactions and the removal of old backups make a sawtooth, whose peaks the samples meet only by chance.
+      const [first = 0, second = 0, third = 0] = thirdsOf(samples).map(medianOf);
+      const isLevel =
+        third <=
+        (name.startsWith('memory') ? GROWTH_MAX : FILE_GROWTH_MAX) * Math.max(first, second);
       return isLevel || samples.length < SAMPLES_MIN ? [] : `the ${name} did not level off`;
     });
   }
 }
 
-function peaksOf(samples: readonly number[]): [number, number, number] {
+function thirdsOf(samples: readonly number[]): number[][] {
   const size = samples.length / 3;
-  const peak = (third: number): number =>
-    Math.max(0, ...samples.slice(Math.floor(third * size), Math.floor((third + 1) * size)));
-  return [peak(0), peak(1), peak(2)];
+  return [0, 1, 2].map((i) => samples.slice(Math.floor(i * size), Math.floor((i + 1) * size)));
+}
+
+function medianOf(samples: readonly number[]): number {
+  return samples.toSorted((a, b) => a - b)[samples.length >> 1] ?? 0;
 }

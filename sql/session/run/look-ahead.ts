@@ -41,6 +41,8 @@ export class LookAhead implements UpcomingStatements {
   window: Entry[] | undefined;
   readonly #ctx: SessionContext;
   readonly #upcoming: () => Iterable<Executable>;
+  /** The rehearsals that the running statement has started. */
+  readonly #started: Promise<Locks>[] = [];
   #tasks: { readonly speculation: Speculation; readonly memory: StatementMemory } | undefined;
 
   /** `upcoming` gives the next statements of the transaction, as far as they have cached plans. */
@@ -69,11 +71,13 @@ export class LookAhead implements UpcomingStatements {
   }
 
   /** Call this after a statement has succeeded, if there is a window. No task runs between statements. */
-  async advance(): Promise<void> {
-    await Promise.all(must(this.window).map(async ({ rehearsed }) => rehearsed));
+  advance(): MaybePromise<void> {
+    if (this.#started.length > 0)
+      return Promise.all(this.#started.splice(0)).then(() => this.advance());
     this.window?.shift();
     // After an error between two statements, the next one is not the expected one.
     if (this.window?.length === 0 || this.#ctx.statement?.running === undefined) this.close();
+    return undefined;
   }
 
   close(): void {
@@ -85,6 +89,7 @@ export class LookAhead implements UpcomingStatements {
     this.#tasks?.speculation.close();
     this.#tasks?.memory.end();
     this.#tasks = undefined;
+    this.#started.length = 0;
     for (const entry of this.window ?? []) entry.rehearsed = undefined;
   }
 
@@ -170,6 +175,8 @@ export class LookAhead implements UpcomingStatements {
       };
     }
     const execution = executionOf(ctx, { parameters, evalContext: new SessionEvalContext(ctx) });
-    return (entry.rehearsed = rehearse(rehearsal, execution, this.#tasks.speculation));
+    entry.rehearsed = rehearse(rehearsal, execution, this.#tasks.speculation);
+    this.#started.push(entry.rehearsed);
+    return entry.rehearsed;
   }
 }
