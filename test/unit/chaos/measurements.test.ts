@@ -66,8 +66,10 @@ it('judges failovers by their quantiles, once there are enough rounds', () => {
 it('notices usage that keeps growing', () => {
   const log = new UsageLog();
   for (let i = 0; i < 90; i++) {
-    log.add('leak', 300 + 2 * i);
+    log.add('memory of a leak', 300 + 2 * i);
     log.add('cache', Math.min(10 * i, 400) + (i % 7));
+    log.add('disk', 100 + 10 * i);
+    log.add('backup', 100 + 10 * (i % 11) + i / 4);
   }
-  expect(log.problems()).toEqual(['the leak did not level off']);
+  expect(log.problems()).toEqual(['the memory of a leak did not level off', 'the disk did not level off']);
 });
