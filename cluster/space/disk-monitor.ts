@@ -79,6 +79,8 @@ export class DiskMonitor {
   /** Raft reads these two for every message. */
   isFull = false;
   isInReserve = false;
+  /** Whether the free space would be gone within a second, at the rate since the previous measurement. */
+  isFillingFast = false;
   readonly #ports: DiskMonitorPorts;
   /** The latest reports of the live nodes that have less than `AMPLE_BYTES` available, including this node. */
   readonly #reports = new Map<NodeId, SpaceReport & { readonly atMs: number }>();
@@ -246,6 +248,9 @@ export class DiskMonitor {
     const { env, self, transport, peers, unflushedBytes, isFreeing } = this.#ports;
     const reserveBytes = reserveOf(space);
     const roomBytes = space.freeBytes - reserveBytes - unflushedBytes();
+    this.isFillingFast =
+      this.#freeBytes < Infinity &&
+      (this.#freeBytes - space.freeBytes) * (1000 / MEASURE_MS) > space.freeBytes;
     this.#freeBytes = space.freeBytes;
     this.#takenBytes = 0;
     this.isInReserve = roomBytes < 0;

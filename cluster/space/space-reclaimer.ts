@@ -79,7 +79,8 @@ export class SpaceReclaimer {
     const { env, store, log, disk } = this.#ports;
     const now = env.clock.monotonicMs();
     if (this.#running !== undefined || this.#isStopped) return;
-    if (this.#mustSpareDisk) return;
+    // If another program is filling the disk, a round that began now would run out of space.
+    if (this.#mustSpareDisk || disk.isFillingFast) return;
     if (!disk.isShort && now - this.#checkedMs < CHECK_INTERVAL_MS) return;
     this.#checkedMs = now;
     const isLogIdle = log.stats().bytes - this.#logBytes < IDLE_LOG_BYTES;
