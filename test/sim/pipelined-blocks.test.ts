@@ -199,7 +199,7 @@ it.each(scaledSeeds(2))(
       await holder.query('SET reservation_timeout = 0');
       const outcomeOf = async (work: () => Promise<Result[]>): Promise<unknown> => {
         await session.query('BEGIN');
-        const results = await work().catch((error: Error) => error.message);
+        const results = await work().catch(String);
         const free =
           typeof results === 'string' ||
           (await observer.query(

@@ -71,5 +71,8 @@ it('notices usage that keeps growing', () => {
     log.add('disk', 100 + 10 * i);
     log.add('backup', 100 + 10 * (i % 11) + i / 4);
   }
-  expect(log.problems()).toEqual(['the memory of a leak did not level off', 'the disk did not level off']);
+  expect(log.problems()).toEqual([
+    'the memory of a leak did not level off',
+    'the disk did not level off',
+  ]);
 });
