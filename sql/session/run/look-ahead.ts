@@ -58,6 +58,7 @@ export class LookAhead implements UpcomingStatements {
 
   locks(): MaybePromise<Iterable<UpcomingLock>> | undefined {
     const all = this.#entries();
+    if (all.length < 2) return undefined;
     const unknown = all.findIndex((entry, distance) => !this.#hasKnownLocks(entry, distance));
     const entries = unknown < 0 ? all : all.slice(0, unknown);
     if (!entries.some(({ plan }, distance) => distance > 0 && !plan.isReadOnly)) return undefined;
