@@ -26,6 +26,11 @@ const ALLOWANCES: Readonly<Record<string, Allowance>> = {
     reason:
       'The measured period includes the decoding of a stored block, which costs about 300 calls per transaction.',
   },
+  'pgbench-N functions': {
+    percent: 4,
+    reason:
+      'The count was 2.7% above the release before the look-ahead for range reads added four functions.',
+  },
   'tpcb-split calls': {
     percent: 5,
     reason: 'The rise is spread over the commit path, and no function adds more than 12 calls.',
