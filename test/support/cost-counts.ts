@@ -23,6 +23,8 @@ export interface Allowance {
 }
 
 export const TOLERANCE_PERCENT = 3;
+/** Counts vary a little between runs. One near the tolerance must not need its allowance in one run and lose it in the next. */
+const NOISE_PERCENT = 0.5;
 export const RELEASE_RECORD: string = path.join(ROOT, 'test/e2e/release-cost.json');
 
 const WORKLOADS = ['pgbench-N', 'tpcb-split', 'comment', 'order'];
@@ -76,7 +78,8 @@ export function problemsBeside(
     if (rise > (allowance?.percent ?? TOLERANCE_PERCENT))
       problems.push(`${fact}: remove the cause, or allow it with a reason`);
     else if (allowance === undefined) continue;
-    else if (rise <= TOLERANCE_PERCENT) problems.push(`${fact}: delete its allowance`);
+    else if (rise <= TOLERANCE_PERCENT - NOISE_PERCENT)
+      problems.push(`${fact}: delete its allowance`);
     else if (allowance.percent > rise + TOLERANCE_PERCENT)
       problems.push(`${fact}: lower its allowance`);
     else if (allowance.reason.trim() === '') problems.push(`${fact}: give its allowance a reason`);

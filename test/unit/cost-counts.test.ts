@@ -10,7 +10,8 @@ it.each([
   [1031, undefined, 'remove the cause'],
   [1050, 6, undefined],
   [1061, 6, 'remove the cause'],
-  [1030, 4, 'delete its allowance'],
+  [1029, 4, undefined],
+  [1025, 4, 'delete its allowance'],
   [1050, 9, 'lower its allowance'],
 ])('judges %i against 1000, with an allowance of %s percent', (count, percent, problem) => {
   const allowances =
