@@ -19,6 +19,8 @@ import { UsageLog } from './usage-log.ts';
 const CALM_MS = 20_000;
 const CHANGE_EVERY_MS = 5000;
 const CHANGED_ROWS = 6000;
+/** Four segments and two spares of 64 MiB, and 1 MiB for the file system's own blocks. */
+const RAFT_LOG_KIB_MAX = (6 * 64 + 1) << 10;
 const LOCATION = `'file:main'`;
 
 /** Each may be repeated after an unknown outcome. `archive` has enough rows for online changes. */
@@ -76,11 +78,12 @@ export class Endurance implements SideWork {
     const { cluster } = this.#stage;
     const pid = String(cluster.pidOf(this.spared));
     this.#usage.add(`memory of node ${this.spared}`, await kibOf('ps', '-o', 'rss=', '-p', pid));
-    for (const node of cluster.nodes)
-      this.#usage.add(
-        `disk of node ${node.id}`,
-        await kibOf('du', '-sk', this.#machines.dirOf(node)),
-      );
+    for (const node of cluster.nodes) {
+      const dir = this.#machines.dirOf(node);
+      const logKib = await kibOf('du', '-sk', path.join(dir, 'raft'));
+      this.#usage.add(`Raft log of node ${node.id}`, logKib, RAFT_LOG_KIB_MAX);
+      this.#usage.add(`other files of node ${node.id}`, (await kibOf('du', '-sk', dir)) - logKib);
+    }
     this.#usage.add('backup', await kibOf('du', '-sk', path.join(this.#dir, 'backups')));
   }
 

@@ -9,9 +9,12 @@ const SAMPLES_MIN = 45;
 
 export class UsageLog {
   readonly #kib = new Map<string, number[]>();
+  readonly #limitsKib = new Map<string, number>();
 
-  add(name: string, kib: number): void {
+  /** Usage with a stated limit may take the whole run to reach it, so it is judged by that limit instead. */
+  add(name: string, kib: number, limitKib?: number): void {
     this.#kib.set(name, [...(this.#kib.get(name) ?? []), kib]);
+    if (limitKib !== undefined) this.#limitsKib.set(name, limitKib);
   }
 
   table(): string {
@@ -27,6 +30,9 @@ export class UsageLog {
 
   problems(): string[] {
     return [...this.#kib].flatMap(([name, samples]) => {
+      const limitKib = this.#limitsKib.get(name);
+      if (limitKib !== undefined)
+        return Math.max(...samples) <= limitKib ? [] : `the ${name} exceeded its limit`;
       // Compactions and the removal of old backups make a sawtooth, whose peaks the samples meet only by chance.
       const [first = 0, second = 0, third = 0] = thirdsOf(samples).map(medianOf);
       const isLevel =

@@ -70,9 +70,12 @@ it('notices usage that keeps growing', () => {
     log.add('cache', Math.min(10 * i, 400) + (i % 7));
     log.add('disk', 100 + 10 * i);
     log.add('backup', 100 + 10 * (i % 11) + i / 4);
+    log.add('log that fills', 10 * i, 890);
+    log.add('log with a peak', i === 5 ? 891 : 100, 890);
   }
   expect(log.problems()).toEqual([
     'the memory of a leak did not level off',
     'the disk did not level off',
+    'the log with a peak exceeded its limit',
   ]);
 });
