@@ -114,13 +114,17 @@ export class ChaosClients {
     return rangesOf(sqlOf(client), table).finally(() => client.end());
   }
 
-  /** Gives every range `replicas` replicas, if that is defined, and spreads the leaders over the nodes. */
-  async spreadRanges(replicas?: number): Promise<void> {
+  /** Gives every range `replicas` replicas, if that is defined, and spreads the leaders over the fit nodes. */
+  async spreadRanges(replicas?: number, unfit: readonly number[] = []): Promise<void> {
     const client = await connect(this.#cluster);
     const sql = sqlOf(client);
     const nodes = this.#cluster.nodes.length;
+    const withFitReplicas = (range: RangePlace): RangePlace => ({
+      ...range,
+      replicas: range.replicas.filter((id) => !unfit.includes(id)),
+    });
     const spreadLeaders = (): Promise<void> =>
-      placeLeaders(REAL_CLOCK, sql, (ranges) => evenLeaders(ranges, nodes));
+      placeLeaders(REAL_CLOCK, sql, (ranges) => evenLeaders(ranges.map(withFitReplicas), nodes));
     // A range keeps its leader's replica when it loses others, so the leaders are spread first.
     await spreadLeaders();
     if (replicas !== undefined) {

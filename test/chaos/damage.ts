@@ -2,6 +2,8 @@
  * Damages a file of a stopped node by flipping a bit or removing the second half. The restarted node must either repair
  * itself or not need the damaged data, which the clients' history verifies. If the node exits instead, its original
  * files are restored.
+ *
+ * This process also relays the nodes' messages, so copying a data directory must not block it.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -17,7 +19,7 @@ export async function damageFile(
   const { dir } = cluster.node(victim);
   const copy = `${dir}.whole`;
   await cluster.kill(victim);
-  fs.cpSync(dir, copy, { recursive: true });
+  await fs.promises.cp(dir, copy, { recursive: true });
   const names = ['state', 'raft'].flatMap((part) =>
     fs
       .readdirSync(path.join(dir, part))
@@ -25,7 +27,7 @@ export async function damageFile(
       .map((name) => path.join(part, name)),
   );
   const name = names[random.int(0, names.length - 1)] ?? 'raft/state-mark';
-  const how = damage(path.join(dir, name), random, name.startsWith('state'));
+  const how = await damage(path.join(dir, name), random, name.startsWith('state'));
   cluster.startNode(victim);
   const hasEnded = await cluster.until(`node ${victim} to serve or exit`, async () => {
     if (!cluster.isRunning(victim)) {
@@ -37,10 +39,10 @@ export async function damageFile(
     return `the node is serving, with ${status.counters.repairsLastDay ?? 0} repairs so far`;
   });
   if (!cluster.isRunning(victim)) {
-    fs.rmSync(dir, { recursive: true });
+    await fs.promises.rm(dir, { recursive: true });
     fs.renameSync(copy, dir);
   } else {
-    fs.rmSync(copy, { recursive: true });
+    await fs.promises.rm(copy, { recursive: true });
   }
   return `${name} of node ${victim} ${how}: ${hasEnded}`;
 }
@@ -49,8 +51,8 @@ export async function damageFile(
  * Flips a bit in a file, or sometimes truncates it if `mayBeCut` is set. The Raft log is never truncated, because a
  * node cannot detect that the end of its log has vanished.
  */
-function damage(file: string, random: Random, mayBeCut: boolean): string {
-  const bytes = fs.readFileSync(file);
+async function damage(file: string, random: Random, mayBeCut: boolean): Promise<string> {
+  const bytes = await fs.promises.readFile(file);
   let end = bytes.length;
   while (end > 0 && bytes[end - 1] === 0) end--;
   if (mayBeCut && random.next() < 0.3) {
@@ -59,6 +61,6 @@ function damage(file: string, random: Random, mayBeCut: boolean): string {
   }
   const at = random.int(0, Math.max(0, end - 1));
   bytes[at] = (bytes[at] ?? 0) ^ (1 << random.int(0, 7));
-  if (end > 0) fs.writeFileSync(file, bytes);
+  if (end > 0) await fs.promises.writeFile(file, bytes);
   return 'corrupted';
 }

@@ -26,7 +26,7 @@ function subdirectories(dir: string): string[] {
 export class FakeClock {
   readonly #library: string;
   readonly #file: string;
-  #aheadS = 0;
+  aheadS = 0;
 
   constructor(library: string, file: string) {
     this.#library = library;
@@ -44,9 +44,9 @@ export class FakeClock {
   }
 
   jump(seconds: number): void {
-    this.#aheadS += seconds;
-    const sign = this.#aheadS < 0 ? '-' : '+';
-    fs.writeFileSync(`${this.#file}.new`, `${sign}${Math.abs(this.#aheadS)}s\n`);
+    this.aheadS += seconds;
+    const sign = this.aheadS < 0 ? '-' : '+';
+    fs.writeFileSync(`${this.#file}.new`, `${sign}${Math.abs(this.aheadS)}s\n`);
     fs.renameSync(`${this.#file}.new`, this.#file);
   }
 }

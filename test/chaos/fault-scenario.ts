@@ -107,7 +107,9 @@ export class FaultScenario {
       await this.#side?.betweenFaults();
       await rounds.whenServing();
       // Faults move leaders. Spreading them again makes the rounds comparable.
-      await clients.spreadRanges().catch((error: unknown) => print(String(error)));
+      await clients
+        .spreadRanges(undefined, machines.aheadInTime())
+        .catch((error: unknown) => print(String(error)));
       const leaders = (await clients.ranges('lists')).map(({ leader }) => leader);
       const leading = victims.filter((id) => leaders.includes(id));
       const leader = pick(random, leading.length > 0 ? leading : victims);

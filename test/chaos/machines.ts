@@ -55,6 +55,13 @@ export class Machines {
     return true;
   }
 
+  /** Returns the nodes whose wall clocks are ahead of the median. Such a node may give its leaderships away. */
+  aheadInTime(): number[] {
+    const offsets = [...this.clocks.values()].map(({ aheadS }) => aheadS).sort((a, b) => a - b);
+    const median = offsets[offsets.length >> 1] ?? 0;
+    return [...this.clocks].filter(([, { aheadS }]) => aheadS > median).map(([id]) => id);
+  }
+
   /** Returns a path of the node's data directory that this process can open. */
   dirOf({ id, dir }: ClusterNode): string {
     return this.small?.node === id ? this.small.disk.pathOf(dir) : dir;
