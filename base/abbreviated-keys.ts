@@ -37,11 +37,14 @@ export class AbbreviatedKeys {
   /** The difference between neighboring abbreviations if it is constant, as for serial keys, and otherwise 0. */
   readonly #step: number;
 
-  /** `count` must be at least 1. `byteAt` returns a byte of a key without building a string, or 0 beyond its end. */
+  /**
+   * `count` must be at least 1. `wordAt` returns the `ABBREVIATION_BYTES` bytes of a key from an offset on, as a
+   * big-endian number, without building a string. Bytes beyond the key's end are 0.
+   */
   constructor(
     count: number,
     keyOf: (index: number) => Key,
-    byteAt: (index: number, at: number) => number,
+    wordAt: (index: number, from: number) => number,
   ) {
     const first = keyOf(0);
     const last = keyOf(count - 1);
@@ -55,15 +58,12 @@ export class AbbreviatedKeys {
     this.#prefix = Array.from({ length: shared }, (_, at) => first.charCodeAt(at));
     this.sharedBytes = shared;
     this.#abbreviations = new Int32Array(count);
-    for (let i = 0; i < count; i++) {
-      let word = 0;
-      for (let at = shared; at < shared + ABBREVIATION_BYTES; at++)
-        word = (word << 8) | byteAt(i, at);
-      this.#abbreviations[i] = word ^ SIGN_BIT;
-    }
+    for (let i = 0; i < count; i++) this.#abbreviations[i] = wordAt(i, shared) ^ SIGN_BIT;
     const lowest = (this.#lowest = this.#abbreviations[0] ?? 0);
     const step = (this.#abbreviations[1] ?? lowest) - lowest;
-    this.#step = this.#abbreviations.every((each, i) => each === lowest + i * step) ? step : 0;
+    let regular = 2;
+    while (regular < count && this.#abbreviations[regular] === lowest + regular * step) regular++;
+    this.#step = regular >= count ? step : 0;
   }
 
   /** Sets `low` and `high` for a search of `key`. */

@@ -3,7 +3,7 @@
  * unsigned LEB128 of up to 53 bits. The reader throws `ByteDecodeError` instead of reading past its end, and never
  * allocates memory based on an unchecked length.
  */
-import { assert } from './assert.ts';
+import { InvariantViolation } from './assert.ts';
 import type { Key } from './span.ts';
 import { threshold } from './thresholds.ts';
 
@@ -133,62 +133,65 @@ const NO_BUFFER = Buffer.alloc(0);
 
 /** A growable output buffer, which at least doubles its capacity when it is full. */
 export class ByteWriter {
-  #buffer: Buffer;
+  /** The backing buffer. Only its first `length` bytes are valid, and any write may replace it. */
+  buffer: Buffer;
   length = 0;
 
   constructor(initialBytes = 256) {
-    this.#buffer = Buffer.allocUnsafeSlow(Math.min(initialBytes, INITIAL_BYTES_MAX.value));
-  }
-
-  /** The backing buffer. Only its first `length` bytes are valid, and any write may replace it. */
-  get buffer(): Buffer {
-    return this.#buffer;
+    this.buffer = Buffer.allocUnsafeSlow(Math.min(initialBytes, INITIAL_BYTES_MAX.value));
   }
 
   u8(value: number): void {
-    if (this.length === this.#buffer.length) this.#grow(1);
-    this.#buffer[this.length++] = value;
+    if (this.length === this.buffer.length) this.#grow(1);
+    this.buffer[this.length++] = value;
+  }
+
+  /** Undefined is written as false. */
+  bool(value: boolean | undefined): void {
+    if (this.length === this.buffer.length) this.#grow(1);
+    this.buffer[this.length++] = value ? 1 : 0;
   }
 
   u16(value: number): void {
     this.reserve(2);
-    this.length = this.#buffer.writeUInt16BE(value, this.length);
+    this.length = this.buffer.writeUInt16BE(value, this.length);
   }
 
   u32(value: number): void {
     this.reserve(4);
-    this.length = putUint32(this.#buffer, this.length, value);
+    this.length = putUint32(this.buffer, this.length, value);
   }
 
   f64(value: number): void {
-    if (this.length + 8 > this.#buffer.length) this.#grow(8);
-    this.setF64(this.length, value);
-    this.length += 8;
+    if (this.length + 8 > this.buffer.length) this.#grow(8);
+    FLOAT.setFloat64(0, value);
+    const { buffer, length } = this;
+    for (let i = 0; i < 8; i++) buffer[length + i] = FLOAT_BYTES[i] ?? 0;
+    this.length = length + 8;
   }
 
   /** Overwrites a number that `f64` has written at offset `at`. */
   setF64(at: number, value: number): void {
     FLOAT.setFloat64(0, value);
-    const buffer = this.#buffer;
+    const { buffer } = this;
     for (let i = 0; i < 8; i++) buffer[at + i] = FLOAT_BYTES[i] ?? 0;
   }
 
   /** Writes a non-negative safe integer as unsigned LEB128, in 1 to 8 bytes. */
   varint(value: number): void {
-    if ((value & 127) === value && this.length < this.#buffer.length)
-      this.#buffer[this.length++] = value;
-    else this.#longVarint(value);
-  }
-
-  #longVarint(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, 'varint out of range');
-    if (this.length + 8 > this.#buffer.length) this.#grow(8);
+    if (this.length + 8 > this.buffer.length) this.#grow(8);
+    if ((value & 127) === value) {
+      this.buffer[this.length++] = value;
+      return;
+    }
+    if (!Number.isSafeInteger(value) || value < 0)
+      throw new InvariantViolation('varint out of range');
     let rest = value;
     while (rest >= 128) {
-      this.#buffer[this.length++] = (rest % 128) | 128;
+      this.buffer[this.length++] = (rest % 128) | 128;
       rest = Math.floor(rest / 128);
     }
-    this.#buffer[this.length++] = rest;
+    this.buffer[this.length++] = rest;
   }
 
   /** Writes a varint length, followed by the bytes. */
@@ -197,9 +200,20 @@ export class ByteWriter {
     this.raw(value);
   }
 
+  /** Writes the length plus one, followed by the bytes. A single 0 encodes a missing value. */
+  value(value: Uint8Array | null | undefined): void {
+    const length = value?.length ?? -1;
+    if (this.length + length + 9 > this.buffer.length) this.#grow(length + 9);
+    if (length < 127) this.buffer[this.length++] = length + 1;
+    else this.varint(length + 1);
+    if (length <= 0) return;
+    this.buffer.set(value as Uint8Array, this.length);
+    this.length += length;
+  }
+
   raw(value: Uint8Array): void {
-    if (this.length + value.length > this.#buffer.length) this.#grow(value.length);
-    this.#buffer.set(value, this.length);
+    if (this.length + value.length > this.buffer.length) this.#grow(value.length);
+    this.buffer.set(value, this.length);
     this.length += value.length;
   }
 
@@ -210,26 +224,33 @@ export class ByteWriter {
     return this.skip(4);
   }
 
-  /** Leaves room for bytes that the caller must fill in later. Returns the offset after them. */
-  skip(count: number): number {
-    if (this.length + count > this.#buffer.length) this.#grow(count);
-    return (this.length += count);
+  endSized(start: number): void {
+    putUint32(this.buffer, start - 4, this.length - start);
   }
 
-  endSized(start: number): void {
-    putUint32(this.#buffer, start - 4, this.length - start);
+  /** Leaves room for bytes that the caller must fill in later. Returns the offset after them. */
+  skip(count: number): number {
+    if (this.length + count > this.buffer.length) this.#grow(count);
+    return (this.length += count);
   }
 
   /** Writes a varint length, followed by a binary string with one byte per character. */
   key(value: Key | string): void {
-    this.varint(value.length);
-    this.latin1(value);
+    const { length } = value;
+    if (this.length + length + 8 > this.buffer.length) this.#grow(length + 8);
+    const { buffer } = this;
+    if (length < 128) buffer[this.length++] = length;
+    else this.varint(length);
+    const at = this.length;
+    if (length > SHORT_TEXT.value) buffer.latin1Write(value, at);
+    else for (let i = 0; i < length; i++) buffer[at + i] = value.charCodeAt(i);
+    this.length = at + length;
   }
 
   latin1(value: string): void {
     const { length } = value;
-    if (this.length + length > this.#buffer.length) this.#grow(length);
-    const buffer = this.#buffer;
+    if (this.length + length > this.buffer.length) this.#grow(length);
+    const buffer = this.buffer;
     const at = this.length;
     if (length > SHORT_TEXT.value) buffer.latin1Write(value, at);
     else for (let i = 0; i < length; i++) buffer[at + i] = value.charCodeAt(i);
@@ -251,14 +272,14 @@ export class ByteWriter {
       for (; i < units; i++) {
         const code = value.charCodeAt(i);
         if (code >= 128) break;
-        this.#buffer[this.length + i] = code;
+        this.buffer[this.length + i] = code;
       }
       if (i === units) {
         this.length += units;
         return;
       }
     }
-    this.length += this.#buffer.utf8Write(value, this.length);
+    this.length += this.buffer.utf8Write(value, this.length);
   }
 
   /**
@@ -266,95 +287,93 @@ export class ByteWriter {
    * alive.
    */
   copy(): Buffer {
-    return copyOfPart(this.#buffer, 0, this.length);
+    return copyOfPart(this.buffer, 0, this.length);
   }
 
   /** Returns a view of the written bytes. The next write after `reset` overwrites it. */
   view(): Buffer {
-    return this.#buffer.subarray(0, this.length);
+    return this.buffer.subarray(0, this.length);
   }
 
   /** Returns the written bytes, which the caller owns, and empties the writer. */
   take(): Buffer {
     const { length } = this;
-    const buffer = this.#buffer;
+    const buffer = this.buffer;
     this.length = 0;
     if (buffer.length <= KEPT_BYTES_MAX.value) return copyOfPart(buffer, 0, length);
-    this.#buffer = NO_BUFFER;
+    this.buffer = NO_BUFFER;
     return buffer.subarray(0, length);
   }
 
   reset(): void {
     this.length = 0;
-    if (this.#buffer.length > KEPT_BYTES_MAX.value) this.#buffer = NO_BUFFER;
+    if (this.buffer.length > KEPT_BYTES_MAX.value) this.buffer = NO_BUFFER;
   }
 
   /** Makes room for `count` more bytes. */
   reserve(count: number): void {
-    if (this.length + count > this.#buffer.length) this.#grow(count);
+    if (this.length + count > this.buffer.length) this.#grow(count);
   }
 
   #grow(count: number): void {
     const needed = this.length + count;
     // One large value is usually followed by only a few more bytes.
-    const size = Math.max(this.#buffer.length * 2, needed + (needed >>> 5));
+    const size = Math.max(this.buffer.length * 2, needed + (needed >>> 5));
     const grown = Buffer.allocUnsafeSlow(size);
-    this.#buffer.copy(grown, 0, 0, this.length);
-    this.#buffer = grown;
+    this.buffer.copy(grown, 0, 0, this.length);
+    this.buffer = grown;
   }
 }
 
 export class ByteReader {
   readonly #buffer: Buffer;
-  #offset: number;
-  readonly #end: number;
+  offset: number;
+  readonly end: number;
 
   constructor(bytes: Uint8Array, offset = 0, end = bytes.length) {
-    this.#buffer = asBuffer(bytes);
-    this.#offset = offset;
-    this.#end = end;
-  }
-
-  get offset(): number {
-    return this.#offset;
+    this.#buffer = bytes instanceof Buffer ? bytes : asBuffer(bytes);
+    this.offset = offset;
+    this.end = end;
   }
 
   get remaining(): number {
-    return this.#end - this.#offset;
+    return this.end - this.offset;
   }
 
   u8(): number {
-    if (this.#offset >= this.#end) throw truncated();
-    return this.#buffer[this.#offset++] ?? 0;
+    if (this.offset >= this.end) throw truncated();
+    return this.#buffer[this.offset++] ?? 0;
+  }
+
+  bool(): boolean {
+    if (this.offset >= this.end) throw truncated();
+    return this.#buffer[this.offset++] === 1;
   }
 
   u32(): number {
-    if (this.#offset + 4 > this.#end) throw truncated();
-    const value = this.#buffer.readUInt32BE(this.#offset);
-    this.#offset += 4;
+    if (this.offset + 4 > this.end) throw truncated();
+    const value = this.#buffer.readUInt32BE(this.offset);
+    this.offset += 4;
     return value;
   }
 
   f64(): number {
-    if (this.#offset + 8 > this.#end) throw truncated();
-    const value = float64At(this.#buffer, this.#offset);
-    this.#offset += 8;
-    return value;
+    if (this.offset + 8 > this.end) throw truncated();
+    for (let i = 0; i < 8; i++) FLOAT_BYTES[i] = this.#buffer[this.offset++] ?? 0;
+    return FLOAT.getFloat64(0);
   }
 
   varint(): number {
-    const first = this.#buffer[this.#offset] ?? 128;
-    if (first >= 128 || this.#offset >= this.#end) return this.#longVarint();
-    this.#offset++;
-    return first;
-  }
-
-  #longVarint(): number {
+    const first = this.#buffer[this.offset] ?? 128;
+    if (first < 128 && this.offset < this.end) {
+      this.offset++;
+      return first;
+    }
     let value = 0;
     let factor = 1;
     for (let i = 0; i < 8; i++) {
-      if (this.#offset >= this.#end) throw truncated();
-      const byte = this.#buffer[this.#offset++] ?? 0;
+      if (this.offset >= this.end) throw truncated();
+      const byte = this.#buffer[this.offset++] ?? 0;
       value += (byte & 127) * factor;
       if (byte < 128) {
         if (!Number.isSafeInteger(value)) break;
@@ -365,18 +384,30 @@ export class ByteReader {
     throw new ByteDecodeError('varint too long');
   }
 
+  /**
+   * Reads the length of a list. Every item takes at least one byte, so a count above the remaining bytes is rejected
+   * before anything is allocated.
+   */
+  count(): number {
+    let count = this.#buffer[this.offset] ?? 128;
+    if (count < 128) this.offset++;
+    else count = this.varint();
+    if (this.offset + count > this.end) throw truncated();
+    return count;
+  }
+
   /** Returns a separate reader for a section written with `beginSized` and `endSized`, and moves past that section. */
   sized(): ByteReader {
     const length = this.u32();
-    if (this.#offset + length > this.#end) throw truncated();
-    const start = this.#offset;
-    this.#offset += length;
-    return new ByteReader(this.#buffer, start, this.#offset);
+    if (this.offset + length > this.end) throw truncated();
+    const start = this.offset;
+    this.offset += length;
+    return new ByteReader(this.#buffer, start, this.offset);
   }
 
   skip(length: number): void {
-    if (this.#offset + length > this.#end) throw truncated();
-    this.#offset += length;
+    if (this.offset + length > this.end) throw truncated();
+    this.offset += length;
   }
 
   /** Reads length-prefixed bytes. The result is a view into the input, not a copy. */
@@ -384,36 +415,48 @@ export class ByteReader {
     return this.raw(this.varint());
   }
 
+  /** Reads what `ByteWriter.value` has written. The result is a view into the input. */
+  value(): Buffer | undefined {
+    let length = this.#buffer[this.offset] ?? 128;
+    if (length < 128 && this.offset < this.end) this.offset++;
+    else length = this.varint();
+    if (length <= 1) return length === 0 ? undefined : NO_BYTES;
+    return this.raw(length - 1);
+  }
+
   /** Like `bytes`, for a result that is kept (see `retained`). */
   retainedBytes(): Buffer {
-    const length = this.varint();
+    const length = this.count();
     if (length >= LARGE_BYTES.value) return retained(this.raw(length));
-    this.skip(length);
-    return copyOfPart(this.#buffer, this.#offset - length, this.#offset);
+    this.offset += length;
+    return copyOfPart(this.#buffer, this.offset - length, this.offset);
   }
 
   raw(length: number): Buffer {
     // Most index entries have no value, and a view takes about a hundred bytes.
     if (length === 0) return NO_BYTES;
-    if (this.#offset + length > this.#end) throw truncated();
-    const value = this.#buffer.subarray(this.#offset, this.#offset + length);
-    this.#offset += length;
-    return value;
+    if (this.offset + length > this.end) throw truncated();
+    const start = this.#buffer.byteOffset + this.offset;
+    this.offset += length;
+    return new BufferView(this.#buffer.buffer, start, length);
   }
 
   key(): Key {
-    const end = this.varint() + this.#offset;
-    if (end > this.#end) throw truncated();
-    const value = this.#buffer.latin1Slice(this.#offset, end);
-    this.#offset = end;
+    let length = this.#buffer[this.offset] ?? 128;
+    if (length < 128) this.offset++;
+    else length = this.varint();
+    const end = this.offset + length;
+    if (end > this.end) throw truncated();
+    const value = this.#buffer.latin1Slice(this.offset, end);
+    this.offset = end;
     return value as Key;
   }
 
   text(): string {
     const length = this.varint();
-    if (this.#offset + length > this.#end) throw truncated();
-    const value = this.#buffer.utf8Slice(this.#offset, this.#offset + length);
-    this.#offset += length;
+    if (this.offset + length > this.end) throw truncated();
+    const value = this.#buffer.utf8Slice(this.offset, this.offset + length);
+    this.offset += length;
     return value;
   }
 }

@@ -6,6 +6,13 @@ import type { LockGroup } from './lock-group.ts';
 import type { Meter } from './meter.ts';
 import type { Wait } from './waits.ts';
 
+/** An object that waits can be its own listener, which saves a closure. */
+export interface CancelListener {
+  onCancelled(): void;
+}
+
+type Listener = CancelListener | (() => void);
+
 export class Cancellation {
   /** Set on a session's token while its work is measured or traced. */
   declare meter: Meter | undefined;
@@ -14,13 +21,10 @@ export class Cancellation {
   declare openRequests: object[] | undefined;
   /** Set on a session's token. Every transaction that begins with its signal belongs to this group (TXN-45). */
   declare group: LockGroup | undefined;
-  #isCancelled = false;
+  /** Only `cancel` sets it. */
+  isCancelled = false;
   /** Allocated with the first listener, because most tokens never get one. */
-  #listeners: (() => void)[] | undefined;
-
-  get isCancelled(): boolean {
-    return this.#isCancelled;
-  }
+  #listeners: Listener[] | undefined;
 
   /** Attributes the work and the waits under this token to the session of another. Each is cancelled separately. */
   onBehalfOf(session: Cancellation): this {
@@ -33,20 +37,28 @@ export class Cancellation {
 
   /** Cancels the token and calls its listeners. Later calls do nothing. */
   cancel(): void {
-    if (this.#isCancelled) return;
-    this.#isCancelled = true;
+    if (this.isCancelled) return;
+    this.isCancelled = true;
     const listeners = this.#listeners;
     this.#listeners = undefined;
-    for (const listener of listeners ?? []) listener();
+    for (const listener of listeners ?? []) {
+      if (typeof listener === 'function') listener();
+      else listener.onCancelled();
+    }
+  }
+
+  /** As the listener of another token, this one is cancelled with it. */
+  onCancelled(): void {
+    this.cancel();
   }
 
   /** Adds a listener. It is never called if the token is already cancelled, so check `isCancelled` first. */
-  onCancel(listener: () => void): void {
+  onCancel(listener: Listener): void {
     if (this.#listeners === undefined) this.#listeners = [listener];
     else this.#listeners.push(listener);
   }
 
-  offCancel(listener: () => void): void {
+  offCancel(listener: Listener): void {
     const listeners = this.#listeners;
     if (listeners === undefined) return;
     const at = listeners.indexOf(listener);

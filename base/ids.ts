@@ -59,26 +59,27 @@ export function makeAttemptId(at: Timestamp, node: NodeId, counter: number): Att
 /** Returns the timestamp in the id, normally the gateway's HLC at COMMIT. */
 export function attemptTime(id: AttemptId): Timestamp {
   const high = (id.charCodeAt(0) << 16) | (id.charCodeAt(1) << 8) | id.charCodeAt(2);
-  return (high * 0x100000000 + uint32At(id, 3)) as Timestamp;
+  const low = (id.charCodeAt(4) << 16) | (id.charCodeAt(5) << 8) | id.charCodeAt(6);
+  return ((high * 256 + id.charCodeAt(3)) * 0x1000000 + low) as Timestamp;
 }
 
-export function attemptNode(id: AttemptId): NodeId {
+export function attemptNode(id: AttemptId | TxnId): NodeId {
   return (id.charCodeAt(7) * 256 + id.charCodeAt(8)) as NodeId;
 }
 
-export function attemptCounter(id: AttemptId): number {
-  return uint32At(id, 9);
+/** Returns the node id and the 32-bit counter as one number. */
+export function attemptSuffix(id: AttemptId): number {
+  let suffix = 0;
+  for (let i = 7; i < ATTEMPT_ID_LENGTH; i++) suffix = suffix * 256 + id.charCodeAt(i);
+  return suffix;
 }
 
-function uint32At(id: AttemptId, at: number): number {
-  const low = (id.charCodeAt(at + 1) << 16) | (id.charCodeAt(at + 2) << 8) | id.charCodeAt(at + 3);
-  return id.charCodeAt(at) * 0x1000000 + low;
+export function attemptCounter(id: AttemptId): number {
+  return attemptSuffix(id) % 0x100000000;
 }
 
 /** Returns the gateway of a transaction. A `TxnId` has the same layout as an `AttemptId`. */
-export function txnNode(id: TxnId): NodeId {
-  return attemptNode(id as string as AttemptId);
-}
+export const txnNode: (id: TxnId) => NodeId = attemptNode;
 
 /** Formats the id as `time.node.counter` for logs and messages. */
 export function formatAttemptId(id: AttemptId): string {

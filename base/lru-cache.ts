@@ -2,6 +2,8 @@
 export class LruCache<K, V> {
   readonly #entries = new Map<K, V>();
   readonly #sizeMax: number;
+  /** True once evictions are near enough to keep the entries in order of use. */
+  protected mayEvict = false;
 
   constructor(sizeMax: number) {
     this.#sizeMax = sizeMax;
@@ -25,6 +27,7 @@ export class LruCache<K, V> {
   set(key: K, value: V): void {
     this.delete(key);
     this.#entries.set(key, value);
+    this.mayEvict ||= this.#entries.size * 2 > this.#sizeMax;
     if (this.#entries.size > this.#sizeMax) this.evictOldest();
   }
 
@@ -51,9 +54,4 @@ export class LruCache<K, V> {
   }
 
   protected onRemoved?(value: V): void;
-
-  /** Whether evictions are near enough to keep the entries in order of use. */
-  protected get mayEvict(): boolean {
-    return this.#entries.size * 2 > this.#sizeMax;
-  }
 }

@@ -161,12 +161,20 @@ export class PackedRows {
 
   #abbreviateIfDue(): AbbreviatedKeys | undefined {
     if (!isWorthAbbreviating(this.count, ++this.#searches)) return undefined;
+    return (this.#abbreviated = this.#abbreviate());
+  }
+
+  #abbreviate(): AbbreviatedKeys {
     const { keys, keyStarts } = this;
-    const byteAt = (row: number, at: number): number => {
-      const offset = (keyStarts[row] ?? 0) + at;
-      return offset < (keyStarts[row + 1] ?? 0) ? keys.charCodeAt(offset) : 0;
+    const wordAt = (row: number, from: number): number => {
+      const start = (keyStarts[row] ?? 0) + from;
+      const end = keyStarts[row + 1] ?? 0;
+      let word = 0;
+      for (let at = start; at < start + ABBREVIATION_BYTES; at++)
+        word = (word << 8) | (at < end ? keys.charCodeAt(at) : 0);
+      return word;
     };
-    return (this.#abbreviated = new AbbreviatedKeys(this.count, (row) => this.key(row), byteAt));
+    return new AbbreviatedKeys(this.count, (row) => this.key(row), wordAt);
   }
 }
 

@@ -68,8 +68,9 @@ export class ResponsiveClock {
   nowMs(): number {
     const nowMs = this.#clock.monotonicMs();
     const elapsedMs = nowMs - (this.#tickedMs ?? nowMs);
-    if (elapsedMs <= STALL_MS) this.#read(nowMs - this.#lagMs - this.#discountOf(elapsedMs));
-    return this.#lastReadingMs;
+    if (elapsedMs > STALL_MS) return this.#lastReadingMs;
+    const ms = nowMs - this.#lagMs - (this.#stretch === 1 ? 0 : this.#discountOf(elapsedMs));
+    return (this.#lastReadingMs = Math.max(this.#lastReadingMs, ms));
   }
 
   /** Returns the monotonic time at which this clock will show `ms`, if it runs at full speed from now on. */
@@ -96,7 +97,7 @@ export class ResponsiveClock {
     const discountMs = this.#discountOf(elapsedMs);
     this.#tickedMs = nowMs;
     this.#lagMs += discountMs;
-    this.#read(nowMs - this.#lagMs);
+    this.#lastReadingMs = Math.max(this.#lastReadingMs, nowMs - this.#lagMs);
     if (elapsedMs > STALL_MS && elapsedMs < PAUSE_MS)
       this.#stalls.push({ endMs: nowMs, lateMs: elapsedMs - TICK_MS });
     if (this.#stalls.length > 0) this.#updateStretch(nowMs);
@@ -115,10 +116,6 @@ export class ResponsiveClock {
   /** Returns the part of the time since the last tick that does not count. */
   #discountOf(elapsedMs: number): number {
     return elapsedMs - Math.min(elapsedMs / this.#stretch, STALL_MS);
-  }
-
-  #read(ms: number): void {
-    if (ms > this.#lastReadingMs) this.#lastReadingMs = ms;
   }
 
   #updateStretch(nowMs: number): void {

@@ -16,10 +16,7 @@ export class ChurnMap<K, V> {
   #map = new Map<K, V>();
   /** Number of `set` calls since the map was last replaced. */
   #changes = 0;
-
-  get size(): number {
-    return this.#map.size;
-  }
+  size = 0;
 
   get(key: K): V | undefined {
     return this.#map.get(key);
@@ -35,16 +32,18 @@ export class ChurnMap<K, V> {
       this.#changes = 0;
       this.#map = new Map(this.#map);
     }
-    this.#map.set(key, value);
+    this.size = this.#map.set(key, value).size;
   }
 
   delete(key: K): boolean {
-    return this.#map.delete(key);
+    const isDeleted = this.#map.delete(key);
+    if (isDeleted) this.size--;
+    return isDeleted;
   }
 
   clear(): void {
     this.#map = new Map();
-    this.#changes = 0;
+    this.size = this.#changes = 0;
   }
 
   keys(): IterableIterator<K> {

@@ -57,12 +57,12 @@ export class SortedMap<V> {
 
   /** Returns the value that it replaces. */
   set(key: string, value: V): V | undefined {
-    const leaves = this.#own();
+    const leaves = this.#isShared ? this.#own() : this.#leaves;
     if (leaves.length === 0) {
       this.#leaves = [{ keys: [key], values: [value], era: this.#era }];
       return undefined;
     }
-    const at = leafFor(leaves, key);
+    const at = leaves.length > 1 ? leafFor(leaves, key) : 0;
     const leaf = this.#ownLeaf(leaves, at);
     if (leaf === undefined) return undefined;
     const { keys, values } = leaf;
@@ -72,13 +72,13 @@ export class SortedMap<V> {
       values[index] = value;
       return replaced;
     }
-    if (index === keys.length) {
-      keys.push(key);
-      values.push(value);
-    } else {
-      keys.splice(index, 0, key);
-      values.splice(index, 0, value);
+    // `splice` would allocate its result.
+    for (let i = keys.length; i > index; i--) {
+      keys[i] = keys[i - 1] as string;
+      values[i] = values[i - 1] as V;
     }
+    keys[index] = key;
+    values[index] = value;
     if (keys.length <= LEAF_MAX.value) return undefined;
     const half = keys.length >>> 1;
     const upper = { keys: keys.splice(half), values: values.splice(half), era: this.#era };
@@ -190,7 +190,7 @@ function mergedLeaf<V>(
 }
 
 export function getIn<V>(leaves: SortedMapState<V>, key: string): V | undefined {
-  const leaf = leaves[leafFor(leaves, key)];
+  const leaf = leaves[leaves.length > 1 ? leafFor(leaves, key) : 0];
   if (leaf === undefined) return undefined;
   const index = lowerBound(leaf.keys, key);
   return leaf.keys[index] === key ? leaf.values[index] : undefined;

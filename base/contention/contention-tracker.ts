@@ -73,6 +73,7 @@ export class ContentionTracker {
   readonly #env: TrackerEnv;
   readonly #deferAfterWaits: number;
   readonly #off: ReadonlySet<string | undefined>;
+  readonly #usesHistory: boolean;
   readonly #tables = new LruCache<number, Table>(TABLES_MAX.value);
   readonly #unsent = new Map<number, Expiries>();
   /** Resolves when the other nodes have the evidence that was added last. */
@@ -83,6 +84,7 @@ export class ContentionTracker {
     this.#env = env;
     this.#deferAfterWaits = deferAfterWaits;
     this.#off = new Set(contentionOff.map((name) => former[name] ?? name));
+    this.#usesHistory = !this.isOff('lock-history');
   }
 
   isOff(mechanism: string): boolean {
@@ -91,7 +93,9 @@ export class ContentionTracker {
 
   /** Returns the mode that the user has set. What the nodes have learned adds no wait to such a table (TXN-47). */
   setMode(tableId: number): Mode | undefined {
-    return isBroken('TXN-47') ? undefined : this.#tables.get(tableId)?.setting;
+    const setting = this.#tables.get(tableId)?.setting;
+    if (setting === undefined || isBroken('TXN-47')) return undefined;
+    return setting;
   }
 
   /** Records the mode that the user has set. A statement calls this before it uses the table. */
@@ -119,7 +123,7 @@ export class ContentionTracker {
       return table.setting === 'optimistic' || table.setting === 'serial';
     const now = this.#env.clock.wallMs();
     if (isReserved && (table === undefined || !has(table, 'outsider', now))) return true;
-    return this.isOff('lock-history') || automaticMode(table, now).mode === 'optimistic';
+    return !this.#usesHistory || automaticMode(table, now).mode === 'optimistic';
   }
 
   /**
@@ -130,10 +134,12 @@ export class ContentionTracker {
     tableId: number,
     cause: 'overlap' | 'collision' | 'explicit',
   ): Promise<void> | undefined {
-    if (this.isOff('lock-history') || this.setMode(tableId) !== undefined) return undefined;
+    if (!this.#usesHistory) return undefined;
     const table = this.#table(tableId);
+    if (table.setting !== undefined && this.setMode(tableId) !== undefined) return undefined;
     const now = this.#env.clock.wallMs();
-    const wasFree = !isWaiting(table, now) && has(table, 'free', now);
+    const wasWaiting = isWaiting(table, now);
+    const wasFree = !wasWaiting && has(table, 'free', now);
     let isWithdrawn: boolean;
     if (cause === 'explicit') {
       // A client that locks explicitly expects all writers to wait at their statements.
@@ -145,7 +151,7 @@ export class ContentionTracker {
       table.collisionCommits = QUIET_COMMITS;
     } else {
       isWithdrawn = wasFree && !has(table, 'overlap', now);
-      if (!isWaiting(table, now)) this.#renew(table, 'overlap');
+      if (!wasWaiting) this.#renew(table, 'overlap');
     }
     if (isWithdrawn) {
       table.freeCommits = 0;
@@ -159,7 +165,7 @@ export class ContentionTracker {
 
   /** Records the commit of a transaction that has locked rows of the table in order to write them. */
   noteLocksFree(tableId: number): void {
-    if (this.isOff('lock-history')) return;
+    if (!this.#usesHistory) return;
     const table = this.#table(tableId);
     if (table.collisionCommits > 0) table.collisionCommits--;
     table.freeCommits = isWaiting(table, this.#env.clock.wallMs()) ? 0 : table.freeCommits + 1;

@@ -2,20 +2,14 @@
  * Binary codecs for the fields that requests, log entries and row programs share. They are part of the stored formats.
  * Decoders throw `ByteDecodeError` on malformed input.
  */
-import { ByteDecodeError, type ByteReader, type ByteWriter } from '../bytes.ts';
+import type { ByteReader, ByteWriter } from '../bytes.ts';
 import type { Key, Span } from '../span.ts';
 import type { TableFence } from './kv-txn.ts';
 import { LargeValue } from './value-references.ts';
 import type { Timestamp } from '../timestamp.ts';
 
-/**
- * Reads a counted list. Every item takes at least one byte, so a count above the remaining bytes is rejected before
- * anything is allocated.
- */
 export function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
-  const count = reader.varint();
-  if (count > reader.remaining)
-    throw new ByteDecodeError('list length exceeds the remaining bytes');
+  const count = reader.count();
   // Most lists are this short, and the first `push` would reserve room for 17 items.
   if (count <= 1) return count === 0 ? [] : [read(reader)];
   if (count === 2) return [read(reader), read(reader)];
@@ -34,7 +28,10 @@ export const readKey = (reader: ByteReader): Key => reader.key();
 
 export function writeSpans(out: ByteWriter, spans: readonly Span[]): void {
   out.varint(spans.length);
-  for (const span of spans) writeSpan(out, span);
+  for (const { start, end } of spans) {
+    out.key(start);
+    out.key(end);
+  }
 }
 
 export const readSpans = (reader: ByteReader): Span[] => readList(reader, readSpan);
@@ -85,19 +82,4 @@ export function writeLargeValue(out: ByteWriter, value: LargeValue): void {
 export function readLargeValue(reader: ByteReader): LargeValue {
   const [key, columnId, kind, size] = [reader.key(), reader.varint(), reader.u8(), reader.varint()];
   return new LargeValue(key, columnId, kind, size, reader.f64() as Timestamp);
-}
-
-/** Writes the length plus one, followed by the bytes. A single 0 encodes an undefined value. */
-export function writeValue(out: ByteWriter, value: Uint8Array | undefined): void {
-  if (value === undefined) {
-    out.varint(0);
-    return;
-  }
-  out.varint(value.length + 1);
-  out.raw(value);
-}
-
-export function readValue(reader: ByteReader): Uint8Array | undefined {
-  const length = reader.varint();
-  return length === 0 ? undefined : reader.raw(length - 1);
 }

@@ -59,7 +59,6 @@ export class Hlc {
 
   /** Returns the wall clock time, limited by the cap that guards against a runaway clock (CLOCK-4). */
   wall(): Timestamp {
-    if (isBroken('CLOCK-4')) return timestampOfUnixMs(this.#clock.wallMs());
     const cap = this.#clock.monotonicMs() + this.#wallCapOffsetMs;
     return timestampOfUnixMs(Math.min(this.#clock.wallMs(), cap));
   }
@@ -87,12 +86,13 @@ export class Hlc {
   }
 
   forward(ts: Timestamp): void {
+    if (ts <= this.#highestSeen) return;
     assert(ts <= TS_MAX, 'timestamp out of range');
+    this.#highestSeen = ts;
     if (ts > this.#latest) this.#latest = ts;
-    if (ts > this.#highestSeen) this.#highestSeen = ts;
   }
 
   setWallCap(offsetMs: number): void {
-    this.#wallCapOffsetMs = offsetMs;
+    if (!isBroken('CLOCK-4')) this.#wallCapOffsetMs = offsetMs;
   }
 }

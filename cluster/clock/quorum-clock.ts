@@ -202,7 +202,8 @@ export class QuorumClock {
   hasAcceptors(nodes: readonly NodeId[]): boolean {
     const { members } = this.#acceptors;
     if (!this.#isSettled() || members.length !== nodes.length) return false;
-    return nodes.every((node) => members.includes(node));
+    for (const node of nodes) if (!members.includes(node)) return false;
+    return true;
   }
 
   #isSettled(): boolean {

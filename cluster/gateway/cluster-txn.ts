@@ -101,30 +101,54 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
     this.checkOwnWrites(table);
-    if (this.options.skipsRowLocks === true) {
-      const wanted = [...keys, ...(options.alsoRead ?? [])];
-      return thenMaybe(this.getMany(wanted, table), (values) =>
-        wanted.map((key, i) => ({ key, value: values[i] })),
-      );
-    }
+    if (this.options.skipsRowLocks === true) return this.#readUnlocked(keys, table, options);
+    const waiting = this.#beforeLock(keys, table, options);
+    if (waiting !== undefined) return waiting.then(this.lock.bind(this, keys, table, options));
+    const rows = this.#lockRows(keys, table, options);
+    return table?.largeColumns?.length === 0 ? rows : this.#wholeRows(rows, table);
+  }
+
+  /** Returns a promise if the request has to wait, and must begin again afterwards. */
+  #beforeLock(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    options: LockOptions,
+  ): Promise<unknown> | undefined {
     // Deferred statements run first, so that locks are taken in statement order. Otherwise two transactions that use
     // the same order could deadlock.
     const before = options.isClaim === true ? table : 'any';
     if (this.footprint.deferred.needsFlush(before)) {
-      return thenMaybe(this.flush(before), () => this.lock(keys, table, options));
+      const flushing = this.flush(before);
+      if (flushing instanceof Promise) return flushing;
+      this.checkOwnWrites(table);
     }
     if (table !== undefined && !this.#parents().tryAddWriter(table.tableId))
-      return thenMaybe(this.#createdLocks?.releaseAhead(), () =>
-        this.#parents()
-          .queueAsWriter(table.tableId, options)
-          .then(() => this.lock(keys, table, options)),
-      );
-    const reserving = this.avoidance.beforeLock(keys, table, options);
-    if (isPromise(reserving)) return reserving.then(() => this.lock(keys, table, options));
-    const rows = this.#lockRows(keys, table, options);
-    if (table?.largeColumns?.length === 0) return rows;
-    if (rows instanceof Promise) return rows.then((locked) => wholeRows(this, locked, table));
-    return wholeRows(this, rows, table);
+      return this.#queueAsWriter(table, options);
+    return this.avoidance.beforeLock(keys, table, options);
+  }
+
+  async #queueAsWriter({ tableId }: TableFence, options: LockOptions): Promise<void> {
+    const releasing = this.#createdLocks?.releaseAhead();
+    if (releasing instanceof Promise) await releasing;
+    await this.#parents().queueAsWriter(tableId, options);
+  }
+
+  #readUnlocked(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    { alsoRead = [] }: LockOptions,
+  ): MaybePromise<LockedRow[]> {
+    const wanted = [...keys, ...alsoRead];
+    return thenMaybe(this.getMany(wanted, table), (values) =>
+      wanted.map((key, i) => ({ key, value: values[i] })),
+    );
+  }
+
+  #wholeRows(
+    rows: MaybePromise<LockedRow[]>,
+    table: TableFence | undefined,
+  ): MaybePromise<LockedRow[]> {
+    return thenMaybe(rows, (locked) => wholeRows(this, locked, table));
   }
 
   #lockRows(
@@ -134,8 +158,9 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   ): MaybePromise<LockedRow[]> {
     if (options.isTentative === true) return this.#lockTentatively(keys, table, options);
     this.#spareLocks?.keep(keys);
-    if (options.prefetch === undefined) return this.#locks.lock(keys, table, options);
-    return prefetchWhile(this, options.prefetch, () => this.#locks.lock(keys, table, options));
+    const locks = this.#locks;
+    if (options.prefetch === undefined) return locks.lock(keys, table, options);
+    return prefetchWhile(this, options.prefetch, locks.lock.bind(locks, keys, table, options));
   }
 
   #lockTentatively(
@@ -193,7 +218,7 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     // The locks of later statements stay. This request waits only for the deletion of a referenced row.
     const releasing = this.#locks.releaseAhead(0);
     if (isPromise(releasing))
-      return releasing.then(() => this.lockConstraintKeys(keys, table, options));
+      return releasing.then(this.lockConstraintKeys.bind(this, keys, table, options));
     this.#constraintLocks ??= new ConstraintLocks(this, this.#locks);
     return this.#constraintLocks.lock(keys, table, options);
   }
@@ -283,9 +308,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   #write(k: Key, value: Uint8Array | null, table: TableFence | undefined): MaybePromise<void> {
-    if (this.footprint.deferred.needsFlush(table)) {
-      return thenMaybe(this.flush(table), () => this.#write(k, value, table));
-    }
+    if (this.footprint.deferred.needsFlush(table))
+      return thenMaybe(this.flush(table), this.#write.bind(this, k, value, table));
     this.#beforeWrite(table);
     if (table !== undefined) this.avoidance.noteWrite(k, table);
     this.#backdating?.noteWrite(k, this.snapshot.ts ?? TS_ZERO);
@@ -665,10 +689,15 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
   }
 
   #takeDiskRoom(): Promise<void> | undefined {
-    const { disks, router } = this.services;
+    const { disks } = this.services;
     const { writes, firstPut } = this.footprint;
     if (firstPut === undefined || !disks.isCounted(writes.sizeBytes)) return undefined;
-    const admitting = disks.admit(router.find(firstPut.key).replicas, writes.sizeBytes, {
+    return this.#admitToDisks(firstPut.key, writes.sizeBytes);
+  }
+
+  #admitToDisks(key: Key, sizeBytes: number): Promise<void> {
+    const { disks, router } = this.services;
+    const admitting = disks.admit(router.find(key).replicas, sizeBytes, {
       session: this.cancellation,
       checkLive: () => {
         this.checkActive();

@@ -15,6 +15,7 @@ import { excludes } from '../../base/kv/lock-strength.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { spanContains } from '../../base/span.ts';
+import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { Assumptions } from './commit/assumptions.ts';
 import { Grants } from './locks/grants.ts';
@@ -168,9 +169,16 @@ export class Footprint {
       const next = locks.next();
       if (next.done === true) return found;
       const [key, strength] = next.value;
-      if (!excludes(strength, 'share') || isConstraintLockKey(key)) continue;
-      if (this.writes.get(key) === undefined && !this.deferred.has(key)) found.push(key);
+      if (!excludes(strength, 'share') || this.writes.get(key) !== undefined) continue;
+      if (!isConstraintLockKey(key) && !this.deferred.has(key)) found.push(key);
     }
+    return this.#unwrittenLocksLater(locks, found);
+  }
+
+  #unwrittenLocksLater(
+    locks: MapIterator<[Key, LockStrength]>,
+    found: Key[],
+  ): Promise<readonly Key[]> {
     return yieldToEventLoop(this.#txn.services.env.scheduler).then(() => {
       this.#txn.checkActive();
       return this.unwrittenLocks(locks, found);

@@ -33,7 +33,6 @@ import { decodeVersioned } from '../protocol/versioned-values.ts';
 import type { Footprint } from './footprint.ts';
 import { KEPT_KEYS_MAX } from './reads/known-rows.ts';
 import { lookAhead, prefetch, prefetchWhile } from './reads/prefetch.ts';
-import type { RangeGets } from './reads/range-gets.ts';
 import { getKeys } from './reads/range-gets.ts';
 import { type ConflictAvoidance, PLAIN } from './reservations/conflict-avoidance.ts';
 import { FollowerReads } from './reads/follower-reads.ts';
@@ -129,11 +128,19 @@ export abstract class ReadingTxn {
     filter?: ReadFilter,
   ): MaybePromise<Uint8Array | undefined> {
     if (this.footprint.deferred.needsFlush(table))
-      return thenMaybe(this.flush(table), () => this.get(k, table, filter));
+      return thenMaybe(this.flush(table), this.get.bind(this, k, table, filter));
     const own = this.footprint.writes.isEmpty ? undefined : this.footprint.writes.get(k);
     const values = own === undefined ? this.#fetch([k], table, filter) : [own ?? undefined];
-    if (values instanceof Promise) return values.then(([value]) => this.#whole(k, value, table));
+    if (values instanceof Promise) return values.then(this.#firstWhole.bind(this, k, table));
     return this.#whole(k, values[0], table);
+  }
+
+  #firstWhole(
+    key: Key,
+    table: TableFence | undefined,
+    values: Values,
+  ): MaybePromise<Uint8Array | undefined> {
+    return this.#whole(key, values[0], table);
   }
 
   #whole(
@@ -167,7 +174,7 @@ export abstract class ReadingTxn {
     filter?: ReadFilter,
   ): MaybePromise<Values> {
     if (this.footprint.deferred.needsFlush(table))
-      return thenMaybe(this.flush(table), () => this.getMany(keys, table, filter));
+      return thenMaybe(this.flush(table), this.getMany.bind(this, keys, table, filter));
     const { writes } = this.footprint;
     const values = writes.isEmpty
       ? this.#fetch(keys, table, filter)
@@ -338,8 +345,8 @@ export abstract class ReadingTxn {
     const reserving = this.avoidance.beforeGet(keys, table, filter);
     if (reserving === undefined) return this.#fetchReserved(keys, table, filter);
     // The TXN-22 mutant leaves reserved reads out of the read set.
-    if (isBroken('TXN-22')) return reserving.then(() => this.#valuesOf(keys, table));
-    return reserving.then(() => this.#fetchReserved(keys, table, filter));
+    if (isBroken('TXN-22')) return reserving.then(this.#valuesOf.bind(this, keys, table));
+    return reserving.then(this.#fetchReserved.bind(this, keys, table, filter));
   }
 
   /** The keys join the read set only after their reservations, because they must not keep the snapshot from moving. */
@@ -373,18 +380,34 @@ export abstract class ReadingTxn {
     table: TableFence | undefined,
     filter: ReadFilter | undefined,
   ): MaybePromise<Values> {
-    return thenMaybe(this.#valuesOf(keys, table), (values) => {
-      const reserving =
-        values[0] === undefined
-          ? this.avoidance.afterMiss(must(keys[0]), table, filter)
-          : undefined;
-      const again = reserving?.then(() => this.#valuesOf(keys, table));
-      // TXN-26: a timeout during the wait also tells the client that the key had no row.
-      if (again !== undefined)
-        return again.finally(() => this.footprint.reads.addPoints(keys, filter));
-      this.footprint.reads.addPoints(keys, filter);
-      return values;
-    });
+    const values = this.#valuesOf(keys, table);
+    if (values instanceof Promise)
+      return values.then(this.#afterLookUp.bind(this, keys, table, filter));
+    return this.#afterLookUp(keys, table, filter, values);
+  }
+
+  #afterLookUp(
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    filter: ReadFilter | undefined,
+    values: Values,
+  ): MaybePromise<Values> {
+    const reserving =
+      values[0] === undefined ? this.avoidance.afterMiss(must(keys[0]), table, filter) : undefined;
+    if (reserving !== undefined) return this.#lookUpAfter(reserving, keys, table, filter);
+    this.footprint.reads.addPoints(keys, filter);
+    return values;
+  }
+
+  #lookUpAfter(
+    reserving: Promise<unknown>,
+    keys: readonly Key[],
+    table: TableFence | undefined,
+    filter: ReadFilter | undefined,
+  ): Promise<Values> {
+    const again = reserving.then(() => this.#valuesOf(keys, table));
+    // TXN-26: a timeout during the wait also tells the client that the key had no row.
+    return again.finally(() => this.footprint.reads.addPoints(keys, filter));
   }
 
   #beginRead(table: TableFence | undefined): void {
@@ -433,24 +456,30 @@ export abstract class ReadingTxn {
   ): MaybePromise<Values> {
     const fences = this.footprint.fences.fencesToCheck(table);
     const ts =
-      this.snapshot.ts ?? this.snapshot.read(() => this.#openFor(keys, fences, isVersioned));
-    if (!(ts instanceof Promise)) return this.#readAt(keys, table, { ts, fences, isVersioned });
-    return ts.then((taken) => this.#readAt(keys, table, { ts: taken, fences, isVersioned }));
+      this.snapshot.ts ?? this.snapshot.read(this.#openFor.bind(this, keys, fences, isVersioned));
+    if (ts instanceof Promise)
+      return ts.then(this.#readAt.bind(this, keys, table, fences, isVersioned));
+    return this.#readAt(keys, table, fences, isVersioned, ts);
   }
 
   #readAt(
     keys: readonly Key[],
     table: TableFence | undefined,
-    asked: RangeGets,
+    fences: readonly TableFence[],
+    isVersioned: boolean,
+    snapshotTs: Timestamp,
   ): MaybePromise<Values> {
-    const gets = isBroken('TXN-2') ? { ...asked, ts: this.services.hlc.read() } : asked;
-    const values = getKeys(this, keys, gets);
+    const ts = isBroken('TXN-2') ? this.services.hlc.read() : snapshotTs;
+    const values = getKeys(this, keys, { ts, fences, isVersioned });
     // A block may go on to lock the rows, and a reserved read fetches them beside its reservation.
-    if (table === undefined || gets.isVersioned === true || this.avoidance === PLAIN) return values;
-    return thenMaybe(values, (found) => {
-      this.footprint.rows.add(keys, found, table, gets.ts);
-      return found;
-    });
+    if (table === undefined || isVersioned || this.avoidance === PLAIN) return values;
+    if (values instanceof Promise) return values.then(this.#keepRows.bind(this, keys, table, ts));
+    return this.#keepRows(keys, table, ts, values);
+  }
+
+  #keepRows(keys: readonly Key[], table: TableFence, ts: Timestamp, values: Values): Values {
+    this.footprint.rows.add(keys, values, table, ts);
+    return values;
   }
 
   /**

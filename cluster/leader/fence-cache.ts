@@ -130,8 +130,9 @@ export class FenceCache {
   onApplied({ kind }: Command, writes: readonly Write[] | undefined): void {
     if (this.#newest.size === 0) return;
     const { start } = this.#state.descriptor;
-    const writesFence = writes?.some(({ key }) => isFenceKey(key, start)) === true;
-    if (writesFence || kind === 'split' || kind === 'merge') this.#newest.clear();
+    let isStale = kind === 'split' || kind === 'merge';
+    if (writes !== undefined) for (const { key } of writes) isStale ||= isFenceKey(key, start);
+    if (isStale) this.#newest.clear();
   }
 
   #load(tableId: number): Fence {

@@ -139,6 +139,12 @@ export class LeaderState {
     this.recentReads?.release(txnId);
   }
 
+  /** Releases the keys and the row locks of a one-phase commit. */
+  releaseCommit(holder: PendingCommit): void {
+    this.pending.remove(holder);
+    if (holder.txnId !== undefined) this.release(holder.txnId, holder.ts);
+  }
+
   /** From now on, the optimistic locks that the transaction has sent earlier must not be granted (TXN-34). */
   closeToLateLocks(txnId: TxnId): void {
     (this.#lateLockers ??= new LruCache(LATE_LOCKERS_MAX.value)).set(txnId, true);
@@ -152,13 +158,11 @@ export class LeaderState {
    * Returns whether a transaction of another gateway seems to hold row locks in a table, and has not begun to commit.
    */
   hasWritersBeside(gateway: NodeId): boolean {
-    return hasHolderBeside(
-      this.locks.state,
-      gateway,
-      (key) =>
-        spanContains(TABLES_SPAN, key) && this.pending.writerOfKey(key, TS_MAX) === undefined,
-    );
+    return hasHolderBeside(this.locks.state, gateway, this.#isUnwrittenRow);
   }
+
+  readonly #isUnwrittenRow = (key: Key): boolean =>
+    spanContains(TABLES_SPAN, key) && this.pending.writerOfKey(key, TS_MAX) === undefined;
 
   /**
    * Whether a request that has waited may resume: the leader is serving, and no leadership transfer, split or merge is

@@ -25,7 +25,7 @@ export interface MembershipManagerPorts {
 
 export class MembershipManager {
   readonly #ports: MembershipManagerPorts;
-  #current: MembershipRecord;
+  current: MembershipRecord;
   #peers: readonly NodeId[];
   #saved: Promise<void> = Promise.resolve();
   /** For each peer, the record version that it has confirmed, or is being sent, on the current connection. */
@@ -34,17 +34,13 @@ export class MembershipManager {
 
   constructor(ports: MembershipManagerPorts, membership: MembershipRecord) {
     this.#ports = ports;
-    this.#current = membership;
+    this.current = membership;
     this.#peers = this.#peersIn(membership);
     ports.transport.register(MESSAGES.membershipRecord, (body) => {
       // The sender may not be waiting for the reply, so do not throw. `adopt` already treats a failed save as fatal.
       return this.adopt(body).then(ports.isVotingMember, () => false);
     });
     ports.transport.onPeerChange((peer) => this.#sentVersions.delete(peer));
-  }
-
-  get current(): MembershipRecord {
-    return this.#current;
   }
 
   /** Ids of all members except this node. */
@@ -61,9 +57,9 @@ export class MembershipManager {
    * durable.
    */
   adopt(membership: MembershipRecord): Promise<void> {
-    if (membership.version <= this.#current.version) return this.#saved;
+    if (membership.version <= this.current.version) return this.#saved;
     const { env, save, transport, onFatal } = this.#ports;
-    this.#current = membership;
+    this.current = membership;
     this.#peers = this.#peersIn(membership);
     this.#saved = this.#saved.then(() => save(membership));
     this.#saved.catch(onFatal);
@@ -93,13 +89,13 @@ export class MembershipManager {
   async confirmAt(node: NodeId): Promise<boolean> {
     const { self, transport, isVotingMember } = this.#ports;
     if (node === self) return this.#saved.then(isVotingMember);
-    const isConfirmed = await transport.ask(node, MESSAGES.membershipRecord, this.#current);
+    const isConfirmed = await transport.ask(node, MESSAGES.membershipRecord, this.current);
     if (isConfirmed === undefined) this.#sentVersions.delete(node);
     return isConfirmed === true;
   }
 
   #sendToPeers(): void {
-    const { version } = this.#current;
+    const { version } = this.current;
     for (const peer of this.#ports.transport.peersUp()) {
       if ((this.#sentVersions.get(peer) ?? 0) >= version) continue;
       this.#sentVersions.set(peer, version);

@@ -3,18 +3,12 @@
  * malformed input.
  */
 import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
-import { type NodeId, NODE_ID_MAX, nodeId } from '../../base/ids.ts';
+import { type NodeId, NODE_ID_MAX } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import type { NewFence } from '../../base/kv/kv-txn.ts';
 import type { Write } from './requests.ts';
 import type { LogPosition } from './replies.ts';
-import {
-  readList,
-  writeFences,
-  readFences,
-  writeValue,
-  readValue,
-} from '../../base/kv/field-codec.ts';
+import { readList, writeFences, readFences } from '../../base/kv/field-codec.ts';
 
 /** Log indexes start at 1, so index 0 encodes an undefined position. */
 export function writePosition(out: ByteWriter, position: LogPosition | undefined): void {
@@ -36,7 +30,7 @@ export function readTs(reader: ByteReader): Timestamp {
 export function readNodeId(reader: ByteReader): NodeId {
   const id = reader.varint();
   if (id < 1 || id > NODE_ID_MAX) throw new ByteDecodeError('node id out of range');
-  return nodeId(id);
+  return id as NodeId;
 }
 
 export function writeNewFences(out: ByteWriter, fences: readonly NewFence[]): void {
@@ -45,14 +39,14 @@ export function writeNewFences(out: ByteWriter, fences: readonly NewFence[]): vo
 }
 
 export function readNewFences(reader: ByteReader): NewFence[] {
-  return readFences(reader).map((fence) => ({ ...fence, keepsReads: reader.u8() === 1 }));
+  return readFences(reader).map((fence) => ({ ...fence, keepsReads: reader.bool() }));
 }
 
 export function writeWrites(out: ByteWriter, writes: readonly Write[]): void {
   out.varint(writes.length);
   for (const { key, value } of writes) {
     out.key(key);
-    writeValue(out, value ?? undefined);
+    out.value(value);
   }
 }
 
@@ -60,5 +54,5 @@ export const readWrites = (reader: ByteReader): Write[] => readList(reader, read
 
 export function readWrite(reader: ByteReader): Write {
   const key = reader.key();
-  return { key, value: readValue(reader) ?? null };
+  return { key, value: reader.value() ?? null };
 }

@@ -3,19 +3,14 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ByteDecodeError } from '../../base/bytes.ts';
 import type { AttemptId, NodeId, TxnId } from '../../base/ids.ts';
 import {
-  readKey,
   readKeys,
   readList,
-  readNumber,
   readSpan,
   readSpans,
-  readValue,
   writeKeys,
   writeSpan,
   writeSpans,
-  writeValue,
 } from '../../base/kv/field-codec.ts';
-import { lazy } from '../../base/lazy.ts';
 import type { Key, Span } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { type BodyCodec, msgpack, writeSized } from '../transport/body-codec.ts';
@@ -25,48 +20,59 @@ export interface Field<T> {
   write(this: void, out: ByteWriter, value: T): void;
   /** Throws `ByteDecodeError` on malformed input. */
   read(this: void, reader: ByteReader): T;
+  /** The method of the writer that `write` calls. A record calls it directly. */
+  readonly writeMethod?: Method;
+  readonly readMethod?: Method;
+  /** The field that follows the presence byte of an optional one. */
+  readonly ifPresent?: Field<unknown>;
 }
+
+type Method = 'varint' | 'f64' | 'key' | 'bytes' | 'value' | 'bool';
 
 /** The compiler rejects a table that omits a field of `T`, even an optional one. */
 export type Fields<T> = { readonly [Name in keyof Required<T>]: Field<T[Name]> };
 
-export const UINT: Field<number> = { write: (out, n) => out.varint(n), read: readNumber };
-export const FLOAT: Field<number> = {
-  write: (out, n) => out.f64(n),
-  read: (reader) => reader.f64(),
-};
+/** A field that the writer and the reader have a method for. */
+function primitive<T>(method: Method): Field<T> {
+  return {
+    write: (out, value) => out[method](value as never),
+    read: (reader) => reader[method]() as T,
+    writeMethod: method,
+    readMethod: method,
+  };
+}
+
+export const UINT = primitive<number>('varint');
+export const FLOAT = primitive<number>('f64');
 export const MILLISECONDS: Field<number> = {
   write: (out, ms) => out.varint(Math.ceil(ms)),
-  read: readNumber,
+  read: UINT.read,
+  readMethod: 'varint',
 };
-export const TS: Field<Timestamp> = { write: FLOAT.write, read: readTs };
-export const NODE: Field<NodeId> = { write: UINT.write, read: readNodeId };
-export const KEY: Field<Key> = { write: (out, key) => out.key(key), read: readKey };
+export const TS: Field<Timestamp> = { write: FLOAT.write, writeMethod: 'f64', read: readTs };
+export const NODE: Field<NodeId> = { write: UINT.write, writeMethod: 'varint', read: readNodeId };
+export const KEY = primitive<Key>('key');
 export const KEYS: Field<readonly Key[]> = { write: writeKeys, read: readKeys };
 export const TXN_ID = KEY as Field<string> as Field<TxnId>;
 export const ATTEMPT_ID = KEY as Field<string> as Field<AttemptId>;
 export const SPAN: Field<Span> = { write: writeSpan, read: readSpan };
 export const SPANS: Field<readonly Span[]> = { write: writeSpans, read: readSpans };
-export const BYTES: Field<Uint8Array> = {
-  write: (out, bytes) => out.bytes(bytes),
-  read: (reader) => reader.bytes(),
-};
-export const VALUE: Field<Uint8Array | undefined> = { write: writeValue, read: readValue };
+export const BYTES = primitive<Uint8Array>('bytes');
+export const VALUE = primitive<Uint8Array | undefined>('value');
 /** UTF-16 keeps every string intact. */
 export const TEXT: Field<string> = {
   write: (out, text) => out.bytes(Buffer.from(text, 'utf16le')),
   read: (reader) => reader.bytes().toString('utf16le'),
 };
 /** Undefined is sent as false. */
-export const BOOL: Field<boolean> = {
-  write: (out, is) => out.u8(is ? 1 : 0),
-  read: (reader) => reader.u8() === 1,
-};
+export const BOOL = primitive<boolean>('bool');
 /** A field that only a request within the process has. */
 export const LOCAL: Field<undefined> = { write: () => undefined, read: () => undefined };
 
-export function optional<T>({ write, read }: Field<T>): Field<T | undefined> {
+export function optional<T>(ifPresent: Field<T>): Field<T | undefined> {
+  const { write, read } = ifPresent;
   return {
+    ifPresent,
     write(out, value) {
       out.u8(value === undefined ? 0 : 1);
       if (value !== undefined) write(out, value);
@@ -130,7 +136,9 @@ interface RecordField<T> extends Field<T> {
  * each function. The code consists only of the names in the table.
  */
 export function record<T>(fields: NoInfer<Fields<T>>, kind?: string): RecordField<T> {
-  const each = (text: (name: string) => string): string => Object.keys(fields).map(text).join(', ');
+  const all = Object.entries<Field<unknown>>(fields);
+  const each = (text: (name: string, field: Field<unknown>) => string): string =>
+    all.map(([name, field]) => text(name, field)).join(', ');
   const head = kind === undefined ? '' : `kind: '${kind}',`;
   const from = (name: string): string =>
     name === 'rangeId' || name === 'generation' ? 'route' : 'message';
@@ -138,12 +146,28 @@ export function record<T>(fields: NoInfer<Fields<T>>, kind?: string): RecordFiel
   const make = new Function(
     'fields',
     `return {
-      write(out, message) { ${each((name) => `fields.${name}.write(out, message.${name})`)} },
-      read: (reader) => ({ ${head} ${each((name) => `${name}: fields.${name}.read(reader)`)} }),
+      write(out, message) { ${each((name, field) => writeCode(field, `fields.${name}`, `message.${name}`))} },
+      read: (reader) => ({ ${head} ${each((name, field) => `${name}: ${readCode(field, `fields.${name}`)}`)} }),
       copy: (message, route) => ({ ${head} ${each((name) => `${name}: ${from(name)}.${name}`)} }),
     }`,
   ) as (fields: Fields<T>) => RecordField<T>;
   return make(fields);
+}
+
+/** `path` and `value` are expressions for the field and for its value. */
+function writeCode(field: Field<unknown>, path: string, value: string): string {
+  if (field === LOCAL) return 'undefined';
+  if (field.writeMethod !== undefined) return `out.${field.writeMethod}(${value})`;
+  if (field.ifPresent === undefined) return `${path}.write(out, ${value})`;
+  const present = writeCode(field.ifPresent, `${path}.ifPresent`, value);
+  return `${value} === undefined ? out.u8(0) : (out.u8(1), ${present})`;
+}
+
+function readCode(field: Field<unknown>, path: string): string {
+  if (field === LOCAL) return 'undefined';
+  if (field.readMethod !== undefined) return `reader.${field.readMethod}()`;
+  if (field.ifPresent === undefined) return `${path}.read(reader)`;
+  return `reader.u8() === 0 ? undefined : ${readCode(field.ifPresent, `${path}.ifPresent`)}`;
 }
 
 /** Encodes a tag and the fields of that kind. The tags count from `firstTag`, so a new kind must come last. */
@@ -151,32 +175,38 @@ export function union<T extends { readonly kind: string }>(
   firstTag: number,
   table: NoInfer<{ readonly [Each in T as Each['kind']]: Fields<Omit<Each, 'kind' | 'observer'>> }>,
 ): RecordField<T> {
-  const kinds = Object.entries(table).map(([kind, fields], i) => ({
-    kind,
-    tag: firstTag + i,
-    field: lazy(() => record<T>(fields as Fields<T>, kind)),
-  }));
-  const byKind = new Map(kinds.map((each) => [each.kind, each]));
-  const of = ({ kind }: T): (typeof kinds)[number] => {
-    const found = byKind.get(kind);
-    if (found === undefined) throw new ByteDecodeError('unknown kind of message');
-    return found;
+  const kinds = Object.keys(table);
+  /** A kind's code is generated at its first use. */
+  const byIndex = kinds.map((): Kind<T> | undefined => undefined);
+  const byName = new Map<string, Kind<T>>();
+  const generate = (index: number): Kind<T> => {
+    const name = kinds[index];
+    if (name === undefined) throw new ByteDecodeError('unknown kind of message');
+    const fields = (table as Record<string, unknown>)[name] as Fields<T>;
+    const kind = { tag: firstTag + index, field: record<T>(fields, name) };
+    byName.set(name, kind);
+    return (byIndex[index] = kind);
   };
   return {
     write(out, message) {
-      const { tag, field } = of(message);
+      const { tag, field } = byName.get(message.kind) ?? generate(kinds.indexOf(message.kind));
       out.u8(tag);
-      field().write(out, message);
+      field.write(out, message);
     },
-    read: (reader) =>
-      oneOf(kinds, reader.u8() - firstTag)
-        .field()
-        .read(reader),
-    copy: (message, route) =>
-      of(message as T)
-        .field()
-        .copy(message, route),
+    read(reader) {
+      const index = reader.u8() - firstTag;
+      return (byIndex[index] ?? generate(index)).field.read(reader);
+    },
+    copy(message, route) {
+      const { kind } = message as T;
+      return (byName.get(kind) ?? generate(kinds.indexOf(kind))).field.copy(message, route);
+    },
   };
+}
+
+interface Kind<T> {
+  readonly tag: number;
+  readonly field: RecordField<T>;
 }
 
 function oneOf<T>(all: readonly T[], index: number): T {

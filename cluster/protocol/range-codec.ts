@@ -99,12 +99,12 @@ const READS: Field<readonly FilteredRead[]> = {
   write(out, reads) {
     writeSpans(out, reads);
     const isFiltered = hasFilters(reads);
-    BOOL.write(out, isFiltered);
+    out.bool(isFiltered);
     if (isFiltered) writeFilters(out, reads);
   },
   read(reader) {
     const spans = readSpans(reader);
-    return BOOL.read(reader) ? readFilters(reader, spans) : spans;
+    return reader.bool() ? readFilters(reader, spans) : spans;
   },
 };
 
@@ -162,7 +162,7 @@ export const REQUEST = union<RangeRequest>(FIRST_TAG, {
     isAhead: BOOL,
     skipsValues: BOOL,
     // `REQUEST_BODY` encodes it.
-    isRestoring: { write: () => undefined, read: () => undefined },
+    isRestoring: LOCAL,
   },
   tryLock: { ...OF_TXN, locks: ROW_LOCKS, isAwaited: BOOL },
   revalidate: { ...ROUTE, spans: READS, fromTs: TS, toTs: TS, looksBack: BOOL },
@@ -241,14 +241,14 @@ export const REQUEST_BODY: BodyCodec<RangeRequest> = {
     REQUEST.write(out, request);
     const ids = fenceOfRead(request)?.largeColumns;
     if (ids !== undefined) writeNumbers(out, ids);
-    else if (request.kind === 'lock' && request.isRestoring === true) BOOL.write(out, true);
+    else if (request.kind === 'lock' && request.isRestoring === true) out.bool(true);
   },
   read(reader) {
     const request = REQUEST.read(reader);
     if (reader.remaining === 0) return request;
     const fence = fenceOfRead(request);
     if (fence !== undefined) Object.assign(fence, { largeColumns: readNumbers(reader) });
-    else if (request.kind === 'lock') Object.assign(request, { isRestoring: BOOL.read(reader) });
+    else if (request.kind === 'lock') Object.assign(request, { isRestoring: reader.bool() });
     return request;
   },
 };

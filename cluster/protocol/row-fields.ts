@@ -46,8 +46,7 @@ function writePart(out: ByteWriter, { rows, from, to }: PackedPart): void {
 function readPart(reader: ByteReader): PackedPart {
   const keys = reader.key();
   const values = reader.bytes();
-  const count = reader.varint();
-  if (count > reader.remaining) throw new ByteDecodeError('row count exceeds the remaining bytes');
+  const count = reader.count();
   const keyStarts = readStarts(reader, count, keys.length);
   const valueStarts = readStarts(reader, count, values.length);
   return allOf(new PackedRows({ count, keys, values, keyStarts, valueStarts }));

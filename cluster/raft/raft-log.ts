@@ -11,7 +11,7 @@
  *
  * The owner limits the tail's size with `trimIndex` and `compact`.
  */
-import { assert, must } from '../../base/assert.ts';
+import { InvariantViolation, assert } from '../../base/assert.ts';
 import type { Entry } from './messages.ts';
 
 /** Memory overhead charged per entry, so that a limit in bytes also limits the number of small entries. */
@@ -25,44 +25,32 @@ export class RaftLog {
   #boundaryIndex: number;
   #boundaryTerm: number;
   #entries: Entry[];
+  /** Index of the first entry in memory. */
+  firstIndex: number;
+  lastIndex: number;
   /** Running totals of the entries' sizes. The first belongs to the boundary, and one follows for each entry. */
   readonly #totals = [0];
   /** Highest index that is durable on this node. */
-  #persisted: number;
+  persistedIndex: number;
   /** Highest index that is known to be committed. */
-  #committed: number;
+  commitIndex: number;
 
   constructor(boundary: { index: number; term: number }, entries: readonly Entry[]) {
     this.#boundaryIndex = boundary.index;
     this.#boundaryTerm = boundary.term;
     this.#entries = [...entries];
+    this.firstIndex = boundary.index + 1;
+    this.lastIndex = boundary.index + entries.length;
     entries.forEach((entry, i) => {
       assert(entry.index === boundary.index + 1 + i, 'recovered entries are not contiguous');
-      this.#totals.push(this.#totalAt(entry.index - 1) + entryBytes(entry));
+      this.#totals.push((this.#totals.at(-1) as number) + entryBytes(entry));
     });
-    this.#persisted = this.lastIndex;
-    this.#committed = boundary.index;
-  }
-
-  /** Index of the first entry in memory. */
-  get firstIndex(): number {
-    return this.#boundaryIndex + 1;
-  }
-
-  get lastIndex(): number {
-    return this.#boundaryIndex + this.#entries.length;
+    this.persistedIndex = this.lastIndex;
+    this.commitIndex = boundary.index;
   }
 
   get lastTerm(): number {
     return this.#entries.at(-1)?.term ?? this.#boundaryTerm;
-  }
-
-  get persistedIndex(): number {
-    return this.#persisted;
-  }
-
-  get commitIndex(): number {
-    return this.#committed;
   }
 
   /**
@@ -88,17 +76,19 @@ export class RaftLog {
       'RAFT-2: appended entry does not follow the last index',
     );
     this.#entries.push(entry);
+    this.lastIndex++;
     const bytes = entryBytes(entry);
-    this.#totals.push(this.#totalAt(entry.index - 1) + bytes);
+    this.#totals.push((this.#totals.at(-1) as number) + bytes);
     return bytes;
   }
 
   /** Removes the entry at index `from` and all later entries. */
   truncateFrom(from: number): void {
-    assert(from > this.#committed, 'RAFT-4: cannot truncate a committed entry');
+    assert(from > this.commitIndex, 'RAFT-4: cannot truncate a committed entry');
     this.#entries.splice(from - this.#boundaryIndex - 1);
+    this.lastIndex = this.#boundaryIndex + this.#entries.length;
     this.#totals.length = this.#entries.length + 1;
-    this.#persisted = Math.min(this.#persisted, from - 1);
+    this.persistedIndex = Math.min(this.persistedIndex, from - 1);
   }
 
   /**
@@ -108,11 +98,9 @@ export class RaftLog {
   slice(from: number, to: number, bytesMax: number): Entry[] {
     let end = Math.min(to, this.lastIndex);
     if (end < from) return [];
-    assert(from > this.#boundaryIndex, 'log entry is not in memory');
-    const totalMax = this.#totalAt(from - 1) + bytesMax;
-    if (this.#totalAt(end) > totalMax) {
+    if (this.bytesBetween(from - 1, end) > bytesMax) {
       const last = end;
-      for (end = from; end < last && this.#totalAt(end + 1) <= totalMax;) end++;
+      for (end = from; end < last && this.bytesBetween(from - 1, end + 1) <= bytesMax;) end++;
     }
     return this.#entries.slice(from - this.#boundaryIndex - 1, end - this.#boundaryIndex);
   }
@@ -120,18 +108,18 @@ export class RaftLog {
   /** Advances the commit index to `index`, and returns the total size of the newly committed entries. */
   commitTo(index: number): number {
     assert(index <= this.lastIndex, 'RAFT-4: commit index is past the end of the log');
-    const from = this.#committed;
-    this.#committed = Math.max(from, index);
-    return this.bytesBetween(from, this.#committed);
+    const from = this.commitIndex;
+    this.commitIndex = Math.max(from, index);
+    return this.bytesBetween(from, this.commitIndex);
   }
 
   /** Returns the total size of the entries after `after`, up to and including `to`. */
   bytesBetween(after: number, to: number): number {
-    return this.#totalAt(to) - this.#totalAt(after);
-  }
-
-  #totalAt(index: number): number {
-    return must(this.#totals[index - this.#boundaryIndex]);
+    const before = this.#totals[after - this.#boundaryIndex];
+    const total = this.#totals[to - this.#boundaryIndex];
+    if (before === undefined || total === undefined)
+      throw new InvariantViolation('log entry is not in memory');
+    return total - before;
   }
 
   /**
@@ -148,18 +136,19 @@ export class RaftLog {
    * Records that the log is durable up to this entry. Does nothing if the entry has been overwritten in the meantime.
    */
   persisted(index: number, term: number): void {
-    if (index > this.#persisted && this.matches(index, term)) this.#persisted = index;
+    if (index > this.persistedIndex && this.matches(index, term)) this.persistedIndex = index;
   }
 
   /** Drops the entries up to `index` from memory. All of them must be applied and persisted. */
   compact(index: number): void {
     if (index <= this.#boundaryIndex) return;
-    assert(index <= this.#persisted, 'cannot compact entries that are not persisted');
+    assert(index <= this.persistedIndex, 'cannot compact entries that are not persisted');
     const term = this.termAt(index);
     assert(term !== undefined, 'cannot compact past the end of the log');
     this.#entries.splice(0, index - this.#boundaryIndex);
     this.#totals.splice(0, index - this.#boundaryIndex);
     this.#boundaryIndex = index;
+    this.firstIndex = index + 1;
     this.#boundaryTerm = term;
   }
 
@@ -173,7 +162,7 @@ export class RaftLog {
     let index = this.#boundaryIndex;
     const bytes = this.bytesBetween(index, this.lastIndex);
     if (bytes <= bytesMax) return index;
-    const end = Math.min(limit, this.#persisted);
+    const end = Math.min(limit, this.persistedIndex);
     if ((end - index) * 4 < this.#entries.length) return index;
     let excess = bytes - bytesMax * 0.75;
     while (excess > 0 && index < end) {

@@ -54,7 +54,7 @@ export class RaftNode {
   #term: number;
   #vote: number;
   #role: Role = 'follower';
-  #leader: NodeId | undefined;
+  leader: NodeId | undefined;
   /** Defined if and only if the role is `leader`. */
   #leadership: Leadership | undefined;
   /** Highest index that has been delivered to the caller for application. */
@@ -122,9 +122,6 @@ export class RaftNode {
   }
   get isLeader(): boolean {
     return this.#role === 'leader';
-  }
-  get leader(): NodeId | undefined {
-    return this.#leader;
   }
   get commitIndex(): number {
     return this.#log.commitIndex;
@@ -214,7 +211,7 @@ export class RaftNode {
     return {
       role: this.#role,
       term: this.#term,
-      leader: this.#leader,
+      leader: this.leader,
       commitIndex: this.#log.commitIndex,
       appliedIndex: this.#applied,
       persistedIndex: this.#log.persistedIndex,
@@ -338,8 +335,8 @@ export class RaftNode {
    * a vote, and must not vote twice. A forgotten vote for any other candidate had no effect, since this leader won.
    */
   bindVote(): void {
-    if (this.#vote !== 0 || this.#leader === undefined) return;
-    this.#vote = this.#leader;
+    if (this.#vote !== 0 || this.leader === undefined) return;
+    this.#vote = this.leader;
     this.#isHardStateDirty = true;
   }
 
@@ -433,7 +430,7 @@ export class RaftNode {
 
   /** Reports a lost connection. If the peer is the leader, this node waits only for its promise (LEASE-8). */
   reportLeaderLost(peer: NodeId): void {
-    if (this.#role === 'follower' && this.#leader === peer) this.#clock.onLeaderLost(peer);
+    if (this.#role === 'follower' && this.leader === peer) this.#clock.onLeaderLost(peer);
   }
 
   /**
@@ -539,12 +536,12 @@ export class RaftNode {
   }
 
   #softState(): SoftState {
-    return { role: this.#role, term: this.#term, leader: this.#leader };
+    return { role: this.#role, term: this.#term, leader: this.leader };
   }
 
   #become(role: Role, leader: NodeId | undefined): void {
     this.#role = role;
-    this.#leader = leader;
+    this.leader = leader;
     if (leader !== undefined) this.#hasKnownLeader = true;
     this.#isSoftStateDirty = true;
     this.#ballot = new Ballot(this.configuration, this.#self);
@@ -602,7 +599,7 @@ export class RaftNode {
     const mayVote =
       (isPre && message.term > this.#term) ||
       this.#vote === to ||
-      (this.#vote === 0 && this.#leader === undefined);
+      (this.#vote === 0 && this.leader === undefined);
     const isFree = message.isForced || !this.#isWithinLease() || this.#vote === to;
     const isGranted =
       mayVote && isFree && this.#log.isUpToDate(message.lastIndex, message.lastTerm);
@@ -760,7 +757,7 @@ export class RaftNode {
 
   #onLeaderContact(from: NodeId): void {
     assert(this.#role !== 'leader', 'RAFT-1: two leaders in one term');
-    if (this.#role !== 'follower' || this.#leader !== from) this.#become('follower', from);
+    if (this.#role !== 'follower' || this.leader !== from) this.#become('follower', from);
     this.#clock.onLeaderHeard();
   }
 

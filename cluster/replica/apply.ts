@@ -23,6 +23,7 @@ import type { Write } from '../protocol/requests.ts';
 import type { Command, CommitCommand, PrepareCommand, SplitCommand } from './command.ts';
 import { NO_LOCKS } from './transferred-locks.ts';
 import { afterStep } from './merge-marks.ts';
+import type { Outcome } from './outcome-table.ts';
 import type { SplitFence } from './range-state.ts';
 import { RangeState } from './range-state.ts';
 import { hasPatches } from './row-patches.ts';
@@ -42,14 +43,9 @@ export function applyCommand(
 ): MaybePromise<Applied> {
   assert(!hasPatches(command), 'a command must get its whole rows before it is applied');
   const result = applyByKind(state, mvcc, command);
-  if (result instanceof Promise) {
-    return result.then((applied) => {
-      finishEntry(state, mvcc, command);
-      return applied;
-    });
-  }
-  finishEntry(state, mvcc, command);
-  return result;
+  if (result instanceof Promise)
+    return result.then(finishEntry.bind(undefined, state, mvcc, command));
+  return finishEntry(state, mvcc, command, result);
 }
 
 function applyByKind(state: RangeState, mvcc: Mvcc, command: Command): MaybePromise<Applied> {
@@ -97,7 +93,7 @@ function applyByKind(state: RangeState, mvcc: Mvcc, command: Command): MaybeProm
   }
 }
 
-function finishEntry(state: RangeState, mvcc: Mvcc, command: Command): void {
+function finishEntry(state: RangeState, mvcc: Mvcc, command: Command, applied: Applied): Applied {
   const { splitFence } = state;
   if (splitFence !== undefined && mayWrite(command, splitFence.key)) state.splitFence = undefined;
   if (command.kind !== 'noop') {
@@ -106,12 +102,13 @@ function finishEntry(state: RangeState, mvcc: Mvcc, command: Command): void {
   // A ceiling's timestamp is a bound in the future, not the time of an event. It must not advance `maxTs` or the
   // outcome horizon.
   if (command.kind !== 'ceiling') state.noteEntry(command.ts);
-  if (state.dropped.length === 0) return;
+  if (state.dropped.length === 0) return applied;
   for (const { attemptId, count } of state.dropped) {
     for (let part = 0; part < count; part++)
       mvcc.unstage(stagedKey(state.rangeId, attemptId, part));
   }
   state.dropped = [];
+  return applied;
 }
 
 function mayWrite(command: Command, key: Key): boolean {
@@ -141,14 +138,15 @@ function applyCommit(state: RangeState, mvcc: Mvcc, command: CommitCommand): May
   const isFree = participants === undefined || isBroken('TXN-12 last vote');
   const outcome = { commitTs: ts, isFree, participants };
   mvcc.apply(command.writes, ts, attemptId, command);
-  if (command.stagedParts === 0) {
-    state.decide(attemptId, outcome);
-    return NOTHING;
-  }
-  return applyStaged(state, mvcc, command, ts).then(() => {
-    state.decide(attemptId, outcome);
-    return NOTHING;
-  });
+  if (command.stagedParts === 0) return decide(state, attemptId, outcome);
+  return applyStaged(state, mvcc, command, ts).then(
+    decide.bind(undefined, state, attemptId, outcome),
+  );
+}
+
+function decide(state: RangeState, attemptId: AttemptId, outcome: Outcome): Applied {
+  state.decide(attemptId, outcome);
+  return NOTHING;
 }
 
 function applyResolve(
@@ -162,18 +160,14 @@ function applyResolve(
   // TXN-12: an abort may be forgotten once it is old. A commit must be kept until all participants have confirmed it.
   const isFree = commitTs === 0 || record === undefined;
   const outcome = { commitTs, isFree, participants: record?.participants };
-  if (commitTs === 0 || record === undefined) {
-    state.decide(attemptId, outcome);
-    return NOTHING;
-  }
+  if (commitTs === 0 || record === undefined) return decide(state, attemptId, outcome);
   // After a split both halves have the prepare record, so each applies only the writes in its own span.
   mvcc.apply(writesWithin(record.writes, state.descriptor), commitTs, attemptId, record);
   // Change the range state only in the last step, because a checkpoint or snapshot can be taken while staged parts are
   // being applied.
   const finish = (): Applied => {
     state.maxTs = maxTimestamp(state.maxTs, commitTs);
-    state.decide(attemptId, outcome);
-    return NOTHING;
+    return decide(state, attemptId, outcome);
   };
   if (record.stagedParts === 0) return finish();
   return applyStaged(state, mvcc, record, commitTs).then(finish);

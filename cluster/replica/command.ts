@@ -318,11 +318,12 @@ function decodeFields(reader: ByteReader, kind: Command['kind'], ts: Timestamp):
       const attemptId = reader.key() as string as AttemptId;
       const writes = readWrites(reader);
       const stagedParts = reader.varint();
-      const spans = reader.remaining > 0 ? readSpans(reader) : undefined;
+      const { end } = reader;
+      const spans = reader.offset < end ? readSpans(reader) : undefined;
       const participants = spans?.length === 0 ? undefined : spans;
-      const bytesMax = reader.remaining > 0 ? reader.varint() : 0;
+      const bytesMax = reader.offset < end ? reader.varint() : 0;
       const rowBytesMax = bytesMax === 0 ? undefined : bytesMax;
-      const patches = reader.remaining > 0 ? readPatches(reader) : undefined;
+      const patches = reader.offset < end ? readPatches(reader) : undefined;
       return { kind, ts, attemptId, writes, stagedParts, participants, rowBytesMax, patches };
     }
     case 'prepare':

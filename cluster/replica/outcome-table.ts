@@ -11,10 +11,10 @@
  * Invariants: an attempt is either plain or held, never both, and its commit timestamp never changes. The order of
  * outcomes is the same on every replica, and survives encoding and decoding.
  */
-import { assert } from '../../base/assert.ts';
+import { InvariantViolation, assert } from '../../base/assert.ts';
 import { type ByteReader, type ByteWriter, ByteDecodeError } from '../../base/bytes.ts';
 import type { AttemptId } from '../../base/ids.ts';
-import { attemptCounter, attemptNode, attemptTime, makeAttemptId, nodeId } from '../../base/ids.ts';
+import { attemptSuffix, attemptTime, makeAttemptId, nodeId } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Span } from '../../base/span.ts';
 import { type Timestamp, TICKS_PER_MS } from '../../base/timestamp.ts';
@@ -34,28 +34,28 @@ const SECOND_TICKS = 1000 * TICKS_PER_MS;
 /** Maximum number of outcomes that one `forgetBelow` call skips because they may not be forgotten yet. */
 const KEPT_SCAN_MAX = 4096;
 
+const ALREADY_DECIDED = 'the attempt already has an outcome';
+
 export class OutcomeTable {
   #detailed = new Map<AttemptId, Outcome>();
   /** The outcomes that consist of just a timestamp, grouped by the second in which the attempt started. */
   #seconds = new Map<number, PlainOutcomes>();
 
   has(attemptId: AttemptId): boolean {
-    return this.#plainTs(attemptId) !== undefined || this.#detailed.has(attemptId);
+    return this.get(attemptId) !== undefined;
   }
 
   get(attemptId: AttemptId): Outcome | undefined {
-    const commitTs = this.#plainTs(attemptId);
+    const time = attemptTime(attemptId);
+    const commitTs = this.#seconds.get(secondOf(time))?.get(time, attemptId);
     if (commitTs === undefined) return this.#detailed.get(attemptId);
     return { commitTs, isFree: true, participants: undefined };
   }
 
-  #plainTs(attemptId: AttemptId): Timestamp | undefined {
-    const time = attemptTime(attemptId);
-    return this.#seconds.get(secondOf(time))?.get(time, attemptId);
-  }
-
   decide(attemptId: AttemptId, outcome: Outcome): void {
-    assert(!this.has(attemptId), 'the attempt already has an outcome');
+    // `PlainOutcomes.add` looks for the attempt in its own table.
+    const isPlain = outcome.isFree && outcome.participants === undefined;
+    assert(!(isPlain ? this.#detailed.has(attemptId) : this.has(attemptId)), ALREADY_DECIDED);
     this.#put(attemptId, outcome);
   }
 
@@ -185,7 +185,7 @@ function secondOf(time: Timestamp): number {
 const COLUMNS = 3;
 const ROW_BYTES = COLUMNS * 8;
 const ROWS_MIN = threshold('outcome-table.ROWS_MIN', 8, 1);
-/** Multiplier that packs an attempt id's node and 32-bit counter into one number. */
+/** The factor of the node id in `attemptSuffix`. */
 const COUNTERS = 2 ** 32;
 
 /** A hash table from attempt id to commit timestamp, stored in typed arrays in insertion order. */
@@ -208,24 +208,34 @@ class PlainOutcomes {
 
   get(time: Timestamp, attemptId: AttemptId): Timestamp | undefined {
     if (time > this.#timeMax) return undefined;
-    const rest = restOf(attemptId);
-    const rows = this.#rows;
-    const mask = this.#index.length - 1;
-    for (let at = hashOf(rest) & mask; ; at = (at + 1) & mask) {
-      const row = (this.#index[at] ?? 0) - 1;
-      if (row < 0) return undefined;
-      const start = row * COLUMNS;
-      if (rows[start] === time && rows[start + 1] === rest) return rows[start + 2] as Timestamp;
-    }
+    const row = (this.#index[this.#slotOf(time, attemptSuffix(attemptId))] ?? 0) - 1;
+    return row < 0 ? undefined : (this.#rows[row * COLUMNS + 2] as Timestamp);
   }
 
   add(time: Timestamp, attemptId: AttemptId, commitTs: Timestamp): void {
     if (this.count * COLUMNS === this.#rows.length) this.#grow();
+    const rest = attemptSuffix(attemptId);
+    const slot = this.#slotOf(time, rest);
+    if (this.#index[slot] !== 0) throw new InvariantViolation(ALREADY_DECIDED);
     const start = this.count * COLUMNS;
     this.#rows[start] = time;
-    this.#rows[start + 1] = restOf(attemptId);
+    this.#rows[start + 1] = rest;
     this.#rows[start + 2] = commitTs;
-    this.#indexRow(this.count++);
+    this.#index[slot] = ++this.count;
+    if (time > this.#timeMax) this.#timeMax = time;
+  }
+
+  /** Returns the attempt's slot in the index, or the empty slot where it belongs. */
+  #slotOf(time: number, rest: number): number {
+    // Mix the bits, because consecutive counters would otherwise fill consecutive slots and make linear probing slow.
+    const node = Math.imul(Math.floor(rest / COUNTERS), 0x9e3779b1);
+    const mixed = Math.imul((rest >>> 0) ^ node, 0x85ebca6b);
+    const rows = this.#rows;
+    const mask = this.#index.length - 1;
+    for (let at = (mixed ^ (mixed >>> 15)) & mask; ; at = (at + 1) & mask) {
+      const start = ((this.#index[at] ?? 0) - 1) * COLUMNS;
+      if (start < 0 || (rows[start] === time && rows[start + 1] === rest)) return at;
+    }
   }
 
   *entries(): Generator<[AttemptId, Timestamp]> {
@@ -237,11 +247,9 @@ class PlainOutcomes {
   }
 
   #indexRow(row: number): void {
-    this.#timeMax = Math.max(this.#timeMax, this.#rows[row * COLUMNS] ?? 0);
-    const mask = this.#index.length - 1;
-    let at = hashOf(this.#rows[row * COLUMNS + 1] ?? 0) & mask;
-    while (this.#index[at] !== 0) at = (at + 1) & mask;
-    this.#index[at] = row + 1;
+    const time = this.#rows[row * COLUMNS] ?? 0;
+    this.#timeMax = Math.max(this.#timeMax, time);
+    this.#index[this.#slotOf(time, this.#rows[row * COLUMNS + 1] ?? 0)] = row + 1;
   }
 
   #grow(): void {
@@ -284,17 +292,4 @@ class PlainOutcomes {
     plain.count = count;
     return plain;
   }
-}
-
-function restOf(attemptId: AttemptId): number {
-  return attemptNode(attemptId) * COUNTERS + attemptCounter(attemptId);
-}
-
-function hashOf(rest: number): number {
-  // Mix the bits, because consecutive counters would otherwise fill consecutive slots and make linear probing slow.
-  const mixed = Math.imul(
-    (rest >>> 0) ^ Math.imul(Math.floor(rest / COUNTERS), 0x9e3779b1),
-    0x85ebca6b,
-  );
-  return (mixed ^ (mixed >>> 15)) >>> 0;
 }

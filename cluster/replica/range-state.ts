@@ -140,7 +140,7 @@ export class RangeState {
   }
 
   decide(attemptId: AttemptId, outcome: Outcome): void {
-    this.prepared.delete(attemptId);
+    if (this.prepared.size > 0) this.prepared.delete(attemptId);
     this.outcomes.decide(attemptId, outcome);
     this.lastWriteTs = maxTimestamp(this.lastWriteTs, outcome.commitTs);
     if (this.staged.size > 0) this.dropStaged(attemptId);

@@ -14,7 +14,7 @@
 import { assert } from '../../base/assert.ts';
 import type { Cancellation } from '../../base/cancellation.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import { thenMaybe } from '../../base/maybe-promise.ts';
 import type { AttemptId, NodeId, RangeId, TxnId } from '../../base/ids.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
@@ -169,7 +169,7 @@ export class Replica {
   readonly state: RangeState;
   readonly raft: RaftHandle;
   readonly fences: FenceCache;
-  #leaderState: LeaderState | undefined;
+  leaderState: LeaderState | undefined;
   /** The monotonic time in milliseconds until which `isApplyingLarge` is true. */
   #applyingUntilMs = Number.NEGATIVE_INFINITY;
   /**
@@ -191,13 +191,9 @@ export class Replica {
     return this.state.closed.at(this.state.appliedIndex);
   }
 
-  get leaderState(): LeaderState | undefined {
-    return this.#leaderState;
-  }
-
   /** True if this replica is a serving leader with no pending commits, locks, or range changes in progress. */
   get isIdle(): boolean {
-    const leader = this.#leaderState;
+    const leader = this.leaderState;
     if (leader?.isServing !== true || leader.isTransferring || leader.isSplitting) return false;
     if (leader.change !== undefined || isMerging(this.state.merges)) return false;
     // A quiescent range is closed without asking its leader, whose record of reads would miss that (TXN-24).
@@ -226,7 +222,7 @@ export class Replica {
 
   /** On the leader, records a request's gateway for placement and for the read ceiling. */
   noteRequest(from: NodeId, request: RangeRequest): void {
-    const leader = this.#leaderState;
+    const leader = this.leaderState;
     leader?.watch.note(from, request);
     if ((request.kind !== 'get' && request.kind !== 'scan') || request.ts === TS_ZERO) return;
     const { start, replicas } = this.state.descriptor;
@@ -245,7 +241,7 @@ export class Replica {
   onLeader(term: number): void {
     this.onFollower();
     const leader = new LeaderState(term, this.rangeId, this.host.env, this.host.claimMemory);
-    this.#leaderState = leader;
+    this.leaderState = leader;
     for (const record of this.state.prepared.values()) {
       leader.pending.add(this.holderOf(record));
     }
@@ -257,8 +253,8 @@ export class Replica {
   }
 
   onFollower(): void {
-    const leader = this.#leaderState;
-    this.#leaderState = undefined;
+    const leader = this.leaderState;
+    this.leaderState = undefined;
     leader?.close();
   }
 
@@ -294,7 +290,7 @@ export class Replica {
     done: (isApplied: boolean) => void,
     holder?: PendingCommit,
   ): boolean {
-    assert(!leader.isClosed && leader === this.#leaderState, 'only the current leader can propose');
+    assert(!leader.isClosed && leader === this.leaderState, 'only the current leader can propose');
     this.#proposeDelayed(leader);
     const mayPatch = command.kind === 'commit' || command.kind === 'prepare';
     const logged = mayPatch ? withPatches(command, this.host.mvcc, leader.pending) : command;
@@ -335,7 +331,7 @@ export class Replica {
 
   /** Applies a committed entry. Entries must be applied in order, one at a time. */
   apply(entry: { index: number; term: number; data: Uint8Array }): MaybePromise<Applied> {
-    const leader = this.#leaderState;
+    const leader = this.leaderState;
     const proposal =
       leader !== undefined && leader.term === entry.term
         ? leader.proposalAt(entry.index)
@@ -358,19 +354,25 @@ export class Replica {
   #apply(entry: { index: number; term: number }, command: Command): MaybePromise<Applied> {
     const writes = this.#writesOf(command);
     const result = applyCommand(this.state, this.host.mvcc, command);
-    if (isPromise(result)) {
-      // A split is also asynchronous, but finishes quickly.
-      const isLarge = command.kind !== 'split';
-      if (isLarge) this.#applyingUntilMs = Number.POSITIVE_INFINITY;
-      return result.then((applied) => {
-        if (isLarge)
-          this.#applyingUntilMs = this.host.env.clock.monotonicMs() + RECENTLY_APPLIED_MS;
-        this.#applied(entry, command, writes);
-        return applied;
-      });
-    }
+    if (result instanceof Promise) return this.#awaitApplied(entry, command, writes, result);
     this.#applied(entry, command, writes);
     return result;
+  }
+
+  #awaitApplied(
+    entry: { index: number; term: number },
+    command: Command,
+    writes: readonly Write[] | undefined,
+    result: Promise<Applied>,
+  ): Promise<Applied> {
+    // A split is also asynchronous, but finishes quickly.
+    const isLarge = command.kind !== 'split';
+    if (isLarge) this.#applyingUntilMs = Number.POSITIVE_INFINITY;
+    return result.then((applied) => {
+      if (isLarge) this.#applyingUntilMs = this.host.env.clock.monotonicMs() + RECENTLY_APPLIED_MS;
+      this.#applied(entry, command, writes);
+      return applied;
+    });
   }
 
   /** Returns the unstaged writes that a command may apply. It must not have been applied yet. */
@@ -392,7 +394,7 @@ export class Replica {
     this.state.appliedTerm = entry.term;
     this.fences.onApplied(command, writes);
     if ((writes?.length ?? 0) > 0) this.host.env.scheduler.runQueue?.noteShortRequest();
-    const leader = this.#leaderState;
+    const leader = this.leaderState;
     if (command.kind === 'noop') this.#beginTerm(leader?.term === entry.term ? leader : undefined);
     if (leader === undefined) return;
     this.#updateHolders(leader, entry, command);
@@ -469,20 +471,17 @@ export class Replica {
 
   /** TXN-9: releases a one-phase commit's keys and row locks, but only after its timestamp is published. */
   #releaseCommitted(leader: LeaderState, holder: PendingCommit): void {
-    const release = (): void => {
-      leader.pending.remove(holder);
-      if (holder.txnId !== undefined) leader.release(holder.txnId, holder.ts);
-    };
     leader.pending.noteApplied(holder);
     const publishing = isPublishedByAppends(this)
       ? undefined
       : this.host.clock.whenPublished(holder.ts);
-    if (publishing === undefined) {
-      release();
-      return;
-    }
+    if (publishing === undefined) leader.releaseCommit(holder);
+    else this.#releaseAfter(publishing, leader, holder);
+  }
+
+  #releaseAfter(publishing: Promise<unknown>, leader: LeaderState, holder: PendingCommit): void {
     void publishing.then(() => {
-      release();
+      leader.releaseCommit(holder);
       // A feed may be waiting for this commit.
       this.host.wake(this.rangeId);
     });
@@ -539,10 +538,8 @@ export class Replica {
   keepCeilingAhead(leader: LeaderState, ts: Timestamp): void {
     const { env, hlc } = this.host;
     leader.lastSnapshotReadMs = env.clock.monotonicMs();
-    if (isBroken('RANGE-1')) return;
-    if (addMs(hlc.read(), CEILING_REFILL_MS) > this.#pendingCeiling(leader)) {
-      this.#extendCeiling(leader, ts);
-    }
+    const isDue = addMs(hlc.read(), CEILING_REFILL_MS) > this.#pendingCeiling(leader);
+    if (isDue && !isBroken('RANGE-1')) this.#extendCeiling(leader, ts);
   }
 
   #pendingCeiling(leader: LeaderState): Timestamp {
@@ -599,7 +596,7 @@ export class Replica {
    * versions. Returns true if it proposed an increase.
    */
   raiseThresholdTo(ts: Timestamp): boolean {
-    const leader = this.#leaderState;
+    const leader = this.leaderState;
     if (leader?.isServing !== true || leader.isTransferring) return false;
     const { threshold } = this.state;
     const target = this.#thresholdAllowed();
@@ -640,7 +637,7 @@ export class Replica {
    */
   async waitForHolder(holder: PendingCommit, request: RangeRequest): Promise<void> {
     const { env } = this.host;
-    const leader = this.#leaderState;
+    const leader = this.leaderState;
     if (leader?.deciding.has(holder.attemptId) === true) this.#proposeDelayed(leader);
     const released = whenReleased(holder);
     const { txnId } = holder;
@@ -674,7 +671,7 @@ export class Replica {
 
   /** TXN-6: releases the locks of all transactions from a gateway that has become unreachable. */
   releaseLocksOf(gateway: NodeId): void {
-    if (this.#leaderState?.locks.releaseNode(gateway) !== true) return;
+    if (this.leaderState?.locks.releaseNode(gateway) !== true) return;
     this.host.env.log.info(
       { range: this.rangeId, gateway },
       'range: released the locks of an unreachable gateway',
@@ -686,7 +683,7 @@ export class Replica {
    * records, and checks for abandoned locks.
    */
   tick(): void {
-    const leader = this.#leaderState;
+    const leader = this.leaderState;
     if (leader === undefined || !leader.isServing || leader.isTransferring) return;
     const now = this.host.env.clock.monotonicMs();
     const isRead = now - leader.lastSnapshotReadMs < SNAPSHOT_READS_RECENT_MS;

@@ -86,7 +86,14 @@ export function ifStillReadable(
   ts: Timestamp,
   reply: MaybePromise<RangeReply>,
 ): MaybePromise<RangeReply> {
-  if (!isPromise(reply)) return reply;
+  return reply instanceof Promise ? checkedAfterRead(replica, ts, reply) : reply;
+}
+
+function checkedAfterRead(
+  replica: Replica,
+  ts: Timestamp,
+  reply: Promise<RangeReply>,
+): Promise<RangeReply> {
   const { installs } = replica;
   const { generation } = replica.state.descriptor;
   return reply.then((found) => {
@@ -159,18 +166,20 @@ function areAbsent(mvcc: Mvcc, keys: readonly Key[], ts: Timestamp): MaybePromis
   });
 }
 
-function listOf<T>(item: T): T[] {
-  return [item];
-}
-
 function readEachKey(
   replica: Replica,
   keys: readonly Key[],
   { ts, closedBehind }: ReadAt,
 ): MaybePromise<RangeReply> {
   const { mvcc } = replica.host;
-  const values =
-    keys.length === 1 ? thenMaybe(mvcc.get(keys[0] as Key, ts), listOf) : mvcc.getMany(keys, ts);
-  if (!isPromise(values)) return { kind: 'values', values, closedBehind };
-  return values.then((found) => ({ kind: 'values', values: found, closedBehind }));
+  const found = keys.length === 1 ? mvcc.get(keys[0] as Key, ts) : mvcc.getMany(keys, ts);
+  if (found instanceof Promise) return found.then(valuesReply.bind(undefined, closedBehind));
+  return valuesReply(closedBehind, found);
+}
+
+function valuesReply(
+  closedBehind: ReadAt['closedBehind'],
+  found: Uint8Array | undefined | (Uint8Array | undefined)[],
+): RangeReply {
+  return { kind: 'values', values: Array.isArray(found) ? found : [found], closedBehind };
 }

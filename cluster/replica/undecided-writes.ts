@@ -4,9 +4,10 @@
  */
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import type { Key, Span } from '../../base/span.ts';
-import { pointSpan, spansOverlap } from '../../base/span.ts';
+import type { Timestamp } from '../../base/timestamp.ts';
+import { firstWriteFrom } from '../leader/commit/pending-writes.ts';
 import type { InFlightWrites } from '../protocol/bodies/opening-rounds.ts';
-import type { GetRequest, ScanRequest, Unrouted, Write } from '../protocol/requests.ts';
+import type { GetRequest, ScanRequest, Unrouted } from '../protocol/requests.ts';
 import type { Replica } from './replica.ts';
 import { threshold } from '../../base/thresholds.ts';
 
@@ -18,43 +19,53 @@ export function meetsUndecidedWrite(
   request: Unrouted<GetRequest> | Unrouted<ScanRequest>,
   inFlight: InFlightWrites,
 ): boolean {
-  const { prepared, staged } = replica.state;
-  if (prepared.size + inFlight.keys.length + inFlight.spans.length === 0) return false;
-  const reads = request.kind === 'get' ? request.keys.map(pointSpan) : [request.span];
-  for (const { tableId } of request.fences) reads.push(pointSpan(replica.fences.keyOf(tableId)));
-  if (!isBroken('TXN-16 in flight')) {
-    if (hasAnyKey(reads, inFlight.keys) || overlapsAny(reads, inFlight.spans)) return true;
-  }
+  if (replica.state.prepared.size + inFlight.keys.length + inFlight.spans.length === 0)
+    return false;
+  const { ts } = request;
+  if (request.kind === 'get') {
+    for (const key of request.keys) if (isUndecided(replica, inFlight, ts, key)) return true;
+  } else if (isUndecided(replica, inFlight, ts, request.span.start, request.span.end)) return true;
+  for (const { tableId } of request.fences)
+    if (isUndecided(replica, inFlight, ts, replica.fences.keyOf(tableId))) return true;
+  return false;
+}
+
+/** Without `end`, the read is of the key `start`. */
+function isUndecided(
+  { state: { prepared, staged } }: Replica,
+  inFlight: InFlightWrites,
+  readTs: Timestamp,
+  start: Key,
+  end?: Key,
+): boolean {
+  const isInFlight =
+    hasAnyKey(inFlight.keys, start, end) ||
+    (inFlight.spans.length > 0 && overlapsAny(inFlight.spans, start, end));
+  if (isInFlight && !isBroken('TXN-16 in flight')) return true;
+  if (prepared.size === 0 || isBroken('TXN-16 prepared')) return false;
   for (const { attemptId, ts, writes, lockedKeys, stagedParts } of prepared.values()) {
     // A record commits at or above its own timestamp.
-    if (ts > request.ts || isBroken('TXN-16 prepared')) continue;
-    for (const read of reads) if (writesInto(writes, read)) return true;
+    if (ts > readTs) continue;
+    const written = writes[firstWriteFrom(writes, start)]?.key;
+    if (written !== undefined && (end === undefined ? written === start : written < end))
+      return true;
     // Validation counts a locked row as written (TXN-6), so a read that did not wait for it would fail at COMMIT.
-    if (lockedKeys.length > SEARCHED_LOCKS_MAX.value || hasAnyKey(reads, lockedKeys)) return true;
-    if (stagedParts > 0 && overlapsAny(reads, staged.get(attemptId)?.spans ?? [])) return true;
+    if (lockedKeys.length > SEARCHED_LOCKS_MAX.value || hasAnyKey(lockedKeys, start, end))
+      return true;
+    if (stagedParts > 0 && overlapsAny(staged.get(attemptId)?.spans ?? [], start, end)) return true;
   }
   return false;
 }
 
-function hasAnyKey(reads: readonly Span[], keys: readonly Key[]): boolean {
-  for (const { start, end } of reads)
-    for (const key of keys) if (key >= start && key < end) return true;
+function hasAnyKey(keys: readonly Key[], start: Key, end: Key | undefined): boolean {
+  if (end === undefined) return keys.includes(start);
+  for (const key of keys) if (key >= start && key < end) return true;
   return false;
 }
 
-function overlapsAny(reads: readonly Span[], spans: readonly Span[]): boolean {
-  for (const span of spans) for (const read of reads) if (spansOverlap(read, span)) return true;
+function overlapsAny(spans: readonly Span[], start: Key, end: Key | undefined): boolean {
+  for (const span of spans)
+    if (start < span.end && (end === undefined ? span.start <= start : span.start < end))
+      return true;
   return false;
-}
-
-/** `writes` must be in ascending key order. */
-function writesInto(writes: readonly Write[], { start, end }: Span): boolean {
-  let low = 0;
-  let high = writes.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((writes[middle]?.key ?? start) < start) low = middle + 1;
-    else high = middle;
-  }
-  return (writes[low]?.key ?? end) < end;
 }

@@ -29,7 +29,7 @@ export class DataCondition {
    */
   isStalled = false;
   #isBroken = false;
-  #isInstalling = false;
+  isInstalling = false;
   /** Ticks during which the replica has needed a snapshot and had a node to ask. */
   #requestTicks = 0;
   /** During an install, ticks since the last snapshot chunk arrived. Undefined once all chunks have arrived. */
@@ -44,12 +44,8 @@ export class DataCondition {
     return this.#isBroken;
   }
 
-  get isInstalling(): boolean {
-    return this.#isInstalling;
-  }
-
   get isWhole(): boolean {
-    return !this.#isInstalling && !this.#isBroken && !this.isDamaged;
+    return !this.isInstalling && !this.#isBroken && !this.isDamaged;
   }
 
   /** True if the replica cannot make progress without a snapshot. */
@@ -73,7 +69,7 @@ export class DataCondition {
   }
 
   beginInstall(onAbandoned: (() => void) | undefined): void {
-    this.#isInstalling = true;
+    this.isInstalling = true;
     this.isDamaged = false;
     this.#onAbandoned = onAbandoned;
     this.#ticksSinceChunk = 0;
@@ -96,13 +92,13 @@ export class DataCondition {
   tickInstall(isFirst: boolean): void {
     const quietMax = isFirst ? FIRST_INSTALL_TIMEOUT_TICKS : INSTALL_TIMEOUT_TICKS;
     if (this.#ticksSinceChunk === undefined || ++this.#ticksSinceChunk < quietMax) return;
-    this.#isInstalling = false;
+    this.isInstalling = false;
     this.#isBroken = true;
     this.#onAbandoned?.();
   }
 
   endInstall(): void {
-    this.#isInstalling = false;
+    this.isInstalling = false;
     this.#isBroken = false;
     this.isStalled = false;
     this.#onAbandoned = undefined;

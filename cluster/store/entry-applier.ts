@@ -5,7 +5,6 @@
  * Most entries are applied synchronously. A large commit, a split or a merge can take several event-loop iterations,
  * and later entries wait for it. Nothing is applied while the replica lacks data or is installing a snapshot.
  */
-import { isPromise } from '../../base/maybe-promise.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import { DamagedEntry } from '../../storage/engine/engine.ts';
 import type { Entry } from '../raft/messages.ts';
@@ -81,7 +80,7 @@ export class EntryApplier {
 
   #applyOne(entry: Entry): void {
     const result = this.#replica.apply(entry);
-    if (isPromise(result)) this.#awaitApplied(entry, result);
+    if (result instanceof Promise) this.#awaitApplied(entry, result);
     else this.#onApplied(entry, result.right);
   }
 

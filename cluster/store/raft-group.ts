@@ -123,7 +123,7 @@ export class RaftGroup {
   readonly #ports: GroupPorts;
   readonly #options: GroupOptions;
   readonly #host: ReplicaHost;
-  #raft: RaftNode;
+  raft: RaftNode;
   #wasLeader = false;
   #leaderTerm = 0;
   /** Set while this replica is the leader. */
@@ -163,8 +163,8 @@ export class RaftGroup {
     this.rangeId = start.state.rangeId;
     this.replica = new Replica(host, start.state, this.#handle());
     const isOwnLog = isHistoryOf(start.state, start.log);
-    this.#raft = this.#makeRaft(start.log, isOwnLog, start.ticks);
-    this.applier = new EntryApplier(this.#applierPorts(), this.#raft);
+    this.raft = this.#makeRaft(start.log, isOwnLog, start.ticks);
+    this.applier = new EntryApplier(this.#applierPorts(), this.raft);
     if (!isOwnLog) this.#forgetLog();
   }
 
@@ -174,15 +174,11 @@ export class RaftGroup {
    * election.
    */
   learnFromSplits(hasTrace: (range: RangeId) => boolean): void {
-    const known = this.#raft.entriesAfter(this.state.appliedIndex).findLast(({ data }) => {
+    const known = this.raft.entriesAfter(this.state.appliedIndex).findLast(({ data }) => {
       const split = splitIn(data);
       return split !== undefined && hasTrace(rangeId(split.rightId));
     });
     if (known !== undefined) this.learnCommitted(known);
-  }
-
-  get raft(): RaftNode {
-    return this.#raft;
   }
 
   /**
@@ -209,8 +205,8 @@ export class RaftGroup {
 
   /** True if every entry in the log is durable and applied, and Raft has no pending output. */
   get isAtRest(): boolean {
-    if (!this.hasData || this.#persistingCount > 0 || this.#raft.hasReady()) return false;
-    return this.state.appliedIndex === this.#raft.lastIndex;
+    if (!this.hasData || this.#persistingCount > 0 || this.raft.hasReady()) return false;
+    return this.state.appliedIndex === this.raft.lastIndex;
   }
 
   /* ---------- inputs ---------- */
@@ -247,7 +243,7 @@ export class RaftGroup {
     // Replies to the last ordinary heartbeats can arrive after the range has quiesced, and must not wake it.
     if (message.kind !== 'heartbeatReply' || message.abstains === true) this.wake();
     this.#setNow();
-    this.#raft.step(message);
+    this.raft.step(message);
   }
 
   /**
@@ -257,7 +253,7 @@ export class RaftGroup {
   #lacksRoom({ entries }: Append): boolean {
     const { disk } = this.#ports;
     if (this.#ports.isOverfull() || (disk.isFull && this.#standsAside)) return true;
-    if (this.#raft.backlogBytes > this.#options.tailBytesMax && this.#ports.isBacklogged())
+    if (this.raft.backlogBytes > this.#options.tailBytesMax && this.#ports.isBacklogged())
       return true;
     return (
       disk.isInReserve && !disk.tryTake(entries.reduce((sum, { data }) => sum + data.length, 0))
@@ -277,13 +273,13 @@ export class RaftGroup {
     if (this.data.isInstalling) this.data.tickInstall(this.isBlank);
     if (this.data.isInstalling) return;
     this.#setNow();
-    this.#raft.tick(mayCampaign && this.#mayLead(), isCounted);
+    this.raft.tick(mayCampaign && this.#mayLead(), isCounted);
     if (this.data.needsSnapshot) this.#requestSnapshot();
   }
 
   heartbeat(): void {
     this.#setNow();
-    this.#raft.heartbeat();
+    this.raft.heartbeat();
   }
 
   /**
@@ -304,7 +300,7 @@ export class RaftGroup {
    */
   #requestSnapshot(): void {
     const { self, requestSnapshot } = this.#ports;
-    const { leader, isLeaderless: isOrphaned, configuration } = this.#raft;
+    const { leader, isLeaderless: isOrphaned, configuration } = this.raft;
     const others = configuration.voters.filter((voter) => voter !== self);
     const asked = isOrphaned ? others[this.data.snapshotRequestCount % others.length] : leader;
     if (asked !== undefined && this.data.tickSnapshotRequest())
@@ -313,8 +309,8 @@ export class RaftGroup {
 
   /** On the leader, returns the peers that have not replied for an election timeout. */
   silentPeers(): NodeId[] {
-    if (!this.#raft.isLeader) return [];
-    const { peers } = this.#raft.status();
+    if (!this.raft.isLeader) return [];
+    const { peers } = this.raft.status();
     return peers.flatMap(({ peer, quietTicks }) =>
       quietTicks > this.#options.electionTicks ? [peer] : [],
     );
@@ -322,9 +318,9 @@ export class RaftGroup {
 
   /** On the leader, returns the peers that are actively replicating and are at most `lagMax` entries behind. */
   followers(lagMax = Infinity): NodeId[] {
-    if (!this.#raft.isLeader) return [];
+    if (!this.raft.isLeader) return [];
     const silent = this.silentPeers();
-    const { peers, lastIndex } = this.#raft.status();
+    const { peers, lastIndex } = this.raft.status();
     return peers.flatMap(({ peer, state, abstains, isFull, match }) => {
       const isFollowing = state === 'replicate' && !abstains && !isFull && !silent.includes(peer);
       // A peer that is being sent a snapshot may accept entries while it still has no data.
@@ -335,7 +331,7 @@ export class RaftGroup {
 
   /** On the leader, proposes a no-op entry as a marker, so that the caller can see which peers acknowledge it. */
   proposeMark(): LogPosition | undefined {
-    const mark = this.#raft.propose(encodeCommand({ kind: 'noop', ts: this.#host.hlc.next() }));
+    const mark = this.raft.propose(encodeCommand({ kind: 'noop', ts: this.#host.hlc.next() }));
     this.#ports.schedule(this);
     return mark;
   }
@@ -343,19 +339,19 @@ export class RaftGroup {
   /** On the leader, returns the replicas that have not stored an entry that was proposed `ms` ago and has committed. */
   laggingFor(ms: number): NodeId[] {
     const { self, env } = this.#host;
-    const lags = this.appendTimes?.lagsOf(this.#raft, self, env.clock.monotonicMs()) ?? [];
+    const lags = this.appendTimes?.lagsOf(this.raft, self, env.clock.monotonicMs()) ?? [];
     return lags.flatMap((lag) => (lag.ms > ms ? lag.nodeId : []));
   }
 
   stepDown(): void {
     this.wake();
-    this.#raft.stepDown();
+    this.raft.stepDown();
     this.#ports.schedule(this);
   }
 
   reportUnreachable(peer: NodeId): void {
-    this.#raft.reportUnreachable(peer);
-    if (this.#host.version.current >= SINCE.shortLeases) this.#raft.reportLeaderLost(peer);
+    this.raft.reportUnreachable(peer);
+    if (this.#host.version.current >= SINCE.shortLeases) this.raft.reportLeaderLost(peer);
   }
 
   /** Serves a follower read (TXN-16). Returns undefined if this replica cannot serve it now. */
@@ -365,8 +361,8 @@ export class RaftGroup {
 
   /** Commits up to an entry that is known to be committed from a source other than Raft's own messages. */
   learnCommitted({ index, term }: LogPosition): void {
-    if (this.data.isInstalling || index <= this.#raft.commitIndex) return;
-    this.#raft.learnCommitted(index, term);
+    if (this.data.isInstalling || index <= this.raft.commitIndex) return;
+    this.raft.learnCommitted(index, term);
     this.#ports.schedule(this);
   }
 
@@ -376,8 +372,8 @@ export class RaftGroup {
    */
   commitWithLeader({ index, term }: LogPosition): boolean {
     if (this.data.isInstalling || !this.#ports.isVotingMember()) return false;
-    if (!this.#raft.commitWithLeader(index, term)) return false;
-    if (this.#raft.hasReady()) this.#ports.schedule(this);
+    if (!this.raft.commitWithLeader(index, term)) return false;
+    if (this.raft.hasReady()) this.#ports.schedule(this);
     return true;
   }
 
@@ -387,7 +383,7 @@ export class RaftGroup {
   }
 
   hasWork(): boolean {
-    return !this.data.isInstalling && this.#raft.hasReady();
+    return !this.data.isInstalling && this.raft.hasReady();
   }
 
   /* ---------- Ready ---------- */
@@ -396,13 +392,13 @@ export class RaftGroup {
    * Takes the next `Ready` batch, sends the messages that need no sync, and returns what must be written to the log.
    */
   takeReady(): Persisting | undefined {
-    if (this.data.isInstalling || !this.#raft.hasReady()) return undefined;
+    if (this.data.isInstalling || !this.raft.hasReady()) return undefined;
     if (this.#wasLeader) this.wake();
     const nowMs = this.#setNow();
-    const ready = this.#raft.ready();
+    const ready = this.raft.ready();
     this.#followRole();
     const first = ready.entries[0];
-    if (first !== undefined) this.appendTimes?.note(first.index, nowMs, this.#raft);
+    if (first !== undefined) this.appendTimes?.note(first.index, nowMs, this.raft);
     this.#send(ready.messages);
     this.#limitDelay();
     for (const peer of ready.snapshotsFor) this.#startSnapshot(peer);
@@ -424,17 +420,17 @@ export class RaftGroup {
     }
     this.#persistingCount++;
     const log: LogAppend = { rangeId: this.rangeId, truncateFrom, entries, hardState };
-    return { group: this, log, ready, newestTs, raft: this.#raft };
+    return { group: this, log, ready, newestTs, raft: this.raft };
   }
 
   /** Sends an entry to the spare voters if the other voters have not committed it within the delay. */
   #limitDelay(): void {
-    const index = this.#hasDelayTimer ? undefined : this.#raft.delayedIndex;
+    const index = this.#hasDelayTimer ? undefined : this.raft.delayedIndex;
     if (index === undefined) return;
     this.#hasDelayTimer = true;
     this.#ports.env.scheduler.after(this.#options.spareDelayMs, () => {
       this.#hasDelayTimer = false;
-      this.#raft.endDelays(index);
+      this.raft.endDelays(index);
       if (this.hasWork()) this.#ports.schedule(this);
       else this.#limitDelay();
     });
@@ -446,10 +442,10 @@ export class RaftGroup {
    */
   onPersisted({ ready, raft }: Persisting): void {
     this.#persistingCount--;
-    if (this.data.isInstalling || raft !== this.#raft) return;
+    if (this.data.isInstalling || raft !== this.raft) return;
     this.#setNow();
     const last = ready.entries.at(-1);
-    if (last !== undefined) this.#raft.persisted(last);
+    if (last !== undefined) this.raft.persisted(last);
     this.#send(ready.afterPersist);
     if (this.#syncWatchers.length > 0)
       this.#syncWatchers = this.#syncWatchers.filter((isDone) => !isDone());
@@ -463,19 +459,19 @@ export class RaftGroup {
     if (this.data.isInstalling) return;
     // Keep the entries that active peers need. Inactive peers can use the log only if it still happens to reach back
     // far enough.
-    let needed = Math.min(index, this.#raft.lowestMatch());
+    let needed = Math.min(index, this.raft.lowestMatch());
     // A peer that is installing a snapshot does not reply, so it looks inactive. Also keep the snapshot's last entry,
     // whose term the next append needs.
     for (const last of this.#receivers.values()) needed = Math.min(needed, last - 1);
     const keep = Math.max(needed, index - RETAINED_ENTRIES_MAX.value);
     this.#ports.log.compact(this.rangeId, keep + 1);
-    this.#raft.compact(keep, this.#ports.log.firstIndex(this.rangeId) ?? keep + 1);
+    this.raft.compact(keep, this.#ports.log.firstIndex(this.rangeId) ?? keep + 1);
   }
 
   /* ---------- roles ---------- */
 
   #followRole(): void {
-    const { isLeader, term } = this.#raft;
+    const { isLeader, term } = this.raft;
     if (isLeader && (!this.#wasLeader || this.#leaderTerm !== term)) {
       this.#wasLeader = true;
       this.#leaderTerm = term;
@@ -493,32 +489,32 @@ export class RaftGroup {
   /** Returns the interface through which the replica uses Raft. */
   #handle(): RaftHandle {
     return {
-      isLeader: () => this.#raft.isLeader,
-      term: () => this.#raft.term,
-      leader: () => this.#raft.leader,
+      isLeader: () => this.raft.isLeader,
+      term: () => this.raft.term,
+      leader: () => this.raft.leader,
       propose: (data) => {
         this.wake();
-        return this.#raft.propose(data);
+        return this.raft.propose(data);
       },
-      expedite: (peer) => this.#raft.expedite(peer),
+      expedite: (peer) => this.raft.expedite(peer),
       isCongested: () =>
-        this.#raft.uncommittedBytes >= bulkSizes.windowBytes.value ||
-        this.#raft.hasCongestedFollower() ||
+        this.raft.uncommittedBytes >= bulkSizes.windowBytes.value ||
+        this.raft.hasCongestedFollower() ||
         this.#ports.isCongested(this),
       isQuiescent: () => this.quiet !== undefined,
       leaseQuorumSentAt: () => {
         this.#setNow();
         this.quiet?.renew?.();
-        return this.#raft.leaseQuorumSentAt();
+        return this.raft.leaseQuorumSentAt();
       },
-      hasSentTimeoutNow: () => this.#raft.hasSentTimeoutNow,
+      hasSentTimeoutNow: () => this.raft.hasSentTimeoutNow,
       transferLeader: (to) => {
         // The target may no longer be a voter. A leader that has begun a transfer must not continue (RANGE-1), so step
         // down.
-        if (!this.#raft.transferLeader(to)) this.#raft.stepDown();
+        if (!this.raft.transferLeader(to)) this.raft.stepDown();
       },
       stepDown: () => {
-        this.#raft.stepDown();
+        this.raft.stepDown();
         this.#ports.schedule(this);
       },
     };
@@ -541,10 +537,10 @@ export class RaftGroup {
 
   /** Reads entries that are no longer in memory from the durable log, for a lagging peer. */
   #readLog(read: LogRead): void {
-    const raft = this.#raft;
+    const raft = this.raft;
     this.#ports.log.read(this.rangeId, read).then(
       (entries) => {
-        if (raft !== this.#raft) return;
+        if (raft !== this.raft) return;
         this.#setNow();
         raft.entriesRead(read, entries);
         this.#ports.schedule(this);
@@ -560,7 +556,7 @@ export class RaftGroup {
     if (isFirst) this.#receivers.set(peer, this.state.appliedIndex);
     void this.#ports.sendSnapshot(this, peer).then((index) => {
       if (isFirst) this.#receivers.delete(peer);
-      this.#raft.reportSnapshot(peer, index);
+      this.raft.reportSnapshot(peer, index);
       this.#ports.schedule(this);
     });
   }
@@ -571,7 +567,7 @@ export class RaftGroup {
    * range.
    */
   get maySendSnapshot(): boolean {
-    const { isLeader, leader } = this.#raft;
+    const { isLeader, leader } = this.raft;
     return this.hasData && (isLeader || leader === undefined);
   }
 
@@ -587,7 +583,7 @@ export class RaftGroup {
    * be discarded.
    */
   mayInstall(index: number): boolean {
-    return index >= Math.max(this.#raft.firstIndex - 1, this.state.appliedIndex);
+    return index >= Math.max(this.raft.firstIndex - 1, this.state.appliedIndex);
   }
 
   /**
@@ -600,7 +596,7 @@ export class RaftGroup {
     this.data.markBroken();
     this.#toApply.clear();
     this.replica.installs++;
-    this.#raft.stepDown();
+    this.raft.stepDown();
     this.#followRole();
     this.#ports.schedule(this);
   }
@@ -618,7 +614,7 @@ export class RaftGroup {
 
   /** Permanently stops the replica. It processes no more messages, entries or reads. */
   retire(): void {
-    this.#raft.stepDown();
+    this.raft.stepDown();
     this.beginInstall();
     this.#isRetired = true;
   }
@@ -628,13 +624,13 @@ export class RaftGroup {
    * kept. Log entries after the snapshot are kept if the log matches the snapshot's last entry.
    */
   endInstall(snapshot: RangeState): void {
-    const { hardState } = this.#raft;
+    const { hardState } = this.raft;
     const { appliedIndex, appliedTerm } = snapshot;
-    const continues = this.#raft.termAt(appliedIndex) === appliedTerm;
-    const entries = continues ? this.#raft.entriesAfter(appliedIndex) : [];
+    const continues = this.raft.termAt(appliedIndex) === appliedTerm;
+    const entries = continues ? this.raft.entriesAfter(appliedIndex) : [];
     this.state.replaceBy(snapshot);
-    this.#raft = this.#makeRaft({ hardState, entries }, continues);
-    this.applier.reportTo(this.#raft);
+    this.raft = this.#makeRaft({ hardState, entries }, continues);
+    this.applier.reportTo(this.raft);
     this.data.endInstall();
     this.replica.fences.clear();
     if (!continues) this.#forgetLog();
@@ -647,7 +643,7 @@ export class RaftGroup {
    * later entries continue their indexes.
    */
   #forgetLog(): void {
-    const { hardState } = this.#raft;
+    const { hardState } = this.raft;
     this.#ports.log
       .append({ ranges: [{ rangeId: this.rangeId, truncateFrom: 1, entries: [], hardState }] })
       .catch((error: unknown) => this.#ports.onFatal(error));
@@ -694,7 +690,7 @@ export class RaftGroup {
   /** Returns the highest timestamp among the unapplied log entries, including read ceilings. */
   #loggedTs(): Timestamp {
     let ts = TS_ZERO;
-    for (const entry of this.#raft.entriesAfter(this.state.appliedIndex)) {
+    for (const entry of this.raft.entriesAfter(this.state.appliedIndex)) {
       ts = maxTimestamp(ts, commandTimestamp(entry.data));
     }
     return ts;
@@ -702,7 +698,7 @@ export class RaftGroup {
 
   #setNow(): number {
     const nowMs = this.#ports.env.clock.monotonicMs();
-    this.#raft.setNow(nowMs);
+    this.raft.setNow(nowMs);
     return nowMs;
   }
 

@@ -90,7 +90,8 @@ export class ReadyLoop {
     }
     if (persisting.length > 0 && this.#ports.log.isGroupCommit) this.#persist(persisting);
     else for (const each of persisting) this.#persist([each]);
-    for (const group of groups) {
+    for (let i = 0; i < groups.length; i++) {
+      const group = groups[i] as RaftGroup;
       group.applier.applyCommitted();
       group.replica.leaderState?.earlyReplies.sendDue(group.raft, group.state.appliedIndex);
       if (group.hasWork()) this.schedule(group);

@@ -310,7 +310,12 @@ export class Store {
     if (group === undefined) return this.#evaluate(request, cancellation, from);
     // The followers of a quiescent range do not report the end of their congestion.
     if (group.quiet?.renew !== undefined) group.wake();
-    return this.#flow.run(group, request, bytes, () => this.#evaluate(request, cancellation, from));
+    return this.#flow.run(
+      group,
+      request,
+      bytes,
+      this.#evaluate.bind(this, request, cancellation, from),
+    );
   }
 
   /** Like `handle`, for another node. The reply to a read includes the large values that it needs. */
@@ -323,7 +328,7 @@ export class Store {
     const { role } = REQUEST_TRAITS[request.kind];
     if (role !== 'read' && role !== 'lock') return reply;
     if (!(reply instanceof Promise)) return withLargeValues(this.#host, request, reply);
-    return reply.then((answer) => withLargeValues(this.#host, request, answer));
+    return reply.then(withLargeValues.bind(undefined, this.#host, request));
   }
 
   #evaluate(
@@ -331,7 +336,7 @@ export class Store {
     cancellation: Cancellation | undefined,
     from: NodeId,
   ): MaybePromise<RangeReply> {
-    const group = this.#groups.get(rangeId(request.rangeId));
+    const group = this.#groups.get(request.rangeId as RangeId);
     if (group === undefined) {
       return { kind: 'moved', descriptors: this.descriptorsIn(ALL_KEYS, DESCRIPTORS_MAX.value) };
     }
@@ -340,7 +345,7 @@ export class Store {
     // Backpressure: while the active memtable is over its limit, writes wait for a checkpoint to replace it.
     if (role === 'commit' && mvcc.isFull() && group.raft.isLeader) {
       this.#ports.env.counters.memtableWaits++;
-      return mvcc.whenNotFull().then(() => this.#evaluate(request, cancellation, from));
+      return mvcc.whenNotFull().then(this.#evaluate.bind(this, request, cancellation, from));
     }
     if (group.quiet?.renew !== undefined && wakes) group.wake();
     group.replica.noteRequest(from, request);
@@ -350,7 +355,7 @@ export class Store {
       const reply = group.replica.handle(request, cancellation);
       // TXN-5: a latest read that had to wait keeps an unknown sender, which is always safe.
       if (guard?.readCount !== readCount) guard?.noteSender(this.#senderOf(from));
-      return isPromise(reply) ? reply.catch(unavailableIfDamaged) : reply;
+      return reply instanceof Promise ? reply.catch(unavailableIfDamaged) : reply;
     } catch (error) {
       return unavailableIfDamaged(error);
     }

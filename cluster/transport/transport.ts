@@ -19,9 +19,8 @@
 import { ChurnMap } from '../../base/collections/churn-map.ts';
 import { ByteDecodeError, ByteReader } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/errors.ts';
-import type { Cancellation } from '../../base/cancellation.ts';
+import type { CancelListener, Cancellation } from '../../base/cancellation.ts';
 import type { NodeId, RangeId } from '../../base/ids.ts';
-import { rangeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise } from '../../base/maybe-promise.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -129,14 +128,43 @@ interface Method {
   readonly urgencyOf: ((request: unknown, reply: unknown) => Urgency) | undefined;
 }
 
-interface Outstanding extends Deadline {
+class OutgoingCall implements Deadline, CancelListener {
+  readonly id: number;
   readonly to: NodeId;
   readonly codec: BodyCodec<unknown>;
-  resolve(body: unknown): void;
-  readonly reject: (error: TransportError) => void;
   readonly cancellation: Cancellation | undefined;
-  readonly onCancel: () => void;
-  waitedTicks: number;
+  readonly #giveUp: (id: number, error: TransportError) => void;
+  resolve!: (body: unknown) => void;
+  reject!: (error: TransportError) => void;
+  readonly answer = new Promise((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+  waitedTicks = 0;
+  deadlineMs = 0;
+  slot = -1;
+
+  constructor(
+    id: number,
+    to: NodeId,
+    codec: BodyCodec<unknown>,
+    cancellation: Cancellation | undefined,
+    giveUp: (id: number, error: TransportError) => void,
+  ) {
+    this.id = id;
+    this.to = to;
+    this.codec = codec;
+    this.cancellation = cancellation;
+    this.#giveUp = giveUp;
+  }
+
+  onCancelled(): void {
+    this.#giveUp(this.id, new TransportError('aborted', 'cancelled', true));
+  }
+
+  onExpired(): void {
+    this.#giveUp(this.id, new TransportError('timeout', `node ${this.to} did not answer`, true));
+  }
 }
 
 export class Transport {
@@ -146,7 +174,7 @@ export class Transport {
   readonly #ports: TransportPorts;
   readonly #methods = new Map<string, Method>();
   readonly #frames: OutgoingFrames;
-  readonly #outstanding = new ChurnMap<number, Outstanding>();
+  readonly #outstanding = new ChurnMap<number, OutgoingCall>();
   readonly #incoming = new IncomingCalls();
   readonly #peerMonitor: PeerMonitor;
   readonly #relay: Relay;
@@ -345,26 +373,12 @@ export class Transport {
     frame.out.varint(id);
     frame.out.key(message.name);
     writeSized(frame.out, message.request, body);
-    const answer = new Promise<Reply>((resolve, reject) => {
-      const call: Outstanding = {
-        to,
-        codec: message.reply,
-        resolve,
-        reject,
-        cancellation,
-        onCancel: () => this.#giveUp(id, new TransportError('aborted', 'cancelled', true)),
-        waitedTicks: 0,
-        deadlineMs: 0,
-        slot: -1,
-        onExpired: () =>
-          this.#giveUp(id, new TransportError('timeout', `node ${to} did not answer`, true)),
-      };
-      this.#deadlines.add(call, options?.timeoutMs ?? message.timeoutMs);
-      cancellation?.onCancel(call.onCancel);
-      this.#outstanding.set(id, call);
-    });
+    const call = new OutgoingCall(id, to, message.reply, cancellation, this.#giveUp);
+    this.#deadlines.add(call, options?.timeoutMs ?? message.timeoutMs);
+    cancellation?.onCancel(call);
+    this.#outstanding.set(id, call);
     this.#frames.end(frame, options?.urgency ?? message.urgency);
-    return answer;
+    return call.answer as Promise<Reply>;
   }
 
   /**
@@ -414,22 +428,25 @@ export class Transport {
     for (const [to, ids] of due) this.cast(to, MESSAGES.checkCalls, ids);
   }
 
-  #giveUp(id: number, error: TransportError): void {
+  readonly #giveUp = (id: number, error: TransportError): void => {
     const call = this.#take(id);
     if (call === undefined) return;
     const frame = this.#frames.begin(call.to, KIND_CANCEL);
     frame.out.varint(id);
     this.#frames.end(frame);
     call.reject(error);
+  };
+
+  #take(id: number): OutgoingCall | undefined {
+    const call = this.#outstanding.get(id);
+    if (call !== undefined) this.#forget(call);
+    return call;
   }
 
-  #take(id: number): Outstanding | undefined {
-    const call = this.#outstanding.get(id);
-    if (call === undefined) return undefined;
-    this.#outstanding.delete(id);
+  #forget(call: OutgoingCall): void {
+    this.#outstanding.delete(call.id);
     this.#deadlines.remove(call);
-    call.cancellation?.offCancel(call.onCancel);
-    return call;
+    call.cancellation?.offCancel(call);
   }
 
   /** Sends all buffered frames now, whatever their urgency. */
@@ -471,12 +488,12 @@ export class Transport {
       if (!isStamp || !Number.isSafeInteger(epoch) || !Number.isSafeInteger(seq) || seq < 1) {
         throw new ByteDecodeError('invalid frame header');
       }
-      const window = this.#windowOf(from);
+      const window = this.#windows.get(from) ?? this.#addWindow(from);
       const isNew = window.takeNew(epoch, seq);
       this.#peerMonitor.onHeard(from, window.isOvertaken(seq));
       this.senders.note(from, epoch, hlc);
       this.#ports.onStamp(from, hlc, wallMs);
-      while (reader.remaining > 0) this.#onMessage(from, reader, isNew);
+      while (reader.offset < reader.end) this.#onMessage(from, reader, isNew);
     } catch (error) {
       if (!(error instanceof ByteDecodeError)) throw error;
       this.#env.log.warn(
@@ -486,12 +503,9 @@ export class Transport {
     }
   }
 
-  #windowOf(peer: NodeId): FrameWindow {
-    let window = this.#windows.get(peer);
-    if (window === undefined) {
-      window = new FrameWindow();
-      this.#windows.set(peer, window);
-    }
+  #addWindow(peer: NodeId): FrameWindow {
+    const window = new FrameWindow();
+    this.#windows.set(peer, window);
     return window;
   }
 
@@ -510,7 +524,7 @@ export class Transport {
       case KIND_RAFT: {
         const range = reader.varint();
         if (range === 0) throw new ByteDecodeError('range id out of range');
-        this.#onRaft?.(from, rangeId(range), reader.bytes());
+        this.#onRaft?.(from, range as RangeId, reader.bytes());
         return;
       }
       case KIND_CALL: {
@@ -526,11 +540,12 @@ export class Transport {
       case KIND_ANSWER: {
         const id = reader.varint();
         const body = reader.sized();
-        const codec = this.#outstanding.get(id)?.codec;
-        if (codec === undefined) return;
+        const call = this.#outstanding.get(id);
+        if (call === undefined) return;
         // If decoding fails, the call must stay outstanding, so that it ends like one whose reply was lost.
-        const reply = codec.read(body);
-        this.#take(id)?.resolve(reply);
+        const reply = call.codec.read(body);
+        this.#forget(call);
+        call.resolve(reply);
         return;
       }
       case KIND_FAILURE: {

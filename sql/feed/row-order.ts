@@ -12,7 +12,6 @@ import { rankOfChange, type FeedChange } from '../../base/kv/kv-feed.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 import type { Key } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
-import { writeValue, readValue } from '../../base/kv/field-codec.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 /** The number of hexadecimal digits in a timestamp. */
@@ -52,15 +51,15 @@ const IN_DELIVERY_ORDER: SpoolFormat<Run> = {
     out.varint(changes.length);
     for (const { key, value, old } of changes) {
       out.key(key);
-      writeValue(out, value);
-      writeValue(out, old);
+      out.value(value);
+      out.value(old);
     }
   },
   read(reader) {
     const rank = reader.u8();
     const [ts, bytes, count] = [reader.f64() as Timestamp, reader.varint(), reader.varint()];
     const read = (): FeedChange => {
-      return { key: reader.key(), ts, value: readValue(reader), old: readValue(reader) };
+      return { key: reader.key(), ts, value: reader.value(), old: reader.value() };
     };
     const changes: Run['changes'] = [read()];
     while (changes.length < count) changes.push(read());

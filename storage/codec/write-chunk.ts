@@ -126,11 +126,6 @@ function keyLengthAt(bytes: Buffer, offset: number): number {
   return first < 128 ? first : new ByteReader(bytes, offset).varint();
 }
 
-/** Returns a byte of the key of the write that begins at `offset`, or 0 beyond the key's end. */
-function keyByteAt(bytes: Buffer, offset: number, at: number): number {
-  return at < keyLengthAt(bytes, offset) ? (bytes[keyStartAt(bytes, offset) + at] ?? 0) : 0;
-}
-
 function keyStartAt(bytes: Buffer, offset: number): number {
   let lengthEnd = offset;
   while ((bytes[lengthEnd] ?? 0) >= 128) lengthEnd++;
@@ -175,7 +170,12 @@ export function firstAtOrAbove(
   let highShared = 0;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    const shared = compareFrom(bytes, must(offsets[middle]), key, Math.min(lowShared, highShared));
+    const shared = compareFrom(
+      bytes,
+      offsets[middle] as number,
+      key,
+      Math.min(lowShared, highShared),
+    );
     if (shared < 0) {
       low = middle + 1;
       lowShared = ~shared;
@@ -241,6 +241,7 @@ export class ChunkWrites {
   readonly #bytes: Buffer;
   /** Byte offset of each write. */
   readonly #offsets: Uint32Array;
+  readonly count: number;
   readonly hasDeletions: boolean = false;
   #searches = 0;
   #abbreviated: AbbreviatedKeys | undefined;
@@ -254,6 +255,7 @@ export class ChunkWrites {
     if (count > chunk.length / 2)
       throw new ByteDecodeError('write count exceeds the size of the chunk');
     this.#bytes = chunk;
+    this.count = count;
     this.#offsets = new Uint32Array(count);
     for (let i = 0; i < count; i++) {
       this.#offsets[i] = reader.offset;
@@ -262,10 +264,6 @@ export class ChunkWrites {
       if (size > 0) reader.skip(size - 1);
       else this.hasDeletions = true;
     }
-  }
-
-  get count(): number {
-    return this.#offsets.length;
   }
 
   /** Memory used by the chunk and its indexes. */
@@ -377,8 +375,20 @@ export class ChunkWrites {
 
   #abbreviateIfDue(): AbbreviatedKeys | undefined {
     if (!isWorthAbbreviating(this.count, ++this.#searches)) return undefined;
-    const byteAt = (index: number, at: number): number =>
-      keyByteAt(this.#bytes, must(this.#offsets[index]), at);
-    return (this.#abbreviated = new AbbreviatedKeys(this.count, (i) => this.keyOf(i), byteAt));
+    return (this.#abbreviated = this.#abbreviate());
+  }
+
+  #abbreviate(): AbbreviatedKeys {
+    const bytes = this.#bytes;
+    const wordAt = (index: number, from: number): number => {
+      const offset = this.#offsets[index] as number;
+      const start = keyStartAt(bytes, offset);
+      const length = keyLengthAt(bytes, offset);
+      let word = 0;
+      for (let at = from; at < from + ABBREVIATION_BYTES; at++)
+        word = (word << 8) | (at < length ? (bytes[start + at] ?? 0) : 0);
+      return word;
+    };
+    return new AbbreviatedKeys(this.count, (i) => this.keyOf(i), wordAt);
   }
 }

@@ -186,7 +186,10 @@ export abstract class MvccReader {
   }
 
   newest(key: Key): VersionInfo | undefined {
-    const active = this.active.newest(key);
+    return this.#newestBeside(key, this.active.newest(key));
+  }
+
+  #newestBeside(key: Key, active: MemVersion | undefined): VersionInfo | undefined {
     const best = this.#hidesFrozen(active) ? active : newerMem(active, this.frozen?.newest(key));
     if (this.#isFinalInMemory(best)) return best;
     const head = this.engine.getSync(headKey(key));
@@ -194,11 +197,12 @@ export abstract class MvccReader {
   }
 
   newestValue(key: Key, seenTs: Timestamp | undefined): Omit<VersionInfo, 'attemptId'> | undefined {
+    const active = this.active.newest(key);
     // Every version above the floor is in the memtables. If they lack the key, its value at `seenTs` is the newest.
-    const isRecent = seenTs !== undefined && seenTs >= this.windowFloor();
+    const isRecent = active === undefined && seenTs !== undefined && seenTs >= this.windowFloor();
     const page = isRecent ? this.pages.pageValidFor(key, seenTs) : undefined;
-    if (page === undefined || (this.active.newest(key) ?? this.frozen?.newest(key)) !== undefined)
-      return this.newest(key);
+    if (page === undefined || this.frozen?.newest(key) !== undefined)
+      return this.#newestBeside(key, active);
     return { ts: TS_ZERO, value: page.rows.find(key) };
   }
 
@@ -255,7 +259,7 @@ export abstract class MvccReader {
 
   hasNewer(span: Span, afterTs: Timestamp): MaybePromise<boolean> {
     if (this.newerInMemory(span, afterTs)) return true;
-    if (afterTs >= this.windowFloor() || this.isEngineEmpty) return false;
+    if (this.isEngineEmpty || afterTs >= this.windowFloor()) return false;
     return hasNewerHead(this.engine, span, afterTs);
   }
 
@@ -267,7 +271,7 @@ export abstract class MvccReader {
   newerInMemory(span: Span, afterTs: Timestamp): boolean {
     return (
       this.active.hasNewer(span, afterTs) ||
-      this.#frozenAbove(afterTs)?.hasNewer(span, afterTs) === true
+      (this.frozen !== undefined && this.#frozenAbove(afterTs)?.hasNewer(span, afterTs) === true)
     );
   }
 

@@ -41,10 +41,12 @@ export class LogIndex {
    * compacted away, so they are dropped.
    */
   append(index: number, segment: Segment, offset: number): void {
-    const last = this.lastIndex;
-    if (last !== undefined && index > last + 1) this.#runs.length = 0;
-    else if (last !== undefined && index <= last) this.truncate(index);
     let run = this.#runs.at(-1);
+    if (run !== undefined && index !== run.first + run.count) {
+      if (index > run.first + run.count) this.#runs.length = 0;
+      else this.truncate(index);
+      run = this.#runs.at(-1);
+    }
     if (run?.segment !== segment) {
       run = { segment, first: index, count: 0, offsets: new Uint32Array(RUN_CAPACITY_MIN.value) };
       this.#runs.push(run);

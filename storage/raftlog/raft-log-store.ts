@@ -245,7 +245,10 @@ export class RaftLogStore {
     if (this.#failure !== undefined) return Promise.reject(this.#failed());
     return new Promise((resolve, reject) => {
       this.#queue = appended(this.#queue, { batch, refresh, resolve, reject });
-      if (!this.#isFlushing) void this.#flushAll();
+      if (this.#isFlushing) return;
+      this.#isFlushing = true;
+      // A write may block the event loop, so the iteration's messages and responses leave first.
+      this.#scheduler.deferLast(this.#startFlush);
     });
   }
 
@@ -353,14 +356,15 @@ export class RaftLogStore {
 
   /* ---------- flushing ---------- */
 
+  readonly #startFlush = (): void => void this.#flushAll();
+
   async #flushAll(): Promise<void> {
-    this.#isFlushing = true;
-    // A write may block the event loop, so the iteration's messages and responses leave first.
-    await new Promise<void>((resolve) => this.#scheduler.deferLast(resolve));
     while (this.#queue.length > 0 && this.#failure === undefined) {
-      const taken = this.#queue.splice(0, this.#countForOneSync());
+      const taken = this.#queue;
+      const count = this.#countForOneSync();
+      this.#queue = count < taken.length ? taken.splice(count) : [];
       try {
-        if (await this.#flush(taken)) this.#isSealed = taken.every((each) => each.refresh === SEAL);
+        if (await this.#flush(taken)) this.#isSealed = taken.every(isSeal);
       } catch (error) {
         this.#failure = error;
         this.#log.error(
@@ -688,4 +692,8 @@ function dropEntriesThrough(range: RangeLog, segment: Segment): void {
     range.first = Math.max(range.first, to);
   }
   range.index.compact(range.first);
+}
+
+function isSeal({ refresh }: Queued): boolean {
+  return refresh === SEAL;
 }

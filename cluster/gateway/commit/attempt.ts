@@ -17,7 +17,8 @@ import type { Counters } from '../../../base/counters.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import type { Key } from '../../../base/span.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import { filtered } from '../../../base/short-list.ts';
@@ -58,62 +59,117 @@ export type AttemptingTxn = TxnContext<'clock' | 'notices' | 'shortcuts'> &
  * Resolves to the commit timestamp, or to the reason why this attempt can never commit. Throws `ambiguous` if the
  * outcome is unknown. Other errors precede the votes.
  */
-export async function attemptCommit(
+export function attemptCommit(
   txn: AttemptingTxn,
   plan: AttemptPlan,
-): Promise<Timestamp | Refusal> {
-  const { services, footprint } = txn;
+): MaybePromise<Timestamp | Refusal> {
   const { list } = new Participants(txn, plan);
   if (list.length > 1 && !areDistinct(list)) return findRanges(txn, list);
   if (!mayRunPrograms(txn, list)) return refusal('program');
 
   const last = list.length === 1 ? list[0] : list.find(hasPrograms);
-  const first = list.length === 1 ? [] : filtered(list, (each) => each !== last);
-  const anchor = last ?? list.find((each) => isWritten(txn, each)) ?? must(list[0]);
-  const attempt = {
+  const anchor = last ?? firstWritten(txn, list);
+  const attempt: Voting = {
     attemptId: plan.attemptId,
     anchor: firstKeyOf(txn, anchor),
-    spans: list.map(({ prepare }) => prepare.span),
+    spans: list.map(spanOf),
+    list,
+    first: list.length === 1 ? NOBODY : allBut(last, list),
+    anchored: anchor,
   };
   // Recovery looks for the list of participants in the range of this key (TXN-11).
   assert(spanContains(anchor.range, attempt.anchor), 'the anchor key is outside its range');
   for (const { prepare } of list) prepare.anchor = attempt.anchor;
   if (list.length > 1) anchor.prepare.participants = attempt.spans;
 
-  const unstaged = footprint.writes.isLarge ? await stageWrites(txn, list) : undefined;
+  const votesAlone = list.length === 1 && !txn.footprint.writes.isLarge;
+  return votesAlone ? voteLast(txn, attempt, anchor) : collectVotes(txn, attempt, last);
+}
+
+interface Voting extends Attempt {
+  readonly list: readonly Participant[];
+  /** The participants that vote with a prepare record. */
+  readonly first: readonly Participant[];
+  /** The participant that has the anchor key. */
+  readonly anchored: Participant;
+}
+
+const NOBODY: readonly Participant[] = [];
+
+async function collectVotes(
+  txn: AttemptingTxn,
+  attempt: Voting,
+  last: Participant | undefined,
+): Promise<Timestamp | Refusal> {
+  const { list, first } = attempt;
+  const unstaged = txn.footprint.writes.isLarge ? await stageWrites(txn, list) : undefined;
   if (unstaged !== undefined) return abort(txn, attempt, unstaged);
+  const votes = first.length === 0 ? [] : await prepareAll(txn, first, last === undefined);
+  if (last === undefined) return decide(txn, attempt, votes);
+  // Without the last vote, the attempt can never commit, whatever the unknown votes are.
+  if (!votes.every(isYes) && !isBroken('TXN-8 last vote'))
+    return abort(txn, attempt, mainRefusal(votes) ?? aborted());
+  last.prepare.othersTs = votes.some(isYes) ? highestOf(votes.filter(isYes)).ts : undefined;
+  return await voteLast(txn, attempt, last);
+}
 
-  let votes = first.length === 0 ? [] : await prepareAll(txn, first, last === undefined);
-  if (last !== undefined) {
-    // Without the last vote, the attempt can never commit, whatever the unknown votes are.
-    if (!votes.every(isYes) && !isBroken('TXN-8 last vote'))
-      return abort(txn, attempt, mainRefusal(votes) ?? aborted());
-    last.prepare.onePhase = true;
-    last.prepare.othersTs = votes.some(isYes) ? highestOf(votes.filter(isYes)).ts : undefined;
-    votes = [await requestVote(txn, last)];
-  }
+function voteLast(
+  txn: AttemptingTxn,
+  attempt: Voting,
+  last: Participant,
+): Promise<Timestamp | Refusal> {
+  last.prepare.onePhase = true;
+  return requestVote(txn, last).then((vote) => decide(txn, attempt, [vote]));
+}
 
+function decide(
+  txn: AttemptingTxn,
+  attempt: Voting,
+  votes: readonly Vote[],
+): MaybePromise<Timestamp | Refusal> {
   // TXN-8: an unknown vote is not a yes. One final no decides even beside unknown votes.
   if (!votes.every(isYes)) {
     const no = mainRefusal(votes);
-    if (no !== undefined) return abort(txn, attempt, no);
-    const ts = await learnOutcome(services, attempt.attemptId, attempt.anchor);
-    return ts ?? abort(txn, attempt, aborted());
+    return no === undefined ? recoverOutcome(txn, attempt) : abort(txn, attempt, no);
   }
-
   const highest = highestOf(votes);
-  if (highest.kind === 'prepared' && !highest.isPublished) await publish(txn, highest.ts);
-  if (list.length > 1) {
-    // A range that has voted last knows the outcome already.
-    const undecided = first.map(({ prepare }) => prepare.span);
+  if (highest.kind === 'committed' || highest.isPublished) return finish(txn, attempt, highest.ts);
+  return publish(txn, highest.ts).then(finish.bind(undefined, txn, attempt, highest.ts));
+}
+
+async function recoverOutcome(txn: AttemptingTxn, attempt: Attempt): Promise<Timestamp | Refusal> {
+  const ts = await learnOutcome(txn.services, attempt.attemptId, attempt.anchor);
+  return ts ?? abort(txn, attempt, aborted());
+}
+
+/** The attempt has committed, and `ts` is published. */
+function finish(txn: AttemptingTxn, attempt: Voting, ts: Timestamp): Timestamp {
+  const { recovery, env } = txn.services;
+  if (attempt.list.length > 1) {
     // If this transaction had to wait for its rows, the next one is probably waiting for the decision.
     const urgency = txn.waitCount > 0 ? 'prompt' : 'idle';
-    void services.recovery.resolveAndForget(attempt, highest.ts, undecided, urgency);
+    // A range that has voted last knows the outcome already.
+    void recovery.resolveAndForget(attempt, ts, attempt.first.map(spanOf), urgency);
   }
   // The commit or its decision releases the locks.
-  for (const { range } of list) txn.noteReleased(range.rangeId);
-  count(services.env.counters, anchor);
-  return highest.ts;
+  for (const { range } of attempt.list) txn.noteReleased(range.rangeId);
+  count(env.counters, attempt.anchored);
+  return ts;
+}
+
+function spanOf({ prepare }: Participant): Span {
+  return prepare.span;
+}
+
+function allBut(
+  one: Participant | undefined,
+  list: readonly Participant[],
+): readonly Participant[] {
+  return filtered(list, (each) => each !== one);
+}
+
+function firstWritten(txn: AttemptingTxn, list: readonly Participant[]): Participant {
+  return list.find((each) => isWritten(txn, each)) ?? must(list[0]);
 }
 
 /** If these are all the votes, their highest timestamp is published while the records are replicated (CLOCK-6). */

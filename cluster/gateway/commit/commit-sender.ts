@@ -79,10 +79,17 @@ export class CommitSender {
     options: SendOptions,
     tries = 0,
   ): MaybePromise<SendResult> {
-    const { router, env } = this.#ports;
-    const sent = router.sendOnce(descriptor, request, options, tries);
-    if (!isPromise(sent) || request.acceptsEarlyReply !== true) return sent;
-    const sentMs = env.clock.monotonicMs();
+    const sent = this.#ports.router.sendOnce(descriptor, request, options, tries);
+    const mayBeEarly = sent instanceof Promise && request.acceptsEarlyReply === true;
+    return mayBeEarly ? this.#completeIfEarly(sent, descriptor, options) : sent;
+  }
+
+  #completeIfEarly(
+    sent: Promise<SendResult>,
+    descriptor: RangeDescriptor,
+    options: SendOptions,
+  ): Promise<SendResult> {
+    const sentMs = this.#ports.env.clock.monotonicMs();
     return sent.then((result) => {
       if (result.kind !== 'reply' || result.reply.kind !== 'early') return result;
       const synced = this.#complete(descriptor.rangeId, result.reply, sentMs);
@@ -92,10 +99,14 @@ export class CommitSender {
   }
 
   #complete(range: RangeId, early: EarlyReply, sentMs: number): MaybePromise<SendResult> {
-    const { clock } = this.#ports.env;
     const log = this.#ports.logOf(range);
     if (log === undefined) return UNKNOWN;
     if (log.commitWithLeader(early) || isBroken('TXN-32')) return this.#resultOf(early);
+    return this.#afterSync(log, early, sentMs);
+  }
+
+  #afterSync(log: LocalLog, early: EarlyReply, sentMs: number): Promise<SendResult> {
+    const { clock } = this.#ports.env;
     const repliedMs = clock.monotonicMs();
     return new Promise((resolve) => {
       const finish = (result: SendResult): void => {

@@ -21,7 +21,7 @@ import { bulkSizes } from '../../../base/bulk-sizes.ts';
 import { type AttemptId, attemptTime } from '../../../base/ids.ts';
 import type { KvError } from '../../../base/kv/kv-errors.ts';
 import { BlockedCommit } from '../../../base/kv/kv-errors.ts';
-import { isPromise } from '../../../base/maybe-promise.ts';
+import { isPromise, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import { type Timestamp, addMs } from '../../../base/timestamp.ts';
 import { tryPredicateReads } from '../reads/revalidation.ts';
@@ -61,58 +61,84 @@ const KEPT_AGE_MAX_MS = 10_000;
 const STAGING_PART_MS = 250;
 const PARTS_WITHIN_HORIZON = threshold('commit.PARTS_WITHIN_HORIZON', 120, 8);
 
+/** What the refused attempts mean for the next one. */
+interface History {
+  readonly refusals: Refusal['reason'][];
+  mayUseLeases: boolean;
+  /** An attempt whose age the next one keeps. */
+  blocked: AttemptId | undefined;
+  backdated: Refusal | undefined;
+}
+
 /** Resolves to the commit timestamp. Throws `conflict`, `ambiguous`, `unavailable` or `overloaded`. */
 export async function commitWrites(txn: Txn): Promise<Timestamp> {
   const { footprint, services } = txn;
-  const { isLarge } = footprint.writes;
-  const refusals: Refusal['reason'][] = [];
-  let mayUseLeases = true;
-  let blocked: AttemptId | undefined;
-  let backdated: Refusal | undefined;
+  const history: History = {
+    refusals: [],
+    mayUseLeases: true,
+    blocked: undefined,
+    backdated: undefined,
+  };
   for (;;) {
     if (footprint.presumed !== undefined) await footprint.presumed.beforeAttempt();
     const locks = footprint.unwrittenLocks();
     const lockedKeys = isPromise(locks) ? await locks : locks;
+    const { blocked, backdated, mayUseLeases } = history;
     const attemptId = blocked === undefined ? newAttemptId(txn) : services.ids.sameAgeAs(blocked);
     const commitAt = backdated?.backdateTo;
     const mayBackdate = commitAt !== undefined || txn.mayBackdate();
-    const result = await admit(txn, { attemptId, lockedKeys, mayUseLeases, mayBackdate, commitAt });
+    const plan = { attemptId, lockedKeys, mayUseLeases, mayBackdate, commitAt };
+    const result = await admit(txn, plan);
     if (typeof result === 'number') return result;
-
-    // If a backdated attempt has a conflict too, the first conflict stands.
-    const refusal = result.reason === 'conflict' ? (backdated ?? result) : result;
-    const { reason } = refusal;
-    const repeats = refusals.filter((each) => each === reason).length;
-    refusals.push(reason);
-    const mayRepeat = repeats < (isLarge && reason !== 'lookup' ? LARGE_REPEATS_MAX : REPEATS_MAX);
-    const isTransient = TRANSIENT.has(reason) || (reason === 'aborted' && isLarge);
-    const suspect = footprint.assumptions.find((each) => each.mayHaveCaused(refusal));
-    backdated = commitAt === undefined && refusal.backdateTo !== undefined ? refusal : undefined;
-    blocked = reason === 'blocked' && !isLarge ? attemptId : undefined;
-
-    // The prepare records of the refused attempt would block the next one, and the locks that confirm an assumption.
-    if (backdated !== undefined) await txn.aborting;
-    else if (isTransient && mayRepeat) {
-      if (reason === 'moved') reached('commit: regrouped after a split');
-      await txn.aborting;
-      if (reason === 'blocked') await waitForBlocker(txn, refusal, repeats);
-      if (addMs(attemptTime(attemptId), KEPT_AGE_MAX_MS) < services.hlc.read()) blocked = undefined;
-    } else if (reason === 'reserved') {
-      await txn.aborting;
-      await txn.waitInCommit(() => txn.reservations.waitToWrite(must(refusal.key), isLarge));
-    } else if (reason === 'lease') {
-      reached('read lease: ended before the commit');
-      await txn.aborting;
-      mayUseLeases = false;
-    } else if (suspect !== undefined) {
-      await txn.aborting;
-      await txn.waitInCommit(() => suspect.confirm(refusal));
-    } else if (reason === 'tableLock') {
-      await txn.aborting;
-      await txn.waitInCommit(() => txn.tableLocks.waitAtCommit(must(refusal.key)));
-    } else if (!mayRepeat || !(await tryPredicateReads(txn, refusal.key)))
-      throw errorOf(txn, refusal);
+    await applyRemedy(txn, history, plan, result);
   }
+}
+
+/** Prepares the next attempt, or throws the client's error. */
+async function applyRemedy(
+  txn: Txn,
+  history: History,
+  { attemptId, commitAt }: AttemptPlan,
+  result: Refusal,
+): Promise<void> {
+  const { footprint, services } = txn;
+  const { isLarge } = footprint.writes;
+  const { refusals } = history;
+  // If a backdated attempt has a conflict too, the first conflict stands.
+  const refusal = result.reason === 'conflict' ? (history.backdated ?? result) : result;
+  const { reason } = refusal;
+  const repeats = refusals.filter((each) => each === reason).length;
+  refusals.push(reason);
+  const mayRepeat = repeats < (isLarge && reason !== 'lookup' ? LARGE_REPEATS_MAX : REPEATS_MAX);
+  const isTransient = TRANSIENT.has(reason) || (reason === 'aborted' && isLarge);
+  const suspect = footprint.assumptions.find((each) => each.mayHaveCaused(refusal));
+  history.backdated =
+    commitAt === undefined && refusal.backdateTo !== undefined ? refusal : undefined;
+  history.blocked = reason === 'blocked' && !isLarge ? attemptId : undefined;
+
+  // The prepare records of the refused attempt would block the next one, and the locks that confirm an assumption.
+  if (history.backdated !== undefined) await txn.aborting;
+  else if (isTransient && mayRepeat) {
+    if (reason === 'moved') reached('commit: regrouped after a split');
+    await txn.aborting;
+    if (reason === 'blocked') await waitForBlocker(txn, refusal, repeats);
+    if (addMs(attemptTime(attemptId), KEPT_AGE_MAX_MS) < services.hlc.read())
+      history.blocked = undefined;
+  } else if (reason === 'reserved') {
+    await txn.aborting;
+    await txn.waitInCommit(() => txn.reservations.waitToWrite(must(refusal.key), isLarge));
+  } else if (reason === 'lease') {
+    reached('read lease: ended before the commit');
+    await txn.aborting;
+    history.mayUseLeases = false;
+  } else if (suspect !== undefined) {
+    await txn.aborting;
+    await txn.waitInCommit(() => suspect.confirm(refusal));
+  } else if (reason === 'tableLock') {
+    await txn.aborting;
+    await txn.waitInCommit(() => txn.tableLocks.waitAtCommit(must(refusal.key)));
+  } else if (!mayRepeat || !(await tryPredicateReads(txn, refusal.key)))
+    throw errorOf(txn, refusal);
 }
 
 /** The blocker is committing, so its own waits for this transaction are brief, and no cycle can last. */
@@ -135,17 +161,22 @@ function newAttemptId({ footprint, services }: Txn): AttemptId {
 }
 
 /** A bulk write waits for room in the window. The parts of a large transaction pass it one by one instead. */
-function admit(txn: Txn, plan: AttemptPlan): Promise<Timestamp | Refusal> {
+function admit(txn: Txn, plan: AttemptPlan): MaybePromise<Timestamp | Refusal> {
   const { sizeBytes, isLarge } = txn.footprint.writes;
-  const attempt = (): Promise<Timestamp | Refusal> => {
-    // The writes are gone once the client has disconnected.
-    txn.checkActive();
-    // TXN-46: the views find the session of a commit that waits or blocks through the census.
-    txn.footprint.grants.enterCensus();
-    return attemptCommit(txn, plan);
-  };
-  if (sizeBytes < bulkSizes.writeBytesMin.value || isLarge) return attempt();
-  return txn.services.bulkWindow.run(sizeBytes, attempt, txn.cancellation);
+  if (sizeBytes < bulkSizes.writeBytesMin.value || isLarge) return attempt(txn, plan);
+  return attemptInWindow(txn, plan, sizeBytes);
+}
+
+function attemptInWindow(txn: Txn, plan: AttemptPlan, bytes: number): Promise<Timestamp | Refusal> {
+  return txn.services.bulkWindow.run(bytes, async () => attempt(txn, plan), txn.cancellation);
+}
+
+function attempt(txn: Txn, plan: AttemptPlan): MaybePromise<Timestamp | Refusal> {
+  // The writes are gone once the client has disconnected.
+  txn.checkActive();
+  // TXN-46: the views find the session of a commit that waits or blocks through the census.
+  txn.footprint.grants.enterCensus();
+  return attemptCommit(txn, plan);
 }
 
 function errorOf({ footprint }: Txn, { error, key, obstacle }: Refusal): KvError {

@@ -1,8 +1,8 @@
 /** Builds the prepare requests of one commit attempt: one for each range that the footprint touches. */
 import type { FilteredRead } from '../../../base/kv/read-filter.ts';
 import type { Write } from '../../protocol/requests.ts';
-import { isConstraintLockKey, tableSpan } from '../../../base/kv/keyspace.ts';
-import type { Key } from '../../../base/span.ts';
+import { TABLES_SPAN, isConstraintLockKey, tableSpan } from '../../../base/kv/keyspace.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import { KEY_MAX, KEY_MIN, spanContains, spansOverlap } from '../../../base/span.ts';
 import { TS_MAX, TS_ZERO, minTimestamp } from '../../../base/timestamp.ts';
 import { appended, filtered } from '../../../base/short-list.ts';
@@ -27,7 +27,7 @@ export type PreparingTxn = TxnContext<'router' | 'commits' | 'readLeases'> & {
 };
 
 /** The lists of a prepare that grow item by item. */
-type Growing = 'writes' | 'reads' | 'lockedKeys' | 'fenceWrites' | 'deferred';
+type Growing = 'reads' | 'lockedKeys' | 'fenceWrites' | 'deferred';
 
 export interface Participant {
   readonly range: RangeDescriptor;
@@ -66,7 +66,7 @@ export class Participants {
       for (const range of router.covering({ start: KEY_MIN, end: KEY_MAX }))
         if (writes.touches(range)) this.#of(range);
     } else this.#addWrites(writes.list());
-    for (const read of reads.spans()) this.#addRead(read);
+    this.#addReads(reads.spans());
     for (const key of plan.lockedKeys) this.at(key).lockedKeys.push(key);
     for (const fence of fences.bumps())
       for (const range of router.covering(tableSpan(fence.tableId)))
@@ -84,7 +84,7 @@ export class Participants {
   /** Returns the prepare for the range of a key, which becomes a participant. */
   at(key: Key): Participant['prepare'] {
     const last = this.list.at(-1);
-    if (last !== undefined && spanContains(last.range, key)) return last.prepare;
+    if (last !== undefined && last.range.start <= key && key < last.range.end) return last.prepare;
     return this.#of(this.#txn.services.router.find(key));
   }
 
@@ -93,19 +93,29 @@ export class Participants {
     for (let from = 0, to = 1; from < writes.length; from = to++) {
       const prepare = this.at((writes[from] as Write).key);
       while (to < writes.length && (writes[to] as Write).key < prepare.span.end) to++;
-      prepare.writes = writes.slice(from, to);
+      prepare.writes = to - from === writes.length ? writes : writes.slice(from, to);
     }
+  }
+
+  #addReads(reads: readonly FilteredRead[]): void {
+    // All reads usually lie in the range of the writes.
+    const only = this.list.length === 1 ? this.list[0]?.prepare : undefined;
+    if (only !== undefined && areAllIn(only.span, reads)) only.reads = reads.slice();
+    else for (const read of reads) this.#addRead(read);
   }
 
   #addRead(read: FilteredRead): void {
     const prepare = this.at(read.start);
     if (read.end <= prepare.span.end) prepare.reads = appended(prepare.reads, read);
-    else
-      placeSpan(
-        this.#txn.services.router,
-        read,
-        (range, part) => void this.#of(range).reads.push(part),
-      );
+    else this.#addDividedRead(read);
+  }
+
+  #addDividedRead(read: FilteredRead): void {
+    placeSpan(
+      this.#txn.services.router,
+      read,
+      (range, part) => void this.#of(range).reads.push(part),
+    );
   }
 
   /** Makes each participant check the locks in its range. A lock alone adds no participant. */
@@ -120,7 +130,6 @@ export class Participants {
     const known = this.list[0]?.range === range ? this.list[0] : this.#others?.get(range);
     if (known !== undefined) return known.prepare;
     const { txnId, snapshot, footprint, services } = this.#txn;
-    const isHere = (tableId: number): boolean => spansOverlap(tableSpan(tableId), range);
     const prepare: Required<Participant['prepare']> = {
       kind: 'prepare',
       attemptId: this.#plan.attemptId,
@@ -133,8 +142,8 @@ export class Participants {
       acceptsEarlyReply: services.commits.acceptsEarlyReply(range),
       readTs: snapshot.ts ?? TS_ZERO,
       reads: [],
-      fences: filtered(footprint.reads.tables.slice(), isHere),
-      planned: filtered(footprint.fences.planned(), ({ tableId }) => isHere(tableId)),
+      fences: tablesIn(range, footprint.reads.tables.slice(), idOf),
+      planned: tablesIn(range, footprint.fences.planned(), tableIdOf),
       writes: [],
       stagedParts: 0,
       fenceWrites: [],
@@ -168,6 +177,20 @@ export class Participants {
     if (notAfter < TS_MAX) for (const { prepare } of this.list) prepare.notAfter = notAfter;
   }
 }
+
+function areAllIn(range: Span, reads: readonly Span[]): boolean {
+  for (const { start, end } of reads)
+    if (start < range.start || start >= range.end || end > range.end) return false;
+  return true;
+}
+
+function tablesIn<T>(range: Span, tables: readonly T[], id: (table: T) => number): readonly T[] {
+  if (range.start <= TABLES_SPAN.start && TABLES_SPAN.end <= range.end) return tables;
+  return filtered(tables, (table) => spansOverlap(tableSpan(id(table)), range));
+}
+
+const idOf = (tableId: number): number => tableId;
+const tableIdOf = ({ tableId }: { readonly tableId: number }): number => tableId;
 
 function isBeforePrevious(
   { range }: Participant,

@@ -99,34 +99,61 @@ export function mainRefusal(votes: readonly Vote[]): Refusal | undefined {
 }
 
 /** The prepare is resent at once if a reply names another leader, and otherwise after a pause. */
-export async function requestVote(
-  { services, cancellation, footprint: { grants }, options: { group } }: VotingTxn,
-  { range, prepare }: Participant,
+export function requestVote(txn: VotingTxn, participant: Participant): Promise<Vote> {
+  const deadlineMs = txn.services.env.responsive.nowMs() + FIND_LEADER_MS;
+  return sendPrepare(txn, participant, deadlineMs, 0);
+}
+
+function sendPrepare(
+  txn: VotingTxn,
+  participant: Participant,
+  deadlineMs: number,
+  tries: number,
 ): Promise<Vote> {
-  const { env, router, commits } = services;
+  const {
+    services,
+    cancellation,
+    footprint: { grants },
+    options: { group },
+  } = txn;
+  const { range, prepare } = participant;
   const timeoutMs = REQUEST_TIMEOUT_MS + prepare.stagedParts * APPLY_PART_MS;
-  const options = { timeoutMs, meter: cancellation.meter };
-  const deadlineMs = env.responsive.nowMs() + FIND_LEADER_MS;
   // TXN-45: the leader cannot see a cycle through what the session holds elsewhere. A vote waits only briefly.
   const isWatched =
     prepare.onePhase &&
     (group?.hasAdvisoryLocks === true ||
       (group?.idleness?.listeners.size ?? 0) > 0 ||
       grants.mayHoldOutside(range.rangeId));
-  for (let tries = 0; ; tries++) {
-    const sending = commits.send(range, prepare, options, tries);
-    const sent = await (isWatched && isPromise(sending)
-      ? sending.finally(services.deadlocks.watch(grants, range, undefined))
-      : sending);
+  let sending = services.commits.send(
+    range,
+    prepare,
+    { timeoutMs, meter: cancellation.meter },
+    tries,
+  );
+  if (isWatched && isPromise(sending))
+    sending = sending.finally(services.deadlocks.watch(grants, range, undefined));
+  return Promise.resolve(sending).then((sent) => {
     const vote = voteOf(services, sent);
-    if (vote !== undefined) return vote.kind === 'refused' ? { ...vote, range } : vote;
-    const isHinted = router.noteFailure(range, sent);
-    if (router.hasGivenUp(deadlineMs)) {
-      const why = 'a range of this transaction is unavailable; nothing was committed';
-      return refusal('unavailable', new KvError('unavailable', why));
-    }
-    if (!isHinted) await router.pause(tries + 1, cancellation);
+    if (vote === undefined) return resend(txn, participant, sent, deadlineMs, tries + 1);
+    return vote.kind === 'refused' ? { ...vote, range } : vote;
+  });
+}
+
+async function resend(
+  txn: VotingTxn,
+  participant: Participant,
+  failure: SendResult,
+  deadlineMs: number,
+  tries: number,
+): Promise<Vote> {
+  const { router } = txn.services;
+  const isHinted = router.noteFailure(participant.range, failure);
+  if (router.hasGivenUp(deadlineMs)) {
+    const why = 'a range of this transaction is unavailable; nothing was committed';
+    return refusal('unavailable', new KvError('unavailable', why));
   }
+  if (!isHinted) await router.pause(tries, txn.cancellation);
+  return sendPrepare(txn, participant, deadlineMs, tries);
 }
 
 /** Returns undefined if the request was certainly not handled, and so may be resent. */

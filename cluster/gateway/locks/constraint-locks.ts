@@ -18,7 +18,7 @@ import { constraintLockKey } from '../../../base/kv/keyspace.ts';
 import type { ConstraintLockOptions, TableFence, KvMark } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
-import { filtered } from '../../../base/short-list.ts';
+import { appended } from '../../../base/short-list.ts';
 import type { RowLock } from '../../protocol/requests.ts';
 import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
@@ -65,7 +65,7 @@ export class ConstraintLocks implements Assumptions {
   readonly #txn: Txn;
   readonly #locks: TxnLocks;
   readonly #unconfirmed = new Map<Key, Unconfirmed>();
-  readonly #granted = new Map<Key, LockStrength>();
+  #granted: Map<Key, LockStrength> | undefined;
 
   constructor(txn: Txn, locks: TxnLocks) {
     txn.footprint.assumptions.push(this);
@@ -91,26 +91,33 @@ export class ConstraintLocks implements Assumptions {
     const txn = this.#txn;
     const { strength, timeoutMs, isDeferred } = options;
     const isCaught = !isDeferred && txn.mayCatchErrors();
-    const isFull = this.#unconfirmed.size + this.#granted.size + keys.length > LOCKS_MAX.value;
+    const isFull =
+      this.#unconfirmed.size + (this.#granted?.size ?? 0) + keys.length > LOCKS_MAX.value;
     if ((isFull && !isCaught) || txn.footprint.grants.needsSpans(keys)) return false;
-    const wanted = filtered(keys, (key) => {
-      // The transaction's own row lock already blocks a deletion.
-      if (strength === 'key share' && txn.footprint.writes.get(key) !== undefined) return false;
-      return (
-        this.#granted.size === 0 || !includes(this.#granted.get(constraintLockKey(key)), strength)
-      );
-    });
+    let wanted: Key[] = [];
+    for (const key of keys) if (!this.#isCovered(key, strength)) wanted = appended(wanted, key);
     if (wanted.length === 0) return true;
     const isRequested = !isDeferred && txn.options.isInBlock?.() === true;
     if (isCaught || (isRequested && !this.#isOptimistic(table, strength)))
       return this.#lockAndCatchUp(wanted, table, options).then(() => true);
-    const locks = filtered(
-      wanted.map((key) => ({ key: constraintLockKey(key), strength, timeoutMs })),
-      ({ key }) => !includes(this.#unconfirmed.get(key)?.strength, strength),
-    );
-    for (const lock of locks) this.#unconfirmed.set(lock.key, lock);
+    let locks: Unconfirmed[] = [];
+    for (const each of wanted) {
+      const key = constraintLockKey(each);
+      if (includes(this.#unconfirmed.get(key)?.strength, strength)) continue;
+      const lock = { key, strength, timeoutMs };
+      this.#unconfirmed.set(key, lock);
+      locks = appended(locks, lock);
+    }
     if (isRequested) this.#locks.optimistic.cast(locks);
     return true;
+  }
+
+  #isCovered(key: Key, strength: LockStrength): boolean {
+    // The transaction's own row lock already blocks a deletion.
+    if (strength === 'key share' && this.#txn.footprint.writes.get(key) !== undefined) return true;
+    return (
+      this.#granted !== undefined && includes(this.#granted.get(constraintLockKey(key)), strength)
+    );
   }
 
   /** A shared lock is nearly always available, even in a contended table. */
@@ -138,7 +145,7 @@ export class ConstraintLocks implements Assumptions {
 
   /** Forgets the locks that a rollback to a savepoint has released or downgraded. */
   rollbackTo(_: KvMark, hasReleasedLocks: boolean): void {
-    if (!hasReleasedLocks) return;
+    if (!hasReleasedLocks || this.#granted === undefined) return;
     const { locks } = this.#txn.footprint.grants;
     for (const [key, strength] of this.#granted)
       if (!includes(locks.get(key), strength)) this.#granted.delete(key);
@@ -169,7 +176,7 @@ export class ConstraintLocks implements Assumptions {
       if ([...newer.values()].some((exists, i) => exists !== (seen[i] !== undefined)))
         await txn.catchUp(true);
     }
-    for (const key of lockKeys) this.#granted.set(key, strength);
+    for (const key of lockKeys) (this.#granted ??= new Map()).set(key, strength);
   }
 
   /** Resolves to whether it had to wait. */

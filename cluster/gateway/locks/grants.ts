@@ -115,7 +115,8 @@ export class Grants {
   #lastRequest: RequestedLocks | undefined;
   /** Whether a lock request has ended without a reply. */
   #hasUnanswered = false;
-  #hasReleasedLocks = false;
+  /** True after `unlock`. A leader then ignores the transaction's cast lock requests, so it must await them (TXN-34). */
+  hasReleasedLocks = false;
   /** Resolves when the leaders have handled the releases that are in flight. */
   #unlocking: Promise<void> | undefined;
 
@@ -192,7 +193,7 @@ export class Grants {
    * qualify.
    */
   needsSpans(keys: readonly Key[]): boolean {
-    const isFull = this.locks.size + keys.length > bulkSizes.rowLocks.value;
+    const isFull = (this.#strengths?.size ?? 0) + keys.length > bulkSizes.rowLocks.value;
     if (!isFull && this.#spans === undefined && this.#keyBytes <= KEY_BYTES_MAX.value) return false;
     return keys.length > 0 && spanHasAll(TABLES_SPAN, keys);
   }
@@ -206,11 +207,10 @@ export class Grants {
       return;
     }
     const known = (this.#strengths ??= new Map());
-    const fresh = known.size === 0 ? keys : filtered(keys, (key) => !known.has(key));
-    const strengthened =
-      fresh.length === keys.length
-        ? NO_DOWNGRADES
-        : keys.flatMap((key) => weaker(known, key, strength));
+    let areNew = true;
+    for (const key of keys) areNew &&= !known.has(key);
+    const fresh = areNew ? keys : missingFrom(known, keys);
+    const strengthened = areNew ? NO_DOWNGRADES : weaker(known, keys, strength);
     if (!isFirst && fresh.length + strengthened.length + fenceLocks.length === 0) return;
     this.#requests = appended(this.#requests, {
       rangeId,
@@ -269,14 +269,9 @@ export class Grants {
     this.reservations?.noteHeldAt(rangeId);
   }
 
-  /** True after `unlock`. A leader then ignores the transaction's cast lock requests, so it must await them (TXN-34). */
-  get hasReleasedLocks(): boolean {
-    return this.#hasReleasedLocks;
-  }
-
   /** Releases or downgrades locks at their leaders, but keeps their records. Every partial release must use this. */
   unlock(unlocked: Unlocked): MaybePromise<void> {
-    this.#hasReleasedLocks = true;
+    this.hasReleasedLocks = true;
     return unlock(this.#services.router, this.txnId, unlocked);
   }
 
@@ -364,7 +359,7 @@ export class Grants {
     for (const key of keys) {
       // A key stays with the grant that first locked it, because COMMIT must verify that the lock was held without a
       // break.
-      if (given.has(key) || !this.locks.has(key)) continue;
+      if (given.has(key) || this.#strengths?.has(key) !== true) continue;
       given.set(key, kept);
       kept.keyCount++;
     }
@@ -469,13 +464,21 @@ export class Grants {
   }
 }
 
+function missingFrom(known: ReadonlyMap<Key, LockStrength>, keys: readonly Key[]): readonly Key[] {
+  return filtered(keys, (key) => !known.has(key));
+}
+
 function weaker(
   known: ReadonlyMap<Key, LockStrength>,
-  key: Key,
+  keys: readonly Key[],
   wanted: LockStrength,
 ): Downgrade[] {
-  const strength = known.get(key);
-  return strength === undefined || includes(strength, wanted) ? [] : [{ key, strength }];
+  const found: Downgrade[] = [];
+  for (const key of keys) {
+    const strength = known.get(key);
+    if (strength !== undefined && !includes(strength, wanted)) found.push({ key, strength });
+  }
+  return found;
 }
 
 type RequestedLocks = Pick<LockRequest, 'keys' | 'strength' | 'fenceLocks' | 'inSpans'>;

@@ -7,7 +7,7 @@
  */
 import { Cancellation } from '../../../base/cancellation.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { LockOptions, TableFence } from '../../../base/kv/kv-txn.ts';
@@ -130,10 +130,19 @@ export class LockClient {
     const waitedMs = this.#waitedMs;
     this.#waitedMs = 0;
     if (options.timeoutMs === 0) return this.#send(range, request, wanted.giveUp, options.isClaim);
+    return this.#sendTimed(range, request, waitedMs, options.isClaim);
+  }
+
+  #sendTimed(
+    range: RangeDescriptor,
+    request: Unrouted<LockRequest>,
+    waitedMs: number,
+    isClaim: boolean | undefined,
+  ): MaybePromise<RangeReply> {
     const { clock } = this.#owner.services.env;
     const sinceMs = clock.monotonicMs() - waitedMs;
     return thenMaybe(
-      this.#send(range, withRemainingTimeout(request, waitedMs), undefined, options.isClaim),
+      this.#send(range, withRemainingTimeout(request, waitedMs), undefined, isClaim),
       (reply) => {
         if (reply.kind === 'moved') this.#waitedMs = clock.monotonicMs() - sinceMs;
         return reply;
@@ -172,32 +181,41 @@ export class LockClient {
     giveUp?: Cancellation,
     isClaim = false,
   ): MaybePromise<RangeReply> {
-    const grants = this.#grants;
     const { services, cancellation } = this.#owner;
     // The transaction may have ended during an earlier wait. A lock taken after that would never be released.
     this.#owner.checkActive();
     if (cancellation.isCancelled || giveUp?.isCancelled === true)
       throw new KvError('cancelled', 'cancelled');
     assert(!this.isWaiting, 'a lock was requested while another request waits');
-    const { router, deadlocks, env } = services;
     const given = new Cancellation().onBehalfOf(cancellation);
-    let why: WaitEnd | undefined;
-    const onCancel = (): void => given.cancel();
     const isLock = request.kind === 'lock';
     const timeoutMs =
       isLock && request.timeoutMs > 0 ? request.timeoutMs + REPLY_MS : LOCK_WAIT_MAX_MS;
-    if (isLock) grants.recordRequest(descriptor.rangeId, request, isClaim);
-    const sent = router.send(descriptor, request as LockClientRequest, {
+    if (isLock) this.#grants.recordRequest(descriptor.rangeId, request, isClaim);
+    const sent = services.router.send(descriptor, request as LockClientRequest, {
       timeoutMs,
       cancellation: given,
     });
-    if (!isPromise(sent)) return sent;
+    return sent instanceof Promise ? this.#wait(sent, given, descriptor, request, giveUp) : sent;
+  }
+
+  /** `given` cancels the request. */
+  #wait(
+    sent: Promise<RangeReply>,
+    given: Cancellation,
+    descriptor: RangeDescriptor,
+    request: WatchedRequest,
+    giveUp: Cancellation | undefined,
+  ): Promise<RangeReply> {
+    const grants = this.#grants;
+    const { services, cancellation } = this.#owner;
+    let why: WaitEnd | undefined;
     this.isWaiting = true;
-    cancellation.onCancel(onCancel);
-    giveUp?.onCancel(onCancel);
+    cancellation.onCancel(given);
+    giveUp?.onCancel(given);
     if (grants.group?.isWaitingForTurn === true)
       performWait(given, { name: 'turn wait' }, sent, given.meter?.trace);
-    const unwatch = deadlocks.watch(
+    const unwatch = services.deadlocks.watch(
       grants,
       descriptor,
       (reason) => {
@@ -206,28 +224,23 @@ export class LockClient {
       },
       given,
     );
-    const end = (): void => {
+    const end = <T>(result: T): T => {
       this.isWaiting = false;
       unwatch();
-      cancellation.offCancel(onCancel);
+      cancellation.offCancel(given);
+      return result;
     };
-    return sent.then(
-      (reply) => {
-        end();
-        return reply;
-      },
-      (error: unknown) => {
-        end();
-        if (isLock) grants.noteUnanswered();
-        if (why === 'deadlock') {
-          if (grants.group?.isWaitingForTurn !== true) env.counters.deadlocks++;
-          this.#owner.noteAborted();
-          throw new KvError('deadlock', 'deadlock detected');
-        }
-        if (why === undefined || cancellation.isCancelled) throw error;
-        return this.#send(descriptor, request, giveUp);
-      },
-    );
+    return sent.then(end, (error: unknown) => {
+      end(undefined);
+      if (request.kind === 'lock') grants.noteUnanswered();
+      if (why === 'deadlock') {
+        if (grants.group?.isWaitingForTurn !== true) services.env.counters.deadlocks++;
+        this.#owner.noteAborted();
+        throw new KvError('deadlock', 'deadlock detected');
+      }
+      if (why === undefined || cancellation.isCancelled) throw error;
+      return this.#send(descriptor, request, giveUp);
+    });
   }
 }
 

@@ -26,11 +26,10 @@ import type { Assumptions } from '../commit/assumptions.ts';
 import type { Participants } from '../commit/participants.ts';
 import type { Refusal } from '../commit/vote.ts';
 import type { TxnEnd } from '../txn.ts';
-import type { RangeGroup } from '../routing/by-range.ts';
-import { groupByRange, placeByKey, atKey } from '../routing/by-range.ts';
+import { groupByKey, atKey } from '../routing/by-range.ts';
 import { REQUEST_TIMEOUT_MS } from '../txn-services.ts';
 import { SchemaMismatch } from '../../../base/kv/kv-errors.ts';
-import { appended, filtered } from '../../../base/short-list.ts';
+import { appended } from '../../../base/short-list.ts';
 import type { TxnContext } from '../txn.ts';
 import type { Footprint } from '../footprint.ts';
 import type { TxnSnapshot } from '../reads/txn-snapshot.ts';
@@ -149,9 +148,12 @@ export class OptimisticLocks implements Assumptions {
     if (!this.isAllowed) return false;
     if ((this.#unconfirmed?.size ?? 0) + keys.length > OPTIMISTIC_LOCKS_MAX.value) return false;
     // Releasing an optimistic lock must not release one that the transaction already had.
-    const isUpgrade = (key: Key): boolean =>
-      grants.locks.has(key) && !includes(this.#unconfirmed?.get(key)?.strength, options.strength);
-    return !keys.some(isUpgrade) && !grants.needsSpans(keys);
+    const { locks } = grants;
+    for (const key of keys) {
+      if (locks.has(key) && !includes(this.#unconfirmed?.get(key)?.strength, options.strength))
+        return false;
+    }
+    return !grants.needsSpans(keys);
   }
 
   /**
@@ -161,7 +163,7 @@ export class OptimisticLocks implements Assumptions {
   mustPrecede(keys: readonly Key[], isClaim: boolean): boolean {
     const unconfirmed = this.#unconfirmed;
     if (unconfirmed === undefined) return false;
-    if (keys.some((key) => unconfirmed.has(key))) return true;
+    for (const key of keys) if (unconfirmed.has(key)) return true;
     if (!isClaim) for (const lock of unconfirmed.values()) if (!lock.isClaim) return true;
     return false;
   }
@@ -173,14 +175,12 @@ export class OptimisticLocks implements Assumptions {
   add(keys: readonly Key[], table: TableFence, options: LockOptions, ts: Timestamp): boolean {
     const { router, replicas, self, env } = this.#services;
     const { strength, isClaim = false } = options;
-    const fresh = filtered(keys, (key) => !this.has(key));
-    const groups = this.#byRange(fresh.map((key) => ({ key, strength, table, isClaim })));
-    for (const {
-      range: { rangeId },
-      items: locks,
-    } of groups) {
-      if (locks.some(({ key }) => replicas.hasNewerLocal(rangeId, key, ts))) return false;
-    }
+    let fresh: Unconfirmed[] = [];
+    for (const key of keys)
+      if (!this.has(key)) fresh = appended(fresh, { key, strength, table, isClaim });
+    const groups = this.#byRange(fresh);
+    for (const { range, items: locks } of groups)
+      for (const { key } of locks) if (replicas.hasNewerLocal(range.rangeId, key, ts)) return false;
     for (const { range, items: locks } of groups) {
       const request = this.#requestFor(range, locks, false);
       for (const lock of locks) (this.#unconfirmed ??= new Map()).set(lock.key, lock);
@@ -203,8 +203,8 @@ export class OptimisticLocks implements Assumptions {
    * Leaves the keys to an ordinary request. One leader has taken a prefix of them, which the request can continue. With
    * several leaders, the locks may be out of order, and must be confirmed first.
    */
-  #giveUp(keys: readonly Key[], rangeCount: number): false {
-    if (rangeCount === 1) for (const key of keys) this.#remove(key);
+  #giveUp(locks: readonly RowLock[], rangeCount: number): false {
+    if (rangeCount === 1) for (const { key } of locks) this.#remove(key);
     return false;
   }
 
@@ -226,7 +226,7 @@ export class OptimisticLocks implements Assumptions {
     for (const lock of locks) (this.#unconfirmed ??= new Map()).set(lock.key, lock);
     const rangeCount = this.#byRange(locks).length;
     return this.#tryUnconfirmed().then((replies) =>
-      this.#unconfirmed === undefined ? replies : this.#giveUp(keys, rangeCount),
+      this.#unconfirmed === undefined ? replies : this.#giveUp(locks, rangeCount),
     );
   }
 
@@ -306,8 +306,8 @@ export class OptimisticLocks implements Assumptions {
     return replies.filter((reply) => reply.kind === 'locked');
   }
 
-  #byRange<Lock extends RowLock>(locks: readonly Lock[]): readonly RangeGroup<Lock>[] {
-    return groupByRange(this.#services.router, locks, placeByKey);
+  #byRange<Lock extends RowLock>(locks: readonly Lock[]): ReturnType<typeof groupByKey<Lock>> {
+    return groupByKey(this.#services.router, locks);
   }
 
   /** Records the locks before they are requested, so that the end of the transaction releases them. */

@@ -21,6 +21,8 @@ export class SpareLocks implements KvSpareLocks {
   #spare: Map<Key, number> | undefined;
   /** Likewise, the keys that were locked before their turn (lock-ahead.ts), with the number of their statement. */
   #ahead: Map<Key, { readonly since: number; readonly statement: number }> | undefined;
+  /** The statement of the last entry of `#ahead`, or Infinity if the entries are not in statement order. */
+  #lastAhead = 0;
   #statement = 0;
 
   constructor(footprint: Parts) {
@@ -47,10 +49,10 @@ export class SpareLocks implements KvSpareLocks {
     const { grants } = this.#footprint;
     for (const { key, distance } of locks) {
       if (grants.locks.has(key)) continue;
-      (this.#ahead ??= new Map()).set(key, {
-        since: grants.count,
-        statement: this.#statement + distance,
-      });
+      const statement = this.#statement + distance;
+      if (this.#ahead === undefined) this.#lastAhead = statement;
+      this.#lastAhead = statement >= this.#lastAhead ? statement : Infinity;
+      (this.#ahead ??= new Map()).set(key, { since: grants.count, statement });
     }
   }
 
@@ -59,7 +61,10 @@ export class SpareLocks implements KvSpareLocks {
     if (this.#ahead === undefined) return false;
     const due = new Map<Key, number>();
     for (const [key, { since, statement }] of this.#ahead) {
-      if (statement > this.#statement + distanceMax) continue;
+      if (statement > this.#statement + distanceMax) {
+        if (this.#lastAhead < Infinity) break;
+        continue;
+      }
       due.set(key, since);
       this.#ahead.delete(key);
     }

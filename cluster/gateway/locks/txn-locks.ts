@@ -33,11 +33,12 @@ import type {
   KvTxn,
   TxnStatement,
   FencedKey,
+  UpcomingLock,
 } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant } from '../../protocol/requests.ts';
-import type { LockedReply } from '../../protocol/replies.ts';
+import type { LockedReply, LockedValue, RangeReply } from '../../protocol/replies.ts';
 import type { Opener, TxnSnapshot } from '../reads/txn-snapshot.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
 import {
@@ -64,6 +65,7 @@ import type { AccessPlan, WriteAccess } from '../access/access-plan.ts';
 import type { FirstReply } from '../access/validity.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
+import { appended } from '../../../base/short-list.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
@@ -99,6 +101,8 @@ interface LockCall {
   readonly options: LockOptions;
   /** The result, if the request that was sent before the snapshot is valid at it. */
   rows: LockedRow[] | undefined;
+  /** Whether the last request has asked the leader to leave the values out. */
+  skipsValues: boolean;
   /** If that request only got the locks: the lowest snapshot at which their rows may be read. */
   lockedSince?: Timestamp;
 }
@@ -132,13 +136,13 @@ export class TxnLocks implements LockRequests, AheadRequests {
     options: LockOptions,
   ): MaybePromise<LockedRow[]> {
     if (this.#hasAhead && !this.#holdsAll(keys, options.strength))
-      return thenMaybe(this.releaseAhead(), () => this.lock(keys, table, options));
+      return thenMaybe(this.releaseAhead(), this.lock.bind(this, keys, table, options));
     const wanted = options.alsoRead === undefined ? keys : [...keys, ...options.alsoRead];
-    const call: LockCall = { keys, wanted, table, options, rows: undefined };
+    const call: LockCall = { keys, wanted, table, options, rows: undefined, skipsValues: false };
     if (table === undefined) return this.#confirmAndLock(call);
     const isImplicit = options.isImplicit === true;
     const sharing = this.optimistic.noteRequest(table.tableId, isImplicit);
-    if (isPromise(sharing)) return sharing.then(() => this.lock(keys, table, options));
+    if (sharing instanceof Promise) return sharing.then(this.lock.bind(this, keys, table, options));
     this.#txn.footprint.reads.addTable(table.tableId);
     if (!isImplicit || options.inSpans === true || keys.length === 0)
       return this.#confirmAndLock(call);
@@ -148,13 +152,19 @@ export class TxnLocks implements LockRequests, AheadRequests {
       plan.waitsFor === 'locks'
         ? this.#lockWhileOpening(call, table)
         : this.#lockOptimistically(call, table);
-    return thenMaybe(values, (found) =>
-      found === undefined ? this.#confirmAndLock(call) : this.#rowsOf(wanted, found, options),
-    );
+    if (values instanceof Promise) return values.then(this.#rowsOrLock.bind(this, call));
+    return this.#rowsOrLock(call, values);
+  }
+
+  #rowsOrLock(call: LockCall, values: Values | undefined): MaybePromise<LockedRow[]> {
+    if (values === undefined) return this.#confirmAndLock(call);
+    return this.#rowsOf(call.wanted, values, call.options);
   }
 
   #holdsAll(keys: readonly Key[], strength: LockStrength): boolean {
-    return keys.every((key) => includes(this.#txn.footprint.grants.locks.get(key), strength));
+    const { locks } = this.#txn.footprint.grants;
+    for (const key of keys) if (!includes(locks.get(key), strength)) return false;
+    return true;
   }
 
   /** Call this before a request that may wait. Waiting with the locks of later rows could add a deadlock. */
@@ -276,7 +286,10 @@ export class TxnLocks implements LockRequests, AheadRequests {
 
   /** Confirms the optimistic locks, if they must be granted before the transaction waits for these keys. */
   confirmBefore(keys: readonly Key[], isClaim = false): Promise<void> | undefined {
-    if (!this.optimistic.mustPrecede(keys, isClaim)) return undefined;
+    return this.optimistic.mustPrecede(keys, isClaim) ? this.#confirm() : undefined;
+  }
+
+  #confirm(): Promise<void> {
     return this.optimistic.takeAll().then((changedKey) => {
       if (changedKey !== undefined) throw this.#txn.movedError(changedKey);
     });
@@ -292,13 +305,16 @@ export class TxnLocks implements LockRequests, AheadRequests {
       if (known !== undefined) return this.#rowsOf(keys, known, options);
     }
     const confirming = this.confirmBefore(keys, options.isClaim);
-    return confirming?.then(() => this.#lockFirst(call)) ?? this.#lockFirst(call);
+    return confirming?.then(this.#lockFirst.bind(this, call)) ?? this.#lockFirst(call);
   }
 
   /** Locks the keys, and takes the snapshot if there is none yet. */
   #lockFirst(call: LockCall): MaybePromise<LockedRow[]> {
+    return this.#txn.snapshot.ts === undefined ? this.#openAndLock(call) : this.#lock(call);
+  }
+
+  #openAndLock(call: LockCall): MaybePromise<LockedRow[]> {
     const { snapshot, access } = this.#txn;
-    if (snapshot.ts !== undefined) return this.#lock(call);
     const open: Opener = () => thenMaybe(this.#openByLock(call), (ts) => ts ?? access.open());
     return thenMaybe(snapshot.read(open), (ts) => {
       if (call.rows !== undefined) return call.rows;
@@ -348,7 +364,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
         const { grant, rows } = must(reply);
         reached('lock: the reply served as the gather');
         this.keepGrant(grant, range);
-        const values = rows.map(({ value }) => value);
+        const values = rows.map(valueOf);
         extra.forEach((each, i) =>
           footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
         );
@@ -367,38 +383,56 @@ export class TxnLocks implements LockRequests, AheadRequests {
     const [first] = call.keys;
     if (first === undefined) return this.#lockSlow(call);
     const range = this.#services.router.find(first);
-    return (
-      this.#lockWithLaterRows(call) ?? this.#lockAhead(range, call) ?? this.#lockOwn(range, call)
-    );
+    const later = call.options.upcoming && this.#lockWithLaterRows(call);
+    return later ?? this.#lockAhead(range, call) ?? this.#lockOwn(range, call);
   }
 
   /** `range` has the first key. */
   #lockOwn(range: RangeDescriptor, call: LockCall): MaybePromise<LockedRow[]> {
     if (!spanHasAll(range, call.wanted)) return this.#lockSlow(call);
-    return thenMaybe(this.#lockInRange(range, call), (rows) => rows ?? this.#lockSlow(call));
+    const reply = this.#requestFor(range, call);
+    if (reply instanceof Promise) return reply.then(this.#rowsOrRegroup.bind(this, range, call));
+    return this.#rowsOrRegroup(range, call, reply);
+  }
+
+  #rowsOrRegroup(
+    range: RangeDescriptor,
+    call: LockCall,
+    reply: LockedReply | undefined,
+  ): MaybePromise<LockedRow[]> {
+    return reply === undefined ? this.#lockSlow(call) : this.#accept(range, call, reply);
   }
 
   /** Locks the keys together with those of the next statements. Returns undefined if that would save no request. */
   #lockAhead(range: RangeDescriptor, call: LockCall): MaybePromise<LockedRow[]> | undefined {
-    const { keys, table, options } = call;
+    const { table, options } = call;
     const upcoming = this.#txn.statement?.upcoming;
     if (upcoming === undefined || table === undefined || !this.#mayLockAhead) return undefined;
     if (options.alsoRead !== undefined || options.inSpans === true || options.wait !== 'block')
       return undefined;
     const { router, self, shortcuts } = this.#services;
     if (!shortcuts['look-ahead-locks'] || router.leaderOf(range.rangeId) === self) return undefined;
-    const { deferred, grants } = this.#txn.footprint;
-    const predicted = deferred.isEmpty ? upcoming.locks() : undefined;
-    if (predicted === undefined) return undefined;
-    return thenMaybe(predicted, (later) => {
-      const own = { keys, table, strength: options.strength };
-      const all = withUpcoming(own, later, grants.locks, AHEAD_KEYS_MAX.value);
-      if (all === undefined || grants.needsSpans(all.map(({ key }) => key)))
-        return this.#lockOwn(range, call);
-      this.#hasAhead = true;
-      this.#txn.spareLocks.noteAhead(all.slice(new Set(keys).size));
-      return this.#lockAll(all, call);
-    });
+    const predicted = this.#txn.footprint.deferred.isEmpty ? upcoming.locks() : undefined;
+    return (
+      predicted && thenMaybe(predicted, this.#lockWithPredicted.bind(this, range, call, table))
+    );
+  }
+
+  #lockWithPredicted(
+    range: RangeDescriptor,
+    call: LockCall,
+    table: TableFence,
+    later: Iterable<UpcomingLock>,
+  ): MaybePromise<LockedRow[]> {
+    const { keys, options } = call;
+    const { grants } = this.#txn.footprint;
+    const own = { keys, table, strength: options.strength };
+    const all = withUpcoming(own, later, grants.locks, AHEAD_KEYS_MAX.value);
+    if (all === undefined || grants.needsSpans(all.map(({ key }) => key)))
+      return this.#lockOwn(range, call);
+    this.#hasAhead = true;
+    this.#txn.spareLocks.noteAhead(all.slice(new Set(keys).size));
+    return this.#lockAll(all, call);
   }
 
   /** Like `#lockAhead`, for the later rows of the same statement. */
@@ -449,9 +483,19 @@ export class TxnLocks implements LockRequests, AheadRequests {
     const found = new Map<Key, LockedRow>();
     let moved: KvError | undefined;
     await byRange(this.#services.router, new Set(keys), placeKey, async (range, here) => {
-      const part = { keys: here, wanted: here, table, options, rows: undefined };
+      const part = {
+        keys: here,
+        wanted: here,
+        table,
+        options,
+        rows: undefined,
+        skipsValues: false,
+      };
       try {
-        const locked = await this.#lockInRange(range, part);
+        const locked = await thenMaybe(
+          this.#requestFor(range, part),
+          (reply) => reply && this.#accept(range, part, reply),
+        );
         for (const row of locked ?? []) found.set(row.key, row);
         return locked !== undefined;
       } catch (error) {
@@ -468,38 +512,35 @@ export class TxnLocks implements LockRequests, AheadRequests {
     return [...rows, ...alsoRead.map((key, i) => ({ key, value: values[i] }))];
   }
 
-  /** Locks keys that lie in one range. Returns undefined if the range has split or merged. */
-  #lockInRange(
-    descriptor: RangeDescriptor,
-    { keys, wanted, table, options }: LockCall,
-  ): MaybePromise<LockedRow[] | undefined> {
-    const skipsValues =
+  /** Requests keys that lie in one range. Returns undefined if the range has split or merged. */
+  #requestFor(range: RangeDescriptor, call: LockCall): MaybePromise<LockedReply | undefined> {
+    const { keys, table, options } = call;
+    call.skipsValues =
       options.ignoresValues === true &&
       options.alsoRead === undefined &&
       keys.length >= bulkSizes.valuelessLocks.value;
-    const reply = this.request(descriptor, {
-      keys,
-      fences: this.#txn.footprint.fences.fencesToCheck(table),
-      options,
-      skipsValues,
-    });
-    return thenMaybe(reply, (answer): MaybePromise<LockedRow[] | undefined> => {
-      if (answer === undefined) return undefined;
-      return thenMaybe(this.onLocked(descriptor, answer), () => {
-        assert(
-          answer.newestTs <= must(this.#txn.snapshot.ts),
-          'a locked row is above the snapshot',
-        );
-        if (skipsValues) {
-          if (!isBroken('TXN-6')) this.#addLockedReads(keys, options);
-          return keys.map((key) => ({ key, value: undefined }));
-        }
-        assert(answer.rows.length === wanted.length, 'a lock reply has the wrong number of rows');
-        const values = answer.rows.map(({ value }) => value);
-        this.keepRows(keys, values, table, options.strength);
-        return this.#rowsOf(wanted, values, options);
-      });
-    });
+    const fences = this.#txn.footprint.fences.fencesToCheck(table);
+    return this.request(range, { keys, fences, options, skipsValues: call.skipsValues });
+  }
+
+  #accept(range: RangeDescriptor, call: LockCall, reply: LockedReply): MaybePromise<LockedRow[]> {
+    const advancing = this.onLocked(range, reply);
+    if (advancing instanceof Promise) return advancing.then(this.#rowsIn.bind(this, call, reply));
+    return this.#rowsIn(call, reply);
+  }
+
+  #rowsIn(call: LockCall, reply: LockedReply): LockedRow[] {
+    const { keys, wanted, table, options } = call;
+    const ts = must(this.#txn.snapshot.ts);
+    assert(reply.newestTs <= ts, 'a locked row is above the snapshot');
+    if (call.skipsValues) {
+      if (!isBroken('TXN-6')) this.#addLockedReads(keys, options);
+      return keys.map((key) => ({ key, value: undefined }));
+    }
+    assert(reply.rows.length === wanted.length, 'a lock reply has the wrong number of rows');
+    const values = reply.rows.map(valueOf);
+    this.keepRows(keys, values, table, options.strength, ts);
+    return this.#rowsOf(wanted, values, options);
   }
 
   /** A caller that asks for span locks has scanned all rows from the first key to the last. */
@@ -524,11 +565,16 @@ export class TxnLocks implements LockRequests, AheadRequests {
   #rowsOf(keys: readonly Key[], values: Values, { ignoresValues }: LockOptions): LockedRow[] {
     const { reads, writes } = this.#txn.footprint;
     const isAdded = isBroken('TXN-6') || (ignoresValues === true && reads.tryAddList(keys));
-    return keys.map((key, i) => {
+    let rows: LockedRow[] = [];
+    for (const key of keys) {
       if (!isAdded) reads.addPoint(key, undefined, ignoresValues === true ? undefined : 'lock');
       const own = writes.isEmpty ? undefined : writes.get(key);
-      return { key, value: own === undefined ? values[i] : (own ?? undefined) };
-    });
+      rows = appended(rows, {
+        key,
+        value: own === undefined ? values[rows.length] : (own ?? undefined),
+      });
+    }
+    return rows;
   }
 
   /**
@@ -536,25 +582,32 @@ export class TxnLocks implements LockRequests, AheadRequests {
    * merged.
    */
   request(range: RangeDescriptor, wanted: WantedLocks): MaybePromise<LockedReply | undefined> {
-    const { keys, fences, options, opening } = wanted;
-    const { reads, grants } = this.#txn.footprint;
-    const readTs = opening ?? this.#txn.snapshot.ts ?? TS_ZERO;
+    const { reads } = this.#txn.footprint;
+    const readTs = wanted.opening ?? this.#txn.snapshot.ts ?? TS_ZERO;
     this.#hasSentReads = reads.spans().length <= SENT_READS_MAX.value;
     const revalidate = this.#hasSentReads ? reads.within(range) : [];
-    return thenMaybe(this.client.send(range, wanted, readTs, revalidate), (answer) => {
-      this.#txn.check(answer);
-      const reply = lockedReplyOf(answer);
-      if (reply === undefined) return undefined;
-      if (options.wait === 'skip')
-        grants.noteSkipped(new Set(keys.filter((_, i) => reply.rows[i]?.isGranted !== true)));
-      if (reply.hasWaited) this.#txn.waitCount++;
-      const [table] = fences;
-      if (table === undefined) return reply;
-      if (reply.hasWaited) this.#services.contention.noteLockWait(table.tableId);
-      const isNewer = opening === undefined && reply.newestTs > readTs;
-      const sharing = this.optimistic.noteReply(table.tableId, reply, isNewer);
-      return isPromise(sharing) ? sharing.then(() => reply) : reply;
-    });
+    const sent = this.client.send(range, wanted, readTs, revalidate);
+    if (sent instanceof Promise) return sent.then(this.#noteReply.bind(this, wanted, readTs));
+    return this.#noteReply(wanted, readTs, sent);
+  }
+
+  #noteReply(
+    wanted: WantedLocks,
+    readTs: Timestamp,
+    answer: RangeReply,
+  ): MaybePromise<LockedReply | undefined> {
+    this.#txn.check(answer);
+    const reply = lockedReplyOf(answer);
+    if (reply === undefined) return undefined;
+    if (wanted.options.wait === 'skip')
+      this.#txn.footprint.grants.noteSkipped(skippedKeys(wanted.keys, reply));
+    if (reply.hasWaited) this.#txn.waitCount++;
+    const table = wanted.fences[0];
+    if (table === undefined) return reply;
+    if (reply.hasWaited) this.#services.contention.noteLockWait(table.tableId);
+    const isNewer = wanted.opening === undefined && reply.newestTs > readTs;
+    const sharing = this.optimistic.noteReply(table.tableId, reply, isNewer);
+    return sharing instanceof Promise ? after(sharing, reply) : reply;
   }
 
   lockSkipLocked(
@@ -590,8 +643,12 @@ export class TxnLocks implements LockRequests, AheadRequests {
     // An explicit lock often guards other rows. Its previous holder may have changed them after the snapshot, and only
     // an ordinary request advances the snapshot.
     if (this.#hasExplicitLock && reply.hasNoLaterCommit !== true) this.optimistic.stop();
+    const isNewer = reply.newestTs > (this.#txn.snapshot.ts ?? TS_ZERO);
+    return isNewer ? this.#advanceTo(descriptor, reply) : undefined;
+  }
+
+  #advanceTo(descriptor: RangeDescriptor, reply: LockedReply): MaybePromise<void> {
     const { snapshot, footprint } = this.#txn;
-    if (reply.newestTs <= (snapshot.ts ?? TS_ZERO)) return undefined;
     snapshot.requireMovable();
     reached('lock: the snapshot was advanced to a newer row version');
     const isChanged = !reply.isRevalidated && !isBroken('TXN-13');
@@ -606,6 +663,18 @@ export class TxnLocks implements LockRequests, AheadRequests {
       },
     );
   }
+}
+
+function valueOf({ value }: LockedValue): Values[number] {
+  return value;
+}
+
+function skippedKeys(keys: readonly Key[], { rows }: LockedReply): Set<Key> {
+  return new Set(keys.filter((_, i) => rows[i]?.isGranted !== true));
+}
+
+function after<T>(promise: Promise<unknown>, value: T): Promise<T> {
+  return promise.then(() => value);
 }
 
 /** There is no reply if the range has split or merged, which may have ended a long wait. */

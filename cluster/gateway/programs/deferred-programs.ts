@@ -90,7 +90,8 @@ export class DeferredPrograms implements Assumptions {
    */
   needsFlush(table: TableFence | 'any' | undefined): boolean {
     if (this.#list.length === 0 || this.#isFlushing || table === undefined) return false;
-    return this.#list.some((each) => isOnTable(each, table));
+    for (const each of this.#list) if (isOnTable(each, table)) return true;
+    return false;
   }
 
   /**

@@ -194,6 +194,21 @@ export class FollowerReads {
       : mark && this.#readLocally(descriptor, request, mark);
     if (here === undefined)
       return this.#sendAfter(mark && this.#letReplicaApply(mark), descriptor, request);
+    if (meter === undefined && !(here instanceof Promise) && isRead(here)) {
+      this.#services.env.counters.rangeReadsSettled++;
+      return here;
+    }
+    return this.#settle(descriptor, request, here, startMs);
+  }
+
+  /** Completes a read at the local replica, or repeats it at the leader. */
+  #settle(
+    descriptor: RangeDescriptor,
+    request: SnapshotRead,
+    here: MaybePromise<RangeReply>,
+    startMs: number,
+  ): MaybePromise<RangeReply> {
+    const { meter } = this.#txn.cancellation;
     const onReply =
       meter &&
       meterRequest(meter, this.#services.env.clock, {

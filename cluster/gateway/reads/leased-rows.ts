@@ -61,12 +61,9 @@ export class LeasedRows extends LruCache<Key, Row> {
         found && Buffer.from(found.buffer, found.byteOffset, found.length).toString('latin1');
       this.set(key, { ts, version, value, bytes });
       this.#bytes += bytes;
+      this.mayEvict ||= this.#bytes * 2 > this.#bytesMax;
       while (this.#bytes > this.#bytesMax) this.evictOldest();
     }
-  }
-
-  protected override get mayEvict(): boolean {
-    return this.#bytes * 2 > this.#bytesMax;
   }
 
   protected override onRemoved({ bytes }: Row): void {

@@ -3,7 +3,8 @@
  * read in parallel, with retries after splits and merges.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { thenMaybe } from '../../../base/maybe-promise.ts';
+import type { RangeReply } from '../../protocol/replies.ts';
+import type { LeasedRead } from './leased-rows.ts';
 import type { Key } from '../../../base/span.ts';
 import { spanHasAll } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
@@ -31,8 +32,17 @@ export function getKeys(
   const range = txn.services.router.find(first);
   const values = spanHasAll(range, keys) ? getInRange(txn, range, keys, gets) : undefined;
   if (values instanceof Promise)
-    return values.then((found) => found ?? getAcrossRanges(txn, keys, gets));
+    return values.then(orAcrossRanges.bind(undefined, txn, keys, gets));
   return values ?? getAcrossRanges(txn, keys, gets);
+}
+
+function orAcrossRanges(
+  txn: GettingTxn,
+  keys: readonly Key[],
+  gets: RangeGets,
+  found: Values | undefined,
+): MaybePromise<Values> {
+  return found ?? getAcrossRanges(txn, keys, gets);
 }
 
 /** Returns undefined if the range has split or merged. */
@@ -52,14 +62,22 @@ function getInRange(
     return cached;
   }
   const sent = txn.followerReads.send(range, { kind: 'get', keys, ts, fences, isVersioned });
-  return thenMaybe(sent, (reply) => {
-    txn.check(reply);
-    if (reply.kind !== 'values') return undefined;
-    // A missing value would be taken for a missing row.
-    assert(reply.values.length === keys.length, 'a read reply has the wrong number of values');
-    if (leased !== undefined) readLeases.rows.keep(leased, reply.values);
-    return reply.values;
-  });
+  if (sent instanceof Promise) return sent.then(valuesIn.bind(undefined, txn, keys.length, leased));
+  return valuesIn(txn, keys.length, leased, sent);
+}
+
+function valuesIn(
+  txn: GettingTxn,
+  count: number,
+  leased: LeasedRead | undefined,
+  reply: RangeReply,
+): Values | undefined {
+  txn.check(reply);
+  if (reply.kind !== 'values') return undefined;
+  // A missing value would be taken for a missing row.
+  assert(reply.values.length === count, 'a read reply has the wrong number of values');
+  if (leased !== undefined) txn.services.readLeases.rows.keep(leased, reply.values);
+  return reply.values;
 }
 
 async function getAcrossRanges(

@@ -110,7 +110,7 @@ export class ReadSet {
    */
   #count = 0;
   #mergedAt = 0;
-  #tables: number[] = [];
+  tables: number[] = [];
   /** True during a copy that reads the past (TXN-48). */
   isReadingPast = false;
   /** The tables that only such copies have used. */
@@ -141,25 +141,21 @@ export class ReadSet {
 
   /** Attributes further reads to this statement. */
   beginStatement(statement: object): void {
-    this.#addBuffered();
+    if (this.#bufferedCount > 0) this.#addBuffered();
     this.#statement = statement;
   }
 
   /** The number of recorded reads, which serves as a mark for `dropSince`. */
   get count(): number {
-    this.#addBuffered();
+    if (this.#bufferedCount > 0) this.#addBuffered();
     return this.#count;
   }
 
   /** Returns `count`, and keeps later reads apart from the earlier ones. */
   mark(): number {
-    this.#addBuffered();
+    if (this.#bufferedCount > 0) this.#addBuffered();
     this.#marked = this.#spans.at(-1);
     return this.#count;
-  }
-
-  get tables(): readonly number[] {
-    return this.#tables;
   }
 
   get skippingScans(): readonly CandidateReads[] | undefined {
@@ -167,15 +163,15 @@ export class ReadSet {
   }
 
   addTable(tableId: number): void {
-    const isNew = !this.#tables.includes(tableId);
-    if (isNew) this.#tables = appended(this.#tables, tableId);
+    const isNew = !this.tables.includes(tableId);
+    if (isNew) this.tables = appended(this.tables, tableId);
     if (!this.isReadingPast) this.pastTables?.delete(tableId);
     else if (isNew) (this.pastTables ??= new Set()).add(tableId);
   }
 
   /** Adds a point read. A key that is read with several filters has a read for each. */
   addPoint(key: Key, filter?: ReadFilter, by?: 'lock' | 'check'): void {
-    this.#addBuffered();
+    if (this.#bufferedCount > 0) this.#addBuffered();
     if (filter?.candidates !== undefined && this.#addCandidates(pointSpan(key), filter)) return;
     const known = this.#points?.get(key);
     if (known !== undefined) {
@@ -418,7 +414,7 @@ export class ReadSet {
     const laterCount = this.#spans.length - 1 - this.#spans.findLastIndex(isDropped);
     this.#mergedAt = Math.max(this.#mergedAt, this.#count - laterCount);
     this.#spans = this.#spans.filter((read) => !isDropped(read));
-    this.#tables = this.#tables.filter((id) => !tableIds.has(id));
+    this.tables = this.tables.filter((id) => !tableIds.has(id));
     this.#points?.clear();
   }
 
@@ -479,7 +475,7 @@ export class ReadSet {
   }
 
   spans(): readonly (FilteredRead & Pick<Read, 'statement' | 'by'>)[] {
-    this.#addBuffered();
+    if (this.#bufferedCount > 0) this.#addBuffered();
     const spans = this.#hasRepeats ? [...new Set(this.#spans)] : this.#spans;
     if (this.#skipping === undefined) return spans;
     const more = [...this.#skipping].flatMap(([candidates, { statement }]) =>
@@ -506,7 +502,8 @@ export class ReadSet {
   within(span: Span): FilteredRead[] {
     let found: FilteredRead[] = [];
     for (const each of this.spans()) {
-      const part = filteredWithin(each, span);
+      const isInside = span.start <= each.start && each.start < span.end && each.end <= span.end;
+      const part = isInside ? each : filteredWithin(each, span);
       if (part !== undefined) found = appended(found, part);
     }
     return found;
@@ -517,8 +514,8 @@ export class ReadSet {
     this.#count++;
     if (read.filter?.predicateRead !== undefined) this.hasPredicateReads = true;
     if (this.#spans.length > FEW_SPANS.value && this.#points === undefined) {
-      const points = this.#spans.filter(isPoint);
-      this.#points = new Map(points.map((span) => [span.start, span]));
+      this.#points = new Map();
+      for (const span of this.#spans) if (isPoint(span)) this.#points.set(span.start, span);
     }
     const checks = this.#existenceChecks?.size ?? 0;
     if (this.#spans.length - checks > this.#mergeAbove || checks > EXISTENCE_CHECKS_MAX.value)

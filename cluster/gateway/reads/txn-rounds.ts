@@ -82,7 +82,9 @@ export class TxnRounds {
 
   /** Returns whether the reply of the range's leader is on its way. */
   isClosing(range: RangeId, ts: Timestamp): boolean {
-    return ts <= this.#ts && this.#rounds.some((round) => round.isOutstanding(range));
+    if (ts <= this.#ts)
+      for (const round of this.#rounds) if (round.isOutstanding(range)) return true;
+    return false;
   }
 
   /**

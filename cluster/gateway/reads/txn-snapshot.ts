@@ -43,7 +43,8 @@ export class TxnSnapshot {
   /** Undefined for a historical snapshot, and until there is a snapshot. */
   readings: SnapshotReadings | undefined;
   readonly #txn: Txn;
-  #ts: Timestamp | undefined;
+  /** The snapshot timestamp, or undefined if the snapshot has not been taken yet. */
+  ts: Timestamp | undefined;
   #registration: SnapshotRegistration | undefined;
   #gathering: Promise<Timestamp> | undefined;
   #isClosed = false;
@@ -59,20 +60,15 @@ export class TxnSnapshot {
     this.#pinnedBy = 'historical';
   }
 
-  /** The snapshot timestamp, or undefined if the snapshot has not been taken yet. */
-  get ts(): Timestamp | undefined {
-    return this.#ts;
-  }
-
   get time(): SnapshotTime | undefined {
-    return this.readings && timeOf(this.#txn.services.hlc, must(this.#ts), this.readings);
+    return this.readings && timeOf(this.#txn.services.hlc, must(this.ts), this.readings);
   }
 
   get isTimeBehind(): boolean {
     const { services, waitCount } = this.#txn;
     const { readings } = this;
     return (
-      readings !== undefined && isTimeBehind(services.hlc, this.#ts ?? TS_ZERO, readings, waitCount)
+      readings !== undefined && isTimeBehind(services.hlc, this.ts ?? TS_ZERO, readings, waitCount)
     );
   }
 
@@ -90,13 +86,13 @@ export class TxnSnapshot {
   /** Garbage collection stays held back at the first timestamp. */
   #set(ts: Timestamp, readings?: SnapshotReadings): Timestamp {
     this.readings = readings;
-    if (this.#ts === undefined) this.#registration?.move(ts);
-    return (this.#ts = ts);
+    if (this.ts === undefined) this.#registration?.move(ts);
+    return (this.ts = ts);
   }
 
   /** Returns the snapshot, and takes it if there is none yet. Concurrent callers share the first one's result. */
   read(open?: Opener): MaybePromise<Timestamp> {
-    return this.#ts ?? this.#gathering ?? this.#take(open);
+    return this.ts ?? this.#gathering ?? this.#take(open);
   }
 
   #take(open: Opener | undefined): MaybePromise<Timestamp> {
@@ -136,7 +132,7 @@ export class TxnSnapshot {
     this.requireMovable();
     // TXN-13: a result describes the present snapshot.
     if (this.isHeld) return { key: undefined };
-    const from = must(this.#ts);
+    const from = must(this.ts);
     assert(to >= from, 'a snapshot cannot move backwards');
     const readings = this.readingsAfter(gather ?? must(this.readings).gather, gather === undefined);
     const guarded = this.guards && revalidate(this.#txn, this.guards.map(pointSpan), from, to);
@@ -144,7 +140,7 @@ export class TxnSnapshot {
       ? guarded
       : thenMaybe(guarded, (change) => change ?? revalidateReads(this.#txn, from, to));
     return thenMaybe(checked, (change) => {
-      assert(this.#ts === from, 'the snapshot moved while its reads were validated');
+      assert(this.ts === from, 'the snapshot moved while its reads were validated');
       if (change === undefined) this.#set(to, readings);
       return change;
     });

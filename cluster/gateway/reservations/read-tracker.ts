@@ -1,6 +1,5 @@
 /** Tracks what becomes of a block's reads, and reports it to the node's evidence (read-evidence.ts). */
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains } from '../../../base/span.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import type { StatementFacts } from '../../../base/kv/reservations.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -121,7 +120,8 @@ export class ReadTracker {
 }
 
 function isInAny(spans: readonly Span[] | undefined, key: Key): boolean {
-  if (spans !== undefined) for (const span of spans) if (spanContains(span, key)) return true;
+  if (spans !== undefined)
+    for (const { start, end } of spans) if (start <= key && key < end) return true;
   return false;
 }
 

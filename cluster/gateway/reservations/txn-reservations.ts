@@ -247,12 +247,14 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   beforeLock(keys: readonly Key[], table: Table, options: LockOptions): Promise<void> | undefined {
     const isWrite = table !== undefined && excludes(options.strength, 'share');
     const mayQueue = isWrite && options.isClaim !== true && options.wait === 'block';
-    for (const key of isWrite ? keys : []) {
-      this.noteWrite(key, must(table));
+    for (let i = 0; isWrite && i < keys.length; i++) {
+      const key = keys[i] as Key;
+      this.#tracker.noteWrite(this.#statement, table.tableId, key);
       if (mayQueue) this.#turns.noteLock(key);
     }
     const names = mayQueue ? keys : undefined;
-    if (this.#run === undefined) return asPromise(this.#takeTurns(names));
+    if (this.#run === undefined)
+      return this.#txn.services.hotRows.isEmpty ? undefined : asPromise(this.#takeTurns(names));
     const areLocked = this.#run.failures < FAILURES_WITH_LOCKS;
     return (
       this.#reserve({ reads: (options.alsoRead ?? []).map((key) => pointRead(key)) }) ??
@@ -262,7 +264,9 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
 
   excludesWriters(keys: readonly Key[]): boolean {
     const claims = this.#claims;
-    return claims !== undefined && keys.every((key) => claims.hasExclusive(key));
+    if (claims === undefined) return false;
+    for (const key of keys) if (!claims.hasExclusive(key)) return false;
+    return true;
   }
 
   noteWrite(key: Key, { tableId }: TableFence): void {

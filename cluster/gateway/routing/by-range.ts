@@ -138,3 +138,15 @@ export async function describeAt(
     return undefined;
   });
 }
+
+/** Like `groupByRange` for items with one key. These usually lie in one range, which then needs a single lookup. */
+export function groupByKey<Item extends { readonly key: Key }>(
+  router: RangeRouter,
+  items: readonly Item[],
+): readonly Readonly<{ range: RangeDescriptor; items: readonly Item[] }>[] {
+  if (items[0] === undefined) return [];
+  const range = router.find(items[0].key);
+  for (const { key } of items)
+    if (key < range.start || key >= range.end) return groupByRange(router, items, placeByKey);
+  return [{ range, items }];
+}

@@ -44,7 +44,7 @@ export class RangeDirectory {
 
   /** Returns the cached descriptor of the range that contains the key. It may be stale. */
   find(key: Key): RangeDescriptor {
-    return must(this.#descriptors[this.#indexOf(key)]);
+    return this.#descriptors[this.#indexOf(key)] as RangeDescriptor;
   }
 
   /** Returns the range that contains the keys just below `end`. */
@@ -98,7 +98,7 @@ export class RangeDirectory {
     let high = this.#descriptors.length - 1;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
-      if (must(this.#descriptors[middle]).start <= key) low = middle;
+      if ((this.#descriptors[middle] as RangeDescriptor).start <= key) low = middle;
       else high = middle - 1;
     }
     return low;

@@ -61,6 +61,16 @@ interface Located {
   readonly leader: NodeId | undefined;
 }
 
+interface FirstTry {
+  readonly descriptor: RangeDescriptor;
+  readonly request: SendableRequest;
+  readonly options: SendOptions;
+  readonly node: NodeId;
+  /** The responsive time of the try, and for a lock request also the monotonic time. */
+  readonly askedMs: number;
+  readonly beganMs: number;
+}
+
 export class RangeRouter extends RangeDirectory {
   /** True once this node has read a range of which it has no replica. Only then do its statements try to prefetch. */
   hasReadRemotely = false;
@@ -168,21 +178,24 @@ export class RangeRouter extends RangeDirectory {
     // `lock_timeout` is the client's limit, so stalls count toward it.
     const beganMs = request.kind === 'lock' ? this.#env.clock.monotonicMs() : 0;
     const node = this.#chooseNode(descriptor, 0);
-    return thenMaybe(this.#sender.send(node, routed(request, descriptor), options), (attempted) => {
-      const noted = this.#noteSuccess(node, descriptor, attempted);
-      if (noted.kind === 'reply' && isAnswer(noted.reply)) return noted.reply;
-      return this.#sendSlow(descriptor, request, options, { askedMs, beganMs, attempted: noted });
-    });
+    const first: FirstTry = { descriptor, request, options, node, askedMs, beganMs };
+    const sent = this.#sender.send(node, routed(request, descriptor), options);
+    if (sent instanceof Promise) return sent.then(this.#afterFirstTry.bind(this, first));
+    return this.#afterFirstTry(first, sent);
   }
 
-  async #sendSlow(
-    descriptor: RangeDescriptor,
-    request: SendableRequest,
-    options: SendOptions,
-    first: { readonly askedMs: number; readonly beganMs: number; readonly attempted: SendResult },
-  ): Promise<RangeReply> {
+  #afterFirstTry(first: FirstTry, attempted: SendResult): MaybePromise<RangeReply> {
+    const noted = this.#noteSuccess(first.node, first.descriptor, attempted);
+    return noted.kind === 'reply' && isAnswer(noted.reply)
+      ? noted.reply
+      : this.#sendSlow(first, noted);
+  }
+
+  async #sendSlow(first: FirstTry, result: SendResult): Promise<RangeReply> {
     const { clock, responsive } = this.#env;
-    let { askedMs, attempted } = first;
+    const { descriptor, request, options } = first;
+    let { askedMs } = first;
+    let attempted = result;
     let deadline = askedMs + FIND_LEADER_MS;
     for (let tries = 1; ; tries++) {
       const tookMs = responsive.nowMs() - askedMs;
@@ -232,9 +245,9 @@ export class RangeRouter extends RangeDirectory {
     tries = 0,
   ): MaybePromise<SendResult> {
     const node = this.#chooseNode(descriptor, tries);
-    return thenMaybe(this.#sender.send(node, routed(request, descriptor), options), (attempted) =>
-      this.#noteSuccess(node, descriptor, attempted),
-    );
+    const sent = this.#sender.send(node, routed(request, descriptor), options);
+    if (sent instanceof Promise) return sent.then(this.#noteSuccess.bind(this, node, descriptor));
+    return this.#noteSuccess(node, descriptor, sent);
   }
 
   /** Returns the node that a request for the range goes to first. */

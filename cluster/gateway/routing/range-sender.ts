@@ -6,7 +6,7 @@ import { Cancellation } from '../../../base/cancellation.ts';
 import type { Counters } from '../../../base/counters.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Clock, Env } from '../../../base/env/env.ts';
 import type { Deadline } from '../../transport/deadlines.ts';
 import { Deadlines } from '../../transport/deadlines.ts';
@@ -127,7 +127,8 @@ export class RangeSender {
       unwrap === undefined
         ? this.#local.handle(request, ending)
         : thenMaybe(this.#handleTraced(request, ending), unwrap);
-    if (isPromise(reply)) return listed(this.#bounded(reply, options, ending), request, options);
+    if (reply instanceof Promise)
+      return listed(this.#bounded(reply, options, ending), request, options);
     return { kind: 'reply', reply };
   }
 
@@ -238,12 +239,15 @@ function listed<Result>(
   request: RangeRequest,
   { cancellation }: Pick<SendOptions, 'cancellation'>,
 ): Promise<Result> {
-  if (cancellation === undefined || 'txnId' in request) return sent;
-  const open = (cancellation.openRequests ??= []);
+  if (cancellation !== undefined && !('txnId' in request))
+    listUntil(sent, (cancellation.openRequests ??= []), request);
+  return sent;
+}
+
+function listUntil(sent: Promise<unknown>, open: object[], request: RangeRequest): void {
   const end = (): unknown => open.splice(open.indexOf(request), 1);
   open.push(request);
   sent.then(end, end);
-  return sent;
 }
 
 function idOf(request: RangeRequest): string | undefined {

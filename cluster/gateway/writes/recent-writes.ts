@@ -73,7 +73,8 @@ export class RecentWrites {
       if (key > backlog.last) return undefined;
       this.#merge(backlog);
     }
-    return versionAt(this.#sorted.get(key), this.#seqVisible)?.value;
+    const newest = this.#sorted.get(key);
+    return newest && versionAt(newest, this.#seqVisible)?.value;
   }
 
   touches({ start, end }: Span): boolean {

@@ -20,7 +20,6 @@ import { unpacked } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { hasPrefix, keyAfter } from '../../../base/span.ts';
 import { indexPrefixOf } from '../../../base/kv/keyspace.ts';
-import { appended } from '../../../base/short-list.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { KeyFilter, hashOf } from './key-filter.ts';
 import type { SpillOptions } from './page-store.ts';
@@ -61,7 +60,8 @@ export class WriteBuffer {
    * lets the lookup of a new key skip those runs.
    */
   #packedKeys: KeyFilter | undefined;
-  #seq = 0;
+  /** The sequence number of the newest write, which serves as a mark for `rollbackTo`. */
+  seq = 0;
   /**
    * True from a copy that closed the tails until the next freeze. Single writes start no tail meanwhile. A loop of
    * statements that each take a copy would otherwise leave one tiny run for each.
@@ -77,17 +77,12 @@ export class WriteBuffer {
     this.#store?.close();
   }
 
-  /** The sequence number of the newest write, which serves as a mark for `rollbackTo`. */
-  get seq(): number {
-    return this.#seq;
-  }
-
   /**
    * Allocates a sequence number for an operation that is not buffered here but is ordered among the writes, such as a
    * deferred program.
    */
   takeSeq(): number {
-    return ++this.#seq;
+    return ++this.seq;
   }
 
   get isEmpty(): boolean {
@@ -110,7 +105,7 @@ export class WriteBuffer {
   }
 
   set(key: Key, value: Uint8Array | null): void {
-    const seq = ++this.#seq;
+    const seq = ++this.seq;
     if (this.isLarge && !this.#wereTailsCut && this.#tryAppend(key, value, seq)) return;
     this.#recent.add(key, value, seq);
     if (this.#recent.sizeBytes > bulkSizes.runBytes.value) this.#freeze();
@@ -128,7 +123,7 @@ export class WriteBuffer {
   /** Returns the newest buffered value of the key: null if it was deleted, and undefined if it was not written. */
   get(key: Key): Uint8Array | null | undefined {
     const newest = this.#recent.get(key);
-    if (newest !== undefined || !this.isLarge) return newest;
+    if (newest !== undefined || this.#runs.length + this.#tails.length === 0) return newest;
     for (const { run } of this.#tails) {
       const found = run.get(key);
       if (found !== undefined) return found;
@@ -156,6 +151,14 @@ export class WriteBuffer {
     let first = 0;
     while (first < keys.length && this.get(keys[first] as Key) === undefined) first++;
     if (first === keys.length) return first === 0 ? [] : fetch(keys);
+    return this.#overlayFrom(first, keys, fetch);
+  }
+
+  #overlayFrom(
+    first: number,
+    keys: readonly Key[],
+    fetch: (missing: readonly Key[]) => MaybePromise<readonly (Uint8Array | undefined)[]>,
+  ): MaybePromise<readonly (Uint8Array | undefined)[]> {
     const own = keys.map((key, i) => (i < first ? undefined : this.get(key)));
     const missing = keys.filter((_, i) => own[i] === undefined);
     const found = missing.length === 0 ? [] : fetch(missing);
@@ -188,7 +191,7 @@ export class WriteBuffer {
 
   /** Drops every write with a sequence number above `seq`. */
   rollbackTo(seq: number): void {
-    if (seq === this.#seq) return;
+    if (seq === this.seq) return;
     this.#recent = this.#recent.upTo(seq);
     this.#runs = runsUpTo(this.#runs, seq);
     this.#runBytes = this.#runs.reduce((sum, run) => sum + run.sizeBytes, 0);
@@ -209,17 +212,18 @@ export class WriteBuffer {
     copy.#recent = this.#recent.viewAt(seq);
     copy.#runs = runsUpTo(this.#runs, seq);
     copy.#packedKeys = this.#packedKeys;
-    copy.#seq = seq;
+    copy.seq = seq;
     return copy;
   }
 
   /** Returns the newest write of every key, in ascending key order. Allowed only if the buffer is not `isLarge`. */
-  list(): Write[] {
+  list(): readonly Write[] {
     assert(!this.isLarge, 'cannot list the writes of a large transaction');
-    let writes: Write[] = [];
-    for (const { values } of this.#recent.all())
-      for (const { key, value } of values) writes = appended(writes, { key, value });
-    return writes;
+    const leaves = this.#recent.all();
+    const only = leaves[0];
+    return leaves.length === 1 && only !== undefined
+      ? only.values
+      : leaves.flatMap(({ values }) => values);
   }
 
   /**
@@ -268,8 +272,8 @@ export class WriteBuffer {
     if (this.#recent.touches(span)) return false;
     const tail = this.#tailOf(span.start);
     if (tail === undefined || !tail.run.endsBefore(span.start)) return false;
-    tail.run.appendAll(part, this.#seq + 1);
-    this.#seq += to - from;
+    tail.run.appendAll(part, this.seq + 1);
+    this.seq += to - from;
     if (this.#areTailsFiltered())
       for (let i = from; i < to; i++) this.#notePacked(hashOf(rows.key(i)));
     return true;

@@ -6,6 +6,8 @@
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
+import type { Span } from '../../../base/span.ts';
+import type { Write } from '../../protocol/requests.ts';
 import { isOnlyParticipant } from '../../protocol/requests.ts';
 import type { CommitJob, CommitWait, CommitKeys } from './commit-job.ts';
 import { waitUntil } from './commit-job.ts';
@@ -22,7 +24,8 @@ export function findObstacle(
   if (pending.size === 0) return undefined;
   const { attemptId } = commit;
   // A pending write to the read set will invalidate the read when it commits, so waiting seldom helps.
-  for (const span of reads) {
+  for (let i = 0; i < reads.length; i++) {
+    const span = reads[i] as Span;
     const holder = pending.invalidatorOf(span, TS_MAX, attemptId);
     if (holder === undefined) continue;
     if (isBehindLarge(job, holder) || writesFence(job, holder))
@@ -30,7 +33,8 @@ export function findObstacle(
     const mayWait = isBroken('TXN-14') || mayBeInSnapshot(job, holder);
     return mayWait ? waitForHolder(job, holder) : dueTo(job, holder, readConflict(span.start));
   }
-  for (const { key, value } of writes) {
+  for (let i = 0; i < writes.length; i++) {
+    const { key, value } = writes[i] as Write;
     const writer = pending.writerOfKey(key, TS_MAX, attemptId);
     const holder = writer ?? pending.readerOfKey(key, attemptId, value === null);
     if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);

@@ -167,12 +167,8 @@ function tryCommit(job: CommitJob, diskFreezes: number | undefined): CommitStep 
   const { mvcc } = job.replica.host;
   const isDiskChecked = diskFreezes !== undefined && memtablesHaveAllSince(mvcc, diskFreezes);
   const holds = isDiskChecked ? revalidateInMemory(job, reads) : validateReads(job, reads);
-  if (isPromise(holds)) {
-    return waitForValidation(
-      holds.then((isSame) => (isSame ? undefined : invalidReads(job, reads))),
-      mvcc.freezeCount(),
-    );
-  }
+  if (isPromise(holds))
+    return waitForValidation(refusalUnless(holds, job, reads), mvcc.freezeCount());
   if (!holds) return withBackdateHint(job, invalidReads(job, reads));
   const writes = mergeWrites(footprint.writes, changes);
   const leased = job.leader.keyLeases.whenFree(job.commit.stagedParts > 0 ? undefined : writes);
@@ -233,6 +229,14 @@ function knownAttempt({
   return undefined;
 }
 
+function refusalUnless(
+  holds: Promise<boolean>,
+  job: CommitJob,
+  reads: readonly Span[],
+): Promise<RefusedReply | undefined> {
+  return holds.then((isSame) => (isSame ? undefined : invalidReads(job, reads)));
+}
+
 function checkPreconditions({
   replica,
   leader,
@@ -255,7 +259,8 @@ function checkPreconditions({
     return refused('unknown');
   }
   if (snapshot !== undefined && snapshot < state.threshold) return blocked('tooOld');
-  if (commit.grants.some((grant) => !isGrantValid(leader, grant, commit.txnId))) {
+  for (const grant of commit.grants) {
+    if (isGrantValid(leader, grant, commit.txnId)) continue;
     reached('lock: a grant was lost');
     return refused('lockLost');
   }

@@ -103,9 +103,9 @@ export class PendingWrites {
   remove(holder: PendingCommit): void {
     if (this.#all.get(holder.attemptId) === holder) this.#all.delete(holder.attemptId);
     for (const key of holder.keys) {
-      const list = this.#byKey.get(key) ?? [];
-      const at = list.indexOf(holder);
-      if (at < 0) continue;
+      const list = this.#byKey.get(key);
+      const at = list?.indexOf(holder) ?? -1;
+      if (list === undefined || at < 0) continue;
       if (list.length === 1) this.#byKey.delete(key);
       else list.splice(at, 1);
     }
@@ -133,14 +133,13 @@ export class PendingWrites {
 
   /** Returns a pending commit, other than `except`, that writes the key at a timestamp at or below `upTo`. */
   writerOfKey(key: Key, upTo: Timestamp, except?: AttemptId): PendingCommit | undefined {
-    if (this.#all.size === 0) return undefined;
-    const list = this.#byKey.get(key);
+    const list = this.#all.size === 0 ? undefined : this.#byKey.get(key);
     if (list !== undefined) {
       for (const holder of list) {
         if (holder.ts <= upTo && holder.attemptId !== except) return holder;
       }
     }
-    return this.#stagedWriter(key, upTo, except);
+    return this.#withSpans.size === 0 ? undefined : this.#stagedWriter(key, upTo, except);
   }
 
   /**
@@ -148,6 +147,7 @@ export class PendingWrites {
    * existence check is invalidated only by a deletion (TXN-18).
    */
   invalidatorOf(read: Span, upTo: Timestamp, except?: AttemptId): PendingCommit | undefined {
+    if (isPoint(read)) return this.writerOfKey(read.start, upTo, except);
     if (!isExistenceCheck(read)) return this.writerOfSpan(read, upTo, except);
     const { start: key } = read;
     for (const holder of this.#byKey.get(key) ?? NO_HOLDERS) {
@@ -168,7 +168,7 @@ export class PendingWrites {
       const first = holder.keys[lowerBound(holder.keys, span.start)];
       if (first !== undefined && first < span.end) return holder;
     }
-    return this.#spanWriter(span, upTo, except);
+    return this.#withSpans.size === 0 ? undefined : this.#spanWriter(span, upTo, except);
   }
 
   /** Returns all pending commits that write a key in the span at a timestamp at or below `upTo`. */
@@ -177,8 +177,7 @@ export class PendingWrites {
     for (const holder of this.#all.values()) {
       if (holder.ts > upTo) continue;
       const first = holder.keys[lowerBound(holder.keys, span.start)] ?? span.end;
-      if (first < span.end || holder.spans.some((each) => spansOverlap(each, span)))
-        writers.push(holder);
+      if (first < span.end || overlapsAny(holder.spans, span)) writers.push(holder);
     }
     return writers;
   }
@@ -275,7 +274,7 @@ export class PendingWrites {
   #spanWriter(span: Span, upTo: Timestamp, except?: AttemptId): PendingCommit | undefined {
     for (const holder of this.#withSpans) {
       if (holder.ts > upTo || holder.attemptId === except) continue;
-      if (holder.spans.some((each) => spansOverlap(each, span))) return holder;
+      if (overlapsAny(holder.spans, span)) return holder;
     }
     return undefined;
   }
@@ -286,8 +285,12 @@ export class PendingWrites {
  * update.
  */
 export function holderKeys(writes: readonly Write[], lockedKeys: readonly Key[]): readonly Key[] {
-  const keys = writes.map((write) => write.key);
+  const keys = writes.map(keyOf);
   return lockedKeys.length === 0 ? keys : sortStrings(keys.concat(lockedKeys));
+}
+
+function keyOf({ key }: Write): Key {
+  return key;
 }
 
 export function deletesOf(writes: readonly Write[]): readonly Key[] {
@@ -296,11 +299,22 @@ export function deletesOf(writes: readonly Write[]): readonly Key[] {
   return deletes ?? NO_KEYS;
 }
 
+function overlapsAny(spans: readonly Span[], span: Span): boolean {
+  for (const each of spans) if (spansOverlap(each, span)) return true;
+  return false;
+}
+
 const NO_KEYS: readonly Key[] = [];
 const NO_WRITES: readonly Write[] = [];
 const NO_HOLDERS: readonly PendingCommit[] = [];
 
 function writeOf(writes: readonly Write[], key: Key): Write | undefined {
+  const write = writes[firstWriteFrom(writes, key)];
+  return write?.key === key ? write : undefined;
+}
+
+/** Returns the index of the first of the sorted writes whose key is at or above `key`. */
+export function firstWriteFrom(writes: readonly Write[], key: Key): number {
   let low = 0;
   let high = writes.length;
   while (low < high) {
@@ -309,5 +323,5 @@ function writeOf(writes: readonly Write[], key: Key): Write | undefined {
     if (at !== undefined && at.key < key) low = middle + 1;
     else high = middle;
   }
-  return writes[low]?.key === key ? writes[low] : undefined;
+  return low;
 }

@@ -24,10 +24,11 @@ import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { coveringSpan, pointSpan, spanCovers, spanHasAll } from '../../../base/span.ts';
+import { coveringSpan, pointSpan, spanHasAll } from '../../../base/span.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
-import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
+import { TS_MAX, TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import type {
   BlockersRequest,
   CheckGrantRequest,
@@ -89,7 +90,7 @@ export function lockRows(
   cancellation: Cancellation | undefined,
 ): MaybePromise<RangeReply> {
   const reply = lockOrWait(replica, leader, request, cancellation);
-  return isPromise(reply) ? asLockJob(leader, request.txnId, reply) : reply;
+  return reply instanceof Promise ? asLockJob(leader, request.txnId, reply) : reply;
 }
 
 /** Records a request that may wait without a limit, so that its gateway can tell whether the leader still has it. */
@@ -115,38 +116,20 @@ function lockOrWait(
   const { descriptor } = replica.state;
   if (!spanHasAll(descriptor, request.keys) || !spanHasAll(descriptor, request.alsoRead))
     return moved(replica);
-  for (const span of request.revalidate) if (!spanCovers(descriptor, span)) return moved(replica);
+  for (const { start, end } of request.revalidate)
+    if (start < descriptor.start || end > descriptor.end) return moved(replica);
   if (request.isRestoring === true)
     for (const key of request.keys) leader.locks.restore(key, request.txnId, request.strength);
   const answered = leader.earlyReplies.awaitedBy(request);
-  if (answered !== undefined) {
-    const released = Promise.all(answered.map(whenReleased));
-    const committing = (): TxnId[] => answered.flatMap(({ txnId }) => txnId ?? []);
-    return leaderWait(leader, request, 'commit wait', released, committing).then(() =>
-      replica.handle(request, cancellation),
-    );
-  }
-  for (const { tableId } of leader.locks.hasClaims ? request.fences : []) {
-    const fence = replica.fences.keyOf(tableId);
-    if (!leader.locks.isClaimed(fence)) continue;
-    if (leader.locks.tryAcquire(fence, request.txnId, 'share')) continue;
-    if (request.isAhead === true) return { kind: 'lockRefused', reason: 'notAvailable' };
-    // The request starts again afterwards, because the schema change may have outdated its version.
-    reached('lock: waited for a schema change');
-    const wanted = { key: fence, txnId: request.txnId, strength: 'share' } as const;
-    const waiting = waitInQueue(
-      replica,
-      leader,
-      wanted,
-      deadlineOf(replica, request),
-      cancellation,
-      request,
-    );
-    return waiting.then((outcome) => REFUSALS[outcome] ?? replica.handle(request, cancellation));
-  }
+  if (answered !== undefined)
+    return lockAfterCommits(replica, leader, request, cancellation, answered);
+  const blocked = leader.locks.hasClaims
+    ? shareFences(replica, leader, request, cancellation)
+    : undefined;
+  if (blocked !== undefined) return blocked;
   const queued = lockAfterReservations(replica, leader, request, cancellation);
   if (queued !== undefined) return queued;
-  const keys = lockKeys(replica, request);
+  const keys = request.fenceLocks.length === 0 ? request.keys : keysWithFences(replica, request);
   const added = request.inSpans === true ? 0 : keys.length;
   if (leader.locks.heldCount(request.txnId) + added > LOCKS_PER_TXN_MAX) {
     return { kind: 'lockRefused', reason: 'tooMany' };
@@ -164,7 +147,7 @@ function lockOrWait(
     hasCollided: false,
   };
   if (request.wait === 'skip') return lockSkippingLocked(job);
-  if (takeAsOneSpan(job)) return readLocked(job);
+  if (request.inSpans === true && takeAsOneSpan(job)) return readLocked(job);
   for (let i = 0; i < keys.length; i++) {
     const key = keys[i];
     if (key === undefined || takeNow(job, key)) continue;
@@ -177,13 +160,48 @@ function lockOrWait(
   return readLocked(job);
 }
 
+function lockAfterCommits(
+  replica: Replica,
+  leader: LeaderState,
+  request: LockRequest,
+  cancellation: Cancellation | undefined,
+  commits: readonly PendingCommit[],
+): Promise<RangeReply> {
+  const released = Promise.all(commits.map(whenReleased));
+  const committing = (): TxnId[] => commits.flatMap(({ txnId }) => txnId ?? []);
+  return leaderWait(leader, request, 'commit wait', released, committing).then(() =>
+    replica.handle(request, cancellation),
+  );
+}
+
+/** Shares the claimed schema fences of the request's tables. Returns undefined if all were free. */
+function shareFences(
+  replica: Replica,
+  leader: LeaderState,
+  request: LockRequest,
+  cancellation: Cancellation | undefined,
+): MaybePromise<RangeReply> | undefined {
+  for (const { tableId } of request.fences) {
+    const fence = replica.fences.keyOf(tableId);
+    if (!leader.locks.isClaimed(fence)) continue;
+    if (leader.locks.tryAcquire(fence, request.txnId, 'share')) continue;
+    if (request.isAhead === true) return { kind: 'lockRefused', reason: 'notAvailable' };
+    // The request starts again afterwards, because the schema change may have outdated its version.
+    reached('lock: waited for a schema change');
+    const wanted = { key: fence, txnId: request.txnId, strength: 'share' } as const;
+    const deadlineMs = deadlineOf(replica, request);
+    const waiting = waitInQueue(replica, leader, wanted, deadlineMs, cancellation, request);
+    return waiting.then((outcome) => REFUSALS[outcome] ?? replica.handle(request, cancellation));
+  }
+  return undefined;
+}
+
 function deadlineOf({ host }: Replica, { timeoutMs }: LockRequest): number {
   return timeoutMs > 0 ? host.env.clock.monotonicMs() + timeoutMs : Number.POSITIVE_INFINITY;
 }
 
 /** Returns the keys to lock: the rows, followed by the schema fences. Also claims each fence in the lock table. */
-function lockKeys(replica: Replica, request: LockRequest): readonly Key[] {
-  if (request.fenceLocks.length === 0) return request.keys;
+function keysWithFences(replica: Replica, request: LockRequest): readonly Key[] {
   const fences = request.fenceLocks.map((id) => {
     const fence = replica.fences.keyOf(id);
     replica.leaderState?.locks.claimTable(fence, tableSpan(id));
@@ -212,8 +230,8 @@ interface LockJob {
 }
 
 function takeAsOneSpan({ leader, request, keys }: LockJob): boolean {
-  const { txnId, strength, inSpans, skipsValues } = request;
-  if (inSpans !== true || skipsValues !== true) return false;
+  const { txnId, strength, skipsValues } = request;
+  if (skipsValues !== true) return false;
   return leader.locks.tryAcquireSpan(coveringSpan(keys), keys.length, txnId, strength);
 }
 
@@ -364,7 +382,8 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   // The fences' timestamps count toward `newestTs`, so that the snapshot advances past the schema change that the
   // statement was planned with.
   let newestTs = TS_ZERO;
-  for (const { tableId, version } of request.fences) {
+  for (let i = 0; i < request.fences.length; i++) {
+    const { tableId, version } = request.fences[i] as TableFence;
     const fence = replica.fences.newestFence(tableId);
     if (fence.version !== version) {
       return { kind: 'schemaMismatch', tableId, foundVersion: fence.version };
@@ -376,20 +395,23 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   let bytes = 0;
   // Only a first request needs the timestamps of rows that are not newer than its `readTs` (TXN-31).
   const seenTs = request.isOpening ? undefined : request.readTs;
-  for (const key of keysToRead(job)) {
+  const keys = request.skipsValues === true ? keysToRead(job) : job.keys;
+  for (let i = 0; i < keys.length; i++) {
+    const key = keys[i] as Key;
     if (job.skipped?.has(key) === true) {
       rows.push({ value: undefined, isGranted: false });
       continue;
     }
     const newest = mvcc.newestValue(key, seenTs);
-    if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
-    if (job.changed?.has(key) === true)
-      rows.push({ value: newest?.value, isGranted: false, isChanged: true });
-    else rows = appended(rows, { value: newest?.value, isGranted: true });
-    bytes += key.length + (newest?.value?.length ?? 0);
+    const value = newest?.value;
+    if (newest !== undefined) newestTs = maxTimestamp(newestTs, newest.ts);
+    if (job.changed?.has(key) === true) rows.push({ value, isGranted: false, isChanged: true });
+    else rows = appended(rows, { value, isGranted: true });
+    bytes += key.length + (value?.length ?? 0);
     if (request.isAhead === true && bytes > AHEAD_BYTES_MAX.value) return refuseNowait(job);
   }
-  for (const key of request.alsoRead) {
+  for (let i = 0; i < request.alsoRead.length; i++) {
+    const key = request.alsoRead[i] as Key;
     const newest = mvcc.newestValue(key, seenTs);
     if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
     rows.push({ value: newest?.value, isGranted: true });
@@ -412,11 +434,11 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
       'ceiling wait',
       raiseCeiling(replica, leader, snapshot),
     );
-    return isPromise(raised) ? raised.then(() => readAgain(job)) : raised;
+    return isPromise(raised) ? readAgainAfter(raised, job) : raised;
   }
   if (leader.recentReads !== undefined) {
-    const keys = job.keys.filter((key) => job.skipped?.has(key) !== true);
-    leader.recentReads.noteKeys([...keys, ...request.alsoRead], snapshot);
+    leader.recentReads.noteKeys(unskippedKeys(job), snapshot);
+    leader.recentReads.noteKeys(request.alsoRead, snapshot);
     if (isMoving) leader.recentReads.noteSpans(request.revalidate, snapshot);
   }
   let isRevalidated = true;
@@ -424,20 +446,18 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
   if (isMoving && request.revalidate.length > 0) {
     const asked = { request, reads: request.revalidate, fromTs: request.readTs };
     const reads = unsettledReads(replica, leader, asked);
-    if (reads instanceof Promise) return reads.then(() => readAgain(job));
+    if (reads instanceof Promise) return readAgainAfter(reads, job);
     const writer = firstSpanWriter(leader, reads, TS_MAX);
     if (writer !== undefined) return readAfter(job, writer);
     const fences = replica.fences.tablesOf(request.revalidate);
     for (const fence of replica.fences.spansOf(fences)) {
       const changing = leader.pending.writerOfSpan(fence, TS_MAX);
       if (changing !== undefined)
-        return replica.waitForHolder(changing, request).then(() => readAgain(job));
+        return readAgainAfter(replica.waitForHolder(changing, request), job);
     }
     const freezes = mvcc.freezeCount();
     const same = validateReads(job, reads, fences);
-    if (isPromise(same)) {
-      return same.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
-    }
+    if (isPromise(same)) return readAgainAfterDisk(same, job, freezes);
     isRevalidated = same;
     if (!same) changedKey = changedKeyOf(replica, reads, request.readTs);
   }
@@ -464,13 +484,13 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
 }
 
 /**
- * Returns the keys whose newest versions the reply needs. If the gateway has the values, it needs only those that are
- * newer than its snapshot. The memtables usually have all of them, which saves a disk read for each key.
+ * Returns the keys whose newest versions are needed by a gateway that has the values: those that are newer than its
+ * snapshot. The memtables usually have all of them, which saves a disk read for each key.
  */
 function keysToRead({ replica, request, keys }: LockJob): readonly Key[] {
   const { mvcc } = replica.host;
-  const { skipsValues, readTs } = request;
-  if (skipsValues !== true || readTs < mvcc.windowFloor()) return keys;
+  const { readTs } = request;
+  if (readTs < mvcc.windowFloor()) return keys;
   reached('bulk: rows were locked without reading them');
   if (!mvcc.newerInMemory(coveringSpan(keys), readTs)) return [];
   return keys.filter((key) => mvcc.newerInMemory(pointSpan(key), readTs));
@@ -500,14 +520,28 @@ function validateReads(
   return areStillUnchanged(replica, { reads, fences }, readTs);
 }
 
+function unskippedKeys({ keys, skipped }: LockJob): readonly Key[] {
+  return skipped === undefined ? keys : keys.filter((key) => !skipped.has(key));
+}
+
+function readAgainAfter(wait: Promise<unknown>, job: LockJob): Promise<RangeReply> {
+  return wait.then(() => readAgain(job));
+}
+
+function readAgainAfterDisk(
+  validation: Promise<boolean>,
+  job: LockJob,
+  freezes: number,
+): Promise<RangeReply> {
+  return validation.then((isSame) => readAgain({ ...job, disk: { isSame, freezes } }));
+}
+
 function readAgain(job: LockJob): MaybePromise<RangeReply> {
   const { replica, leader, request } = job;
   if (leader.isClosed || leader.isTransferring) return notLeader(replica);
   if (request.generation !== replica.state.descriptor.generation) return moved(replica);
   if (!leader.isOpen)
-    return leaderWait(leader, request, 'leader wait', leader.whenChanged()).then(() =>
-      readAgain(job),
-    );
+    return readAgainAfter(leaderWait(leader, request, 'leader wait', leader.whenChanged()), job);
   return readLocked(job);
 }
 
@@ -516,10 +550,10 @@ function readAgain(job: LockJob): MaybePromise<RangeReply> {
  * is being read.
  */
 function findBlockingCommit(job: LockJob): PendingCommit | undefined {
-  const { replica, leader, request, keys, skipped } = job;
+  const { replica, leader, request } = job;
   const { pending } = leader;
   if (pending.size === 0) return undefined;
-  const locked = skipped === undefined ? keys : keys.filter((key) => !skipped.has(key));
+  const locked = unskippedKeys(job);
   const writer =
     firstWriter(leader, locked, TS_MAX) ??
     firstWriter(leader, request.alsoRead, TS_MAX) ??

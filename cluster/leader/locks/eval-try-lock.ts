@@ -18,6 +18,7 @@ import { isConstraintLockKey, tableIdOf } from '../../../base/kv/keyspace.ts';
 import type { RowLock, TryLockRequest } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import type { Replica } from '../../replica/replica.ts';
+import type { PendingCommit } from '../commit/pending-writes.ts';
 import type { LeaderState } from '../leader-state.ts';
 import { moved } from '../replies.ts';
 import { isReserved } from '../reservations/reservation-waits.ts';
@@ -44,11 +45,7 @@ export function tryLock(
       // The client may already know that the holder has committed.
       const holder = isAwaited ? leader.pending.writerOfKey(lock.key, TS_MAX) : undefined;
       if (holder === undefined) return NOT_AVAILABLE;
-      return replica.waitForHolder(holder, request).then(() => {
-        return leader.isClosedToLateLocks(txnId)
-          ? NOT_AVAILABLE
-          : replica.handle(request, undefined);
-      });
+      return tryAfter(holder, replica, leader, request);
     }
     const fence = claimedFenceOf(replica, leader, lock.key);
     if (fence !== undefined) leader.locks.tryAcquire(fence, txnId, 'share');
@@ -58,8 +55,9 @@ export function tryLock(
   let newestTs = TS_ZERO;
   let changedKey: Key | undefined;
   for (const { key } of locks) {
-    const pending = leader.pending.writersOf(pointSpan(key), TS_MAX).map(({ ts }) => ts);
-    const ts = pending.reduce(maxTimestamp, replica.host.mvcc.newest(key)?.ts ?? TS_ZERO);
+    let ts = replica.host.mvcc.newest(key)?.ts ?? TS_ZERO;
+    for (const writer of leader.pending.writersOf(pointSpan(key), TS_MAX))
+      ts = maxTimestamp(ts, writer.ts);
     if (ts > newestTs) [newestTs, changedKey] = [ts, key];
   }
   return {
@@ -87,10 +85,24 @@ export function isAvailable(
   const fence = claimedFenceOf(replica, leader, lock.key);
   if (fence !== undefined && !locks.isFree(fence, txnId, 'share')) return false;
   if (!locks.isFree(lock.key, txnId, lock.strength)) return false;
+  if (leader.reservations.isEmpty) return true;
   return locks.holdsKey(lock.key, txnId) || !isReserved(leader, txnId, lock);
 }
 
 /** Returns the schema fence of the key's table, if some transaction holds or awaits a lock on that fence. */
+function tryAfter(
+  holder: PendingCommit,
+  replica: Replica,
+  leader: LeaderState,
+  request: TryLockRequest,
+): Promise<RangeReply> {
+  return replica.waitForHolder(holder, request).then(() => {
+    return leader.isClosedToLateLocks(request.txnId)
+      ? NOT_AVAILABLE
+      : replica.handle(request, undefined);
+  });
+}
+
 function claimedFenceOf(replica: Replica, { locks }: LeaderState, key: Key): Key | undefined {
   const tableId = locks.hasClaims && !isConstraintLockKey(key) ? tableIdOf(key) : undefined;
   const fence = tableId === undefined ? undefined : replica.fences.keyOf(tableId);

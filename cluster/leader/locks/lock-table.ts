@@ -131,7 +131,7 @@ export class LockTable {
     const held = lock.holders.get(txnId);
     if (includes(held, strength)) return true;
     if (this.#isInOthersSpan(key, txnId, strength)) return false;
-    const [first] = lock.queue;
+    const first = lock.queue[0];
     const isNext = held !== undefined || first === undefined || isPlaceOf(first, txnId);
     const mayOvertake = strength === 'key share' && isConstraintLockKey(key);
     return (isNext || mayOvertake) && compatible(lock, txnId, strength);
@@ -140,9 +140,9 @@ export class LockTable {
   /** Returns whether a span lock of another transaction conflicts with this lock. */
   #isInOthersSpan(key: Key, txnId: TxnId, strength: LockStrength): boolean {
     if (this.state.spans.isEmpty) return false;
-    return this.#spanLocksOn(key).some(
-      (span) => span.txnId !== txnId && excludes(strength, span.strength),
-    );
+    for (const span of this.#spanLocksOn(key))
+      if (span.txnId !== txnId && excludes(strength, span.strength)) return true;
+    return false;
   }
 
   /**

@@ -24,7 +24,7 @@ class Holders {
   }
 
   has(txnId: TxnId): boolean {
-    return this.get(txnId) !== undefined;
+    return txnId === this.#only || this.#several?.has(txnId) === true;
   }
 
   set(txnId: TxnId, strength: LockStrength): void {
@@ -32,6 +32,15 @@ class Holders {
       this.#only = txnId;
       this.#strength = strength;
     } else this.#asMap().set(txnId, strength);
+  }
+
+  /** Returns whether no other holder excludes this strength. */
+  admits(txnId: TxnId, strength: LockStrength): boolean {
+    if (this.#several === undefined)
+      return (this.#only ?? txnId) === txnId || !excludes(strength, this.#strength);
+    for (const [holder, held] of this.#several)
+      if (holder !== txnId && excludes(strength, held)) return false;
+    return true;
   }
 
   delete(txnId: TxnId): void {
@@ -66,9 +75,5 @@ export function isPlaceOf(waiting: Waiting, txnId: TxnId): boolean {
 }
 
 export function compatible(lock: Lock, txnId: TxnId, strength: LockStrength): boolean {
-  for (const [holder, held] of lock.holders) {
-    if (holder === txnId) continue;
-    if (excludes(strength, held)) return false;
-  }
-  return true;
+  return lock.holders.admits(txnId, strength);
 }

@@ -175,7 +175,7 @@ function isUnchanged(
       continue;
     }
     const newer = mvcc.hasNewer(span, fromTs);
-    if (isPromise(newer)) return isUnchangedSlow(replica, spans.slice(i), fromTs, newer);
+    if (newer instanceof Promise) return isUnchangedSlow(replica, spans.slice(i), fromTs, newer);
     if (newer) return false;
   }
   return true;
@@ -332,7 +332,8 @@ export function fenceWriter(
   fences: readonly TableFence[],
   upTo: Timestamp,
 ): PendingCommit | undefined {
-  for (const { tableId } of fences) {
+  for (let i = 0; i < fences.length; i++) {
+    const { tableId } = fences[i] as TableFence;
     const holder = leader.pending.writerOfKey(replica.fences.keyOf(tableId), upTo);
     if (holder !== undefined) return holder;
   }

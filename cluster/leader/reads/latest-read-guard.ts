@@ -47,9 +47,9 @@ const UNCOVERED_MAX = threshold('latest-read-guard.UNCOVERED_MAX', 256, 1);
 const EVERYTHING: ReadKeys = { span: { start: KEY_MIN, end: KEY_MAX } };
 
 export class LatestReadGuard {
-  /** The number of latest reads admitted in this term. */
-  #reads = 0;
-  /** The value of `#reads` when the most recent completed gather began. */
+  /** The number of latest reads admitted in this term. They are numbered from 1. */
+  readCount = 0;
+  /** The value of `readCount` when the most recent completed gather began. */
   #coveredReads = 0;
   readonly #guarded = new ChurnMap<GuardedKeys, true>();
   readonly #keyCounts = new ChurnMap<Key, number>();
@@ -66,7 +66,7 @@ export class LatestReadGuard {
     if (isFull) [this.#uncovered, this.#uncoveredKeys] = [[], sizeOf(EVERYTHING)];
     this.#uncovered.push({
       read: isFull ? EVERYTHING : read,
-      number: ++this.#reads,
+      number: ++this.readCount,
       round: clock.lastBegun,
       sender: undefined,
       stamp: TS_MAX,
@@ -107,11 +107,6 @@ export class LatestReadGuard {
     });
   }
 
-  /** Latest reads are numbered from 1. This is the number of the last one. */
-  get readCount(): number {
-    return this.#reads;
-  }
-
   /** The number of the last latest read that a completed gather covers. */
   get coveredCount(): number {
     return this.#coveredReads;
@@ -119,7 +114,7 @@ export class LatestReadGuard {
 
   /** Whether a latest read has been admitted since the last completed gather began. */
   get needsGather(): boolean {
-    return this.#coveredReads < this.#reads && !isBroken('TXN-5');
+    return this.#coveredReads < this.readCount && !isBroken('TXN-5');
   }
 
   /**
@@ -128,9 +123,9 @@ export class LatestReadGuard {
    */
   tryCover(clock: GuardClock): boolean {
     if (!this.needsGather) return true;
-    if (clock.gatherLocally() !== undefined) this.#coveredReads = this.#reads;
+    if (clock.gatherLocally() !== undefined) this.#coveredReads = this.readCount;
     this.dropCovered(clock);
-    return this.#coveredReads === this.#reads;
+    return this.#coveredReads === this.readCount;
   }
 
   /**
@@ -138,7 +133,7 @@ export class LatestReadGuard {
    * replies.
    */
   async gather(clock: QuorumClock): Promise<void> {
-    const before = this.#reads;
+    const before = this.readCount;
     await clock.tryGather();
     this.#coveredReads = Math.max(this.#coveredReads, before);
   }

@@ -1,7 +1,7 @@
 /** Defines what a transaction can claim in the reservation table, and when two claims conflict (TXN-22, TXN-44). */
 import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
-import { spanContains, spansOverlap, coveringSpan } from '../../../base/span.ts';
+import { spanContains, coveringSpan } from '../../../base/span.ts';
 import type { FilterBudget } from '../../../base/kv/read-filter.ts';
 import type { HeldClaim, RowClaim } from '../../protocol/reservations.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -68,7 +68,9 @@ export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | null | undefined
  */
 export function mayConflict(one: Claim, other: Claim): boolean {
   if (one.mode === other.mode && one.mode !== 'exclusive') return false;
-  return one.txnId !== other.txnId && spansOverlap(one.span, other.span);
+  const { start, end } = one.span;
+  const { span } = other;
+  return start < span.end && span.start < end && one.txnId !== other.txnId;
 }
 
 export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): boolean {
@@ -82,7 +84,7 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
     if (one.filter === undefined || other.filter === undefined) return !isRestricted;
     return one.filter.id === other.filter.id;
   }
-  const written = [one, other].find(({ mode }) => mode === 'write')?.keys;
+  const written = one.mode === 'write' ? one.keys : other.mode === 'write' ? other.keys : undefined;
   let tested = 0;
   for (const key of keys.keys()) {
     if (!hasKey(larger, key)) continue;

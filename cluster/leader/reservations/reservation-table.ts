@@ -30,6 +30,9 @@ import type { Claim } from './reservation-claims.ts';
 import { claimsConflict, hasKey, mayConflict, passesFilter } from './reservation-claims.ts';
 import { type ClaimMemory, GrantedClaims } from './granted-claims.ts';
 import { WaitGraph } from './wait-graph.ts';
+import { appended } from '../../../base/short-list.ts';
+import type { Write } from '../../protocol/requests.ts';
+import { firstWriteFrom } from '../commit/pending-writes.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 /** The limit on the granted claims of a range, which bounds the work of a request. */
@@ -100,8 +103,12 @@ export class ReservationTable {
     }
     reached('reservation: a request waited');
     this.#env.counters.reservationWaits++;
+    return this.#enqueue(waiter, cancellation);
+  }
+
+  #enqueue(waiter: Waiter, cancellation: Cancellation | undefined): Promise<void> {
     return new Promise((resolve) => {
-      const onCancel = (): void => this.remove(claim);
+      const onCancel = (): void => this.remove(waiter.claim);
       waiter.wake = () => {
         cancellation?.offCancel(onCancel);
         resolve();
@@ -115,6 +122,26 @@ export class ReservationTable {
   blockersOf(claim: Claim): readonly TxnId[] {
     const waiter = this.#queue.find((each) => each.claim === claim);
     return waiter === undefined ? [] : blockersOf(waiter);
+  }
+
+  /** Returns false if no other transaction has reserved the key or waits for it, so that a write needs no claim. */
+  mayBlockWrite(txnId: TxnId, key: Key): boolean {
+    for (const held of this.#granted) if (isRivalAt(held, txnId, key)) return true;
+    for (const { claim } of this.#queue) if (isRivalAt(claim, txnId, key)) return true;
+    return false;
+  }
+
+  /** Returns false if no other transaction has reserved a key of the writes, which must be in key order. */
+  mayBlockCommit(txnId: TxnId, writes: readonly Write[]): boolean {
+    for (const held of this.#granted) {
+      if (held.txnId === txnId || held.mode === 'write') continue;
+      for (let i = firstWriteFrom(writes, held.span.start); i < writes.length; i++) {
+        const { key } = writes[i] as Write;
+        if (key >= held.span.end) break;
+        if (hasKey(held, key)) return true;
+      }
+    }
+    return false;
   }
 
   wouldWait(claim: Claim): boolean {
@@ -143,7 +170,7 @@ export class ReservationTable {
     const waiter: Waiter = {
       claim,
       sinceMs,
-      wake: () => undefined,
+      wake: doNothing,
       rivals: new Set(),
       holders: [],
       behind: undefined,
@@ -171,7 +198,11 @@ export class ReservationTable {
   /** Removes the claims of a transaction that has ended. Call it after releasing its row locks. */
   release(txnId: TxnId): void {
     if (this.#activeMs.size > 0) this.#activeMs.delete(txnId);
-    if (!this.isEmpty) this.#removeAll((claim) => claim.txnId === txnId);
+    if (!this.isEmpty) this.#removeAllOf(txnId);
+  }
+
+  #removeAllOf(txnId: TxnId): void {
+    this.#removeAll((claim) => claim.txnId === txnId);
   }
 
   /** Keeps only the reservations of the left half. The waiters are woken, and find that the range has split. */
@@ -328,7 +359,7 @@ export class ReservationTable {
   /** Returns the transactions with conflicting granted claims. Those that have been idle for too long lose them. */
   #claimHolders(waiter: Waiter, now: number): TxnId[] {
     const { claim, rivals } = waiter;
-    const holders: TxnId[] = [];
+    let holders: TxnId[] = [];
     for (const held of rivals) {
       if (holders.length === HOLDERS_MAX.value) break;
       if (!this.#granted.has(held)) {
@@ -341,18 +372,18 @@ export class ReservationTable {
         continue;
       }
       const activeMs = this.#activeMs.get(held.txnId) ?? now;
-      const mayBeStalled = (each: Claim): boolean =>
-        each.mode !== 'write' && each.idleSinceMs !== activeMs && now - activeMs < SILENCE_MS;
       const allowedMs = Math.max(claim.idleMaxMs, IDLE_MIN_MS);
-      if (now - activeMs < Math.min(allowedMs, held.idleMaxMs) || mayBeStalled(held)) {
-        holders.push(held.txnId);
-      } else {
-        reached('reservation: an idle holder lost it');
-        this.#env.counters.reservationTimeouts++;
-        this.#drop((each) => each.txnId === held.txnId && !mayBeStalled(each));
-      }
+      if (now - activeMs < Math.min(allowedMs, held.idleMaxMs) || mayBeStalled(held, activeMs, now))
+        holders = appended(holders, held.txnId);
+      else this.#dropIdle(held.txnId, activeMs, now);
     }
     return holders;
+  }
+
+  #dropIdle(txnId: TxnId, activeMs: number, now: number): void {
+    reached('reservation: an idle holder lost it');
+    this.#env.counters.reservationTimeouts++;
+    this.#drop((each) => each.txnId === txnId && !mayBeStalled(each, activeMs, now));
   }
 
   /** Returns the transactions that have locked a reader's rows in order to write them, except for idle ones. */
@@ -431,6 +462,17 @@ export class ReservationTable {
     waiter.passed.push(txnId);
   }
 }
+
+function isRivalAt(claim: Claim, writer: TxnId, key: Key): boolean {
+  return claim.txnId !== writer && claim.mode !== 'write' && hasKey(claim, key);
+}
+
+/** Whether the holder may be silent because its gateway is stalled. */
+function mayBeStalled(held: Claim, activeMs: number, now: number): boolean {
+  return held.mode !== 'write' && held.idleSinceMs !== activeMs && now - activeMs < SILENCE_MS;
+}
+
+function doNothing(): void {}
 
 function blockersOf({ holders, behind }: Waiter): readonly TxnId[] {
   return behind === undefined ? holders : [behind];

@@ -1,6 +1,6 @@
 /** Makes writers wait for reservations (TXN-22): before they lock a row, and before they commit. */
 import type { Cancellation } from '../../../base/cancellation.ts';
-import type { Span } from '../../../base/span.ts';
+import type { Key, Span } from '../../../base/span.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { isConstraintLockKey, isFenceKey } from '../../../base/kv/keyspace.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
@@ -44,13 +44,25 @@ export function lockAfterReservations(
   request: LockRequest,
   cancellation: Cancellation | undefined,
 ): Promise<RangeReply> | undefined {
-  const { reservations, locks } = leader;
+  const { reservations } = leader;
   if (reservations.isEmpty) return undefined;
-  const { txnId, strength, wait, timeoutMs } = request;
+  const { txnId, strength, wait, keys } = request;
   reservations.noteProgress(txnId);
   const isWaiting = wait === 'block' || request.isAhead === true;
   if (!isWaiting || !excludes(strength, 'share')) return undefined;
+  if (keys.length === 1 && !reservations.mayBlockWrite(txnId, keys[0] as Key)) return undefined;
   if (reservations.hasWriteClaim(txnId)) return undefined;
+  return claimAndLock(replica, leader, request, cancellation);
+}
+
+function claimAndLock(
+  replica: Replica,
+  leader: LeaderState,
+  request: LockRequest,
+  cancellation: Cancellation | undefined,
+): Promise<RangeReply> | undefined {
+  const { reservations, locks } = leader;
+  const { txnId, timeoutMs } = request;
   const keys = request.keys.filter(
     (key) => !locks.holdsKey(key, txnId) && !isConstraintLockKey(key),
   );
@@ -70,6 +82,7 @@ export function lockAfterReservations(
 export function isReserved({ reservations }: LeaderState, txnId: TxnId, lock: RowLock): boolean {
   if (reservations.isEmpty || !excludes(lock.strength, 'share') || isConstraintLockKey(lock.key))
     return false;
+  if (!reservations.mayBlockWrite(txnId, lock.key)) return false;
   const written = new Map([[lock.key, undefined]]);
   return reservations.wouldWait(writeClaim(written, txnId));
 }
@@ -79,11 +92,21 @@ export function isReserved({ reservations }: LeaderState, txnId: TxnId, lock: Ro
  * remove its prepare records, and tell the deadlock detector.
  */
 export function refuseIfReserved(
+  job: CommitJob,
+  writes: readonly Write[],
+  stagedSpans: readonly Span[],
+): RefusedReply | undefined {
+  const { reservations } = job.leader;
+  if (reservations.isEmpty) return undefined;
+  const mayBlock = stagedSpans.length > 0 || reservations.mayBlockCommit(job.commit.txnId, writes);
+  return mayBlock ? refusalFor(job, writes, stagedSpans) : undefined;
+}
+
+function refusalFor(
   { replica, leader: { reservations }, commit: { txnId }, isAutocommit }: CommitJob,
   writes: readonly Write[],
   stagedSpans: readonly Span[],
 ): RefusedReply | undefined {
-  if (reservations.isEmpty) return undefined;
   // A schema fence can lie in a reserved span, but is none of its rows.
   const rows = writes.filter(({ key }) => !isFenceKey(key, replica.state.descriptor.start));
   const unstaged = writeClaim(new Map(rows.map(({ key, value }) => [key, value])), txnId);

@@ -304,7 +304,8 @@ export class RowPages {
     }
     if (this.#pages.size === 0) return;
     let page: CachedPage | undefined;
-    for (const { key } of writes) {
+    for (let i = 0; i < writes.length; i++) {
+      const { key } = writes[i] as MvccWrite;
       // Writes usually arrive in key order, so try the previous page first.
       if (page === undefined || key < page.start || key >= page.end) {
         page = this.#pages.endingAbove(key);
@@ -315,7 +316,7 @@ export class RowPages {
         page = undefined;
         continue;
       }
-      this.#withdrawOffer(page);
+      if (page.offerIndex >= 0) this.#withdrawOffer(page);
       const { changes } = page;
       const known = changes.get(key);
       const bytes = known === undefined ? CHANGE_BYTES + key.length : 0;

@@ -188,22 +188,16 @@ export class BulkVersion implements MemVersion {
   readonly #lookUp: BulkLookup | undefined;
   readonly #writes: ChunkWrites;
   readonly #index: number;
-  readonly #id: VersionId;
+  readonly ts: VersionId['ts'];
+  readonly attemptId: VersionId['attemptId'];
   #value: Buffer | undefined;
 
   constructor(writes: ChunkWrites, index: number, id: VersionId, lookUp: BulkLookup | undefined) {
     this.#lookUp = lookUp;
     this.#writes = writes;
     this.#index = index;
-    this.#id = id;
-  }
-
-  get ts(): VersionId['ts'] {
-    return this.#id.ts;
-  }
-
-  get attemptId(): VersionId['attemptId'] {
-    return this.#id.attemptId;
+    this.ts = id.ts;
+    this.attemptId = id.attemptId;
   }
 
   get value(): Buffer | undefined {

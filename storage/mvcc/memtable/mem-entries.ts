@@ -32,7 +32,7 @@ export class MemEntries {
   }
 
   newestTs(entry: number): Timestamp {
-    return this.versions.tsOf(this.newestOf(entry));
+    return this.versions.tsOf(this.#newest[entry] ?? NO_ROW);
   }
 
   /** Returns the first key with a version above `afterTs`, going up or down from index `from` and stopping before `to`. */

@@ -82,25 +82,17 @@ export class Memtable {
   }
 
   newest(key: Key): MemVersion | undefined {
-    const row = this.#newestRow(key);
-    return row === NO_ROW ? this.#bulkVersion(key) : RowVersion.at(this.#entries.versions, row);
+    const entry = this.#numbers.get(key);
+    if (entry === undefined) return this.#hasBulk ? this.#bulk.at(key, TS_MAX) : undefined;
+    return new RowVersion(this.#entries.versions, this.#entries.newestOf(entry));
   }
 
   /** Returns the newest version of `key` at or below `ts`. */
   at(key: Key, ts: Timestamp): MemVersion | undefined {
-    const row = this.#newestRow(key);
-    if (row === NO_ROW) return this.#bulkVersion(key, ts);
-    const { versions } = this.#entries;
-    return RowVersion.at(versions, versions.visible(row, ts));
-  }
-
-  #bulkVersion(key: Key, ts = TS_MAX): MemVersion | undefined {
-    return this.#hasBulk ? this.#bulk.at(key, ts) : undefined;
-  }
-
-  #newestRow(key: Key): number {
     const entry = this.#numbers.get(key);
-    return entry === undefined ? NO_ROW : this.#entries.newestOf(entry);
+    if (entry === undefined) return this.#hasBulk ? this.#bulk.at(key, ts) : undefined;
+    const { versions } = this.#entries;
+    return RowVersion.at(versions, versions.visible(this.#entries.newestOf(entry), ts));
   }
 
   /** Inserts a version into the key's chain, in timestamp order. Does nothing if the version is already there. */
@@ -219,9 +211,9 @@ export class Memtable {
 
   hasNewer(span: Span, afterTs: Timestamp): boolean {
     if (!isPoint(span)) return this.firstNewer(span, afterTs) !== undefined;
-    const row = this.#newestRow(span.start);
-    if (row === NO_ROW) return (this.#bulkVersion(span.start)?.ts ?? afterTs) > afterTs;
-    return this.#entries.versions.tsOf(row) > afterTs;
+    const entry = this.#numbers.get(span.start);
+    if (entry !== undefined) return this.#entries.newestTs(entry) > afterTs;
+    return this.#hasBulk && (this.#bulk.at(span.start, TS_MAX)?.ts ?? afterTs) > afterTs;
   }
 
   /** Returns the first key in the span that has a version above `afterTs`. */

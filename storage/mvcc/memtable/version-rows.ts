@@ -45,6 +45,7 @@ const ID = 6;
 const ID_WORDS = 4;
 const TOMBSTONE = -1;
 const HISTORICAL = 256;
+const NO_BYTES = Buffer.alloc(0);
 
 /** Storage for `PAGE_ROWS` rows, as two views of the same bytes. */
 interface Page {
@@ -83,15 +84,15 @@ export class VersionRows {
     }
     for (let word = 0; word < ID_WORDS; word++) ints[start + ID + word] = this.#idWords[word] ?? 0;
     if (isHistorical) ints[start + ID + 3] = (this.#idWords[3] ?? 0) | HISTORICAL;
-    if (value === null) ints[start + LENGTH] = TOMBSTONE;
-    else this.#store(value, ints, start);
+    ints[start + LENGTH] = value?.length ?? TOMBSTONE;
+    // Most index entries have an empty value.
+    if (value !== null && value.length > 0) this.#store(value, ints, start);
     this.bytes += ROW_BYTES + (value?.length ?? 0);
     return row;
   }
 
   #store(value: Uint8Array, ints: Int32Array, start: number): void {
     const { length } = value;
-    ints[start + LENGTH] = length;
     if (length > CHUNKED_VALUE_MAX.value || length > this.#chunkBytes) {
       ints[start + CHUNK] = this.#chunks.push(Buffer.from(value)) - 1;
       ints[start + OFFSET] = 0;
@@ -135,7 +136,7 @@ export class VersionRows {
     const { ints } = this.#pages[row >>> this.#pageBits] ?? missingRow();
     const start = (row & this.#pageMask) * INTS;
     const length = ints[start + LENGTH] ?? TOMBSTONE;
-    if (length === TOMBSTONE) return undefined;
+    if (length <= 0) return length === TOMBSTONE ? undefined : NO_BYTES;
     const offset = ints[start + OFFSET] ?? 0;
     return this.#chunks[ints[start + CHUNK] ?? -1]?.subarray(offset, offset + length);
   }
@@ -191,7 +192,7 @@ export class RowVersion implements MemVersion {
   readonly #rows: VersionRows;
   #value: Buffer | undefined;
 
-  private constructor(rows: VersionRows, row: number) {
+  constructor(rows: VersionRows, row: number) {
     this.#rows = rows;
     this.row = row;
   }
@@ -236,17 +237,9 @@ function newPage(rows: number): Page {
 
 function writeAttemptId(words: Int32Array, attemptId: AttemptId): void {
   assert(attemptId.length === ATTEMPT_ID_LENGTH, 'attempt id has the wrong length');
-  for (let word = 0; word < 3; word++) words[word] = wordOf(attemptId, word * 4);
+  for (let i = 0; i < 12; i++)
+    words[i >> 2] = ((words[i >> 2] ?? 0) << 8) | attemptId.charCodeAt(i);
   words[3] = attemptId.charCodeAt(12);
-}
-
-function wordOf(text: string, from: number): number {
-  return (
-    (text.charCodeAt(from) << 24) |
-    (text.charCodeAt(from + 1) << 16) |
-    (text.charCodeAt(from + 2) << 8) |
-    text.charCodeAt(from + 3)
-  );
 }
 
 function readAttemptId(ints: Int32Array, at: number): AttemptId {
