@@ -2,8 +2,13 @@
 
 /** Usage has levelled off if its median in the last third is at most this much above that of an earlier third. */
 const GROWTH_MAX = 1.1;
-/** Files also follow the tables, to which the clients add rows. A steady leak would add about 60%. */
+/** Files vary more, because of compactions. A steady leak would add about 60%. */
 const FILE_GROWTH_MAX = 1.25;
+/**
+ * In a third of an hour, the clients' new rows and the metrics add about 5 MiB. LevelDB's two write buffers of 16 MiB
+ * move the median further than that.
+ */
+const FILE_GROWTH_KIB = 32 << 10;
 /** With fewer samples, a third is too short for caches and logs to fill. */
 const SAMPLES_MIN = 45;
 
@@ -35,9 +40,10 @@ export class UsageLog {
         return Math.max(...samples) <= limitKib ? [] : `the ${name} exceeded its limit`;
       // Compactions and the removal of old backups make a sawtooth, whose peaks the samples meet only by chance.
       const [first = 0, second = 0, third = 0] = thirdsOf(samples).map(medianOf);
-      const isLevel =
-        third <=
-        (name.startsWith('memory') ? GROWTH_MAX : FILE_GROWTH_MAX) * Math.max(first, second);
+      const before = Math.max(first, second);
+      const isLevel = name.startsWith('memory')
+        ? third <= GROWTH_MAX * before
+        : third <= Math.max(FILE_GROWTH_MAX * before, before + FILE_GROWTH_KIB);
       return isLevel || samples.length < SAMPLES_MIN ? [] : `the ${name} did not level off`;
     });
   }

@@ -68,8 +68,9 @@ it('notices usage that keeps growing', () => {
   for (let i = 0; i < 90; i++) {
     log.add('memory of a leak', 300 + 2 * i);
     log.add('cache', Math.min(10 * i, 400) + (i % 7));
-    log.add('disk', 100 + 10 * i);
-    log.add('backup', 100 + 10 * (i % 11) + i / 4);
+    log.add('disk', (100 + 10 * i) << 10);
+    log.add('small tables', (20 + i / 4) << 10);
+    log.add('backup', (100 + 10 * (i % 11) + i / 4) << 10);
     log.add('log that fills', 10 * i, 890);
     log.add('log with a peak', i === 5 ? 891 : 100, 890);
   }
