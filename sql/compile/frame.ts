@@ -21,7 +21,7 @@ export type Compiled = (row: Row, frame: ScalarFrame) => Datum;
 
 export const NO_ROW: Row = [];
 
-/** The memo of a row program, which caches nothing. */
+/** The memo of a row program or of an expression outside a plan, which cache nothing. */
 export const NO_MEMO = new Map<object, unknown>();
 
 /**
@@ -33,5 +33,5 @@ export function hasOwnMemo({ memo, execution }: ScalarFrame): boolean {
 }
 
 export function frameOf(ctx: EvalContext, parameters: readonly Datum[] = NO_ROW): ScalarFrame {
-  return { execution: undefined, parameters, ctx, outer: NO_ROW, memo: new Map() };
+  return { execution: undefined, parameters, ctx, outer: NO_ROW, memo: NO_MEMO };
 }

@@ -14,7 +14,7 @@ import { COORD } from '../coord/coord-schema.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import { parseStatements } from '../parser/parse.ts';
-import type { CachedBinding, HostPlan, StatementText } from '../routines/host.ts';
+import type { CachedBinding, HostPlan, StatementText, NestedStatement } from '../routines/host.ts';
 import { outcomeOf } from '../routines/statement.ts';
 import type { Row } from '../types/datum.ts';
 import type { SessionContext } from '../session/state/session-context.ts';
@@ -48,15 +48,16 @@ export function* isRowAllowed(
   const privileges = privilegesOfRole(yield* ctx.ensureBlock().catalog.roles(), config.user.oid);
   if (!isFilteredByRowSecurity(table, privileges, config)) return true;
   const probe = probeOf(table, command);
-  const opening = ctx.routines.execute({
+  const statement: NestedStatement = {
     text: probe.text,
     parsed: probe.parsed,
     variables: () => probe.variables,
     parameters: row,
     plan: (mustRebind) => planOf(ctx, probe, mustRebind),
     isInterleaved: false,
-  });
-  return (yield* outcomeOf(opening, 1)).count > 0;
+  };
+  const query = { text: probe.text, open: () => ctx.routines.execute(statement) };
+  return (yield* outcomeOf(query, 1)).count > 0;
 }
 
 /** Fails with 42501 unless `isRowAllowed`. `object` names the row in the message, such as `counter "a"`. */

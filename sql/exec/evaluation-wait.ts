@@ -5,6 +5,7 @@
  * the expression again from the start. An evaluation may therefore run several times. Its side effects are recorded,
  * and later runs replay their results instead of repeating them.
  */
+import { must } from '../../base/assert.ts';
 import type { Steps } from '../../base/steps.ts';
 import { resumed, run, wait } from '../../base/steps.ts';
 import { notSupported } from '../errors/sql-error.ts';
@@ -279,9 +280,16 @@ export function once<T>(action: string, steps: () => Steps<T>): T {
   const record = running;
   const done = record?.replay(action) as [T] | undefined;
   if (done !== undefined) return done[0];
-  const result = waitFor(steps(), (each) => record?.add(action, [each]));
+  const started = steps();
+  const first = firstStepOf(started);
+  if (first.done !== true) return suspendIn(started, first.value, recorderOf(must(record), action));
+  record?.add(action, [first.value]);
   if (record?.hasDrawn === true) throw emptyWait();
-  return result;
+  return first.value;
+}
+
+function recorderOf(record: EvaluationRecord, action: string): (result: unknown) => void {
+  return (result) => record.add(action, [result]);
 }
 
 /** Returns a wait without any work, which only makes the evaluation run again. */
@@ -294,15 +302,32 @@ export function emptyWait(): EvaluationWait {
  * `EvaluationWait` that finishes them. `keep` receives the result in both cases.
  */
 export function waitFor<T>(steps: Steps<T>, keep?: (result: T) => void): T {
-  if (running === undefined)
+  const first = firstStepOf(steps);
+  if (first.done !== true) return suspendIn(steps, first.value, keep);
+  keep?.(first.value);
+  return first.value;
+}
+
+/** Expressions that the steps evaluate must not be recorded as part of the current evaluation. */
+function firstStepOf<T>(steps: Steps<T>): IteratorResult<Promise<unknown>, T> {
+  const around = running;
+  if (around === undefined)
     throw notSupported('user-defined functions are not supported in this context');
-  // Expressions that the steps evaluate must not be recorded as part of the current evaluation.
-  const first = recorded(undefined, () => steps.next());
-  if (first.done === true) {
-    keep?.(first.value);
-    return first.value;
+  running = undefined;
+  try {
+    return steps.next();
+  } finally {
+    running = around;
   }
-  return suspend(() => keepResult(resumed(steps, first.value), keep));
+}
+
+/** A separate function, because a closure in the caller would cost an allocation in the calls that do not wait. */
+function suspendIn<T>(
+  steps: Steps<T>,
+  waiting: Promise<unknown>,
+  keep: ((result: T) => void) | undefined,
+): never {
+  return suspend(() => keepResult(resumed(steps, waiting), keep));
 }
 
 /**
@@ -312,11 +337,11 @@ export function waitFor<T>(steps: Steps<T>, keep?: (result: T) => void): T {
 export function resolveOrSuspend(resolve: EvaluationWait['resolve']): void {
   if (running?.hasDrawn !== false) suspend(resolve);
   const steps = resolve(running.rowsAhead);
-  const first = recorded(undefined, () => steps.next());
-  if (first.done !== true) suspend(() => resumed(steps, first.value));
+  const first = firstStepOf(steps);
+  if (first.done !== true) suspendIn(steps, first.value, undefined);
 }
 
-function recorded<T>(record: EvaluationRecord | undefined, evaluate: () => T): T {
+function recorded<T>(record: EvaluationRecord, evaluate: () => T): T {
   const around = running;
   running = record;
   try {

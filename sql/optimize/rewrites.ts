@@ -100,6 +100,7 @@ export const REWRITES = [
   'direct cascades',
   'distinct target rows',
   'ignore unrelated triggers',
+  'keep inserts buffered',
 
   // Derived join conditions
   'join through semi joins',

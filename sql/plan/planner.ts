@@ -102,6 +102,7 @@ import { mayClaimKeys } from './changes/change-writing.ts';
 import { goalOfCaller } from './row-goal.ts';
 import { markExposed } from '../algebra/exposure.ts';
 import { inlineLookups } from './inline-lookups.ts';
+import { confinementOf } from './confinement.ts';
 import { drawUsesOf } from './draw-uses.ts';
 import { largeValuesOf } from '../exec/operator.ts';
 import { FetchOperator } from '../exec/operators/fetch-operator.ts';
@@ -281,6 +282,7 @@ function* planQuery(
     hasChangesWithin: changes,
     viewedTables: viewedTablesOf(rel),
     isBareInsert: false,
+    confinedTo: ctx.isWithoutRoutines && !changes && !needsNames ? confinementOf(rel) : undefined,
     mayPresume: false,
     calls: ctx.routineCalls,
     inlined: ctx.inlinedRoutines,
@@ -583,6 +585,8 @@ function* planChange(
     viewedTables: viewedTablesOf(rel),
     isLatestRead: false,
     isBareInsert,
+    confinedTo:
+      isPlain && !changes && node.queuesNoEvents === true ? confinementOf(rel) : undefined,
     mayPresume:
       isAlone && ctx.routineCalls === 'nothing' && mayPresumeChecks(rel as ChangeRel, tables),
     calls:

@@ -114,6 +114,8 @@ export interface Plan {
   readonly viewedTables: readonly TableFence[];
   /** True for an INSERT into one table that reads no table, returns no rows and needs no follow-up work. */
   readonly isBareInsert: boolean;
+  /** Set for a confined statement (confinement.ts): the ids of the tables that it names. */
+  readonly confinedTo: readonly number[] | undefined;
   /** True if the operators may presume their checks when the statement is a whole transaction (TXN-34). */
   readonly mayPresume: boolean;
   readonly calls: Calls;

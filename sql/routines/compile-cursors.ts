@@ -22,7 +22,7 @@ import type { Compiler } from './compiler.ts';
 import { typeOfRows } from './conversions.ts';
 import type { NestedRows } from './host.ts';
 import type { Outcome, Runnable } from './statement.ts';
-import { dynamicStatement, inStatement, outcomeOf } from './statement.ts';
+import { dynamicStatement, outcomeOf } from './statement.ts';
 import { assignRow } from './targets.ts';
 
 type Of<Kind> = Extract<Command, { kind: Kind }>;
@@ -72,8 +72,7 @@ function* asQuery(activation: Activation, statement: Runnable): Steps<Runnable> 
     return wait(void rows.push(value));
   };
   try {
-    const running = outcomeOf(statement.open(false), Infinity, keep);
-    const { columns } = yield* inStatement(running, statement.text);
+    const { columns } = yield* outcomeOf(statement, Infinity, 0, keep);
     if (columns === undefined) throw noRows(statement);
     const text = 'SELECT * FROM pg_catalog.unnest($1)';
     const given = { type: must(arrayOf(typeOfRows(columns))), value: listArray(rows) };
@@ -104,7 +103,8 @@ function* declare(
     position: 0,
   };
   try {
-    yield* inStatement(outcomeOf(statement.open(false, declaration), 0), statement.text);
+    const open = (): Steps<NestedRows> => statement.open(false, declaration);
+    yield* outcomeOf({ text: statement.text, open }, 0, 0);
   } catch (error) {
     if (!(error instanceof SqlError) || error.sqlState !== SQLSTATE.DUPLICATE_CURSOR) throw error;
     throw new SqlError(error.sqlState, `cursor "${name}" already in use`);
@@ -170,7 +170,7 @@ function fetch(
 
 function run(activation: Activation, statement: Statement): Steps<Outcome> {
   const parsed = { statement, start: 0, end: 0, parameterCount: 0 };
-  return outcomeOf(dynamicStatement(activation, { text: '', parsed }, []).open(false), 1);
+  return outcomeOf(dynamicStatement(activation, { text: '', parsed }, []), 1);
 }
 
 function valueOf({ types, values }: Activation, { slot, name }: Variable): string | null {

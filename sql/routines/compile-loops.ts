@@ -3,10 +3,11 @@
  * exit the loop.
  */
 import { must } from '../../base/assert.ts';
+import type { Steps } from '../../base/steps.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
 import type { Control, Iteration, Target } from '../parser/plpgsql/ast-plpgsql.ts';
-import type { ArrayValue, Datum } from '../types/datum.ts';
+import type { ArrayValue, Datum, Row } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
 import { INT4, RECORD, elementOf, isArrayType } from '../types/sql-type.ts';
 import { displayName } from '../types/type-registry.ts';
@@ -102,31 +103,54 @@ function compileBegin(compiler: Compiler, iteration: Of<'integers' | 'rows' | 'e
     return (activation) => {
       const rows = open(activation);
       activation.declare(must(targets[0]).variable.slot, RECORD, null);
-      return overRows(rows, targets);
+      return new RowIterator(rows, targets);
     };
   }
   const statementIn = compileSource(compiler, source);
   return (activation) => {
     const statement = statementIn(activation);
     const rows = activation.host.once(() => inStatement(statement.open(true), statement.text));
-    if (rows.columns !== undefined) return overRows(rows, targets);
+    if (rows.columns !== undefined) return new RowIterator(rows, targets);
     rows.close();
     throw noRows(statement);
   };
 }
 
-function overRows(rows: NestedRows, targets: readonly Target[]): LoopIterator {
-  let isFirst = true;
-  return {
-    next(activation): boolean {
-      const row = activation.host.once(() => rows.next());
-      if (row !== undefined || isFirst) assignRow(activation, targets, rows.columns ?? [], row);
-      isFirst = false;
-      return row !== undefined;
-    },
-    hold: rows.changed === undefined ? rows.materialize?.bind(rows) : rejectTransactionEnd,
-    close: () => rows.close(),
-  };
+class RowIterator implements LoopIterator {
+  readonly hold: OpenConstruct['hold'];
+  readonly #rows: NestedRows;
+  readonly #targets: readonly Target[];
+  #isFirst = true;
+  /**
+   * The row that is fetched but not yet assigned, or null after the last row. The assignment may wait, and the
+   * instruction then runs again.
+   */
+  #pending: Row | null | undefined;
+
+  constructor(rows: NestedRows, targets: readonly Target[]) {
+    this.hold = rows.changed === undefined ? rows.materialize?.bind(rows) : rejectTransactionEnd;
+    this.#rows = rows;
+    this.#targets = targets;
+  }
+
+  next(activation: Activation): boolean {
+    if (this.#pending === undefined) this.#pending = this.#rows.tryNext?.();
+    if (this.#pending === undefined) activation.host.waitFor(this.#fetch());
+    const row = this.#pending ?? undefined;
+    if (row !== undefined || this.#isFirst)
+      assignRow(activation, this.#targets, this.#rows.columns ?? [], row);
+    this.#pending = undefined;
+    this.#isFirst = false;
+    return row !== undefined;
+  }
+
+  *#fetch(): Steps<void> {
+    this.#pending = (yield* this.#rows.next()) ?? null;
+  }
+
+  close(): void {
+    this.#rows.close();
+  }
 }
 
 function rejectTransactionEnd(): never {

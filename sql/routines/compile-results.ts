@@ -128,7 +128,7 @@ function* returnRows(activation: Activation, statement: Runnable): Steps<number>
       throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message, { detail });
     }
     const before = activation.rows.length;
-    for (let row = yield* rows.next(); row !== undefined; row = yield* rows.next()) {
+    for (let row; (row = rows.tryNext?.() ?? (yield* rows.next())) !== undefined;) {
       activation.addRow(resultType.fields === undefined ? (row[0] ?? null) : listArray(row));
     }
     return activation.rows.length - before;

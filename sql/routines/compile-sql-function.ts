@@ -55,7 +55,7 @@ export function compileSqlFunction(routine: RoutineDescriptor): Program {
       const steps = (): Steps<unknown> =>
         isResult
           ? takeResult(activation, statement, routine.returnsSet)
-          : outcomeOf(statement.in(activation).open(false), Infinity);
+          : outcomeOf(statement.in(activation), Infinity);
       host.once(() => withErrorPositionIn(sql, steps()));
     });
   });

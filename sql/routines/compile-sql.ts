@@ -128,7 +128,7 @@ export function compileSql(
     const isChecked = isStatic && options.extraChecks.has('too_many_rows');
     const limit = into === undefined || !isStatic ? Infinity : into.isStrict || isChecked ? 2 : 1;
     const outcome = activation.host.once(() =>
-      isStatic ? runStatement(must(statements[0]), limit) : lastOutcome(statements, limit),
+      isStatic ? outcomeOf(must(statements[0]), limit, 0) : lastOutcome(statements, limit),
     );
     const { columns, count } = outcome;
     if (into !== undefined) {
@@ -152,13 +152,9 @@ export function compileSql(
   });
 }
 
-function runStatement({ open, text }: Runnable, limit: number): Steps<Outcome> {
-  return inStatement(outcomeOf(open(false), limit), text);
-}
-
 function* lastOutcome(statements: readonly Runnable[], limit: number): Steps<Outcome> {
   let outcome = NOTHING;
-  for (const statement of statements) outcome = yield* runStatement(statement, limit);
+  for (const statement of statements) outcome = yield* outcomeOf(statement, limit, 0);
   return outcome;
 }
 
@@ -193,7 +189,7 @@ function withParameterDetail(
 export function compilePerform({ code, conflict, found }: Compiler, sql: Sql): void {
   const statement = new StaticStatement(sql, conflict);
   code.emit((activation) => {
-    const { count } = activation.host.once(() => runStatement(statement.in(activation), Infinity));
+    const { count } = activation.host.once(() => outcomeOf(statement.in(activation), Infinity, 0));
     activation.rowCount = count;
     activation.values[found] = count > 0;
   });

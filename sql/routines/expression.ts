@@ -25,7 +25,7 @@ import { convert, textOf } from './conversions.ts';
 import type { Conflict } from './site.ts';
 import { Site } from './site.ts';
 import type { Outcome, Typed } from './statement.ts';
-import { StaticStatement, inStatement, outcomeOf } from './statement.ts';
+import { StaticStatement, outcomeOf } from './statement.ts';
 import { ArrayUses } from './array-uses.ts';
 
 export interface Closure {
@@ -159,8 +159,5 @@ export class Expression {
 }
 
 function fetchRows(activation: Activation, statement: StaticStatement, limit: number): Outcome {
-  return activation.host.once(() => {
-    const query = statement.in(activation);
-    return inStatement(outcomeOf(query.open(false), limit), query.text, SELECT.length);
-  });
+  return activation.host.once(() => outcomeOf(statement.in(activation), limit, SELECT.length));
 }

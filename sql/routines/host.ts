@@ -42,8 +42,11 @@ export interface NestedStatement<Plan = HostPlan> extends StatementText {
    * Returns the plan of a query or change. Pass `mustRebind` if the previous plan was stale, to plan the statement again.
    */
   plan(mustRebind: boolean): Steps<Plan>;
-  /** True if later executions get the same plan from `plan`. */
-  readonly isCached?: boolean;
+  /**
+   * Present if later executions get the same plan from `plan`. Returns the result of `plan(false)` if that needs no
+   * planning.
+   */
+  cachedPlan?(): Plan | undefined;
   /** True if `plan` binds with the session's own role and settings, so that the host may plan again for the values. */
   readonly allowsVariants?: boolean;
   /** True if a client could have sent the text: its only variables are `$1`, `$2` and so on. */
@@ -59,6 +62,8 @@ export interface NestedRows {
   /** Number of rows that the statement changed or, for MOVE, skipped. Undefined for other statements. */
   readonly changed: number | undefined;
   next(): Steps<Row | undefined>;
+  /** Takes the next row if it is in memory. Otherwise, and after the last row, the caller must use `next`. */
+  tryNext?(): Row | undefined;
   /** Buffers the remaining rows so that the transaction can end. */
   materialize?(): Steps<void>;
   close(): void;

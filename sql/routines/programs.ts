@@ -52,7 +52,8 @@ export function activationOf(
   const activation = new Activation(host, programToRun(routine), result);
   const hasSlotsForAll = routine.language === 'plpgsql';
   let taken = 0;
-  routine.parameters.forEach((parameter, i) => {
+  for (let i = 0; i < routine.parameters.length; i++) {
+    const parameter = must(routine.parameters[i]);
     const type = must(types[i]);
     activation.collation ??= type.collation;
     if (isInput(parameter))
@@ -60,6 +61,6 @@ export function activationOf(
     else if (hasSlotsForAll) activation.declare(i, type, null);
     // A `record` parameter takes the type of each row that is assigned to it.
     if (hasSlotsForAll && isAnyRecord(parameter.type)) activation.declaredTypes[i] = parameter.type;
-  });
+  }
   return activation;
 }

@@ -2,7 +2,7 @@
  * Runs the SQL statements of a routine. Static statements are written in the body and cache their plans. Dynamic
  * statements are built as strings, and only the host can cache their plans.
  */
-import type { HostPlan, NestedRows, StatementText } from './host.ts';
+import type { HostPlan, NestedRows, NestedStatement, StatementText } from './host.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { Variables } from '../binder/variables.ts';
 import { SqlError } from '../errors/sql-error.ts';
@@ -28,66 +28,96 @@ export interface Runnable extends StatementText {
   /**
    * Starts the statement. If `instead` is given, it runs that wrapper statement, such as DECLARE CURSOR, in its place.
    */
-  readonly open: (isInterleaved: boolean, instead?: Statement) => Steps<NestedRows>;
+  open(isInterleaved: boolean, instead?: Statement): Steps<NestedRows>;
   /** Returns the variables that the statement ran with, for error messages. */
   given(): readonly (Typed & { readonly name: string })[];
 }
 
 export class StaticStatement {
-  readonly #sql: Sql & StatementText;
-  readonly #conflict: Conflict;
-  readonly #plans: Site<HostPlan>;
+  readonly sql: Sql & StatementText;
+  readonly conflict: Conflict;
+  readonly plans: Site<HostPlan>;
 
   constructor(sql: Sql & StatementText, conflict: Conflict) {
-    this.#sql = sql;
-    this.#conflict = conflict;
-    this.#plans = new Site(sql.names, conflict, ({ host }, variables) => host.plan(sql, variables));
+    this.sql = sql;
+    this.conflict = conflict;
+    this.plans = new Site(sql.names, conflict, ({ host }, variables) => host.plan(sql, variables));
   }
 
   in(activation: Activation): Runnable {
-    const { text, parsed, names, firstRows } = this.#sql;
-    const variables = (): Variables => new SharingVariables(activation, names, this.#conflict);
-    const parameters = activation.values.slice();
-    const withCursor = withCursorNamed(parsed.statement, names, parameters);
-    const unplanned = (statement: Statement): Runnable =>
-      plannedOnce(activation, { text, parsed: { ...parsed, statement } }, variables(), parameters);
-    if (withCursor !== undefined) return unplanned(withCursor);
-    return {
-      text,
-      parsed,
-      open: (isInterleaved, instead) => {
-        if (instead !== undefined) return unplanned(instead).open(isInterleaved);
-        const plan = (mustRebind: boolean): Steps<HostPlan> =>
-          this.#plan(activation, mustRebind, isInterleaved);
-        return activation.host.execute({
-          text,
-          parsed,
-          firstRows,
-          variables,
-          parameters,
-          plan,
-          isCached: true,
-          allowsVariants: true,
-          isInterleaved,
-        });
-      },
-      given: () =>
-        this.#plans
-          .slotsIn(activation)
-          .toSorted((a, b) => a - b)
-          .flatMap((slot) => {
-            const [name, type] = [nameOfSlot(names, slot), activation.types[slot] as SqlType];
-            return name === undefined ? [] : { name, type, value: parameters[slot] ?? null };
-          }),
-    };
+    const execution = new StaticExecution(this, activation);
+    const { parsed, names } = this.sql;
+    const withCursor = withCursorNamed(parsed.statement, names, activation.values);
+    return withCursor === undefined ? execution : execution.replacedBy(withCursor);
+  }
+}
+
+/** One execution of a static statement, with the values that the variables had at its start. */
+class StaticExecution implements Runnable, NestedStatement {
+  readonly text: string;
+  readonly parsed: StatementText['parsed'];
+  readonly firstRows: number | undefined;
+  readonly parameters: Row;
+  readonly allowsVariants = true;
+  isInterleaved = false;
+  readonly #statement: StaticStatement;
+  readonly #activation: Activation;
+
+  constructor(statement: StaticStatement, activation: Activation) {
+    const { sql } = statement;
+    this.text = sql.text;
+    this.parsed = sql.parsed;
+    this.firstRows = sql.firstRows;
+    this.parameters = activation.values.slice();
+    this.#statement = statement;
+    this.#activation = activation;
   }
 
-  *#plan(activation: Activation, mustRebind: boolean, isInterleaved: boolean): Steps<HostPlan> {
-    const plans = this.#plans;
-    const plan =
-      (mustRebind ? undefined : plans.cached(activation)) ?? (yield* plans.rebind(activation));
-    if (activation.ownsArrays) plans.shareArrays(activation, isInterleaved);
+  open(isInterleaved: boolean, instead?: Statement): Steps<NestedRows> {
+    if (instead !== undefined) return this.replacedBy(instead).open(isInterleaved);
+    this.isInterleaved = isInterleaved;
+    return this.#activation.host.execute(this);
+  }
+
+  replacedBy(statement: Statement): Runnable {
+    const own = { text: this.text, parsed: { ...this.parsed, statement } };
+    return plannedOnce(this.#activation, own, this.variables(), this.parameters);
+  }
+
+  variables(): Variables {
+    const { sql, conflict } = this.#statement;
+    return new SharingVariables(this.#activation, sql.names, conflict);
+  }
+
+  cachedPlan(): HostPlan | undefined {
+    const plan = this.#statement.plans.cached(this.#activation);
+    if (plan !== undefined) this.#shareArrays();
     return plan;
+  }
+
+  *plan(mustRebind: boolean): Steps<HostPlan> {
+    const cached = mustRebind ? undefined : this.cachedPlan();
+    if (cached !== undefined) return cached;
+    const plan = yield* this.#statement.plans.rebind(this.#activation);
+    this.#shareArrays();
+    return plan;
+  }
+
+  #shareArrays(): void {
+    const activation = this.#activation;
+    if (activation.ownsArrays) this.#statement.plans.shareArrays(activation, this.isInterleaved);
+  }
+
+  given(): ReturnType<Runnable['given']> {
+    const { plans, sql } = this.#statement;
+    const activation = this.#activation;
+    return plans
+      .slotsIn(activation)
+      .toSorted((a, b) => a - b)
+      .flatMap((slot) => {
+        const [name, type] = [nameOfSlot(sql.names, slot), activation.types[slot] as SqlType];
+        return name === undefined ? [] : { name, type, value: this.parameters[slot] ?? null };
+      });
   }
 }
 
@@ -145,15 +175,9 @@ export function dynamicStatement(
     'use_column',
   );
   const parameters = given.map(({ value }) => value);
-  const { text, parsed, open } = plannedOnce(
-    activation,
-    statement,
-    variables,
-    parameters,
-    tables.size === 0,
-  );
+  const runnable = plannedOnce(activation, statement, variables, parameters, tables.size === 0);
   const named: Runnable['given'] = () => using.map((each, i) => ({ ...each, name: `$${i + 1}` }));
-  return { text, parsed, open, given: named };
+  return { ...runnable, given: named };
 }
 
 function plannedOnce(
@@ -196,26 +220,34 @@ export interface Outcome {
   readonly count: number;
 }
 
-/** Opens a statement, fetches up to `limit` rows and closes it. `each` is called for every fetched row. */
+/**
+ * Runs a statement and fetches up to `limit` rows. If `before` is given, errors get the statement's text, as from
+ * `inStatement`. `each` is called for every fetched row.
+ */
 export function* outcomeOf(
-  opening: Steps<NestedRows>,
+  statement: Pick<Runnable, 'text' | 'open'>,
   limit: number,
+  before?: number,
   each?: (row: Row, columns: readonly RecordField[]) => Steps<void>,
 ): Steps<Outcome> {
-  const rows = yield* opening;
+  let rows: NestedRows | undefined;
   try {
+    rows = yield* statement.open(false);
     const { columns, changed } = rows;
     let first: Row | undefined;
     let count = 0;
     for (; columns !== undefined && count < limit; count++) {
-      const row = yield* rows.next();
+      const row = (each === undefined ? rows.tryNext?.() : undefined) ?? (yield* rows.next());
       if (row === undefined) break;
       first ??= row;
       if (each !== undefined) yield* each(row, columns);
     }
     return { columns, first, count: changed ?? count };
+  } catch (error) {
+    const isPlaced = before !== undefined && error instanceof SqlError;
+    throw isPlaced ? withStatement(error, statement.text, before) : error;
   } finally {
-    rows.close();
+    rows?.close();
   }
 }
 

@@ -16,16 +16,16 @@ import { checkerOf } from '../compile/row-expressions.ts';
 import { isAnonymous, isSameShape, unmixed } from '../types/records/mixed-records.ts';
 
 export function typeOfTarget({ types }: Pick<Activation, 'types'>, target: Target): SqlType {
-  return target.fields.reduce(
-    (type, name) => must(type.fields?.[fieldIndexOf(target, type, name)]).type,
-    must(types[target.variable.slot]),
-  );
+  let type = must(types[target.variable.slot]);
+  for (const name of target.fields)
+    type = must(type.fields?.[fieldIndexOf(target, type, name)]).type;
+  return type;
 }
 
 function fieldIndexOf({ variable }: Target, type: SqlType, name: string): number {
-  const at = type.fields?.findIndex((field) => field.name === name) ?? -1;
-  if (at < 0) throw noField(variable.name, type, name);
-  return at;
+  const { fields = [] } = type;
+  for (let at = 0; at < fields.length; at++) if (fields[at]?.name === name) return at;
+  throw noField(variable.name, type, name);
 }
 
 export function assign(activation: Activation, target: Target, given: Typed): void {
@@ -49,26 +49,24 @@ export function assignRow(
   columns: readonly RecordField[],
   row: Row | undefined,
 ): void {
-  const [only, other] = targets;
-  const isWhole =
-    only?.fields.length === 0 &&
-    other === undefined &&
-    typeOfTarget(activation, only).name === 'record';
+  const only = targets.length === 1 ? targets[0] : undefined;
+  const isWhole = only?.fields.length === 0 && typeOfTarget(activation, only).name === 'record';
   if (row !== undefined && activation.host.options.extraChecks.has('strict_multi_assignment')) {
     const declared = isWhole ? activation.declaredTypes[only.variable.slot]?.fields : targets;
     if (declared !== undefined && declared.length !== columns.length)
       reportCountMismatch(activation);
   }
   if (isWhole) {
-    const value = listArray(columns.map((_column, i) => row?.[i] ?? null));
-    assign(activation, only, { type: typeOfRows(columns), value });
-    return;
-  }
-  assignAll(activation, targets, (i) => ({
-    // A missing row gives NULLs of type text, so that the conversion still runs the target's domain checks.
-    type: (row && columns[i]?.type) ?? TEXT,
-    value: row?.[i] ?? null,
-  }));
+    const values = new Array<Datum>(columns.length);
+    for (let i = 0; i < values.length; i++) values[i] = row?.[i] ?? null;
+    assign(activation, only, { type: typeOfRows(columns), value: listArray(values) });
+  } else if (only !== undefined) assign(activation, only, columnOf(columns, row, 0));
+  else assignAll(activation, targets, columnOf.bind(undefined, columns, row));
+}
+
+/** A missing row gives NULLs of type text, so that the conversion still runs the target's domain checks. */
+function columnOf(columns: readonly RecordField[], row: Row | undefined, index: number): Typed {
+  return { type: (row && columns[index]?.type) ?? TEXT, value: row?.[index] ?? null };
 }
 
 function reportCountMismatch({ host }: Activation): void {
@@ -103,7 +101,9 @@ function convertForTarget(activation: Activation, target: Target, given: Typed):
     return { type, value: convert(given.value, given.type, type, activation.host.evalContext) };
   }
   if (given.type.name === 'record')
-    return given.value === null ? given : unmixed(given.type, given.value);
+    return given.value === null || given.type.variants === undefined
+      ? given
+      : unmixed(given.type, given.value);
   if (given.value === null) return { type: typeOfTarget(activation, target), value: null };
   const message = 'cannot assign non-composite value to a record variable';
   throw new SqlError(SQLSTATE.DATATYPE_MISMATCH, message);
@@ -145,12 +145,13 @@ export function requireSameShape({ type, value }: Typed, wanted: SqlType): void 
   );
 }
 
-function put(activation: Activation, target: Target, { type, value }: Typed): void {
+function put(activation: Activation, target: Target, given: Typed): void {
+  if (target.fields.length === 0) activation.store(target.variable.slot, given.type, given.value);
+  else putField(activation, target, given);
+}
+
+function putField(activation: Activation, target: Target, { type, value }: Typed): void {
   const { slot } = target.variable;
-  if (target.fields.length === 0) {
-    activation.store(slot, type, value);
-    return;
-  }
   const withField = (rowType: SqlType, row: Datum, depth: number): Datum => {
     const name = target.fields[depth];
     if (name === undefined) return value;

@@ -23,7 +23,7 @@ import { Yielder, ROWS_PER_WRITE } from '../operator.ts';
 import type { RowWriter } from '../tables/table-writer.ts';
 import { emptyRow } from '../tables/table-writer.ts';
 import type { TriggerHost } from '../triggers/trigger-host.ts';
-import { withBufferedInserts } from '../triggers/trigger-host.ts';
+import { unlessCallingOut, withBufferedInserts } from '../triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../batch-meter.ts';
 
 export interface CopyTarget {
@@ -165,7 +165,8 @@ class Inserter {
       made.indexes.push(at);
       if (this.#isFiltered) counts.rows++;
     };
-    yield* withBufferedInserts(triggers, { flush }, this.#prepareRows(read, keep));
+    const buffer = { table: unlessCallingOut(writer.table), flush };
+    yield* withBufferedInserts(triggers, buffer, this.#prepareRows(read, keep));
     yield* flush();
   }
 

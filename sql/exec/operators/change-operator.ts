@@ -7,7 +7,7 @@ import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { Batch, Operator } from '../operator.ts';
 import type { RowStore } from '../spill/row-store.ts';
-import type { Flush } from '../triggers/trigger-host.ts';
+import type { InsertBuffer } from '../triggers/trigger-host.ts';
 
 /** The interface through which a data-modifying CTE passes its rows to the statement that reads them. */
 export interface ChangeReader {
@@ -22,8 +22,8 @@ export interface ChangeOperatorPorts {
   run(reader: ChangeReader): Steps<RowStore | undefined>;
   /** Whether any part of the statement that has started to modify rows has triggers. */
   hasTriggers(): boolean;
-  /** Flush functions of the statements that have buffered inserts. See `TriggerHost.unwritten`. */
-  readonly unwritten: readonly Flush[];
+  /** The statements that have buffered inserts. See `TriggerHost.unwritten`. */
+  readonly unwritten: readonly InsertBuffer[];
 }
 
 /** Sentinel that `suspendUntilRead` yields. It is never awaited, because `ChangeOperator` intercepts it. */
@@ -55,7 +55,8 @@ export class ChangeOperator implements Operator, ChangeReader {
     this.#isStarted = true;
     if (this.#change !== undefined && this.#place === (this.#rows?.count ?? 0)) {
       // Rows that the reader derived from the previous row must be written before the next row is modified.
-      for (const flush of this.suspendsPerRow ? [...this.#ports.unwritten] : []) yield* flush();
+      for (const buffer of this.suspendsPerRow ? [...this.#ports.unwritten] : [])
+        yield* buffer.flush();
       yield* this.#resume(this.#change);
     }
     const batch = yield* this.#rows?.batchAt(this.#place) ?? wait(undefined);

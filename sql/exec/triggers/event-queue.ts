@@ -42,7 +42,7 @@ export interface EventHandler {
    * Returns whether a deferred event has to be kept until the commit. If this method is absent, every event is kept.
    */
   mustDefer?(event: Row): Steps<boolean>;
-  fire(event: Row): Steps<void>;
+  fire(event: Row): Steps<unknown>;
 }
 
 /** New events are passed to `select` once there are this many of them, or they take `NEW_BYTES_MAX` bytes. */

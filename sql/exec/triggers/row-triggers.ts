@@ -51,14 +51,15 @@ export class ApprovingTriggers implements RowApprover {
   }
 
   #fireAll(event: RowEvent, old: Row | undefined, row: Row | undefined): Steps<Row | undefined> {
-    const { tables, reads } = this.#scope.ports;
+    const { ports, settlesLater } = this.#scope;
+    const { tables, reads } = ports;
     const triggers = this.#triggers[event];
     const given =
       row && event === 'insert' && triggers.length > 0 ? hidingGenerated(this.#table, row) : row;
     return fireInOrder(
       tables.triggers,
       triggers,
-      { table: this.#table, event, old, new: given },
+      { table: this.#table, event, old, new: given, settlesLater },
       reads,
     );
   }
@@ -68,12 +69,12 @@ export class ApprovingTriggers implements RowApprover {
 export function* fireInOrder(
   host: RowTriggerHost,
   triggers: readonly TriggerDescriptor[],
-  { table, event, old, new: first }: Firing,
+  { table, event, old, new: first, settlesLater = false }: Firing,
   reads?: KvReads,
 ): Steps<Row | undefined> {
   let row = first;
   for (const trigger of triggers) {
-    const firing = { table, event, old, new: row };
+    const firing = { table, event, old, new: row, settlesLater };
     if (trigger.when !== undefined && !(yield* host.evaluateWhen(trigger, firing))) continue;
     if (event === 'update' && row && typeof trigger.routine === 'number')
       firing.new = hidingGenerated(table, row);
@@ -166,10 +167,10 @@ export class AfterRowTrigger implements EventHandler {
     return wait(true);
   }
 
-  *fire(event: Row): Steps<void> {
+  fire(event: Row): Steps<unknown> {
     const { ports, groups } = this.#context;
     const transition = groups.transitionFor(this.#trigger, event[0] as number);
-    yield* ports.tables.triggers.fire(
+    return ports.tables.triggers.fire(
       this.#trigger,
       this.#firingOf(event, transition),
       ports.reads,
@@ -185,7 +186,7 @@ export class AfterRowTrigger implements EventHandler {
       old: this.#cause === 'insert' ? undefined : event.slice(1, width + 1),
       new: this.#cause === 'delete' ? undefined : event.slice(start, start + width),
       transition,
-      isQueued: true,
+      settlesLater: true,
       runsAs: this.#runsAs,
     };
   }

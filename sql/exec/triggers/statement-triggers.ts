@@ -107,6 +107,8 @@ export class ChangeScope {
   readonly groups: ChangeGroups;
   /** Set while a row is between its deletion from one partition and its insertion into another. */
   move: { readonly tableId: number; readonly complete: () => void } | undefined;
+  /** The value of `Firing.settlesLater` for the BEFORE and INSTEAD OF row triggers. */
+  settlesLater = false;
   readonly #queue: EventQueue;
   readonly #joined: Partial<Record<TriggerEvent, ChangeGroup>> = {};
   readonly #after: Partial<Record<TriggerEvent, AfterStatement>> = {};

@@ -2,6 +2,8 @@
 import type { Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../../catalog/routines/routines.ts';
+import { isTableOfView } from '../../catalog/tables/triggered-views.ts';
+import { checksOf } from '../../compile/table-checks.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import type { TriggerEvent } from '../../parser/ast/ast-routine.ts';
 import type { Row } from '../../types/datum.ts';
@@ -16,8 +18,12 @@ export interface Transition {
   readonly new: TransitionTable;
 }
 
-/** Writes the new rows that a statement has buffered. */
-export type Flush = () => Steps<void>;
+/** A running statement that buffers its new rows. */
+export interface InsertBuffer {
+  /** The table of the rows. Undefined if writing them may involve anything else, such as a user's function. */
+  readonly table: TableDescriptor | undefined;
+  flush(): Steps<void>;
+}
 
 /** The event and rows for which a trigger is fired. */
 export interface Firing {
@@ -26,11 +32,8 @@ export interface Firing {
   readonly old?: Row | undefined;
   readonly new?: Row | undefined;
   readonly transition?: Transition | undefined;
-  /**
-   * Set for a queued AFTER trigger. Its inserts may stay buffered, because only other triggers run before the next
-   * `settle`.
-   */
-  readonly isQueued?: boolean;
+  /** True if the trigger's inserts may stay buffered, because its statement calls `settle` before they are needed. */
+  readonly settlesLater?: boolean;
   /** Set for a deferred event that was queued on behalf of this table's owner. The trigger fires as that owner. */
   readonly runsAs?: TableDescriptor | undefined;
 }
@@ -49,10 +52,8 @@ export interface TriggerHost {
   asTableOwners<T>(statement: Steps<T>): Steps<T>;
   /** The nesting depth of triggers. A referential action counts as one level. */
   depth: number;
-  /**
-   * Flush functions of the running statements that buffer new rows. They are called before a routine reads any table.
-   */
-  readonly unwritten: Flush[];
+  /** The running statements that buffer new rows. They are flushed before a routine can see their tables. */
+  readonly unwritten: InsertBuffer[];
   /**
    * Switches to the role that owns the table, as referential actions require. Returns a function that switches back.
    */
@@ -65,13 +66,13 @@ export interface TriggerHost {
   /** Evaluates the trigger's WHEN condition. */
   evaluateWhen(trigger: TriggerDescriptor, firing: Firing): Steps<boolean>;
   /**
-   * Runs the trigger function and returns its row, or undefined for NULL. A function that is not volatile reads through
-   * `reads`.
+   * Runs the trigger function. Unless it is an AFTER trigger, returns its row, or undefined for NULL. A function that
+   * is not volatile reads through `reads`.
    */
   fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined>;
   /** Whether a row trigger only computes or rejects its row (pure-triggers.ts). */
   isPure(table: TableDescriptor, trigger: TriggerDescriptor): Steps<boolean>;
-  /** Flushes the buffered inserts of queued AFTER triggers. */
+  /** Flushes the buffered inserts of triggers that were fired with `settlesLater`. */
   settle(): Steps<void>;
   /** Incremented by each statement in a routine that may have changed the schema. */
   readonly schemaEpoch: number;
@@ -82,25 +83,34 @@ export interface TriggerHost {
 
 export type RowTriggerHost = Pick<TriggerHost, 'evaluateWhen' | 'fire'>;
 
+/** Returns the value of `InsertBuffer.table` for a statement that evaluates nothing else when it writes its rows. */
+export function unlessCallingOut(table: TableDescriptor): TableDescriptor | undefined {
+  const hasConditions = table.triggers?.some(
+    ({ timing, when }) => timing === 'after' && when !== undefined,
+  );
+  const callsOut =
+    hasConditions === true || checksOf(table).some(({ needsSession }) => needsSession === true);
+  return callsOut || isTableOfView(table) ? undefined : table;
+}
+
 /**
  * Runs a statement that buffers new rows. If it fails, the buffer is flushed first, so that a constraint violation in
  * an earlier row takes precedence.
  */
 export function* withBufferedInserts<T>(
   { unwritten }: Pick<TriggerHost, 'unwritten'>,
-  holder: { flush(): Steps<void> },
+  buffer: InsertBuffer,
   steps: Steps<T>,
 ): Steps<T> {
-  const flush: Flush = () => holder.flush();
-  unwritten.push(flush);
+  unwritten.push(buffer);
   try {
     return yield* steps;
   } catch (error) {
-    if (isStatementError(error)) yield* flush();
+    if (isStatementError(error)) yield* buffer.flush();
     throw error;
   } finally {
     // The data-modifying parts of a WITH are interleaved, so this is not always the last entry.
-    unwritten.splice(unwritten.lastIndexOf(flush), 1);
+    unwritten.splice(unwritten.lastIndexOf(buffer), 1);
   }
 }
 

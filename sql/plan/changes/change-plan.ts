@@ -62,6 +62,8 @@ import {
   concernsTriggers,
   hasDeleteTriggers,
 } from '../../exec/triggers/statement-triggers.ts';
+import { unlessCallingOut } from '../../exec/triggers/trigger-host.ts';
+import { writesPlainly } from '../confinement.ts';
 import { withRefusals } from './refused-changes.ts';
 import { compileReturning, oldSlotsIn } from './row-outcome.ts';
 import { revisionFormatOf } from '../../exec/operators/revision-operator.ts';
@@ -230,6 +232,7 @@ function buildInsert(builder: PlanBuilder, change: InsertChange): ChangeParts {
     hasSubqueries: scalarsOfChange(change).some(hasSubquery),
     flushesEachBatch: change.onConflict !== undefined && !isPlainSource(change),
     mayBatchUpserts: mayBatchUpserts(change),
+    bufferedTable: writesPlainly(change) ? unlessCallingOut(table) : undefined,
   };
   // An inserted row can only reference other rows. A row that ON CONFLICT updates may also be referenced by others.
   const isLinked = work.conflict === undefined ? checksNewRows(table) : checksKeys(table);

@@ -25,6 +25,7 @@ import type { Changed, TargetSlots } from './change-rows.ts';
 import type { PlanBuilder } from '../plan-builder.ts';
 import type { PlanNode } from '../plan-node.ts';
 import type { ChangeScope, TableChange } from '../../exec/triggers/statement-triggers.ts';
+import { type TriggerHost, isStatementError } from '../../exec/triggers/trigger-host.ts';
 import { mayOffload } from '../../compile/costly-calls.ts';
 import type { TableCheck } from '../../compile/table-checks.ts';
 import { compiledChecks } from '../../exec/tables/row-entries.ts';
@@ -59,9 +60,28 @@ export function* withReferences(change: WatchedChange, frame: Frame): Steps<Chan
   const scope = work.scopeOf(change.named);
   frame.execution.firstWriteCount ??= work.ports.tables.triggers.writeCount;
   yield* scope.begin();
-  const changed = yield* change.write(frame, yield* change.writerOf(frame, work, scope));
+  const writing = change.write(frame, yield* change.writerOf(frame, work, scope));
+  const { triggers } = work.ports.tables;
+  scope.settlesLater =
+    frame.execution.together === undefined &&
+    frame.execution.isInterleaved === true &&
+    isRewriteOn('keep inserts buffered');
+  const changed = yield* scope.settlesLater ? thenSettle(writing, triggers) : writing;
   scope.end();
   if (frame.execution.together === undefined) yield* work.finish();
+  return changed;
+}
+
+/** Writes the rows that BEFORE triggers have buffered. A duplicate key among them precedes an error of the change. */
+function* thenSettle(writing: Steps<Changed>, triggers: TriggerHost): Steps<Changed> {
+  let changed: Changed;
+  try {
+    changed = yield* writing;
+  } catch (error) {
+    if (isStatementError(error)) yield* triggers.settle();
+    throw error;
+  }
+  yield* triggers.settle();
   return changed;
 }
 

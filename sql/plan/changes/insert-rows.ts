@@ -21,7 +21,7 @@ import { enforcePolicies } from './policy-checks.ts';
 import { readRevision } from '../row-revision.ts';
 import { RowKeySet } from '../../exec/spill/row-key-set.ts';
 import { RowChanger } from '../../exec/triggers/row-changer.ts';
-import { withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
+import { type InsertBuffer, withBufferedInserts } from '../../exec/triggers/trigger-host.ts';
 import { BatchMeter, WRITE_BATCH } from '../../exec/batch-meter.ts';
 import { withOutcome, type OldSlots } from './row-outcome.ts';
 import type { RevisionFormat } from '../../exec/operators/revision-operator.ts';
@@ -60,6 +60,8 @@ export interface InsertWork {
   readonly flushesEachBatch: boolean;
   /** True if an expression outside the source has a subquery. */
   readonly hasSubqueries: boolean;
+  /** See `InsertBuffer.table`. */
+  readonly bufferedTable: InsertBuffer['table'];
 }
 
 export interface ConflictWork {
@@ -142,7 +144,7 @@ function* insertAll(
   return inserter.result();
 }
 
-class Inserter {
+class Inserter implements InsertBuffer {
   readonly #work: InsertWork;
   readonly #writer: RowWriter;
   readonly #frame: Frame;
@@ -168,6 +170,10 @@ class Inserter {
     this.#txn = transactionOf(frame);
     this.#touched = frame.execution.together?.written ?? new RowKeySet(this.#txn);
     this.returned = new Returned(work.returning, frame);
+  }
+
+  get table(): InsertBuffer['table'] {
+    return this.#work.bufferedTable;
   }
 
   /**

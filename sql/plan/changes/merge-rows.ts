@@ -92,7 +92,7 @@ export function mergeRows(
   const merger = new Merger(work, writer, frame);
   return withBufferedInserts(
     frame.execution.related.triggers,
-    merger,
+    { table: undefined, flush: () => merger.flush() },
     mergeAll(source, merger, frame),
   );
 }

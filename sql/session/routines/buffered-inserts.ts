@@ -1,11 +1,12 @@
 /**
  * Buffers the rows of an INSERT that a routine runs repeatedly, in a loop or as a trigger, so that one request checks
- * the keys of many rows. The rows are written before anything could reveal the delay: before any other statement, a
- * message or an error, and when the routine or the queued triggers end. Nothing is buffered while an exception handler
- * could catch the failure of one row.
+ * the keys of many rows. The rows are written before anything could reveal the delay: before a message or an error,
+ * before any other statement unless that is confined to other tables (sql/plan/confinement.ts), and when the routine or
+ * the triggers of a statement end. Nothing is buffered while an exception handler could catch the failure of one row.
  */
 import { must } from '../../../base/assert.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { NO_STEPS, type Steps } from '../../../base/steps.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { datumBytes } from '../../exec/memory-budget.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
@@ -30,6 +31,8 @@ export class BufferedInserts {
   /** How often each plan has run within the client's current statement. */
   #runs = new WeakMap<Plan, number>();
   readonly #buffered = new Map<number, BufferedRows>();
+  /** The tables that have buffered rows. */
+  readonly tables: TableDescriptor[] = [];
   #count = 0;
   #bytes = 0;
 
@@ -56,8 +59,11 @@ export class BufferedInserts {
     const { id } = writer.table;
     for (const row of rows) {
       writer.checkRow(row);
-      const held = this.#buffered.get(id) ?? { writer, rows: [], places: [] };
-      this.#buffered.set(id, held);
+      let held = this.#buffered.get(id);
+      if (held === undefined) {
+        this.#buffered.set(id, (held = { writer, rows: [], places: [] }));
+        this.tables.push(writer.table);
+      }
       held.rows.push(row);
       held.places.push(this.#count++);
       for (const value of row) this.#bytes += datumBytes(value);
@@ -65,7 +71,11 @@ export class BufferedInserts {
   };
 
   /** Writes the buffered rows. If several rows fail, the error is that of the row that was inserted first. */
-  *write(): Steps<void> {
+  write(): Steps<void> {
+    return this.isEmpty ? NO_STEPS : this.#writeAll();
+  }
+
+  *#writeAll(): Steps<void> {
     const held = [...this.#buffered.values()];
     this.forget();
     let first: { readonly place: number; readonly error: SqlError } | undefined;
@@ -85,6 +95,6 @@ export class BufferedInserts {
   /** Discards the buffered rows without writing them. */
   forget(): void {
     this.#buffered.clear();
-    this.#count = this.#bytes = 0;
+    this.tables.length = this.#count = this.#bytes = 0;
   }
 }

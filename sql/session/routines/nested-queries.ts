@@ -12,7 +12,7 @@ import { Yielder } from '../../exec/operator.ts';
 import type { QueryResult, QueryingWork, TextRow } from '../../functions/eval-context.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import type { MemoryCharge, NestedRows, StatementText } from '../../routines/host.ts';
-import { inStatement, outcomeOf } from '../../routines/statement.ts';
+import { outcomeOf } from '../../routines/statement.ts';
 import { encodeText } from '../../types/text-format.ts';
 import { parsedText } from '../run/long-texts.ts';
 import { plannedOf } from '../../parser/planned-statement.ts';
@@ -48,7 +48,7 @@ export class NestedQueries {
       let step = work.next();
       while (step.done !== true) {
         if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
-        step = work.next(yield* inStatement(this.#result(step.value, caller, held), step.value));
+        step = work.next(yield* this.#result(step.value, caller, held));
       }
       return step.value;
     } finally {
@@ -59,8 +59,8 @@ export class NestedQueries {
 
   *#result(text: string, caller: Caller, held: MemoryCharge): Steps<QueryResult> {
     const rows: TextRow[] = [];
-    const opening = this.#open(text, caller);
-    const { columns = [] } = yield* outcomeOf(opening, Infinity, function* (row, fields) {
+    const query = { text, open: () => this.#open(text, caller) };
+    const { columns = [] } = yield* outcomeOf(query, Infinity, 0, function* (row, fields) {
       const texts = yield* evaluating(() =>
         fields.map(({ type }, i) => {
           const value = row[i] ?? null;

@@ -4,8 +4,9 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type { KvReads } from '../../../base/kv/kv-txn.ts';
+import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
@@ -18,7 +19,7 @@ import { executionOf } from '../run/execution.ts';
 import { checkReadOnly, openPlan, shareParents } from '../run/open-plan.ts';
 import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
 import type { RowStream } from '../run/row-stream.ts';
-import { restarting } from '../run/statement-restart.ts';
+import { type DataStatement, restarting } from '../run/statement-restart.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
 import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
@@ -29,7 +30,7 @@ import { statementKind } from '../statements/statement-kinds.ts';
 import type { Runner } from '../statements/runner.ts';
 import { trackNested } from '../stats/nested-tracking.ts';
 import { routineWantsNewerSnapshot, tryNewerSnapshot } from '../run/newer-snapshot.ts';
-import { programFrame } from '../../plan/frame.ts';
+import { type Frame, programFrame } from '../../plan/frame.ts';
 import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { needsOnlyRun } from '../conflicts/only-run.ts';
 import { applyModes, takePlanTurn } from '../conflicts/table-modes.ts';
@@ -37,6 +38,7 @@ import type { ValueSample } from '../../optimize/expected-values.ts';
 import { genericSample, variantOf } from '../run/variant-plans.ts';
 import { planCacheable } from './cached-bindings.ts';
 import type { ChangeProgram } from '../../plan/programs/change-program.ts';
+import type { ReadProgram } from '../../plan/programs/read-program.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 
 /** What a statement needs to know about the routine that runs it. */
@@ -48,39 +50,31 @@ export interface Caller {
   readonly inserts: BufferedInserts;
   /** Whether inserts may be buffered, which requires that no exception handler is active. */
   readonly mayBuffer: boolean;
+  /** Writes the rows that the enclosing statements have buffered. Undefined if the statement cannot see any. */
+  readonly flushOuter?: (() => Steps<void>) | undefined;
 }
 
-interface RunOptions extends Pick<Caller, 'evalContext' | 'isVolatile' | 'reads'> {
-  readonly isOneOfMany: boolean;
-  readonly hold: Opening['hold'];
-  readonly ownsDraws: boolean;
+/** A loop calls this for each of its statements, so the usual case allocates no generator before the attempt. */
+export function runPlanned(
+  ctx: SessionContext,
+  statement: NestedStatement<Plan>,
+  caller: Caller,
+): Steps<NestedRows> {
+  const plan = routineWantsNewerSnapshot(ctx) ? undefined : statement.cachedPlan?.();
+  return plan === undefined || plan.classify !== undefined
+    ? planAndRun(ctx, statement, caller)
+    : new NestedRun(ctx, statement, plan, caller).flushAndStart();
 }
 
-export function* runPlanned(
+function* planAndRun(
   ctx: SessionContext,
   statement: NestedStatement<Plan>,
   caller: Caller,
 ): Steps<NestedRows> {
   if (routineWantsNewerSnapshot(ctx)) yield* tryNewerSnapshot(must(ctx.block));
-  const first = yield* firstPlanOf(ctx, statement, false);
+  const first = statement.cachedPlan?.() ?? (yield* firstPlanOf(ctx, statement, false));
   const plan = first.classify ? yield* variantFor(ctx, statement, first) : first;
-  const { inserts } = caller;
-  const isOneOfMany = plan.command === 'INSERT' && inserts.isRepeated(plan);
-  const isHeld = isOneOfMany && plan.isBareInsert && caller.mayBuffer;
-  // Flush the buffer before the statement begins, because a restart of the statement would undo these writes.
-  if (isHeld ? inserts.isFull : !inserts.isEmpty) yield* inserts.write();
-  let attempts = 0;
-  const { evalContext, isVolatile, reads } = caller;
-  const hold = isHeld ? inserts.buffer : undefined;
-  const how = { evalContext, isVolatile, reads, isOneOfMany, hold, ownsDraws: ownsDraws(ctx) };
-  ctx.advisory.beginStatement();
-  const start = restarting(
-    ctx,
-    () => attempt(ctx, attempts++ === 0 ? plan : undefined, statement, how),
-    { isWriting: !plan.isReadOnly, discard: (rows) => rows.close() },
-  );
-  const isTracked = ctx.settings.config.tracking === 'all';
-  return yield* isTracked ? trackNested(ctx, statement, plan, start) : start;
+  return yield* new NestedRun(ctx, statement, plan, caller).flushAndStart();
 }
 
 /** A statement that is planned for one execution needs no generic plan. */
@@ -89,9 +83,9 @@ function firstPlanOf(
   statement: NestedStatement<Plan>,
   mustRebind: boolean,
 ): Steps<Plan> {
-  const { isCached, allowsVariants, parameters } = statement;
+  const { allowsVariants, parameters } = statement;
   if (
-    isCached === true ||
+    statement.cachedPlan !== undefined ||
     allowsVariants !== true ||
     parameters.length === 0 ||
     !isRewriteOn('plan variants')
@@ -108,7 +102,7 @@ function* variantFor(
   if (statement.allowsVariants !== true) return generic;
   return yield* variantOf(ctx, generic, statement.parameters, {
     plan: (sample) => planVariant(ctx, statement, sample),
-    isCached: () => statement.isCached === true,
+    isCached: () => statement.cachedPlan !== undefined,
   });
 }
 
@@ -120,84 +114,198 @@ function* planVariant(
   return (yield* planCacheable(ctx, statement, statement.variables(), true, sample)).value;
 }
 
-/** Runs one attempt of a statement. If `known` is undefined, the statement is planned again. */
-function* attempt(
-  ctx: SessionContext,
-  known: Plan | undefined,
-  statement: NestedStatement<Plan>,
-  how: RunOptions,
-): Steps<NestedRows> {
-  // The restart has forgotten when the numbers that were fetched ahead were drawn.
-  if (known === undefined && how.ownsDraws) yield* ctx.sequences.end();
-  const plan =
-    known ?? (yield* variantFor(ctx, statement, yield* firstPlanOf(ctx, statement, true)));
-  checkReadOnly(ctx, plan);
-  if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
-  ctx.block?.drawOrder.uses.add(plan.columnUses);
-  (ctx.recorder.replayed?.statement ?? ctx.statement)?.addScans(plan.drawUses.scans);
-  // A query whose command is a function's name changes data only through that function.
-  const isChange = !plan.isReadOnly && !plan.command.endsWith('()');
-  if (isChange && !how.isVolatile) throw notVolatile(plan.command);
-  const needsTurn = applyModes(ctx, plan);
-  // Only the operators protect a rerun or a copy (TXN-43), and check a time that is older than the turn (TXN-41).
-  const hasOlderTime = needsTurn && !ctx.turn.isWanted && ctx.block?.drawOrder.hasTime === true;
-  const endsExemption = isChange && ctx.block?.copies?.needsChanges === true;
-  if (
-    hasOlderTime ||
-    endsExemption ||
-    (isChange && ctx.block !== undefined && needsOnlyRun(ctx, ctx.block)) ||
-    ctx.reruns.isDue ||
-    ctx.reruns.exposedTo?.isInDefiner === true
-  )
-    return yield* byOperators(ctx, plan, statement, how);
-  if (needsTurn) yield* takePlanTurn(ctx, plan);
-  if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
-  const isOff = ctx.settings.config.rowPrograms === 'off' || ctx.shared.observer?.isOn === true;
-  try {
-    const few = isOff ? undefined : yield* asProgram(ctx, plan, statement, how);
-    if (few !== undefined) return few;
-  } catch (error) {
-    if (isChange) yield* checkOutdatedDefaults(ctx, error, plan.tables);
+/** One execution of a planned statement, with its restarts. */
+class NestedRun implements DataStatement<NestedRows> {
+  readonly isWriting: boolean;
+  readonly #ctx: SessionContext;
+  readonly #statement: NestedStatement<Plan>;
+  /** The plan of the first attempt. */
+  readonly #plan: Plan;
+  readonly #caller: Caller;
+  readonly #isOneOfMany: boolean;
+  readonly #hold: Opening['hold'];
+  #ownsDraws = false;
+
+  constructor(ctx: SessionContext, statement: NestedStatement<Plan>, plan: Plan, caller: Caller) {
+    const { inserts, mayBuffer } = caller;
+    this.isWriting = !plan.isReadOnly;
+    this.#ctx = ctx;
+    this.#statement = statement;
+    this.#plan = plan;
+    this.#caller = caller;
+    this.#isOneOfMany = plan.command === 'INSERT' && inserts.isRepeated(plan);
+    this.#hold = this.#isOneOfMany && plan.isBareInsert && mayBuffer ? inserts.buffer : undefined;
+  }
+
+  /** Buffered rows are written before the statement begins, because a restart of the statement would undo that. */
+  flushAndStart(): Steps<NestedRows> {
+    const needsOuter =
+      this.#caller.flushOuter !== undefined &&
+      !this.#ctx.triggers.unwritten.every(({ table }) => this.#commutesWith(table));
+    return needsOuter || this.#needsInserts ? this.#afterFlush(needsOuter) : this.#start();
+  }
+
+  get #needsInserts(): boolean {
+    const { inserts } = this.#caller;
+    if (this.#hold !== undefined) return inserts.isFull;
+    return !inserts.isEmpty && !inserts.tables.every((table) => this.#commutesWith(table));
+  }
+
+  /** Whether the statement cannot tell if the new rows of a table are written before or after it. */
+  #commutesWith(table: TableDescriptor | undefined): boolean {
+    const { confinedTo } = this.#plan;
+    if (table === undefined || confinedTo === undefined || table.family !== undefined) return false;
+    return !confinedTo.includes(table.id) && isRewriteOn('keep inserts buffered');
+  }
+
+  *#afterFlush(needsOuter: boolean): Steps<NestedRows> {
+    const { flushOuter, inserts } = this.#caller;
+    if (needsOuter) yield* must(flushOuter)();
+    if (this.#needsInserts) yield* inserts.write();
+    return yield* this.#start();
+  }
+
+  #start(): Steps<NestedRows> {
+    const ctx = this.#ctx;
+    this.#ownsDraws = ownsDraws(ctx);
+    ctx.advisory.beginStatement();
+    const start = restarting(
+      ctx,
+      (restarts) => (restarts === 0 ? this.#attempt(this.#plan) : this.#replan()),
+      this,
+    );
+    const isTracked = ctx.settings.config.tracking === 'all';
+    return isTracked ? trackNested(ctx, this.#statement, this.#plan, start) : start;
+  }
+
+  discard(rows: NestedRows): void {
+    rows.close();
+  }
+
+  *#replan(): Steps<NestedRows> {
+    const [ctx, statement] = [this.#ctx, this.#statement];
+    // The restart has forgotten when the numbers that were fetched ahead were drawn.
+    if (this.#ownsDraws) yield* ctx.sequences.end();
+    const generic = yield* firstPlanOf(ctx, statement, true);
+    return yield* this.#attempt(yield* variantFor(ctx, statement, generic));
+  }
+
+  #attempt(plan: Plan): Steps<NestedRows> {
+    const ctx = this.#ctx;
+    checkReadOnly(ctx, plan);
+    if (ctx.block !== undefined && plan.tables.length > 0) ctx.block.routineAccessCount++;
+    ctx.block?.drawOrder.uses.add(plan.columnUses);
+    (ctx.recorder.replayed?.statement ?? ctx.statement)?.addScans(plan.drawUses.scans);
+    const isChange = changesData(plan);
+    if (isChange && !this.#caller.isVolatile) throw notVolatile(plan.command);
+    const needsTurn = applyModes(ctx, plan);
+    // Only the operators protect a rerun or a copy (TXN-43), and check a time that is older than the turn (TXN-41).
+    const hasOlderTime = needsTurn && !ctx.turn.isWanted && ctx.block?.drawOrder.hasTime === true;
+    const endsExemption = isChange && ctx.block?.copies?.needsChanges === true;
+    if (
+      hasOlderTime ||
+      endsExemption ||
+      (isChange && ctx.block !== undefined && needsOnlyRun(ctx, ctx.block)) ||
+      ctx.reruns.isDue ||
+      ctx.reruns.exposedTo?.isInDefiner === true
+    )
+      return this.#byOperators(plan);
+    return needsTurn || plan.parents.length > 0
+      ? this.#afterTurn(plan, needsTurn)
+      : this.#execute(plan);
+  }
+
+  *#afterTurn(plan: Plan, needsTurn: boolean): Steps<NestedRows> {
+    if (needsTurn) yield* takePlanTurn(this.#ctx, plan);
+    if (plan.parents.length > 0) yield* wait(shareParents(this.#ctx, plan));
+    return yield* this.#execute(plan);
+  }
+
+  #execute(plan: Plan): Steps<NestedRows> {
+    const ctx = this.#ctx;
+    const { program } = plan;
+    const { evalContext, reads } = this.#caller;
+    const isOff = ctx.settings.config.rowPrograms === 'off' || ctx.shared.observer?.isOn === true;
+    // Only the transaction has the revisions.
+    const lacksRevision = reads !== undefined && program?.kind === 'read' && program.readsRevision;
+    if (program === undefined || isOff || lacksRevision) return this.#byOperators(plan);
+    const { parameters } = this.#statement;
+    const isOneOfMany = this.#isOneOfMany;
+    const frame = programFrame(executionOf(ctx, { parameters, evalContext, isOneOfMany }));
+    return program.kind === 'read'
+      ? this.#read(plan, program, frame)
+      : this.#change(plan, program, frame);
+  }
+
+  *#read(plan: Plan, program: ReadProgram, frame: Frame): Steps<NestedRows> {
+    const { reads } = this.#caller;
+    frame.execution.reads = reads;
+    frame.execution.isInterleaved = reads !== undefined;
+    try {
+      const reading = program.run(frame);
+      const row = reading instanceof Promise ? yield* wait(reading) : reading;
+      return new FewRows(plan.columns, row === undefined ? NO_ROWS : [row], undefined);
+    } catch (error) {
+      return yield* this.#fail(plan, error);
+    }
+  }
+
+  *#change(plan: Plan, program: ChangeProgram, frame: Frame): Steps<NestedRows> {
+    const ctx = this.#ctx;
+    const { columns } = plan;
+    try {
+      if (this.#hold !== undefined && plan.isBareInsert) {
+        frame.execution.hold = this.#hold;
+        return new FewRows(undefined, NO_ROWS, yield* program.buffer(frame));
+      }
+      const links = program.linksIn(frame);
+      if (links !== undefined && (!program.hasTriggers || (yield* mayFireTriggers(ctx, program)))) {
+        const args = yield* program.bind(frame, links, ctx.triggers);
+        const row = args && (yield* program.runIn(frame, args));
+        if (row !== undefined || !(program.isQuery || args?.isRefused === true)) {
+          const count = row === undefined ? 0 : 1;
+          if (args !== undefined)
+            ctx.related.countChanges(program.compiled.table.id, args.write, count);
+          const rows = row === undefined || columns === undefined ? NO_ROWS : [row];
+          return new FewRows(columns, rows, count);
+        }
+      }
+    } catch (error) {
+      return yield* this.#fail(plan, error);
+    }
+    return yield* this.#byOperators(plan);
+  }
+
+  *#fail(plan: Plan, error: unknown): Steps<never> {
+    if (changesData(plan)) yield* checkOutdatedDefaults(this.#ctx, error, plan.tables);
     throw error;
   }
-  return yield* byOperators(ctx, plan, statement, how);
+
+  *#byOperators(plan: Plan): Steps<NestedRows> {
+    const nested = this.#statement;
+    const opening = {
+      parameters: nested.parameters,
+      isSuspending: nested.isInterleaved,
+      reads: this.#caller.reads,
+      isOneOfMany: this.#isOneOfMany,
+      nested,
+      hold: plan.isBareInsert ? this.#hold : undefined,
+      // A restart would not take back buffered rows.
+      ownsDraws: this.#ownsDraws && this.#hold === undefined,
+    };
+    const rows = must(yield* openPlan(this.#ctx, plan, opening));
+    const changed = nested.parsed.statement.kind === 'query' ? undefined : rows.changed;
+    return new StreamedRows(this.#ctx, rows, plan.columns, changed);
+  }
+}
+
+/** A query whose command is a function's name changes data only through that function. */
+function changesData({ isReadOnly, command }: Plan): boolean {
+  return !isReadOnly && !command.endsWith('()');
 }
 
 function notVolatile(command: string): SqlError {
   return notSupported(`${command} is not allowed in a non-volatile function`);
-}
-
-/** Runs the statement's row program. Returns undefined if the operators must run it instead. */
-function* asProgram(
-  ctx: SessionContext,
-  { program, columns, isBareInsert }: Plan,
-  { parameters }: NestedStatement<Plan>,
-  { evalContext, reads, isOneOfMany, hold }: RunOptions,
-): Steps<NestedRows | undefined> {
-  if (program === undefined) return undefined;
-  const frame = programFrame(executionOf(ctx, { parameters, evalContext, isOneOfMany }));
-  if (program.kind === 'read') {
-    // Only the transaction has the revisions.
-    if (reads !== undefined && program.readsRevision) return undefined;
-    frame.execution.reads = reads;
-    frame.execution.isInterleaved = reads !== undefined;
-    const reading = program.run(frame);
-    const row = reading instanceof Promise ? yield* wait(reading) : reading;
-    return new FewRows(columns, row === undefined ? [] : [row], undefined);
-  }
-  if (hold !== undefined && isBareInsert) {
-    frame.execution.hold = hold;
-    return new FewRows(undefined, [], yield* program.buffer(frame));
-  }
-  const links = program.linksIn(frame);
-  if (links === undefined) return undefined;
-  if (program.hasTriggers && !(yield* mayFireTriggers(ctx, program))) return undefined;
-  const args = yield* program.bind(frame, links, ctx.triggers);
-  const row = args && (yield* program.runIn(frame, args));
-  if (row === undefined && (program.isQuery || args?.isRefused === true)) return undefined;
-  const count = row === undefined ? 0 : 1;
-  if (args !== undefined) ctx.related.countChanges(program.compiled.table.id, args.write, count);
-  return new FewRows(columns, row === undefined || columns === undefined ? [] : [row], count);
 }
 
 /** The triggers must be pure, because the operators fire them again if the program is refused. */
@@ -211,28 +319,7 @@ function* mayFireTriggers(
   return true;
 }
 
-function* byOperators(
-  ctx: SessionContext,
-  plan: Plan,
-  nested: NestedStatement<Plan>,
-  how: RunOptions,
-): Steps<NestedRows> {
-  const { parameters, isInterleaved: isSuspending, parsed } = nested;
-  const { reads, isOneOfMany, hold } = how;
-  const opening = {
-    parameters,
-    isSuspending,
-    reads,
-    isOneOfMany,
-    nested,
-    hold: plan.isBareInsert ? hold : undefined,
-    // A restart would not take back buffered rows.
-    ownsDraws: how.ownsDraws && hold === undefined,
-  };
-  const rows = must(yield* openPlan(ctx, plan, opening));
-  const changed = parsed.statement.kind === 'query' ? undefined : rows.changed;
-  return new StreamedRows(ctx, rows, plan.columns, changed);
-}
+const NO_ROWS: readonly Row[] = [];
 
 class FewRows implements NestedRows {
   readonly columns: NestedRows['columns'];
@@ -247,7 +334,12 @@ class FewRows implements NestedRows {
   }
 
   next(): Steps<Row | undefined> {
-    return wait(this.#rows[this.#at++]);
+    const row = this.tryNext();
+    return row === undefined ? NO_STEPS : wait(row);
+  }
+
+  tryNext(): Row | undefined {
+    return this.#at < this.#rows.length ? this.#rows[this.#at++] : undefined;
   }
 
   close(): void {
@@ -285,6 +377,11 @@ class StreamedRows implements NestedRows {
     return row && (this.#removeNames?.(row) ?? row);
   }
 
+  tryNext(): Row | undefined {
+    const row = this.#materialized === undefined ? this.#stream.tryNext() : undefined;
+    return row && (this.#removeNames?.(row) ?? row);
+  }
+
   *materialize(): Steps<void> {
     if (this.#materialized !== undefined) return;
     const { workMemBytes } = this.#ctx.settings.config;
@@ -305,8 +402,9 @@ export function* runUtility(
   ctx: Pick<SessionContext, 'block' | 'sequences' | 'settings' | 'sink'>,
   runner: Pick<Runner, 'run'>,
   statement: NestedStatement<Plan>,
-  { isVolatile, inserts }: Caller,
+  { isVolatile, inserts, flushOuter }: Caller,
 ): Steps<NestedRows> {
+  if (flushOuter !== undefined) yield* flushOuter();
   yield* inserts.write();
   if (ctx.block !== undefined) ctx.block.routineAccessCount++;
   const { text, parsed, parameters } = statement;

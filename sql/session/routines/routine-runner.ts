@@ -35,7 +35,7 @@ import type {
 import { activationOf } from '../../routines/programs.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import type { Datum } from '../../types/datum.ts';
-import { plannedOf } from '../../parser/planned-statement.ts';
+import { type PlannedStatement, plannedOf } from '../../parser/planned-statement.ts';
 import { TEXT } from '../../types/sql-type.ts';
 import { canRestart } from '../run/statement-restart.ts';
 import type { Notice } from '../../errors/notice.ts';
@@ -47,7 +47,7 @@ import { commitBlock, rollBackAndWait } from '../statements/transaction-statemen
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { bindCacheable, isBindingValid, planCacheable } from './cached-bindings.ts';
 import { withSharedPlan } from './dynamic-plans.ts';
-import { runPlanned, runUtility } from './nested-statements.ts';
+import { type Caller, runPlanned, runUtility } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
 import { fold } from '../../routines/folding.ts';
@@ -77,6 +77,12 @@ interface Running {
   readonly activation: Activation;
   readonly isVolatile: boolean;
   readonly reads: KvReads | undefined;
+  /** The table of a trigger. */
+  readonly table: TableDescriptor | undefined;
+}
+
+function runOnFreshStack(activation: Activation): Promise<void> {
+  return Promise.resolve().then(() => run(activation.run()));
 }
 
 function standardPathOf(routine: RoutineDescriptor): RoutineDescriptor['standardPath'] {
@@ -122,7 +128,10 @@ export class RoutineRunner implements SessionRoutines {
   }
 
   isChanging(tableId: number): boolean {
-    return this.#changing.some((tables) => tables.some(({ id }) => id === tableId));
+    return (
+      this.#changing.some((tables) => tables.some(({ id }) => id === tableId)) ||
+      this.#running.some(({ table }) => table?.id === tableId)
+    );
   }
 
   *around<T>(changing: readonly TableDescriptor[], statement: Steps<T>): Steps<T> {
@@ -234,10 +243,7 @@ export class RoutineRunner implements SessionRoutines {
 
   /** Returns the result of `#currentVersionOf` if it needs no read, as from the second call in a transaction on. */
   #checkedVersionOf(id: number): RoutineDescriptor | undefined {
-    const { routinesInForce, catalog } = this.#block;
-    if (routinesInForce?.has(id) !== true || catalog.isPrivate) return undefined;
-    const known = this.#ctx.shared.catalogCache.byId(id);
-    return known?.kind === 'routine' ? known : undefined;
+    return this.#block.routinesInForce?.has(id) === true ? this.cachedRoutine(id) : undefined;
   }
 
   *#currentVersionOf(id: number, name: string): Steps<RoutineDescriptor> {
@@ -267,28 +273,29 @@ export class RoutineRunner implements SessionRoutines {
     (block.routinesInForce ??= new Set()).add(id);
   }
 
+  cachedRoutine(id: number, version = 0): RoutineDescriptor | undefined {
+    const known = this.#block.catalog.isPrivate
+      ? undefined
+      : this.#ctx.shared.catalogCache.byId(id);
+    return known?.kind === 'routine' && known.version >= version ? known : undefined;
+  }
+
   *routine(id: number, version = 0, name = String(id)): Steps<RoutineDescriptor> {
     const { catalog } = this.#block;
     const { catalogCache } = this.#ctx.shared;
     if ((catalogCache.byId(id)?.version ?? version) < version) catalogCache.forget(id);
-    const known = catalog.isPrivate ? undefined : catalogCache.byId(id);
-    const found = known ?? (yield* catalog.byId(id));
+    const found = this.cachedRoutine(id) ?? (yield* catalog.byId(id));
     if (found?.kind === 'routine') return found;
     throw new SqlError(SQLSTATE.UNDEFINED_FUNCTION, `function ${name} does not exist`);
   }
 
-  *runTrigger(
+  runTrigger(
     routine: RoutineDescriptor,
     activation: Activation,
     { table }: Firing,
     reads: KvReads | undefined,
   ): Steps<void> {
-    this.#changing.push([table]);
-    try {
-      yield* this.#run(routine, activation, reads);
-    } finally {
-      this.#changing.pop();
-    }
+    return this.#run(routine, activation, reads, table);
   }
 
   *runEventTrigger(routine: RoutineDescriptor, firing: EventFiring): Steps<void> {
@@ -320,13 +327,19 @@ export class RoutineRunner implements SessionRoutines {
     this.#outside = undefined;
     const comeBack = outside && this.#ctx.settings.switchTo(outside);
     try {
-      for (const flush of this.#ctx.triggers.unwritten) yield* flush();
+      for (const buffer of this.#ctx.triggers.unwritten) yield* buffer.flush();
     } finally {
       comeBack?.();
     }
   }
 
-  *#run(routine: RoutineDescriptor, activation: Activation, callerReads?: KvReads): Steps<void> {
+  /** `table` is given for a trigger. */
+  *#run(
+    routine: RoutineDescriptor,
+    activation: Activation,
+    callerReads?: KvReads,
+    table?: TableDescriptor,
+  ): Steps<void> {
     const running = this.#running;
     if (running.length >= DEPTH_MAX) {
       throw new SqlError(SQLSTATE.STATEMENT_TOO_COMPLEX, 'stack depth limit exceeded', {
@@ -338,10 +351,10 @@ export class RoutineRunner implements SessionRoutines {
     const isVolatile = routine.volatility === 'volatile';
     const reads = isVolatile ? undefined : (callerReads ?? running.at(-1)?.reads);
     const leave = hasOwnContext(routine) ? yield* this.#enter(routine) : undefined;
-    running.push({ activation, isVolatile, reads });
+    running.push({ activation, isVolatile, reads, table });
     try {
       if (running.length % CALLS_PER_STACK.value !== 0) yield* activation.run();
-      else yield* wait(Promise.resolve().then(() => run(activation.run())));
+      else yield* wait(runOnFreshStack(activation));
     } catch (error) {
       // A duplicate key among the buffered rows happened earlier, so that error takes precedence.
       if (isStatementError(error)) yield* this.inserts.write();
@@ -455,32 +468,45 @@ export class RoutineRunner implements SessionRoutines {
     return parsedText(this.#ctx, text);
   }
 
-  *execute(statement: NestedStatement<Plan>): Steps<NestedRows> {
-    const { isVolatile = true, reads } = this.#running.at(-1) ?? {};
-    const seesWrites = reads === undefined || statement.parsed.statement.kind !== 'query';
-    if (seesWrites && this.#hasBufferedRows) yield* this.#flushBufferedRows();
-    const { evalContext, inserts } = this;
+  execute(statement: NestedStatement<Plan>): Steps<NestedRows> {
+    const running = this.#running[this.#running.length - 1];
+    const seesWrites = running?.reads === undefined || statement.parsed.statement.kind !== 'query';
     const caller = {
-      evalContext,
-      isVolatile,
-      reads,
-      inserts,
+      evalContext: this.evalContext,
+      isVolatile: running?.isVolatile ?? true,
+      reads: running?.reads,
+      inserts: this.inserts,
       mayBuffer: this.#subtransactionCount === 0,
+      flushOuter: seesWrites && this.#hasBufferedRows ? this.#flushOuter : undefined,
     };
     const tree = plannedOf(statement.parsed.statement);
-    if (tree !== undefined) {
-      const ready =
-        statement.isStandalone === true
-          ? yield* withSharedPlan(this.#statements, statement, tree)
-          : statement;
-      return yield* runPlanned(this.#ctx, ready, caller);
-    }
+    if (tree === undefined) return this.#executeUtility(statement, caller);
+    return statement.isStandalone === true
+      ? this.#executeStandalone(statement, tree, caller)
+      : runPlanned(this.#ctx, statement, caller);
+  }
+
+  readonly #flushOuter = (): Steps<void> => this.#flushBufferedRows();
+
+  *#executeStandalone(
+    statement: NestedStatement<Plan>,
+    tree: PlannedStatement,
+    caller: Caller,
+  ): Steps<NestedRows> {
+    const ready = yield* withSharedPlan(this.#statements, statement, tree);
+    return yield* runPlanned(this.#ctx, ready, caller);
+  }
+
+  *#executeUtility(statement: NestedStatement<Plan>, caller: Caller): Steps<NestedRows> {
     try {
       return yield* runUtility(this.#ctx, this.#statements, statement, caller);
     } finally {
-      // The statement may have changed the schema, so cached catalog lookups are discarded.
-      this.#evalContext = undefined;
-      this.#ctx.triggers.noteSchemaChange();
+      // The statement may have changed the schema, so cached catalog lookups are discarded. FETCH can do that only
+      // through a routine's statement, which also ends here.
+      if (statement.parsed.statement.kind !== 'fetch') {
+        this.#evalContext = undefined;
+        this.#ctx.triggers.noteSchemaChange();
+      }
     }
   }
 

@@ -55,6 +55,8 @@ export interface SessionRoutines extends RoutineHost {
   checkSchemaFence(routine: RoutineDescriptor): Steps<void>;
   /** Returns the current descriptor of a routine. A cached one older than `version` is read again. */
   routine(id: number, version?: number): Steps<RoutineDescriptor>;
+  /** Returns the result of `routine` if it needs no read. */
+  cachedRoutine(id: number, version?: number): RoutineDescriptor | undefined;
   /** Runs `steps` with the routine's user and settings. */
   inContextOf<T>(routine: RoutineDescriptor, steps: Steps<T>): Steps<T>;
   runEventTrigger(routine: RoutineDescriptor, firing: EventFiring): Steps<void>;

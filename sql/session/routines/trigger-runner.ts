@@ -7,7 +7,7 @@ import { ownerOf, privilegesOfRole } from '../../catalog/roles/role-privileges.t
 import type { RolesDescriptor } from '../../catalog/roles/roles-descriptor.ts';
 import type { RoutineDescriptor, TriggerDescriptor } from '../../catalog/routines/routines.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
-import type { Firing, Flush } from '../../exec/triggers/trigger-host.ts';
+import type { Firing, InsertBuffer } from '../../exec/triggers/trigger-host.ts';
 import { TRIGGER_FUNCTIONS } from '../../functions/system/trigger-functions.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import type { Row } from '../../types/datum.ts';
@@ -41,7 +41,7 @@ export class TriggerRunner implements SessionTriggers {
   depth = 0;
   writeCount = 0;
   schemaEpoch = 0;
-  readonly unwritten: Flush[] = [];
+  readonly unwritten: InsertBuffer[] = [];
   readonly #ctx: SessionContext;
   /** For each transaction and table id, the value of `writeCount` when a routine last wrote to the table. */
   readonly #written = new WeakMap<object, Map<number, number>>();
@@ -202,14 +202,10 @@ export class TriggerRunner implements SessionTriggers {
 
   *#fire(trigger: TriggerDescriptor, firing: Firing, reads?: KvReads): Steps<Row | undefined> {
     const { routines } = this.#ctx;
-    if (typeof trigger.routine === 'string') {
-      const slots = slotsUsedBy(undefined, firing);
-      if (slots !== undefined) yield* this.#fetch(firing, slots);
-      const call = { ...firing, trigger };
-      const builtIn = must(TRIGGER_FUNCTIONS.get(trigger.routine));
-      return yield* evaluating(() => builtIn.run(call, routines.evalContext));
-    }
-    const routine = yield* routines.routine(trigger.routine, trigger.routineVersion);
+    const { routine: id, routineVersion } = trigger;
+    if (typeof id === 'string') return yield* this.#fireBuiltIn(id, trigger, firing);
+    const routine =
+      routines.cachedRoutine(id, routineVersion) ?? (yield* routines.routine(id, routineVersion));
     const slots = slotsUsedBy(routine, firing);
     if (slots !== undefined) yield* this.#fetch(firing, slots);
     const activation = triggerActivation(routines, routine, trigger, firing);
@@ -219,7 +215,30 @@ export class TriggerRunner implements SessionTriggers {
     } finally {
       this.depth--;
     }
-    if (firing.isQueued !== true && !routines.inserts.isEmpty) yield* this.settle();
-    return returnedRow(activation, firing);
+    if (!routines.inserts.isEmpty && !this.#mayKeepInserts(trigger, firing)) yield* this.settle();
+    return trigger.timing === 'after' ? undefined : returnedRow(activation, firing);
+  }
+
+  /**
+   * After a BEFORE trigger, its statement goes on to write rows. Those must not be in a table that has buffered rows.
+   * Nor may a statement buffer them, because the errors of two buffers have no order.
+   */
+  #mayKeepInserts({ timing }: TriggerDescriptor, { settlesLater = false }: Firing): boolean {
+    if (!settlesLater || timing === 'after') return settlesLater;
+    const { routines } = this.#ctx;
+    return (
+      this.unwritten.length === 0 &&
+      routines.inserts.tables.every(
+        ({ id, family }) => family === undefined && !routines.isChanging(id),
+      )
+    );
+  }
+
+  *#fireBuiltIn(name: string, trigger: TriggerDescriptor, firing: Firing): Steps<Row | undefined> {
+    const slots = slotsUsedBy(undefined, firing);
+    if (slots !== undefined) yield* this.#fetch(firing, slots);
+    const call = { ...firing, trigger };
+    const builtIn = must(TRIGGER_FUNCTIONS.get(name));
+    return yield* evaluating(() => builtIn.run(call, this.#ctx.routines.evalContext));
   }
 }

@@ -58,6 +58,8 @@ export function openPlan(
   if (copyKind !== undefined) opened = asCopy(ctx, copyKind, opened);
   // Even a write that calls no routine may reach a table with triggers through a foreign key.
   if (plan.isBareInsert || (plan.calls === 'nothing' && plan.isReadOnly)) return opened;
+  // Its restart must keep the rows that its routine has buffered before it.
+  if (plan.confinedTo !== undefined) return opened;
   return ctx.routines.around(plan.isReadOnly ? [] : plan.tables, opened);
 }
 

@@ -64,6 +64,14 @@ export class RowStream {
     return this.#batch?.[this.#at++];
   }
 
+  /** Takes the next row of the current batch, if there is one. It leaves any yield to the next call of `next`. */
+  tryNext(): Row | undefined {
+    const batch = this.#batch;
+    if (batch === undefined || this.#at >= batch.length) return undefined;
+    this.#yielder.note(1);
+    return batch[this.#at++];
+  }
+
   /** Returns the next whole batch, for a caller that takes no single rows. */
   *takeBatch(): Steps<Batch | undefined> {
     if (this.#batch === undefined && !this.#isEmpty) yield* this.#nextBatch();

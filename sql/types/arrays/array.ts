@@ -15,11 +15,19 @@ const INT4_MAX = 2147483647;
 
 export const EMPTY_ARRAY: ArrayValue = { lengths: [], lowerBounds: [], elements: [] };
 
+/** The lists `[0]`, `[1]` and so on. Short arrays and composite values share them, which saves most of their size. */
+const SHORT_BOUNDS: readonly (readonly number[])[] = Array.from({ length: 64 }, (_, n) => [n]);
+
+function listOf(bound: number): readonly number[] {
+  return (bound >= 0 && bound < SHORT_BOUNDS.length ? SHORT_BOUNDS[bound] : undefined) ?? [bound];
+}
+
 /** Creates a one-dimensional array. An empty list gives the empty array, which has no dimensions. */
 export function listArray(elements: readonly Datum[], lowerBound = 1): ArrayValue {
   if (elements.length === 0) return EMPTY_ARRAY;
   checkCount(elements.length);
-  return { lengths: [elements.length], lowerBounds: [lowerBound], elements };
+  const lengths = listOf(elements.length);
+  return { lengths, lowerBounds: listOf(lowerBound), elements };
 }
 
 /**
