@@ -186,7 +186,8 @@ describe('tidy', () => {
       gateway.flatMap((file) => (read(file).match(code) ?? []).map(() => path.basename(file)));
     expect(placesOf(/const MOVE\w*_MAX\b|let moves\b/g)).toEqual(['by-range.ts']);
     expect(placesOf(/(?<!function )attemptCommit\(/g)).toEqual(['commit.ts']);
-    expect(read('cluster/gateway/reads/txn-snapshot.ts').match(/#ts = /g)).toHaveLength(1);
+    expect(read('cluster/gateway/reads/txn-snapshot.ts').match(/this\.ts = /g)).toHaveLength(1);
+    expect(placesOf(/snapshot\.ts (\?\?)?= /g)).toEqual([]);
   });
 
   it("the gateway's files import each other without a cycle, counting types", () => {

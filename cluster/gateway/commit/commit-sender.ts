@@ -9,7 +9,7 @@
 import type { Env } from '../../../base/env/env.ts';
 import type { RangeId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Shortcuts } from '../../../base/shortcuts.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';

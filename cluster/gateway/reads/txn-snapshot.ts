@@ -43,7 +43,7 @@ export class TxnSnapshot {
   /** Undefined for a historical snapshot, and until there is a snapshot. */
   readings: SnapshotReadings | undefined;
   readonly #txn: Txn;
-  /** The snapshot timestamp, or undefined if the snapshot has not been taken yet. */
+  /** The snapshot timestamp, or undefined if the snapshot has not been taken yet. Only `#set` assigns it. */
   ts: Timestamp | undefined;
   #registration: SnapshotRegistration | undefined;
   #gathering: Promise<Timestamp> | undefined;
