@@ -11,11 +11,14 @@ import { Setting } from './setting.ts';
 const lock = (id: number): string => `select 1 from t where id = ${id} for update`;
 
 /** Starts `count` clients, spread over the nodes. Client i has an open transaction that has locked row i. */
-async function holders(count: number): Promise<{ at: Setting; clients: Client[] }> {
+async function holders(count: number, nodes = 3): Promise<{ at: Setting; clients: Client[] }> {
   const at = await Setting.start(1);
+  const { cluster } = at;
+  while (cluster.machines.length < nodes) await cluster.join();
+  await at.world.run(30_000, () => cluster.machines.every(({ node }) => node?.isReady === true));
   const clients: Client[] = [];
   for (let i = 0; i < count; i++) {
-    clients.push(await at.world.settle(at.connect(1 + (i % 3), 'quorate', 'u', i + 1)));
+    clients.push(await at.world.settle(at.connect(1 + (i % nodes), 'quorate', 'u', i + 1)));
   }
   await at.all(must(clients[0]), [
     'create table t (id int primary key)',
@@ -55,6 +58,34 @@ describe('deadlock detection', () => {
       return messagesSent(at) - before;
     };
     expect(await messagesFor(60)).toBeLessThan(1.5 * (await messagesFor(15)));
+  });
+
+  it('sends no more reports to a gateway of 24 nodes than to one of six', async () => {
+    const reportsOn = async (nodes: number): Promise<number> => {
+      const { at, clients } = await holders(10 * nodes + 1, nodes);
+      let reports = 0;
+      for (const { node } of at.cluster.machines) {
+        must(node).transport.onSent = ({ name, to }) => {
+          if (name === 'deadlock.waits' && to === 1) reports++;
+        };
+      }
+      // Every 50 ms, a further transaction begins to wait at each gateway.
+      for (const client of clients.slice(1)) {
+        void client.run(lock(0));
+        await at.world.run(50 / nodes);
+      }
+      await at.world.run(1000);
+      return reports;
+    };
+    expect(await reportsOn(24)).toBeLessThan(1.2 * (await reportsOn(6)));
+  });
+
+  it('breaks a cycle through 24 gateways within a second', async () => {
+    const { at, clients } = await holders(24, 24);
+    const fromMs = at.world.nowMs;
+    const waits = clients.map((client, i) => lockAndEnd(client, (i + 1) % clients.length));
+    expect(await at.world.settle(Promise.race(waits))).toBe('40P01');
+    expect(at.world.nowMs - fromMs).toBeLessThan(1000);
   });
 
   it('breaks a cycle with messages linear in its length, by aborting the youngest', async () => {

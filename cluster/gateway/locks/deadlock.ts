@@ -3,13 +3,14 @@
  *
  * 1. It asks the leaders which transactions block its waiters, with one request for each range (lock-waiters.ts).
  * 2. It sends the answers to all other gateways, as one report.
- * 3. It looks for cycles in the newest reports of all gateways (wait-graph.ts).
+ * 3. It looks for cycles in the newest reports of all gateways (wait-graph.ts). One search covers all reports that have
+ *    arrived since the previous one.
  * 4. Reports are taken at different times, so a cycle in them may never have existed. The gateway of the youngest
  *    transaction sends one message around the cycle, and each edge is checked with its leader. If the message comes
  *    back, that transaction is aborted with 40P01.
  *
  * So the messages of a round do not depend on the number of waiters, and a deadlock costs three more messages for each
- * member of its cycle.
+ * member of its cycle. They do depend on the number of gateways, so a larger cluster has fewer rounds.
  *
  * A cycle that includes a wait for a reservation is no deadlock, because the leader ends that wait (cycle-rule.ts). It is
  * checked too, since one of its members will probably fail at its commit. A cycle through a turn aborts
@@ -30,7 +31,7 @@ import type { Waiter, WaitingTxn } from './lock-waiters.ts';
 import { LockWaiters } from './lock-waiters.ts';
 import type { Cycle } from './wait-graph.ts';
 import type { WaitReport, Confirmation, SentReport } from '../../protocol/bodies/locks.ts';
-import { findCycles, hasWaits } from './wait-graph.ts';
+import { countWaiters, findCycles, hasWaits } from './wait-graph.ts';
 import { IdleBlockers } from './idle-blockers.ts';
 import { MESSAGES } from '../../protocol/peer-messages.ts';
 import type { IdSource } from '../id-source.ts';
@@ -43,6 +44,14 @@ import type { Cancellation } from '../../../base/cancellation.ts';
 
 /** The minimum interval between rounds. One round covers all waits. */
 const SWEEP_MS = 50;
+/**
+ * With more peers, all intervals between rounds grow in proportion, up to `STRETCH_MAX` times. A gateway then sends and
+ * receives as many reports in a second as with this many. Otherwise the reports would take the CPU time that the lock
+ * holders need, and each long wait would cause further ones.
+ */
+const PEERS_AT_FULL_RATE = 5;
+/** A cycle must still be broken within a second (TXN-45). */
+const STRETCH_MAX = 5;
 /** How long after an idle blocker was found new waiters are checked early. */
 const EXPECTS_IDLE_MS = 3000;
 /**
@@ -53,7 +62,12 @@ const ALERT_MS = 1200;
 const ALERT_SHARE = 1 / 12;
 const ALERT_SWEEP_MS = 3;
 const ALERT_WAITER_MS = 0.25;
-/** A gateway with waiters reports at least twice a second. A report older than this is dropped. */
+/**
+ * The pause after a search for cycles, for each waiter in the graph, up to `SWEEP_MS`. The graph has the waiters of all
+ * gateways, so a search for each report would saturate those of a large cluster.
+ */
+const SEARCH_WAITER_MS = 0.1;
+/** A gateway with waiters reports more than once a second. A report older than this is dropped. */
 const REPORT_KEPT_MS = 5000;
 /** A confirmation that does not return is retried after this time, plus an allowance for each member of the cycle. */
 const CONFIRM_MS = 400;
@@ -83,6 +97,8 @@ export class DeadlockDetector {
   /** Until this time, a new waiter is likely to have an idle blocker, because an earlier one had. */
   #expectsIdleUntilMs = -Infinity;
   #hasEarlyRound = false;
+  /** `overdue` means that a report has arrived during the pause after a search. */
+  #search: 'ready' | 'paused' | 'overdue' = 'ready';
 
   constructor(ports: GatewayLockPorts) {
     this.#ports = ports;
@@ -117,7 +133,7 @@ export class DeadlockDetector {
     const { clock, scheduler } = this.#ports.env;
     if (this.#hasEarlyRound || clock.monotonicMs() >= this.#expectsIdleUntilMs) return;
     this.#hasEarlyRound = true;
-    scheduler.after(this.#shortSweepMs(), () => {
+    scheduler.after(this.#stretched(this.#shortSweepMs()), () => {
       this.#hasEarlyRound = false;
       this.#startRound();
     });
@@ -126,7 +142,13 @@ export class DeadlockDetector {
   #sweepLater(): void {
     if (this.#isSweeping) return;
     this.#isSweeping = true;
-    this.#ports.env.scheduler.after(Math.min(SWEEP_MS, this.#alertSweepMs()), () => this.#sweep());
+    const ms = this.#stretched(Math.min(SWEEP_MS, this.#alertSweepMs()));
+    this.#ports.env.scheduler.after(ms, () => this.#sweep());
+  }
+
+  #stretched(ms: number): number {
+    const stretch = Math.min(STRETCH_MAX, this.#ports.peers().length / PEERS_AT_FULL_RATE);
+    return Math.floor(ms * Math.max(1, stretch));
   }
 
   /** Returns Infinity if there was no recent cycle. */
@@ -183,11 +205,30 @@ export class DeadlockDetector {
     for (const [gateway, { atMs }] of this.#reports) {
       if (gateway !== self && now - atMs > REPORT_KEPT_MS) this.#reports.delete(gateway);
     }
+    if (this.#search === 'ready') this.#searchCycles();
+    else this.#search = 'overdue';
+  }
+
+  #searchCycles(): void {
+    const { env, self } = this.#ports;
     if (!this.#reports.has(self)) return;
-    for (const cycle of findCycles(this.#newestReports())) {
+    const now = env.clock.monotonicMs();
+    const reports = this.#newestReports();
+    this.#pauseSearch(Math.min(SWEEP_MS, Math.floor(countWaiters(reports) * SEARCH_WAITER_MS)));
+    for (const cycle of findCycles(reports)) {
       this.#lastCycleMs = now;
       this.#break(cycle, now);
     }
+  }
+
+  #pauseSearch(ms: number): void {
+    if (ms === 0) return;
+    this.#search = 'paused';
+    this.#ports.env.scheduler.after(ms, () => {
+      const isOverdue = this.#search === 'overdue';
+      this.#search = 'ready';
+      if (isOverdue) this.#searchCycles();
+    });
   }
 
   /** Starts to break a cycle if its victim waits at this gateway. So only one gateway handles each cycle. */

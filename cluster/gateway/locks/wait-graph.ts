@@ -33,18 +33,18 @@ interface Step {
 export function findCycles(reports: Iterable<WaitReport>): Cycle[] {
   const graph = graphOf(reports);
   const cycles: Cycle[] = [];
+  const path: Step[] = [];
+  const depths = new Map<TxnId, number>();
+  const enter = (id: TxnId): void => {
+    depths.set(id, path.length);
+    path.push({ id, at: 0, next: 0 });
+  };
+  const leaveFrom = (depth: number): void => {
+    graph.delete(must(path[depth]).id);
+    while (path.length > depth) depths.delete(must(path.pop()).id);
+  };
   // A depth-first search. A vertex leaves the graph when it is a victim, or when no cycle can be reached from it.
   for (const root of [...graph.keys()].sort()) {
-    const path: Step[] = [];
-    const depths = new Map<TxnId, number>();
-    const enter = (id: TxnId): void => {
-      depths.set(id, path.length);
-      path.push({ id, at: 0, next: 0 });
-    };
-    const leaveFrom = (depth: number): void => {
-      graph.delete(must(path[depth]).id);
-      for (const { id } of path.splice(depth)) depths.delete(id);
-    };
     if (graph.has(root)) enter(root);
     for (let top = path.at(-1); top !== undefined; top = path.at(-1)) {
       const waits = must(graph.get(top.id));
@@ -88,6 +88,15 @@ export function hasWaits({ waits, reservationWaits }: WaitReport): boolean {
   return waits.length + reservationWaits.length > 0;
 }
 
+export function countWaiters(reports: readonly WaitReport[]): number {
+  let count = 0;
+  for (const { waits, reservationWaits } of reports) {
+    for (const { waiters } of waits) count += waiters.length;
+    for (const { waiters } of reservationWaits) count += waiters.length;
+  }
+  return count;
+}
+
 /** Returns the youngest transaction. Transaction ids sort by start time. */
 export function youngestOf<T extends string>(ids: readonly T[]): T {
   return ids.reduce((youngest, id) => (id > youngest ? id : youngest));
@@ -116,7 +125,7 @@ export function blockerIdleTimes(graph: Graph, states: readonly HolderState[]): 
   const queues = groupBy(edges, ({ holders }) => holders);
   const held = [...queues.keys()].flatMap((holders) => holders.map((id) => ({ id, holders })));
   const locksByHolder = groupBy(held, ({ id }) => id);
-  // A report can be half a second old, so a wait in it may have ended.
+  // A report can be over half a second old, so a wait in it may have ended.
   const waiting = new Set(states.filter((each) => each.isWaiting).map(({ txnId }) => txnId));
   const idle = states.filter((each) => each.clientMs > 0).sort((a, b) => b.clientMs - a.clientMs);
   const times = new Map<TxnId, number>();
@@ -144,7 +153,8 @@ export function graphOf(reports: Iterable<WaitReport>): Map<TxnId, readonly Wait
     for (const { waiters, holders, harm } of waits) {
       for (const waitsAs of waiters) {
         const wait: Wait = { waitsAs, holders, isForReservation, harm };
-        graph.set(waitsAs, (graph.get(waitsAs) ?? []).concat(wait));
+        const earlier = graph.get(waitsAs);
+        graph.set(waitsAs, earlier === undefined ? [wait] : [...earlier, wait]);
       }
     }
   };
