@@ -24,6 +24,8 @@ import type { SortedMapPosition, SortedMapState } from '../../base/collections/s
 export class MemEngine implements Engine {
   #map = new SortedMap<Buffer>();
   #isOpen = false;
+  /** The sizes of spans since the last write. A real engine estimates one without reading the span. */
+  readonly #sizes = new Map<string, { readonly end: string; readonly bytes: number }>();
 
   /** Returns a copy-on-write clone of this engine. The clone is not open yet. */
   copy(): MemEngine {
@@ -54,6 +56,7 @@ export class MemEngine implements Engine {
   batch(writes: readonly EngineWrite[]): Promise<void> {
     return attempt(() => {
       this.#mustBeOpen();
+      this.#sizes.clear();
       for (const { key, value } of writes) {
         if (value === undefined) this.#map.delete(key);
         else this.#map.set(key, Buffer.from(value));
@@ -76,20 +79,25 @@ export class MemEngine implements Engine {
   approximateSize(start: string, end: string): Promise<number> {
     return attempt(() => {
       this.#mustBeOpen();
-      const state = this.#map.state();
-      let bytes = 0;
-      const at = positionOf(state, start);
-      for (;;) {
-        const entry = entryAt(state, at);
-        if (entry === undefined || entry[0] >= end) return bytes;
-        bytes += entry[0].length + entry[1].length;
-        moveNext(state, at);
-      }
+      const known = this.#sizes.get(start);
+      if (known?.end === end) return known.bytes;
+      const bytes = bytesIn(this.#map.state(), start, end);
+      this.#sizes.set(start, { end, bytes });
+      return bytes;
     });
   }
 
   #mustBeOpen(): void {
     if (!this.#isOpen) throw new EngineError('engine_closed', 'the engine is not open');
+  }
+}
+
+function bytesIn(state: SortedMapState<Buffer>, start: string, end: string): number {
+  let bytes = 0;
+  for (const at = positionOf(state, start); ; moveNext(state, at)) {
+    const entry = entryAt(state, at);
+    if (entry === undefined || entry[0] >= end) return bytes;
+    bytes += entry[0].length + entry[1].length;
   }
 }
 
