@@ -90,33 +90,87 @@ export const TRAFFIC = {
   'remote commits': 'rangePreparesRemote',
 };
 
-/** A longer task has probably met a garbage collection, or has lost its core to another process. */
+/** A longer task has probably met a garbage collection. */
 const TASK_MAX_MS = 2;
+/** Reading the CPU time takes a system call, so it is read about once in this time. */
+const SAMPLE_MS = 0.5;
+
+/** The clocks of the real machine, in milliseconds. */
+export interface HostClocks {
+  wallMs(): number;
+  /** The CPU time of the main thread, or more. */
+  cpuMs(): number;
+}
+
+const HOST_CLOCKS: HostClocks = {
+  wallMs: () => performance.now(),
+  cpuMs: () => {
+    // Linux updates a thread's time only at timer ticks, and when the thread asks for the time of its process.
+    const ofProcess = process.cpuUsage();
+    // Node.js 20 has only the time of all threads together.
+    const { user, system } = (process as ThreadUsage).threadCpuUsage?.() ?? ofProcess;
+    return (user + system) / 1000;
+  },
+};
+
+type ThreadUsage = { threadCpuUsage?: () => NodeJS.CpuUsage };
 
 /**
- * Gives the tasks the time that they really take in this process.
+ * Gives the tasks the time that they really take in this process, without the time in which other processes had its
+ * core.
  *
  * All machines share one heap, so a collection is as long as all of theirs together. The excess of a long task is
  * therefore not charged to one machine at once. The following tasks of all machines pay it off, each by at most its own
  * duration.
  */
 export class RealTime implements TaskTimer {
+  readonly #host: HostClocks;
   #startMs = 0;
+  #elapsedMs = 0;
   #owedMs = 0;
+  /** Both clocks at the time when the CPU time was last read. */
+  #sampledWallMs = -Infinity;
+  #sampledCpuMs = 0;
+
+  constructor(host = HOST_CLOCKS) {
+    this.#host = host;
+  }
 
   start(): void {
-    this.#startMs = performance.now();
+    this.#elapsedMs = 0;
+    this.#startMs = this.#host.wallMs();
+    if (this.#startMs - this.#sampledWallMs < SAMPLE_MS) return;
+    this.#sample();
+    this.#startMs = this.#sampledWallMs;
   }
 
   elapsed(): number {
-    return Math.min(performance.now() - this.#startMs, TASK_MAX_MS);
+    return Math.min(this.#runningMs(), TASK_MAX_MS);
   }
 
   stop(): number {
-    const tookMs = performance.now() - this.#startMs;
+    const tookMs = this.#runningMs();
     const ownMs = Math.min(tookMs, TASK_MAX_MS);
     const paidMs = Math.min(this.#owedMs, ownMs);
     this.#owedMs += tookMs - ownMs - paidMs;
     return ownMs + paidMs;
+  }
+
+  /** Returns how long the thread has run since `start`. The result never decreases. */
+  #runningMs(): number {
+    let nowMs = this.#host.wallMs();
+    if (nowMs - this.#sampledWallMs > 2 * SAMPLE_MS) {
+      this.#startMs += this.#sample();
+      nowMs = this.#sampledWallMs;
+    }
+    return (this.#elapsedMs = Math.max(this.#elapsedMs, nowMs - this.#startMs));
+  }
+
+  /** Returns the time since the previous sample in which the thread has not run. */
+  #sample(): number {
+    const [cpuMs, wallMs] = [this.#host.cpuMs(), this.#host.wallMs()];
+    const lostMs = wallMs - this.#sampledWallMs - (cpuMs - this.#sampledCpuMs);
+    [this.#sampledCpuMs, this.#sampledWallMs] = [cpuMs, wallMs];
+    return Math.max(0, lostMs);
   }
 }

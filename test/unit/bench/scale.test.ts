@@ -6,6 +6,7 @@ import { evenLeaders, rangesOf } from '../../../bench/layouts/layouts.ts';
 import { simulate } from '../../../bench/layouts/simulated-cluster.ts';
 import { CostModel } from '../../../bench/machines/cost-model.ts';
 import type { Machines } from '../../../bench/machines/machines.ts';
+import { RealTime } from '../../../bench/machines/machines.ts';
 import { perTransaction } from '../../../bench/scale/calibration.ts';
 import { splitTables } from '../../../bench/no-retry/split-tables.ts';
 import { DATA_SETS } from '../../../bench/scale/data-sets.ts';
@@ -55,6 +56,20 @@ it('the report gives rates in simulated time, and costs per transaction', () => 
     '| small | 500 | 1.00 | 75%, 100% | 3.00 | 4.00 | 4.00 | 2.00 | 1.00 | 0.50 |',
     '| large | 2000 (2 retried) | 4.00 | 75%, 100% | 0.75 | 6.00 | 4.00 | 2.00 | 1.00 | 0.50 |',
   ]);
+});
+
+it('a task is not charged for the time in which another process had the core', () => {
+  let [wallMs, cpuMs] = [0, 0];
+  const timer = new RealTime({ wallMs: () => wallMs, cpuMs: () => cpuMs });
+  const task = (ranMs: number, lostMs: number): number => {
+    timer.start();
+    [wallMs, cpuMs] = [wallMs + ranMs + lostMs, cpuMs + ranMs];
+    return timer.stop();
+  };
+  expect([task(0.25, 0), task(0.25, 100), task(0.25, 0)]).toEqual([0.25, 0.25, 0.25]);
+  // Time that is lost between tasks does not shorten the next one, whose excess the following tasks pay off.
+  wallMs += 100;
+  expect([task(3, 0), task(0.5, 0), task(0.5, 0), task(0.5, 0)]).toEqual([2, 1, 1, 0.5]);
 });
 
 it("a client at its tenant's leader commits without a request to another node", async () => {
