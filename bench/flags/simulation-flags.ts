@@ -68,7 +68,7 @@ export const SCALE_FLAGS = {
     value: 'name,...',
     description:
       'Workloads to measure: `read`, `update`, `transfer`, `join`, `order`, `tenant-order`, `tenant-order-near`, ' +
-      '`tenants`, `tenants-near`, `tpcc`, `tpcc-near` or `tpcc-copies`.',
+      '`tenants`, `tenants-near`, `tpcc-plain`, `tpcc`, `tpcc-near` or `tpcc-copies`.',
     default: 'read,update,transfer,tenant-order,tenant-order-near',
   },
   clients: integer('Number of sessions for each node.', 24, 1, 1000),

@@ -13,9 +13,11 @@ import { checkApplication } from '../workloads/applications/application.ts';
 import { partitionOf } from '../workloads/partitions.ts';
 import { checkConsistency } from '../workloads/tpcc/consistency.ts';
 import { TEST_SCALE } from '../workloads/tpcc/scale.ts';
-import { FIRST_PARTITIONED_TABLE } from '../workloads/tpcc/schema.ts';
+import { FIRST_PARTITIONED_TABLE, TABLES_BY_WAREHOUSE } from '../workloads/tpcc/schema.ts';
 import { Tpcc } from '../workloads/tpcc/tpcc.ts';
 import * as tenantShop from './tenant-shop.ts';
+
+export const PARTS_PER_NODE = 2;
 
 export interface Scenario {
   readonly name: string;
@@ -176,9 +178,13 @@ export function smallTpcc(
   return new Tpcc({ scale, isPipelined: true, isSplit: false, ...layout });
 }
 
-const TPCC_SCENARIOS = tenantScenarios('tpcc', 'TPC-C by warehouse', (index, random, parts) =>
-  smallTpcc(parts, {}).client(index, random),
-);
+const terminal: Scenario['client'] = (index, random, parts) =>
+  smallTpcc(parts, {}).client(index, random);
+
+const checkWarehouses: DataSet['check'] = (session, warehouses) =>
+  checkConsistency(session, { ...SMALL_SCALE, warehouses });
+
+const TPCC_SCENARIOS = tenantScenarios('tpcc', 'TPC-C by warehouse', terminal);
 
 const WAREHOUSES: DataSet = {
   title: 'TPC-C',
@@ -199,7 +205,30 @@ const WAREHOUSES: DataSet = {
     if (layout === 'split') await splitByTenant(session, FIRST_PARTITIONED_TABLE, parts);
   },
   partRanges: rangesOfTenants('district'),
-  check: (session, warehouses) => checkConsistency(session, { ...SMALL_SCALE, warehouses }),
+  check: checkWarehouses,
 };
 
-export const DATA_SETS: readonly DataSet[] = [ACCOUNTS, SCATTERED, TENANT_SHOP, WAREHOUSES];
+/**
+ * Each table has one range for each node, so the same node leads a warehouse's rows in all of them. `SPLIT AT` does not
+ * divide a secondary index, which stays in the last range of its table.
+ */
+const PLAIN_WAREHOUSES: DataSet = {
+  title: 'TPC-C without partitions',
+  scenarios: tenantScenarios('tpcc-plain', 'TPC-C without partitions', terminal).slice(0, 1),
+  load: async (session, parts, layout) => {
+    await smallTpcc(parts, {}).load(session);
+    const starts = numbersUpTo(parts / PARTS_PER_NODE).map((n) => 1 + (n - 1) * PARTS_PER_NODE);
+    for (const table of layout === 'split' ? TABLES_BY_WAREHOUSE : [])
+      await session.query(`ALTER TABLE ${table} SPLIT AT VALUES (${starts.join('), (')})`);
+  },
+  partRanges: () => Promise.resolve([]),
+  check: checkWarehouses,
+};
+
+export const DATA_SETS: readonly DataSet[] = [
+  ACCOUNTS,
+  SCATTERED,
+  TENANT_SHOP,
+  PLAIN_WAREHOUSES,
+  WAREHOUSES,
+];

@@ -11,10 +11,10 @@ import type { Load, Sample } from '../machines/closed-loop.ts';
 import { ClosedLoop } from '../machines/closed-loop.ts';
 import { Machines, RealTime } from '../machines/machines.ts';
 import type { DataSet, Scenario } from './data-sets.ts';
+import { PARTS_PER_NODE } from './data-sets.ts';
 import type { FrameKinds } from './frame-kinds.ts';
 import { countFrames } from './frame-kinds.ts';
 
-const PARTS_PER_NODE = 2;
 /** The cluster idles this long, so that moves end, and tables get the read leases that gateways have asked for. */
 const SETTLE_MS = 6000;
 /** A node locks optimistically only after 50 of its writers have committed, and each session prepares its statements. */
