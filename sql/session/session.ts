@@ -52,6 +52,7 @@ import { StatementLifecycle, type ClientJob } from './run/run-statement.ts';
 import { failureOf } from './run/statement-failure.ts';
 import type { Notification } from '../notifications/queue-rows.ts';
 import { portalOfCall } from './run/function-call.ts';
+import { isOfTransaction } from './state/session-portals.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 
 const NO_NOTIFICATIONS: readonly Notification[] = [];
@@ -92,7 +93,8 @@ export class QuorateSession implements Session {
     this.#statements = new StatementLifecycle(ctx, this.#runner, {
       onStatement: () => {
         this.#progress = 'ran a statement';
-        this.#transactionTimeout.update();
+        if (ctx.settings.parsed.transactionTimeoutMs !== this.#transactionTimeout.timeoutMs)
+          this.#transactionTimeout.update();
       },
       upcoming: () => this.upcoming?.() ?? [],
     });
@@ -106,7 +108,7 @@ export class QuorateSession implements Session {
       this.#progress = 'ended a transaction';
       this.#transactionTimeout.stop();
       // A procedure continues in a new transaction.
-      if (ctx.routines.isRunning && this.#ctx.isRunning) this.#transactionTimeout.update();
+      if (ctx.runner?.isRunning === true && ctx.isRunning) this.#transactionTimeout.update();
     };
     this.#armIdleTimer();
   }
@@ -118,7 +120,7 @@ export class QuorateSession implements Session {
   }
 
   get timeouts(): ClientTimeouts {
-    return this.#ctx.settings.config.timeouts;
+    return this.#ctx.settings.parsed.timeouts;
   }
 
   reportedParameters(): readonly (readonly [string, string])[] {
@@ -130,7 +132,7 @@ export class QuorateSession implements Session {
   }
 
   format(): FormatContext {
-    return this.#ctx.settings.config.format;
+    return this.#ctx.settings.parsed.format;
   }
 
   mayRetry(): boolean {
@@ -203,7 +205,7 @@ export class QuorateSession implements Session {
     this.#ctx.clientSink = sink;
     this.#ctx.clientQuery = job.text;
     try {
-      yield* this.#statements.runMessage([job], sink, true, 0);
+      yield* this.#statements.runMessage(job, sink, true, 0);
     } finally {
       portal.close();
     }
@@ -229,7 +231,7 @@ export class QuorateSession implements Session {
 
   describeStatement(name: string): MaybePromise<PreparedDescription> {
     const prepared = this.#ctx.prepared.mustGet(name);
-    checkFailed(this.#ctx, prepared.parsed);
+    if (this.#ctx.block?.isFailed === true) checkFailed(this.#ctx, prepared.parsed);
     const known = descriptionOf(this.#ctx, prepared);
     return known ?? this.#enter(this.#runner.describe(prepared));
   }
@@ -261,13 +263,13 @@ export class QuorateSession implements Session {
     const found = requirePortal(this.#ctx, portal);
     const { prepared, parameters } = found;
     const { text, parsed } = prepared;
-    const jobs = parsed ? [{ text, parsed, parameters, portal: found, prepared }] : [];
-    return this.#execute(text, jobs, sink, isLastBeforeSync, maxRows);
+    const job = parsed && { text, parsed, parameters, portal: found, prepared };
+    return this.#execute(text, job, sink, isLastBeforeSync, maxRows);
   }
 
   #execute(
     text: string,
-    jobs: readonly ClientJob[],
+    job: ClientJob | undefined,
     sink: ResultSink,
     isLastBeforeSync: boolean,
     maxRows: number,
@@ -276,7 +278,7 @@ export class QuorateSession implements Session {
     this.#ctx.clientQuery = text;
     this.#begin();
     return runGuarded(
-      this.#statements.runMessage(jobs, sink, isLastBeforeSync, maxRows),
+      this.#statements.runMessage(job, sink, isLastBeforeSync, maxRows),
       this.#guard,
     );
   }
@@ -299,7 +301,7 @@ export class QuorateSession implements Session {
         const sentAhead = (): ReturnType<Pipeline['resultOf']> => pipeline.resultOf(index);
         ctx.time.received();
         const job = { text, parsed: must(parsed), parameters, prepared, sentAhead };
-        const running = this.#execute(text, [job], results, true, 0);
+        const running = this.#execute(text, job, results, true, 0);
         if (isPromise(running)) await running;
       } catch (error) {
         failure = error;
@@ -323,7 +325,7 @@ export class QuorateSession implements Session {
     const block = this.#ctx.block;
     if (block !== undefined && !block.isExplicit) return this.#enter(this.#endImplicit());
     // Portals end with their transaction, even if it never began or has already committed.
-    if (block === undefined) this.#ctx.portals.closeIdle((portal) => portal.isOfTransaction);
+    if (block === undefined) this.#ctx.portals.closeIdle(isOfTransaction);
     this.#armIdleTimer();
     return undefined;
   }
@@ -372,31 +374,34 @@ export class QuorateSession implements Session {
   }
 
   #begin(): void {
-    if (this.#ctx.advisory.isInUse) this.#ctx.shared.kv.checkAdvisoryLocks();
+    const ctx = this.#ctx;
+    if (ctx.advisory.isInUse) ctx.shared.kv.checkAdvisoryLocks();
     if (this.#isClosed) throw new SqlError(SQLSTATE.ADMIN_SHUTDOWN, 'the session is closed');
-    this.#stopIdleTimers();
-    this.#transactionTimeout.update();
-    this.#ctx.isRunning = true;
+    if ((this.#idleTimer ?? this.#tokenCheck) !== undefined) this.#stopIdleTimers();
+    if (ctx.settings.parsed.transactionTimeoutMs !== this.#transactionTimeout.timeoutMs)
+      this.#transactionTimeout.update();
+    ctx.isRunning = true;
     this.#progress = 'began';
   }
 
   #end(): void {
-    if (this.#ctx.block === undefined && this.#progress === 'ran a statement')
-      this.#ctx.databaseCounts.commits++;
-    this.#ctx.isRunning = false;
-    this.#ctx.time.endMessage();
-    if (this.#ctx.block === undefined) this.#transactionTimeout.stop();
-    else this.#transactionTimeout.update();
-    this.#ctx.tracker.discard();
-    this.#ctx.tracer?.endStatement(false);
+    const ctx = this.#ctx;
+    const { block } = ctx;
+    if (block === undefined && this.#progress === 'ran a statement') ctx.databaseCounts.commits++;
+    ctx.isRunning = false;
+    if (ctx.time.isAlone) ctx.time.endMessage();
+    if (block === undefined) this.#transactionTimeout.stop();
+    else if (ctx.settings.parsed.transactionTimeoutMs !== this.#transactionTimeout.timeoutMs)
+      this.#transactionTimeout.update();
+    if (ctx.tracker.tally !== undefined) ctx.tracker.discard();
+    ctx.tracer?.endStatement(false);
     this.#statements.replayer.unit = undefined;
     this.#statements.replayer.isFirstOfMessage = false;
-    if (this.#ctx.copyInputs.isInUse) this.#ctx.copyInputs.release();
-    this.#ctx.renewSignal();
+    if (ctx.copyInputs.isInUse) ctx.copyInputs.release();
+    if (ctx.abortCount > 0) ctx.renewSignal();
     this.#armIdleTimer();
-    if (this.#ctx.block !== undefined || this.#ctx.advisory.isInUse)
-      this.#ctx.idleness.noteClientWait();
-    if (this.#ctx.turn.isWanted) this.#leaveTurnIdle();
+    if (block !== undefined || ctx.advisory.isInUse) ctx.idleness.noteClientWait();
+    if (ctx.turn.isWanted) this.#leaveTurnIdle();
   }
 
   #leaveTurnIdle(): void {
@@ -438,7 +443,7 @@ export class QuorateSession implements Session {
     const { block, settings } = this.#ctx;
     if (block?.fencingTokens !== undefined)
       this.#tokenCheck ??= checkTokensWhileIdle(this.#ctx, block);
-    const { idleInTransactionTimeoutMs, idleSessionTimeoutMs } = settings.config;
+    const { idleInTransactionTimeoutMs, idleSessionTimeoutMs } = settings.parsed;
     const isInBlock = block?.isExplicit === true;
     const timeoutMs = isInBlock ? idleInTransactionTimeoutMs : idleSessionTimeoutMs;
     if (timeoutMs !== 0) this.#startIdleTimer(timeoutMs, isInBlock);

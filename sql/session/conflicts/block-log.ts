@@ -94,18 +94,14 @@ export class BlockLog {
   replayMs = 0;
   /** True once a replay has failed. Another one is then tried only for a conflict that would otherwise be reported. */
   hasFailedReplay = false;
+  bytesLeft = LOG_BYTES_MAX.value;
   readonly #memory: SessionMemory;
-  #bytes = 0;
   #keptBytes = 0;
 
   constructor(memory: SessionMemory, start: BlockStart, mark: SessionMark) {
     this.#memory = memory;
     this.start = start;
     this.mark = mark;
-  }
-
-  get bytesLeft(): number {
-    return LOG_BYTES_MAX.value - this.#bytes;
   }
 
   /** `bytes` is the size of the statement without its response. */
@@ -123,7 +119,7 @@ export class BlockLog {
     if (bytes > this.bytesLeft) this.refuse(TOO_LARGE);
     else if (!this.#memory.take(keptBytes)) this.refuse('the node is low on memory');
     else {
-      this.#bytes += bytes;
+      this.bytesLeft -= bytes;
       this.#keptBytes += keptBytes;
     }
   }

@@ -25,6 +25,7 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { Yielder } from '../../exec/operator.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
+import type { Job, RunMode } from '../run/job.ts';
 import { parsedText } from '../run/long-texts.ts';
 import { Portal } from '../run/portal.ts';
 import type { PreparedStatement } from '../run/prepared-statement.ts';
@@ -282,17 +283,29 @@ export class Replayer implements BlockReplayer {
     const { text, declaredTypes, parameters, maxRows } = source;
     const mode = { sink, maxRows, isLast: false, isAlone: false };
     if (declaredTypes === undefined) {
-      return yield* this.#runner.run({ text, parsed, parameters }, mode);
+      return yield* this.#runJob({ text, parsed, parameters }, mode);
     }
     const prepared: PreparedStatement = { text, parsed, declaredTypes, description: undefined };
     const portal = new Portal('', prepared, parameters);
     try {
-      const tag = yield* this.#runner.run({ text, parsed, parameters, prepared, portal }, mode);
+      const tag = yield* this.#runJob({ text, parsed, parameters, prepared, portal }, mode);
       yield* this.#checkParameterTypes(source, parsed);
       return tag;
     } finally {
       portal.close();
     }
+  }
+
+  *#runJob(job: Job, mode: RunMode): Steps<string | undefined> {
+    const { sequences } = this.#ctx;
+    let tag: string | undefined;
+    try {
+      tag = yield* this.#runner.run(job, mode);
+    } catch (error) {
+      throw yield* sequences.endAfter(error);
+    }
+    if (sequences.isInUse) yield* sequences.end();
+    return tag;
   }
 
   /** The parameters were decoded for the types that the statement had then, which a schema change can alter. */

@@ -72,11 +72,11 @@ export class Reruns implements ReservingSession {
   }
 
   get reservationTimeoutMs(): number {
-    return this.#ctx.settings.config.reservationTimeoutMs;
+    return this.#ctx.settings.parsed.reservationTimeoutMs;
   }
 
   get lockTimeoutMs(): number {
-    return this.#ctx.settings.config.lockTimeoutMs;
+    return this.#ctx.settings.parsed.lockTimeoutMs;
   }
 
   rightOf(tableId: number, reservesAll: boolean): ReservationRight | undefined {

@@ -8,7 +8,7 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
-import type { Datum, Row } from '../../types/datum.ts';
+import type { Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { IdentityKey } from '../../types/identity.ts';
@@ -20,17 +20,22 @@ import { threshold } from '../../../base/thresholds.ts';
 /** Values beyond this size are replaced by their digest. */
 const UNHASHED_BYTES_MAX = threshold('response.UNHASHED_BYTES_MAX', 256 << 10, 8);
 
+const NO_VALUES: IdentityKey[] = [];
+
 export class Response {
   /** The command tag. It is undefined if the statement failed, or if its portal was suspended. */
   tag: string | undefined;
   /** Estimated size of all messages, including those that have been hashed. */
   bytes = 0;
+  /** Estimated memory that the response occupies. */
+  keptBytes = 0;
   /** True if the response includes a ParameterStatus message. */
   hasParameter = false;
   #formatOfRows: FormatContext;
   #columns: readonly ResultColumn[] | undefined;
-  #values: IdentityKey[] = [];
-  #hashedBytes = 0;
+  #values = NO_VALUES;
+  /** The next index in `#values`, which the first message allocates at its own size. */
+  #count = 0;
 
   constructor(format: FormatContext) {
     this.#formatOfRows = format;
@@ -43,11 +48,6 @@ export class Response {
   /** True if the client has received any data other than the command tag. */
   get hasData(): boolean {
     return this.bytes > 0;
-  }
-
-  /** Estimated memory that the response occupies. */
-  get keptBytes(): number {
-    return this.bytes - this.#hashedBytes;
   }
 
   setColumns(columns: readonly ResultColumn[] | undefined, format: FormatContext): void {
@@ -94,26 +94,29 @@ export class Response {
   }
 
   #add(kind: string, fields: Row, bytes = rowBytes(fields)): void {
+    if (this.#values === NO_VALUES) this.#values = new Array<IdentityKey>(2 + fields.length);
     this.#addList(kind, fields);
     this.bytes += bytes;
+    this.keptBytes += bytes;
     if (this.keptBytes <= UNHASHED_BYTES_MAX.value) return;
     const digest = sha256(Buffer.from(String(identityKey(this.#values)), 'utf16le'));
     this.#values = ['digest', Buffer.from(digest).toString('latin1')];
-    this.#hashedBytes = this.bytes;
-  }
-
-  #addList(kind: string, datums: Row): void {
-    this.#values.push(kind, datums.length);
-    for (const datum of datums) this.#addDatum(datum);
+    this.#count = this.#values.length;
+    this.keptBytes = 0;
   }
 
   /** Objects are copied, because a byte array may be a view that keeps a whole page of rows alive. */
-  #addDatum(datum: Datum): void {
-    if (typeof datum !== 'object' || datum === null) this.#values.push(datum);
-    else if ('elements' in datum) {
-      this.#addList(`array ${datum.lengths.join()} ${datum.lowerBounds.join()}`, datum.elements);
-    } else if ('oid' in datum) this.#values.push(`${datum.oid} ${datum.name}`);
-    else this.#values.push(identityKey([datum]));
+  #addList(kind: string, datums: Row): void {
+    const values = this.#values;
+    values[this.#count++] = kind;
+    values[this.#count++] = datums.length;
+    for (const datum of datums) {
+      if (typeof datum !== 'object' || datum === null) values[this.#count++] = datum;
+      else if ('elements' in datum) {
+        this.#addList(`array ${datum.lengths.join()} ${datum.lowerBounds.join()}`, datum.elements);
+      } else if ('oid' in datum) values[this.#count++] = `${datum.oid} ${datum.name}`;
+      else values[this.#count++] = identityKey([datum]);
+    }
   }
 }
 

@@ -49,9 +49,10 @@ export function factsOf(
   if (block?.isExplicit !== true || block.isReadOnly || block.revision !== undefined)
     return undefined;
   const previous = block.lastFacts;
-  if (ctx.settings.config.reservationTimeoutMs === 0) return undefined;
+  if (ctx.settings.parsed.reservationTimeoutMs === 0) return undefined;
   if ((previous?.position ?? 0) >= STATEMENTS_MAX.value) return undefined;
-  const { start, end } = place ?? { start: 0, end: source.length };
+  const start = place?.start ?? 0;
+  const end = place?.end ?? source.length;
   let whole = text;
   if (text.length < end - start)
     whole = source.length <= TEXT_MAX.value ? source.slice(start, end) : headOf(text);

@@ -22,22 +22,19 @@ export function beforeStatement(
   traits: StatementTraits,
 ): Steps<void> | undefined {
   const needsTurn = traits.dataStatement === undefined && startsTurn(ctx, parsed, traits);
-  if (!needsTurn && !wantsNewerSnapshot(ctx, traits.usesRows) && !readsClockFirst(ctx))
-    return undefined;
+  const mayReadClock = ctx.reruns.clockReader !== undefined;
+  if (!needsTurn && !mayReadClock && !wantsNewerSnapshot(ctx, traits.usesRows)) return undefined;
   return prepare(ctx, traits, needsTurn);
 }
 
 function* prepare(ctx: SessionContext, traits: StatementTraits, needsTurn: boolean): Steps<void> {
   if (needsTurn) yield* takeTurn(ctx, []);
   if (wantsNewerSnapshot(ctx, traits.usesRows)) yield* tryNewerSnapshot(must(ctx.block));
-  if (!readsClockFirst(ctx)) return;
-  must(ctx.statement).noWaitTableIds = ctx.reruns.clockReader?.noWaitTableIds;
+  const { clockReader, isDue } = ctx.reruns;
+  if (clockReader === undefined || !isDue) return;
+  must(ctx.statement).noWaitTableIds = clockReader.noWaitTableIds;
   ctx.ensureBlock();
   yield* protectRerun(ctx);
-}
-
-function readsClockFirst({ reruns }: SessionContext): boolean {
-  return reruns.clockReader !== undefined && reruns.isDue;
 }
 
 /** In a serial database, a block takes its turn before a statement such as TRUNCATE can lock anything. */
@@ -57,7 +54,8 @@ export function afterStatement(
   ctx: SessionContext,
   block: TransactionBlock,
 ): Steps<unknown> | undefined {
-  recordReservationWaits(ctx.shared, ctx.statement);
+  if (ctx.statement?.facts?.waitedTableIds !== undefined)
+    recordReservationWaits(ctx.shared, ctx.statement);
   const releasing = block.txn.releaseSpareLocks();
   if (needsOnlyRun(ctx, block) && block.txn.hasWrites) return protect(ctx, block, releasing);
   return releasing === undefined ? undefined : wait(releasing);

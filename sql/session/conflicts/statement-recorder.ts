@@ -61,7 +61,7 @@ class Recording implements ResultSink {
     this.#ctx = ctx;
     this.client = client;
     this.#bytesMax = bytesMax;
-    this.response = new Response(ctx.settings.config.format);
+    this.response = new Response(ctx.settings.parsed.format);
   }
 
   /** Returns whether the run is still recorded after it has grown by `bytes`. */
@@ -75,7 +75,7 @@ class Recording implements ResultSink {
   }
 
   columns(columns: readonly ResultColumn[], isBinary?: boolean): void {
-    this.response.setColumns(columns, this.#ctx.settings.config.format);
+    this.response.setColumns(columns, this.#ctx.settings.parsed.format);
     this.client?.columns(columns, isBinary);
   }
 
@@ -202,7 +202,7 @@ export class StatementRecorder {
 
   #newLog({ keepsBlockFresh }: StatementTraits): BlockLog | undefined {
     const { block, settings, keptMemory } = this.#ctx;
-    if (keepsBlockFresh || !settings.config.isReplayOn) return undefined;
+    if (keepsBlockFresh || !settings.parsed.isReplayOn) return undefined;
     // A read-only block has no conflicts.
     if (block !== undefined && (!block.isFresh || block.isReadOnly)) return undefined;
     const start = block?.start() ?? startOutsideBlock(settings);
@@ -273,7 +273,7 @@ export class StatementRecorder {
   stop(): Recorded | undefined {
     const recording = this.#recording;
     if (recording === undefined) return undefined;
-    this.attachLog();
+    if (this.#isBeforeBlock) this.attachLog();
     this.#recording = this.#log = undefined;
     return recording.isOn ? recording : undefined;
   }

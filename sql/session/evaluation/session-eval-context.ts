@@ -131,7 +131,7 @@ export class SessionEvalContext implements EvalContext {
   #objectNames: CatalogObjectNames | undefined;
 
   constructor(ctx: SessionContext) {
-    const format: FormatContext = ctx.settings.config.format;
+    const format: FormatContext = ctx.settings.parsed.format;
     this.timeZone = format.timeZone;
     this.dateStyle = format.dateStyle;
     this.dateOrder = format.dateOrder;
@@ -176,7 +176,8 @@ export class SessionEvalContext implements EvalContext {
   }
 
   get statementMicros(): bigint {
-    const [now, arrival] = [this.#fixNow(), microsOf(this.#statement.ms)];
+    const now = this.#fixNow();
+    const arrival = microsOf(this.#statement.ms);
     this.#ctx.recorder.noteOrdered(true);
     // `now()` can be the time of a snapshot that has moved since the message arrived.
     return arrival > now ? arrival : now;

@@ -85,7 +85,7 @@ export function fit(decoded: readonly SqlType[], planned: readonly SqlType[]): b
   if (decoded === planned) return true;
   if (decoded.length !== planned.length) return false;
   for (let i = 0; i < decoded.length; i++)
-    if (!hasLayout(decoded[i] as SqlType, planned[i])) return false;
+    if (decoded[i] !== planned[i] && !hasLayout(decoded[i] as SqlType, planned[i])) return false;
   return true;
 }
 

@@ -55,7 +55,7 @@ export function executionOf(
     txn: ctx.block?.txn,
     openSystemRows: ctx.openSystemRows,
     present: ctx.block?.asOf === undefined ? undefined : presentOf(ctx),
-    lock: lockOptions(ctx, true),
+    lock: config.implicitLock,
     isInBlock: ctx.block?.isExplicit === true && !isOneOfMany,
     hasStrictClaims: config.chosenIsolation === 'serializable',
     isOneOfMany,
@@ -86,16 +86,9 @@ export function execPorts(ctx: YieldContext & Pick<SessionContext, 'settings'>):
   return { signal, workMemBytes, scratch, pause, slice };
 }
 
-export function lockOptions(
-  ctx: Pick<SessionContext, 'settings'>,
-  isImplicit = false,
-): LockOptions {
-  return {
-    strength: 'update',
-    wait: 'block',
-    timeoutMs: ctx.settings.config.lockTimeoutMs,
-    isImplicit,
-  };
+export function lockOptions({ settings }: Pick<SessionContext, 'settings'>): LockOptions {
+  const timeoutMs = settings.parsed.lockTimeoutMs;
+  return { strength: 'update', wait: 'block', timeoutMs, isImplicit: false };
 }
 
 export function schemaLockOptions(ctx: Pick<SessionContext, 'settings'>): LockOptions {

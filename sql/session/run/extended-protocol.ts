@@ -39,7 +39,7 @@ export function knownStatement(
 ): PreparedStatement | undefined {
   const planned = ctx.kept.unnamed.find(text, typeOids, ctx);
   if (planned !== undefined || typeOids.length > 0) return planned;
-  if (ctx.block?.isFailed === true || !ctx.settings.config.hasStandardStrings) return undefined;
+  if (ctx.block?.isFailed === true || !ctx.settings.parsed.hasStandardStrings) return undefined;
   const statements = ctx.shared.statements.find(text);
   const parsed = statements?.length === 1 ? statements[0] : undefined;
   if (parsed === undefined || parsed.cutNames !== undefined) return undefined;
@@ -67,7 +67,7 @@ export function* prepareStatement(runner: Runner, source: ParseMessage): Steps<v
 
 export function* preparedOf(runner: Runner, source: ParseMessage): Steps<PreparedStatement> {
   const { ctx } = runner;
-  const text = ctx.settings.config.hasStandardStrings
+  const text = ctx.settings.parsed.hasStandardStrings
     ? source.text
     : yield* inStages(ctx, source.text, withStandardStrings(source.text));
   const statements = yield* parsedText(ctx, text);
@@ -122,7 +122,7 @@ export function bindPortal(
   timeLiterals?: TimeLiterals,
 ): void {
   const prepared = ctx.prepared.mustGet(bound.statement);
-  checkFailed(ctx, prepared.parsed);
+  if (ctx.block?.isFailed === true) checkFailed(ctx, prepared.parsed);
   let parameters = parametersOf(prepared, bound);
   if (timeLiterals !== undefined)
     parameters = { ...parameters, atPresentTime: timeReader(ctx, parameters, timeLiterals) };
@@ -157,6 +157,7 @@ export function parametersOf(
   { statement, parameters: values, decodeAs }: BoundStatement,
 ): BoundParameters {
   const types = description?.parameterTypes ?? NO_PARAMETERS.types;
+  if (types.length === 0 && values.length === 0) return NO_PARAMETERS;
   return { values, types, decodeAs: statement === '' ? decodeAs : undefined };
 }
 

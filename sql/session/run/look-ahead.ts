@@ -14,6 +14,8 @@ import { threshold } from '../../../base/thresholds.ts';
 import type { StatementMemory } from '../../exec/node-memory.ts';
 import { Speculation } from '../../exec/speculation.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
+import type { EvalContext } from '../../functions/eval-context.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
 import { programFrame } from '../../plan/frame.ts';
 import { rehearse } from '../../plan/rehearsal.ts';
 import { programContext } from '../../programs/no-session.ts';
@@ -23,13 +25,16 @@ import type { SessionContext } from '../state/session-context.ts';
 import { execPorts, executionOf } from './execution.ts';
 import { shareParents } from './open-plan.ts';
 import type { Executable } from './planned-runner.ts';
-import { rowRouteOf } from './statement-route.ts';
+import { type RowRoute, rowRouteOf } from './statement-route.ts';
 
 /** The look-ahead covers no more statements than this at a time. */
 const STATEMENTS_MAX = threshold('look-ahead.STATEMENTS_MAX', 64, 1);
 
 /** Undefined if they are unknown. */
 type Locks = readonly UpcomingLock[] | undefined;
+
+const NO_LOCKS: Locks = [];
+const NOT_ALONE = { isAlone: false };
 
 interface Entry extends Executable {
   /** The result of its rehearsal. */
@@ -59,10 +64,27 @@ export class LookAhead implements UpcomingStatements {
   locks(): MaybePromise<Iterable<UpcomingLock>> | undefined {
     const all = this.#entries();
     if (all.length < 2) return undefined;
-    const unknown = all.findIndex((entry, distance) => !this.#hasKnownLocks(entry, distance));
-    const entries = unknown < 0 ? all : all.slice(0, unknown);
+    const routes: (RowRoute | undefined)[] = [];
+    for (const { plan } of all) {
+      const route = rowRouteOf(this.#ctx, plan, NOT_ALONE);
+      if (!this.#hasKnownLocks(plan, route, routes.length)) break;
+      routes.push(route);
+    }
+    const entries = routes.length === all.length ? all : all.slice(0, routes.length);
     if (!entries.some(({ plan }, distance) => distance > 0 && !plan.isReadOnly)) return undefined;
-    const predicted = entries.map((entry, distance) => this.#locksOf(entry, distance));
+    let evalContext: EvalContext | undefined;
+    const predicted = entries.map((entry, distance): MaybePromise<Locks> => {
+      if (entry.plan.isReadOnly) return NO_LOCKS;
+      if (routes[distance] === undefined) return this.#rehearse(entry);
+      // The running program is making its only request.
+      if (distance === 0) return NO_LOCKS;
+      try {
+        return this.#locksOfProgram(entry, (evalContext ??= clockContext(this.#ctx)));
+      } catch {
+        // A real error is reported when the statement runs.
+        return undefined;
+      }
+    });
     if (!predicted.some(isPromise)) return this.#inOrder(entries, predicted as Locks[]);
     // The reads of the others cost no further round trip now.
     if (this.#ctx.block?.txn.prefetcher() !== undefined) this.prefetch();
@@ -95,9 +117,9 @@ export class LookAhead implements UpcomingStatements {
   }
 
   #entries(): readonly Entry[] {
-    const { block, recorder, routines } = this.#ctx;
+    const { block, recorder, isInRoutine } = this.#ctx;
     const running = this.#ctx.statement?.running;
-    if (running === undefined || block === undefined || recorder.isReplaying || routines.isRunning)
+    if (running === undefined || block === undefined || recorder.isReplaying || isInRoutine)
       return [];
     if (block.catalog.isPrivate || block.asOf !== undefined) return [];
     if (this.#tasks?.speculation.prefetch.isStale === true) this.#endTasks();
@@ -109,9 +131,8 @@ export class LookAhead implements UpcomingStatements {
   }
 
   /** Later locks must not be held while a statement waits for something else. */
-  #hasKnownLocks({ plan }: Entry, distance: number): boolean {
+  #hasKnownLocks(plan: Plan, route: RowRoute | undefined, distance: number): boolean {
     const ctx = this.#ctx;
-    const route = rowRouteOf(ctx, plan, { isAlone: false });
     if (route !== undefined) {
       const { program } = plan;
       return (
@@ -123,41 +144,23 @@ export class LookAhead implements UpcomingStatements {
     return plan.isReadOnly || !must(ctx.block).isReadOnly;
   }
 
-  #locksOf(entry: Entry, distance: number): MaybePromise<Locks> {
-    const ctx = this.#ctx;
-    const { plan, parameters } = entry;
-    if (plan.isReadOnly) return [];
-    if (rowRouteOf(ctx, plan, { isAlone: false }) === undefined) return this.#rehearse(entry);
-    // The running program is making its only request.
-    if (distance === 0) return [];
-    try {
-      // This context has no session, so a sequence or a random number ends the prediction.
-      const reading = new SessionEvalContext(ctx);
-      const evalContext = programContext(
-        reading,
-        reading.offloader !== undefined,
-        reading.clusterVersion,
-      );
-      const lock = plan.program?.upcomingLock(
-        programFrame(executionOf(ctx, { parameters, evalContext })),
-      );
-      return lock === undefined || lock.keys.length === 0 ? undefined : [lock];
-    } catch {
-      // A real error is reported when the statement runs.
-      return undefined;
-    }
+  #locksOfProgram({ plan, parameters }: Entry, evalContext: EvalContext): Locks {
+    const frame = programFrame(executionOf(this.#ctx, { parameters, evalContext }));
+    const lock = plan.program?.upcomingLock(frame);
+    return lock === undefined || lock.keys.length === 0 ? undefined : [lock];
   }
 
   *#inOrder(entries: readonly Entry[], predicted: readonly Locks[]): Generator<UpcomingLock, void> {
     const ctx = this.#ctx;
-    for (const [distance, locks] of predicted.entries()) {
+    for (let distance = 0; distance < predicted.length; distance++) {
+      const locks = predicted[distance];
       const { plan } = must(entries[distance]);
       if (locks === undefined) return;
       if (distance > 0 && locks.length > 0 && plan.parents.length > 0) {
         if (ctx.shared.kv.admitsWriters(plan.parents) !== true) return;
         void shareParents(ctx, plan);
       }
-      for (const lock of locks) yield { ...lock, distance };
+      for (const { keys, table, strength } of locks) yield { distance, keys, table, strength };
     }
   }
 
@@ -180,4 +183,10 @@ export class LookAhead implements UpcomingStatements {
     this.#started.push(entry.rehearsed);
     return entry.rehearsed;
   }
+}
+
+/** Returns a context that has no session, so that a sequence or a random number ends a prediction. */
+function clockContext(ctx: SessionContext): EvalContext {
+  const reading = new SessionEvalContext(ctx);
+  return programContext(reading, reading.offloader !== undefined, reading.clusterVersion);
 }

@@ -25,22 +25,20 @@ export const IS_MISSING: ReadonlySet<string> = new Set([
  * of a new advisory lock has committed. And a block that has read only the catalog has no reason to keep its snapshot.
  */
 export function wantsNewerSnapshot({ block, settings }: BlockContext, usesRows = true): boolean {
-  if (block === undefined || !canAdvance(block)) return false;
-  if (block.hasNewAdvisoryLock || (block.hasSkippedAdvance && usesRows)) return true;
-  if (needsNewerTime(block)) return true;
-  return !block.txn.hasUsedTables && !hasStableCatalog(block, settings);
+  if (block === undefined) return false;
+  if (block.txn.hasUsedTables) return isBehind(block, usesRows) && canAdvance(block);
+  return canAdvance(block) && (isBehind(block, usesRows) || !hasStableCatalog(block, settings));
 }
 
 /** Like `wantsNewerSnapshot`, for a routine's statement. */
 export function routineWantsNewerSnapshot({ block }: BlockContext, usesRows = true): boolean {
-  if (block === undefined) return false;
-  const isWanted =
-    block.hasNewAdvisoryLock || (block.hasSkippedAdvance && usesRows) || needsNewerTime(block);
-  return isWanted && canAdvance(block);
+  return block !== undefined && isBehind(block, usesRows) && canAdvance(block);
 }
 
-/** An unused `now()` should follow the rows that a lock has revealed, even while timestamps are ahead (TXN-52). */
-function needsNewerTime({ txn, drawOrder, stuckAt }: TransactionBlock): boolean {
+function isBehind(block: TransactionBlock, usesRows: boolean): boolean {
+  if (block.hasNewAdvisoryLock || (block.hasSkippedAdvance && usesRows)) return true;
+  const { txn, drawOrder, stuckAt } = block;
+  // An unused `now()` should follow the rows that a lock has revealed, even while timestamps are ahead (TXN-52).
   return txn.isTimeBehind && !drawOrder.hasTime && stuckAt !== txn.snapshotTs;
 }
 

@@ -69,12 +69,13 @@ export function noteOpening(ctx: SessionContext, plan: Plan, isSuspending = fals
   if (facts !== undefined) facts.hasEffects ||= !plan.isReadOnly || plan.calls !== 'nothing';
   if (ctx.block?.copies !== undefined) notePlanAfterCopy(ctx.block, plan);
   // A cursor goes on reading during later statements, and a routine's query may be a cursor.
-  const isOwn = !isSuspending && !ctx.routines.isRunning;
+  const { isInRoutine } = ctx;
+  const isOwn = !isSuspending && !isInRoutine;
   const running = ctx.recorder.replayed?.statement ?? ctx.statement;
   const statement = isOwn ? running : undefined;
   running?.addScans(plan.drawUses.scans);
   if (ctx.statement !== undefined) {
-    ctx.statement.readsOtherRows ||= plan.drawUses.readsOtherRows || ctx.routines.isRunning;
+    ctx.statement.readsOtherRows ||= plan.drawUses.readsOtherRows || isInRoutine;
     if (plan.noWaitTableIds !== undefined)
       for (const id of plan.noWaitTableIds) (ctx.statement.noWaitTableIds ??= new Set()).add(id);
   }

@@ -122,7 +122,7 @@ export class PlannedRunner {
         const isLastFetch = mode.maxRows > 0 && mode.isAlone && this.#ctx.block === undefined;
         const opening = isLastFetch ? { ...mode, maxRows: 0 } : mode;
         const opened = yield* this.#openPortal(portal, statement, opening, this.#asProgram(mode));
-        if ('row' in opened) return yield* wait(respond(opened, mode, portal));
+        if ('row' in opened) return yield* wait(respond(opened, mode.sink, mode.maxRows, portal));
         portal.open(opened);
       }
       const rows = must(portal.rows);
@@ -153,7 +153,7 @@ export class PlannedRunner {
   #asProgram(mode: RunMode): Instead<ProgramResult> {
     const ctx = this.#ctx;
     return ({ plan, parameters }) => {
-      const route = ctx.routines.isRunning ? undefined : rowRouteOf(ctx, plan, mode);
+      const route = ctx.isInRoutine ? undefined : rowRouteOf(ctx, plan, mode);
       if (route === undefined) return wait(undefined);
       return runProgram(ctx, { plan, parameters, route, evalContext: new SessionEvalContext(ctx) });
     };
@@ -424,7 +424,7 @@ export class PlannedRunner {
     const past = this.historicalReadsOf(job);
     const plan = (): Steps<Executable> => this.#planJob(job, statement, past);
     const opened = yield* this.start({ plan, past }, mode, this.#asProgram(mode));
-    if ('row' in opened) return yield* wait(respond(opened, mode, undefined));
+    if ('row' in opened) return yield* wait(respond(opened, mode.sink, mode.maxRows, undefined));
     const { rows, columns } = opened;
     try {
       if (columns !== undefined) mode.sink.columns(columns);
@@ -534,9 +534,9 @@ export class PlannedRunner {
       const { plan, parameters } = executable;
       if (past !== undefined && !(yield* past.matchesSchema(plan))) continue;
       start.isWriting = !plan.isReadOnly;
-      if (ctx.statement && !ctx.routines.isRunning && !past && !start.messageContext.isSuspending)
+      if (ctx.statement && !ctx.isInRoutine && !past && !start.messageContext.isSuspending)
         ctx.statement.running = executable;
-      if (ctx.tally !== undefined && !ctx.routines.isRunning) ctx.tracker.notePlan(plan);
+      if (ctx.tally !== undefined && !ctx.isInRoutine) ctx.tracker.notePlan(plan);
       const result =
         past === undefined && plan.program ? instead && (yield* instead(executable)) : undefined;
       if (result !== undefined) return result;
@@ -544,7 +544,7 @@ export class PlannedRunner {
       const route = planRouteOf(ctx, plan, messageContext);
       if (route !== 'latest read' && ctx.block === undefined) {
         const { isAlone } = messageContext;
-        const mayPresume = isAlone && plan.mayPresume && !ctx.routines.isRunning;
+        const mayPresume = isAlone && plan.mayPresume && !ctx.isInRoutine;
         ctx.beginBlock(false, {
           isQuery: isAlone && plan.isReadOnly,
           callsVolatile: plan.calls === 'volatile',

@@ -37,7 +37,8 @@ export function readyPlanFor(
   { types, atPresentTime }: Pick<BoundParameters, 'types' | 'atPresentTime'>,
   settings: Settings,
 ): ReadyPlan | undefined {
-  const isUsable =
-    ready !== undefined && isReady(ready, settings) && fit(types, ready.known.plan.parameterTypes);
+  if (ready === undefined || !isReady(ready, settings)) return undefined;
+  const planned = ready.known.plan.parameterTypes;
+  const isUsable = types === planned || fit(types, planned);
   return isUsable && atPresentTime === undefined ? ready : undefined;
 }

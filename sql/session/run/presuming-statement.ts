@@ -8,13 +8,6 @@ import type { ResultSink } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { commitBlock } from '../statements/transaction-statements.ts';
 
-export function openPresumptions({
-  block,
-}: Pick<SessionContext, 'block'>): Presumptions | undefined {
-  const presumptions = block?.txn.presumptions;
-  return presumptions?.isEmpty === false ? presumptions : undefined;
-}
-
 /** Throws the violation that would have preceded `error`, if there is one. Foreign keys are checked last. */
 export function* throwEarlierViolation(presumptions: Presumptions, error: unknown): Steps<void> {
   if (!(error instanceof SqlError) || !isStatementError(error)) return;

@@ -69,8 +69,10 @@ function* afterDeferred(ctx: SessionContext, call: ProgramCall): Steps<ProgramRe
 }
 
 function runByKind(ctx: SessionContext, call: ProgramCall): Steps<ProgramResult | undefined> {
-  const program = must(call.plan.program);
-  return program.kind === 'change' ? runChange(ctx, call, program) : runRead(ctx, call, program);
+  const { program } = call.plan;
+  return program?.kind === 'change'
+    ? runChange(ctx, call, program)
+    : runRead(ctx, call, must(program));
 }
 
 function* runRead(
@@ -92,39 +94,39 @@ function* runChange(
   program: ChangeProgram,
 ): Steps<ProgramResult | undefined> {
   const { plan, route } = call;
-  const { kv, leaderRuns } = ctx.shared;
   const isOwn = ctx.block === undefined;
-  const hasParents = plan.parents.length > 0;
-  if (hasParents && isOwn && !(yield* wait(kv.admitsWriters(plan.parents)))) return undefined;
-  const sharing = hasParents ? shareParents(ctx, plan) : undefined;
-  if (sharing !== undefined) yield* wait(sharing);
+  if (plan.parents.length > 0) {
+    if (isOwn && !(yield* wait(ctx.shared.kv.admitsWriters(plan.parents)))) return undefined;
+    const sharing = shareParents(ctx, plan);
+    if (sharing !== undefined) yield* wait(sharing);
+  }
   // The keys will probably lie in several ranges again. A transaction that is open while the row waits for its sequence
   // numbers can gather meanwhile (TXN-1).
-  const isSpread = isOwn && program.usesSequences && leaderRuns.spread.has(program);
+  const isSpread = isOwn && program.usesSequences && ctx.shared.leaderRuns.spread.has(program);
   if (isSpread) ctx.beginBlock(false, { mayPresume: true });
   let frame = frameOfCall(ctx, call);
   try {
     const args = yield* bindChange(ctx, program, frame);
     if (args === 'declined') return undefined;
-    let isRefused = route === 'row in its own transaction' && !leaderRuns.isWorthTrying(program);
-    if (route === 'row in its own transaction') leaderRuns.noteSkipped(program);
-    if (args !== undefined && route === 'row at its leader') {
+    let isRefused = false;
+    if (route === 'row in its own transaction') {
+      isRefused = !ctx.shared.leaderRuns.isWorthTrying(program);
+      ctx.shared.leaderRuns.noteSkipped(program);
+    } else if (args !== undefined && route === 'row at its leader') {
       const write = writeOf(ctx, program, args);
       const commit = isSpread
         ? undefined
-        : write && (yield* wait(kv.runAtLeader(write, ctx.signal, ctx.advisory.group)));
+        : write && (yield* wait(ctx.shared.kv.runAtLeader(write, ctx.signal, ctx.advisory.group)));
       if (commit !== undefined) {
-        leaderRuns.note(program, true);
+        ctx.shared.leaderRuns.note(program, true);
         return yield* wait(committed(ctx, plan, must(write), commit));
       }
-      if (write !== undefined && !kv.isInOneRange(write)) leaderRuns.spread.add(program);
-      else if (isSpread) leaderRuns.spread.delete(program);
-      else {
-        isRefused = true;
-        leaderRuns.note(program, false);
-      }
-    }
-    if (args !== undefined && route === 'row with the commit' && tryDefer(ctx, program, args))
+      isRefused = noteNotRun(ctx, program, write, isSpread);
+    } else if (
+      args !== undefined &&
+      route === 'row with the commit' &&
+      tryDefer(ctx, program, args)
+    )
       return changed(ctx, plan, route, NO_ROW, 'update');
     if (program.hasTriggers) return undefined;
     if (ctx.block === undefined) {
@@ -133,10 +135,11 @@ function* runChange(
       ctx.beginBlock(false, { mayPresume: !program.isQuery && !isLikelyToFail });
       frame = frameOfCall(ctx, call);
     }
-    if (hasParents && isOwn) yield* wait(shareParents(ctx, plan));
+    if (isOwn && plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
     const row = args && (yield* program.runIn(frame, args));
-    if (row === undefined && program.isQuery) return undefined;
-    if (row !== undefined) ctx.related.countChanges(program.compiled.table.id, must(args).write, 1);
+    if (args !== undefined && row !== undefined)
+      ctx.related.countChanges(program.compiled.table.id, args.write, 1);
+    else if (program.isQuery) return undefined;
     countRoute(ctx, isOwn ? 'row in its own transaction' : 'row in the block');
     return { plan, row };
   } catch (error) {
@@ -145,6 +148,22 @@ function* runChange(
       yield* checkSchemaOfRejection(error, program.table, frame.execution);
     throw error;
   }
+}
+
+/** Records why a change has not run at its leader. Returns true if the leader has refused it. */
+function noteNotRun(
+  { shared: { kv, leaderRuns } }: SessionContext,
+  program: ChangeProgram,
+  write: LeaderWrite | undefined,
+  wasSpread: boolean,
+): boolean {
+  if (write !== undefined && !kv.isInOneRange(write)) leaderRuns.spread.add(program);
+  else if (wasSpread) leaderRuns.spread.delete(program);
+  else {
+    leaderRuns.note(program, false);
+    return true;
+  }
+  return false;
 }
 
 /** Computes the arguments of a change. Returns undefined if it cannot change a row. */
@@ -240,7 +259,8 @@ function changed(
  */
 export function respond(
   { plan, row }: ProgramResult,
-  { sink, maxRows }: RunMode,
+  sink: RunMode['sink'],
+  maxRows: number,
   portal: Portal | undefined,
 ): MaybePromise<string | undefined> {
   const { columns } = plan;

@@ -24,7 +24,7 @@ import { frameOf } from '../../compile/frame.ts';
 export function relatedTables(
   ctx: CatalogContext &
     SessionWith<
-      'databaseCounts' | 'routines' | 'time' | 'triggers' | 'shared.planner' | 'shared.usage'
+      'databaseCounts' | 'isInRoutine' | 'time' | 'triggers' | 'shared.planner' | 'shared.usage'
     >,
 ): RelatedTables {
   const { planner, catalogCache, usage } = ctx.shared;
@@ -47,10 +47,10 @@ export function relatedTables(
     lockGuard: new SessionLockGuard(ctx),
     countChanges(id, kind, rows): void {
       ctx.block?.changes.add(id, kind, rows);
-      if (rows > 0 && ctx.routines.isRunning) triggers.noteWritten(id);
+      if (rows > 0 && ctx.isInRoutine) triggers.noteWritten(id);
     },
     countReads: (id, how, rows) => usage.addRows(ctx.databaseCounts, id, how, rows),
-    countScans: (table, oid, scans) => usage.addScans(table, oid, scans, ctx.time.statementMs),
+    countScans: (table, oid, scans) => usage.addScans(table, oid, scans, ctx.time.statement.ms),
     referrerFilter,
     checksOf: (table, evalContext): CompiledCheck[] => [
       ...domainChecksOf(table, evalContext),

@@ -24,7 +24,7 @@
  *
  * - A *restart* repeats one statement in its transaction, before the client has seen a row (statement-restart.ts).
  * - A *retry* repeats a transaction of which the client has seen nothing. It may span several statements of a message,
- *   so its loop is in `runMessage` (statement-retry.ts).
+ *   so its loop is around `runStatement` (statement-retry.ts).
  * - A *replay* repeats the earlier statements of a block, and continues only if their responses are the same
  *   (conflicts/replay.ts).
  *
@@ -63,12 +63,13 @@ import { restartOrThrow, restartPoint } from './statement-restart.ts';
 import { unitAt } from './statement-retry.ts';
 import { StatementTimeout } from './statement-timeout.ts';
 import { rowRouteOf } from './statement-route.ts';
-import { finishPresuming, openPresumptions, throwEarlierViolation } from './presuming-statement.ts';
+import { finishPresuming, throwEarlierViolation } from './presuming-statement.ts';
 import { expectSequences } from './expected-sequences.ts';
 import { cachedPartitionPlan } from './partition-plans.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
 import { withStandardStrings } from '../../parser/standard-strings.ts';
 import { SessionTracer } from '../stats/session-tracer.ts';
+import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { endDeferral } from '../conflicts/end-deferral.ts';
 
 /** The only statement of a Query message, unparsed. It differs from an earlier row program only in its literals. */
@@ -102,6 +103,8 @@ export class StatementLifecycle {
   /** Reused for all row programs that run directly, because each ends before the next begins. */
   #evalContext: SessionEvalContext | undefined;
   #format: FormatContext | undefined;
+  /** The mode of the last message that ran without retries. The next one mostly has the same. */
+  #mode: RunMode | undefined;
   /** The statements of the running Query message, if it has several, and the place of the next one. */
   #message: { readonly jobs: readonly Job[]; next: number } | undefined;
 
@@ -115,20 +118,17 @@ export class StatementLifecycle {
         ? upcomingExecutions(ctx, hooks.upcoming())
         : upcomingInMessage(ctx, this.#message.jobs, this.#message.next),
     );
-    this.replayer = new Replayer(ctx, {
-      run: (job, mode) => this.#runHandler(job, mode),
-      describe: (prepared) => runner.describe(prepared),
-    });
+    this.replayer = new Replayer(ctx, runner);
   }
 
   /** Runs the statements of a Query message. */
   runText(text: string, sink: ResultSink): Steps<void> {
     const { kept, settings } = this.#ctx;
-    if (!settings.config.hasStandardStrings) return this.#rewriteAndRun(text, sink);
+    if (!settings.parsed.hasStandardStrings) return this.#rewriteAndRun(text, sink);
     const lifted = liftLiterals(text.endsWith(';') ? text.slice(0, -1) : text);
     const ready = lifted && kept.programTexts.find(lifted, settings);
     if (lifted === undefined || ready === undefined) return this.#parseAndRun(text, sink);
-    return this.runMessage([{ text, lifted, ready }], sink, true, 0);
+    return this.runMessage({ text, lifted, ready }, sink, true, 0);
   }
 
   *#rewriteAndRun(text: string, sink: ResultSink): Steps<void> {
@@ -143,26 +143,35 @@ export class StatementLifecycle {
     const jobs = statements.map((parsed): Job => ({ text, parsed, parameters: NO_PARAMETERS }));
     if (jobs.length > 1) this.#message = { jobs, next: 0 };
     try {
-      yield* this.runMessage(jobs, sink, true, 0);
+      yield* jobs.length > 1
+        ? this.#runWithRetries(jobs, sink, true, 0)
+        : this.runMessage(jobs[0], sink, true, 0);
     } finally {
       this.#message = undefined;
     }
   }
 
-  /** Runs the statements of one message in order. `endsTransaction` is false if more messages precede the Sync. */
+  /**
+   * Runs a message that has one statement, or none if its text is empty. `endsTransaction` is false if more messages
+   * precede the Sync.
+   */
   runMessage(
-    jobs: readonly ClientJob[],
+    job: ClientJob | undefined,
     sink: ResultSink,
     endsTransaction: boolean,
     maxRows: number,
   ): Steps<void> {
-    const job = jobs[0];
-    this.#ctx.reruns.beginMessage(endsTransaction && jobs.length === 1);
-    if (job === undefined || jobs.length > 1 || this.#ctx.block?.isFresh !== false)
-      return this.#runWithRetries(jobs, sink, endsTransaction, maxRows);
-    // A transaction that has read data in an earlier message cannot be retried.
+    const { block, effects, reruns } = this.#ctx;
+    // BEGIN cannot have a conflict. A transaction that has read data in an earlier message cannot be retried.
+    const mayRetry = block === undefined ? job?.parsed?.statement.kind !== 'begin' : block.isFresh;
+    if (job === undefined || mayRetry)
+      return this.#runWithRetries(job ? [job] : [], sink, endsTransaction, maxRows);
+    reruns.beginMessage(endsTransaction);
+    if (block === undefined) effects.allowsRetry = true;
     this.replayer.isFirstOfMessage = true;
-    const mode = { sink, maxRows, isLast: endsTransaction, isAlone: endsTransaction };
+    let mode = this.#mode;
+    if (mode?.sink !== sink || mode.maxRows !== maxRows || mode.isLast !== endsTransaction)
+      mode = this.#mode = { sink, maxRows, isLast: endsTransaction, isAlone: endsTransaction };
     return this.runStatement(job, traitsOf(job), mode);
   }
 
@@ -173,11 +182,12 @@ export class StatementLifecycle {
     maxRows: number,
   ): Steps<void> {
     const ctx = this.#ctx;
+    const isAlone = endsTransaction && jobs.length === 1;
+    ctx.reruns.beginMessage(isAlone);
     if (jobs.length === 0) sink.empty();
     let unit = unitAt(ctx, 0);
     let isNewTransaction = false;
     const yielder = jobs.length > 1 ? new Yielder(ctx) : undefined;
-    const isAlone = endsTransaction && jobs.length === 1;
     for (let i = 0; i < jobs.length;) {
       const job = must(jobs[i]);
       if (isNewTransaction) {
@@ -220,24 +230,27 @@ export class StatementLifecycle {
     const ctx = this.#ctx;
     const statement = this.#begin(job, traits);
     const timer = this.#timeout.start(job);
-    const lookAhead = (statement.upcoming = this.lookAhead);
     if (traits.isTracked) beginTracking(ctx, job);
     try {
       const usesData = !traits.keepsBlockFresh && !traits.isAllowedInFailedBlock;
-      const preparing = usesData ? beforeStatement(ctx, job.parsed, traits) : undefined;
-      if (preparing !== undefined) yield* preparing;
+      let steps: Steps<unknown> | undefined = usesData
+        ? beforeStatement(ctx, job.parsed, traits)
+        : undefined;
+      if (steps !== undefined) yield* steps;
       const source = this.#joinBlock(statement, traits, job, mode);
       let tag: string | undefined;
       for (;;) {
-        const running = source === undefined ? mode : this.#record(statement, traits, job, mode);
+        const sink = source === undefined ? mode.sink : this.#record(statement, traits, job, mode);
         try {
           // FETCH and a resumed portal evaluate expressions although they open no plan and call no routine (TXN-42).
-          const mayDrawWithoutPlan =
-            traits.replay === 'forbidden' || job.portal?.rows !== undefined;
-          if (usesData && mayDrawWithoutPlan && ctx.block?.txn.hasDeferred === true)
+          if (
+            usesData &&
+            (traits.replay === 'forbidden' || job.portal?.rows !== undefined) &&
+            ctx.block?.txn.hasDeferred === true
+          )
             yield* endDeferral(ctx);
           let result = job.sentAhead && (yield* job.sentAhead());
-          const call = result === undefined ? this.#readyCall(job, mode) : undefined;
+          const call = usesData && result === undefined ? this.#readyCall(job, mode) : undefined;
           if (call !== undefined) {
             const point = restartPoint(ctx);
             try {
@@ -251,9 +264,15 @@ export class StatementLifecycle {
           }
           if (result === undefined) {
             const parsedJob = job.parsed === undefined ? yield* withSyntax(ctx, job) : job;
-            tag = yield* this.#runHandler(parsedJob, running);
+            try {
+              const running = this.#runner.start(parsedJob, withSink(mode, sink));
+              tag = typeof running === 'string' ? running : yield* running;
+            } catch (error) {
+              throw yield* ctx.sequences.endAfter(error);
+            }
+            if (ctx.sequences.isInUse) yield* ctx.sequences.end();
           } else {
-            const sending = respond(result, running, job.portal);
+            const sending = respond(result, sink, mode.maxRows, job.portal);
             tag = sending instanceof Promise ? yield* wait(sending) : sending;
           }
           if (source !== undefined) ctx.recorder.finish(source, tag);
@@ -262,27 +281,13 @@ export class StatementLifecycle {
           yield* this.#replayOrThrow(job, source, error);
         }
       }
-      if (lookAhead.window !== undefined) yield* wait(lookAhead.advance());
-      statement.running = undefined;
-      if (ctx.block !== undefined) {
-        if (!traits.keepsBlockFresh) ctx.block.isFresh = false;
-        // The command tag of a message's last statement implies that it has committed, so commit before sending it.
-        // The Sync would close a suspended portal and commit too, but could not retry.
-        const presumptions = openPresumptions(ctx);
-        if (presumptions !== undefined)
-          yield* finishPresuming(ctx, presumptions, mode.sink, tag !== undefined);
-        else if (
-          mode.isLast &&
-          !ctx.block.isExplicit &&
-          (tag !== undefined || ctx.block.txn.hasWrites)
-        ) {
-          this.replayer.isFirstOfMessage = false;
-          yield* commitBlock(ctx);
-        } else {
-          const finishing = afterStatement(ctx, ctx.block);
-          if (finishing !== undefined) yield* finishing;
-        }
+      if (this.lookAhead.window !== undefined) {
+        const advancing = this.lookAhead.advance();
+        if (advancing !== undefined) yield* wait(advancing);
       }
+      statement.running = undefined;
+      steps = ctx.block && this.#endInBlock(ctx.block, traits, mode, tag);
+      if (steps !== undefined) yield* steps;
       if (tag !== undefined) {
         ctx.tracker.finish(rowsOfTag(tag));
         mode.sink.complete(tag);
@@ -292,7 +297,7 @@ export class StatementLifecycle {
       if (timer !== undefined && traits.endsBlock) this.#timeout.noteSuccess();
     } catch (error) {
       statement.running = undefined;
-      lookAhead.close();
+      this.lookAhead.close();
       throw error;
     } finally {
       timer?.cancel();
@@ -308,9 +313,30 @@ export class StatementLifecycle {
     if (isTracing) ctx.tracer ??= new SessionTracer(ctx);
     ctx.tracer?.beginStatement(text, parsed, traits);
     const statement = new BlockStatement(clientUser, ctx.block, text, parsed?.start, parsed?.end);
+    statement.upcoming = this.lookAhead;
     ctx.statement = statement;
     this.#hooks.onStatement();
     return statement;
+  }
+
+  /** Ends a statement that has succeeded in `block`, and commits the block if it ends here. */
+  #endInBlock(
+    block: TransactionBlock,
+    traits: StatementTraits,
+    { sink, isLast }: RunMode,
+    tag: string | undefined,
+  ): Steps<unknown> | undefined {
+    const ctx = this.#ctx;
+    if (!traits.keepsBlockFresh) block.isFresh = false;
+    // The command tag of a message's last statement implies that it has committed, so commit before sending it.
+    // The Sync would close a suspended portal and commit too, but could not retry.
+    const { presumptions } = block.txn;
+    if (presumptions?.isEmpty === false)
+      return finishPresuming(ctx, presumptions, sink, tag !== undefined);
+    if (!isLast || block.isExplicit || (tag === undefined && !block.txn.hasWrites))
+      return afterStatement(ctx, block);
+    this.replayer.isFirstOfMessage = false;
+    return commitBlock(ctx);
   }
 
   /** Makes the statement known to its block. Returns what a replay needs to run it, if it is to be recorded. */
@@ -338,8 +364,8 @@ export class StatementLifecycle {
     source: StatementSource | undefined,
     error: unknown,
   ): Steps<void> {
-    const presumptions = openPresumptions(this.#ctx);
-    if (presumptions !== undefined) yield* throwEarlierViolation(presumptions, error);
+    const presumptions = this.#ctx.block?.txn.presumptions;
+    if (presumptions?.isEmpty === false) yield* throwEarlierViolation(presumptions, error);
     if (source === undefined) throw error;
     if (!this.replayer.accepts(error, portal)) {
       this.#ctx.recorder.fail(source, error);
@@ -349,20 +375,19 @@ export class StatementLifecycle {
     yield* this.replayer.replay(error, 'statement');
   }
 
-  /** Starts recording a statement of a transaction block, and returns the mode whose sink records its response. */
+  /** Starts recording a statement of a transaction block, and returns the sink that records its response. */
   #record(
     statement: BlockStatement,
     traits: StatementTraits,
     { portal }: ClientJob,
     mode: RunMode,
-  ): RunMode {
+  ): ResultSink {
     const { block, recorder } = this.#ctx;
     block?.txn.beginStatement(statement);
     const sink = recorder.begin(traits, mode.sink);
     if (portal?.rows !== undefined || portal?.isDone === true)
       recorder.forbidReplay('it executed a portal more than once');
-    if (sink === mode.sink) return mode;
-    return { sink, maxRows: mode.maxRows, isLast: mode.isLast, isAlone: mode.isAlone };
+    return sink;
   }
 
   /** Returns the row program of the plan that the statement last ran with, if that plan and a row route can be used. */
@@ -381,14 +406,14 @@ export class StatementLifecycle {
     const route = rowRouteOf(ctx, plan, mode);
     if (route === undefined) return undefined;
     const evalContext = this.evalContext();
-    const parameters = parametersOf(job, plan, evalContext);
+    const parameters = job.parsed ? job.parameters.values : literalsOf(job, plan, evalContext);
     return parameters && { plan, route, evalContext, parameters };
   }
 
   /** Like `#readyCall`, for a statement whose row program depends on the partition that its parameters select. */
   #partitionCall(job: ClientJob, whole: Plan, mode: RunMode): ProgramCall | undefined {
     const evalContext = this.evalContext();
-    const parameters = parametersOf(job, whole, evalContext);
+    const parameters = job.parsed ? job.parameters.values : literalsOf(job, whole, evalContext);
     if (parameters === undefined) return undefined;
     const plan = cachedPartitionPlan(this.#ctx, whole, parameters);
     const route = rowRouteOf(this.#ctx, plan, mode);
@@ -408,22 +433,9 @@ export class StatementLifecycle {
     return runProgram(ctx, call);
   }
 
-  /** Runs a statement, and then gives its unused values back to their sequences, even if it fails with a `SqlError`. */
-  *#runHandler(job: Job, mode: RunMode): Steps<string | undefined> {
-    const { sequences } = this.#ctx;
-    try {
-      const tag = yield* this.#runner.run(job, mode);
-      if (sequences.isInUse) yield* sequences.end();
-      return tag;
-    } catch (error) {
-      if (sequences.isInUse && error instanceof SqlError) yield* sequences.end();
-      throw error;
-    }
-  }
-
   /** Returns the evaluation context, reset for the next statement. It also parses that statement's parameters. */
   evalContext(): SessionEvalContext {
-    const { format } = this.#ctx.settings.config;
+    const { format } = this.#ctx.settings.parsed;
     if (this.#evalContext === undefined || this.#format !== format) {
       this.#evalContext = new SessionEvalContext(this.#ctx);
       this.#format = format;
@@ -433,12 +445,11 @@ export class StatementLifecycle {
   }
 }
 
-function parametersOf(
-  job: ClientJob,
+function literalsOf(
+  job: KnownText,
   plan: Plan,
   evalContext: SessionEvalContext,
 ): ProgramCall['parameters'] | undefined {
-  if (job.parsed) return job.parameters.values;
   try {
     return liftedValues(job.lifted, plan.parameterTypes, evalContext);
   } catch (error) {
@@ -446,6 +457,11 @@ function parametersOf(
     if (error instanceof SqlError) return undefined;
     throw error;
   }
+}
+
+function withSink(mode: RunMode, sink: ResultSink): RunMode {
+  if (sink === mode.sink) return mode;
+  return { sink, maxRows: mode.maxRows, isLast: mode.isLast, isAlone: mode.isAlone };
 }
 
 function traitsOf({ parsed }: ClientJob): StatementTraits {

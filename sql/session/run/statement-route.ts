@@ -75,7 +75,7 @@ export function rowRouteOf(
 ): RowRoute | undefined {
   const { program, isLatestRead, isReadOnly, columns } = plan;
   const { block, settings, shared } = ctx;
-  const { isDefaultReadOnly, encoding, rowPrograms, txnMaxBytes } = settings.config;
+  const { isDefaultReadOnly, encoding, rowPrograms, txnMaxBytes } = settings.parsed;
   if (program === undefined || rowPrograms === 'off' || shared.observer?.isOn === true)
     return undefined;
   // Only the operators wait for a turn, and protect a rerun.

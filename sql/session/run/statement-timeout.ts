@@ -18,7 +18,7 @@ export class StatementTimeout {
 
   /** Starts an attempt. The caller must cancel the timer when the attempt ends. */
   start(job: object): SessionTimer | undefined {
-    const { statementTimeoutMs } = this.#ctx.settings.config;
+    const { statementTimeoutMs } = this.#ctx.settings.parsed;
     this.#deadlineMs = undefined;
     if (statementTimeoutMs === 0) return undefined;
     const delayMs = this.#remainingMs?.get(job) ?? statementTimeoutMs;

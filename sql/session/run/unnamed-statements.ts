@@ -31,7 +31,7 @@ export class UnnamedStatements {
   /** Returns a new statement for a Parse message, if an earlier one's plan is valid for this session. */
   find(text: string, typeOids: readonly number[], session: Session): PreparedStatement | undefined {
     const { block } = session;
-    if (!session.settings.config.hasStandardStrings && text.includes('\\')) return undefined;
+    if (!session.settings.parsed.hasStandardStrings && text.includes('\\')) return undefined;
     if (block !== undefined && (block.isFailed || block.catalog.isPrivate)) return undefined;
     const known = text.length > TEXT_LENGTH_MAX.value ? undefined : this.#byText.get(text);
     if (known?.ready === undefined || !isReady(known.ready, session.settings)) return undefined;

@@ -19,6 +19,7 @@ export function upcomingExecutions(
   ctx: SessionContext,
   statements: Iterable<UpcomingStatement>,
 ): Iterable<Executable> {
+  let reading: SessionEvalContext | undefined;
   return planned(ctx, statements, (upcoming) => {
     const { statement, unnamed, isAfterSync } = upcoming;
     if (isAfterSync === true && ctx.block?.isExplicit !== true) return undefined;
@@ -32,7 +33,7 @@ export function upcomingExecutions(
     return (
       ready && {
         plan: ready.known.plan,
-        parameters: upcoming.parameters(description, new SessionEvalContext(ctx)),
+        parameters: upcoming.parameters(description, (reading ??= new SessionEvalContext(ctx))),
       }
     );
   });

@@ -29,6 +29,7 @@ import { parseSearchPath } from '../../parser/names/search-path.ts';
 import { SessionMemory } from '../state/session-memory.ts';
 import type { DatabaseLocale } from '../../catalog/roles/roles-descriptor.ts';
 import { CONCURRENCY_MODE, refuseSessionMode } from '../../catalog/tables/concurrency-mode.ts';
+import type { LockOptions } from '../../../base/kv/kv-txn.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 type Values = ReadonlyMap<string, string>;
@@ -53,13 +54,15 @@ export interface SettingsContext {
   readonly definer: number | undefined;
 }
 
-/** Settings that the session itself reads, resolved once per change. */
-export interface SessionConfig {
+/** Settings that the session itself reads, and that do not depend on the roles. */
+export interface ParsedSettings {
   readonly serverVersion: ServerVersion;
   readonly hasStandardStrings: boolean;
   readonly statementTimeoutMs: number;
   readonly transactionTimeoutMs: number;
   readonly lockTimeoutMs: number;
+  /** For the row locks that a change takes without a locking clause. */
+  readonly implicitLock: LockOptions;
   /** 0 if the session takes no reservations. */
   readonly reservationTimeoutMs: number;
   readonly idleInTransactionTimeoutMs: number;
@@ -72,6 +75,24 @@ export interface SessionConfig {
   readonly tracking: 'none' | 'top' | 'all';
   readonly format: FormatContext;
   readonly encoding: TextEncoding;
+  readonly minMessageLevel: string;
+  readonly isDefaultReadOnly: boolean;
+  readonly isReplayOn: boolean;
+  readonly backdatesCommits: boolean;
+  readonly hasHistoricalCopies: boolean;
+  readonly isTracing: boolean;
+  readonly rowPrograms: 'on' | 'off' | 'always';
+  /** If false, a query that policies would filter fails instead. */
+  readonly isRowSecurityOn: boolean;
+  /**
+   * True if `session_replication_role` is `replica`. Foreign keys are then not checked, and replica triggers fire
+   * instead of ordinary ones.
+   */
+  readonly isReplica: boolean;
+}
+
+/** All settings that the session itself reads, resolved once per change of the settings or of the roles. */
+export interface SessionConfig extends ParsedSettings {
   /**
    * The effective search path. Sessions with the same path and privileges share one array, whose identity is used to
    * validate cached plans.
@@ -87,22 +108,8 @@ export interface SessionConfig {
   readonly clientUser: CurrentUser;
   /** The session user, which SET ROLE does not change. In a session without a role, it is `clientUser`. */
   readonly sessionUser: CurrentUser;
-  readonly minMessageLevel: string;
-  readonly isDefaultReadOnly: boolean;
-  readonly isReplayOn: boolean;
-  readonly backdatesCommits: boolean;
-  readonly hasHistoricalCopies: boolean;
-  readonly isTracing: boolean;
   /** The isolation level that the client or its defaults have asked for, if any. */
   readonly chosenIsolation: string | undefined;
-  readonly rowPrograms: 'on' | 'off' | 'always';
-  /** If false, a query that policies would filter fails instead. */
-  readonly isRowSecurityOn: boolean;
-  /**
-   * True if `session_replication_role` is `replica`. Foreign keys are then not checked, and replica triggers fire
-   * instead of ordinary ones.
-   */
-  readonly isReplica: boolean;
 }
 
 const CUSTOM_NAME = /^[a-z_][a-z0-9_$]*(\.[a-z_][a-z0-9_$]*)+$/;
@@ -120,6 +127,11 @@ const FORMAT_SETTINGS = [
 ];
 
 export class Settings {
+  /**
+   * The part of `config` that is always up to date. The rest is resolved on first use, because a change of the roles
+   * invalidates it in every session. Only this class assigns the field.
+   */
+  parsed: ParsedSettings;
   readonly #login: string;
   readonly #user: SessionUser;
   readonly #memory: SessionMemory;
@@ -165,6 +177,7 @@ export class Settings {
     this.#defaults = new Map([['session_authorization', login]]);
     this.#user = user;
     this.#serverValues = ofServer;
+    this.parsed = this.#parseAll();
   }
 
   /**
@@ -187,6 +200,7 @@ export class Settings {
       defaults.set(name.toLowerCase(), this.#parse(name, text));
     }
     this.#defaults = defaults;
+    this.parsed = this.#parseAll();
     this.#config = undefined;
   }
 
@@ -322,12 +336,13 @@ export class Settings {
         this.#current = outer.current;
         throw error;
       }
+      this.parsed = this.#parseAll();
       inner = { outer: outer.config, current: this.#current, config: this.#resolve() };
       this.#entered.set(routine, inner);
     }
     const { current, config } = inner;
     this.#current = current;
-    this.#config = config;
+    this.parsed = this.#config = config;
     return () => {
       const isSame = this.#current === current && this.#config === config;
       this.#restriction = outerRestriction;
@@ -339,8 +354,10 @@ export class Settings {
         const isSet = all.get(key) !== current.get(key) && all.get(key) === this.#session.get(key);
         return isSet ? all : changed(all, key, outer.current.get(key));
       };
-      if (isSame) this.#current = outer.current;
-      else this.#change(values.reduce(asBefore, this.#current));
+      if (isSame) {
+        this.#current = outer.current;
+        this.parsed = outer.config;
+      } else this.#change(values.reduce(asBefore, this.#current));
     };
   }
 
@@ -352,12 +369,16 @@ export class Settings {
    * Temporarily switches from a routine's user and settings to those of the calling statement. Returns the function
    * that switches back.
    */
-  switchTo({ current, config, definer }: SettingsContext): () => void {
+  switchTo(context: SettingsContext): () => void {
     const inner = this.currentContext;
-    [this.#current, this.#config, this.#definer] = [current, config, definer];
-    return () => {
-      [this.#current, this.#config, this.#definer] = [inner.current, inner.config, inner.definer];
-    };
+    this.#useContext(context);
+    return () => this.#useContext(inner);
+  }
+
+  #useContext({ current, config, definer }: SettingsContext): void {
+    this.#current = current;
+    this.parsed = this.#config = config;
+    this.#definer = definer;
   }
 
   /**
@@ -535,6 +556,7 @@ export class Settings {
     }
     const beforeValues = new Map(this.reported());
     this.#current = next;
+    this.parsed = this.#parseAll();
     this.#config = undefined;
     for (const [name, value] of this.reported()) {
       if (beforeValues.get(name) !== value) this.onReported(name, value);
@@ -551,17 +573,35 @@ export class Settings {
     const namedPath = this.#user.usable(user, path);
     const isImplied = this.#hasTemporary && !path.includes(TEMPORARY_SCHEMA);
     const searchPath = isImplied ? [TEMPORARY_SCHEMA, ...namedPath] : namedPath;
-    const isRowSecurityOn = this.show('row_security') === 'on';
-    const serverVersion = serverVersionOf(this.show(VERSION_SETTING));
-    return {
+    const { isRowSecurityOn, serverVersion } = this.parsed;
+    return Object.assign({}, this.parsed, {
       user,
       clientUser,
-      serverVersion,
       sessionUser: login.oid === NO_ROLE ? clientUser : login,
+      searchPath: sharedPath(
+        searchPath,
+        { user, isRowSecurityOn, serverVersion },
+        this.#hasTemporary,
+      ),
+      namedPath,
+      chosenIsolation: this.#chosenIsolation(),
+    });
+  }
+
+  #parseAll(): ParsedSettings {
+    const lockTimeoutMs = durationMs(this.show('lock_timeout'));
+    return {
+      serverVersion: serverVersionOf(this.show(VERSION_SETTING)),
       hasStandardStrings: this.show('standard_conforming_strings') === 'on',
       statementTimeoutMs: durationMs(this.show('statement_timeout')),
       transactionTimeoutMs: durationMs(this.show('transaction_timeout')),
-      lockTimeoutMs: durationMs(this.show('lock_timeout')),
+      lockTimeoutMs,
+      implicitLock: {
+        strength: 'update',
+        wait: 'block',
+        timeoutMs: lockTimeoutMs,
+        isImplicit: true,
+      },
       reservationTimeoutMs:
         this.show('read_reservations') === 'on' ? durationMs(this.show('reservation_timeout')) : 0,
       idleInTransactionTimeoutMs: durationMs(this.show('idle_in_transaction_session_timeout')),
@@ -574,49 +614,46 @@ export class Settings {
       txnMaxBytes: sizeBytes(this.show('txn_max_bytes')),
       workMemBytes: sizeBytes(this.show('work_mem')),
       spreading: distributionModeOf((name) => this.show(name)),
-      tracking: this.show('pg_stat_statements.track') as SessionConfig['tracking'],
+      tracking: this.show('pg_stat_statements.track') as ParsedSettings['tracking'],
       format: sharedFormat({
         ...timeFormat((name) => this.show(name)),
         extraFloatDigits: Number(this.show('extra_float_digits')),
         byteaOutput: this.show('bytea_output') === 'escape' ? 'escape' : 'hex',
       }),
       encoding: textEncoding(this.show('client_encoding')) ?? UTF8,
-      searchPath: sharedPath(
-        searchPath,
-        { user, isRowSecurityOn, serverVersion },
-        this.#hasTemporary,
-      ),
-      namedPath,
       minMessageLevel: this.show('client_min_messages'),
       isDefaultReadOnly: this.show('default_transaction_read_only') === 'on',
-      rowPrograms: this.show('row_programs') as SessionConfig['rowPrograms'],
+      rowPrograms: this.show('row_programs') as ParsedSettings['rowPrograms'],
       hasHistoricalCopies: this.show('historical_copies') === 'on',
       backdatesCommits: this.show('backdate_commits') === 'on',
-      chosenIsolation: this.#chosenIsolation(),
       isTracing: this.show('transaction_trace') === 'on',
       isReplayOn: this.show('transaction_replay') === 'on',
-      isRowSecurityOn,
+      isRowSecurityOn: this.show('row_security') === 'on',
       isReplica: this.show('session_replication_role') === 'replica',
     };
   }
 }
 
-let lastFormat: FormatContext | undefined;
+/** The latest formats, newest first. A session has the default one until its startup parameters are applied. */
+let lastFormats: readonly FormatContext[] = [];
 
 /**
  * Returns a shared object for sessions with the same format settings, which is nearly all of them. Row encoders are
  * built once per such object.
  */
 function sharedFormat(format: FormatContext): FormatContext {
-  const isSame =
-    lastFormat?.timeZone === format.timeZone &&
-    lastFormat.dateStyle === format.dateStyle &&
-    lastFormat.dateOrder === format.dateOrder &&
-    lastFormat.intervalStyle === format.intervalStyle &&
-    lastFormat.extraFloatDigits === format.extraFloatDigits &&
-    lastFormat.byteaOutput === format.byteaOutput;
-  if (!isSame || lastFormat === undefined) lastFormat = format;
-  return lastFormat;
+  const known = lastFormats.find(
+    (each) =>
+      each.timeZone === format.timeZone &&
+      each.dateStyle === format.dateStyle &&
+      each.dateOrder === format.dateOrder &&
+      each.intervalStyle === format.intervalStyle &&
+      each.extraFloatDigits === format.extraFloatDigits &&
+      each.byteaOutput === format.byteaOutput,
+  );
+  const shared = known ?? format;
+  lastFormats = [shared, ...lastFormats.filter((each) => each !== shared).slice(0, 1)];
+  return shared;
 }
 
 type Reader = Pick<SessionConfig, 'user' | 'isRowSecurityOn' | 'serverVersion'>;

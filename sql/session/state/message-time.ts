@@ -22,10 +22,11 @@ export class MessageTime {
   statement: Moment;
   /** How many texts such as 'now' the session has parsed. */
   literalCount = 0;
+  /** True from `receivedAlone` until `endMessage`. */
+  isAlone = false;
   readonly #clock: SessionEnv['clock'];
   readonly #kv: ClusterClock;
   #transaction: Moment | undefined;
-  #isAlone = false;
 
   constructor({ clock }: SessionEnv, kv: ClusterClock) {
     this.#clock = clock;
@@ -47,12 +48,13 @@ export class MessageTime {
   /** Like `received`, for a message that no Sync follows, such as a simple query. */
   receivedAlone(): void {
     this.#transaction = this.statement = this.read();
-    this.#isAlone = true;
+    this.isAlone = true;
   }
 
+  /** Ends a message that no Sync follows. */
   endMessage(): void {
-    if (this.#isAlone) this.#transaction = undefined;
-    this.#isAlone = false;
+    this.#transaction = undefined;
+    this.isAlone = false;
   }
 
   /** Called at a Sync and at the end of a transaction, so that the next transaction gets a time of its own. */

@@ -159,6 +159,12 @@ export class SequenceState implements SequenceHooks {
     return unused === undefined ? NO_STEPS : this.#giveBack(unused);
   }
 
+  /** Calls `end` after a statement has failed with a `SqlError`. Returns `error`. */
+  *endAfter(error: unknown): Steps<unknown> {
+    if (this.isInUse && error instanceof SqlError) yield* this.end();
+    return error;
+  }
+
   *#giveBack(pools: ReadonlySet<Pool>): Steps<void> {
     for (const { sequence, taken, next } of pools) {
       const lastUsed = taken?.values[next - 1];

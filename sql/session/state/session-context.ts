@@ -104,6 +104,8 @@ export interface SessionContext {
   /** The plan caches to use. They are the node's shared ones until the session has temporary objects. */
   readonly kept: PlanCaches;
   readonly routines: SessionRoutines;
+  /** Like `routines.isRunning`, but also valid in a session that cannot run routines. */
+  readonly isInRoutine: boolean;
   readonly triggers: SessionTriggers;
   /** The roles as this session sees them, including its own uncommitted changes. */
   readonly roles: RolesDescriptor;
@@ -158,6 +160,7 @@ export interface SessionContext {
   /** Counts the rows that the statement reads. Undefined if it is not tracked, and while earlier ones are replayed. */
   readonly tally: ScanTally | undefined;
   readonly effects: Effects;
+  lastMark: RewindableSession['lastMark'];
   /** Aborted by a cancel request, by `statement_timeout` and by the end of the session. */
   readonly signal: AbortSignal;
   /** Like `signal.throwIfAborted`, which is slow because every signal has its own hidden class. */
@@ -225,6 +228,7 @@ type ReportsEffects = 'advisory' | 'copyInputs' | 'prepared' | 'replication' | '
 type OfOneRun =
   | 'time'
   | 'routines'
+  | 'isInRoutine'
   | 'triggers'
   | 'recorder'
   | 'replayer'
@@ -239,6 +243,7 @@ type OfOneRun =
 type Unobservable =
   | 'keptMemory'
   | 'kept'
+  | 'lastMark'
   | 'reruns'
   | 'idleness'
   | 'turn'

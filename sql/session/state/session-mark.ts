@@ -34,17 +34,33 @@ export interface Rewindable<Mark> {
 type Rerun = 'restart' | 'retry';
 type Part = keyof SessionMark;
 
-export type RewindableSession = { readonly [P in Part]: Rewindable<SessionMark[P]> };
+type Parts = { readonly [P in Part]: Rewindable<SessionMark[P]> };
+
+export interface RewindableSession extends Parts {
+  /** Most statements change no part, so they share the mark of an earlier one. */
+  lastMark: SessionMark | undefined;
+}
 
 export function markSession(ctx: RewindableSession): SessionMark {
-  return {
-    effects: ctx.effects.mark(),
-    openObjects: ctx.openObjects.mark(),
-    portals: ctx.portals.mark(),
-    random: ctx.random.mark(),
-    sequences: ctx.sequences.mark(),
-    settings: ctx.settings.mark(),
-  };
+  const effects = ctx.effects.mark();
+  const openObjects = ctx.openObjects.mark();
+  const portals = ctx.portals.mark();
+  const random = ctx.random.mark();
+  const sequences = ctx.sequences.mark();
+  const settings = ctx.settings.mark();
+  const last = ctx.lastMark;
+  const isSame =
+    last?.effects === effects &&
+    last.openObjects === openObjects &&
+    last.portals === portals &&
+    last.random === random &&
+    last.sequences === sequences &&
+    last.settings === settings;
+  if (isSame) return last;
+  const mark = { effects, openObjects, portals, random, sequences, settings };
+  // A closed portal must not be kept alive.
+  ctx.lastMark = portals.uses.length === 0 ? mark : undefined;
+  return mark;
 }
 
 export function canRewindSession(ctx: RewindableSession, mark: SessionMark, rerun: Rerun): boolean {
@@ -55,7 +71,7 @@ export function rewindSession(ctx: RewindableSession, mark: SessionMark): void {
   for (const part of partsOf(mark)) partOf(ctx, part).rewind(mark[part]);
 }
 
-function partOf<P extends Part>(ctx: RewindableSession, part: P): Rewindable<SessionMark[P]> {
+function partOf<P extends Part>(ctx: Parts, part: P): Rewindable<SessionMark[P]> {
   return ctx[part];
 }
 

@@ -32,6 +32,7 @@ export class SessionPortals {
   /** Nearly every statement replaces the unnamed portal, so it is kept outside the map. */
   #unnamed: Portal | undefined;
   readonly #byName = new ChurnMap<string, Portal>();
+  #namedCount = 0;
   readonly #numbers = new Map<Portal, number>();
   #last = 0;
   #generatedNames = 0;
@@ -43,7 +44,7 @@ export class SessionPortals {
   }
 
   get size(): number {
-    return this.#byName.size + (this.#unnamed === undefined ? 0 : 1);
+    return this.#namedCount + (this.#unnamed === undefined ? 0 : 1);
   }
 
   get(name: string): Portal | undefined {
@@ -72,7 +73,7 @@ export class SessionPortals {
   }
 
   mark(): PortalsMark {
-    const hasNamed = this.#byName.size > 0;
+    const hasNamed = this.#namedCount > 0;
     if (!hasNamed && this.#generatedNames === 0) return NO_CURSORS;
     const uses = hasNamed ? Array.from(this.all(), (each) => [each, each.uses] as const) : [];
     return { uses, generatedNames: this.#generatedNames };
@@ -119,11 +120,12 @@ export class SessionPortals {
   add(portal: Portal): void {
     const { name } = portal;
     if (name === '' && this.#unnamed !== undefined) this.#close(this.#unnamed);
-    else this.checkNew(name);
+    else if (this.#namedCount > 0) this.checkNew(name);
     if (name === '') this.#unnamed = portal;
     else {
       this.#memory.takeOrThrow(bytesOf(portal), 'a cursor');
       this.#byName.set(name, portal);
+      this.#namedCount = this.#byName.size;
     }
     if (portal.declared !== undefined) this.#numbers.set(portal, ++this.#last);
   }
@@ -150,6 +152,7 @@ export class SessionPortals {
     else {
       this.#memory.giveBack(bytesOf(portal));
       this.#byName.delete(portal.name);
+      this.#namedCount = this.#byName.size;
     }
     if (portal.declared !== undefined) this.#numbers.delete(portal);
   }
@@ -157,7 +160,7 @@ export class SessionPortals {
   /** Closes the portals that match `isWanted`, except one that is running. */
   closeIdle(isWanted: (portal: Portal) => boolean = () => true): void {
     if (this.#unnamed?.isRunning === false && isWanted(this.#unnamed)) this.#close(this.#unnamed);
-    if (this.#byName.size === 0) return;
+    if (this.#namedCount === 0) return;
     for (const portal of this.#byName.values()) {
       if (!portal.isRunning && isWanted(portal)) this.close(portal.name);
     }
@@ -192,10 +195,11 @@ export class SessionPortals {
   }
 
   onCommitted(): void {
-    for (const portal of this.#numbers.keys()) {
-      if (portal.declared?.isHeld === true) portal.isOfTransaction = false;
+    if (this.#numbers.size > 0) {
+      for (const portal of this.#numbers.keys())
+        if (portal.declared?.isHeld === true) portal.isOfTransaction = false;
     }
-    this.closeIdle((portal) => portal.isOfTransaction);
+    this.closeIdle(isOfTransaction);
   }
 
   /**
@@ -205,6 +209,10 @@ export class SessionPortals {
     if (this.#budget?.isEmpty !== false) this.#budget = new MemoryBudget('cursor', ports);
     return this.#budget;
   }
+}
+
+export function isOfTransaction(portal: Portal): boolean {
+  return portal.isOfTransaction;
 }
 
 function bytesOf({ name, prepared, parameters }: Portal): number {

@@ -68,6 +68,7 @@ import type { Steps, WaitTime } from '../../../base/steps.ts';
 import { meteredScratch } from '../../exec/spill/metered-scratch.ts';
 import type { ScanTally } from '../../exec/scan-tally.ts';
 import { StatementTracker } from '../stats/statement-tracker.ts';
+import type { SessionMark } from './session-mark.ts';
 import { Effects } from './effects.ts';
 import { SessionRandom } from './session-random.ts';
 import type { SessionReplication } from '../node/features.ts';
@@ -125,6 +126,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   indexBuild: SchemaProgress | undefined;
   copy: CopyCounts | undefined;
   lastCommitTs: Timestamp | undefined;
+  lastMark: SessionMark | undefined;
   readonly startedMs: number;
   readonly random = new SessionRandom();
   readonly inputEnd = new Cancellation();
@@ -164,7 +166,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   #abort = new AbortController();
   signal = this.#abort.signal;
   /** Every signal has its own hidden class, so `signal.aborted` is too slow to read after each message. */
-  #abortCount = 0;
+  abortCount = 0;
   readonly #closing = new AbortController();
   #followerRead: { readonly statementMs: number; readonly micros: bigint } | undefined;
   /** The most recently cached roles. */
@@ -173,16 +175,16 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
   readonly #mayBackdate = (): boolean =>
     this.block?.isExplicit !== false &&
     !this.advisory.isInUse &&
-    this.settings.config.backdatesCommits;
+    this.settings.parsed.backdatesCommits;
   readonly #isInBlock = (): boolean => this.block?.isExplicit === true;
-  readonly #lockTimeoutMs = (): number => this.settings.config.lockTimeoutMs;
+  readonly #lockTimeoutMs = (): number => this.settings.parsed.lockTimeoutMs;
   readonly #hasSavepoints = (): boolean => this.block?.hasSavepoints === true;
   /** The holder of an advisory lock expects no conflict, even if its snapshot is older than that lock. */
   readonly #mayRunAgain = (): boolean => {
     const { block } = this;
     if (block === undefined || this.advisory.isInUse) return false;
     if (block.log === undefined) return !block.isExplicit && this.effects.allowsRetry;
-    return block.log.refusal === undefined && this.settings.config.isReplayOn;
+    return block.log.refusal === undefined && this.settings.parsed.isReplayOn;
   };
 
   constructor(
@@ -291,6 +293,10 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     return must(this.runner, 'routines can run only in a client session');
   }
 
+  get isInRoutine(): boolean {
+    return this.runner?.isRunning === true;
+  }
+
   get roles(): RolesDescriptor {
     const known = this.shared.catalogCache.byId(ROLES_ID);
     if (known?.kind === 'roles') this.#roles = known;
@@ -299,16 +305,16 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
 
   get clientPrivileges(): RolePrivileges | undefined {
     const { clientUser, user } = this.settings.config;
-    const limited = [clientUser, user].find(({ isSuperuser }) => !isSuperuser);
-    return limited && privilegesOfRole(this.roles, limited.oid);
+    const { oid, isSuperuser } = clientUser.isSuperuser ? user : clientUser;
+    return isSuperuser ? undefined : privilegesOfRole(this.roles, oid);
   }
 
   throwIfAborted(): void {
-    if (this.#abortCount > 0) this.signal.throwIfAborted();
+    if (this.abortCount > 0) this.signal.throwIfAborted();
   }
 
   abort(reason: unknown): void {
-    this.#abortCount++;
+    this.abortCount++;
     this.#abort.abort(reason);
   }
 
@@ -322,8 +328,8 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
 
   /** Replaces an aborted signal with a new one. Call this after the aborted work has ended. */
   renewSignal(): void {
-    if (this.#abortCount === 0) return;
-    this.#abortCount = 0;
+    if (this.abortCount === 0) return;
+    this.abortCount = 0;
     this.#abort = new AbortController();
     if (this.tracer?.trace !== undefined)
       cancellationOf(this.#abort.signal).meter = cancellationOf(this.signal).meter;
@@ -334,7 +340,7 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
 
   /** Renews the signal if nothing but `reason` has aborted it. */
   withdrawAbort(reason: unknown): void {
-    if (this.#abortCount === 1 && this.signal.reason === reason) this.renewSignal();
+    if (this.abortCount === 1 && this.signal.reason === reason) this.renewSignal();
   }
 
   pauseIfDue(): Promise<void> | undefined {
@@ -383,11 +389,11 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
       skipsRowLocks,
       mayPresume,
       isReadOnly: isAskedReadOnly,
-      txnMaxBytes = this.settings.config.txnMaxBytes,
+      txnMaxBytes = this.settings.parsed.txnMaxBytes,
     }: NewBlock = {},
   ): TransactionBlock {
     const { kv, catalogCache } = this.shared;
-    const { isDefaultReadOnly } = this.settings.config;
+    const { isDefaultReadOnly } = this.settings.parsed;
     const isReadOnly = asOf !== undefined || (isAskedReadOnly ?? isDefaultReadOnly);
     const repeats = isQuery || isReadOnly ? undefined : this.reruns.repeatedId(isExplicit);
     const { group } = this.advisory;
@@ -416,28 +422,23 @@ export class SessionState implements SessionContext, Record<WithoutRerunRule, ne
     if (this.statement !== undefined) txn.beginStatement(this.statement);
     const catalog = new TxnCatalog(txn, kv, catalogCache, this, asOf !== undefined);
     if (within !== undefined) catalog.continueFrom(within.catalog);
-    const block = new TransactionBlock(
-      {
-        txn,
-        catalog,
-        start: (insteadOf ?? within)?.drawOrder.draws.start ?? this.time.transaction,
-        within,
-        advisory: this.advisory,
-        portals: this.portals,
-        notifications: this.notifications,
-        memory: this.keptMemory,
-        deferredPorts: this.#deferredPorts,
-      },
-      insteadOf?.settingsAtBegin ?? this.settings.mark(),
-      { isExplicit, isReadOnly, asOf },
-    );
+    const block = new TransactionBlock(this, {
+      txn,
+      catalog,
+      start: (insteadOf ?? within)?.drawOrder.draws.start ?? this.time.transaction,
+      within,
+      settingsAtBegin: insteadOf?.settingsAtBegin ?? this.settings.mark(),
+      isExplicit,
+      isReadOnly,
+      asOf,
+    });
     if (this.statement?.hasTimeLiteral === true) block.drawOrder.now(undefined, this.time);
     if (this.temporary.isInUse) block.useTemporary(this.temporary);
     return block;
   }
 
-  readonly #deferredPorts: DeferredPorts = () => ({
-    workMemBytes: this.settings.config.workMemBytes,
+  readonly deferredPorts: DeferredPorts = () => ({
+    workMemBytes: this.settings.parsed.workMemBytes,
     scratch: this.shared.scratch,
     memory: this.keptMemory.forStatement(),
   });

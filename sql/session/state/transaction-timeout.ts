@@ -11,10 +11,11 @@ import type { SessionState } from './session-state.ts';
 const REPEAT_MS = 10;
 
 export class TransactionTimeout {
+  /** The value of the setting for which the timer was started, or 0. While it is current, `update` has no effect. */
+  timeoutMs = 0;
   readonly #ctx: SessionState;
   readonly #onExpired: (error: SqlError) => void;
-  /** `timeoutMs` is the value of the setting for which the timer was started. */
-  #armed: { readonly timeoutMs: number; readonly startMs: number; timer: SessionTimer } | undefined;
+  #armed: { readonly startMs: number; timer: SessionTimer } | undefined;
 
   constructor(ctx: SessionState, onExpired: (error: SqlError) => void) {
     this.#ctx = ctx;
@@ -25,8 +26,8 @@ export class TransactionTimeout {
   update(): void {
     const { settings, options, shared } = this.#ctx;
     // A subscriber takes Quorate for PostgreSQL 15, so it does not turn the setting off for its initial copy.
-    const timeoutMs = options.isReplication === true ? 0 : settings.config.transactionTimeoutMs;
-    if (timeoutMs === (this.#armed?.timeoutMs ?? 0)) return;
+    const timeoutMs = options.isReplication === true ? 0 : settings.parsed.transactionTimeoutMs;
+    if (timeoutMs === this.timeoutMs) return;
     const nowMs = shared.env.clock.monotonicMs();
     const startMs = this.#armed?.startMs ?? nowMs;
     this.stop();
@@ -35,12 +36,14 @@ export class TransactionTimeout {
       Math.max(0, startMs + timeoutMs - nowMs),
       this.#expire,
     );
-    this.#armed = { timeoutMs, startMs, timer };
+    this.timeoutMs = timeoutMs;
+    this.#armed = { startMs, timer };
   }
 
   stop(): void {
     this.#armed?.timer.cancel();
     this.#armed = undefined;
+    this.timeoutMs = 0;
   }
 
   readonly #expire = (): void => {

@@ -27,7 +27,7 @@ import type { SqlType } from '../../types/sql-type.ts';
 import { containsObjectNames } from '../../types/sql-type.ts';
 import { TableOutput } from './copy-table-output.ts';
 import { withReferentialWork } from './deferred-checks.ts';
-import { execPorts, executionOf, lockOptions } from '../run/execution.ts';
+import { execPorts, executionOf } from '../run/execution.ts';
 import type { HistoricalReads } from '../run/historical-reads.ts';
 import { RowSkipper } from '../../exec/copy/copy-skipper.ts';
 import type { Datum } from '../../types/datum.ts';
@@ -310,7 +310,14 @@ function* writerInto(
   const { txn, isExplicit: isInBlock, changes } = must(ctx.block);
   const shape = { table, supplied: ordinals.map((ordinal) => must(table.columns[ordinal]).name) };
   const shapes = { insert: shape, update: shape };
-  const ports = { txn, lock: lockOptions(ctx, true), format, shapes, isInBlock, yielding: ctx };
+  const ports = {
+    txn,
+    lock: ctx.settings.parsed.implicitLock,
+    format,
+    shapes,
+    isInBlock,
+    yielding: ctx,
+  };
   const writerOf = function* (each: TableDescriptor): Steps<TableWriter> {
     const checks = ctx.related.checksOf(each, format);
     const isWatched = checksNewRows(each) || scope.watches(each);

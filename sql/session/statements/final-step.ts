@@ -6,6 +6,7 @@
  * The locks are taken in that order. An open block can hold the first for any time, and the last blocks every NOTIFY.
  */
 import { type Steps, run, wait } from '../../../base/steps.ts';
+import type { SessionTxn } from '../../../base/kv/kv-txn.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import type { CatalogMark } from '../../catalog/store/txn-catalog.ts';
 import type { SessionContext } from '../state/session-context.ts';
@@ -16,20 +17,37 @@ import { checkRoleConditions, isRolesConflict, writeRoleEdits } from './role-com
 const ROLE_TRIES_MAX = 5;
 
 /** Commits the block's transaction. Returns the commit timestamp, or undefined if it has written nothing. */
-export function* commitTxn(
+export function commitTxn(
   ctx: SessionContext,
   block: TransactionBlock,
 ): Steps<Timestamp | undefined> {
-  const { catalog, txn, versions } = block;
-  const { notifications } = ctx;
-  if (catalog.hasChanged || (versions !== undefined && notifications.count > 0))
-    return yield* commitAfterFinalStep(ctx, block);
+  const hasVersions = block.versions !== undefined;
+  const hasNotifications = ctx.notifications.count > 0;
+  if (block.catalog.hasChanged || (hasVersions && hasNotifications))
+    return commitAfterFinalStep(ctx, block);
   // Notifications alone often need no lock. If they do, the queue makes its append the final step.
-  if (notifications.count > 0) yield* notifications.send(txn, false);
-  if (versions !== undefined) yield* versions.beforeCommit(txn);
+  if (hasNotifications) return commitAfter(ctx.notifications.send(block.txn, false), block);
+  if (block.versions !== undefined)
+    return commitAfter(block.versions.beforeCommit(block.txn), block);
+  return commitNow(block.txn, block.log !== undefined);
+}
+
+function* commitAfter(
+  work: Steps<void>,
+  { txn, log }: TransactionBlock,
+): Steps<Timestamp | undefined> {
+  yield* work;
+  return yield* commitNow(txn, log !== undefined);
+}
+
+function commitNow(txn: SessionTxn, staysOpen: boolean): Steps<Timestamp | undefined> {
   const { hasWrites } = txn;
-  const ts = yield* wait(txn.commit(block.log !== undefined));
-  return hasWrites ? ts : undefined;
+  const committing = wait(txn.commit(staysOpen));
+  return hasWrites ? committing : withoutResult(committing);
+}
+
+function* withoutResult(steps: Steps<unknown>): Steps<undefined> {
+  yield* steps;
 }
 
 /** If only the roles descriptor makes validation fail, the snapshot advances, and the step checks the roles again. */
@@ -48,10 +66,7 @@ function* commitAfterFinalStep(
           return run(finalStep(ctx, block, tries > 1));
         }),
       );
-      const { hasWrites } = block.txn;
-      const staysOpen = block.log !== undefined || hasRoleConditions(block);
-      const ts = yield* wait(block.txn.commit(staysOpen));
-      return hasWrites ? ts : undefined;
+      return yield* commitNow(block.txn, block.log !== undefined || hasRoleConditions(block));
     } catch (error) {
       if (!isRolesConflict(error) || !hasRoleConditions(block) || tries >= ROLE_TRIES_MAX)
         throw error;

@@ -25,6 +25,12 @@ export class StatementRunner implements Runner {
   }
 
   run(job: Job, mode: RunMode): Steps<string | undefined> {
+    const running = this.start(job, mode);
+    return typeof running === 'string' ? wait(running) : running;
+  }
+
+  /** Like `run`, but returns the command tag itself if the statement has finished. */
+  start(job: Job, mode: RunMode): string | Steps<string | undefined> {
     const { statement, parameterCount } = job.parsed;
     if (
       parameterCount > 0 &&
@@ -42,8 +48,7 @@ export class StatementRunner implements Runner {
     const { replay, run } = statementKind(statement.kind);
     if (replay !== 'repeated')
       this.ctx.recorder.forbidReplay(`it ran ${statement.kind.toUpperCase()}`);
-    const running = run(this, statement, job, mode);
-    return typeof running === 'string' ? wait(running) : running;
+    return run(this, statement, job, mode);
   }
 
   *describe(prepared: PreparedStatement): Steps<PreparedDescription> {

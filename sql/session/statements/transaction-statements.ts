@@ -33,6 +33,7 @@ import { findSnapshot } from '../transaction/exported-snapshots.ts';
 import { requireTransactionBlock } from './block-checks.ts';
 import { Yielder } from '../../exec/operator.ts';
 import { forgetSources } from '../conflicts/copies.ts';
+import { isOfTransaction } from '../state/session-portals.ts';
 import { isAbort } from '../../../base/kv/kv-errors.ts';
 
 type RollbackContext = Pick<
@@ -107,7 +108,21 @@ export function replaceWithHistorical(
   return past;
 }
 
-export function* commit(ctx: SessionContext, statement: Commit, sink: ResultSink): Steps<string> {
+export function commit(ctx: SessionContext, statement: Commit, sink: ResultSink): Steps<string> {
+  const { block } = ctx;
+  const isPlain =
+    block?.isExplicit === true &&
+    !block.isFailed &&
+    block.abortedBy === undefined &&
+    !statement.andChain;
+  return isPlain ? commitBlock(ctx, 'COMMIT') : commitOrRollBack(ctx, statement, sink);
+}
+
+function* commitOrRollBack(
+  ctx: SessionContext,
+  statement: Commit,
+  sink: ResultSink,
+): Steps<string> {
   const { block } = ctx;
   if (block === undefined || !block.isExplicit) {
     if (statement.andChain) throw chainOutside('COMMIT AND CHAIN');
@@ -239,11 +254,13 @@ function* importSnapshot(
 
 /**
  * Commits the session's transaction. The session is outside a transaction afterward, whether the commit succeeds or
- * not.
+ * not. Returns `tag`, if one is given.
  */
-export function* commitBlock(ctx: SessionContext): Steps<void> {
+export function commitBlock(ctx: SessionContext): Steps<void>;
+export function commitBlock(ctx: SessionContext, tag: string): Steps<string>;
+export function* commitBlock(ctx: SessionContext, tag?: string): Steps<string | void> {
   const { block } = ctx;
-  if (block === undefined) return;
+  if (block === undefined) return tag;
   // A borrowed value counts as drawn before the snapshot, so scans that TXN-27 checks would need a round trip instead.
   block.sequences?.beforeCommit(() => !block.drawOrder.checksScans && !ctx.turn.isWanted);
   try {
@@ -258,7 +275,12 @@ export function* commitBlock(ctx: SessionContext): Steps<void> {
   if (ctx.notifications.count > 0) yield* ctx.notifications.afterCommit();
   const releasing = ctx.advisory.whenReleased();
   if (releasing instanceof Promise) yield* wait(releasing);
-  if (block.afterCommit !== undefined) for (const task of block.afterCommit.values()) yield* task();
+  if (block.afterCommit !== undefined) yield* runAll(block.afterCommit.values());
+  return tag;
+}
+
+function* runAll(tasks: Iterable<() => Steps<void>>): Steps<void> {
+  for (const task of tasks) yield* task();
 }
 
 /** Commits the block, or returns false if it had a conflict and has been replayed instead (TXN-21). */
@@ -337,7 +359,7 @@ export function abandonBlock(ctx: RollbackContext): void {
   ctx.leaveBlock('rollback');
   block.rollback();
   block.releaseMemory();
-  ctx.portals.closeIdle((portal) => portal.isOfTransaction);
+  ctx.portals.closeIdle(isOfTransaction);
   ctx.settings.rollbackTo(block.settingsAtBegin);
   if (block.catalog.hasChanged) ctx.settings.renewUser();
 }

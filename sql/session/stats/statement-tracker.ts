@@ -17,7 +17,7 @@ import type { WaitTime } from '../../../base/steps.ts';
 
 interface TrackerContext {
   readonly waited: WaitTime;
-  readonly settings: Pick<Settings, 'config'>;
+  readonly settings: Pick<Settings, 'config' | 'parsed'>;
   readonly options: Pick<SessionOptions, 'isUntracked'>;
   readonly shared: Pick<SharedState, 'catalogCache' | 'env' | 'statementCounts'>;
 }
@@ -29,11 +29,12 @@ const suspended = new WeakMap<
 >();
 
 export class StatementTracker {
+  /** Where the statement counts the rows that it reads. Set from the start of a tracked statement until it is counted. */
+  tally: ScanTally | undefined;
   readonly #ctx: TrackerContext;
   readonly #isNested: boolean;
+  /** The value of `tally` for every statement of this tracker. */
   #tally = new ScanTally();
-  /** True from the start of a tracked statement until it has been counted. */
-  #isOpen = false;
   #text = '';
   #parsed: ParsedStatement | undefined;
   #plan: Plan | undefined;
@@ -48,21 +49,18 @@ export class StatementTracker {
     this.#isNested = isNested;
   }
 
-  /** Where the running statement counts the rows that it reads. Undefined if it is not tracked. */
-  get tally(): ScanTally | undefined {
-    return this.#isOpen ? this.#tally : undefined;
-  }
-
   get isEnabled(): boolean {
     const { settings, options } = this.#ctx;
-    return settings.config.tracking !== 'none' && options.isUntracked?.() !== true;
+    return settings.parsed.tracking !== 'none' && options.isUntracked?.() !== true;
   }
 
   /** Starts a statement, or another attempt if the previous one has not been counted. */
   begin(text: string, parsed: ParsedStatement | undefined, plan?: Plan): void {
-    if (!this.#isOpen) {
+    if (this.tally === undefined) {
       if (!this.isEnabled) return;
-      this.#isOpen = true;
+      // A cursor keeps the tally of its DECLARE, and may have counted rows during an untracked FETCH.
+      if (this.#tally.rows > 0 || this.#tally.sites !== undefined) this.#tally.reset();
+      this.tally = this.#tally;
       this.#user = this.#ctx.settings.config.user.oid;
       this.#startMs = this.#ctx.shared.env.clock.monotonicMs();
       this.#otherWaitMs = this.#ctx.waited.ms;
@@ -74,7 +72,7 @@ export class StatementTracker {
   }
 
   notePlan(plan: Plan): void {
-    if (this.#isOpen) this.#plan = plan;
+    if (this.tally !== undefined) this.#plan = plan;
   }
 
   /** Adds to the statement's time, so that the statements of a batch can share the time of its request. */
@@ -85,7 +83,7 @@ export class StatementTracker {
 
   /** Sets the measurements aside until the portal continues. If it is closed instead, it is counted then. */
   suspend(portal: Portal, rows: number): void {
-    if (!this.#isOpen) return;
+    if (this.tally === undefined) return;
     this.#earlierRows += rows;
     const keeper = new StatementTracker(this.#ctx);
     keeper.#takeOver(this, 0);
@@ -113,7 +111,7 @@ export class StatementTracker {
   /** Moves the open statement of `other` to this tracker, and leaves `pausedMs` out of its time. */
   #takeOver(other: StatementTracker, pausedMs: number): void {
     [this.#tally, other.#tally] = [other.#tally, this.#tally];
-    this.#isOpen = true;
+    this.tally = this.#tally;
     this.#text = other.#text;
     this.#parsed = other.#parsed;
     this.#plan = other.#plan;
@@ -126,7 +124,7 @@ export class StatementTracker {
 
   /** Counts the statement, which has returned or changed `rows` rows. */
   finish(rows: number): void {
-    if (!this.#isOpen) return;
+    if (this.tally === undefined) return;
     const nowMs = this.#ctx.shared.env.clock.monotonicMs();
     const entry = this.#entry();
     const ms = nowMs - this.#startMs;
@@ -138,7 +136,7 @@ export class StatementTracker {
 
   /** Counts the statement as failed with the error that its caller gets. */
   fail(error: unknown): void {
-    if (!this.#isOpen) return;
+    if (this.tally === undefined) return;
     const nowMs = this.#ctx.shared.env.clock.monotonicMs();
     const entry = this.#entry();
     const ms = nowMs - this.#startMs;
@@ -149,7 +147,7 @@ export class StatementTracker {
 
   /** Ends the statement without counting it. */
   discard(): void {
-    this.#isOpen = false;
+    this.tally = undefined;
     this.#tally.reset();
     this.#text = '';
     this.#parsed = this.#plan = undefined;

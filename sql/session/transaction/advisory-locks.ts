@@ -64,6 +64,8 @@ const MODES: Readonly<Record<AdvisoryLockStrength, string>> = {
 export class AdvisoryLocks implements AdvisoryHooks {
   readonly group: LockGroup;
   readonly #ctx: LockingSession;
+  /** True while the session holds a lock. */
+  isInUse = false;
   readonly #held = new Map<string, Held>();
   readonly #transactionLocks: Taken[] = [];
   /** Session-level locks taken by the running statement. They are released if the statement restarts. */
@@ -84,10 +86,6 @@ export class AdvisoryLocks implements AdvisoryHooks {
       idleness: ctx.idleness,
       processId: ctx.options.processId,
     };
-  }
-
-  get isInUse(): boolean {
-    return this.#held.size > 0;
   }
 
   /** Returns the name and mode of each lock that the session holds. */
@@ -258,6 +256,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     const counts = { session: none(), transaction: none() };
     const held = { hold, strength: undefined, counts };
     this.#held.set(name, held);
+    this.isInUse = true;
     this.group.hasAdvisoryLocks = true;
     return held;
   }
@@ -286,6 +285,7 @@ export class AdvisoryLocks implements AdvisoryHooks {
     if (session.update + transaction.update > 0) return;
     if (session.share + transaction.share === 0) {
       this.#held.delete(name);
+      this.isInUse = this.#held.size > 0;
       this.group.hasAdvisoryLocks = this.isInUse;
       this.#trackRelease(held.hold.release());
     } else if (held.strength === 'update') {

@@ -45,6 +45,15 @@ import type { BlockVersions } from '../versions/block-versions.ts';
 const SAVEPOINTS_MAX = 10000;
 const SAVEPOINT_BYTES = 512;
 const NO_LOCKS: readonly TableLock[] = [];
+const NO_SAVEPOINTS: readonly SavepointRecord[] = [];
+
+interface BlockSession {
+  readonly advisory: AdvisoryLocks;
+  readonly portals: SessionPortals;
+  readonly notifications: Notifications;
+  readonly keptMemory: SessionMemory;
+  readonly deferredPorts: DeferredPorts;
+}
 
 export class TransactionBlock {
   /** True if BEGIN started the block. False for a multi-statement message or an autocommit statement. */
@@ -128,28 +137,16 @@ export class TransactionBlock {
   #deferred: DeferredConstraints | undefined;
   /** The settings that ROLLBACK restores. */
   readonly settingsAtBegin: SettingsMark;
-  readonly #advisory: AdvisoryLocks;
-  readonly #portals: SessionPortals;
+  readonly #session: BlockSession;
   readonly #portalsAtBegin: number;
-  readonly #notifications: Notifications;
-  readonly #memory: SessionMemory;
-  readonly #deferredPorts: DeferredPorts;
   #savepoints: SavepointRecord[] = [];
 
   constructor(
-    parts: {
-      readonly txn: SessionTxn;
-      readonly catalog: TxnCatalog;
-      readonly start: Moment;
-      readonly within: TransactionBlock | undefined;
-      readonly advisory: AdvisoryLocks;
-      readonly portals: SessionPortals;
-      readonly notifications: Notifications;
-      readonly memory: SessionMemory;
-      readonly deferredPorts: DeferredPorts;
-    },
-    settingsAtBegin: SettingsMark,
-    modes: Pick<TransactionBlock, 'isExplicit' | 'isReadOnly' | 'asOf'>,
+    session: BlockSession,
+    parts: Pick<
+      TransactionBlock,
+      'txn' | 'catalog' | 'settingsAtBegin' | 'isExplicit' | 'isReadOnly' | 'asOf'
+    > & { readonly start: Moment; readonly within: TransactionBlock | undefined },
   ) {
     this.txn = this.#clusterTxn = parts.txn;
     this.outermost = parts.within?.outermost ?? this;
@@ -157,16 +154,12 @@ export class TransactionBlock {
     this.startMs = parts.start.ms;
     this.drawOrder = parts.within?.drawOrder ?? new DrawOrder(parts.start);
     this.changes = parts.within?.changes ?? new TransactionChanges();
-    this.#advisory = parts.advisory;
-    this.#portals = parts.portals;
-    this.#portalsAtBegin = parts.portals.count;
-    this.#notifications = parts.notifications;
-    this.#memory = parts.memory;
-    this.#deferredPorts = parts.deferredPorts;
-    this.settingsAtBegin = settingsAtBegin;
-    this.isExplicit = modes.isExplicit;
-    this.isReadOnly = modes.isReadOnly;
-    this.asOf = modes.asOf;
+    this.#session = session;
+    this.#portalsAtBegin = session.portals.count;
+    this.settingsAtBegin = parts.settingsAtBegin;
+    this.isExplicit = parts.isExplicit;
+    this.isReadOnly = parts.isReadOnly;
+    this.asOf = parts.asOf;
   }
 
   /** Extends the transaction to cover the session's temporary objects. Call it before using or creating one. */
@@ -190,7 +183,7 @@ export class TransactionBlock {
   }
 
   get deferred(): DeferredConstraints {
-    this.#deferred ??= new DeferredConstraints(this.#deferredPorts);
+    this.#deferred ??= new DeferredConstraints(this.#session.deferredPorts);
     return this.#deferred;
   }
 
@@ -215,7 +208,7 @@ export class TransactionBlock {
     }
     const earlier = this.#savepoints.at(-1)?.settings ?? this.settingsAtBegin;
     const bytes = SAVEPOINT_BYTES + bytesSince(settings.mark(), earlier);
-    this.#memory.takeOrThrow(bytes, 'a savepoint');
+    this.#session.keptMemory.takeOrThrow(bytes, 'a savepoint');
     this.#savepoints.push({ name, bytes, mark: this.txn.mark(), ...this.mark(settings) });
   }
 
@@ -224,10 +217,10 @@ export class TransactionBlock {
       settings: settings.mark(),
       isReadOnly: this.isReadOnly,
       catalog: this.catalog.mark(),
-      advisoryCount: this.#advisory.count,
+      advisoryCount: this.#session.advisory.count,
       deferred: this.deferred.mark(),
-      portalCount: this.#portals.count,
-      notificationCount: this.#notifications.count,
+      portalCount: this.#session.portals.count,
+      notificationCount: this.#session.notifications.count,
       tableLocks: this.tableLocks,
       tokenCount: this.fencingTokens?.count ?? 0,
       openedCount: this.openObjects?.mark().openedCount ?? 0,
@@ -258,9 +251,9 @@ export class TransactionBlock {
   }
 
   rollbackSessionState(mark: BlockMark, settings: Settings): void {
-    this.#advisory.releaseSince(mark.advisoryCount);
-    this.#portals.closeSince(mark.portalCount);
-    this.#notifications.undoSince(mark.notificationCount);
+    this.#session.advisory.releaseSince(mark.advisoryCount);
+    this.#session.portals.closeSince(mark.portalCount);
+    this.#session.notifications.undoSince(mark.notificationCount);
     this.tableLocks = mark.tableLocks;
     this.fencingTokens?.rollbackTo(mark.tokenCount);
     this.openObjects?.closeSince(mark.openedCount);
@@ -287,9 +280,9 @@ export class TransactionBlock {
     if (last === undefined) this.rollback();
     else {
       this.txn.rollbackTo(last.mark);
-      this.#advisory.releaseSince(last.advisoryCount);
-      this.#portals.closeSince(last.portalCount);
-      this.#notifications.undoSince(last.notificationCount);
+      this.#session.advisory.releaseSince(last.advisoryCount);
+      this.#session.portals.closeSince(last.portalCount);
+      this.#session.notifications.undoSince(last.notificationCount);
     }
   }
 
@@ -305,15 +298,15 @@ export class TransactionBlock {
     this.sequences?.release();
     this.txn.rollback();
     this.versions?.abort();
-    this.#advisory.releaseSince(0);
-    this.#portals.closeSince(this.#portalsAtBegin);
-    this.#notifications.undoSince(0);
+    this.#session.advisory.releaseSince(0);
+    this.#session.portals.closeSince(this.#portalsAtBegin);
+    this.#session.notifications.undoSince(0);
   }
 
   /** Waits until the row locks and advisory locks that this block released are available to other transactions. */
   *whenUnlocked(): Steps<void> {
     yield* wait(this.txn.whenUnlocked());
-    yield* wait(this.#advisory.whenReleased());
+    yield* wait(this.#session.advisory.whenReleased());
     if (this.versions !== undefined) yield* wait(this.versions.aborting);
   }
 
@@ -332,7 +325,7 @@ export class TransactionBlock {
     const deferred = this.deferred.mark();
     this.#savepoints = savepoints.map((savepoint) => {
       // The other block has just given this memory back.
-      const bytes = this.#memory.take(savepoint.bytes) ? savepoint.bytes : 0;
+      const bytes = this.#session.keptMemory.take(savepoint.bytes) ? savepoint.bytes : 0;
       return { ...savepoint, bytes, mark, catalog, deferred };
     });
   }
@@ -340,7 +333,8 @@ export class TransactionBlock {
   /** Returns the state of a block that is still fresh. */
   start(): BlockStart {
     const { isExplicit, isReadOnly } = this;
-    return { isExplicit, isReadOnly, savepoints: [...this.#savepoints] };
+    const savepoints = this.#savepoints.length === 0 ? NO_SAVEPOINTS : [...this.#savepoints];
+    return { isExplicit, isReadOnly, savepoints };
   }
 
   /**
@@ -351,8 +345,8 @@ export class TransactionBlock {
     const { isExplicit, isReadOnly, isFresh, changes, tableLocks, fencingTokens, catalog } = this;
     const { isAtSnapshot } = catalog;
     const [savepoints, deferred] = [this.#savepoints, this.#deferred];
-    const advisoryCount = this.#advisory.count;
-    const notifications = this.#notifications.beginReplay();
+    const advisoryCount = this.#session.advisory.count;
+    const notifications = this.#session.notifications.beginReplay();
     const mark = this.txn.mark();
     this.#savepoints = start.savepoints.map((each) => ({ ...each, mark, advisoryCount, bytes: 0 }));
     this.#deferred = this.routinesInForce = this.fencingTokens = undefined;
@@ -364,19 +358,19 @@ export class TransactionBlock {
         this.isFresh = isFresh;
         notifications.keep();
         deferred?.close();
-        this.#advisory.releaseFirst(advisoryCount);
+        this.#session.advisory.releaseFirst(advisoryCount);
         // A later ROLLBACK TO must release the row locks that the old run took after the savepoint.
         this.#savepoints = this.#savepoints.map((each, i) => ({
           ...each,
           mark: { ...each.mark, lockCount: (savepoints[i] ?? each).mark.lockCount },
           advisoryCount: each.advisoryCount - advisoryCount,
         }));
-        for (const { bytes } of savepoints) this.#memory.giveBack(bytes);
+        for (const { bytes } of savepoints) this.#session.keptMemory.giveBack(bytes);
       },
       undo: () => {
         notifications.undo();
         this.#deferred?.close();
-        this.#advisory.releaseSince(advisoryCount);
+        this.#session.advisory.releaseSince(advisoryCount);
         this.#dropSavepoints(0);
         [this.#savepoints, this.#deferred] = [savepoints, deferred];
         [this.isExplicit, this.isReadOnly, this.isFresh] = [isExplicit, isReadOnly, isFresh];
@@ -393,7 +387,7 @@ export class TransactionBlock {
     this.#deferred?.close();
     this.log?.close();
     this.openObjects?.releaseMemory();
-    this.endPresent();
+    if (this.present !== undefined) this.endPresent();
   }
 
   /**
@@ -409,7 +403,7 @@ export class TransactionBlock {
   }
 
   #dropSavepoints(from: number): void {
-    for (const { bytes } of this.#savepoints.splice(from)) this.#memory.giveBack(bytes);
+    for (const { bytes } of this.#savepoints.splice(from)) this.#session.keptMemory.giveBack(bytes);
   }
 
   #mustFind(name: string): number {

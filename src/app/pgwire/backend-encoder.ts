@@ -156,7 +156,7 @@ export class BackendEncoder {
   /* ---------- message parts ---------- */
 
   begin(type: number): void {
-    this.#reserve(5);
+    if (this.length + 5 > this.#buffer.length) this.#reserve(5);
     this.#buffer[this.length] = type;
     this.#messageStart = this.length + 1;
     this.length += 5;
@@ -180,7 +180,7 @@ export class BackendEncoder {
   }
 
   int16(value: number): void {
-    this.#reserve(2);
+    if (this.length + 2 > this.#buffer.length) this.#reserve(2);
     this.length = this.#buffer.writeInt16BE(value, this.length);
   }
 
@@ -200,7 +200,7 @@ export class BackendEncoder {
   }
 
   raw(bytes: Uint8Array): void {
-    this.#reserve(bytes.length);
+    if (this.length + bytes.length > this.#buffer.length) this.#reserve(bytes.length);
     const buffer = this.#buffer;
     const at = this.length;
     // For a few bytes, a loop is faster than the native `set` call.
@@ -230,7 +230,7 @@ export class BackendEncoder {
   /** Writes a value in text format: its length, then its bytes in the client's encoding. */
   textValue(text: string): void {
     const worst = text.length * 3;
-    this.#reserve(worst + 4);
+    if (this.length + worst + 4 > this.#buffer.length) this.#reserve(worst + 4);
     if (text.length <= SHORT_TEXT.value && this.#shortText(text)) return;
     if (this.encoding !== UTF8) {
       const bytes = this.encoding.encode(text);
@@ -251,7 +251,7 @@ export class BackendEncoder {
     }
     let digits = 1;
     for (let limit = 10; number >= limit; limit *= 10) digits++;
-    this.#reserve(4 + digits);
+    if (this.length + 4 + digits > this.#buffer.length) this.#reserve(4 + digits);
     const buffer = this.#buffer;
     const start = putUint32(buffer, this.length, digits);
     this.length = start + digits;
@@ -287,6 +287,7 @@ export class BackendEncoder {
     return true;
   }
 
+  /** Makes room for `count` more bytes. The writers that every statement uses call it only if there is none. */
   #reserve(count: number): void {
     const needed = this.length + count;
     if (needed <= this.#buffer.length) return;
@@ -447,7 +448,7 @@ export class BackendEncoder {
    * PortalSuspended, `I` EmptyQueryResponse or `c` CopyDone.
    */
   empty(type: string): void {
-    this.#reserve(5);
+    if (this.length + 5 > this.#buffer.length) this.#reserve(5);
     const buffer = this.#buffer;
     const at = this.length;
     buffer[at] = type.charCodeAt(0);

@@ -16,7 +16,7 @@
  * session. Listening and cancel keys belong to the server.
  */
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
-import { isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
+import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Counters } from '../../../base/counters.ts';
 import type { Logger, Timer } from '../../../base/env/env.ts';
 import type { StreamSocket } from '../../../base/env/sockets.ts';
@@ -29,7 +29,12 @@ import type { ClientStatistics } from './client-statistics.ts';
 import { errorFieldsOf } from './error-response.ts';
 import { ExtendedProtocol } from './extended-protocol.ts';
 import type { FrontendMessage } from './frontend-decoder.ts';
-import { FrontendDecoder, ProtocolError } from './frontend-decoder.ts';
+import {
+  BEFORE_READY,
+  ENDING_IN_READY,
+  FrontendDecoder,
+  ProtocolError,
+} from './frontend-decoder.ts';
 import type { Admitted, LoginHost } from './login/client-login.ts';
 import { ClientLogin } from './login/client-login.ts';
 import { parseStartupOptions } from './startup-options.ts';
@@ -41,8 +46,6 @@ import { threshold } from '../../../base/thresholds.ts';
 const INPUT_BYTES_HIGH = threshold('connection.INPUT_BYTES_HIGH', 1024 * 1024, 32);
 /** The lower limit on unhandled input for a client that has not logged in yet, or whose request is queued. */
 const WAITING_BYTES_HIGH = threshold('connection.WAITING_BYTES_HIGH', 16 * 1024, 16);
-/** Message types that are always answered with ReadyForQuery, even after an error: Query, FunctionCall and Sync. */
-const ENDING_IN_READY: readonly number[] = [0x51, 0x46, 0x53];
 const SYNC_TYPE = 0x53;
 const EXECUTE_TYPE = 0x45;
 /**
@@ -52,11 +55,6 @@ const EXECUTE_TYPE = 0x45;
 const WRITE_TIMEOUT_MS = 3_600_000;
 const WRITE_TIMEOUT_UNIT_BYTES = 1024 * 1024;
 const TIMER_MAX_MS = 2 ** 31 - 1;
-/**
- * Message types after which the server has sent ReadyForQuery. They include the last message of a login: the startup
- * packet (type 0 here) or a SASL response.
- */
-const BEFORE_READY: readonly number[] = [...ENDING_IN_READY, 0, 0x70];
 /** CopyData, CopyDone and CopyFail. They belong to the request before them. */
 const COPY_TYPES: readonly number[] = [0x64, 0x63, 0x66];
 
@@ -117,6 +115,8 @@ export class Connection {
   #isSkipping = false;
   /** True if the last request was a Query message. */
   #isAfterQuery = false;
+  /** True from the arrival of a notification until the session's notifications are taken. */
+  #hasNotifications = false;
   /** If set, the connection is terminated with this error as soon as it is between two transactions. */
   #pendingTermination: SqlError | undefined;
 
@@ -146,7 +146,7 @@ export class Connection {
       leave: () => this.#flushAndClose(),
     });
     socket.setHandlers({
-      onData: (bytes) => this.#onData(bytes),
+      onData: this.#onData.bind(this),
       onDrain: () => this.#onDrain(),
       onEnd: () => this.#onEnd(),
       onClose: () => this.#onClose(),
@@ -255,6 +255,7 @@ export class Connection {
    */
   #checkInput(): void {
     const isHigh =
+      !this.#decoder.isDrained &&
       this.#isBusy &&
       !this.#isInputWanted &&
       this.#decoder.bufferedBytes() > this.#inputBytesHigh();
@@ -280,17 +281,19 @@ export class Connection {
   }
 
   #ready(session: Session | undefined): void {
-    const status = session?.status ?? 'I';
-    if (status === 'I') this.#notify(session);
-    this.#sink.ready(status);
+    if (this.#hasNotifications) this.#notify(session);
+    this.#sink.ready(session?.status ?? 'I');
   }
 
   #notify(session: Session | undefined): void {
-    for (const each of session?.notifications() ?? []) this.#encoder.notification(each);
+    if (session?.status !== 'I') return;
+    this.#hasNotifications = false;
+    for (const each of session.notifications()) this.#encoder.notification(each);
   }
 
   /** Sends pending notifications. While a message is being handled, they wait until it is finished. */
   #onNotified(): void {
+    this.#hasNotifications = true;
     if (this.#isBusy || this.#isClosed) return;
     this.#notify(this.#session);
     if (this.#encoder.length > 0) this.#flushLater();
@@ -303,11 +306,18 @@ export class Connection {
         this.terminate(this.#pendingTermination);
         return;
       }
-      if (this.#writeTimer !== undefined || (!hasTurn && this.#tryQueue())) return;
+      if (this.#writeTimer !== undefined) return;
+      if (this.#decoder.isDrained) break;
+      const session = this.#session;
+      const needsTurn = !hasTurn && session !== undefined && this.#decoder.isRequestNext();
+      if (needsTurn && !this.#host.requests.admits()) {
+        this.#queue(session);
+        return;
+      }
       try {
         const handled = this.#handleNext();
         if (handled === false) break;
-        if (isPromise(handled)) {
+        if (handled instanceof Promise) {
           this.#isHandling = true;
           void handled.then(this.#onHandled, this.#onFailed);
           return;
@@ -320,22 +330,15 @@ export class Connection {
       this.#flushAndClose();
       return;
     }
-    this.#notify(this.#session);
+    if (this.#hasNotifications) this.#notify(this.#session);
     if (this.#encoder.length > 0) this.#flushLater();
   }
 
-  /** Queues the connection if its next message begins a request for which this event-loop iteration has no time. */
-  #tryQueue(): boolean {
-    const session = this.#session;
-    const decoder = this.#decoder;
-    if (session === undefined) return false;
-    const { lastType } = decoder;
-    const isNewRequest =
-      lastType === EXECUTE_TYPE ? !decoder.isSyncNext() : BEFORE_READY.includes(lastType);
-    if (!isNewRequest || !decoder.hasMessage() || this.#host.requests.admits()) return false;
+  /** Queues the connection, because this event-loop iteration has no time for its next request. */
+  #queue(session: Session): void {
+    const isInTransaction = session.status !== 'I' || this.#decoder.lastType === EXECUTE_TYPE;
     this.#isHandling = session.isQueued = true;
-    this.#host.requests.add(this.#onTurn, session.status !== 'I' || lastType === EXECUTE_TYPE);
-    return true;
+    this.#host.requests.add(this.#onTurn, isInTransaction);
   }
 
   readonly #onTurn = (): void => {
@@ -352,7 +355,7 @@ export class Connection {
   /** Sends the output whose flush was postponed to the end of the event-loop iteration. */
   flush(): void {
     if (this.#isFlushDue) this.#flush();
-    this.#sink.sendNotices();
+    if (this.#sink.areNoticesDue) this.#sink.sendNotices();
   }
 
   readonly #onHandled = (): void => this.#resume();
@@ -377,14 +380,6 @@ export class Connection {
     const message = this.#decoder.next();
     if (message === undefined) return false;
     this.#host.counters.sqlMessages++;
-    return this.#onMessage(message, session, extended);
-  }
-
-  #onMessage(
-    message: FrontendMessage,
-    session: Session,
-    extended: ExtendedProtocol,
-  ): MaybePromise<void> {
     // Ignore leftovers of a failed `COPY`. The client sent them before it received the error.
     if (message.kind === 'copyData' || message.kind === 'copyDone' || message.kind === 'copyFail')
       return undefined;
@@ -396,7 +391,7 @@ export class Connection {
     if (message.kind === 'sync') {
       this.#isSkipping = false;
       const synced = session.sync();
-      if (isPromise(synced)) return this.#readyAfter(synced.then(this.#onSynced));
+      if (synced instanceof Promise) return this.#readyAfter(synced.then(this.#onSynced));
       extended.onSynced();
       this.#ready(session);
       return undefined;
@@ -410,8 +405,17 @@ export class Connection {
         return undefined;
       case 'functionCall':
         return thenMaybe(extended.callFunction(message), this.#onCalled);
-      default:
-        return extended.handle(message);
+      case 'parse':
+        return extended.parse(message);
+      case 'bind':
+        return extended.bind(message);
+      case 'describe':
+        return extended.describe(message);
+      case 'execute':
+        return extended.execute(message);
+      case 'close':
+        extended.close(message);
+        return undefined;
     }
   }
 
@@ -437,7 +441,7 @@ export class Connection {
       this.#ready(session);
       return undefined;
     }
-    if (isPromise(done)) return this.#readyAfter(done);
+    if (done instanceof Promise) return this.#readyAfter(done);
     this.#ready(session);
     return undefined;
   }
@@ -551,19 +555,16 @@ export class Connection {
   }
 
   #write(bytes: Buffer): boolean {
-    this.#applyTimeouts();
+    const timeouts = this.#session?.timeouts;
+    if (timeouts !== undefined && timeouts !== this.#timeouts) {
+      this.#timeouts = timeouts;
+      this.#socket.setSilenceLimits?.(timeouts.keepaliveIdleMs, timeouts.takeMs);
+    }
     this.#host.counters.sqlFlushes++;
     this.#host.counters.sqlBytesSent += bytes.length;
     const isRoom = this.#socket.write(bytes);
     if (!isRoom) this.#waitForClient();
     return isRoom;
-  }
-
-  #applyTimeouts(): void {
-    const timeouts = this.#session?.timeouts;
-    if (timeouts === undefined || timeouts === this.#timeouts) return;
-    this.#timeouts = timeouts;
-    this.#socket.setSilenceLimits?.(timeouts.keepaliveIdleMs, timeouts.takeMs);
   }
 
   #countAnswer(): void {

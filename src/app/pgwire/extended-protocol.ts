@@ -26,12 +26,10 @@ import type { WireSink } from './wire-sink.ts';
 import { isCatalogWait, readCatalog } from '../../../sql/session/evaluation/reading-values.ts';
 import type { ReadContext } from '../../../sql/types/format-context.ts';
 
-type ExtendedMessage = Extract<
-  FrontendMessage,
-  { kind: 'parse' | 'bind' | 'describe' | 'execute' | 'close' }
->;
+type Message<K extends FrontendMessage['kind']> = Extract<FrontendMessage, { kind: K }>;
 
 const NO_FORMATS: readonly number[] = [];
+const NO_VALUES: readonly Datum[] = [];
 
 export class ExtendedProtocol {
   readonly #session: Session;
@@ -53,8 +51,7 @@ export class ExtendedProtocol {
     this.#input = ports.input;
     this.#pipelined = new PipelinedStatements({
       ...ports,
-      parametersOf: (bind, description) =>
-        this.#parametersOf(bind, description, this.#session.reading()),
+      parametersOf: (bind, description) => this.#parametersOf(bind, description),
       decoderOf: (bind, description) => this.#decoderOf(bind, description),
     });
     this.#session.upcoming = () => this.#upcoming();
@@ -71,39 +68,41 @@ export class ExtendedProtocol {
     }
   }
 
-  handle(message: ExtendedMessage): MaybePromise<void> {
-    switch (message.kind) {
-      case 'parse':
-        return thenMaybe(
-          this.#session.parse(message.name, message.text, message.typeOids, this.#sink),
-          this.#onParsed,
-        );
-      case 'bind': {
-        const several = this.#pipelined.begin(message);
-        if (several === undefined) return this.#bind(message);
-        return several.then(this.#onBatchEnd);
-      }
-      case 'describe':
-        return message.what === 'S'
-          ? this.#describeStatement(message.name)
-          : this.#describePortal(message.name);
-      case 'execute':
-        return this.#execute(message.portal, message.maxRows, this.#input.isSyncNext());
-      case 'close':
-        if (message.what === 'S') this.#session.closeStatement(message.name);
-        else {
-          this.#session.closePortal(message.name);
-          this.#formats.delete(message.name);
-        }
-        this.#out.empty('3');
-        return undefined;
+  parse({ name, text, typeOids }: Message<'parse'>): MaybePromise<void> {
+    const parsing = this.#session.parse(name, text, typeOids, this.#sink);
+    if (parsing instanceof Promise) return parsing.then(this.#onParsed);
+    this.#out.empty('1');
+    return undefined;
+  }
+
+  bind(message: BindMessage): MaybePromise<void> {
+    const batch = this.#input.mayHaveStatementBehind() ? this.#pipelined.begin(message) : undefined;
+    return batch === undefined ? this.#bind(message) : batch.then(this.#onBatchEnd);
+  }
+
+  describe({ what, name }: Message<'describe'>): MaybePromise<void> {
+    return what === 'S' ? this.#describeStatement(name) : this.#describePortal(name);
+  }
+
+  execute({ portal, maxRows }: Message<'execute'>): MaybePromise<void> {
+    const isLastBeforeSync = this.#input.isSyncNext();
+    this.#sink.useExtendedProtocol(this.#session, this.#formatsOf(portal));
+    return this.#session.execute(portal, maxRows, isLastBeforeSync, this.#sink);
+  }
+
+  close({ what, name }: Message<'close'>): void {
+    if (what === 'S') this.#session.closeStatement(name);
+    else {
+      this.#session.closePortal(name);
+      this.#formats.delete(name);
     }
+    this.#out.empty('3');
   }
 
   readonly #onParsed = (): void => this.#out.empty('1');
 
   readonly #onBatchEnd = (left: BindMessage | undefined): MaybePromise<void> =>
-    left && this.handle(left);
+    left && this.bind(left);
 
   /** Handles a FunctionCall message, which is like a Parse, Bind, Execute and Sync. */
   callFunction({
@@ -111,7 +110,7 @@ export class ExtendedProtocol {
     formats,
     values,
     resultFormat,
-  }: Extract<FrontendMessage, { kind: 'functionCall' }>): MaybePromise<void> {
+  }: Message<'functionCall'>): MaybePromise<void> {
     const session = this.#session;
     let reading: ReadContext | undefined;
     const decode = (types: readonly SqlType[]): Datum[] => {
@@ -144,8 +143,8 @@ export class ExtendedProtocol {
     reading?: ReadContext,
   ): MaybePromise<void> {
     if (description instanceof Promise) return description.then(this.#bind.bind(this, message));
-    reading ??= this.#session.reading();
-    let parameters: Datum[];
+    if (message.values.count > 0) reading ??= this.#session.reading();
+    let parameters: readonly Datum[];
     try {
       parameters = this.#parametersOf(message, description, reading);
     } catch (error) {
@@ -157,8 +156,8 @@ export class ExtendedProtocol {
       portal,
       statement,
       parameters,
-      this.#decoderOf(message, description),
-      this.#timeLiterals,
+      statement === '' ? this.#decoderOf(message, description) : undefined,
+      parameters.length > 0 ? this.#timeLiterals : undefined,
     );
     if (portal === '') this.#unnamedFormats = resultFormats;
     else this.#formats.set(portal, resultFormats);
@@ -177,19 +176,19 @@ export class ExtendedProtocol {
     message: BindMessage,
     { columns, parameterTypes }: PreparedDescription,
     types: readonly SqlType[],
-  ): Datum[] | undefined {
+  ): readonly Datum[] | undefined {
     const isFixed = (type: SqlType, i: number): boolean =>
       containsObjectNames(type) ||
       (formatOf(message.formats, i) !== 0 && type.oid !== parameterTypes[i]?.oid);
     if (types.some(isFixed)) return undefined;
-    return this.#parametersOf(message, { columns, parameterTypes: types }, this.#session.reading());
+    return this.#parametersOf(message, { columns, parameterTypes: types });
   }
 
   #parametersOf(
     message: BindMessage,
     description: PreparedDescription,
-    reading: ReadContext,
-  ): Datum[] {
+    reading?: ReadContext,
+  ): readonly Datum[] {
     const types = description.parameterTypes;
     const { values, formats, resultFormats } = message;
     if (values.count !== types.length) {
@@ -213,7 +212,8 @@ export class ExtendedProtocol {
           `${columnCount} columns`,
       );
     }
-    return this.#decode(types, values, formats, reading, message.portal);
+    if (types.length === 0) return NO_VALUES;
+    return this.#decode(types, values, formats, reading ?? this.#session.reading(), message.portal);
   }
 
   /** There must be a value for each type. With `portal`, an error names the parameter. */
@@ -228,13 +228,14 @@ export class ExtendedProtocol {
     const values = new Array<Datum>(types.length);
     this.#timeLiterals = undefined;
     const { timeLiterals } = this.#session;
+    const hasBinary = formats.includes(1);
     for (let i = 0, end = start; i < types.length; i++) {
       const type = types[i] as SqlType;
       const length = bytes.readInt32BE(end);
       const from = end + 4;
       end = from + Math.max(0, length);
 
-      const format = formatOf(formats, i);
+      const format = hasBinary ? formatOf(formats, i) : 0;
       try {
         if (length < 0) values[i] = null;
         else if (format === 0) {
@@ -269,12 +270,6 @@ export class ExtendedProtocol {
       if (columns === undefined) this.#out.empty('n');
       else this.#out.rowDescription(columns, this.#formatsOf(name));
     });
-  }
-
-  #execute(portal: string, maxRows: number, isLastBeforeSync: boolean): MaybePromise<void> {
-    const formats = this.#formatsOf(portal);
-    this.#sink.useExtendedProtocol(this.#session, formats);
-    return this.#session.execute(portal, maxRows, isLastBeforeSync, this.#sink);
   }
 }
 

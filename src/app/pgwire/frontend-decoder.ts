@@ -109,6 +109,13 @@ const EXECUTE = 0x45;
 const SYNC_TYPE = 0x53;
 /** Describe, Flush and Sync. */
 const PASSED_OVER: readonly number[] = [0x44, 0x48, 0x53];
+/** Message types that are always answered with ReadyForQuery, even after an error: Query, FunctionCall and Sync. */
+export const ENDING_IN_READY: readonly number[] = [0x51, 0x46, 0x53];
+/**
+ * Message types after which the server has sent ReadyForQuery. They include the last message of a login: the startup
+ * packet (type 0 here) or a SASL response.
+ */
+export const BEFORE_READY: readonly number[] = [...ENDING_IN_READY, 0, 0x70];
 
 interface PeekedExecution {
   readonly bind: Extract<FrontendMessage, { kind: 'bind' }>;
@@ -131,11 +138,14 @@ export class FrontendDecoder {
   #refused: { readonly type: number; readonly bytes: number } | undefined;
   /** Type byte of the last message consumed, even if it could not be decoded. */
   lastType = 0;
+  /** True if `next` has consumed the last byte received. False does not imply that a complete message has arrived. */
+  isDrained = false;
   readonly #reader = new MessageReader(this.#buffer, 0, 0, UTF8);
   /** The client's encoding, in which all text arrives. */
   encoding: TextEncoding = UTF8;
 
   push(chunk: Buffer): void {
+    this.isDrained = false;
     if (this.#partsWanted > 0) {
       this.#pushPart(chunk);
       return;
@@ -173,11 +183,18 @@ export class FrontendDecoder {
     return this.#buffer.length - this.#offset + this.#partsBytes;
   }
 
-  /** Checks whether a complete message has arrived, without consuming it. */
-  hasMessage(): boolean {
+  /**
+   * Checks whether a complete message has arrived that begins a new request, without consuming it. A request ends with
+   * ReadyForQuery, or with an Execute that no Sync follows.
+   */
+  isRequestNext(): boolean {
     const available = this.#buffer.length - this.#offset;
     if (this.#partsWanted > 0 || available < 5) return false;
-    return available > this.#buffer.readUInt32BE(this.#offset + 1);
+    const isAfterRequest =
+      this.lastType === EXECUTE
+        ? this.#buffer[this.#offset] !== SYNC_TYPE
+        : BEFORE_READY.includes(this.lastType);
+    return isAfterRequest && available > this.#buffer.readUInt32BE(this.#offset + 1);
   }
 
   /** Removes and returns all buffered bytes, for input that belongs to another protocol such as TLS. */
@@ -245,7 +262,10 @@ export class FrontendDecoder {
     const start = this.#offset + 5;
     this.#offset = end;
     this.lastType = type;
+    this.isDrained = end === this.#buffer.length;
     if (type === SYNC_TYPE && start === end) return SYNC;
+    if (type === EXECUTE && end === start + 5 && this.#buffer.readUIntBE(start, 5) === 0)
+      return EXECUTE_UNNAMED;
     const reader = this.#reader;
     reader.moveTo(this.#buffer, start, end, this.encoding);
     const message = decodeMessage(type, reader);
@@ -323,15 +343,18 @@ export class FrontendDecoder {
     let bind: PeekedExecution['bind'] | undefined;
     let unnamed: PeekedExecution['unnamed'];
     let isAfterSync = false;
+    const reader = new MessageReader(buffer, 0, 0, this.encoding);
     for (let at = this.#offset; at + 5 <= buffer.length;) {
       const type = buffer[at] ?? 0;
-      const [start, end] = [at + 5, at + 1 + buffer.readUInt32BE(at + 1)];
+      const start = at + 5;
+      const end = at + 1 + buffer.readUInt32BE(at + 1);
       if (end < start || end > buffer.length) return;
       at = end;
       isAfterSync ||= type === SYNC_TYPE;
       if (PASSED_OVER.includes(type)) continue;
       if (bind === undefined ? type !== BIND && type !== PARSE : type !== EXECUTE) return;
-      const message = tryDecode(type, new MessageReader(buffer, start, end, this.encoding));
+      reader.moveTo(buffer, start, end, this.encoding);
+      const message = tryDecode(type, reader);
       if (message?.kind === 'bind') bind = message;
       else if (message?.kind === 'parse' && message.name === '') unnamed = message;
       else if (message?.kind === 'execute' && message.portal === bind?.portal) {
@@ -388,6 +411,12 @@ export type SaslReader = Pick<MessageReader, 'string' | 'int32' | 'rest' | 'end'
 /** Up to this length, a loop finds the end of a string faster than a native search. */
 const SHORT_NAME_BYTES = threshold('frontend-decoder.SHORT_NAME_BYTES', 32, 0);
 
+/** The lists of format codes that select text for every value, by their length. */
+const ALL_TEXT: readonly (readonly number[])[] = Array.from({ length: 33 }, (_, count) =>
+  new Array<number>(count).fill(0),
+);
+const NO_TYPES: readonly number[] = [];
+
 class MessageReader {
   #buffer: Buffer;
   #offset: number;
@@ -438,16 +467,41 @@ class MessageReader {
     return this.bytes(this.#end - this.#offset);
   }
 
+  /** Reads a count and that many format codes. */
+  formatCodes(): readonly number[] {
+    const count = this.uint16();
+    const end = this.#offset + 2 * count;
+    let at = this.#offset;
+    while (at < end && this.#buffer[at] === 0) at++;
+    const known = at === end && end <= this.#end ? ALL_TEXT[count] : undefined;
+    if (known !== undefined) {
+      this.#offset = end;
+      return known;
+    }
+    const codes = new Array<number>(count);
+    for (let i = 0; i < count; i++) codes[i] = this.formatCode();
+    return codes;
+  }
+
+  formatCode(): number {
+    const code = this.uint16();
+    if (code > 1) throw new SqlError('22023', `unsupported format code: ${(code << 16) >> 16}`);
+    return code;
+  }
+
   values(): WireValues {
     const count = this.uint16();
     if (count === 0) return NO_VALUES;
     const start = this.#offset;
+    let end = start;
     for (let left = count; left > 0; left--) {
-      const length = this.int32();
-      if (length < -1 || this.#offset + length > this.#end) throw tooShort();
-      if (length > 0) this.#offset += length;
+      if (end + 4 > this.#end) throw tooShort();
+      const length = this.#buffer.readInt32BE(end);
+      end += 4 + Math.max(0, length);
+      if (length < -1 || end > this.#end) throw tooShort();
     }
-    return { count, bytes: this.#buffer, start, end: this.#offset };
+    this.#offset = end;
+    return { count, bytes: this.#buffer, start, end };
   }
 
   /** Reads a NUL-terminated string. */
@@ -509,6 +563,8 @@ function decodeStartup(body: Buffer): StartupMessage {
 }
 
 const SYNC: FrontendMessage = { kind: 'sync' };
+/** Its body is five zero bytes: an empty portal name, and no row limit. */
+const EXECUTE_UNNAMED: FrontendMessage = { kind: 'execute', portal: '', maxRows: 0 };
 
 function decodeMessage(type: number, reader: MessageReader): FrontendMessage {
   switch (type) {
@@ -517,7 +573,14 @@ function decodeMessage(type: number, reader: MessageReader): FrontendMessage {
     case 0x50: // P
       return decodeParse(reader);
     case 0x42: // B
-      return decodeBind(reader);
+      return {
+        kind: 'bind',
+        portal: reader.string(),
+        statement: reader.string(),
+        formats: reader.formatCodes(),
+        values: reader.values(),
+        resultFormats: reader.formatCodes(),
+      };
     case 0x44: // D
       return { kind: 'describe', what: targetOf(reader, 'DESCRIBE'), name: reader.string() };
     case 0x45: // E
@@ -540,9 +603,9 @@ function decodeMessage(type: number, reader: MessageReader): FrontendMessage {
       return {
         kind: 'functionCall',
         oid: reader.int32() >>> 0,
-        formats: formatCodes(reader),
+        formats: reader.formatCodes(),
         values: reader.values(),
-        resultFormat: formatCode(reader),
+        resultFormat: reader.formatCode(),
       };
     default:
       throw new ProtocolError(`invalid frontend message type ${type}`);
@@ -559,34 +622,9 @@ function targetOf(reader: MessageReader, message: string): 'S' | 'P' {
 function decodeParse(reader: MessageReader): FrontendMessage {
   const name = reader.string();
   const text = reader.string();
-  const typeOids: number[] = [];
-  for (let count = reader.uint16(); count > 0; count--) typeOids.push(reader.int32() >>> 0);
-  return { kind: 'parse', name, text, typeOids };
-}
-
-function decodeBind(reader: MessageReader): FrontendMessage {
-  const portal = reader.string();
-  const statement = reader.string();
-  const formats = formatCodes(reader);
-  const values = reader.values();
-  return { kind: 'bind', portal, statement, formats, values, resultFormats: formatCodes(reader) };
-}
-
-const NO_CODES: readonly number[] = [];
-const TEXT_CODE: readonly number[] = [0];
-const BINARY_CODE: readonly number[] = [1];
-
-function formatCodes(reader: MessageReader): readonly number[] {
   const count = reader.uint16();
-  if (count === 0) return NO_CODES;
-  if (count === 1) return formatCode(reader) === 0 ? TEXT_CODE : BINARY_CODE;
-  const codes = new Array<number>(count);
-  for (let i = 0; i < count; i++) codes[i] = formatCode(reader);
-  return codes;
-}
-
-function formatCode(reader: MessageReader): number {
-  const code = reader.uint16();
-  if (code > 1) throw new SqlError('22023', `unsupported format code: ${(code << 16) >> 16}`);
-  return code;
+  if (count === 0) return { kind: 'parse', name, text, typeOids: NO_TYPES };
+  const typeOids = new Array<number>(count);
+  for (let i = 0; i < count; i++) typeOids[i] = reader.int32() >>> 0;
+  return { kind: 'parse', name, text, typeOids };
 }

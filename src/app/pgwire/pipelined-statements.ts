@@ -33,7 +33,7 @@ export interface PipelinePorts {
   readonly input: FrontendDecoder;
   nextMessage(): FrontendMessage | undefined;
   /** Decodes the parameters of a Bind. Throws if the message is invalid. */
-  parametersOf(bind: BindMessage, description: PreparedDescription): Datum[];
+  parametersOf(bind: BindMessage, description: PreparedDescription): readonly Datum[];
   decoderOf(bind: BindMessage, description: PreparedDescription): DecodeParameters | undefined;
   /** Closes the connection with a fatal error. */
   terminate(error: unknown): void;
@@ -68,7 +68,6 @@ export class PipelinedStatements {
    */
   begin(bind: BindMessage): Promise<BindMessage | undefined> | undefined {
     const { input } = this.#ports;
-    if (!input.mayHaveStatementBehind()) return undefined;
     const rest = input.statementAhead();
     if (rest === undefined || !input.isBindAhead(rest)) return undefined;
     const first = this.#statementOf(bind);

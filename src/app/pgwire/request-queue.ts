@@ -32,6 +32,8 @@ export class RequestQueue {
   /** The functions that start the waiting requests, each with its time of arrival. */
   readonly #inTransaction = new Map<() => void, number>();
   readonly #others = new Map<() => void, number>();
+  /** The number of waiting requests. */
+  #size = 0;
   #overtakes = 0;
   #budgetMs = BUDGET_MIN_MS;
   /** The monotonic time at which this iteration's budget is spent. Undefined before its first request. */
@@ -50,6 +52,7 @@ export class RequestQueue {
   add(start: () => void, isInTransaction: boolean): void {
     const { clock, counters } = this.#env;
     (isInTransaction ? this.#inTransaction : this.#others).set(start, clock.monotonicMs());
+    this.#size = this.#inTransaction.size + this.#others.size;
     counters.sqlRequestsQueued++;
     counters.sqlRequestsQueuedNow++;
   }
@@ -67,13 +70,10 @@ export class RequestQueue {
     if (addedMs === undefined) return false;
     const { clock, counters } = this.#env;
     if (!this.#inTransaction.delete(start)) this.#others.delete(start);
+    this.#size--;
     counters.sqlRequestsQueuedNow--;
     counters.sqlQueueMs += clock.monotonicMs() - addedMs;
     return true;
-  }
-
-  get #size(): number {
-    return this.#inTransaction.size + this.#others.size;
   }
 
   #hasBudget(): boolean {

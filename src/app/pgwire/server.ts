@@ -62,7 +62,7 @@ export class SqlServer {
   /** Connections by process id, which a cancel request uses to name its target. */
   readonly #connections = new Map<number, Registered>();
   /** Connections whose output will be flushed at the end of the event-loop iteration. */
-  #answering: Connection[] = [];
+  #answering: Connection[] | undefined;
   #nextSerial = 0;
   #admittedCount = 0;
   #rules: AccessRules;
@@ -156,17 +156,19 @@ export class SqlServer {
     for (const listener of this.#listeners) await listener.close();
   }
 
-  #flushLater(connection: Connection): void {
-    if (this.#answering.length === 0) this.#env.scheduler.deferLast(() => this.#flush());
-    this.#answering.push(connection);
-  }
+  readonly #flushLater = (connection: Connection): void => {
+    if (this.#answering !== undefined) this.#answering.push(connection);
+    else {
+      this.#answering = [connection];
+      this.#env.scheduler.deferLast(this.#flush);
+    }
+  };
 
-  #flush(): void {
-    if (this.#answering.length === 0) return;
-    const answering = this.#answering;
-    this.#answering = [];
+  readonly #flush = (): void => {
+    const answering = this.#answering ?? [];
+    this.#answering = undefined;
     for (const connection of answering) connection.flush();
-  }
+  };
 
   /** Accepts a connection that did not arrive through a listener. The client logs in like any other. */
   accept(socket: StreamSocket): void {
@@ -190,7 +192,7 @@ export class SqlServer {
       requests: this.#requests,
       processId,
       secret,
-      flushLater: (answering) => this.#flushLater(answering),
+      flushLater: this.#flushLater,
       onAdmitted: (isSuperuser) => this.#admit(processId, isSuperuser),
       onOpened: () => login.cancel(),
       onClosed: () => {

@@ -55,6 +55,8 @@ export interface WireSinkPorts {
 
 export class WireSink implements ResultSink {
   isHolding = false;
+  /** True if `sendNotices` has work to do. */
+  areNoticesDue = false;
   readonly #ports: WireSinkPorts;
   readonly #out: BackendEncoder;
   #session: Session | undefined;
@@ -68,7 +70,6 @@ export class WireSink implements ResultSink {
   #held: { readonly spool: ByteSpool; readonly blocks: SpooledBlock[] } | undefined;
   /** Set if there has been a notice since `#resultMark`. */
   #notices: NoticeWriter | undefined;
-  #areNoticesDue = false;
   #drainWaiters: (() => void)[] = [];
   #inputWaiter: (() => void) | undefined;
   /** Set during CopyBoth, which reads messages while it writes. */
@@ -139,8 +140,8 @@ export class WireSink implements ResultSink {
 
   /** Sends the buffered notices, and all output that a retry cannot withdraw. */
   sendNotices(): void {
-    if (!this.#areNoticesDue) return;
-    this.#areNoticesDue = false;
+    if (!this.areNoticesDue) return;
+    this.areNoticesDue = false;
     const spans = this.#notices?.takeUnsent() ?? [];
     if (this.hasSentResults()) {
       this.#ports.flush();
@@ -163,7 +164,7 @@ export class WireSink implements ResultSink {
 
   row(values: readonly Datum[]): MaybePromise<void> {
     this.#rows?.write(this.#out, values, undefined, this.#isFunctionCall);
-    return this.#afterOutput();
+    return this.#out.length < OUTPUT_BYTES_HIGH.value ? undefined : this.#afterOutput();
   }
 
   longRow(values: readonly Datum[]): Work<MaybePromise<void>> | undefined {
@@ -194,8 +195,8 @@ export class WireSink implements ResultSink {
     if (this.#isClosed) return;
     const notices = (this.#notices ??= new NoticeWriter(this.#out));
     notices.add(notice);
-    if (!this.#areNoticesDue) this.#ports.sendNoticesLater();
-    this.#areNoticesDue = true;
+    if (!this.areNoticesDue) this.#ports.sendNoticesLater();
+    this.areNoticesDue = true;
     if (notices.unsentBytes >= OUTPUT_BYTES_HIGH.value) this.sendNotices();
   }
 
@@ -228,7 +229,7 @@ export class WireSink implements ResultSink {
   }
 
   async #hold(): Promise<void> {
-    this.#areNoticesDue = true;
+    this.areNoticesDue = true;
     this.sendNotices();
     const held = (this.#held ??= { spool: new ByteSpool(this.#session?.scratch), blocks: [] });
     this.isHolding = true;
