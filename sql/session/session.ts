@@ -15,10 +15,10 @@ import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import {
   knownStatement,
-  bindPortal,
   checkFailed,
   requirePortal,
   prepareStatement,
+  withTimeLiterals,
 } from './run/extended-protocol.ts';
 import { descriptionOf, StatementRunner } from './statements/statement-runner.ts';
 import type {
@@ -51,6 +51,7 @@ import { parametersOf } from './run/extended-protocol.ts';
 import { StatementLifecycle, type ClientJob } from './run/run-statement.ts';
 import { failureOf } from './run/statement-failure.ts';
 import type { Notification } from '../notifications/queue-rows.ts';
+import { Portal } from './run/portal.ts';
 import { portalOfCall } from './run/function-call.ts';
 import { isOfTransaction } from './state/session-portals.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
@@ -108,7 +109,7 @@ export class QuorateSession implements Session {
       this.#progress = 'ended a transaction';
       this.#transactionTimeout.stop();
       // A procedure continues in a new transaction.
-      if (ctx.runner?.isRunning === true && ctx.isRunning) this.#transactionTimeout.update();
+      if (ctx.isInRoutine && ctx.isRunning) this.#transactionTimeout.update();
     };
     this.#armIdleTimer();
   }
@@ -237,13 +238,21 @@ export class QuorateSession implements Session {
   }
 
   bind(
-    portal: string,
+    name: string,
     statement: string,
-    parameters: readonly Datum[],
+    values: readonly Datum[],
     decodeAs?: DecodeParameters,
     timeLiterals?: TimeLiterals,
   ): void {
-    bindPortal(this.#ctx, portal, { statement, parameters, decodeAs }, timeLiterals);
+    const ctx = this.#ctx;
+    const prepared = ctx.prepared.mustGet(statement);
+    if (ctx.block?.isFailed === true) checkFailed(ctx, prepared.parsed);
+    let parameters = parametersOf(prepared, statement, values, decodeAs);
+    if (timeLiterals !== undefined) parameters = withTimeLiterals(ctx, parameters, timeLiterals);
+    const replaced = name === '' ? ctx.portals.unnamed : undefined;
+    if (replaced !== undefined && replaced.declared === undefined)
+      replaced.rebind(prepared, parameters);
+    else ctx.portals.add(new Portal(name, prepared, parameters));
   }
 
   describePortal(name: string): MaybePromise<readonly ResultColumn[] | undefined> {
@@ -260,7 +269,8 @@ export class QuorateSession implements Session {
     sink: ResultSink,
   ): MaybePromise<void> {
     this.#ctx.time.received();
-    const found = requirePortal(this.#ctx, portal);
+    const unnamed = portal === '' ? this.#ctx.portals.unnamed : undefined;
+    const found = unnamed ?? requirePortal(this.#ctx, portal);
     const { prepared, parameters } = found;
     const { text, parsed } = prepared;
     const job = parsed && { text, parsed, parameters, portal: found, prepared };
@@ -297,7 +307,12 @@ export class QuorateSession implements Session {
       try {
         const prepared = ctx.prepared.mustGet(bound.statement);
         const { text, parsed } = prepared;
-        const parameters = parametersOf(prepared, bound);
+        const parameters = parametersOf(
+          prepared,
+          bound.statement,
+          bound.parameters,
+          bound.decodeAs,
+        );
         const sentAhead = (): ReturnType<Pipeline['resultOf']> => pipeline.resultOf(index);
         ctx.time.received();
         const job = { text, parsed: must(parsed), parameters, prepared, sentAhead };
@@ -326,7 +341,8 @@ export class QuorateSession implements Session {
     if (block !== undefined && !block.isExplicit) return this.#enter(this.#endImplicit());
     // Portals end with their transaction, even if it never began or has already committed.
     if (block === undefined) this.#ctx.portals.closeIdle(isOfTransaction);
-    this.#armIdleTimer();
+    if (this.#ctx.settings.parsed.hasIdleTimeout || block?.fencingTokens !== undefined)
+      this.#armIdleTimer();
     return undefined;
   }
 
@@ -399,7 +415,8 @@ export class QuorateSession implements Session {
     this.#statements.replayer.isFirstOfMessage = false;
     if (ctx.copyInputs.isInUse) ctx.copyInputs.release();
     if (ctx.abortCount > 0) ctx.renewSignal();
-    this.#armIdleTimer();
+    if (ctx.settings.parsed.hasIdleTimeout || block?.fencingTokens !== undefined)
+      this.#armIdleTimer();
     if (block !== undefined || ctx.advisory.isInUse) ctx.idleness.noteClientWait();
     if (ctx.turn.isWanted) this.#leaveTurnIdle();
   }

@@ -55,18 +55,13 @@ export class Response {
     this.#formatOfRows = format;
   }
 
-  /** `bytes` is the result of `rowBytes(row)`. */
-  addRow(row: Row, bytes: number): void {
-    this.#add('row', row, bytes);
-  }
-
   addNotice({ severity, sqlState, message, detail, hint }: Notice): void {
-    this.#add('notice', [severity, sqlState, message, detail ?? null, hint ?? null]);
+    this.add('notice', [severity, sqlState, message, detail ?? null, hint ?? null]);
   }
 
   addParameter(name: string, value: string): void {
     this.hasParameter = true;
-    this.#add('parameter', [name, value]);
+    this.add('parameter', [name, value]);
   }
 
   addError(error: SqlError): void {
@@ -74,7 +69,7 @@ export class Response {
     const text = [severity, sqlState, message, detail, hint, position, context];
     const objects = [error.schema, error.table, error.column, error.dataType, error.constraint];
     const fields = [...text, ...objects, internal?.query, internal?.position, error.routine];
-    this.#add(
+    this.add(
       'error',
       fields.map((field) => field ?? null),
     );
@@ -93,7 +88,8 @@ export class Response {
     );
   }
 
-  #add(kind: string, fields: Row, bytes = rowBytes(fields)): void {
+  /** Adds a message, such as a `row`. */
+  add(kind: string, fields: Row, bytes = rowBytes(fields)): void {
     if (this.#values === NO_VALUES) this.#values = new Array<IdentityKey>(2 + fields.length);
     this.#addList(kind, fields);
     this.bytes += bytes;

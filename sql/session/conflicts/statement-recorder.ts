@@ -93,7 +93,7 @@ class Recording implements ResultSink {
   #addRow(values: Row): void {
     if (!this.isOn) return;
     const bytes = rowBytes(values);
-    if (this.hasRoomFor(bytes)) this.response.addRow(values, bytes);
+    if (this.hasRoomFor(bytes)) this.response.add('row', values, bytes);
   }
 
   complete(tag: string): void {

@@ -92,6 +92,8 @@ function standardPathOf(routine: RoutineDescriptor): RoutineDescriptor['standard
 export class RoutineRunner implements SessionRoutines {
   readonly inserts = new BufferedInserts();
   event: EventFiring | undefined;
+  /** True while the call stack is not empty. */
+  isRunning = false;
   readonly #ctx: SessionContext;
   readonly #statements: Runner;
   readonly #yielder: Yielder;
@@ -117,10 +119,6 @@ export class RoutineRunner implements SessionRoutines {
     this.#statements = statements;
     this.#yielder = new Yielder(ctx);
     this.#queries = new NestedQueries(ctx);
-  }
-
-  get isRunning(): boolean {
-    return this.#running.length > 0;
   }
 
   get depth(): number {
@@ -352,6 +350,7 @@ export class RoutineRunner implements SessionRoutines {
     const reads = isVolatile ? undefined : (callerReads ?? running.at(-1)?.reads);
     const leave = hasOwnContext(routine) ? yield* this.#enter(routine) : undefined;
     running.push({ activation, isVolatile, reads, table });
+    this.isRunning = true;
     try {
       if (running.length % CALLS_PER_STACK.value !== 0) yield* activation.run();
       else yield* wait(runOnFreshStack(activation));
@@ -362,6 +361,7 @@ export class RoutineRunner implements SessionRoutines {
       throw error;
     } finally {
       running.pop();
+      this.isRunning = running.length > 0;
       leave?.();
     }
   }

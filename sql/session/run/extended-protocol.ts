@@ -1,6 +1,6 @@
 /**
- * The Parse and Bind messages, which create prepared statements and portals. The unnamed statement and portal are
- * replaced silently. A named one must be closed before its name is reused.
+ * Helpers for the Parse and Bind messages, which create prepared statements and portals. The unnamed statement and
+ * portal are replaced silently. A named one must be closed before its name is reused.
  */
 import { SqlError, inFailedTransaction } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
@@ -8,8 +8,8 @@ import type { Steps } from '../../../base/steps.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
 import { type SqlType, UNKNOWN } from '../../types/sql-type.ts';
 import { typeWithOid } from '../catalog/table-lookup.ts';
-import { Portal } from './portal.ts';
-import type { BoundStatement, ResultSink, TimeLiterals } from '../session-api.ts';
+import type { Portal } from './portal.ts';
+import type { DecodeParameters, ResultSink, TimeLiterals } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
 import { parsedText, inStages } from './long-texts.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
@@ -115,18 +115,13 @@ export function checkFailed(
   }
 }
 
-export function bindPortal(
+/** Returns parameters that can parse their time literals again. */
+export function withTimeLiterals(
   ctx: SessionContext,
-  portal: string,
-  bound: BoundStatement,
-  timeLiterals?: TimeLiterals,
-): void {
-  const prepared = ctx.prepared.mustGet(bound.statement);
-  if (ctx.block?.isFailed === true) checkFailed(ctx, prepared.parsed);
-  let parameters = parametersOf(prepared, bound);
-  if (timeLiterals !== undefined)
-    parameters = { ...parameters, atPresentTime: timeReader(ctx, parameters, timeLiterals) };
-  ctx.portals.add(new Portal(portal, prepared, parameters));
+  parameters: BoundParameters,
+  literals: TimeLiterals,
+): BoundParameters {
+  return { ...parameters, atPresentTime: timeReader(ctx, parameters, literals) };
 }
 
 /** Returns a function that parses the time literals again, with the settings that the session has now. */
@@ -154,7 +149,9 @@ function timeReader(
 /** Only the unnamed statement may be decoded again. A named one keeps the parameter types that it was prepared with. */
 export function parametersOf(
   { description }: PreparedStatement,
-  { statement, parameters: values, decodeAs }: BoundStatement,
+  statement: string,
+  values: readonly Datum[],
+  decodeAs: DecodeParameters | undefined,
 ): BoundParameters {
   const types = description?.parameterTypes ?? NO_PARAMETERS.types;
   if (types.length === 0 && values.length === 0) return NO_PARAMETERS;

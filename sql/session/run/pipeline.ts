@@ -19,7 +19,6 @@ import type { LeaderWrite } from '../../programs/bound-programs.ts';
 import { SessionEvalContext } from '../evaluation/session-eval-context.ts';
 import type { BoundStatement, PipelineKind } from '../session-api.ts';
 import type { SessionContext } from '../state/session-context.ts';
-import { parametersOf } from './extended-protocol.ts';
 import { readyPlanFor } from './prepared-statement.ts';
 import type { ProgramCall, ProgramResult } from './program-runner.ts';
 import { bindChange, committed, frameOfCall, writeOf } from './program-runner.ts';
@@ -42,7 +41,8 @@ function batchable(
 ): (Pick<ProgramCall, 'plan' | 'route'> & { readonly kind: PipelineKind }) | undefined {
   const prepared = ctx.prepared.get(bound.statement);
   if (prepared?.description === undefined || ctx.block !== undefined) return undefined;
-  const whole = readyPlanFor(prepared, parametersOf(prepared, bound), ctx.settings)?.known.plan;
+  const types = prepared.description.parameterTypes;
+  const whole = readyPlanFor(prepared, { types }, ctx.settings)?.known.plan;
   const plan = whole && planFor(ctx, whole, bound.parameters);
   // A refused batch would lose the numbers that it has taken from sequences.
   if (plan === undefined || (plan.program?.kind === 'change' && plan.program.usesSequences))

@@ -25,18 +25,18 @@ const LONG_TEXT_MAX = threshold('plan-cache.LONG_TEXT_MAX', 256 * 1024, 32);
 export class CachedPlan {
   readonly plan: Plan;
   readonly bytes: number;
-  readonly #catalog: PlanBasis;
-  readonly #dependencies: PlanDependencies;
+  readonly catalog: PlanBasis;
+  readonly dependencies: PlanDependencies;
 
   constructor(plan: Plan, madeWith: readonly Descriptor[], catalog: PlanBasis, bytes: number) {
     this.plan = plan;
     this.bytes = bytes;
-    this.#catalog = catalog;
-    this.#dependencies = new PlanDependencies(catalog, madeWith, plan);
+    this.catalog = catalog;
+    this.dependencies = new PlanDependencies(catalog, madeWith, plan);
   }
 
   get isValid(): boolean {
-    return this.#dependencies.areCurrentIn(this.#catalog);
+    return this.dependencies.areCurrentIn(this.catalog);
   }
 }
 
@@ -50,7 +50,9 @@ export interface ReadyPlan {
 }
 
 export function isReady({ known, searchPath }: ReadyPlan, settings: Settings): boolean {
-  return searchPath === settings.config.searchPath && known.isValid;
+  return (
+    searchPath === settings.config.searchPath && known.dependencies.areCurrentIn(known.catalog)
+  );
 }
 
 export interface PlanKey {

@@ -21,8 +21,8 @@ const NO_KEYS: readonly CursorKey[] = [];
 
 export class Portal {
   readonly name: string;
-  readonly prepared: PreparedStatement;
-  readonly parameters: BoundParameters;
+  prepared: PreparedStatement;
+  parameters: BoundParameters;
   readonly declared: Declared | undefined;
   /** True while the portal is executing. It must not be closed during that time. */
   isRunning = false;
@@ -61,6 +61,17 @@ export class Portal {
     this.rows = opened.rows;
     this.columns = opened.columns;
     this.cursor = cursor;
+  }
+
+  /** Replaces the unnamed portal in place. It must not have been declared, and nothing refers to it between messages. */
+  rebind(prepared: PreparedStatement, parameters: BoundParameters): void {
+    this.close();
+    this.prepared = prepared;
+    this.parameters = parameters;
+    this.isDone = false;
+    this.uses = 0;
+    this.keys = NO_KEYS;
+    this.columns = this.programPlan = this.onClose = undefined;
   }
 
   /** Resets the portal to its unexecuted state, for a retry of its transaction. */

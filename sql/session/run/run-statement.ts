@@ -172,7 +172,7 @@ export class StatementLifecycle {
     let mode = this.#mode;
     if (mode?.sink !== sink || mode.maxRows !== maxRows || mode.isLast !== endsTransaction)
       mode = this.#mode = { sink, maxRows, isLast: endsTransaction, isAlone: endsTransaction };
-    return this.runStatement(job, traitsOf(job), mode);
+    return this.runStatement(job, mode);
   }
 
   *#runWithRetries(
@@ -189,7 +189,7 @@ export class StatementLifecycle {
     let isNewTransaction = false;
     const yielder = jobs.length > 1 ? new Yielder(ctx) : undefined;
     for (let i = 0; i < jobs.length;) {
-      const job = must(jobs[i]);
+      const job = jobs[i] as ClientJob;
       if (isNewTransaction) {
         isNewTransaction = false;
         ctx.copyInputs.release();
@@ -202,10 +202,11 @@ export class StatementLifecycle {
       this.replayer.isFirstOfMessage = i === 0;
       try {
         if (yielder?.isDue() === true) yield* yielder.yieldNow();
-        const traits = traitsOf(job);
         const isLast = endsTransaction && i === jobs.length - 1;
-        yield* this.runStatement(job, traits, { sink, maxRows, isLast, isAlone });
-        isNewTransaction = ctx.block === undefined || traits.endsBlock;
+        yield* this.runStatement(job, { sink, maxRows, isLast, isAlone });
+        isNewTransaction =
+          ctx.block === undefined ||
+          (job.parsed !== undefined && statementKind(job.parsed.statement.kind).endsBlock);
         i++;
         if (sink.isHolding === true && (isNewTransaction || i === jobs.length)) {
           yield* wait(sink.sendHeld?.());
@@ -226,8 +227,9 @@ export class StatementLifecycle {
     }
   }
 
-  *runStatement(job: ClientJob, traits: StatementTraits, mode: RunMode): Steps<void> {
+  *runStatement(job: ClientJob, mode: RunMode): Steps<void> {
     const ctx = this.#ctx;
+    const traits = job.parsed ? statementKind(job.parsed.statement.kind) : QUERY_TRAITS;
     const statement = this.#begin(job, traits);
     const timer = this.#timeout.start(job);
     if (traits.isTracked) beginTracking(ctx, job);
@@ -462,10 +464,6 @@ function literalsOf(
 function withSink(mode: RunMode, sink: ResultSink): RunMode {
   if (sink === mode.sink) return mode;
   return { sink, maxRows: mode.maxRows, isLast: mode.isLast, isAlone: mode.isAlone };
-}
-
-function traitsOf({ parsed }: ClientJob): StatementTraits {
-  return parsed ? statementKind(parsed.statement.kind) : QUERY_TRAITS;
 }
 
 function* withSyntax(ctx: SessionState, { text }: KnownText): Steps<Job> {

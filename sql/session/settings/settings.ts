@@ -67,6 +67,8 @@ export interface ParsedSettings {
   readonly reservationTimeoutMs: number;
   readonly idleInTransactionTimeoutMs: number;
   readonly idleSessionTimeoutMs: number;
+  /** True if either of the idle timeouts is set. */
+  readonly hasIdleTimeout: boolean;
   readonly timeouts: ClientTimeouts;
   readonly txnMaxBytes: number;
   readonly workMemBytes: number;
@@ -590,6 +592,8 @@ export class Settings {
 
   #parseAll(): ParsedSettings {
     const lockTimeoutMs = durationMs(this.show('lock_timeout'));
+    const idleInTransactionTimeoutMs = durationMs(this.show('idle_in_transaction_session_timeout'));
+    const idleSessionTimeoutMs = durationMs(this.show('idle_session_timeout'));
     return {
       serverVersion: serverVersionOf(this.show(VERSION_SETTING)),
       hasStandardStrings: this.show('standard_conforming_strings') === 'on',
@@ -604,8 +608,9 @@ export class Settings {
       },
       reservationTimeoutMs:
         this.show('read_reservations') === 'on' ? durationMs(this.show('reservation_timeout')) : 0,
-      idleInTransactionTimeoutMs: durationMs(this.show('idle_in_transaction_session_timeout')),
-      idleSessionTimeoutMs: durationMs(this.show('idle_session_timeout')),
+      idleInTransactionTimeoutMs,
+      idleSessionTimeoutMs,
+      hasIdleTimeout: idleInTransactionTimeoutMs !== 0 || idleSessionTimeoutMs !== 0,
       timeouts: {
         takeMs: durationMs(this.show('tcp_user_timeout')),
         keepaliveIdleMs: Number(this.show('tcp_keepalives_idle')) * 1000,

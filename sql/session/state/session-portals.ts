@@ -29,8 +29,8 @@ export interface PortalsMark {
 const NO_CURSORS: PortalsMark = { uses: [], generatedNames: 0 };
 
 export class SessionPortals {
-  /** Nearly every statement replaces the unnamed portal, so it is kept outside the map. */
-  #unnamed: Portal | undefined;
+  /** Nearly every statement replaces the unnamed portal, so it is kept outside the map. Only this class assigns it. */
+  unnamed: Portal | undefined;
   readonly #byName = new ChurnMap<string, Portal>();
   #namedCount = 0;
   readonly #numbers = new Map<Portal, number>();
@@ -44,11 +44,11 @@ export class SessionPortals {
   }
 
   get size(): number {
-    return this.#namedCount + (this.#unnamed === undefined ? 0 : 1);
+    return this.#namedCount + (this.unnamed === undefined ? 0 : 1);
   }
 
   get(name: string): Portal | undefined {
-    return name === '' ? this.#unnamed : this.#byName.get(name);
+    return name === '' ? this.unnamed : this.#byName.get(name);
   }
 
   mustGet(name: string): Portal {
@@ -112,16 +112,16 @@ export class SessionPortals {
   }
 
   *all(): IterableIterator<Portal> {
-    if (this.#unnamed !== undefined) yield this.#unnamed;
+    if (this.unnamed !== undefined) yield this.unnamed;
     yield* this.#byName.values();
   }
 
   /** Adds a portal. An unnamed portal replaces the previous one. */
   add(portal: Portal): void {
     const { name } = portal;
-    if (name === '' && this.#unnamed !== undefined) this.#close(this.#unnamed);
+    if (name === '' && this.unnamed !== undefined) this.#close(this.unnamed);
     else if (this.#namedCount > 0) this.checkNew(name);
-    if (name === '') this.#unnamed = portal;
+    if (name === '') this.unnamed = portal;
     else {
       this.#memory.takeOrThrow(bytesOf(portal), 'a cursor');
       this.#byName.set(name, portal);
@@ -148,7 +148,7 @@ export class SessionPortals {
 
   #close(portal: Portal): void {
     portal.close();
-    if (portal.name === '') this.#unnamed = undefined;
+    if (portal.name === '') this.unnamed = undefined;
     else {
       this.#memory.giveBack(bytesOf(portal));
       this.#byName.delete(portal.name);
@@ -159,7 +159,7 @@ export class SessionPortals {
 
   /** Closes the portals that match `isWanted`, except one that is running. */
   closeIdle(isWanted: (portal: Portal) => boolean = () => true): void {
-    if (this.#unnamed?.isRunning === false && isWanted(this.#unnamed)) this.#close(this.#unnamed);
+    if (this.unnamed?.isRunning === false && isWanted(this.unnamed)) this.#close(this.unnamed);
     if (this.#namedCount === 0) return;
     for (const portal of this.#byName.values()) {
       if (!portal.isRunning && isWanted(portal)) this.close(portal.name);

@@ -49,19 +49,15 @@ export class StatementTracker {
     this.#isNested = isNested;
   }
 
-  get isEnabled(): boolean {
-    const { settings, options } = this.#ctx;
-    return settings.parsed.tracking !== 'none' && options.isUntracked?.() !== true;
-  }
-
   /** Starts a statement, or another attempt if the previous one has not been counted. */
   begin(text: string, parsed: ParsedStatement | undefined, plan?: Plan): void {
     if (this.tally === undefined) {
-      if (!this.isEnabled) return;
+      const { settings, options } = this.#ctx;
+      if (settings.parsed.tracking === 'none' || options.isUntracked?.() === true) return;
       // A cursor keeps the tally of its DECLARE, and may have counted rows during an untracked FETCH.
       if (this.#tally.rows > 0 || this.#tally.sites !== undefined) this.#tally.reset();
       this.tally = this.#tally;
-      this.#user = this.#ctx.settings.config.user.oid;
+      this.#user = settings.config.user.oid;
       this.#startMs = this.#ctx.shared.env.clock.monotonicMs();
       this.#otherWaitMs = this.#ctx.waited.ms;
       this.#earlierRows = 0;

@@ -231,7 +231,18 @@ export class BackendEncoder {
   textValue(text: string): void {
     const worst = text.length * 3;
     if (this.length + worst + 4 > this.#buffer.length) this.#reserve(worst + 4);
-    if (text.length <= SHORT_TEXT.value && this.#shortText(text)) return;
+    // Short ASCII text is copied without a native call.
+    if (text.length <= SHORT_TEXT.value) {
+      const buffer = this.#buffer;
+      const start = this.length + 4;
+      let count = 0;
+      for (; count < text.length && text.charCodeAt(count) < 128; count++)
+        buffer[start + count] = text.charCodeAt(count);
+      if (count === text.length) {
+        this.length = buffer.writeUInt32BE(count, this.length) + count;
+        return;
+      }
+    }
     if (this.encoding !== UTF8) {
       const bytes = this.encoding.encode(text);
       this.int32(bytes.length);
@@ -265,26 +276,6 @@ export class BackendEncoder {
     this.#reserve(size + 4);
     this.int32(size);
     for (const piece of pieces) this.raw(piece);
-  }
-
-  /**
-   * Fast path that copies short ASCII text without a native call. Returns false, with no effect on the output, if the
-   * text is not ASCII.
-   */
-  #shortText(text: string): boolean {
-    const buffer = this.#buffer;
-    const at = this.length + 4;
-    for (let i = 0; i < text.length; i++) {
-      const code = text.charCodeAt(i);
-      if (code > 127) return false;
-      buffer[at + i] = code;
-    }
-    buffer[at - 4] = 0;
-    buffer[at - 3] = 0;
-    buffer[at - 2] = 0;
-    buffer[at - 1] = text.length;
-    this.length = at + text.length;
-    return true;
   }
 
   /** Makes room for `count` more bytes. The writers that every statement uses call it only if there is none. */

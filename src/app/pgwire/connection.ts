@@ -29,12 +29,7 @@ import type { ClientStatistics } from './client-statistics.ts';
 import { errorFieldsOf } from './error-response.ts';
 import { ExtendedProtocol } from './extended-protocol.ts';
 import type { FrontendMessage } from './frontend-decoder.ts';
-import {
-  BEFORE_READY,
-  ENDING_IN_READY,
-  FrontendDecoder,
-  ProtocolError,
-} from './frontend-decoder.ts';
+import { FrontendDecoder, ProtocolError } from './frontend-decoder.ts';
 import type { Admitted, LoginHost } from './login/client-login.ts';
 import { ClientLogin } from './login/client-login.ts';
 import { parseStartupOptions } from './startup-options.ts';
@@ -46,6 +41,8 @@ import { threshold } from '../../../base/thresholds.ts';
 const INPUT_BYTES_HIGH = threshold('connection.INPUT_BYTES_HIGH', 1024 * 1024, 32);
 /** The lower limit on unhandled input for a client that has not logged in yet, or whose request is queued. */
 const WAITING_BYTES_HIGH = threshold('connection.WAITING_BYTES_HIGH', 16 * 1024, 16);
+/** Message types that are always answered with ReadyForQuery, even after an error: Query, FunctionCall and Sync. */
+const ENDING_IN_READY: readonly number[] = [0x51, 0x46, 0x53];
 const SYNC_TYPE = 0x53;
 const EXECUTE_TYPE = 0x45;
 /**
@@ -55,6 +52,11 @@ const EXECUTE_TYPE = 0x45;
 const WRITE_TIMEOUT_MS = 3_600_000;
 const WRITE_TIMEOUT_UNIT_BYTES = 1024 * 1024;
 const TIMER_MAX_MS = 2 ** 31 - 1;
+/**
+ * Message types after which the server has sent ReadyForQuery. They include the last message of a login: the startup
+ * packet (type 0 here) or a SASL response.
+ */
+const BEFORE_READY: readonly number[] = [...ENDING_IN_READY, 0, 0x70];
 /** CopyData, CopyDone and CopyFail. They belong to the request before them. */
 const COPY_TYPES: readonly number[] = [0x64, 0x63, 0x66];
 
@@ -238,9 +240,9 @@ export class Connection {
     }
     this.#decoder.push(bytes);
     this.#host.counters.sqlBytesReceived += bytes.length;
-    this.#sink.onInput();
+    if (this.#isHandling) this.#sink.onInput();
     if (!this.#isHandling) this.#pump();
-    this.#checkInput();
+    if (this.#isPaused || !this.#decoder.isDrained) this.#checkInput();
   }
 
   #useEncoding(name: string): void {
@@ -255,7 +257,6 @@ export class Connection {
    */
   #checkInput(): void {
     const isHigh =
-      !this.#decoder.isDrained &&
       this.#isBusy &&
       !this.#isInputWanted &&
       this.#decoder.bufferedBytes() > this.#inputBytesHigh();
@@ -307,9 +308,13 @@ export class Connection {
         return;
       }
       if (this.#writeTimer !== undefined) return;
-      if (this.#decoder.isDrained) break;
+      const decoder = this.#decoder;
+      if (decoder.isDrained) break;
       const session = this.#session;
-      const needsTurn = !hasTurn && session !== undefined && this.#decoder.isRequestNext();
+      const { lastType } = decoder;
+      const isNewRequest =
+        lastType === EXECUTE_TYPE ? !decoder.isSyncNext() : BEFORE_READY.includes(lastType);
+      const needsTurn = isNewRequest && !hasTurn && session !== undefined && decoder.hasMessage();
       if (needsTurn && !this.#host.requests.admits()) {
         this.#queue(session);
         return;
@@ -369,7 +374,7 @@ export class Connection {
     this.#isInputWanted = false;
     if (this.#isClosed) return;
     this.#pump(hasTurn);
-    this.#checkInput();
+    if (this.#isPaused || !this.#decoder.isDrained) this.#checkInput();
   }
 
   /** Handles the next message. Returns false if no complete message has arrived. */

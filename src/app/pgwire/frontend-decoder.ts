@@ -109,13 +109,6 @@ const EXECUTE = 0x45;
 const SYNC_TYPE = 0x53;
 /** Describe, Flush and Sync. */
 const PASSED_OVER: readonly number[] = [0x44, 0x48, 0x53];
-/** Message types that are always answered with ReadyForQuery, even after an error: Query, FunctionCall and Sync. */
-export const ENDING_IN_READY: readonly number[] = [0x51, 0x46, 0x53];
-/**
- * Message types after which the server has sent ReadyForQuery. They include the last message of a login: the startup
- * packet (type 0 here) or a SASL response.
- */
-export const BEFORE_READY: readonly number[] = [...ENDING_IN_READY, 0, 0x70];
 
 interface PeekedExecution {
   readonly bind: Extract<FrontendMessage, { kind: 'bind' }>;
@@ -183,18 +176,11 @@ export class FrontendDecoder {
     return this.#buffer.length - this.#offset + this.#partsBytes;
   }
 
-  /**
-   * Checks whether a complete message has arrived that begins a new request, without consuming it. A request ends with
-   * ReadyForQuery, or with an Execute that no Sync follows.
-   */
-  isRequestNext(): boolean {
+  /** Checks whether a complete message has arrived, without consuming it. */
+  hasMessage(): boolean {
     const available = this.#buffer.length - this.#offset;
     if (this.#partsWanted > 0 || available < 5) return false;
-    const isAfterRequest =
-      this.lastType === EXECUTE
-        ? this.#buffer[this.#offset] !== SYNC_TYPE
-        : BEFORE_READY.includes(this.lastType);
-    return isAfterRequest && available > this.#buffer.readUInt32BE(this.#offset + 1);
+    return available > this.#buffer.readUInt32BE(this.#offset + 1);
   }
 
   /** Removes and returns all buffered bytes, for input that belongs to another protocol such as TLS. */
