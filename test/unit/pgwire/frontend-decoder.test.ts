@@ -67,6 +67,28 @@ describe('frontend decoder', () => {
       expect(decodeAll(STREAM, size).map(withBuffers)).toEqual(whole.map(withBuffers));
   });
 
+  it('decodes the portal and row limit of every Execute', () => {
+    for (const portal of ['', 'p'])
+      for (const rows of [0, 1, 1 << 24])
+        expect(decodeAll(serialize.execute({ portal, rows }), 64)).toEqual([
+          { kind: 'execute', portal, maxRows: rows },
+        ]);
+  });
+
+  it('decodes any format codes, and does not read beyond a truncated Bind', () => {
+    const texts = fc.array(fc.constant('x'), { maxLength: 40, size: 'max' });
+    const mixed = fc.array(fc.constantFrom<string | Buffer>('x', Buffer.from([1])));
+    fc.assert(
+      fc.property(fc.oneof(texts, mixed), fc.nat(), (values, cut) => {
+        const bind = Buffer.from(serialize.bind({ values }));
+        const formats = values.map((value) => (value === 'x' ? 0 : 1));
+        expect(decodeAll(bind, bind.length)).toMatchObject([{ formats }]);
+        bind.writeUInt32BE(6 + (cut % (bind.length - 7)), 1);
+        expect(() => decodeAll(bind, bind.length)).toThrow('insufficient data');
+      }),
+    );
+  });
+
   it('reassembles a long message from many chunks', () => {
     const text = 'x'.repeat(1_000_000);
     const [message] = decodeAll(serialize.query(text), 65536);

@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Settings } from '../../../../sql/session/settings/settings.ts';
 
@@ -10,6 +11,35 @@ describe('settings', () => {
     settings.endBlock();
     expect(settings.show('lock_timeout')).toBe('5s');
     expect(settings.config.lockTimeoutMs).toBe(5000);
+  });
+
+  it('keeps the parsed settings equal to the shown ones', () => {
+    const kinds = ['set', 'local', 'mode', 'commit', 'rollback', 'reset', 'renew'] as const;
+    const step = fc.tuple(fc.constantFrom(...kinds, 'enter', 'switch', 'leave'), fc.nat(3));
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 30, size: 'max' }), (steps) => {
+        const settings = new Settings('u');
+        settings.setDefaults(new Map([['lock_timeout', '9ms']]));
+        const [mark, outside] = [settings.mark(), settings.currentContext];
+        const routines = [0, 1, 2, 3].map((ms) => [['lock_timeout', `${ms}`]] as const);
+        const leaves: (() => void)[] = [];
+        for (const [kind, n] of steps) {
+          const routine = routines[n] ?? [];
+          if (kind === 'set' || kind === 'local')
+            settings.set('lock_timeout', `${n}`, kind === 'local');
+          else if (kind === 'mode')
+            settings.set('transaction_read_only', n > 1 ? 'on' : 'off', true);
+          else if (kind === 'commit') settings.endBlock();
+          else if (kind === 'rollback') settings.rollbackTo(mark);
+          else if (kind === 'reset') settings.resetAll();
+          else if (kind === 'renew') settings.renewUser();
+          else if (kind === 'enter') leaves.push(settings.enter(routine, routine, undefined));
+          else if (kind === 'switch') leaves.push(settings.switchTo(outside));
+          else leaves.pop()?.();
+          expect(settings.parsed.lockTimeoutMs).toBe(parseInt(settings.show('lock_timeout')));
+        }
+      }),
+    );
   });
 
   it('restores everything on ROLLBACK, and reports changes', () => {
