@@ -24,6 +24,8 @@ import {
 
 const ZERO = 0x80;
 const MAX_INTEGER_BYTES = 11;
+/** An integer of up to this many bytes is exact as a number. */
+const NUMBER_BYTES_MAX = 6;
 
 const DECIMAL_HEADER = {
   minusInfinity: 0x70,
@@ -107,9 +109,27 @@ export interface KeyCursor {
 }
 
 /**
- * Decodes an integer. The cursor must be just after the header. `mask` is 0xff for a descending column, and otherwise
- * 0.
+ * Decodes an integer of a type whose datums are numbers. The cursor must be just after the header. `mask` is 0xff for a
+ * descending column, and otherwise 0.
  */
+export function decodeKeyNumber(
+  key: string,
+  cursor: KeyCursor,
+  header: number,
+  mask: number,
+): number {
+  const count = Math.abs(header - ZERO);
+  if (count > NUMBER_BYTES_MAX) return Number(decodeKeyInteger(key, cursor, header, mask));
+  const start = cursor.offset;
+  const end = start + count;
+  if (end > key.length) throw new ByteDecodeError('key is truncated');
+  cursor.offset = end;
+  let value = 0;
+  for (let i = start; i < end; i++) value = value * 256 + (key.charCodeAt(i) ^ mask);
+  return header < ZERO ? value - 256 ** count : value;
+}
+
+/** Like `decodeKeyNumber`, for any integer. The result is a bigint if a number may be inexact. */
 export function decodeKeyInteger(
   key: string,
   cursor: KeyCursor,
@@ -117,17 +137,13 @@ export function decodeKeyInteger(
   mask: number,
 ): number | bigint {
   const isNegative = header < ZERO;
-  const count = isNegative ? ZERO - header : header - ZERO;
+  const count = Math.abs(header - ZERO);
+  if (count <= NUMBER_BYTES_MAX) return decodeKeyNumber(key, cursor, header, mask);
   if (count > MAX_INTEGER_BYTES) throw new ByteDecodeError('bad integer in key');
   const start = cursor.offset;
   const end = start + count;
   if (end > key.length) throw new ByteDecodeError('key is truncated');
   cursor.offset = end;
-  if (count <= 6) {
-    let value = 0;
-    for (let i = start; i < end; i++) value = value * 256 + (key.charCodeAt(i) ^ mask);
-    return isNegative ? value - 256 ** count : value;
-  }
   if (!isNegative && count <= 8) {
     eightBytes.setUint8(0, 0);
     for (let i = start; i < end; i++) eightBytes.setUint8(8 - end + i, key.charCodeAt(i) ^ mask);

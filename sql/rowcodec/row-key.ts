@@ -47,6 +47,7 @@ import {
   decodeKeyDecimal,
   decodeKeyFloat,
   decodeKeyInteger,
+  decodeKeyNumber,
   encodeKeyBigint,
   encodeKeyDecimal,
   encodeKeyFloat,
@@ -97,28 +98,32 @@ export function encodeKeyPiece(column: KeyColumn, datum: Datum): string {
  * type only once.
  */
 export function pieceEncoderFor(column: KeyColumn): PieceEncoder {
-  const encode = valueEncoderFor(column.type);
-  const { isDescending } = column;
+  const encode = presentEncoderFor(column);
   const nullPiece = nullPieceOf(column);
-  if (!isDescending) return (datum) => (datum === null ? nullPiece : encode(datum));
-  return (datum) => (datum === null ? nullPiece : complementText(encode(datum)));
+  return (datum) => (datum === null ? nullPiece : encode(datum));
+}
+
+/** Like `pieceEncoderFor`, for values that are not NULL. */
+export function presentEncoderFor({ type, isDescending }: KeyColumn): PieceEncoder {
+  const encode = valueEncoderFor(type);
+  return isDescending ? (datum) => complementText(encode(datum)) : encode;
 }
 
 export function compileKeyEncoder(
   columns: readonly KeyColumn[],
   ordinals: readonly number[],
 ): KeyEncoder {
-  const encoders = columns.map(pieceEncoderFor);
-  const [first, second] = encoders;
-  const [a = 0, b = 0] = ordinals;
-  if (encoders.length === 1 && first !== undefined) return (row) => first(row[a] ?? null);
-  if (encoders.length === 2 && first !== undefined && second !== undefined) {
-    return (row) => first(row[a] ?? null) + second(row[b] ?? null);
-  }
+  const steps = columns.map((column, i) => ({
+    ordinal: ordinals[i] ?? 0,
+    encode: presentEncoderFor(column),
+    nullPiece: nullPieceOf(column),
+  }));
   return (row) => {
     let text = '';
-    for (let i = 0; i < encoders.length; i++) {
-      text += encoders[i]?.(row[ordinals[i] ?? 0] ?? null) ?? '';
+    for (let i = 0; i < steps.length; i++) {
+      const { ordinal, encode, nullPiece } = steps[i] as (typeof steps)[number];
+      const datum = row[ordinal] ?? null;
+      text += datum === null ? nullPiece : encode(datum);
     }
     return text;
   };
@@ -135,8 +140,10 @@ export function compileKeyDecoder(
   }));
   return (key, offset, out) => {
     const cursor: KeyCursor = { offset };
-    for (const { mask, read, slot } of steps) {
-      const header = byteAt(key, cursor.offset++) ^ mask;
+    for (let i = 0; i < steps.length; i++) {
+      const { mask, read, slot } = steps[i] as (typeof steps)[number];
+      if (cursor.offset >= key.length) throw new ByteDecodeError('key is truncated');
+      const header = key.charCodeAt(cursor.offset++) ^ mask;
       const isNull = header === NULL_FIRST_CODE || header === NULL_LAST_CODE;
       const datum = isNull ? null : read(key, cursor, header, mask);
       if (slot >= 0) out[slot] = datum;
@@ -178,9 +185,7 @@ function lossy<T>(encode: (datum: T) => string, read: PieceReader): PieceCodec<T
   return { encode, readerFor: () => read, keepsValue: () => false };
 }
 
-const INTEGER = exact(encodeKeyInteger, (key, cursor, header, mask) =>
-  Number(decodeKeyInteger(key, cursor, header, mask)),
-);
+const INTEGER = exact(encodeKeyInteger, decodeKeyNumber);
 const FLOAT = lossy(encodeKeyFloat, (key, cursor, _header, mask) =>
   decodeKeyFloat(key, cursor, mask),
 );
@@ -195,8 +200,7 @@ const CODECS: { readonly [Name in Representation]: PieceCodec<RepresentedAs[Name
   reg: INTEGER,
   date: exact(
     (days) => encodeKeyInteger(dateToInteger(days)),
-    (key, cursor, header, mask) =>
-      integerToDate(Number(decodeKeyInteger(key, cursor, header, mask))),
+    (key, cursor, header, mask) => integerToDate(decodeKeyNumber(key, cursor, header, mask)),
   ),
   int8: exact(encodeKeyBigint, (key, cursor, header, mask) => {
     const value = decodeKeyInteger(key, cursor, header, mask);
@@ -321,7 +325,7 @@ function arrayEncoder(encode: PieceEncoder): PieceEncoder {
 function arrayReader(read: PieceReader): PieceReader {
   return (key, cursor, _header, mask) => {
     const next = (): number => byteAt(key, cursor.offset++) ^ mask;
-    const integer = (): number => Number(decodeKeyInteger(key, cursor, next(), mask));
+    const integer = (): number => decodeKeyNumber(key, cursor, next(), mask);
     const elements: Datum[] = [];
     for (let header = next(); header !== 0x01; header = next()) {
       elements.push(header === NULL_LAST_CODE ? null : read(key, cursor, header, mask));

@@ -28,7 +28,9 @@ import { listArray } from '../types/arrays/array.ts';
 export type PayloadReader = (bytes: Buffer, start: number, kind: number, end: number) => Datum;
 
 /** Payload size in bytes of each fixed-size kind, indexed by kind. */
-const FIXED_PAYLOAD_BYTES: readonly number[] = [0, 1, 2, 4, 8, 0, 0, 16];
+export const FIXED_PAYLOAD_BYTES: readonly number[] = [0, 1, 2, 4, 8, 0, 0, 16];
+/** The size of the length before the content, for the kinds that have one. */
+const LENGTH_BYTES: readonly (number | null)[] = [null, null, null, null, null, 1, 4, null];
 
 /** Returns the offset after a payload. If the payload is truncated, the result is past the end of `bytes`. */
 export function payloadEnd(bytes: Buffer, payload: number, kind: number): number {
@@ -55,12 +57,12 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
       return (bytes, start, kind) => {
         // A four-byte value was written before the column's type changed from `real`.
         if (kind === 3) return bytes.readFloatBE(start);
-        expectKind(kind, 4);
+        if (kind !== 4) wrongKind();
         return bytes.readDoubleBE(start);
       };
     case 'float4':
       return (bytes, start, kind) => {
-        expectKind(kind, 3);
+        if (kind !== 3) wrongKind();
         return bytes.readFloatBE(start);
       };
     case 'bpchar': {
@@ -68,10 +70,11 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
       if (length < 0) return readText;
       const empty = blanks(length);
       return (bytes, start, kind, end) => {
-        const text = readText(bytes, start, kind, end);
-        if (text === '') return empty;
+        const from = start + (LENGTH_BYTES[kind] ?? wrongKind());
+        if (from === end) return empty;
+        const text = utf8Text(bytes, from, end);
         // One UTF-16 unit per byte means that the text is ASCII, so its characters need not be counted.
-        const isAscii = text.length === end - contentStart(start, kind);
+        const isAscii = text.length === end - from;
         return isAscii ? text.padEnd(length) : padCharacters(text, length);
       };
     }
@@ -82,10 +85,11 @@ export function payloadReaderFor(type: SqlType): PayloadReader {
       return readText;
     case 'bytea':
     case 'jsonb':
-      return (bytes, start, kind, end) => bytes.subarray(contentStart(start, kind), end);
+      return (bytes, start, kind, end) =>
+        bytes.subarray(start + (LENGTH_BYTES[kind] ?? wrongKind()), end);
     case 'uuid':
       return (bytes, start, kind) => {
-        expectKind(kind, 7);
+        if (kind !== 7) wrongKind();
         return formatUuid(bytes, start);
       };
     case 'numeric':
@@ -107,7 +111,8 @@ export function mayBeLarge(type: SqlType): boolean {
 /** Returns a decoder for the content of a large value, which is stored without the length before it. */
 export function contentReaderFor(type: SqlType): (content: Buffer, kind: number) => Datum {
   const read = payloadReaderFor(type);
-  return (content, kind) => read(content, -contentStart(0, kind), kind, content.length);
+  return (content, kind) =>
+    read(content, -(LENGTH_BYTES[kind] ?? wrongKind()), kind, content.length);
 }
 
 function readInteger(bytes: Buffer, start: number, kind: number): number {
@@ -136,18 +141,12 @@ function int32At(bytes: Buffer, at: number): number {
   return high | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
 }
 
-function contentStart(start: number, kind: number): number {
-  if (kind === 5) return start + 1;
-  expectKind(kind, 6);
-  return start + 4;
-}
-
 function readText(bytes: Buffer, start: number, kind: number, end: number): string {
-  return utf8Text(bytes, contentStart(start, kind), end);
+  return utf8Text(bytes, start + (LENGTH_BYTES[kind] ?? wrongKind()), end);
 }
 
 function readDecimal(bytes: Buffer, start: number, kind: number, end: number): Decimal {
-  const from = contentStart(start, kind);
+  const from = start + (LENGTH_BYTES[kind] ?? wrongKind());
   switch (bytes[from]) {
     case DECIMAL_FLAG.nan:
       return DECIMAL_NAN;
@@ -164,12 +163,13 @@ function readDecimal(bytes: Buffer, start: number, kind: number, end: number): D
   if (end - from < 4) throw new ByteDecodeError('bad numeric in row');
   const scale = bytes.readUInt16BE(from + 1);
   if (scale > MAX_SCALE) throw new ByteDecodeError('bad numeric in row');
-  const unscaled = unsignedAt(bytes, from + 3, end);
+  const unscaled =
+    end - from <= 11 ? uint64At(bytes, from + 3, end) : longUnsignedAt(bytes, from + 3, end);
   return makeDecimal(bytes[from] === DECIMAL_FLAG.negative ? -unscaled : unscaled, scale);
 }
 
-function unsignedAt(bytes: Buffer, start: number, end: number): bigint {
-  if (end - start <= 8) return uint64At(bytes, start, end);
+/** Reads an integer of more than eight bytes. */
+function longUnsignedAt(bytes: Buffer, start: number, end: number): bigint {
   // Quotients usually have 16 to 20 decimals, and parsing text would take several times as long.
   if (end - start <= 16)
     return (uint64At(bytes, start, end - 8) << 64n) | uint64At(bytes, end - 8, end);
@@ -177,7 +177,7 @@ function unsignedAt(bytes: Buffer, start: number, end: number): bigint {
 }
 
 function readInterval(bytes: Buffer, start: number, kind: number, end: number): Interval {
-  const from = contentStart(start, kind);
+  const from = start + (LENGTH_BYTES[kind] ?? wrongKind());
   if (end - from !== 16) throw new ByteDecodeError('bad interval in row');
   return {
     micros: bytes.readBigInt64BE(from),
@@ -192,7 +192,7 @@ function arrayReader(read: PayloadReader): PayloadReader {
     let lengths: number[] = [];
     let lowerBounds: number[] = [];
     let elements: Datum[] = [];
-    for (let at = contentStart(start, kind); at < end;) {
+    for (let at = start + (LENGTH_BYTES[kind] ?? wrongKind()); at < end;) {
       const entry = bytes[at] ?? 0;
       const payload = at + 1;
       at = payloadEnd(bytes, payload, entry);
@@ -221,7 +221,7 @@ function rowReader(type: SqlType): PayloadReader {
   );
   return (bytes, start, kind, end): ArrayValue => {
     const elements = fields.map((): Datum => null);
-    for (let at = contentStart(start, kind); at < end;) {
+    for (let at = start + (LENGTH_BYTES[kind] ?? wrongKind()); at < end;) {
       const idKind = bytes[at] ?? 0;
       const entry = payloadEnd(bytes, at + 1, idKind);
       const valueKind = bytes[entry] ?? 0;
@@ -236,6 +236,6 @@ function rowReader(type: SqlType): PayloadReader {
   };
 }
 
-function expectKind(kind: number, expected: number): void {
-  if (kind !== expected) throw new ByteDecodeError('unexpected kind of column in row');
+function wrongKind(): never {
+  throw new ByteDecodeError('unexpected kind of column in row');
 }

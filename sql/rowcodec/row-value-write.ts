@@ -15,12 +15,25 @@ import type { SqlType } from '../types/sql-type.ts';
 import { dateToInteger } from '../types/modules/datetimes.ts';
 import { threshold } from '../../base/thresholds.ts';
 
-/** Writes the tag and payload of a non-null datum. */
-export type PayloadWriter = (out: RowScratch, idDelta: number, datum: Datum) => void;
+/**
+ * Writes the payload of a non-null datum and returns its kind. The caller has reserved `FIXED_BYTES_MAX` bytes for it.
+ */
+type PayloadWriter = (out: RowScratch, datum: Datum) => number;
 
-/** For strings longer than this many UTF-16 units, the native UTF-8 encoder is faster than a loop. */
+/** How one column is written. */
+interface EncodeStep {
+  readonly id: number;
+  /** The position of the column's value in the row. */
+  readonly ordinal: number;
+  readonly isNullWritten: boolean;
+  readonly write: PayloadWriter;
+}
+
+/** For strings longer than this many UTF-16 units, the native UTF-8 encoder is faster than a loop. Below 256. */
 const SHORT_TEXT = threshold('row-value-write.SHORT_TEXT', 24, 1);
 const TAG_BYTES_MAX = 8;
+const FIXED_BYTES_MAX = 16;
+const ENTRY_ROOM = TAG_BYTES_MAX + FIXED_BYTES_MAX;
 const INITIAL_BYTES = threshold('row-value-write.INITIAL_BYTES', 4096, 16);
 const MAX_KEPT_BYTES = threshold('row-value-write.MAX_KEPT_BYTES', 1 << 20, 64);
 
@@ -35,165 +48,57 @@ export const DECIMAL_FLAG = {
 const int64 = new DataView(new ArrayBuffer(8));
 
 export class RowScratch {
-  #buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES.value);
-  #length = 0;
+  buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES.value);
+  length = 0;
 
-  get length(): number {
-    return this.#length;
+  /** Appends a row. The steps must be in ascending order of column id. */
+  row(format: number, steps: readonly EncodeStep[], row: readonly Datum[]): void {
+    if (this.length === this.buffer.length) this.reserve(1);
+    this.buffer[this.length++] = format;
+    let previous = 0;
+    for (let i = 0; i < steps.length; i++) {
+      const { id, ordinal, isNullWritten, write } = steps[i] as EncodeStep;
+      const datum = row[ordinal] ?? null;
+      if (datum === null && !isNullWritten) continue;
+      if (this.length + ENTRY_ROOM > this.buffer.length) this.reserve(ENTRY_ROOM);
+      const tagAt = this.length;
+      let tag = (id - previous) * 8;
+      for (; tag >= 128; tag = Math.floor(tag / 128))
+        this.buffer[this.length++] = (tag & 127) | 128;
+      this.buffer[this.length++] = tag;
+      // The kind is known only after the payload. It belongs in the low bits of the tag's first byte.
+      const kind = datum === null ? 0 : write(this, datum);
+      this.buffer[tagAt] = (this.buffer[tagAt] ?? 0) | kind;
+      previous = id;
+    }
   }
 
-  clear(): void {
-    this.#length = 0;
-  }
-
-  /** Starts a new row after the rows that are already in the buffer. */
-  beginRow(format: number): void {
-    this.#reserve(1);
-    this.#buffer[this.#length++] = format;
+  /** Appends an entry of an array or a composite value. Its tag contains only a kind. */
+  part(write: PayloadWriter, datum: Datum): void {
+    if (this.length + ENTRY_ROOM > this.buffer.length) this.reserve(ENTRY_ROOM);
+    const tagAt = this.length++;
+    const kind = datum === null ? 0 : write(this, datum);
+    this.buffer[tagAt] = kind;
   }
 
   /** Returns a copy of the buffer's contents. A buffer that has grown very large is replaced to free its memory. */
   finish(): Buffer {
-    const out = Buffer.allocUnsafe(this.#length);
-    copyBytes(this.#buffer, 0, this.#length, out, 0);
-    if (this.#buffer.length > MAX_KEPT_BYTES.value)
-      this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES.value);
+    const out = Buffer.allocUnsafe(this.length);
+    copyBytes(this.buffer, 0, this.length, out, 0);
+    if (this.buffer.length > MAX_KEPT_BYTES.value)
+      this.buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES.value);
     return out;
   }
 
-  /** Writes a tag, and reserves space for `payloadBytes` after it. */
-  tag(idDelta: number, kind: number, payloadBytes = 1): void {
-    if (this.#length + TAG_BYTES_MAX + payloadBytes > this.#buffer.length)
-      this.#reserve(TAG_BYTES_MAX + payloadBytes);
-    if (idDelta < 16) {
-      this.#buffer[this.#length++] = (idDelta << 3) | kind;
-      return;
-    }
-    let rest = idDelta * 8 + kind;
-    while (rest >= 128) {
-      this.#buffer[this.#length++] = (rest & 127) | 128;
-      rest = Math.floor(rest / 128);
-    }
-    this.#buffer[this.#length++] = rest;
-  }
-
-  integer(idDelta: number, value: number): void {
-    if (value >= -128 && value < 128) {
-      this.tag(idDelta, 1);
-      this.#buffer[this.#length++] = value & 255;
-    } else if (value >= -32768 && value < 32768) {
-      this.tag(idDelta, 2, 2);
-      this.#length = this.#buffer.writeInt16BE(value, this.#length);
-    } else if (value >= -2147483648 && value < 2147483648) {
-      this.tag(idDelta, 3, 4);
-      this.#length = this.#buffer.writeInt32BE(value, this.#length);
-    } else {
-      this.eightBytes(idDelta, BigInt(value));
-    }
-  }
-
-  eightBytes(idDelta: number, value: bigint): void {
-    this.tag(idDelta, 4, 8);
-    // `writeBigInt64BE` allocates several bigints. It is still needed to reject a value that is out of range.
-    if (BigInt.asIntN(64, value) !== value) this.#buffer.writeBigInt64BE(value, this.#length);
-    int64.setBigInt64(0, value);
-    for (let i = 0; i < 8; i++) this.#buffer[this.#length++] = int64.getUint8(i);
-  }
-
-  float8(idDelta: number, value: number): void {
-    this.tag(idDelta, 4, 8);
-    this.#length = this.#buffer.writeDoubleBE(value, this.#length);
-  }
-
-  float4(idDelta: number, value: number): void {
-    this.tag(idDelta, 3, 4);
-    this.#length = this.#buffer.writeFloatBE(value, this.#length);
-  }
-
-  text(idDelta: number, value: string): void {
-    const units = value.length;
-    if (units <= SHORT_TEXT.value && this.#shortAscii(idDelta, value)) return;
-    const size = Buffer.byteLength(value, 'utf8');
-    this.#writeTagAndLength(idDelta, size);
-    this.#buffer.utf8Write(value, this.#length);
-    this.#length += size;
-  }
-
-  bytes(idDelta: number, value: Uint8Array): void {
-    this.#writeTagAndLength(idDelta, value.length);
-    this.#buffer.set(value, this.#length);
-    this.#length += value.length;
-  }
-
-  /**
-   * Writes a numeric in the format of `decimalBytes`. Magnitudes below 2^48, the common case, avoid bigint arithmetic.
-   */
-  decimal(idDelta: number, value: Decimal): void {
-    const unscaled = Number(value.unscaled);
-    const magnitude = Math.abs(unscaled);
-    if (value.kind !== 'finite' || magnitude >= 2 ** 48) {
-      this.bytes(idDelta, decimalBytes(value));
-      return;
-    }
-    let size = 1;
-    for (let limit = 256; magnitude >= limit; limit *= 256) size++;
-    this.#writeTagAndLength(idDelta, 3 + size);
-    this.#buffer[this.#length] = unscaled < 0 ? DECIMAL_FLAG.negative : DECIMAL_FLAG.positive;
-    this.#buffer.writeUInt16BE(value.scale, this.#length + 1);
-    this.#length = this.#buffer.writeUIntBE(magnitude, this.#length + 3, size);
-  }
-
-  uuid(idDelta: number, value: string): void {
-    this.tag(idDelta, 7, 16);
-    writeUuid(value, this.#buffer, this.#length);
-    this.#length += 16;
-  }
-
-  /**
-   * Writes a length-prefixed payload whose size is not known in advance. The length is filled in after `write` returns.
-   */
-  sized(idDelta: number, write: () => void): void {
-    this.tag(idDelta, 6, 4);
-    this.#length += 4;
-    const start = this.#length;
-    write();
-    this.#buffer.writeUInt32BE(this.#length - start, start - 4);
-  }
-
-  /** Copies an ASCII string unit by unit. At the first non-ASCII unit it undoes the write and returns false. */
-  #shortAscii(idDelta: number, value: string): boolean {
-    const start = this.#length;
-    const units = value.length;
-    this.#writeTagAndLength(idDelta, units);
-    const buffer = this.#buffer;
-    let offset = this.#length;
-    for (let i = 0; i < units; i++) {
-      const code = value.charCodeAt(i);
-      if (code >= 128) {
-        this.#length = start;
-        return false;
-      }
-      buffer[offset++] = code;
-    }
-    this.#length = offset;
-    return true;
-  }
-
-  /** Writes the tag and length of a payload of `size` bytes, and reserves space for the payload. */
-  #writeTagAndLength(idDelta: number, size: number): void {
-    this.tag(idDelta, size < 256 ? 5 : 6, size + 4);
-    if (size < 256) this.#buffer[this.#length++] = size;
-    else this.#length = this.#buffer.writeUInt32BE(size, this.#length);
-  }
-
-  #reserve(count: number): void {
-    const needed = this.#length + count;
-    if (needed <= this.#buffer.length) return;
-    let size = this.#buffer.length * 2;
+  /** Makes room for `count` more bytes. This may replace `buffer`. */
+  reserve(count: number): void {
+    const needed = this.length + count;
+    if (needed <= this.buffer.length) return;
+    let size = this.buffer.length * 2;
     while (size < needed) size *= 2;
     const grown = Buffer.allocUnsafeSlow(size);
-    this.#buffer.copy(grown, 0, 0, this.#length);
-    this.#buffer = grown;
+    this.buffer.copy(grown, 0, 0, this.length);
+    this.buffer = grown;
   }
 }
 
@@ -204,80 +109,168 @@ export function payloadWriterFor(type: SqlType): PayloadWriter {
   switch (moduleOf(type).representation) {
     case 'int4':
     case 'reg':
-      return (out, delta, datum) => out.integer(delta, datum as number);
+      return writeInteger;
     case 'date':
-      return (out, delta, datum) => out.integer(delta, dateToInteger(datum as number));
+      return (out, datum) => writeInteger(out, dateToInteger(datum as number));
     case 'int8':
-      return (out, delta, datum) => {
-        const value = datum as bigint;
-        if (value >= -2147483648n && value < 2147483648n) out.integer(delta, Number(value));
-        else out.eightBytes(delta, value);
-      };
+      return writeBigint;
     case 'bool':
-      return (out, delta, datum) => out.integer(delta, datum === true ? 1 : 0);
+      return (out, datum) => writeInteger(out, datum === true ? 1 : 0);
     case 'float8':
-      return (out, delta, datum) => out.float8(delta, datum as number);
+      return (out, datum) => {
+        out.length = out.buffer.writeDoubleBE(datum as number, out.length);
+        return 4;
+      };
     case 'float4':
-      return (out, delta, datum) => out.float4(delta, datum as number);
+      return (out, datum) => {
+        out.length = out.buffer.writeFloatBE(datum as number, out.length);
+        return 3;
+      };
     case 'bpchar': {
       const length = characterLimit(type);
-      if (length < 0) return (out, delta, datum) => out.text(delta, datum as string);
-      const empty = blanks(length);
-      return (out, delta, datum) =>
-        out.text(delta, datum === empty ? '' : trimBlanks(datum as string));
+      return textWriter(length < 0 ? undefined : blanks(length));
     }
     case 'text':
     case 'enum':
     case 'citext':
     case 'void':
-      return (out, delta, datum) => out.text(delta, datum as string);
+      return textWriter(undefined);
     case 'bytea':
     case 'jsonb':
-      return (out, delta, datum) => out.bytes(delta, datum as Uint8Array);
+      return writeBytes;
     case 'uuid':
-      return (out, delta, datum) => out.uuid(delta, datum as string);
+      return (out, datum) => {
+        writeUuid(datum as string, out.buffer, out.length);
+        out.length += 16;
+        return 7;
+      };
     case 'numeric':
-      return (out, delta, datum) => out.decimal(delta, datum as Decimal);
+      return writeDecimal;
     case 'interval':
-      return (out, delta, datum) => out.bytes(delta, intervalBytes(datum as Interval));
+      return (out, datum) => writeBytes(out, intervalBytes(datum as Interval));
   }
 }
 
-/**
- * Returns a writer for composite values. Each non-null field becomes two entries, its id and its value, whose tags
- * contain only a kind.
- */
+function writeInteger(out: RowScratch, datum: Datum): number {
+  const value = datum as number;
+  if (value >= -128 && value < 128) {
+    out.buffer[out.length++] = value & 255;
+    return 1;
+  }
+  if (value >= -32768 && value < 32768) {
+    out.length = out.buffer.writeInt16BE(value, out.length);
+    return 2;
+  }
+  if (!(value >= -2147483648 && value < 2147483648)) return writeBigint(out, BigInt(value));
+  out.length = out.buffer.writeInt32BE(value, out.length);
+  return 3;
+}
+
+function writeBigint(out: RowScratch, datum: Datum): number {
+  const value = datum as bigint;
+  if (value >= -2147483648n && value < 2147483648n) return writeInteger(out, Number(value));
+  // `writeBigInt64BE` allocates several bigints. It is still needed to reject a value that is out of range.
+  if (BigInt.asIntN(64, value) !== value) out.buffer.writeBigInt64BE(value, out.length);
+  int64.setBigInt64(0, value);
+  for (let i = 0; i < 8; i++) out.buffer[out.length++] = int64.getUint8(i);
+  return 4;
+}
+
+/** `empty` is the empty value of a type whose trailing spaces are not stored. */
+function textWriter(empty: string | undefined): PayloadWriter {
+  return (out, datum) => {
+    let text = datum as string;
+    if (empty !== undefined && text.endsWith(' ')) text = text === empty ? '' : trimBlanks(text);
+    const units = text.length;
+    if (units <= SHORT_TEXT.value) {
+      // Short text is copied unit by unit. The copy is abandoned at the first unit that is not ASCII.
+      if (out.length + 1 + units > out.buffer.length) out.reserve(1 + units);
+      const { buffer, length: start } = out;
+      let i = 0;
+      for (; i < units && text.charCodeAt(i) < 128; i++) buffer[start + 1 + i] = text.charCodeAt(i);
+      if (i === units) {
+        buffer[start] = units;
+        out.length = start + 1 + units;
+        return 5;
+      }
+    }
+    const size = Buffer.byteLength(text, 'utf8');
+    const kind = writeLength(out, size);
+    out.buffer.utf8Write(text, out.length);
+    out.length += size;
+    return kind;
+  };
+}
+
+function writeBytes(out: RowScratch, datum: Datum): number {
+  const value = datum as Uint8Array;
+  const kind = writeLength(out, value.length);
+  out.buffer.set(value, out.length);
+  out.length += value.length;
+  return kind;
+}
+
+/** Writes a numeric in the format of `decimalBytes`. Magnitudes below 2^48, the common case, avoid bigint arithmetic. */
+function writeDecimal(out: RowScratch, datum: Datum): number {
+  const value = datum as Decimal;
+  const unscaled = Number(value.unscaled);
+  const magnitude = Math.abs(unscaled);
+  if (value.kind !== 'finite' || magnitude >= 2 ** 48) return writeBytes(out, decimalBytes(value));
+  let size = 1;
+  for (let limit = 256; magnitude >= limit; limit *= 256) size++;
+  const { buffer, length: start } = out;
+  buffer[start] = 3 + size;
+  buffer[start + 1] = unscaled < 0 ? DECIMAL_FLAG.negative : DECIMAL_FLAG.positive;
+  buffer.writeUInt16BE(value.scale, start + 2);
+  out.length = buffer.writeUIntBE(magnitude, start + 4, size);
+  return 5;
+}
+
+/** Writes the length of a payload of `size` bytes, reserves space for them, and returns the kind. */
+function writeLength(out: RowScratch, size: number): number {
+  if (out.length + 4 + size > out.buffer.length) out.reserve(4 + size);
+  if (size >= 256) {
+    out.length = out.buffer.writeUInt32BE(size, out.length);
+    return 6;
+  }
+  out.buffer[out.length++] = size;
+  return 5;
+}
+
+/** Fills in the four-byte length of the payload that was written from `start` on, and returns the kind. */
+function endParts(out: RowScratch, start: number): number {
+  out.buffer.writeUInt32BE(out.length - start, start - 4);
+  return 6;
+}
+
+/** Returns a writer for composite values. Each non-null field becomes two entries, its id and its value. */
 function rowWriter(type: SqlType): PayloadWriter {
   const fields = fieldsOf(type).map((field, i) => {
     return { id: field.id ?? i + 1, write: payloadWriterFor(field.type) };
   });
-  return (out, delta, datum) => {
+  return (out, datum) => {
     const { elements } = datum as ArrayValue;
-    out.sized(delta, () => {
-      fields.forEach(({ id, write }, i) => {
-        const element = elements[i] ?? null;
-        if (element === null) return;
-        out.integer(0, id);
-        write(out, 0, element);
-      });
+    const start = (out.length += 4);
+    fields.forEach(({ id, write }, i) => {
+      const element = elements[i] ?? null;
+      if (element === null) return;
+      out.part(writeInteger, id);
+      out.part(write, element);
     });
+    return endParts(out, start);
   };
 }
 
-/**
- * Returns a writer for arrays. Each number of the shape and each element becomes one entry, whose tag contains only a
- * kind.
- */
+/** Returns a writer for arrays. Each number of the shape and each element becomes one entry. */
 function arrayWriter(write: PayloadWriter): PayloadWriter {
-  return (out, delta, datum) => {
+  return (out, datum) => {
     const { lengths, lowerBounds, elements } = datum as ArrayValue;
-    out.sized(delta, () => {
-      for (const number of [lengths.length, ...lengths, ...lowerBounds]) out.integer(0, number);
-      for (const element of elements) {
-        if (element === null) out.tag(0, 0);
-        else write(out, 0, element);
-      }
-    });
+    const start = (out.length += 4);
+    out.part(writeInteger, lengths.length);
+    for (let i = 0; i < lengths.length; i++) out.part(writeInteger, lengths[i] as number);
+    for (let i = 0; i < lowerBounds.length; i++) out.part(writeInteger, lowerBounds[i] as number);
+    for (let i = 0; i < elements.length; i++) out.part(write, elements[i] ?? null);
+    return endParts(out, start);
   };
 }
 

@@ -29,7 +29,7 @@ import type { PackedValues } from '../../base/packed-rows.ts';
 import { assert, must } from '../../base/assert.ts';
 import type { Datum } from '../types/datum.ts';
 import type { SqlType } from '../types/sql-type.ts';
-import { payloadEnd, payloadReaderFor } from './row-value-read.ts';
+import { FIXED_PAYLOAD_BYTES, payloadEnd, payloadReaderFor } from './row-value-read.ts';
 import type { PayloadReader } from './row-value-read.ts';
 import { RowScratch, payloadWriterFor } from './row-value-write.ts';
 import {
@@ -84,30 +84,16 @@ export function compileRowEncoder(
     }))
     .sort((a, b) => a.id - b.id);
   assertAscendingIds(steps);
-  const append = (row: readonly Datum[]): void => {
-    scratch.beginRow(FORMAT);
-    let previous = 0;
-    for (const { id, ordinal, isNullWritten, write } of steps) {
-      const datum = row[ordinal] ?? null;
-      if (datum === null) {
-        if (!isNullWritten) continue;
-        scratch.tag(id - previous, 0);
-      } else {
-        write(scratch, id - previous, datum);
-      }
-      previous = id;
-    }
-  };
   const one = (row: readonly Datum[]): Buffer => {
-    scratch.clear();
-    append(row);
+    scratch.length = 0;
+    scratch.row(FORMAT, steps, row);
     return scratch.finish();
   };
   const all: RowEncoder['all'] = (rows) => {
     const valueStarts = new Uint32Array(rows.length + 1);
-    scratch.clear();
+    scratch.length = 0;
     for (let i = 0; i < rows.length; i++) {
-      append(rows[i] ?? []);
+      scratch.row(FORMAT, steps, rows[i] ?? []);
       valueStarts[i + 1] = scratch.length;
     }
     return { values: scratch.finish(), valueStarts };
@@ -129,24 +115,20 @@ export function compileRowDecoder(
     .filter(({ slot }) => slot >= 0)
     .sort((a, b) => a.id - b.id);
   assertAscendingIds(steps);
-  return (value, out, start = 0, end = value.length, key = KEY_MIN) => {
-    const bytes = asBuffer(value);
-    if (start < end && bytes[start] === FORMAT)
-      decodeEntries(bytes, { start: start + 1, end }, steps, out);
-    else decodeWithReferences(bytes, { start, end, key }, steps, out);
-  };
+  return decoderOf(steps);
 }
 
 function decodeWithReferences(
   bytes: Buffer,
   { start, end, key }: { readonly start: number; readonly end: number; readonly key: Key },
   steps: readonly DecodeStep[],
+  decode: RowDecoder,
   out: Datum[],
 ): void {
   const inner = innerRowAt(bytes, start);
   if (bytes[start] !== WITH_REFERENCES || inner >= end || bytes[inner] !== FORMAT)
     throw new ByteDecodeError('unknown row format');
-  decodeEntries(bytes, { start: inner + 1, end }, steps, out);
+  decode(bytes, out, inner, end);
   let references: readonly LargeValue[] | undefined;
   for (const { id, slot } of steps) {
     if (!hasReferenceFor(bytes, start, id)) continue;
@@ -165,14 +147,11 @@ export function compileRawDecoder(ids: readonly number[]): (value: Uint8Array) =
   // An absent column may stand for a value other than NULL, so it gets a result of its own.
   const steps = ids.map((id, slot) => ({ id, slot, missing: false, read }));
   assertAscendingIds(steps);
+  const decode = decoderOf(steps);
   return (value) => {
-    const bytes = asBuffer(value);
     const out: Datum[] = [];
-    if (bytes[0] === FORMAT) {
-      decodeEntries(bytes, { start: 1, end: bytes.length }, steps, out);
-      return out;
-    }
-    decodeWithReferences(bytes, { start: 0, end: bytes.length, key: KEY_MIN }, steps, out);
+    decode(value, out);
+    if (value[0] === FORMAT) return out;
     // Within one row and column, the timestamp identifies a large value.
     return out.map((datum) => (datum instanceof UnfetchedValue ? datum.reference.ts : datum));
   };
@@ -247,38 +226,42 @@ interface DecodeStep {
   readonly read: PayloadReader;
 }
 
-/** Decodes the wanted columns by merging them with the row's entries. Both are sorted by column id. */
-function decodeEntries(
-  bytes: Buffer,
-  { start, end }: { readonly start: number; readonly end: number },
-  steps: readonly DecodeStep[],
-  out: Datum[],
-): void {
-  let offset = start;
-  let id = 0;
-  for (const step of steps) {
-    let datum = step.missing;
-    while (offset < end) {
-      let tag = bytes[offset] ?? 0;
-      let payload = offset + 1;
-      if (tag >= 128) {
-        tag = longTag(bytes, offset);
-        payload = offset + longTagSize(bytes, offset);
-      }
-      const entry = id + (tag >>> 3);
-      if (entry > step.id) break;
-      if (tag < 8) throw new ByteDecodeError('columns of a row out of order');
-      const kind = tag & 7;
-      const next = payloadEnd(bytes, payload, kind);
-      if (next > end) throw new ByteDecodeError('row is truncated');
-      offset = next;
-      id = entry;
-      if (entry < step.id) continue;
-      datum = kind === 0 ? null : step.read(bytes, payload, kind, next);
-      break;
+/** The decoder merges the wanted columns with the row's entries. Both are sorted by column id. */
+function decoderOf(steps: readonly DecodeStep[]): RowDecoder {
+  return function decode(value, out, start = 0, end = value.length, key = KEY_MIN): void {
+    const bytes = value instanceof Buffer ? value : asBuffer(value);
+    if (start >= end || bytes[start] !== FORMAT) {
+      decodeWithReferences(bytes, { start, end, key }, steps, decode, out);
+      return;
     }
-    out[step.slot] = datum;
-  }
+    let offset = start + 1;
+    let id = 0;
+    for (let i = 0; i < steps.length; i++) {
+      const step = steps[i] as DecodeStep;
+      let datum = step.missing;
+      while (offset < end) {
+        let tag = bytes[offset] ?? 0;
+        let payload = offset + 1;
+        if (tag >= 128) {
+          tag = longTag(bytes, offset);
+          payload = offset + longTagSize(bytes, offset);
+        }
+        const entry = id + (tag >>> 3);
+        if (entry > step.id) break;
+        if (tag < 8) throw new ByteDecodeError('columns of a row out of order');
+        const kind = tag & 7;
+        const size = kind === 5 ? 1 + (bytes[payload] ?? end) : (FIXED_PAYLOAD_BYTES[kind] ?? 0);
+        const next = kind === 6 ? payloadEnd(bytes, payload, kind) : payload + size;
+        if (next > end) throw new ByteDecodeError('row is truncated');
+        offset = next;
+        id = entry;
+        if (entry < step.id) continue;
+        datum = kind === 0 ? null : step.read(bytes, payload, kind, next);
+        break;
+      }
+      out[step.slot] = datum;
+    }
+  };
 }
 
 /** Decodes a multi-byte tag. A tag has at most four bytes, which leaves 25 bits for the column id delta. */
