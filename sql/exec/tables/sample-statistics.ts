@@ -8,13 +8,12 @@ import { positionOf } from '../../catalog/tables/statistics.ts';
 import { comparatorFor, groupKeyFor, isComparable } from '../../types/compare.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { DEFAULT_FORMAT } from '../../types/format-context.ts';
-import type { SqlType } from '../../types/sql-type.ts';
+import { FLOAT8, type SqlType } from '../../types/sql-type.ts';
 import { encodeText } from '../../types/text-format.ts';
-import type { RowKey } from '../row-keys.ts';
-import { rowKeyFor } from '../row-keys.ts';
 import { datumBytes } from '../../types/datum-size.ts';
 import type { Work } from '../../../base/work.ts';
 import { mergeSort } from '../../../base/collections/merge-sort.ts';
+import { stepsDone } from '../../../base/work-budget.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 const BUCKETS = 32;
@@ -35,24 +34,14 @@ export function* describeColumn(
   const values = sample.filter((value) => value !== null);
   const nullFraction = 1 - values.length / sample.length;
   if (!isComparable(type)) return { nullFraction, distinct: Math.max(1, values.length) };
-  const keyOf = groupKeyFor(type);
-  const met = new Map<unknown, ValueCount>();
-  for (const value of values) {
-    const key = keyOf(value);
-    const known = met.get(key);
-    if (known === undefined) met.set(key, { value, count: 1 });
-    else known.count++;
-    yield 0;
-  }
-  const once = [...met.values()].filter(({ count }) => count === 1).length;
+  const { numbers, firsts } = yield* numbered(values, type);
+  const met = firsts.map((value): ValueCount => ({ value, count: 0 }));
+  for (let i = 0; i < numbers.length; i++) (met[numbers[i] ?? 0] as ValueCount).count++;
+  const once = met.reduce((sum, { count }) => sum + Number(count === 1), 0);
   const present = rows * (1 - nullFraction);
-  const distinct = distinctOf({ present, sampled: values.length, found: met.size, once });
-  const most = yield* commonOf([...met.values()], type, { rows, sampled: sample.length, distinct });
-  const isCommon = new Set(most.map(({ value }) => keyOf(value)));
-  const positions = values.flatMap((value) => {
-    const position = positionOf(value, type);
-    return position === undefined || isCommon.has(keyOf(value)) ? [] : position;
-  });
+  const distinct = distinctOf({ present, sampled: values.length, found: met.length, once });
+  const most = yield* commonOf(met, type, { rows, sampled: sample.length, distinct });
+  const positions = positionsOf(met, new Set(most), type, values.length);
   return {
     nullFraction,
     distinct,
@@ -63,21 +52,78 @@ export function* describeColumn(
   };
 }
 
+interface Numbered {
+  /** For each value, a number that only equal values share. NULL equals NULL. */
+  readonly numbers: Int32Array;
+  /** The first value with each number. */
+  readonly firsts: readonly Datum[];
+}
+
+function* numbered(values: readonly Datum[], type: SqlType): Work<Numbered> {
+  const keyOf = groupKeyFor(type);
+  const known = new Map<unknown, number>();
+  const numbers = new Int32Array(values.length);
+  const firsts: Datum[] = [];
+  let steps = stepsDone();
+  for (let i = 0; i < values.length; i++) {
+    const value = values[i] ?? null;
+    const key = value === null ? null : keyOf(value);
+    let number = known.get(key);
+    if (number === undefined) known.set(key, (number = firsts.push(value) - 1));
+    numbers[i] = number;
+    // The caller checks the time only after counted work, so other chances to yield would be wasted.
+    if (stepsDone() === steps) continue;
+    yield 0;
+    steps = stepsDone();
+  }
+  return { numbers, firsts };
+}
+
+/** Returns the position of each of the `sampled` values that has one and is not common. */
+function positionsOf(
+  met: readonly ValueCount[],
+  common: ReadonlySet<ValueCount>,
+  type: SqlType,
+  sampled: number,
+): Float64Array {
+  const positions = new Float64Array(sampled);
+  let length = 0;
+  for (const each of met) {
+    const position = positionOf(each.value, type);
+    if (position === undefined || common.has(each)) continue;
+    for (let i = 0; i < each.count; i++) positions[length++] = position;
+  }
+  return positions.subarray(0, length);
+}
+
 /** Estimates the number of distinct value combinations of several columns. */
 export function* distinctRows(
   types: readonly SqlType[],
   sample: readonly Row[],
   rows: number,
 ): Work<number> {
-  const keyOf = rowKeyFor(types);
-  const met = new Map<RowKey, number>();
-  for (const row of sample) {
-    const key = keyOf(row);
-    met.set(key, (met.get(key) ?? 0) + 1);
-    yield 0;
+  // Each row gets a code whose digits, in a mixed radix, are the numbers of its values.
+  const codes = new Float64Array(sample.length);
+  let range = 1;
+  for (const [column, type] of types.entries()) {
+    const values = sample.map((row) => row[column] ?? null);
+    const { numbers, firsts } = yield* numbered(values, type);
+    if (range * firsts.length > Number.MAX_SAFE_INTEGER) {
+      const dense = yield* numbered([...codes], FLOAT8);
+      codes.set(dense.numbers);
+      range = dense.firsts.length;
+    }
+    for (let i = 0; i < codes.length; i++) codes[i] = (codes[i] ?? 0) + (numbers[i] ?? 0) * range;
+    range *= firsts.length;
   }
-  const once = [...met.values()].filter((count) => count === 1).length;
-  return distinctOf({ present: rows, sampled: sample.length, found: met.size, once });
+  codes.sort();
+  let found = 0;
+  let once = 0;
+  for (let from = 0, to = 0; from < codes.length; from = to, found++) {
+    while (to < codes.length && codes[to] === codes[from]) to++;
+    if (to - from === 1) once++;
+  }
+  return distinctOf({ present: rows, sampled: sample.length, found, once });
 }
 
 /** Computes Spearman's rank correlation between the physical order of the values and their sort order. */
@@ -114,7 +160,11 @@ function* commonOf(
   // Values of the `reg*` types print as object names, which are not available here.
   if ((type.element ?? type).name === 'reg') return [];
   const compare = comparatorFor(type);
-  const most = met.filter(({ count, value }) => count > 1 && !isWide(value));
+  const repeated = met.filter(({ count, value }) => count > 1 && !isWide(value));
+  // Only the values that can be among the first are sorted.
+  const counts = new Int32Array(repeated.map(({ count }) => count)).sort();
+  const least = counts.at(-COMMON_MAX.value) ?? 0;
+  const most = repeated.filter(({ count }) => count >= least);
   yield* mergeSort(most, (a, b) => b.count - a.count || compare(a.value, b.value));
   most.splice(COMMON_MAX.value);
   let chars = 0;
@@ -156,8 +206,8 @@ function distinctOf(
   return Math.round(Math.min(present, Math.max(found, estimate)));
 }
 
-export function boundsOf(positions: readonly number[]): readonly number[] {
-  const sorted = Float64Array.from(positions).sort();
+export function boundsOf(positions: ArrayLike<number>): readonly number[] {
+  const sorted = new Float64Array(positions).sort();
   return Array.from({ length: BUCKETS + 1 }, (_, i) => {
     return sorted[Math.round((i * (sorted.length - 1)) / BUCKETS)] ?? 0;
   });

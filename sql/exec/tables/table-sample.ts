@@ -3,6 +3,7 @@
  * separate transactions, so that it cannot conflict with concurrent writes. Each covers only part of the table, so that
  * no snapshot grows old.
  */
+import { copyOf } from '../../../base/bytes.ts';
 import type { PackedRows } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
@@ -75,9 +76,9 @@ export function* statisticsOf(
   const { count, rows } = sample;
   if (count === 0) return undefined;
   const columns: Record<number, ColumnStatistics> = {};
-  const largeIds = new Set(
-    rows.flatMap(({ key, value }) => referencesOf(key, value).map((each) => each.columnId)),
-  );
+  const largeIds = new Set<number>();
+  for (const { key, value } of rows)
+    for (const { columnId } of referencesOf(key, value)) largeIds.add(columnId);
   const whole = largeIds.size === 0 ? rows : yield* wholeSample(ports, rows);
   const rowsWith = (ids: readonly number[]): readonly KvRow[] =>
     ids.some((id) => largeIds.has(id)) ? whole : rows;
@@ -251,8 +252,8 @@ class Sample {
     const key = rows.key(at);
     const value = rows.value(at);
     // Copy the key and the value. Both may be slices that would keep a much larger buffer alive.
-    const copy = Buffer.from(key, 'latin1').toString('latin1') as Key;
-    this.rows.push({ key: copy, value: Buffer.from(value), place });
+    const copy = Buffer.from(key, 'latin1').latin1Slice() as Key;
+    this.rows.push({ key: copy, value: copyOf(value), place });
     this.#bytes += key.length + value.length;
     if (this.rows.length <= SAMPLE_ROWS_MAX.value && this.#bytes <= SAMPLE_BYTES_MAX.value) return;
     this.#share /= 2;
