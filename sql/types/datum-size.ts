@@ -1,11 +1,13 @@
 /** Estimates of the memory that values take. A value that is referenced several times counts each time. */
 import type { Datum, Row } from './datum.ts';
-import type { Decimal } from './numeric/decimal.ts';
 import type { SqlType } from './sql-type.ts';
 import { typeLength } from './type-registry.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 const ROW_BYTES = 48;
+const WORD_BYTES = 8;
+/** The size of a string without its characters, and of a bigint. */
+const HEADER_BYTES = 24;
 /** Arrays with more elements than this have their size cached, because a join or a loop may ask for it once per row. */
 const SHORT_ARRAY_LENGTH = threshold('datum-size.SHORT_ARRAY_LENGTH', 256, 1);
 /** A lower limit applies to elements that have parts of their own, as in a multirange. */
@@ -23,30 +25,33 @@ export function isVariableSize(type: SqlType): boolean {
 
 export function rowBytes(row: Row): number {
   let size = ROW_BYTES;
-  for (let i = 0; i < row.length; i++) size += datumBytes(row[i] ?? null);
+  for (let i = 0; i < row.length; i++) {
+    const datum = row[i] ?? null;
+    if (typeof datum === 'string') size += HEADER_BYTES + datum.length;
+    else size += typeof datum === 'number' || datum === null ? WORD_BYTES : datumBytes(datum);
+  }
   return size;
 }
 
 export function datumBytes(datum: Datum): number {
   switch (typeof datum) {
     case 'string':
-      return 24 + datum.length;
+      return HEADER_BYTES + datum.length;
     case 'bigint':
-      return 24;
-    case 'object':
-      if (datum === null) return 8;
+      return HEADER_BYTES;
+    case 'object': {
+      if (datum === null) return WORD_BYTES;
       if (datum instanceof Uint8Array) return 96 + datum.length;
       if ('elements' in datum) return elementsBytes(datum.elements) + 128;
-      return 'unscaled' in datum ? 64 + extraDigits(datum) : 64;
+      if (!('unscaled' in datum)) return 64;
+      // Only the digits of an unusually long `numeric` value count.
+      const { unscaled, scale } = datum;
+      const isShort = unscaled < SHORT_NUMBER_MAX && unscaled > SHORT_NUMBER_MIN;
+      return 64 + (isShort ? 0 : unscaled.toString(16).length) + (scale > 64 ? scale : 0);
+    }
     default:
-      return 8;
+      return WORD_BYTES;
   }
-}
-
-/** Returns the extra bytes to count for an unusually long `numeric` value. */
-function extraDigits({ unscaled, scale }: Decimal): number {
-  const isShort = unscaled < SHORT_NUMBER_MAX && unscaled > SHORT_NUMBER_MIN;
-  return (isShort ? 0 : unscaled.toString(16).length) + (scale > 64 ? scale : 0);
 }
 
 function elementsBytes(elements: Row): number {

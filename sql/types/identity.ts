@@ -46,7 +46,10 @@ export function areIdentical(a: Row, b: Row): boolean {
 }
 
 export function areIdenticalAt(ordinals: readonly number[], a: Row, b: Row): boolean {
-  for (const i of ordinals) if (!isIdentical(a[i] ?? null, b[i] ?? null)) return false;
+  for (let at = 0; at < ordinals.length; at++) {
+    const i = ordinals[at] as number;
+    if (!Object.is(a[i], b[i]) && !isIdentical(a[i] ?? null, b[i] ?? null)) return false;
+  }
   return true;
 }
 
@@ -56,7 +59,8 @@ export function areIdenticalAt(ordinals: readonly number[], a: Row, b: Row): boo
  */
 export function keepsUnfetched(ordinals: readonly number[], before: Row, after: Row): boolean {
   let isUnfetched = false;
-  for (const i of ordinals) isUnfetched ||= before[i] instanceof UnfetchedValue;
+  for (let at = 0; at < ordinals.length; at++)
+    isUnfetched ||= before[ordinals[at] as number] instanceof UnfetchedValue;
   return isUnfetched && areIdenticalAt(ordinals, before, after);
 }
 

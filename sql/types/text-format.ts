@@ -8,7 +8,7 @@ import { decodeArray, decodeVector, encodeArray, encodeVector } from './arrays/a
 import { listArray } from './arrays/array.ts';
 import type { ArrayValue, Datum } from './datum.ts';
 import type { FormatContext, ReadContext } from './format-context.ts';
-import { moduleOf } from './modules/all-modules.ts';
+import { MODULES_BY_OID, moduleOf } from './modules/all-modules.ts';
 import type { TextFormat } from './modules/type-module.ts';
 import { decodeRange, encodeRange } from './ranges/range-text.ts';
 import { unmixed } from './records/mixed-records.ts';
@@ -28,7 +28,9 @@ const LONG_INPUT_LENGTH = threshold('text-format.LONG_INPUT_LENGTH', 1 << 16, 4)
  * an assignment: a string that is too long for `varchar(n)` throws 22001 unless the excess is all spaces.
  */
 export function decodeText(type: SqlType, text: string, ctx: ReadContext): Datum {
-  const format = textFormatOf(type);
+  const module = MODULES_BY_OID.get(type.oid);
+  // An anonymous record has the OID of a pseudo-type, but not its format.
+  const format = module?.type.name === type.name ? module : textFormatOf(type);
   if (text.length > LONG_INPUT_LENGTH.value) requireHeapToParse(type, text);
   const datum = format.read(text, ctx, type);
   if (type.modifier < 0 || format.modifier === undefined) return datum;

@@ -43,7 +43,8 @@ export function fetched<T>(datum: T): T {
 }
 
 export function hasUnfetched(row: readonly unknown[] | undefined): boolean {
-  if (row !== undefined) for (const datum of row) if (datum instanceof UnfetchedValue) return true;
+  if (row === undefined) return false;
+  for (let i = 0; i < row.length; i++) if (row[i] instanceof UnfetchedValue) return true;
   return false;
 }
 

@@ -61,6 +61,9 @@ export const MODULES: readonly TypeModule[] = [
 
 const BY_OID = new Map(MODULES.map((module) => [module.type.oid, module]));
 
+/** The modules of all scalar types but enums, by the OID of the type. */
+export const MODULES_BY_OID: ReadonlyMap<number, TypeModule> = BY_OID;
+
 const CASTS = new Map(
   MODULES.flatMap(({ casts = [] }) => casts.map((cast) => [`${cast.from} ${cast.to}`, cast])),
 );

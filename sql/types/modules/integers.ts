@@ -23,10 +23,12 @@ function plainInteger(text: string): number | undefined {
   return start === 1 && value !== 0 ? -value : value;
 }
 
-function decodeInteger(text: string, type: string, min: number, max: number): number {
-  const plain = plainInteger(text);
-  if (plain !== undefined && plain >= min && plain <= max) return plain;
-  return Number(readInteger(text, type, min, max));
+function integerReader(type: string, min: number, max: number): (text: string) => number {
+  return (text) => {
+    const plain = plainInteger(text);
+    if (plain !== undefined && plain >= min && plain <= max) return plain;
+    return Number(readInteger(text, type, min, max));
+  };
 }
 
 export function decodeBigint(text: string): bigint {
@@ -84,7 +86,7 @@ const SMALLINT: TypeModule<number> = {
   representation: 'int4',
   order: 'natural',
   position: Number,
-  read: (text) => decodeInteger(text, 'smallint', -32768, 32767),
+  read: integerReader('smallint', -32768, 32767),
   print: (value) => value.toString(),
   receive: (input) => input.i16(),
   send: (value, writer) => writer.u16(value & 0xffff),
@@ -102,7 +104,7 @@ const INTEGER: TypeModule<number> = {
   representation: 'int4',
   order: 'natural',
   position: Number,
-  read: (text) => decodeInteger(text, 'integer', -2147483648, 2147483647),
+  read: integerReader('integer', -2147483648, 2147483647),
   print: (value) => value.toString(),
   receive: (input) => input.i32(),
   send: (value, writer) => writer.u32(value >>> 0),

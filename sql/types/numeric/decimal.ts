@@ -343,7 +343,7 @@ export function applyNumericModifier(value: Decimal, modifier: number): Decimal 
       detail: `A field with precision ${precision}, scale ${scale} cannot hold an infinite value.`,
     });
   }
-  const rounded = roundWith(value, scale, divideRounded);
+  const rounded = scale === value.scale ? value : roundWith(value, scale, divideRounded);
   const limit = precision - scale;
   const size = rounded.unscaled < 0n ? -rounded.unscaled : rounded.unscaled;
   // The limit as a power of ten of the unscaled value. If the exponent is negative, only zero fits.
@@ -445,7 +445,7 @@ function roundWith(
 /** Throws 22003 if the value has too many digits before the point. Values of ordinary size skip the digit count. */
 function checked(value: Decimal): Decimal {
   const { unscaled } = value;
-  if (unscaled < SMALL && unscaled > -SMALL) return value;
+  if (unscaled < SMALL && unscaled > MINUS_SMALL) return value;
   const exponent = leadingExponent(value);
   noteSteps(exponent + value.scale);
   if (exponent >= MAX_INTEGER_DIGITS) throw numericOverflow();
@@ -453,6 +453,7 @@ function checked(value: Decimal): Decimal {
 }
 
 const SMALL = 1n << 256n;
+const MINUS_SMALL = -SMALL;
 
 export function numericOverflow(): SqlError {
   return new SqlError('22003', 'value overflows numeric format');

@@ -6,6 +6,7 @@ import { lazy } from '../../../base/lazy.ts';
 import ABBREVIATIONS from './data/zone-abbreviations.json' with { type: 'json' };
 import ZONE_NAMES from './data/zone-names.json' with { type: 'json' };
 import { parsePosixZone } from './posix-zone.ts';
+import { must } from '../../../base/assert.ts';
 import { UTC_ZONE, fixedZone, formatOffset, offsetAtLocal, offsetZone } from './time-zone.ts';
 import type { TimeZone } from './time-zone.ts';
 import { ProcessCache } from '../../../base/cache/process-cache.ts';
@@ -90,11 +91,12 @@ function ianaZone({ name, abbreviations, offsets }: KnownZone): TimeZone {
   const ask = (utcSeconds: number): number => {
     const cached = offsets.get(utcSeconds);
     if (cached !== undefined) return cached;
-    const offset = format === undefined ? 0 : offsetFromIntl(format, utcSeconds);
+    const offset = offsetFromIntl(must(format), utcSeconds);
     offsets.set(utcSeconds, offset, OFFSET_BYTES);
     return offset;
   };
   const offsetAt = (utcSeconds: number): number => {
+    if (format === undefined) return 0;
     if (utcSeconds < FIRST_BY_PERIOD) return ask(utcSeconds);
     // Halve the period until it contains no change of offset. Nearby instants visit the same cached bounds.
     let low = Math.floor(utcSeconds / PERIOD_SECONDS) * PERIOD_SECONDS;
