@@ -437,13 +437,14 @@ function gatherColumns(rel: Rel, into: RelColumn[]): void {
   if (rel.joinKind !== 'semi' && rel.joinKind !== 'anti') gatherColumns(rel.right, into);
 }
 
-/** Cache for `outputIds`, which is called on a join once for each level above it. */
-const idsOfJoins = new WeakMap<JoinRel, ReadonlySet<ColumnId>>();
+/** Cache for `outputIds`, which is called on a join or a scan once for each level above it, and for each estimate. */
+const knownIds = new WeakMap<JoinRel | ScanRel, ReadonlySet<ColumnId>>();
 
 export function outputIds(rel: Rel): ReadonlySet<ColumnId> {
-  const known = rel.kind === 'join' ? idsOfJoins.get(rel) : undefined;
+  const isCached = rel.kind === 'join' || rel.kind === 'scan';
+  const known = isCached ? knownIds.get(rel) : undefined;
   if (known !== undefined) return known;
   const ids = new Set(outputColumns(rel).map((column) => column.id));
-  if (rel.kind === 'join') idsOfJoins.set(rel, ids);
+  if (isCached) knownIds.set(rel, ids);
   return ids;
 }

@@ -148,7 +148,12 @@ function mapSame<T>(items: readonly T[], change: (item: T) => T): readonly T[] {
 /** Returns true if `test` holds for the expression or any nested operand. It does not look inside subqueries. */
 export function someScalar(scalar: Scalar, test: (scalar: Scalar) => boolean): boolean {
   if (test(scalar)) return true;
-  for (const operand of operandsOf(scalar)) if (someScalar(operand, test)) return true;
+  if (scalar.kind === 'binary')
+    return someScalar(scalar.left, test) || someScalar(scalar.right, test);
+  if (scalar.kind === 'column' || scalar.kind === 'parameter') return false;
+  const operands = operandsOf(scalar);
+  for (let i = 0; i < operands.length; i++)
+    if (someScalar(operands[i] as Scalar, test)) return true;
   return false;
 }
 
@@ -360,16 +365,20 @@ export function mayBeObservedRel(rel: Rel): boolean {
 
 /** Collects the columns that an expression references, including the outer references of its subqueries. */
 export function columnsIn(scalar: Scalar, into: Set<ColumnId> = new Set()): Set<ColumnId> {
-  if (scalar.kind === 'column') into.add(scalar.id);
+  if (scalar.kind === 'column') return into.add(scalar.id);
   if (scalar.kind === 'subquery') for (const id of freeColumns(scalar.query)) into.add(id);
-  for (const operand of operandsOf(scalar)) columnsIn(operand, into);
+  const operands = operandsOf(scalar);
+  for (let i = 0; i < operands.length; i++) columnsIn(operands[i] as Scalar, into);
   return into;
 }
 
 /** Returns true if an expression references any of the columns. */
 export function usesAny(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
-  for (const id of columnsIn(scalar)) if (ids.has(id)) return true;
-  return false;
+  return someScalar(scalar, (part) =>
+    part.kind === 'column'
+      ? ids.has(part.id)
+      : part.kind === 'subquery' && [...freeColumns(part.query)].some((id) => ids.has(id)),
+  );
 }
 
 /** Returns a relation's own expressions, excluding those of its inputs. */
@@ -423,6 +432,7 @@ export function scalarsOf(rel: Rel): readonly Scalar[] {
 }
 
 export function scalarsOfCall(call: Omit<AggregateCallRel, 'column'>): readonly Scalar[] {
+  if ((call.direct ?? call.filter) === undefined && call.orderBy.length === 0) return call.args;
   const filter = call.filter === undefined ? [] : [call.filter];
   return [...(call.direct ?? []), ...call.args, ...filter, ...call.orderBy.map((key) => key.expr)];
 }
@@ -598,14 +608,19 @@ function subqueriesIn(scalar: Scalar, test: (scalar: Scalar) => boolean): boolea
 /** Collects all relations of a tree, including those of subqueries in its expressions. */
 export function relsIn(rel: Rel, into: Rel[] = []): readonly Rel[] {
   into.push(rel);
-  for (const input of inputsOf(rel)) relsIn(input, into);
-  for (const scalar of scalarsOf(rel)) relsInScalar(scalar, into);
+  const inputs = inputsOf(rel);
+  for (let i = 0; i < inputs.length; i++) relsIn(inputs[i] as Rel, into);
+  relsInScalars(scalarsOf(rel), into);
   return into;
 }
 
-function relsInScalar(scalar: Scalar, into: Rel[]): void {
-  if (scalar.kind === 'subquery') relsIn(scalar.query, into);
-  for (const operand of operandsOf(scalar)) relsInScalar(operand, into);
+function relsInScalars(scalars: readonly Scalar[], into: Rel[]): void {
+  for (let i = 0; i < scalars.length; i++) {
+    const scalar = scalars[i] as Scalar;
+    if (scalar.kind === 'column' || scalar.kind === 'parameter') continue;
+    if (scalar.kind === 'subquery') relsIn(scalar.query, into);
+    relsInScalars(operandsOf(scalar), into);
+  }
 }
 
 /** Returns the outer references of a relation: the columns that it uses but that neither it nor its inputs produce. */

@@ -27,6 +27,8 @@ export function evenDistribution(type: SqlType, distinct: number, nullFraction =
 interface CommonValues {
   /** The fraction of rows that have each value, by `comparisonKeyOf`. */
   readonly fractions: ReadonlyMap<unknown, number>;
+  /** The values that have a position on the column's scale. */
+  readonly placed: readonly { readonly place: number; readonly fraction: number }[];
   /** The fraction of rows whose value is neither NULL nor one of the most common values. */
   readonly others: number;
 }
@@ -45,7 +47,10 @@ function commonIn({ statistics, type }: Distribution): CommonValues {
     fractions.set(comparisonKeyOf(value, type), fraction);
     others -= fraction;
   }
-  const common = { fractions, others: Math.max(0, others) };
+  const placed = [...fractions].flatMap(([place, fraction]) =>
+    typeof place === 'number' ? { place, fraction } : [],
+  );
+  const common = { fractions, placed, others: Math.max(0, others) };
   commonValuesCache.set(statistics, common);
   return common;
 }
@@ -92,11 +97,12 @@ export function hasScale(column: Distribution): boolean {
 /** Estimates the fraction of rows below a position on the column's scale. */
 export function fractionBelow(column: Distribution, at: number, isInclusive: boolean): number {
   const { bounds } = column.statistics;
-  const { fractions, others } = commonIn(column);
+  const { placed, others } = commonIn(column);
   let below = bounds === undefined ? 0 : others * partBelow(bounds, at);
-  fractions.forEach((fraction, place) => {
-    if (typeof place === 'number' && (isInclusive ? place <= at : place < at)) below += fraction;
-  });
+  for (let i = 0; i < placed.length; i++) {
+    const { place, fraction } = placed[i] as (typeof placed)[number];
+    if (isInclusive ? place <= at : place < at) below += fraction;
+  }
   return below;
 }
 

@@ -66,6 +66,8 @@ export function expectedFraction(
 
 /** Returns the position of an input whose columns the expression uses, or -1 if it is the same for all rows. */
 function inputUnder(of: Population, scalar: Scalar): number {
+  if (scalar.kind === 'column') return of.inputOf(scalar.id);
+  if (scalar.kind === 'parameter' || scalar.kind === 'constant') return -1;
   let input = -1;
   for (const id of columnsIn(scalar)) input = Math.max(input, of.inputOf(id));
   return input;

@@ -19,7 +19,7 @@ import {
   selectivityOf,
 } from './condition-selectivity.ts';
 import { isEquality } from './conditions.ts';
-import { isKnownAhead } from './expected-values.ts';
+import { estimatedOnce, isKnownAhead } from './expected-values.ts';
 import { DEFAULT_DISTINCT, DEFAULT_NULLS, distributionFrom } from './expression-distribution.ts';
 import { indexesOnExpression } from './index-terms.ts';
 import { hasQuantiles } from './quantile-selectivity.ts';
@@ -58,7 +58,10 @@ export function isAnalyzed({ statistics }: ScanRel): boolean {
 /** Estimates the fraction of rows that satisfy all the conditions. */
 export function fractionOf(scan: ScanRel, conjuncts: readonly Scalar[]): number {
   if (!isAnalyzed(scan)) return FILTER_FRACTION ** conjuncts.length;
-  if (conjuncts.length === 0) return 1;
+  return conjuncts.length === 0 ? 1 : estimatedOnce(scan, conjuncts, analyzedFraction);
+}
+
+function analyzedFraction(scan: ScanRel, conjuncts: readonly Scalar[]): number {
   return selectivityOf(populationOf(scan), conjuncts) * dependenceOf(scan, conjuncts);
 }
 
@@ -108,11 +111,11 @@ export function dependenceOf(scan: ScanRel, conjuncts: readonly Scalar[]): numbe
   if (conjuncts.length < 2 || (scan.statistics?.keys ?? []).length === 0) return 1;
   const equalities = new Map<ColumnId, Scalar>();
   for (const equality of conjuncts.filter(isEquality)) {
-    const [own, other] = [equality.left, equality.right].flatMap((side) => {
-      const column = columnUnder(side);
-      return column && statisticsOf(scan, column.id) ? column.id : [];
-    });
-    if (own !== undefined && other === undefined) equalities.set(own, equality);
+    const left = analyzedIdUnder(scan, equality.left);
+    const right = analyzedIdUnder(scan, equality.right);
+    const own = left ?? right;
+    if (own !== undefined && (left === undefined || right === undefined))
+      equalities.set(own, equality);
   }
   const key = keyAmong(scan, [...equalities.keys()]);
   if (key === undefined) return 1;
@@ -121,6 +124,11 @@ export function dependenceOf(scan: ScanRel, conjuncts: readonly Scalar[]): numbe
     .flatMap(([id, equality]) => (key.ids.includes(id) ? fractionOf(scan, [equality]) : []))
     .sort((a, b) => a - b);
   return Math.min(key.dependence, 1 / productOf(others));
+}
+
+function analyzedIdUnder(scan: ScanRel, scalar: Scalar): ColumnId | undefined {
+  const id = columnUnder(scalar)?.id;
+  return id !== undefined && statisticsOf(scan, id) !== undefined ? id : undefined;
 }
 
 interface KnownKey {
@@ -134,10 +142,11 @@ function keyAmong(scan: ScanRel, among: readonly ColumnId[]): KnownKey | undefin
   const { table, columns, statistics } = scan;
   let best: KnownKey | undefined;
   for (const { columnIds, distinct } of statistics?.keys ?? []) {
+    if (columnIds.length > among.length || columnIds.length <= (best?.ids.length ?? 0)) continue;
     const ids = columnIds.map(
       (id) => columns[table.columns.findIndex((c) => c.id === id)]?.id ?? NaN,
     );
-    if (ids.length <= (best?.ids.length ?? 0) || !ids.every((id) => among.includes(id))) continue;
+    if (!ids.every((id) => among.includes(id))) continue;
     const apart = productOf(ids.map((id) => statisticsOf(scan, id)?.distinct ?? 1));
     best = { ids, dependence: Math.max(1, apart / distinct) };
   }

@@ -17,6 +17,7 @@ import type { Compiled } from '../compile/frame.ts';
 import { NO_ROW, frameOf } from '../compile/frame.ts';
 import type { EvalContext } from '../functions/eval-context.ts';
 import type { ArrayValue, Datum } from '../types/datum.ts';
+import { isRewriteOn } from './rewrites.ts';
 import { threshold } from '../../base/thresholds.ts';
 
 /** Returns the value of an expression, or undefined if it is not known before the statement runs. */
@@ -43,6 +44,8 @@ export interface ValueSample {
 
 /** Further estimates of a statement are not repeated by its executions. */
 const PROBES_MAX = threshold('expected-values.PROBES_MAX', 64, 1);
+/** Limits the memory of the estimates that one statement reuses. */
+const ESTIMATE_NODES_MAX = threshold('expected-values.ESTIMATE_NODES_MAX', 2048, 2);
 /** Row counts up to this one need the same plan. */
 export const HANDFUL = threshold('expected-values.HANDFUL', 8, 1);
 /** Assumed value of an unknown LIMIT. It is about one page of an application's list. */
@@ -51,7 +54,21 @@ const DEFAULT_LENGTH = 10;
 const COUNT_MAX = 1e9;
 
 /** The statement that is being planned. Set only during a synchronous step of `withSample`. */
-let planning: { readonly sample: ValueSample; readonly probes: Map<string, Probe> } | undefined;
+let planning: Planning | undefined;
+
+interface Planning {
+  readonly sample: ValueSample;
+  readonly probes: Map<string, Probe>;
+  readonly estimates: KnownEstimate;
+  /** The number of nodes below `estimates`. */
+  nodes: number;
+}
+
+/** A node in a trie of estimates, whose edges are the objects that they were computed from. */
+interface KnownEstimate {
+  value: number | undefined;
+  next: Map<object, KnownEstimate> | undefined;
+}
 
 /** Plans a statement with `work`, and adds the probes of its estimates to `probes`. */
 export function* withSample<T>(
@@ -59,7 +76,12 @@ export function* withSample<T>(
   probes: Map<string, Probe>,
   work: Work<T>,
 ): Work<T> {
-  const own = sample && { sample, probes };
+  const own = sample && {
+    sample,
+    probes,
+    estimates: { value: undefined, next: undefined },
+    nodes: 0,
+  };
   for (;;) {
     const outer = planning;
     let step: IteratorResult<number, T>;
@@ -72,6 +94,32 @@ export function* withSample<T>(
     if (step.done === true) return step.value;
     yield step.value;
   }
+}
+
+/**
+ * Computes an estimate once for the statement that is being planned. The search for a plan asks for the same ones many
+ * times. `estimate` may depend only on its immutable arguments and on the sample, and `of` must identify it. Its probes
+ * are recorded by the first call.
+ */
+export function estimatedOnce<Of extends object>(
+  of: Of,
+  parts: readonly Scalar[],
+  estimate: (of: Of, parts: readonly Scalar[]) => number,
+): number {
+  if (planning === undefined || !isRewriteOn('reuse estimates')) return estimate(of, parts);
+  let known = childOf(planning, planning.estimates, of);
+  for (let i = 0; i < parts.length; i++) known &&= childOf(planning, known, parts[i] as Scalar);
+  return known === undefined ? estimate(of, parts) : (known.value ??= estimate(of, parts));
+}
+
+/** Returns undefined if the node is missing and the trie is full. */
+function childOf(own: Planning, parent: KnownEstimate, edge: object): KnownEstimate | undefined {
+  const known = parent.next?.get(edge);
+  if (known !== undefined || own.nodes >= ESTIMATE_NODES_MAX.value) return known;
+  const child = { value: undefined, next: undefined };
+  (parent.next ??= new Map()).set(edge, child);
+  own.nodes++;
+  return child;
 }
 
 /** Computes an estimate that may depend on values. `subject` tells it apart from others that ask for the same values. */

@@ -76,6 +76,7 @@ export const REWRITES = [
   // Plans for parameter values
   'plan variants',
   'share dynamic plans',
+  'reuse estimates',
 
   // Subqueries and calls for each row
   'stop at first match',
