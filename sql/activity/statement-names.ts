@@ -41,8 +41,7 @@ export class StatementNames {
   /** Returns the name of a statement of `text`. Without `parsed`, the text is a single query or change. */
   of(text: string, parsed: ParsedStatement | undefined, ran: Plan | undefined): StatementName {
     // The plan of a utility statement belongs to the query inside it.
-    const isUtility = parsed !== undefined && plannedOf(parsed.statement) === undefined;
-    const plan = isUtility ? undefined : ran;
+    const plan = ran && (parsed === undefined || plannedOf(parsed.statement)) ? ran : undefined;
     const known = (plan && this.#byOwner.get(plan)) ?? (parsed && this.#byOwner.get(parsed));
     if (known !== undefined) return known;
     const name = this.#named(

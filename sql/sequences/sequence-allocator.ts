@@ -45,7 +45,7 @@ import type { SequenceBorrower } from './sequence-borrower.ts';
 import { SequenceForecasts } from './sequence-forecasts.ts';
 import { delegatedWait } from '../../base/waits.ts';
 import { cancellationOf } from '../../base/cancellation.ts';
-import { pointSpan } from '../../base/span.ts';
+import { type Key, pointSpan } from '../../base/span.ts';
 
 interface Parts {
   readonly kv: KvClient;
@@ -117,7 +117,7 @@ export class SequenceAllocator {
     const { kv, borrower, keys, keepers, crowds } = this.#parts;
     const { descriptor } = sequence;
     const key = keys.sequence(descriptor.stateId);
-    if (!this.isRemote(sequence)) {
+    if (sequence.isOwn || !this.#isServedElsewhere(key)) {
       keepers.noteUse(key, kv.nodeId);
       return this.#allocateHere(sequence, count);
     }
@@ -138,7 +138,7 @@ export class SequenceAllocator {
   /** Returns whether another node hands out the sequence's values. */
   isRemote({ descriptor, isOwn }: KnownSequence): boolean {
     if (this.#states !== undefined || isOwn || descriptor.isUnordered === true) return false;
-    return this.#isServedElsewhere(descriptor);
+    return this.#isServedElsewhere(this.#parts.keys.sequence(descriptor.stateId));
   }
 
   async setValue(sequence: KnownSequence, value: bigint, isCalled: boolean): Promise<void> {
@@ -196,9 +196,8 @@ export class SequenceAllocator {
     if (!isDone) await this.#change(sequence, (state) => withoutUnused(state, unused));
   }
 
-  #isServedElsewhere({ stateId }: SequenceDescriptor): boolean {
-    const { kv, keys, keepers, crowds } = this.#parts;
-    const key = keys.sequence(stateId);
+  #isServedElsewhere(key: Key): boolean {
+    const { kv, keepers, crowds } = this.#parts;
     return (crowds.delegateOf(key) ?? keepers.serverOf(key) ?? kv.nodeId) !== kv.nodeId;
   }
 

@@ -72,7 +72,8 @@ export function versionKey(descriptor: SequenceDescriptor): string {
 
 function distribute({ values, takeId, from }: TakenNumbers, requests: readonly Request[]): void {
   let at = 0;
-  for (const [i, request] of requests.entries()) {
+  for (let i = 0; i < requests.length; i++) {
+    const request = requests[i] as Request;
     // Near the end of the sequence there may be too few values. Each request then gets one before any gets more.
     const others = requests.length - i - 1;
     const share = Math.min(request.count, values.length - at - others);

@@ -9,6 +9,7 @@ import type { NodeId } from '../../base/ids.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
 import { LruCache } from '../../base/lru-cache.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
+import { appended } from '../../base/short-list.ts';
 import { isBroken } from '../../base/sim-hooks/mutant.ts';
 import { reached } from '../../base/sim-hooks/probe.ts';
 import type { Key } from '../../base/span.ts';
@@ -84,14 +85,14 @@ export class SequenceBorrower {
 
   /** Returns the loans that no other block expects to use. */
   release(sequences: readonly WantedSequence[]): void {
-    const loans: Loan[] = [];
+    let loans: Loan[] = [];
     for (const { key } of sequences) {
       const demand = this.#demands.get(key);
       if (demand === undefined || --demand.blocks > 0) continue;
       this.#demands.delete(key);
-      if (demand.loan !== undefined) loans.push(demand.loan);
+      if (demand.loan !== undefined) loans = appended(loans, demand.loan);
     }
-    void this.#return(loans);
+    if (loans.length > 0) void this.#return(loans);
   }
 
   /** Takes `count` values from a loan. Returns undefined if the caller must ask the sequence's leader instead. */
@@ -152,7 +153,7 @@ export class SequenceBorrower {
     const kv = this.#kv;
     if (!kv.shortcuts['sequence-loans']) return;
     const asked = { ts: kv.now(), ...readClocks(this.#env) };
-    const loans: Loan[] = [];
+    let loans: Loan[] = [];
     for (const demand of demands) {
       const { key, descriptor } = demand.sequence;
       demand.hasExpired = false;
@@ -162,8 +163,9 @@ export class SequenceBorrower {
       const id = kv.uniqueInt().toString(36);
       const unanswered = { terms: undefined, answered: undefined, used: 0, timer: undefined };
       demand.loan = { key, descriptor, id, lender, asked, ...unanswered };
-      loans.push(demand.loan);
+      loans = appended(loans, demand.loan);
     }
+    if (loans.length === 0) return;
     for (const [lender, own] of byLender(loans)) {
       const wanted = own.map(({ id, key, descriptor }) => ({
         id,

@@ -5,6 +5,7 @@
  * forecast, and again whenever its loan is used up.
  */
 import { LruCache } from '../../base/lru-cache.ts';
+import { appended } from '../../base/short-list.ts';
 import type { SequenceDescriptor } from '../catalog/descriptors.ts';
 import type { DatabaseKeys } from '../catalog/store/catalog-keys.ts';
 import type { SequenceBorrower, WantedSequence } from './sequence-borrower.ts';
@@ -57,18 +58,16 @@ export class SequenceForecasts {
 
   learn(fingerprint: string, used: readonly SequenceDescriptor[]): void {
     const before = this.#known.get(fingerprint) ?? NONE;
-    const confirmed = used.map((descriptor): Expected => {
+    let expected = used.map((descriptor): Expected => {
       const confidence = before.find((each) => each.descriptor.id === descriptor.id)?.confidence;
       const key = this.#keys.sequence(descriptor.stateId);
       return { key, descriptor, confidence: Math.min((confidence ?? 0) + 1, CONFIDENCE_MAX.value) };
     });
-    const doubted = before
-      .filter(
-        ({ descriptor, confidence }) =>
-          confidence > 1 && !used.some(({ id }) => id === descriptor.id),
-      )
-      .map((each) => ({ ...each, confidence: each.confidence - 1 }));
-    const expected = [...confirmed, ...doubted].slice(0, SEQUENCES_MAX.value);
+    for (let i = 0; i < before.length && expected.length < SEQUENCES_MAX.value; i++) {
+      const { key, descriptor, confidence } = before[i] as Expected;
+      if (confidence > 1 && !used.some(({ id }) => id === descriptor.id))
+        expected = appended(expected, { key, descriptor, confidence: confidence - 1 });
+    }
     if (expected.length > 0) this.#known.set(fingerprint, expected);
     else this.#known.delete(fingerprint);
   }
@@ -81,8 +80,8 @@ export class BlockSequences {
   readonly #fingerprint: () => string;
   #borrowed: readonly WantedSequence[];
   /** For each sequence in `#used`, how many single values have cost a round trip. */
-  readonly #requests: number[] = [];
-  readonly #used: SequenceDescriptor[] = [];
+  #requests: number[] | undefined;
+  #used: SequenceDescriptor[] = [];
   /** The number of allocations that a loan could have saved. One in the first statement would wait for the loan. */
   #savings = 0;
   #isInFirstStatement = true;
@@ -104,14 +103,15 @@ export class BlockSequences {
     if (isAfterRound || !this.#isInFirstStatement || this.#used.length > 0) this.#savings++;
     const known = this.#used.findIndex(({ id }) => id === sequence.id);
     if (known >= 0) this.#used[known] = sequence;
-    else if (this.#used.length < SEQUENCES_MAX.value) this.#used.push(sequence);
+    else if (this.#used.length < SEQUENCES_MAX.value) this.#used = appended(this.#used, sequence);
   }
 
   /** Call this after `noteAllocation`, if a single value has not come from a loan. */
   noteRequest(sequence: SequenceDescriptor): void {
     const at = this.#used.indexOf(sequence);
     if (at < 0) return;
-    const count = (this.#requests[at] = (this.#requests[at] ?? 0) + 1);
+    const requests = (this.#requests ??= this.#used.map(() => 0));
+    const count = (requests[at] = (requests[at] ?? 0) + 1);
     if (count % REQUESTS_BEFORE_LOAN.value !== 0 || this.#isEnded) return;
     const wanted = this.#forecasts.borrow(sequence);
     if (this.#borrowed.some(({ key }) => key === wanted.key)) this.#forecasts.release([wanted]);

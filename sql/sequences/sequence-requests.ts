@@ -39,7 +39,8 @@ export class SequenceRequests {
   async take(sequence: SequenceDescriptor, count: number): Promise<TakenNumbers | undefined> {
     const { kv, database, keys, keepers, crowds } = this.#parts;
     const { id, version, stateId } = sequence;
-    const [key, user] = [keys.sequence(stateId), kv.nodeId];
+    const key = keys.sequence(stateId);
+    const user = kv.nodeId;
     const weight = crowds.takeWeight(key);
     let appointed: NodeId | undefined;
     let failed: NodeId | undefined;

@@ -65,8 +65,10 @@ export class TransactionChanges {
     if (this.#tables === undefined) return;
     for (const table of this.#tables.values()) {
       changes.add(table.tableId, table.rows);
-      for (const kind of ROW_WRITES)
+      for (let i = 0; i < ROW_WRITES.length; i++) {
+        const kind = ROW_WRITES[i] as RowWrite;
         if (table[kind] > 0) usage.addRows(database, table.tableId, kind, table[kind]);
+      }
     }
   }
 }

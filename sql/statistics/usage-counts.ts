@@ -89,17 +89,14 @@ export class UsageCounts {
   ): void {
     const counts = this.#tables.get(table.id) ?? this.#addTable(table.id);
     if (counts === undefined) return;
-    for (const known of counts.scans) {
+    for (let i = 0; i < counts.scans.length; i++) {
+      const known = counts.scans[i] as ScanCount;
       if (known.oid !== oid) continue;
       known.scans += scans;
       known.lastMs = Math.max(known.lastMs, lastMs);
       return;
     }
-    // Dropped indexes are forgotten late, because the transaction that has dropped one may still roll back.
-    const live = [table.id, table.primary.oid, ...table.indexes.map((index) => index.oid)];
-    if (counts.scans.length > 2 * live.length)
-      counts.scans = counts.scans.filter((each) => live.includes(each.oid));
-    counts.scans = counts.scans.concat({ oid, scans, lastMs });
+    addScanCount(counts, table, { oid, scans, lastMs });
   }
 
   #addTable(id: number): TableCounts | undefined {
@@ -160,6 +157,14 @@ export class UsageCounts {
       for (const { oid, scans, lastMs } of table.scans) counts.push(oid, scans, lastMs);
     return { sinceMs, counts };
   }
+}
+
+function addScanCount(counts: TableCounts, table: TableDescriptor, first: ScanCount): void {
+  // Dropped indexes are forgotten late, because the transaction that has dropped one may still roll back.
+  const live = [table.id, table.primary.oid, ...table.indexes.map((index) => index.oid)];
+  if (counts.scans.length > 2 * live.length)
+    counts.scans = counts.scans.filter((each) => live.includes(each.oid));
+  counts.scans = counts.scans.concat(first);
 }
 
 function listed<Name extends string>(

@@ -135,7 +135,7 @@ export class DatabaseKeys {
   }
 
   sequence(stateId: string): Key {
-    return this.key('sequences', stateId);
+    return (this.#root + PARTS.sequences + stateId) as Key;
   }
 
   dependency(objectId: number, descriptorId: number): Key {

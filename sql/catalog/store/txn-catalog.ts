@@ -300,9 +300,12 @@ export class TxnCatalog {
     return now;
   }
 
-  *byId(id: number, purpose: LookupPurpose = 'any'): Steps<Descriptor | undefined> {
+  byId(id: number, purpose: LookupPurpose = 'any'): Steps<Descriptor | undefined> {
+    return isTemporaryId(id) || this.isPrivate ? this.#ownById(id, purpose) : this.newest.byId(id);
+  }
+
+  *#ownById(id: number, purpose: LookupPurpose): Steps<Descriptor | undefined> {
     if (isTemporaryId(id)) return yield* this.#withCurrentTypes(this.temporary?.byId(id));
-    if (!this.isPrivate) return yield* this.newest.byId(id);
     return yield* this.#withCurrentPrivileges(
       id,
       yield* this.#readAtSnapshot(this.#describe(id, purpose)),
