@@ -7,7 +7,7 @@
  */
 import { must } from '../../base/assert.ts';
 import type { Steps } from '../../base/steps.ts';
-import { resumed, run, wait } from '../../base/steps.ts';
+import { NO_STEPS, resumed, run, wait } from '../../base/steps.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { CallTarget } from '../functions/eval-context.ts';
@@ -129,27 +129,69 @@ export function evaluationRecord(): EvaluationRecord | undefined {
 /** The most waits that one evaluation may request. Normally it needs a few per function call. */
 const WAITS_MAX = 10000;
 
+/** The rest of an evaluation that has to wait. */
+export class Suspended<T> {
+  readonly steps: Steps<T>;
+
+  constructor(steps: Steps<T>) {
+    this.steps = steps;
+  }
+}
+
 /**
  * Calls `evaluate` until it completes, resolving each `EvaluationWait` that it throws. `rows` is the prefetch hint for
  * `EvaluationWait.resolve`.
  */
 export function* evaluating<T>(evaluate: () => T, rows?: number): Steps<T> {
   const record = new EvaluationRecord(rows);
-  for (let waits = 0; ; waits++) {
-    let waiting: EvaluationWait;
-    // This does the work of `recorded`, whose `finally` would throw the wait a second time.
-    const around = running;
-    running = record;
-    try {
-      return evaluate();
-    } catch (error) {
-      if (!(error instanceof EvaluationWait) || waits >= WAITS_MAX) throw error;
-      waiting = error;
-    } finally {
-      running = around;
-    }
-    yield* waiting.resolve(rows);
+  const outcome = attempt(record, evaluate, undefined, undefined);
+  return outcome instanceof EvaluationWait ? yield* repeating(record, evaluate, outcome) : outcome;
+}
+
+/** Like `evaluating`, but makes the first attempt at once. No generator is allocated unless it has to wait. */
+export function evaluatedNow<A, B, T>(
+  evaluate: (a: A, b: B) => T,
+  a: A,
+  b: B,
+  rows?: number,
+): T | Suspended<T> {
+  const record = new EvaluationRecord(rows);
+  const outcome = attempt(record, evaluate, a, b);
+  if (!(outcome instanceof EvaluationWait)) return outcome;
+  return new Suspended(repeating(record, evaluate.bind(undefined, a, b), outcome));
+}
+
+function* repeating<T>(
+  record: EvaluationRecord,
+  evaluate: () => T,
+  first: EvaluationWait,
+): Steps<T> {
+  let outcome: T | EvaluationWait = first;
+  for (let waits = 0; outcome instanceof EvaluationWait; waits++) {
+    if (waits >= WAITS_MAX) throw outcome;
+    yield* outcome.resolve(record.rowsAhead);
     record.rewind();
+    outcome = attempt(record, evaluate, undefined, undefined);
+  }
+  return outcome;
+}
+
+/** Runs an evaluation once, and returns its result or its wait. `recorded` would throw the wait a second time. */
+function attempt<A, B, T>(
+  record: EvaluationRecord,
+  evaluate: (a: A, b: B) => T,
+  a: A,
+  b: B,
+): T | EvaluationWait {
+  const around = running;
+  running = record;
+  try {
+    return evaluate(a, b);
+  } catch (error) {
+    if (error instanceof EvaluationWait) return error;
+    throw error;
+  } finally {
+    running = around;
   }
 }
 
@@ -186,6 +228,45 @@ interface Pace {
   yieldNow(): Steps<void>;
 }
 
+/** A series of evaluations that share one record. */
+interface Loop {
+  readonly record: EvaluationRecord;
+  readonly pace: Pace | undefined;
+  /** The number of waits of the current evaluation. */
+  waits: number;
+}
+
+interface EachLoop<T> extends Loop {
+  readonly items: readonly T[];
+  at: number;
+}
+
+/** Runs evaluations of a loop. Returns true if more remain, and the loop has to yield first. */
+type Stride<L, A> = (loop: L, argument: A) => boolean;
+
+function startLoop<L extends Loop, A>(stride: Stride<L, A>, loop: L, argument: A): Steps<void> {
+  const outcome = attempt(loop.record, stride, loop, argument);
+  return outcome === false ? NO_STEPS : continueLoop(stride, loop, argument, outcome);
+}
+
+function* continueLoop<L extends Loop, A>(
+  stride: Stride<L, A>,
+  loop: L,
+  argument: A,
+  first: true | EvaluationWait,
+): Steps<void> {
+  const { record, pace } = loop;
+  let outcome: boolean | EvaluationWait = first;
+  for (; outcome !== false; outcome = attempt(record, stride, loop, argument)) {
+    if (outcome === true) yield* must(pace).yieldNow();
+    else {
+      if (loop.waits++ >= WAITS_MAX) throw outcome;
+      yield* outcome.resolve(record.rowsAhead);
+      record.rewind();
+    }
+  }
+}
+
 /**
  * Runs `evaluate` on each item as a separate evaluation. Cheaper than `evaluating`, which allocates a generator per
  * call. With `pace`, it yields after expensive items. The caller counts the rows.
@@ -195,27 +276,32 @@ export function* evaluatingEach<T>(
   evaluate: (item: T) => void,
   pace?: Pace,
 ): Steps<void> {
-  let at = 0;
-  let waits = 0;
-  const record = new EvaluationRecord(() => items.length - at);
-  const evaluateRest = (): void => {
-    const endSteps = stepsDone() + BULK_STEPS.value;
-    for (; at < items.length && stepsDone() < endSteps; at++) {
-      evaluate(items[at] as T);
-      record.clear();
-      waits = 0;
-    }
-  };
-  while (at < items.length) {
-    try {
-      recorded(record, evaluateRest);
-      if (at < items.length && pace?.isDue(0) === true) yield* pace.yieldNow();
-    } catch (error) {
-      if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;
-      yield* error.resolve(record.rowsAhead);
-      record.rewind();
-    }
+  yield* startEvaluatingEach(items, evaluate, pace);
+}
+
+/** Like `evaluatingEach`, but begins at once, and returns the remaining steps. */
+export function startEvaluatingEach<T>(
+  items: readonly T[],
+  evaluate: (item: T) => void,
+  pace?: Pace,
+): Steps<void> {
+  const record = new EvaluationRecord(() => items.length - loop.at);
+  const loop: EachLoop<T> = { record, pace, waits: 0, items, at: 0 };
+  return startLoop(evaluateItems, loop, evaluate);
+}
+
+function evaluateItems<T>(loop: EachLoop<T>, evaluate: (item: T) => void): boolean {
+  const { items, record, pace } = loop;
+  let endSteps = stepsDone() + BULK_STEPS.value;
+  while (loop.at < items.length) {
+    evaluate(items[loop.at] as T);
+    record.clear();
+    loop.waits = 0;
+    if (++loop.at === items.length || stepsDone() < endSteps) continue;
+    if (pace?.isDue(0) === true) return true;
+    endSteps = stepsDone() + BULK_STEPS.value;
   }
+  return false;
 }
 
 /** Calls `step` until it returns false. Each call is a separate evaluation. */
@@ -224,26 +310,25 @@ export function* evaluatingWhile(
   pace: Pace,
   rowsLeft?: () => number,
 ): Steps<void> {
-  let waits = 0;
-  const record = new EvaluationRecord(rowsLeft);
-  const continues = (): boolean => {
-    while (step()) {
-      record.clear();
-      waits = 0;
-      if (pace.isDue()) return true;
-    }
-    return false;
-  };
-  for (;;) {
-    try {
-      if (!recorded(record, continues)) return;
-      yield* pace.yieldNow();
-    } catch (error) {
-      if (!(error instanceof EvaluationWait) || waits++ >= WAITS_MAX) throw error;
-      yield* error.resolve(record.rowsAhead);
-      record.rewind();
-    }
+  yield* startEvaluatingWhile(step, pace, rowsLeft);
+}
+
+/** Like `evaluatingWhile`, but begins at once, and returns the remaining steps. */
+export function startEvaluatingWhile(
+  step: () => boolean,
+  pace: Pace,
+  rowsLeft?: () => number,
+): Steps<void> {
+  return startLoop(evaluateSteps, { record: new EvaluationRecord(rowsLeft), pace, waits: 0 }, step);
+}
+
+function evaluateSteps(loop: Loop, step: () => boolean): boolean {
+  while (step()) {
+    loop.record.clear();
+    loop.waits = 0;
+    if (loop.pace?.isDue() === true) return true;
   }
+  return false;
 }
 
 /**

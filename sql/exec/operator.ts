@@ -132,7 +132,8 @@ export class Yielder {
 
   /** Counts work, and returns whether the caller should now call `yieldNow`. Cheap enough to call for every row. */
   isDue(rows = 1): boolean {
-    this.note(rows);
+    this.#rows += rows * this.#weight;
+    this.#rowsUntilClockCheck -= rows;
     if (this.#rows >= PAUSE_ROWS.value) return true;
     return (
       (this.#rowsUntilClockCheck <= 0 || stepsDone() >= this.#checkAtSteps) && this.#isSliceOver()

@@ -3,6 +3,7 @@
  * errors are discarded. They share limits on memory and CPU time, and a task that exceeds one is abandoned.
  */
 import type { KvPrefetch, KvPrefetcher } from '../../base/kv/kv-txn.ts';
+import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { SLICE_MS } from '../../base/run-queue.ts';
 import type { Steps } from '../../base/steps.ts';
 import { MemoryBudget } from './memory-budget.ts';
@@ -32,9 +33,13 @@ export interface SpeculativePorts extends ExecPorts {
   readonly speculation?: Speculation | undefined;
 }
 
+type TaskPorts = Pick<ExecPorts, 'signal' | 'slice' | 'workMemBytes' | 'memory'> & {
+  readonly pause: () => MaybePromise<void>;
+};
+
 export class Speculation {
   readonly prefetch: KvPrefetch;
-  readonly ports: SpeculativePorts;
+  readonly ports: TaskPorts;
   readonly #real: ExecPorts;
   /** Undefined once the speculation is closed. */
   #budget: MemoryBudget | undefined;
@@ -56,7 +61,6 @@ export class Speculation {
       workMemBytes,
       memory: memory && new TaskMemory(memory, () => this.#budget),
       pause: () => this.#pause(),
-      speculation: this,
     };
     memory?.closedAtEnd.add(this);
   }

@@ -44,7 +44,7 @@ export interface Execution extends SpeculativePorts {
    */
   txn: KvTxn | undefined;
   /** Takes the place of `txn` for the row locks of a rehearsal. */
-  readonly locker?: RowLocker;
+  readonly locker?: RowLocker | undefined;
   /** Called whenever a scan of current rows is opened. `describe` is the same function for each execution. */
   onScan?: ((describe: () => FilteredScan, frame: Frame) => void) | undefined;
   /** The view that scans read (statement-view.ts). If absent, they see the transaction's current state. */

@@ -10,7 +10,7 @@ import type { RowLocker } from '../exec/operators/lock-operators.ts';
 import { abandonTask, type Speculation } from '../exec/speculation.ts';
 import { closeCachedRows } from './build/build-shared.ts';
 import type { Execution } from './execution.ts';
-import { rootFrame } from './frame.ts';
+import { rootFrame, type Frame } from './frame.ts';
 import type { PlanNode } from './plan-node.ts';
 import { skipRows, speculativeExecution } from './speculative-frames.ts';
 
@@ -57,19 +57,22 @@ export async function rehearse(
   speculation: Speculation,
 ): Promise<readonly UpcomingLock[] | undefined> {
   const locks: UpcomingLock[] = [];
-  const isDone = await speculation.run(function* (): Steps<void> {
-    const execution = speculativeExecution(rootFrame(real), speculation);
-    const frame = rootFrame({
-      ...execution,
-      locker: recordingLocker(speculation.prefetch.reads, locks),
-    });
-    try {
-      yield* skipRows(source.open(frame), ROWS_MAX.value);
-    } finally {
-      closeCachedRows(frame);
-    }
+  const isDone = await speculation.run(() => {
+    const locker = recordingLocker(speculation.prefetch.reads, locks);
+    return readSource(
+      source,
+      rootFrame(speculativeExecution(rootFrame(real), speculation, locker)),
+    );
   });
   return isDone ? locks : undefined;
+}
+
+function* readSource(source: PlanNode, frame: Frame): Steps<void> {
+  try {
+    yield* skipRows(source.open(frame), ROWS_MAX.value);
+  } finally {
+    closeCachedRows(frame);
+  }
 }
 
 function recordingLocker(reads: KvReads, locks: UpcomingLock[]): RowLocker {

@@ -36,10 +36,18 @@ const UNCOUNTED: Pick<RelatedTables, 'countReads' | 'countScans'> = {
 export function speculativeExecution(
   { execution, memo, ctx }: Frame,
   speculation: Speculation,
+  locker?: Execution['locker'],
 ): Execution {
-  if (execution.speculation === speculation) return execution;
+  if (execution.speculation === speculation && locker === undefined) return execution;
+  const { signal, slice, workMemBytes, memory, pause } = speculation.ports;
   return {
-    ...speculation.ports,
+    signal,
+    slice,
+    workMemBytes,
+    memory,
+    pause,
+    speculation,
+    locker,
     kv: NO_KV,
     txn: undefined,
     reads: speculation.prefetch.reads,

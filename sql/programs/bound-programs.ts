@@ -86,7 +86,7 @@ class BoundInsert implements LeaderWrite {
   }
 
   run(txn: RowTxn): MaybePromise<boolean> {
-    return run(applyInsert(txn, this.#table, this.#decision));
+    return applyInsert(txn, this.#table, this.#decision);
   }
 
   encode(): Uint8Array {
@@ -141,7 +141,7 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
 
   run(txn: RowTxn): MaybePromise<boolean> {
     try {
-      const row = run(this.#compiled.run(txn, this.#args));
+      const row = this.#compiled.run(txn, this.#args);
       if (isPromise(row)) return row.then((found) => found !== undefined, failed);
       this.#result = row ?? NO_ROW;
       return row !== undefined;
@@ -204,7 +204,7 @@ export class BoundChange implements LeaderWrite, DeferrableProgram {
     const [before, after] = [at(ts - 1), at(ts)];
     let cause: unknown;
     try {
-      const { row, writes = [] } = (yield* this.#compiled.decide(before, this.#args)) ?? {};
+      const { row, writes = [] } = (yield* wait(this.#compiled.decide(before, this.#args))) ?? {};
       const [keys, values] = [
         writes.map(({ key }) => key),
         writes.map(({ value }) => value ?? undefined),

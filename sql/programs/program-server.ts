@@ -9,7 +9,7 @@ import type { TableFence } from '../../base/kv/kv-txn.ts';
 import { KvError } from '../../base/kv/kv-errors.ts';
 import { PROGRAM_TAG, type ProgramRunner, type RowTxn } from '../../base/kv/row-programs.ts';
 import { abandon, isPromise } from '../../base/maybe-promise.ts';
-import { run, type Steps } from '../../base/steps.ts';
+import { wait, run, type Steps } from '../../base/steps.ts';
 import type { Descriptor, TableDescriptor } from '../catalog/descriptors.ts';
 import { NO_MEMO, NO_ROW } from '../compile/frame.ts';
 import { PeerKeyPrograms } from '../coord/keys/key-program.ts';
@@ -90,7 +90,7 @@ export class ProgramServer {
     switch (reader.u8()) {
       case PROGRAM_TAG.effects: {
         const effects = decodeInsert(reader);
-        return yield* applyInsert(txn, effects.table, effects);
+        return yield* wait(applyInsert(txn, effects.table, effects));
       }
       case PROGRAM_TAG.etcd:
         return yield* this.#keyPrograms.run(bytes, txn);
@@ -126,7 +126,7 @@ export class ProgramServer {
       countScans: this.#host.countScans,
       write: compiled.write,
     };
-    const row = yield* compiled.run(txn, args);
+    const row = yield* wait(compiled.run(txn, args));
     const hasMetConflict = args.write !== compiled.write;
     if (row === undefined || (row.length === 0 && !hasMetConflict)) return row !== undefined;
     if (rowBytes(row) > RESULT_BYTES_MAX.value) return false;

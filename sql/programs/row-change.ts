@@ -4,13 +4,14 @@
  *
  * A run has three steps. `decide` locks and reads the row. Pure functions turn the row into its effects
  * (row-effects.ts). `run` checks and writes them. A caller that only needs to know what a program would do, or did,
- * calls the first two.
+ * calls the first two. The common cases are plain function calls, which create a promise only when they have to wait.
  */
 import { must } from '../../base/assert.ts';
 import type { FencedKey, KvRow, LockedRow, LockOptions, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
-import { eachMaybe, isPromise, thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
+import { eachMaybe, thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
+import { appended } from '../../base/short-list.ts';
 import type { Key } from '../../base/span.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
 import type { Assignment } from '../algebra/change.ts';
@@ -18,7 +19,7 @@ import type { Scalar } from '../algebra/scalar.ts';
 import type { TableDescriptor } from '../catalog/descriptors.ts';
 import type { TriggerDescriptor } from '../catalog/routines/routines.ts';
 import { isCheckedAfterwards } from '../catalog/tables/exclusion.ts';
-import type { ScalarFrame } from '../compile/frame.ts';
+import { NO_ROW, type ScalarFrame } from '../compile/frame.ts';
 import { checksOf, type TableCheck } from '../compile/table-checks.ts';
 import type { RowShapes } from '../exec/constraints/constraint-details.ts';
 import type { ForeignKeyLink } from '../exec/constraints/foreign-key-link.ts';
@@ -137,7 +138,11 @@ interface FoundRow {
   readonly isInSession: boolean;
 }
 
+type References = Pick<Decision, 'present' | 'mayBeValid'>;
+type Presumptions = NonNullable<RowTxn['presumptions']>;
+
 const NONE: readonly never[] = [];
+const NO_REFERENCES: References = { present: NONE, mayBeValid: true };
 
 export class CompiledChange {
   readonly change: RowChange;
@@ -155,6 +160,7 @@ export class CompiledChange {
   readonly returning: SlotExpressions;
   readonly triggers: readonly TriggerDescriptor[];
   readonly #set: SlotExpressions;
+  readonly #assignedOrdinals: readonly number[];
   readonly #arbiters: ReadonlySet<number> | undefined;
   readonly #checks: readonly TableCheck[];
   readonly #shapes: RowShapes | undefined;
@@ -162,6 +168,8 @@ export class CompiledChange {
   readonly #fixed: readonly number[];
   /** The other unassigned columns of indexes. Only in a session may a trigger change them, and so write further keys. */
   readonly #indexed: readonly number[];
+  readonly #isAssignedLink = (_: ForeignKeyLink, position: number): boolean =>
+    this.assignedLinks.includes(position);
 
   /** `shapes` determine which values an error shows. */
   constructor(table: TableDescriptor, change: RowChange, shapes?: RowShapes) {
@@ -183,6 +191,7 @@ export class CompiledChange {
     this.conditions = new SlotExpressions(change.conditions);
     this.returning = new SlotExpressions(change.returning);
     this.#set = new SlotExpressions(change.set.map(({ expr }) => expr));
+    this.#assignedOrdinals = assigned;
     this.#arbiters = change.arbiters && new Set(change.arbiters);
     this.#checks = change.kind === 'delete' ? NONE : checksOf(table);
     this.#shapes = shapes;
@@ -199,52 +208,79 @@ export class CompiledChange {
    * Changes the row, and returns the RETURNING row, which is empty without that clause. Returns undefined if no row
    * qualifies. Without `session`, it also does so if it gives up, and the caller must then discard the writes.
    */
-  *run(txn: RowTxn, args: ChangeArguments, session?: ChangeSession): Steps<Row | undefined> {
-    const decision = yield* this.decide(txn, args, session);
+  run(txn: RowTxn, args: ChangeArguments, session?: ChangeSession): MaybePromise<Row | undefined> {
+    const decision = this.decide(txn, args, session);
+    return decision instanceof Promise
+      ? decision.then(this.#write.bind(this, txn, args, session))
+      : this.#write(txn, args, session, decision);
+  }
+
+  #write(
+    txn: RowTxn,
+    args: ChangeArguments,
+    session: ChangeSession | undefined,
+    decision: Decision | undefined,
+  ): MaybePromise<Row | undefined> {
     if (decision === undefined || (session === undefined && !fitsOneRequest(decision)))
       return undefined;
+    const { fence, keyFence } = this.codec;
+    const writing =
+      decision.unused.length === 0 ||
+      (txn.presumptions && this.#presumesUnused(txn.presumptions, decision, args))
+        ? (applyWrites(txn, decision.writes, fence) as MaybePromise<undefined>)
+        : writeUnlessUsed(
+            txn,
+            keyFence,
+            decision,
+            session?.locksNewKeys === false ? undefined : args.lock,
+          );
+    return writing instanceof Promise
+      ? writing.then(this.#written.bind(this, txn, args, session, decision))
+      : this.#written(txn, args, session, decision, writing);
+  }
+
+  /** `used` is the duplicate key that has prevented the writes, if any. */
+  #written(
+    txn: RowTxn,
+    args: ChangeArguments,
+    session: ChangeSession | undefined,
+    decision: Decision,
+    used: Key | undefined,
+  ): MaybePromise<Row | undefined> {
     const { row } = decision;
-    if (decision.unused.length === 0 || this.#presumesUnused(txn, decision, args)) {
-      const writing = applyWrites(txn, decision.writes, this.codec.fence);
-      if (isPromise(writing)) yield* wait(writing);
-    } else {
-      const lock = session?.locksNewKeys === false ? undefined : args.lock;
-      const used = yield* writeUnlessUsed(txn, this.codec.keyFence, decision, lock);
-      if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
-    }
-    const returning = this.returning.valuesOf(row, args.frame);
-    const result = isPromise(returning) ? yield* wait(returning) : returning;
+    if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
+    const result = this.returning.isEmpty ? NO_ROW : this.returning.valuesOf(row, args.frame);
     if (decision.mayBeValid && decision.present.length === 0) return result;
-    const locking = lockReferenced(txn, decision, args, session);
-    if (isPromise(locking)) yield* wait(locking);
-    if (
-      decision.mayBeValid &&
-      (presumesPresent(txn, decision, args) || (yield* arePresent(txn, decision.present)))
-    )
-      return result;
-    if (session === undefined) return undefined;
-    yield* session.checkReferences(row, decision.before);
-    return result;
+    return thenMaybe(result, checkReferences.bind(undefined, txn, args, session, decision));
   }
 
   #presumesUnused(
-    { presumptions }: RowTxn,
+    presumptions: Presumptions,
     { unused, row }: Decision,
     args: ChangeArguments,
   ): boolean {
-    if (presumptions === undefined) return false;
     const options = { format: args.frame.ctx, lock: args.lock };
     return presumptions.tryAdd(unused.map((key) => unusedKey(this.codec, key, row, options)));
   }
 
   /** Locks and reads what the change depends on, and writes nothing. */
-  decide(txn: RowTxn, args: ChangeArguments, session?: ChangeSession): Steps<Decision | undefined> {
-    const { key, row } = args;
-    if (row === undefined) return this.#decideStored(txn, must(key), undefined, args, session);
-    const unique = uniqueKeysOf(this.codec, row);
-    return this.change.kind === 'insert'
-      ? wait(this.inserted(row, unique, args))
-      : this.#decideUpsert(txn, row, unique, args);
+  decide(
+    txn: RowTxn,
+    args: ChangeArguments,
+    session?: ChangeSession,
+  ): MaybePromise<Decision | undefined> {
+    const { row } = args;
+    if (row !== undefined) {
+      const unique = uniqueKeysOf(this.codec, row);
+      return this.change.kind === 'insert'
+        ? this.inserted(row, unique, args)
+        : run(this.#decideUpsert(txn, row, unique, args));
+    }
+    const key = must(args.key);
+    const locked = session === undefined ? this.#lockRow(txn, key, args) : session.lockRow(key);
+    return locked instanceof Promise
+      ? locked.then(this.#decideLocked.bind(this, txn, args, session, key))
+      : this.#decideLocked(txn, args, session, key, locked);
   }
 
   *#decideUpsert(
@@ -258,7 +294,8 @@ export class CompiledChange {
     // Only the arbiters decide what an upsert does. Its other keys can be presumed to be unused.
     const arbiters = txn.presumptions && this.#arbiters;
     const keys = arbiters ? unique.filter((k) => arbiters.has(indexOfKey(codec, k).id)) : unique;
-    const prefetch = (): Reference[] => referencesOf(row, args);
+    const prefetch = (): readonly Reference[] =>
+      referencesOf(args.links, undefined, row, args).present;
     const options = {
       strength: lock.strength,
       wait: lock.wait,
@@ -278,40 +315,69 @@ export class CompiledChange {
       return this.inserted(row, others, args);
     }
     if (change.set.length === 0) return undefined;
-    return yield* this.#decideStored(txn, conflict.key, conflict.value, args);
+    const stored = conflict.value ? conflict : yield* wait(this.#lockRow(txn, conflict.key, args));
+    return yield* wait(this.#decideLocked(txn, args, undefined, conflict.key, stored));
   }
 
-  /** `value` is given if the row is already locked. */
-  *#decideStored(
+  #lockRow(txn: RowTxn, key: Key, args: ChangeArguments): MaybePromise<LockedRow | undefined> {
+    const locking = txn.lock([key], this.fence, this.#lockOptions(args));
+    return locking instanceof Promise ? locking.then((rows) => rows[0]) : locking[0];
+  }
+
+  #lockOptions({ lock }: ChangeArguments): LockOptions {
+    const { timeoutMs, isImplicit } = lock;
+    return { strength: this.change.strength, wait: lock.wait, timeoutMs, isImplicit };
+  }
+
+  #decideLocked(
     txn: RowTxn,
-    key: Key,
-    value: Uint8Array | undefined,
     args: ChangeArguments,
-    session?: ChangeSession,
+    session: ChangeSession | undefined,
+    key: Key,
+    locked: Pick<LockedRow, 'value'> | undefined,
+  ): MaybePromise<Decision | undefined> {
+    if (locked?.value === undefined) return undefined;
+    session?.countRow();
+    const stored = { key, value: locked.value };
+    const isInSession = session !== undefined;
+    if (this.change.readsRevision) return run(this.#decideReading(txn, stored, args, isInSession));
+    let first: MaybePromise<Decision | undefined>;
+    try {
+      first = this.changed(stored, null, args, isInSession);
+    } catch (error) {
+      if (!(error instanceof NeedsLargeValues)) throw error;
+      return run(this.#decideReading(txn, stored, args, isInSession, error));
+    }
+    if (first === undefined) return undefined;
+    if (!(first instanceof Promise) && !mayRepeatLargeValue(first.writes[0]?.value)) return first;
+    return run(this.#decideReading(txn, stored, args, isInSession, first));
+  }
+
+  /**
+   * Decides about a locked row whose revision or large values may have to be read. `first` is the outcome of `changed`,
+   * if the caller has already tried it.
+   */
+  *#decideReading(
+    txn: RowTxn,
+    { key, value }: KvRow,
+    args: ChangeArguments,
+    isInSession: boolean,
+    first?: Decision | Promise<Decision | undefined> | NeedsLargeValues,
   ): Steps<Decision | undefined> {
     const { codec, change } = this;
-    if (session !== undefined) {
-      const locking = session.lockRow(key);
-      value = (locking instanceof Promise ? yield* wait(locking) : locking)?.value;
-      if (value !== undefined) session.countRow();
-    } else if (value === undefined) {
-      const { timeoutMs, isImplicit } = args.lock;
-      const options = { strength: change.strength, wait: args.lock.wait, timeoutMs, isImplicit };
-      const locking = txn.lock([key], this.fence, options);
-      value = (locking instanceof Promise ? yield* wait(locking) : locking)[0]?.value;
-    }
-    if (value === undefined) return undefined;
     const revision = change.readsRevision
       ? revisionOf((yield* wait(txn.getVersions([key], codec.keyFence)))[0])
       : null;
-    for (let { needed } = this; ;) {
+    for (let { needed } = this, tried = first; ; tried = undefined) {
       try {
-        const deciding = this.changed({ key, value }, revision, args, session !== undefined);
-        const decision = isPromise(deciding) ? yield* wait(deciding) : deciding;
+        if (tried instanceof NeedsLargeValues) throw tried;
+        const decision = yield* wait(
+          tried ?? this.changed({ key, value }, revision, args, isInSession),
+        );
         if (decision === undefined || !mayRepeatLargeValue(decision.writes[0]?.value))
           return decision;
         const update = { key, before: must(decision.before), after: decision.row };
-        if (session === undefined && !keepsLongValue(update, needed)) return decision;
+        if (!isInSession && !keepsLongValue(update, needed)) return decision;
         const kept = yield* writeKeepingValues(this.#rereading(txn, args), codec, update);
         return { ...decision, writes: decision.writes.with(0, kept) };
       } catch (error) {
@@ -327,13 +393,8 @@ export class CompiledChange {
   }
 
   /** Reads the locked row again. At a leader, a plain read would also wait for locks that the change can pass. */
-  #rereading(txn: RowTxn, { lock }: ChangeArguments): Pick<RowTxn, 'getMany'> {
-    const options = {
-      strength: this.change.strength,
-      wait: lock.wait,
-      timeoutMs: lock.timeoutMs,
-      isImplicit: lock.isImplicit,
-    };
+  #rereading(txn: RowTxn, args: ChangeArguments): Pick<RowTxn, 'getMany'> {
+    const options = this.#lockOptions(args);
     return {
       getMany: (keys, table) =>
         thenMaybe(txn.lock(keys, table, options), (rows) => rows.map(({ value }) => value)),
@@ -343,14 +404,14 @@ export class CompiledChange {
   /** Completes a row with its generated columns, and checks its constraints. */
   checked(given: Row, command: keyof RowShapes, frame: ScalarFrame, before?: Row): Row {
     const row = this.codec.withGenerated(given, before);
-    const checks = compiledChecks(this.#checks, frame);
+    const checks = this.#checks.length === 0 ? NONE : compiledChecks(this.#checks, frame);
     checkRow(this.table, row, checks, frame.ctx, this.#shapes?.[command], before);
     return row;
   }
 
   inserted(row: Row, unused: readonly Key[], args: ChangeArguments): Decision {
-    const present: Reference[] = [];
-    const mayBeValid = addReferences(args.links, undefined, row, args, present);
+    const { present, mayBeValid } =
+      args.links.length === 0 ? NO_REFERENCES : referencesOf(args.links, undefined, row, args);
     const writes = insertWrites(this.codec, row);
     return { row, before: undefined, unused, writes, present, mayBeValid };
   }
@@ -368,7 +429,7 @@ export class CompiledChange {
     const seen =
       change.readsRevision || args.row ? [...before, revision, ...(args.row ?? NONE)] : before;
     const found = { key: stored.key, before, seen, revision, args, isInSession };
-    const holds = this.conditions.holdFor(seen, args.frame);
+    const holds = this.conditions.isEmpty || this.conditions.holdFor(seen, args.frame);
     return holds instanceof Promise
       ? holds.then(this.#tested.bind(this, found))
       : this.#tested(found, holds);
@@ -389,8 +450,8 @@ export class CompiledChange {
 
   #assigned(found: FoundRow, values: Row): MaybePromise<Decision | undefined> {
     const given = found.before.slice();
-    let at = 0;
-    for (const { ordinal } of this.change.set) given[ordinal] = values[at++] ?? null;
+    const assigned = this.#assignedOrdinals;
+    for (let i = 0; i < assigned.length; i++) given[assigned[i] as number] = values[i] ?? null;
     return this.triggers.length === 0
       ? this.#updated(found, given, this.assignedIndexes)
       : run(this.#triggered(found, given));
@@ -418,12 +479,10 @@ export class CompiledChange {
   ): Decision {
     const after = this.checked(given, 'update', args.frame, before);
     const { unused, writes } = updateWrites(this.codec, key, before, after, indexes);
-    const present: Reference[] = [];
-    const links =
+    const { present, mayBeValid } =
       this.assignedLinks.length === 0
-        ? NONE
-        : args.links.filter((_, position) => this.assignedLinks.includes(position));
-    const mayBeValid = addReferences(links, before, after, args, present);
+        ? NO_REFERENCES
+        : referencesOf(args.links.filter(this.#isAssignedLink), before, after, args);
     const row = this.change.readsRevision ? [...after, revision] : after;
     return { row, before, unused, writes, present, mayBeValid };
   }
@@ -443,47 +502,57 @@ function neededBy(
   return ordinals.filter((i) => ofRules.has(i) || read.has(i) || (returned.has(i) && isOld(i)));
 }
 
-function lockReferenced(
+/** Checks the foreign keys of a written row. Returns `result`, or undefined if a program without a session gives up. */
+function checkReferences(
   txn: RowTxn,
-  { present }: Decision,
-  { countScans, lock: { timeoutMs } }: ChangeArguments,
+  args: ChangeArguments,
   session: ChangeSession | undefined,
-): MaybePromise<void> {
-  return eachMaybe(present, ({ indexOid, link, key }) => {
-    countScans(link.to, indexOid, 1);
+  decision: Decision,
+  result: Row,
+): MaybePromise<Row | undefined> {
+  const { present, mayBeValid, row, before } = decision;
+  const locking = eachMaybe(present, ({ indexOid, link, key }) => {
+    args.countScans(link.to, indexOid, 1);
+    const { timeoutMs } = args.lock;
     const isDeferred = link.key.timing !== undefined && session?.isDeferred(link) !== false;
-    const locking = link.lockKeys(txn, [key], { strength: 'key share', timeoutMs, isDeferred });
-    return isPromise(locking) ? locking.then(() => undefined) : undefined;
+    const locked = link.lockKeys(txn, [key], { strength: 'key share', timeoutMs, isDeferred });
+    return locked instanceof Promise ? locked.then(() => undefined) : undefined;
+  });
+  const checking = thenMaybe(
+    locking,
+    () =>
+      mayBeValid &&
+      ((txn.presumptions !== undefined && presumesPresent(txn.presumptions, decision, args)) ||
+        arePresent(txn, present)),
+  );
+  if (checking === true) return result;
+  return thenMaybe(checking, (isValid) => {
+    if (isValid) return result;
+    return session && thenMaybe(run(session.checkReferences(row, before)), () => result);
   });
 }
 
 function presumesPresent(
-  { presumptions }: RowTxn,
+  presumptions: Presumptions,
   { present, row }: Decision,
   { frame }: ChangeArguments,
 ): boolean {
-  if (presumptions === undefined) return false;
   return presumptions.tryAdd(
     present.map(({ link, key }) => referencedRow(link, key, row, frame.ctx)),
   );
 }
 
-function referencesOf(row: Row, args: ChangeArguments): Reference[] {
-  const present: Reference[] = [];
-  addReferences(args.links, undefined, row, args, present);
-  return present;
-}
-
-/** Appends the keys that `after` references and `before` did not. Returns false if one of them cannot exist. */
-function addReferences(
+/** Returns the keys that `after` references and `before` did not, and whether all of them can exist. */
+function referencesOf(
   links: readonly ForeignKeyLink[],
   before: Row | undefined,
   after: Row,
   { frame }: ChangeArguments,
-  present: Reference[],
-): boolean {
+): References {
+  let present: Reference[] = [];
   let mayBeValid = true;
-  for (const link of links) {
+  for (let i = 0; i < links.length; i++) {
+    const link = links[i] as ForeignKeyLink;
     const reference = link.referenceOf(after, frame.ctx);
     if (typeof reference !== 'object') {
       mayBeValid &&= reference === 'nothing';
@@ -491,8 +560,8 @@ function addReferences(
     }
     const old = before && link.referenceOf(before, frame.ctx);
     if (typeof old === 'object' && old.key === reference.key) continue;
-    const table = codecOf(link.to).keyFence;
-    present.push({ key: reference.key, table, indexOid: link.referencedOid, link });
+    const { toFence: table, referencedOid: indexOid } = link;
+    present = appended(present, { key: reference.key, table, indexOid, link });
   }
-  return mayBeValid;
+  return { present, mayBeValid };
 }

@@ -13,7 +13,7 @@ import { ByteWriter, type ByteReader } from '../../base/bytes.ts';
 import type { FencedKey, LockOptions, TableFence } from '../../base/kv/kv-txn.ts';
 import { PROGRAM_TAG, type RowTxn } from '../../base/kv/row-programs.ts';
 import type { Key } from '../../base/span.ts';
-import { wait, type Steps } from '../../base/steps.ts';
+import { thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
 import { firstUsed, applyWrites, type KeyWrite } from '../exec/tables/row-entries.ts';
 import { readList, writeKeys, readKeys, writeFence, readFence } from '../../base/kv/field-codec.ts';
 import { threshold } from '../../base/thresholds.ts';
@@ -40,50 +40,75 @@ export function fitsOneRequest({ writes }: RowEffects): boolean {
  * Makes the writes, unless a key is in use, which is then returned. The unused keys are locked, so that the statement
  * waits for a competing one. Without `lock`, they are only read.
  */
-export function* writeUnlessUsed(
+export function writeUnlessUsed(
   txn: RowTxn,
   table: TableFence,
-  { unused, writes, present }: RowEffects,
+  effects: RowEffects,
   lock: LockOptions | undefined,
-): Steps<Key | undefined> {
-  if (lock === undefined) {
-    const used = firstUsed(unused, yield* wait(txn.getMany(unused, table)));
-    if (used !== undefined) return used;
-  } else if (unused.length > 0) {
-    const claim = {
-      strength: lock.strength,
-      wait: lock.wait,
-      timeoutMs: lock.timeoutMs,
-      isClaim: true,
-      isImplicit: lock.isImplicit,
-      prefetch: () => present,
-    };
-    const locking = txn.lock(unused, table, claim);
-    const locked = locking instanceof Promise ? yield* wait(locking) : locking;
-    for (let i = 0; i < unused.length; i++) if (locked[i]?.value !== undefined) return unused[i];
-  }
-  const writing = applyWrites(txn, writes, table);
-  if (writing instanceof Promise) yield* wait(writing);
-  return undefined;
+): MaybePromise<Key | undefined> {
+  const { unused, writes } = effects;
+  const write = (used: Key | undefined): MaybePromise<Key | undefined> => {
+    const writing = used === undefined ? applyWrites(txn, writes, table) : undefined;
+    return writing instanceof Promise ? writing.then(() => undefined) : used;
+  };
+  if (lock === undefined)
+    return thenMaybe(txn.getMany(unused, table), (values) => write(firstUsed(unused, values)));
+  if (unused.length === 0) return write(undefined);
+  const claim = {
+    strength: lock.strength,
+    wait: lock.wait,
+    timeoutMs: lock.timeoutMs,
+    isClaim: true,
+    isImplicit: lock.isImplicit,
+    prefetch: () => effects.present,
+  };
+  return thenMaybe(txn.lock(unused, table, claim), (locked) => {
+    let at = 0;
+    while (at < unused.length && locked[at]?.value === undefined) at++;
+    return write(unused[at]);
+  });
 }
 
-export function* arePresent(txn: RowTxn, keys: readonly FencedKey[]): Steps<boolean> {
-  if (keys.length > 1) yield* wait(txn.prefetch(() => keys));
-  for (const { key, table } of keys) {
+export function arePresent(txn: RowTxn, keys: readonly FencedKey[]): MaybePromise<boolean> {
+  const fetching = keys.length > 1 ? txn.prefetch(() => keys) : undefined;
+  return fetching instanceof Promise
+    ? fetching.then(arePresentFrom.bind(undefined, txn, keys, 0, PRESENT))
+    : arePresentFrom(txn, keys, 0, PRESENT);
+}
+
+const PRESENT: readonly boolean[] = [true];
+
+/** `previous` is the answer for the key before `at`. */
+function arePresentFrom(
+  txn: RowTxn,
+  keys: readonly FencedKey[],
+  at: number,
+  previous: readonly boolean[],
+): MaybePromise<boolean> {
+  let found = previous;
+  for (let i = at; i < keys.length && found[0] === true; i++) {
+    const { key, table } = keys[i] as FencedKey;
     const reading = txn.haveRows([key], table);
-    const found = reading instanceof Promise ? yield* wait(reading) : reading;
-    if (found[0] !== true) return false;
+    if (reading instanceof Promise)
+      return reading.then(arePresentFrom.bind(undefined, txn, keys, i + 1));
+    found = reading;
   }
-  return true;
+  return found[0] === true;
 }
 
 /** The lock of a program at a leader, which applies the timeout itself. */
 export const LEADER_LOCK: LockOptions = { strength: 'update', wait: 'block', timeoutMs: 0 };
 
 /** Applies the effects of an INSERT at its leader. Returns false if a check fails. */
-export function* applyInsert(txn: RowTxn, table: TableFence, effects: RowEffects): Steps<boolean> {
-  const used = yield* writeUnlessUsed(txn, table, effects, LEADER_LOCK);
-  return used === undefined && (yield* arePresent(txn, effects.present));
+export function applyInsert(
+  txn: RowTxn,
+  table: TableFence,
+  effects: RowEffects,
+): MaybePromise<boolean> {
+  return thenMaybe(
+    writeUnlessUsed(txn, table, effects, LEADER_LOCK),
+    (used) => used === undefined && arePresent(txn, effects.present),
+  );
 }
 
 const out = new ByteWriter(512);

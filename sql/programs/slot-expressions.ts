@@ -3,7 +3,7 @@ import type { MaybePromise } from '../../base/maybe-promise.ts';
 import type { Scalar } from '../algebra/scalar.ts';
 import { compileScalar, type CompileEnv } from '../compile/compile-scalar.ts';
 import { mayOffload, sessionOffloader } from '../compile/costly-calls.ts';
-import { NO_ROW, type Compiled, type ScalarFrame } from '../compile/frame.ts';
+import type { Compiled, ScalarFrame } from '../compile/frame.ts';
 import { evaluatedOrOffloaded } from '../exec/evaluation-wait.ts';
 import type { Datum, Row } from '../types/datum.ts';
 import { noSession } from '../compile/fold-context.ts';
@@ -15,15 +15,22 @@ export const BY_SLOT: CompileEnv = {
 };
 
 export class SlotExpressions {
+  readonly isEmpty: boolean;
+  /** Like `evaluate`, but waits for calls that are offloaded. */
+  readonly valuesOf: (row: Row, frame: ScalarFrame) => MaybePromise<Row>;
+  /** Like `test`, but waits for calls that are offloaded. */
+  readonly holdFor: (row: Row, frame: ScalarFrame) => MaybePromise<boolean>;
   readonly #compiled: readonly Compiled[];
 
   constructor(scalars: readonly Scalar[]) {
+    this.isEmpty = scalars.length === 0;
     const offloaderOf = mayOffload(scalars) ? sessionOffloader : undefined;
     this.#compiled = scalars.map((scalar) => compileScalar(scalar, BY_SLOT, offloaderOf));
-  }
-
-  get isEmpty(): boolean {
-    return this.#compiled.length === 0;
+    const { evaluate, test } = this;
+    this.valuesOf = offloaderOf
+      ? (row, frame) => evaluatedOrOffloaded(evaluate, row, frame)
+      : evaluate;
+    this.holdFor = offloaderOf ? (row, frame) => evaluatedOrOffloaded(test, row, frame) : test;
   }
 
   /** Returns the values, and throws if a call has to wait. */
@@ -37,17 +44,9 @@ export class SlotExpressions {
 
   /** Returns true if each expression is true, and stops at the first that is not. Throws if a call has to wait. */
   readonly test = (row: Row, frame: ScalarFrame): boolean => {
-    for (const condition of this.#compiled) if (condition(row, frame) !== true) return false;
+    const compiled = this.#compiled;
+    for (let i = 0; i < compiled.length; i++)
+      if ((compiled[i] as Compiled)(row, frame) !== true) return false;
     return true;
   };
-
-  /** Like `evaluate`, but waits for calls that are offloaded. */
-  valuesOf(row: Row, frame: ScalarFrame): MaybePromise<Row> {
-    return this.#compiled.length === 0 ? NO_ROW : evaluatedOrOffloaded(this.evaluate, row, frame);
-  }
-
-  /** Like `test`, but waits for calls that are offloaded. */
-  holdFor(row: Row, frame: ScalarFrame): MaybePromise<boolean> {
-    return this.#compiled.length === 0 || evaluatedOrOffloaded(this.test, row, frame);
-  }
 }

@@ -72,6 +72,9 @@ export class ForeignKeyLink implements ScanSite {
   readonly to: TableDescriptor;
   /** The name of the referenced table. `to` may be only one of its partitions. */
   readonly toName: string;
+  /** The fence for reading the keys of `to`. */
+  readonly toFence: TableFence;
+  readonly #isToLeases: boolean;
   /** Ordinals of the referencing columns. `toOrdinals` has the referenced columns in the same order. */
   readonly fromOrdinals: readonly number[];
   readonly toOrdinals: readonly number[];
@@ -100,6 +103,8 @@ export class ForeignKeyLink implements ScanSite {
     this.key = key;
     this.from = from;
     this.to = to;
+    this.toFence = codecOf(to).keyFence;
+    this.#isToLeases = isLeaseTable(to);
     this.fromOrdinals = key.columnIds.map((id) => ordinalOf(from, id));
     this.toOrdinals = key.referencedColumnIds.map((id) => ordinalOf(to, id));
     const types = key.columnIds.map((id, i) => ({
@@ -141,7 +146,8 @@ export class ForeignKeyLink implements ScanSite {
   referenceOf(row: Row, ctx: ReadContext): Reference {
     const { fromOrdinals } = this;
     let nulls = 0;
-    for (const ordinal of fromOrdinals) if ((row[ordinal] ?? null) === null) nulls++;
+    for (let i = 0; i < fromOrdinals.length; i++)
+      if ((row[fromOrdinals[i] as number] ?? null) === null) nulls++;
     if (nulls > 0) {
       return nulls < fromOrdinals.length && this.key.match === 'full' ? 'mixed' : 'nothing';
     }
@@ -157,8 +163,8 @@ export class ForeignKeyLink implements ScanSite {
 
   /** Adds the schema version of the referenced table, or of its partition, to a referenced key. */
   fenced(key: Key): FencedKey {
-    const table = this.tree === undefined ? this.to : memberAt(this.tree, key).table;
-    return { key, table: codecOf(table).keyFence };
+    const { tree } = this;
+    return { key, table: tree ? codecOf(memberAt(tree, key).table).keyFence : this.toFence };
   }
 
   /** Returns, for each key, whether the referenced table has a row with it, or rows that cover its period. */
@@ -169,7 +175,7 @@ export class ForeignKeyLink implements ScanSite {
   ): Steps<readonly boolean[]> {
     if (this.key.hasPeriod) return this.#areCovered(txn, keys, yielder);
     if (this.tree !== undefined) return this.#haveRowsInPartitions(txn, keys, this.tree);
-    return wait(txn.haveRows(keys, codecOf(this.to).keyFence));
+    return wait(txn.haveRows(keys, this.toFence));
   }
 
   *#areCovered(
@@ -209,9 +215,17 @@ export class ForeignKeyLink implements ScanSite {
     keys: readonly Key[],
     options: ConstraintLockOptions,
   ): MaybePromise<boolean> {
-    if (this.key.hasPeriod || isLeaseTable(this.to)) return false;
-    if (this.tree === undefined)
-      return txn.lockConstraintKeys(keys, codecOf(this.to).keyFence, options);
+    if (this.key.hasPeriod || this.#isToLeases) return false;
+    return this.tree === undefined
+      ? txn.lockConstraintKeys(keys, this.toFence, options)
+      : this.#lockInPartitions(txn, keys, options);
+  }
+
+  #lockInPartitions(
+    txn: Pick<KvTxn, 'lockConstraintKeys'>,
+    keys: readonly Key[],
+    options: ConstraintLockOptions,
+  ): MaybePromise<boolean> {
     const byPartition = new Map<TableFence, Key[]>();
     for (const key of keys) {
       const { table } = this.fenced(key);
@@ -230,7 +244,7 @@ export class ForeignKeyLink implements ScanSite {
 
   /** Like `haveRows`, for new references. A lease that is marked as ended counts as absent. */
   mayReference(txn: KvTxn, keys: readonly Key[], yielder?: Yielder): Steps<readonly boolean[]> {
-    return isLeaseTable(this.to) ? this.#areLive(txn, keys) : this.haveRows(txn, keys, yielder);
+    return this.#isToLeases ? this.#areLive(txn, keys) : this.haveRows(txn, keys, yielder);
   }
 
   *#areLive(txn: KvTxn, keys: readonly Key[]): Steps<readonly boolean[]> {
@@ -398,7 +412,7 @@ function keyOfIndex(table: TableDescriptor, key: LinkedKey): (row: Row) => Key {
   const index = indexOfLink(table, key);
   if (index === undefined) throw internalError(`no unique index for foreign key ${key.name}`);
   const codec = codecOf(table);
-  if (index === table.primary) return (row) => codec.primaryKey(row);
+  if (index === table.primary) return codec.primaryKey.bind(codec);
   const entries = must(codec.indexes.find((other) => other.index === index));
   return (row) => must(entries.entryKey(row, ''));
 }

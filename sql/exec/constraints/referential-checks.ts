@@ -7,6 +7,7 @@
  * The referenced row is read only as an existence check, under a shared constraint lock (TXN-18). Transactions that
  * reference the same row therefore do not conflict.
  */
+import { appended } from '../../../base/short-list.ts';
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { NO_STEPS, wait } from '../../../base/steps.ts';
@@ -96,8 +97,10 @@ export class ReferenceCheck implements EventHandler {
   /** Returns the key that a check of the row would look up, if there is one. */
   keyFor(row: Row): FencedKey | undefined {
     const link = this.#link;
-    const key = keyIn(link.referenceOf(row, this.#context.ports.ctx));
-    return key === null || link.key.hasPeriod ? undefined : link.fenced(key);
+    const reference = link.referenceOf(row, this.#context.ports.ctx);
+    return typeof reference !== 'object' || link.key.hasPeriod
+      ? undefined
+      : link.fenced(reference.key);
   }
 
   /**
@@ -166,10 +169,18 @@ export class ReferenceCheck implements EventHandler {
    * dropped.
    */
   *select(events: readonly Row[]): Steps<readonly boolean[]> {
-    if (this.#context.mayRemoveRows) return events.map(() => true);
-    const keys = events.map((event) => (event as CheckEvent)[1]);
-    yield* this.#lookUp(new Set(keys));
-    return keys.map((key) => key === null || this.#exists.get(key) !== true);
+    if (this.#context.mayRemoveRows) return new Array<boolean>(events.length).fill(true);
+    yield* this.#lookUp(referencedKeysOf(events));
+    return this.#areUnconfirmed(events);
+  }
+
+  #areUnconfirmed(events: readonly Row[]): boolean[] {
+    const answers = new Array<boolean>(events.length);
+    for (let i = 0; i < events.length; i++) {
+      const key = (events[i] as CheckEvent)[1];
+      answers[i] = key === null || this.#exists.get(key) !== true;
+    }
+    return answers;
   }
 
   /**
@@ -231,12 +242,12 @@ export class ReferenceCheck implements EventHandler {
       this.#exists.clear();
       this.#cachedBytes = 0;
     }
-    const unknown: Key[] = [];
+    let unknown: Key[] = [];
     for (const key of keys) {
       if (key === null) continue;
       if (!this.#exists.has(key)) this.#cachedBytes += datumBytes(key);
       else if (!this.#mayHaveChanged(key)) continue;
-      unknown.push(key);
+      unknown = appended(unknown, key);
     }
     return unknown.length === 0 ? NO_STEPS : this.#lockAndRead(unknown);
   }
@@ -256,6 +267,12 @@ export class ReferenceCheck implements EventHandler {
     const value = yield* wait(this.#context.ports.txn.get(key, constraintFence(from)));
     return value === undefined ? undefined : codec.readRow({ key, value });
   }
+}
+
+function referencedKeysOf(events: readonly Row[]): Set<Key | null> {
+  const keys = new Set<Key | null>();
+  for (let i = 0; i < events.length; i++) keys.add((events[i] as CheckEvent)[1]);
+  return keys;
 }
 
 function keyIn(reference: Reference): Key | null {

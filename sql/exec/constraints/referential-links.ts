@@ -29,9 +29,15 @@ export class ReferentialLinks {
 
   /** Returns the foreign keys that the table's own rows must satisfy, in creation order. */
   *outgoing(table: TableDescriptor): Steps<ForeignKeyLink[]> {
-    const links: ForeignKeyLink[] = [];
-    for (const key of table.foreignKeys)
-      if (!key.isNotEnforced) links.push(yield* this.#linkFrom(table, key));
+    let links: ForeignKeyLink[] = [];
+    for (let i = 0; i < table.foreignKeys.length; i++) {
+      const key = table.foreignKeys[i] as ForeignKeyDescriptor;
+      if (key.isNotEnforced) continue;
+      links = appended(
+        links,
+        this.#cachedLinkFrom(table, key) ?? (yield* this.#linkFrom(table, key)),
+      );
+    }
     return inCreationOrder(links);
   }
 
@@ -80,6 +86,16 @@ export class ReferentialLinks {
     if (tree === undefined || this.#confirmed?.has(tree) === true) return;
     yield* confirmPartitionTree(tree, this.#ports.txn);
     (this.#confirmed ??= new Set()).add(tree);
+  }
+
+  /** Returns the result of `#linkFrom`, or undefined if that may have to wait or fail. */
+  #cachedLinkFrom(table: TableDescriptor, key: ForeignKeyDescriptor): ForeignKeyLink | undefined {
+    const { tables } = this.#ports;
+    // Without a stamp, the transaction may see other descriptors than the newest ones.
+    if (key.referencedTableId === table.id || tables.stampFor(table) === undefined)
+      return undefined;
+    const to = tables.cached(key.referencedTableId);
+    return to && !isPartitioned(to) && agree(table, to) ? linkOf(table, key, to) : undefined;
   }
 
   *#linkFrom(table: TableDescriptor, key: ForeignKeyDescriptor): Steps<ForeignKeyLink> {
@@ -144,7 +160,8 @@ export function cachedLinksFrom(
 ): ForeignKeyLink[] | undefined {
   let links: ForeignKeyLink[] = [];
   if (table.foreignKeys.length === 0 || !areReferencesEnforced(table, tables)) return links;
-  for (const key of table.foreignKeys) {
+  for (let i = 0; i < table.foreignKeys.length; i++) {
+    const key = table.foreignKeys[i] as ForeignKeyDescriptor;
     const to = key.referencedTableId === table.id ? table : tables.cached(key.referencedTableId);
     if (to === undefined || (to !== table && !agree(table, to))) return undefined;
     const holder = isPartitioned(to) ? referencedPartition(table, key, to, tables) : to;

@@ -1,7 +1,7 @@
 /** Operators that lock table rows, either before or after reading them. */
 import { type Key, detachedKey, hasPrefix } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { wait } from '../../../base/steps.ts';
+import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type {
   KvReads,
   KvRow,
@@ -16,16 +16,17 @@ import { UnfetchedRows, deferring, wantedOf } from '../../../base/kv/whole-rows.
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { evaluating } from '../evaluation-wait.ts';
+import { Suspended, evaluatedNow, evaluating } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator } from '../operator.ts';
 import { Yielder } from '../operator.ts';
 import type { TableCodec } from '../tables/table-codec.ts';
 import type { RowKeySet } from '../spill/row-key-set.ts';
+import { areRising } from '../tables/row-entries.ts';
 import { must } from '../../../base/assert.ts';
 import type { ScanTally } from '../scan-tally.ts';
 import { keysToLockAfter } from './failed-locks.ts';
 import { sortStrings } from '../../../base/collections/merge-sort.ts';
-import { decodeRow, type ScanInput, type ScanSpec } from './scan-operators.ts';
+import { decodeRow, decoderOf, type ScanInput, type ScanSpec } from './scan-operators.ts';
 import { isRewriteOn } from '../../optimize/rewrites.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
@@ -72,10 +73,15 @@ export class LockedPointsOperator implements Operator {
     this.#reads = locking.reads;
   }
 
-  *next(): Steps<Batch | undefined> {
-    if (this.#isDone) return this.#pieces && (yield* this.#nextDeferred(this.#pieces));
+  next(): Steps<Batch | undefined> {
+    if (!this.#isDone) return this.#first();
+    return this.#pieces === undefined ? NO_STEPS : this.#nextDeferred(this.#pieces);
+  }
+
+  *#first(): Steps<Batch | undefined> {
     this.#isDone = true;
-    const asked = yield* evaluating(this.#input.access);
+    let asked = evaluatedNow(this.#input.access, undefined, undefined);
+    if (asked instanceof Suspended) asked = yield* asked.steps;
     const access = asked.kind === 'pending' ? yield* asked.finish(this.#yielder) : asked;
     if (access.kind !== 'points') return undefined;
     // All rows are read before the statement writes any. An update could otherwise move a row to one of the later keys.
@@ -104,18 +110,16 @@ export class LockedPointsOperator implements Operator {
   *#lockAndRead(keys: readonly Key[], batch: Batch): Steps<void> {
     const { predicate } = this.#input;
     const { fence } = this.#spec;
-    const target = { table: this.#spec.codec.table, fence: deferring(fence) };
     let locked: readonly LockedRow[];
     try {
-      locked = yield* lockRows(this.#txn, keys, target, this.#lock);
+      locked = yield* wait(this.#txn.lock(keys, deferring(fence), this.#lock));
     } catch (error) {
-      const matches = predicate && ((row: KvRow): boolean => predicate(decodeRow(this.#spec, row)));
-      const lookup = { txn: this.#txn, fence, keys, matches };
-      const fewer = yield* keysToLockAfter(error, lookup);
-      locked = fewer.length === 0 ? [] : yield* lockRows(this.#txn, fewer, target, this.#lock);
+      locked = yield* this.#lockFewer(keys, error);
     }
     const reads = this.#reads;
-    for (const { key, value: latest } of locked) {
+    const decode = decoderOf(this.#spec);
+    for (let i = 0; i < locked.length; i++) {
+      const { key, value: latest } = locked[i] as LockedRow;
       // The statement must not see what its own triggers and functions have written.
       const isOwn = reads !== undefined && this.#txn.wrote(key);
       const value = isOwn ? yield* wait(reads.get(key, fence)) : latest;
@@ -126,9 +130,21 @@ export class LockedPointsOperator implements Operator {
         this.#deferred.push({ key, value });
         continue;
       }
-      const row = decodeRow(this.#spec, { key, value });
-      if (predicate === undefined || (yield* evaluating(() => predicate(row)))) batch.push(row);
+      const row = decode({ key, value });
+      const passes = predicate === undefined || evaluatedNow(predicate, row, undefined);
+      if (passes instanceof Suspended ? yield* passes.steps : passes) batch.push(row);
     }
+  }
+
+  /** After a failed request, locks only the keys whose rows qualify. */
+  *#lockFewer(keys: readonly Key[], error: unknown): Steps<readonly LockedRow[]> {
+    const { predicate } = this.#input;
+    const { fence, codec } = this.#spec;
+    const matches = predicate && ((row: KvRow): boolean => predicate(decodeRow(this.#spec, row)));
+    const lookup = { txn: this.#txn, fence, keys, matches };
+    const fewer = yield* keysToLockAfter(lockFailure(error, codec.table), lookup);
+    const target = { table: codec.table, fence: deferring(fence) };
+    return fewer.length === 0 ? [] : yield* lockRows(this.#txn, fewer, target, this.#lock);
   }
 
   close(): void {
@@ -217,7 +233,9 @@ export class LockOperator implements Operator {
 
   *next(): Steps<Batch | undefined> {
     if (this.#chunk === 0) {
-      this.#chunk = Math.max(1, Math.min(yield* evaluating(this.#limit), CHUNK_MAX.value));
+      let limit = evaluatedNow(this.#limit, undefined, undefined);
+      if (limit instanceof Suspended) limit = yield* limit.steps;
+      this.#chunk = Math.max(1, Math.min(limit, CHUNK_MAX.value));
     }
     for (;;) {
       if (this.#batch.length === 0) {
@@ -307,8 +325,7 @@ export function unwrittenRows(
 
 /** Returns the distinct keys in ascending order, in which a scan of the primary index already has them. */
 function sortedKeys(keys: Key[]): Key[] {
-  const areRising = keys.every((key, i) => i === 0 || must(keys[i - 1]) < key);
-  return areRising ? keys : sortStrings([...new Set(keys)]);
+  return areRising(keys) ? keys : sortStrings([...new Set(keys)]);
 }
 
 export function* lockRows(
@@ -331,11 +348,10 @@ export type CodecAt = (key: Key) => TableCodec;
 export function endOfTable(keys: readonly Key[], codecAt: CodecAt, from: number): number {
   const codec = codecAt(must(keys[from]));
   let to = from + 1;
-  while (
-    to < keys.length &&
-    (hasPrefix(must(keys[to]), codec.prefix) || codecAt(must(keys[to])) === codec)
-  )
-    to++;
+  for (; to < keys.length; to++) {
+    const key = keys[to] as Key;
+    if (!hasPrefix(key, codec.prefix) && codecAt(key) !== codec) break;
+  }
   return to;
 }
 

@@ -4,11 +4,16 @@ import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Datum, Row } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';
-import { evaluating, evaluatingWhile, OffloadWait } from '../evaluation-wait.ts';
+import {
+  evaluating,
+  evaluatingWhile,
+  OffloadWait,
+  startEvaluatingWhile,
+} from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import type { Evaluate, Predicate } from '../../compile/row-env.ts';
 import { BATCH_BYTES, BATCH_ROWS, Yielder } from '../operator.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { NO_STEPS, wait, type Steps } from '../../../base/steps.ts';
 import { BatchMeter } from '../batch-meter.ts';
 import type { Runahead } from '../runahead.ts';
 
@@ -361,9 +366,12 @@ export class IterableOperator implements Operator {
     this.#yielder = new Yielder(ports);
   }
 
-  *next(): Steps<Batch | undefined> {
+  next(): Steps<Batch | undefined> {
     this.#meter.reset();
-    if (this.#isDone) return undefined;
+    return this.#isDone ? NO_STEPS : this.#nextBatch();
+  }
+
+  *#nextBatch(): Steps<Batch | undefined> {
     const batch: Batch = [];
     const addRow = (): boolean => {
       if (batch.length >= this.#batchRows || this.#meter.isFull) return false;
@@ -372,7 +380,7 @@ export class IterableOperator implements Operator {
       else batch.push(this.#meter.add(result.value));
       return !this.#isDone;
     };
-    yield* evaluatingWhile(addRow, this.#yielder);
+    yield* startEvaluatingWhile(addRow, this.#yielder);
     return batch.length === 0 ? undefined : batch;
   }
 
@@ -426,14 +434,14 @@ export class RowsOperator implements Operator {
     this.#rows = rows;
   }
 
-  *next(): Steps<Batch | undefined> {
-    if (this.#at >= this.#rows.length) return undefined;
+  next(): Steps<Batch | undefined> {
+    if (this.#at >= this.#rows.length) return NO_STEPS;
     const from = this.#at;
     const to = Math.min(from + BATCH_ROWS.value, this.#rows.length);
     for (let bytes = 0; this.#at < to && bytes < BATCH_BYTES.value; this.#at++) {
-      bytes += rowBytes(must(this.#rows[this.#at]));
+      bytes += rowBytes(this.#rows[this.#at] as Row);
     }
-    return this.#rows.slice(from, this.#at);
+    return wait(this.#rows.slice(from, this.#at));
   }
 
   close(): void {

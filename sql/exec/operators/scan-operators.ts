@@ -2,6 +2,7 @@
  * Operators that read table rows: point lookups, scans of the primary index, and scans through a secondary index.
  * Output rows contain only the requested columns, followed by the row's key if that is requested.
  */
+import { must } from '../../../base/assert.ts';
 import type { DecodedColumns, PackedPart } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -10,7 +11,7 @@ import type { KvCursor, KvRow, KvTxn, ScanOptions, TableFence } from '../../../b
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
 import type { Datum } from '../../types/datum.ts';
-import { evaluating, OffloadWait, evaluatingWhile } from '../evaluation-wait.ts';
+import { Suspended, evaluatedNow, OffloadWait, evaluatingWhile } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import type { Predicate } from '../../compile/row-env.ts';
 import { Yielder, largeValuesOf } from '../operator.ts';
@@ -293,16 +294,40 @@ export class ScanOperator implements Operator {
     return !this.#spec.withKey && this.#spec.columns?.mayOmitRows === true;
   }
 
-  *#nextRows(): Steps<readonly KvRow[] | undefined> {
-    if (this.#spec.isPrimary) {
-      const rows =
-        this.#isDone && this.#deferred === undefined ? undefined : yield* this.#entries();
-      if (rows === undefined) return undefined;
-      this.#input.source.noteEntries?.(rows);
-      // A scan with keys feeds locks, and rows that are read early are more often outdated when they are locked.
-      const gathersRows = this.#ahead?.gathersKeys === true && !this.#spec.withKey;
-      return gathersRows ? yield* this.#withLaterRows(rows) : rows;
+  #nextRows(): Steps<readonly KvRow[] | undefined> {
+    if (this.#access === undefined && !this.#isDone) {
+      const access = evaluatedNow(this.#input.access, undefined, undefined);
+      if (access instanceof Suspended || access.kind === 'pending') return this.#rowsAfter(access);
+      this.#access = access;
     }
+    if (!this.#spec.isPrimary) return this.#nextFetchedRows();
+    if (this.#isDone && this.#deferred === undefined) return NO_STEPS;
+    const hasManySpans = this.#access?.kind === 'spans' && this.#access.spans.length > 1;
+    return hasManySpans || this.#input.source.noteEntries !== undefined
+      ? this.#nextPrimaryRows()
+      : this.#entries();
+  }
+
+  /** Finishes computing the access, and then reads the first rows. */
+  *#rowsAfter(
+    begun: Suspended<ScanAccess | PendingAccess> | PendingAccess,
+  ): Steps<readonly KvRow[] | undefined> {
+    const access = begun instanceof Suspended ? yield* begun.steps : begun;
+    this.#access = access.kind === 'pending' ? yield* access.finish(this.#yielder) : access;
+    return yield* this.#nextRows();
+  }
+
+  *#nextPrimaryRows(): Steps<readonly KvRow[] | undefined> {
+    const rows = yield* this.#entries();
+    if (rows === undefined) return undefined;
+    this.#input.source.noteEntries?.(rows);
+    // A scan with keys feeds locks, and rows that are read early are more often outdated when they are locked.
+    const gathersRows = this.#ahead?.gathersKeys === true && !this.#spec.withKey;
+    return gathersRows ? yield* this.#withLaterRows(rows) : rows;
+  }
+
+  /** Returns the rows that the next entries of a secondary index point to. */
+  *#nextFetchedRows(): Steps<readonly KvRow[] | undefined> {
     if (this.#deferred !== undefined) return yield* this.#nextDeferred(this.#deferred);
     let keys = this.#unfetched ?? (this.#isDone ? undefined : yield* this.#nextKeys());
     if (keys === undefined) return undefined;
@@ -379,20 +404,13 @@ export class ScanOperator implements Operator {
   }
 
   #nextEntries(): Steps<readonly KvRow[] | undefined> {
-    const access = this.#access;
-    if (access === undefined) return this.#firstEntries();
+    const access = must(this.#access);
     if (access.kind === 'spans') return this.#nextOfSpans(access.spans);
     if (access.kind === 'points') return this.#nextPoints(access.keys);
     const from = this.#nextEntry;
     this.#nextEntry += ENTRIES_AT_ONCE.value;
     const entries = access.entries.slice(from, this.#nextEntry);
     return wait(entries.length === 0 ? undefined : entries);
-  }
-
-  *#firstEntries(): Steps<readonly KvRow[] | undefined> {
-    const access = yield* evaluating(this.#input.access);
-    this.#access = access.kind === 'pending' ? yield* access.finish(this.#yielder) : access;
-    return yield* this.#nextEntries();
   }
 
   *#nextPoints(all: readonly Key[]): Steps<readonly KvRow[]> {
@@ -457,7 +475,11 @@ export class ScanOperator implements Operator {
         this.#hasManyEntries = mayPackEntries && (length?.rows ?? 0) >= PACKED_ENTRIES_MIN.value;
         if (this.#isLong || this.#hasManyEntries) return [];
       }
-      const rows = yield* this.#inSpan(batchOf(this.#cursor));
+      const reading =
+        this.#ahead === undefined
+          ? this.#cursor.next()
+          : yield* this.#inSpan(batchOf(this.#cursor));
+      const rows = reading instanceof Promise ? yield* wait(reading) : reading;
       this.#spanRows += rows?.length ?? 0;
       const hasMore = rows !== undefined && this.#cursor.isExhausted !== true;
       this.#isLong = hasMore && mayPack && (!isShort || this.#spanRows >= PACKED_ROWS_MIN.value);
@@ -506,19 +528,23 @@ export class ScanOperator implements Operator {
 
   #visitRows(rows: readonly KvRow[], visit: Visit): Steps<void> {
     const { predicate } = this.#input;
-    if (predicate === undefined) {
-      return this.#yielder.each(rows, (kvRow) => visit(decodeRow(this.#spec, kvRow)));
-    }
+    if (predicate !== undefined) return this.#visitPassing(rows, predicate, visit);
+    const decode = decoderOf(this.#spec);
+    return this.#yielder.each(rows, (kvRow) => visit(decode(kvRow)));
+  }
+
+  #visitPassing(rows: readonly KvRow[], predicate: Predicate, visit: Visit): Steps<void> {
+    const decode = decoderOf(this.#spec);
     const readTested = rows.length > 1 ? this.#spec.readTested?.() : undefined;
     const show = (at: number): void => {
       const kvRow = rows[at] as KvRow;
       // A row that passes is decoded twice, which pays only while most rows fail.
       const isPartial = readTested !== undefined && this.#excessFailures > 0;
-      const row = isPartial ? readTested(kvRow) : decodeRow(this.#spec, kvRow);
+      const row = isPartial ? readTested(kvRow) : decode(kvRow);
       if (predicate(row)) {
         this.#passed++;
         this.#excessFailures--;
-        visit(isPartial ? decodeRow(this.#spec, kvRow) : row);
+        visit(isPartial ? decode(kvRow) : row);
       } else this.#excessFailures++;
       this.#nextToVisit = at + 1;
     };
@@ -634,9 +660,18 @@ function* packedOf(
   return yield* wait(cursor?.nextPacked?.(decodedOf));
 }
 
-export function decodeRow({ read, withKey }: ScanSpec, kvRow: KvRow): Datum[] {
-  if (!withKey) return read(kvRow);
-  return read.readWithKey?.(kvRow) ?? appended(read(kvRow), kvRow.key);
+export function decodeRow(spec: ScanSpec, kvRow: KvRow): Datum[] {
+  return decoderOf(spec)(kvRow);
+}
+
+/** Returns the function that decodes a stored row into a row of the scan. */
+export function decoderOf({ read, withKey }: ScanSpec): (kvRow: KvRow) => Datum[] {
+  if (!withKey) return read;
+  return read.readWithKey ?? withKeyAppended.bind(undefined, read);
+}
+
+function withKeyAppended(read: RowReader, kvRow: KvRow): Datum[] {
+  return appended(read(kvRow), kvRow.key);
 }
 
 export function presentRows(

@@ -100,7 +100,8 @@ export function checkRow(
     if (column.isVirtual && codecOf(table).virtualValue(row, i) !== null) continue;
     throw notNullViolation(table, column.name, rowDetail(table, row, format, shape));
   }
-  for (const check of checks) {
+  for (let i = 0; i < checks.length; i++) {
+    const check = checks[i] as CompiledCheck;
     if (check.holds(row, before)) continue;
     const detail = rowDetail(table, row, format, shape);
     throw check.isOfView === true
@@ -117,8 +118,10 @@ export function checkRow(
  */
 export function uniqueKeysOf(codec: TableCodec, row: Row): Key[] {
   const keys = codec.table.hasPrimaryKey ? [codec.primaryKey(row)] : [];
-  for (const index of codec.indexes) {
-    const key = index.isExclusive(row) ? index.entryKey(row, '') : undefined;
+  for (let i = 0; i < codec.indexes.length; i++) {
+    const index = codec.indexes[i] as IndexCodec;
+    const key =
+      index.index.isUnique && index.isExclusive(row) ? index.entryKey(row, '') : undefined;
     if (key !== undefined) keys.push(key);
   }
   return keys;
@@ -168,13 +171,19 @@ export function firstUsed(
   return keys.find((_, i) => values[i] !== undefined);
 }
 
+export function areRising(keys: readonly Key[]): boolean {
+  for (let i = 1; i < keys.length; i++) if ((keys[i - 1] as Key) >= (keys[i] as Key)) return false;
+  return true;
+}
+
 /** The first write is that of the row itself. */
 export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
   const pieces = codec.primaryPieces(row);
   let writes: KeyWrite[] = [{ key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) }];
   /** The value of every entry that holds only the primary key. */
   let pointer: Uint8Array | undefined;
-  for (const index of codec.indexes) {
+  for (let i = 0; i < codec.indexes.length; i++) {
+    const index = codec.indexes[i] as IndexCodec;
     if (index.hasManyEntries || index.holdsColumns) {
       for (const each of index.entries(row, pieces)) writes.push(each);
       continue;
@@ -213,17 +222,19 @@ export function updateWrites(
   after: Row,
   indexes = codec.indexes,
 ): UpdateWrites {
+  const keepsKey = areIdenticalAt(codec.primaryOrdinals, before, after);
+  if (keepsKey && indexes.length === 0)
+    return { unused: [], writes: [{ key, value: codec.encodeUpdated(key, after) }] };
   const oldPieces = codec.piecesOfKey(key);
-  const newPieces = areIdenticalAt(codec.primaryOrdinals, before, after)
-    ? oldPieces
-    : codec.primaryPieces(after);
+  const newPieces = keepsKey ? oldPieces : codec.primaryPieces(after);
   const isMoved = oldPieces !== newPieces;
   const newKey = isMoved ? codec.keyOfPieces(newPieces) : key;
   const unused = isMoved ? [newKey] : [];
   const writes: KeyWrite[] = [{ key: newKey, value: codec.encodeUpdated(newKey, after) }];
   if (isMoved) writes.push({ key, value: null });
   const all = { unused, writes };
-  for (const index of indexes) addIndexWrites(all, index, before, after, oldPieces, newPieces);
+  for (let i = 0; i < indexes.length; i++)
+    addIndexWrites(all, indexes[i] as IndexCodec, before, after, oldPieces, newPieces);
   return all;
 }
 

@@ -90,7 +90,6 @@ const WRITE_COPIES = 5;
 const REWRITE_COPIES = 2;
 
 function requireHeapToWrite({ length }: Uint8Array, storedBytes: number): void {
-  if (length <= LARGE_ROW_BYTES.value) return;
   const hasGrown = length > storedBytes + LARGE_ROW_BYTES.value;
   if (!hasGrown) makeHeapRoomFor(length * WRITE_COPIES);
   requireHeap(length * (hasGrown ? WRITE_COPIES : REWRITE_COPIES));
@@ -118,12 +117,14 @@ export class TableCodec {
   readonly span: Span;
   readonly primaryOrdinals: readonly number[];
   readonly indexes: readonly IndexCodec[];
+  /** Encodes the primary key columns of a row, without the index prefix and the end marker. */
+  readonly primaryPieces: KeyEncoder;
+  /** Decodes all columns of a row. */
+  readonly readRow: RowReader;
   readonly #primaryColumns: readonly KeyColumn[];
-  readonly #encodePieces: KeyEncoder;
   readonly #encodeValue: RowEncoder;
   readonly #valueOrdinals: readonly number[];
   readonly #readers = new Map<string, RowReader>();
-  readonly #readAll: RowReader;
   readonly #virtualValues: (((row: Row) => Datum) | undefined)[] = [];
   #generator: { readonly generate: ReturnType<typeof generatorOf> } | undefined;
 
@@ -135,14 +136,14 @@ export class TableCodec {
     this.span = prefixSpan(this.prefix);
     this.#primaryColumns = keyColumnsOf(table, table.primary);
     this.primaryOrdinals = ordinalsOf(table, table.primary);
-    this.#encodePieces = compileKeyEncoder(this.#primaryColumns, this.primaryOrdinals);
+    this.primaryPieces = compileKeyEncoder(this.#primaryColumns, this.primaryOrdinals);
     this.#valueOrdinals = table.columns.flatMap((column, ordinal) => {
       const isInKey = this.primaryOrdinals.includes(ordinal) && keyKeepsValue(column.type);
       return isInKey ? [] : [ordinal];
     });
     this.#encodeValue = compileRowEncoder(this.#valueColumns(), this.#valueOrdinals);
     this.indexes = table.indexes.map((index) => new IndexCodec(table, index));
-    this.#readAll = this.#makeReader(
+    this.readRow = this.#makeReader(
       table.columns.map((_, ordinal) => ordinal),
       table.columns.length,
     );
@@ -167,13 +168,8 @@ export class TableCodec {
     return (this.#virtualValues[ordinal] ??= generatedValue(table, columnAt(table, ordinal)))(row);
   }
 
-  /** Encodes the primary key columns of a row, without the index prefix and the end marker. */
-  primaryPieces(row: Row): string {
-    return this.#encodePieces(row);
-  }
-
   primaryKey(row: Row): Key {
-    return (this.prefix + this.#encodePieces(row) + ROW_END) as Key;
+    return (this.prefix + this.primaryPieces(row) + ROW_END) as Key;
   }
 
   keyOfPieces(pieces: string): Key {
@@ -224,13 +220,16 @@ export class TableCodec {
   /** `storedBytes` is the size of the stored row, if `row` is its rewritten form. */
   encodeValue(row: Row, storedBytes = 0): Uint8Array {
     const value = this.#encodeValue(row);
-    requireHeapToWrite(value, storedBytes);
+    if (value.length > LARGE_ROW_BYTES.value) requireHeapToWrite(value, storedBytes);
     return value;
   }
 
   /** Like `encodeValue`, for a row that may have references to the large values that are stored under `key`. */
   encodeUpdated(key: Key, row: Row): Uint8Array {
-    if (!hasUnfetched(row)) return this.encodeValue(row);
+    return hasUnfetched(row) ? this.#encodeWithReferences(key, row) : this.encodeValue(row);
+  }
+
+  #encodeWithReferences(key: Key, row: Row): Uint8Array {
     const references = referencesIn(row);
     const isForeign = (datum: Datum, i: number): boolean =>
       datum instanceof UnfetchedValue &&
@@ -255,17 +254,13 @@ export class TableCodec {
     const areRising = pieces.every((each, i) => i === 0 || (pieces[i - 1] ?? '') < each);
     if (!areRising) return undefined;
     const all = stored ?? this.#encodeValue.all(rows);
-    requireHeapToWrite(all.values, storedBytes);
+    if (all.values.length > LARGE_ROW_BYTES.value) requireHeapToWrite(all.values, storedBytes);
     return this.packed(pieces, all);
   }
 
   /** Builds packed rows from encoded values and their encoded primary keys, which must be strictly increasing. */
   packed(pieces: readonly string[], values: PackedValues): PackedPart {
     return allOf(keyedValues(values, pieces, { before: this.prefix, behind: ROW_END }));
-  }
-
-  get readRow(): RowReader {
-    return this.#readAll;
   }
 
   /**

@@ -17,7 +17,7 @@ import { type Key, detachedKey } from '../../../base/span.ts';
 import type { MaybePromise } from '../../../base/maybe-promise.ts';
 import { thenMaybe } from '../../../base/maybe-promise.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { run, wait } from '../../../base/steps.ts';
+import { NO_STEPS, run, wait } from '../../../base/steps.ts';
 import type { FencedKey, KvReads, KvRow, KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError } from '../../errors/sql-error.ts';
@@ -34,11 +34,23 @@ import type { TableCodec } from './table-codec.ts';
 import { codecOf } from './table-codec.ts';
 import { isExclusion } from '../../catalog/tables/exclusion.ts';
 import { exclusionOf } from '../constraints/exclusion.ts';
-import { EvaluationWait, evaluatingEach } from '../evaluation-wait.ts';
+import {
+  EvaluationWait,
+  Suspended,
+  evaluatedNow,
+  startEvaluatingEach,
+} from '../evaluation-wait.ts';
 import { requireNotRefused } from '../../catalog/tables/replica-identity.ts';
-import type { CompiledCheck, RowConflict, UpdateWrites, WriteContext } from './row-entries.ts';
+import type {
+  CompiledCheck,
+  KeyWrite,
+  RowConflict,
+  UpdateWrites,
+  WriteContext,
+} from './row-entries.ts';
 import {
   applyWrites,
+  areRising,
   checkRow,
   conflictAmong,
   deleteWrites,
@@ -59,7 +71,7 @@ import {
   neededByUpdate,
   writeKeepingValues,
 } from './needed-values.ts';
-import { fetchInto, fetchingOnDemand, slotsOf } from './unfetched-values.ts';
+import { fetchAfter, fetchInto, slotsOf } from './unfetched-values.ts';
 import { hasUnfetched } from '../../types/unfetched-value.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
@@ -261,7 +273,8 @@ export class TableWriter {
   ): Steps<void> {
     if (!this.#presumes(rows)) yield* this.checkNew(rows, locks, areChecked, upcoming);
     yield* this.putNew(rows);
-    if (this.isWatched) yield* wait(this.afterWrite());
+    const notifying = this.afterWrite();
+    if (notifying !== undefined) yield* wait(notifying);
   }
 
   /**
@@ -337,13 +350,14 @@ export class TableWriter {
   }
 
   /** The second step of `insert`: writes the rows and their index entries. */
-  *putNew(rows: readonly Row[]): Steps<void> {
+  putNew(rows: readonly Row[]): Steps<void> {
     const { watcher, written } = this.#ports;
     const yielder = this.#yielderFor(rows);
-    const isPut =
-      (watcher ?? written) === undefined &&
-      (yield* tryPutPacked(this.#writes, this.codec, rows, yielder));
-    if (!isPut) yield* writeEach(rows, (row) => this.#putRow(row), yielder);
+    const packing =
+      (watcher ?? written) === undefined
+        ? tryPutPacked(this.#writes, this.codec, rows, yielder)
+        : undefined;
+    return packing ?? writeEach(rows, this.#putRow.bind(this), yielder);
   }
 
   #yielderFor(rows: readonly Row[]): Yielder | undefined {
@@ -371,14 +385,15 @@ export class TableWriter {
     let at = 0;
     const check = (row: Row): void => {
       if (!areChecked) this.checkRow(row);
-      for (const key of uniqueKeysOf(this.codec, row)) {
-        claims.push(key);
+      const keys = uniqueKeysOf(this.codec, row);
+      for (let i = 0; i < keys.length; i++) {
+        claims.push(keys[i] as Key);
         owners.push(at);
       }
       at++;
     };
     try {
-      yield* evaluatingEach(rows, check, this.#yielderFor(rows));
+      yield* startEvaluatingEach(rows, check, this.#yielderFor(rows));
     } catch (error) {
       if (!(error instanceof SqlError)) throw error;
       return { claims, owners, failure: { row: at, error } };
@@ -420,17 +435,35 @@ export class TableWriter {
     return watcher === undefined ? written : thenMaybe(written, () => watcher.afterWrite());
   }
 
-  /** Updates the row whose current key is `key`. The caller must have locked it. */
-  *update(key: Key, before: Row, after: Row, upcoming?: LockOptions['upcoming']): Steps<void> {
+  /** Updates the row whose current key is `key`. The caller must have locked it. The update begins at once. */
+  update(key: Key, before: Row, after: Row, upcoming?: LockOptions['upcoming']): Steps<void> {
     requireNotRefused(this.table, 'update');
-    const { txn, watcher, checks } = this.#ports;
-    const { codec } = this;
-    const { unused, writes } =
+    const { watcher, checks } = this.#ports;
+    const update = { key, before, after };
+    const found =
       checks.length === 0 && !hasUnfetched(before) && !hasUnfetched(after)
-        ? this.#checkedWrites(key, before, after)
-        : yield* fetchingOnDemand({ txn, columns: this.table.columns, rows: [before, after] }, () =>
-            this.#checkedWrites(key, before, after),
-          );
+        ? this.#checkedWrites(update)
+        : evaluatedNow(TableWriter.#checkedOrFetching, this, update);
+    if (
+      found instanceof Suspended ||
+      watcher !== undefined ||
+      found.unused.length > 0 ||
+      mayRepeatLargeValue(found.writes[0]?.value)
+    )
+      return this.#updateWaiting(update, found, upcoming);
+    const writing = this.#putUpdated(key, found.writes);
+    return writing === undefined ? NO_STEPS : wait(writing);
+  }
+
+  /** The rest of an update that has to read, or to notify the watcher. */
+  *#updateWaiting(
+    { key, before, after }: RowUpdate,
+    found: UpdateWrites | Suspended<UpdateWrites>,
+    upcoming: LockOptions['upcoming'],
+  ): Steps<void> {
+    const { txn, watcher } = this.#ports;
+    const { codec } = this;
+    const { unused, writes } = found instanceof Suspended ? yield* found.steps : found;
     const wasWritten = watcher !== undefined && txn.wrote(key);
     if (writes[0]?.key === key && mayRepeatLargeValue(writes[0].value))
       writes[0] = yield* writeKeepingValues(txn, codec, { key, before, after });
@@ -438,18 +471,31 @@ export class TableWriter {
       const used = firstUsed(unused, yield* this.#readUpdatedKeys(unused, upcoming));
       if (used !== undefined) throw this.#duplicate(used, after);
     }
-    const writing = applyWrites(this.#writes, writes, codec.fence);
+    const writing = this.#putUpdated(key, writes);
     if (writing instanceof Promise) yield* wait(writing);
-    const newKey = must(writes[0]).key;
-    this.#ports.written?.add(key).add(newKey);
     if (watcher === undefined) return;
     if (hasUnfetched(before) || hasUnfetched(after))
       yield* this.#fetch([before, after], neededByUpdate(this.table, []));
-    watcher.updated(before, after, { after: newKey, wasWritten });
+    watcher.updated(before, after, { after: must(writes[0]).key, wasWritten });
     yield* wait(watcher.afterWrite());
   }
 
-  #checkedWrites(key: Key, before: Row, after: Row): UpdateWrites {
+  #putUpdated(key: Key, writes: readonly KeyWrite[]): MaybePromise<void> {
+    this.#ports.written?.add(key).add(must(writes[0]).key);
+    return applyWrites(this.#writes, writes, this.codec.fence);
+  }
+
+  static #checkedOrFetching(this: void, writer: TableWriter, update: RowUpdate): UpdateWrites {
+    try {
+      return writer.#checkedWrites(update);
+    } catch (error) {
+      const { txn } = writer.#ports;
+      const rows = [update.before, update.after];
+      return fetchAfter(error, { txn, columns: writer.table.columns, rows });
+    }
+  }
+
+  #checkedWrites({ key, before, after }: RowUpdate): UpdateWrites {
     this.checkRow(after, 'update', before);
     return updateWrites(this.codec, key, before, after);
   }
@@ -501,7 +547,7 @@ export class TableWriter {
 
   #putRow(row: Row): MaybePromise<void> {
     const writes = insertWrites(this.codec, row);
-    const { key } = must(writes[0]);
+    const { key } = writes[0] as KeyWrite;
     this.#ports.watcher?.inserted(row, key);
     this.#ports.written?.add(key);
     return applyWrites(this.#writes, writes, this.codec.fence);
@@ -543,30 +589,35 @@ export class TableWriter {
     upcoming?: LockOptions['upcoming'],
   ): Steps<readonly (Uint8Array | undefined)[]> {
     const sorted = areRising(keys) ? keys : sortStrings([...new Set(keys)]);
-    const values = yield* this.#read(sorted, this.#lockFor(rows, true, upcoming));
+    const options = this.#lockFor(rows, true, upcoming);
+    const locked = yield* wait(this.#ports.txn.lock(sorted, this.codec.keyFence, options));
     this.#hasLockedRow = true;
-    return sorted === keys ? values : keys.map((key) => values[lowerBound(sorted, key)]);
+    return keys.map((key, i) => locked[sorted === keys ? i : lowerBound(sorted, key)]?.value);
   }
 
   /**
    * Reads the claimed keys of a batch. In a transaction block, the first batch locks at least its lowest key, so that
    * schema changes wait for the transaction. If there are no claims, it locks the key of the first row.
    */
-  *#readBatch(
+  #readBatch(
     claims: readonly Key[],
     batch: readonly Row[],
     upcoming: LockOptions['upcoming'],
   ): Steps<readonly (Uint8Array | undefined)[]> {
-    const { txn, isInBlock } = this.#ports;
-    if (this.#locksNewKeys(claims, isInBlock))
-      return yield* this.#lockInOrder(claims, batch, upcoming);
+    const { isInBlock } = this.#ports;
+    if (this.#locksNewKeys(claims, isInBlock)) return this.#lockInOrder(claims, batch, upcoming);
     const [row] = batch;
     // The automatic rebuild of a vector index is a schema change, which must not abort a long load.
     const locks = isInBlock || this.codec.indexes.some(({ lists }) => lists !== undefined);
-    if (!locks || this.#hasLockedRow || row === undefined) {
-      return yield* this.#read(claims, undefined);
-    }
-    const keys = claims.length === 0 ? [this.codec.primaryKey(row)] : claims;
+    if (!locks || this.#hasLockedRow || row === undefined) return this.#read(claims, undefined);
+    return this.#lockLowest(claims.length === 0 ? [this.codec.primaryKey(row)] : claims, batch);
+  }
+
+  *#lockLowest(
+    keys: readonly Key[],
+    batch: readonly Row[],
+  ): Steps<readonly (Uint8Array | undefined)[]> {
+    const { txn } = this.#ports;
     const first = keys.reduce((least, key) => (key < least ? key : least));
     const alsoRead = keys.filter((key) => key !== first);
     const claiming = { ...this.#lockFor(batch, true), alsoRead };
@@ -610,11 +661,6 @@ function firstDuplicateClaim(
   for (let i = 0; i < claims.length; i++)
     if (taken[i] !== undefined || claimed?.add(claims[i] as Key).size === i) return i;
   return undefined;
-}
-
-function areRising(keys: readonly Key[]): boolean {
-  for (let i = 1; i < keys.length; i++) if ((keys[i - 1] as Key) >= (keys[i] as Key)) return false;
-  return true;
 }
 
 /** A row of the table's width with NULL everywhere. */

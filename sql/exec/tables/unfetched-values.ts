@@ -72,17 +72,22 @@ export function fetchingOnDemand<T>(owned: OwnedRows, compute: () => T): Steps<T
 }
 
 /** Like `fetchingOnDemand`, for a caller that already runs within `evaluating`. */
-export function computedOrFetching<T>({ txn, columns, rows }: OwnedRows, compute: () => T): T {
+export function computedOrFetching<T>(owned: OwnedRows, compute: () => T): T {
   try {
     return compute();
   } catch (error) {
-    if (!(error instanceof NeedsLargeValues)) throw error;
-    const isNeeded = (datum: unknown): boolean =>
-      datum instanceof UnfetchedValue && error.references.some((r) => r.isSame(datum.reference));
-    const slots = slotsOf(columns).filter(({ slot }) => rows.some((row) => isNeeded(row[slot])));
-    if (slots.length === 0) throw error;
-    return suspend(() => fetchInto(txn, rows, slots));
+    return fetchAfter(error, owned);
   }
+}
+
+/** Suspends the running evaluation to fetch the values that `error` asks for. Any other error is thrown again. */
+export function fetchAfter(error: unknown, { txn, columns, rows }: OwnedRows): never {
+  if (!(error instanceof NeedsLargeValues)) throw error;
+  const isNeeded = (datum: unknown): boolean =>
+    datum instanceof UnfetchedValue && error.references.some((r) => r.isSame(datum.reference));
+  const slots = slotsOf(columns).filter(({ slot }) => rows.some((row) => isNeeded(row[slot])));
+  if (slots.length === 0) throw error;
+  return suspend(() => fetchInto(txn, rows, slots));
 }
 
 /** Rows that wait for their large values. They are fetched for a few rows at a time, which bounds their memory. */

@@ -13,13 +13,14 @@
  * queue spills to a scratch file beyond `work_mem`.
  */
 import { must } from '../../../base/assert.ts';
+import { appended } from '../../../base/short-list.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
-import type { Datum, Row } from '../../types/datum.ts';
+import type { Row } from '../../types/datum.ts';
 import type { Deferral, DeferredConstraints } from '../constraints/deferred-constraints.ts';
 import { MemoryBudget, rowBytes } from '../memory-budget.ts';
 import type { ExecPorts } from '../operator.ts';
-import { Yielder } from '../operator.ts';
+import { Yielder, widened } from '../operator.ts';
 import { RowStore } from '../spill/row-store.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
@@ -48,6 +49,17 @@ export interface EventHandler {
 /** New events are passed to `select` once there are this many of them, or they take `NEW_BYTES_MAX` bytes. */
 const NEW_EVENTS_MAX = threshold('event-queue.NEW_EVENTS_MAX', 5000, 1);
 const NEW_BYTES_MAX = threshold('event-queue.NEW_BYTES_MAX', 4 << 20, 128);
+
+/** The new events of one handler, and the result of its `select`. */
+interface Group {
+  readonly handler: EventHandler;
+  events: Row[];
+  answers: readonly boolean[];
+  /** The position of the next answer to use. */
+  next: number;
+}
+
+const NO_ANSWERS: readonly boolean[] = [];
 
 export class EventQueue {
   readonly yielder: Yielder;
@@ -78,12 +90,13 @@ export class EventQueue {
     return this.#isSelectionDue;
   }
 
-  /** Adds an event. The queue takes ownership of the array, and appends the handler's number to it. */
-  add(handler: EventHandler, event: Datum[]): void {
+  /** Adds an event. The queue keeps a copy, with the handler's number appended. */
+  add(handler: EventHandler, values: Row): void {
     let number = this.#numbers.get(handler);
     if (number === undefined)
       this.#numbers.set(handler, (number = this.#handlers.push(handler) - 1));
-    event.push(number);
+    const event = widened(values, 1);
+    event[values.length] = number;
     this.#newBytes += rowBytes(event);
     const isFull =
       this.#new.push(event) >= NEW_EVENTS_MAX.value || this.#newBytes >= NEW_BYTES_MAX.value;
@@ -97,31 +110,40 @@ export class EventQueue {
     this.#new = [];
     this.#newBytes = 0;
     this.#isSelectionDue = false;
-    const answers: Iterator<boolean>[] = [];
-    for (const own of this.#groupsToSelect(events)) {
-      const first = must(own[0]);
-      answers[first.at(-1) as number] = (yield* must(
-        this.#handlerOf(first).select?.(own),
-      )).values();
+    const groups = new Array<Group | undefined>(this.#handlers.length);
+    const inOrder = this.#groupsToSelect(events, groups);
+    for (let i = 0; i < inOrder.length; i++) {
+      const group = inOrder[i] as Group;
+      group.answers = yield* must(group.handler.select?.(group.events));
     }
-    this.#storeSelected(events, answers);
+    this.#storeSelected(events, groups);
   }
 
-  /** Groups the events of handlers that select, in the order of each handler's first event. */
-  #groupsToSelect(events: readonly Row[]): Iterable<Row[]> {
-    const byHandler = new Map<EventHandler, Row[]>();
-    for (const event of events) {
-      const handler = this.#handlerOf(event);
-      if (handler.select === undefined) continue;
-      if (byHandler.get(handler)?.push(event) === undefined) byHandler.set(handler, [event]);
+  /**
+   * Groups the events of handlers that select, in the order of each handler's first event. It also stores the groups in
+   * `byNumber`, under the numbers of their handlers.
+   */
+  #groupsToSelect(events: readonly Row[], byNumber: (Group | undefined)[]): readonly Group[] {
+    let groups: Group[] = [];
+    for (let i = 0; i < events.length; i++) {
+      const event = events[i] as Row;
+      const number = event.at(-1) as number;
+      const handler = this.#handlers[number] as EventHandler;
+      const group = byNumber[number];
+      if (group !== undefined) group.events = appended(group.events, event);
+      else if (handler.select !== undefined) {
+        const created = { handler, events: [event], answers: NO_ANSWERS, next: 0 };
+        groups = appended(groups, (byNumber[number] = created));
+      }
     }
-    return byHandler.values();
+    return groups;
   }
 
-  /** `answers` has the results of `select` by the number of the handler. */
-  #storeSelected(events: readonly Row[], answers: readonly Iterator<boolean>[]): void {
-    for (const event of events) {
-      if (answers[event.at(-1) as number]?.next().value === false) continue;
+  #storeSelected(events: readonly Row[], byNumber: readonly (Group | undefined)[]): void {
+    for (let i = 0; i < events.length; i++) {
+      const event = events[i] as Row;
+      const group = byNumber[event.at(-1) as number];
+      if (group !== undefined && group.answers[group.next++] === false) continue;
       this.#store ??= new RowStore(new MemoryBudget('trigger queue', this.#ports), this.#ports);
       this.#store.add(event);
     }
@@ -142,8 +164,10 @@ export class EventQueue {
   /** Fires all events, including those that are added meanwhile. If `deferred` is undefined, no event is deferred. */
   *run(deferred: DeferredConstraints | undefined): Steps<void> {
     yield* this.select();
-    const store = this.#store;
-    if (store === undefined) return;
+    if (this.#store !== undefined) yield* this.#runRounds(this.#store, deferred);
+  }
+
+  *#runRounds(store: RowStore, deferred: DeferredConstraints | undefined): Steps<void> {
     try {
       for (let start = 0; start < store.count;) {
         const end = store.count;

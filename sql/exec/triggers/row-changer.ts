@@ -55,9 +55,19 @@ export class RowChanger {
     return this.hasHooks ? this.#approved(read, given) : this.#completed(read, given);
   }
 
+  /** Returns the result of `updated`, or undefined if that may have to wait. */
+  peekUpdated(before: Row, given: Row): Row | undefined {
+    return this.hasHooks ? undefined : this.#peekCompleted(before, given);
+  }
+
+  #peekCompleted(before: Row, given: Row): Row | undefined {
+    return hasUnfetched(before) || hasUnfetched(given) ? undefined : this.#writer.completed(given);
+  }
+
   #completed({ row }: RowAsRead, given: Row): Steps<Row> {
     const writer = this.#writer;
-    if (!hasUnfetched(row) && !hasUnfetched(given)) return wait(writer.completed(given));
+    const whole = this.#peekCompleted(row, given);
+    if (whole !== undefined) return wait(whole);
     const owned = { txn: this.#txn, columns: writer.table.columns, rows: [row, given] };
     return fetchingOnDemand(owned, () => writer.completed(given, row));
   }

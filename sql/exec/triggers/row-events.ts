@@ -79,9 +79,9 @@ export class RowEvents implements RowWatcher {
 
   referencedKeys(rows: readonly Row[]): readonly FencedKey[] {
     const keys: FencedKey[] = [];
-    for (const row of rows) {
-      for (const check of this.#outgoing) {
-        const key = check.keyFor(row);
+    for (let at = 0; at < rows.length; at++) {
+      for (let i = 0; i < this.#outgoing.length; i++) {
+        const key = (this.#outgoing[i] as ReferenceCheck).keyFor(rows[at] as Row);
         if (key !== undefined) keys.push(key);
       }
     }
@@ -92,7 +92,8 @@ export class RowEvents implements RowWatcher {
     const scope = this.#scope;
     const move = scope.move?.tableId === this.#table.id ? scope.move : undefined;
     scope.capture(this.#table, this.#capturedAs('insert', move), 'new', row);
-    for (const listener of this.#listeners) listener.inserted?.(row, key);
+    const listeners = this.#listeners;
+    for (let i = 0; i < listeners.length; i++) (listeners[i] as Listener).inserted?.(row, key);
     this.#context.noteWritten(this.#table.id, key, row);
     scope.move = undefined;
     move?.complete();
@@ -164,7 +165,8 @@ export class RowEvents implements RowWatcher {
  * Creates the listeners for constraints, named like PostgreSQL's internal triggers. Those names end with an OID; here
  * the stable sort keeps the creation order instead.
  */
-function constraintListeners({ incoming, outgoing, keys }: TableConstraints): Listener[] {
+function constraintListeners({ incoming, outgoing, keys }: TableConstraints): readonly Listener[] {
+  if (incoming.length + keys.length === 0) return outgoing;
   return [
     ...incoming.map(({ referenced, ordinals, onDelete, onUpdate }): Listener => ({
       name: 'RI_ConstraintTrigger_a_',

@@ -23,7 +23,9 @@ export function relationOfText(
     const message = `improper relation name (too many dotted names): ${parts.join('.')}`;
     throw new SqlError(SQLSTATE.SYNTAX_ERROR, message);
   }
-  const [name, schema, database] = parts.toReversed();
+  const name = parts.at(-1);
+  const schema = parts.at(-2);
+  const database = parts.at(-3);
   if (name === undefined) throw invalidName();
   if (database !== undefined && isCurrentDatabase?.(database) === false) {
     throw notSupported(`cross-database references are not implemented: "${parts.join('.')}"`);

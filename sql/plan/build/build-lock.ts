@@ -153,7 +153,11 @@ function openWaiting(
   return (frame) =>
     new LockOperator(
       input.open(frame),
-      slots.map(({ target, ...slot }) => ({ ...slot, lock: lockOptionsOf(target, frame) })),
+      slots.map(({ target, codecAt, slot }) => ({
+        codecAt,
+        slot,
+        lock: lockOptionsOf(target, frame),
+      })),
       {
         txn: lockerOf(frame),
         written: frame.execution.together?.written,

@@ -206,6 +206,7 @@ export function withCacheCleanup(node: PlanNode): PlanNode {
 }
 
 export function closeCachedRows({ memo }: Frame): void {
+  if (memo.size === 0) return;
   for (const kept of memo.values()) {
     if (kept instanceof Shared) kept.rows.close();
     if (kept instanceof KeyedRows) kept.close();

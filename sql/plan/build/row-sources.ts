@@ -58,7 +58,8 @@ export class ValueRows implements IterableIterator<Row> {
   next(): IteratorResult<Row> {
     const row = this.#rows(this.#at);
     if (row === undefined) return { done: true, value: undefined };
-    const value = row.map((compiled) => compiled(NO_ROW, this.#frame));
+    const value = new Array<Datum>(row.length);
+    for (let i = 0; i < row.length; i++) value[i] = (row[i] as Compiled)(NO_ROW, this.#frame);
     this.#at++;
     return { done: false, value };
   }

@@ -77,8 +77,11 @@ export class Returned {
 }
 
 export function assigned(before: Row, set: readonly SetWork[], seen: Row, frame: Frame): Row {
-  const after = [...before];
-  for (const { ordinal, value } of set) after[ordinal] = value(seen, frame);
+  const after = before.slice();
+  for (let i = 0; i < set.length; i++) {
+    const { ordinal, value } = set[i] as SetWork;
+    after[ordinal] = value(seen, frame);
+  }
   return after;
 }
 
@@ -116,7 +119,8 @@ export function* targetRows(
   let isLeftOpen = false;
   try {
     for (let batch = yield* source.next(); batch !== undefined; batch = yield* source.next()) {
-      for (const row of batch) {
+      for (let i = 0; i < batch.length; i++) {
+        const row = batch[i] as Row;
         const key = must(row[target.key], 'the row has no key') as Key;
         if (keys?.has(key) === true) continue;
         keys?.add(key);
@@ -145,8 +149,10 @@ export function transactionOf({ execution }: Frame): KvTxn {
 /** Returns the target's row within a row of the source. A column that the source does not read has a negative slot. */
 export function columnsOf(row: Row, { columns }: TargetSlots): Datum[] {
   const values = new Array<Datum>(columns.length);
-  let at = 0;
-  // V8 treats a negative index as a slow property lookup.
-  for (const slot of columns) values[at++] = slot < 0 ? null : (row[slot] ?? null);
+  for (let i = 0; i < columns.length; i++) {
+    const slot = columns[i] as number;
+    // V8 treats a negative index as a slow property lookup.
+    values[i] = slot < 0 ? null : (row[slot] ?? null);
+  }
   return values;
 }

@@ -7,7 +7,7 @@ import { wait } from '../../../base/steps.ts';
 import type { KvTxn, LockOptions } from '../../../base/kv/kv-txn.ts';
 import { SqlError, internalError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
-import { evaluating, evaluatingWhile } from '../../exec/evaluation-wait.ts';
+import { evaluating, startEvaluatingWhile } from '../../exec/evaluation-wait.ts';
 import type { Operator } from '../../exec/operator.ts';
 import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
 import type { RowConflict } from '../../exec/tables/row-entries.ts';
@@ -159,8 +159,7 @@ class Inserter implements InsertBuffer {
   #count = 0;
   #updated = 0;
   #batchesUpserts: boolean | undefined;
-  /** Rows that this statement has inserted or updated: ON CONFLICT DO UPDATE must not meet them again. */
-  readonly #touched: RowKeySet;
+  #ownTouched: RowKeySet | undefined;
 
   constructor(work: InsertWork, writer: RowWriter, frame: Frame) {
     this.#work = work;
@@ -168,12 +167,18 @@ class Inserter implements InsertBuffer {
     this.#frame = frame;
     this.#meter = new BatchMeter(frame.execution, WRITE_BATCH);
     this.#txn = transactionOf(frame);
-    this.#touched = frame.execution.together?.written ?? new RowKeySet(this.#txn);
     this.returned = new Returned(work.returning, frame);
   }
 
   get table(): InsertBuffer['table'] {
     return this.#work.bufferedTable;
+  }
+
+  /** Rows that this statement has inserted or updated: ON CONFLICT DO UPDATE must not meet them again. */
+  get #touched(): RowKeySet {
+    return (
+      this.#frame.execution.together?.written ?? (this.#ownTouched ??= new RowKeySet(this.#txn))
+    );
   }
 
   /**
@@ -212,13 +217,13 @@ class Inserter implements InsertBuffer {
   *addAll(given: readonly Row[], yielder: Yielder): Steps<void> {
     let at = 0;
     const addNext = (): boolean => {
-      const row = rowOfValues(this.#work.values, must(given[at]), this.#frame);
+      const row = rowOfValues(this.#work.values, given[at] as Row, this.#frame);
       const completed = this.#meter.add(this.#writer.completed(row));
       this.#batch.push(completed);
       return ++at < given.length && !this.#meter.isFull;
     };
     while (at < given.length) {
-      yield* evaluatingWhile(addNext, yielder, () => given.length - at);
+      yield* startEvaluatingWhile(addNext, yielder, () => given.length - at);
       if (this.#meter.isFull) yield* this.flush();
       yield* yielder.after(1);
     }
@@ -248,7 +253,10 @@ class Inserter implements InsertBuffer {
     if (hold !== undefined && !isFull && this.#count === 0) hold(this.#writer, rows);
     else yield* this.#writer.insert(rows, isAlone);
     this.#count += rows.length;
-    if (!this.returned.isWanted) return;
+    if (this.returned.isWanted) yield* this.#returnAll(rows);
+  }
+
+  *#returnAll(rows: readonly Row[]): Steps<void> {
     const ahead = this.#work.hasSubqueries
       ? subqueriesAhead(this.#frame, rows, (row, copy) => this.#guessReturned(row, copy))
       : NO_RUNAHEAD;
@@ -270,7 +278,7 @@ class Inserter implements InsertBuffer {
   }
 
   close(): void {
-    if (this.#frame.execution.together === undefined) this.#touched.close();
+    this.#ownTouched?.close();
   }
 
   result(): Changed {

@@ -1,9 +1,10 @@
 /** Executes UPDATE row by row. change-batches.ts has a faster way for large changes. */
 import type { Key } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { evaluating } from '../../exec/evaluation-wait.ts';
+import { Suspended, evaluatedNow, evaluating } from '../../exec/evaluation-wait.ts';
 import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
+import type { Row } from '../../types/datum.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Frame } from '../frame.ts';
 import type { CompiledPolicy } from './policy-checks.ts';
@@ -45,7 +46,7 @@ export interface UpdateWork {
   readonly returnsCtid: boolean;
 }
 
-export function* updateRows(
+export function updateRows(
   found: RowStore,
   planned: UpdateWork,
   writer: RowWriter,
@@ -54,30 +55,56 @@ export function* updateRows(
   const { together, isInterleaved } = frame.execution;
   const mayComputeKeys =
     planned.keysBySubquery.length > 0 && found.count > 1 && !isInterleaved && !together;
-  const [rows, work] = mayComputeKeys ? yield* withKeys(found, planned, frame) : [found, planned];
+  return mayComputeKeys
+    ? updateWithKeys(found, planned, writer, frame)
+    : updateEach(found, planned, writer, frame);
+}
+
+function* updateWithKeys(
+  found: RowStore,
+  planned: UpdateWork,
+  writer: RowWriter,
+  frame: Frame,
+): Steps<Changed> {
+  const [rows, work] = yield* withKeys(found, planned, frame);
+  return yield* updateEach(rows, work, writer, frame);
+}
+
+function* updateEach(
+  rows: RowStore,
+  work: UpdateWork,
+  writer: RowWriter,
+  frame: Frame,
+): Steps<Changed> {
+  const { together } = frame.execution;
   const { target } = work;
   const changer = changerOf(writer, frame);
   const returned = new Returned(work.returning, frame);
   const yielder = new Yielder(frame.execution, ROWS_PER_WRITE);
   const newKeys = rows.count > 1 ? yield* assignedKeys(rows, work, writer, frame) : undefined;
   const ahead = work.hasSubqueries ? updatesAhead(rows, work, returned, frame) : NO_RUNAHEAD;
+  const assign = (before: Row, row: Row): Row => assigned(before, work.set, row, frame);
+  const rowCount = rows.count;
   let count = 0;
-  for (let i = 0; i < rows.count; i++) {
+  for (let i = 0; i < rowCount; i++) {
     const row = rows.peek(i) ?? (yield* rows.get(i));
     const before = columnsOf(row, target);
     if (newKeys !== undefined) yield* newKeys.before(i);
-    const assigning = evaluating(() => assigned(before, work.set, row, frame), rows.count - i);
-    const given = yield* ahead.during(assigning, i);
+    // The runahead must see the reads of a subquery from their start.
+    let given = work.hasSubqueries
+      ? yield* ahead.during(evaluating(assign.bind(undefined, before, row), rowCount - i), i)
+      : evaluatedNow(assign, before, row, rowCount - i);
+    if (given instanceof Suspended) given = yield* given.steps;
     // Evaluating the expressions may have run a data-modifying WITH query that wrote this row.
     const key = row[target.key] as Key;
     if (together?.written.has(key) === true) continue;
-    const read = { key, row: before };
-    const after = yield* changer.updated(read, given);
+    const after =
+      changer.peekUpdated(before, given) ?? (yield* changer.updated({ key, row: before }, given));
     if (after === undefined) continue;
     count++;
     if (work.policies.length > 0) {
       yield* ahead.during(enforcePolicies(work.policies, after, frame), i);
-      yield* changer.confirm(read, 'updated');
+      yield* changer.confirm({ key, row: before }, 'updated');
     }
     yield* writer.update(key, before, after, newKeys?.locks);
     if (work.returning !== undefined) {

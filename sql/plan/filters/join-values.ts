@@ -51,7 +51,9 @@ export class JoinValues {
   add(row: Row, frame: Frame): boolean {
     const lists = this.#lists;
     if (lists === undefined) return true;
-    for (const [i, { value, isArray }] of this.narrowing.operands.entries()) {
+    const { operands } = this.narrowing;
+    for (let i = 0; i < operands.length; i++) {
+      const { value, isArray } = operands[i] as Narrowing['operands'][number];
       const list = must(lists[i]);
       const values = valuesOf(value, isArray, row, frame);
       if (values === undefined) return this.widen();

@@ -6,7 +6,7 @@
 import { must } from '../../../base/assert.ts';
 import type { KvRow, TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { lazy } from '../../../base/lazy.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { NO_STEPS, wait, type Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { mayWait } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
@@ -16,7 +16,7 @@ import { checksOf } from '../../compile/table-checks.ts';
 import type { RowShapes } from '../../exec/constraints/constraint-details.ts';
 import type { ForeignKeyLink } from '../../exec/constraints/foreign-key-link.ts';
 import { cachedLinksFrom } from '../../exec/constraints/referential-links.ts';
-import { evaluating } from '../../exec/evaluation-wait.ts';
+import { Suspended, evaluatedNow } from '../../exec/evaluation-wait.ts';
 import { uniqueKeysOf } from '../../exec/tables/row-entries.ts';
 import type { RowTriggerHost } from '../../exec/triggers/trigger-host.ts';
 import { ChangeEncoder } from '../../programs/change-codec.ts';
@@ -72,6 +72,7 @@ export class ChangeProgram {
   readonly #preconditions: SlotExpressions;
   readonly #listed: SlotExpressions;
   readonly #values: readonly (Compiled | undefined)[];
+  readonly #rowOf: (listed: Row, frame: Frame) => Row;
   readonly #shapes: RowShapes | undefined;
   readonly #needsLinks: boolean;
   readonly #tags: readonly [string, string];
@@ -91,6 +92,7 @@ export class ChangeProgram {
     this.#preconditions = new SlotExpressions(source.lookup ? [] : source.preconditions);
     this.#listed = new SlotExpressions(source.outputs);
     this.#values = values?.of.map((v) => v && compileScalar(bySlot(v, slots), BY_SLOT)) ?? [];
+    this.#rowOf = rowOfValues.bind(undefined, this.#values);
     this.#shapes = shapes;
     this.#needsLinks = values ? table.foreignKeys.length > 0 : compiled.assignedLinks.length > 0;
     this.#tags = [`${word} 0`, `${word} 1`];
@@ -113,22 +115,42 @@ export class ChangeProgram {
     return this.#needsLinks ? cachedLinksFrom(this.compiled.table, execution.related) : NO_LINKS;
   }
 
-  /** Computes the arguments of an execution. Returns undefined if it cannot change a row. */
-  *bind(
+  /**
+   * Computes the arguments of an execution. Returns undefined if it cannot change a row. A program that `usesSequences`
+   * evaluates nothing before the steps are run.
+   */
+  bind(
     frame: Frame,
     links: readonly ForeignKeyLink[],
     triggers?: RowTriggerHost,
   ): Steps<ChangeArguments | undefined> {
-    const { lock, related, isOneOfMany } = frame.execution;
-    const key = this.#lookup?.keyOf(frame);
-    const rowsAhead = isOneOfMany ? undefined : 1;
-    const given = this.#lookup === undefined ? yield* this.#newRow(frame, rowsAhead) : undefined;
-    if (key === undefined && given === undefined) return undefined;
-    const row = given && this.compiled.checked(given, 'insert', frame);
+    if (this.#lookup === undefined) return this.#bindNewRow(frame, links, triggers);
+    const key = this.#lookup.keyOf(frame);
+    return key === undefined ? NO_STEPS : wait(this.#argumentsOf(frame, links, triggers, key));
+  }
+
+  *#bindNewRow(
+    frame: Frame,
+    links: readonly ForeignKeyLink[],
+    triggers: RowTriggerHost | undefined,
+  ): Steps<ChangeArguments | undefined> {
+    let row = this.#newRow(frame, frame.execution.isOneOfMany ? undefined : 1);
+    if (row instanceof Suspended) row = yield* row.steps;
+    return row && this.#argumentsOf(frame, links, triggers, undefined, row);
+  }
+
+  #argumentsOf(
+    frame: Frame,
+    links: readonly ForeignKeyLink[],
+    triggers: RowTriggerHost | undefined,
+    key: Key | undefined,
+    given?: Row,
+  ): ChangeArguments {
+    const { lock, related } = frame.execution;
     return {
       frame,
       key,
-      row,
+      row: given && this.compiled.checked(given, 'insert', frame),
       links,
       lock,
       triggers,
@@ -138,25 +160,29 @@ export class ChangeProgram {
     };
   }
 
-  *#newRow(frame: Frame, rowsAhead: number | undefined): Steps<Row | undefined> {
-    if (!this.#preconditions.test(NO_ROW, frame)) return undefined;
-    const listed = yield* evaluating(() => this.#listed.evaluate(NO_ROW, frame), rowsAhead);
-    return yield* evaluating(() => rowOfValues(this.#values, listed, frame), rowsAhead);
+  #newRow(frame: Frame, rowsAhead: number | undefined): Row | Suspended<Row> | undefined {
+    if (!this.#preconditions.isEmpty && !this.#preconditions.test(NO_ROW, frame)) return undefined;
+    const listed = evaluatedNow(this.#listed.evaluate, NO_ROW, frame, rowsAhead);
+    if (!(listed instanceof Suspended)) return evaluatedNow(this.#rowOf, listed, frame, rowsAhead);
+    return new Suspended(this.#newRowAfter(listed.steps, frame, rowsAhead));
+  }
+
+  *#newRowAfter(listing: Steps<Row>, frame: Frame, rowsAhead: number | undefined): Steps<Row> {
+    const row = evaluatedNow(this.#rowOf, yield* listing, frame, rowsAhead);
+    return row instanceof Suspended ? yield* row.steps : row;
   }
 
   /** Runs the change in the frame's transaction. Returns its RETURNING row, or undefined if it changed no row. */
   runIn(frame: Frame, args: ChangeArguments): Steps<Row | undefined> {
-    return this.compiled.run(
-      txnOf(frame),
-      args,
-      new FrameSession(this.compiled, this.#lookup, frame),
-    );
+    const session = new FrameSession(this.compiled, this.#lookup, frame);
+    return wait(this.compiled.run(txnOf(frame), args, session));
   }
 
   /** Computes the row of a plain INSERT, and passes it to `Execution.hold`. Returns the number of rows. */
   *buffer(frame: Frame): Steps<number> {
     const { table, codec } = this.compiled;
-    const row = yield* this.#newRow(frame, undefined);
+    let row = this.#newRow(frame, undefined);
+    if (row instanceof Suspended) row = yield* row.steps;
     if (row === undefined) return 0;
     const rules = { checks: checksOf(table), shapes: this.#shapes };
     const { hold, related } = frame.execution;
@@ -192,12 +218,15 @@ class FrameSession implements ChangeSession {
   }
 
   lockRow(key: Key): ReturnType<ChangeSession['lockRow']> {
-    const { conditions, codec, change } = this.#compiled;
+    const { conditions, change } = this.#compiled;
     const matches =
-      conditions.isEmpty || change.readsRevision
-        ? undefined
-        : (row: KvRow): boolean => conditions.test(codec.readRow(row), this.#frame);
+      conditions.isEmpty || change.readsRevision ? undefined : this.#matches.bind(this);
     return must(this.#lookup).lockRow(key, this.#frame, matches);
+  }
+
+  #matches(row: KvRow): boolean {
+    const { conditions, codec } = this.#compiled;
+    return conditions.test(codec.readRow(row), this.#frame);
   }
 
   get locksNewKeys(): boolean {

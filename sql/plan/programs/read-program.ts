@@ -3,7 +3,7 @@
  * creates a promise only when it has to wait. It always runs at the gateway.
  */
 import { must } from '../../../base/assert.ts';
-import type { KvRow, UpcomingLock } from '../../../base/kv/kv-txn.ts';
+import type { KvRow, LockedRow, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
@@ -72,7 +72,9 @@ export class ReadProgram {
     const { txn, reads = txn, kv, signal } = frame.execution;
     if (lookup.lock !== undefined) {
       const locked = lookup.lockRow(key, frame, this.#matcher(frame));
-      return thenMaybe(locked, (row) => this.resultOf(key, row?.value, frame));
+      return locked instanceof Promise
+        ? locked.then(this.#resultOfLocked.bind(this, key, frame))
+        : this.resultOf(key, locked?.value, frame);
     }
     const { fence } = lookup;
     const value =
@@ -80,13 +82,29 @@ export class ReadProgram {
         ? kv.latestGet(key, fence, signal)
         : reads.get(key, fence, this.#filters?.ofLookups(frame));
     return value instanceof Promise
-      ? value.then((found) => this.resultOf(key, found, frame))
+      ? value.then(this.#resultOfRead.bind(this, key, frame))
       : this.resultOf(key, value, frame);
+  }
+
+  #resultOfLocked(
+    key: Key,
+    frame: Frame,
+    row: LockedRow | undefined,
+  ): MaybePromise<Row | undefined> {
+    return this.resultOf(key, row?.value, frame);
+  }
+
+  #resultOfRead(
+    key: Key,
+    frame: Frame,
+    value: Uint8Array | undefined,
+  ): MaybePromise<Row | undefined> {
+    return this.resultOf(key, value, frame);
   }
 
   /** The first step of `run` for a query with a table. Returns undefined if the result is empty. */
   keyOf(frame: Frame): Key | undefined {
-    return this.#isEmpty(frame) ? undefined : this.lookup?.keyOf(frame);
+    return this.#limit && this.#isEmpty(frame) ? undefined : this.lookup?.keyOf(frame);
   }
 
   /** The last step of `run`, once the key has been read. */
@@ -97,6 +115,10 @@ export class ReadProgram {
     if (tally !== undefined) tally.rows++;
     const row = must(this.#read)({ key, value });
     if (!this.readsRevision) return this.#result(key, row, frame);
+    return this.#withRevision(key, row, frame);
+  }
+
+  #withRevision(key: Key, row: Row, frame: Frame): MaybePromise<Row | undefined> {
     const revision = readRevision(frame, key, must(this.lookup).codec.keyFence);
     return thenMaybe(revision, (found) => this.#result(key, [...row, found], frame));
   }
@@ -110,7 +132,7 @@ export class ReadProgram {
   }
 
   #result(key: Key | undefined, row: Row, frame: Frame): MaybePromise<Row | undefined> {
-    const holds = this.#conditions.holdFor(row, frame);
+    const holds = this.#conditions.isEmpty || this.#conditions.holdFor(row, frame);
     return holds instanceof Promise
       ? holds.then(this.#output.bind(this, key, row, frame))
       : this.#output(key, row, frame, holds);

@@ -1,6 +1,6 @@
 /** The part of a row program that finds a row by its primary key, and locks it. */
 import { must } from '../../../base/assert.ts';
-import type { KvRow, LockedRow, TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
+import type { KvRow, KvTxn, LockedRow, TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import { run } from '../../../base/steps.ts';
@@ -13,7 +13,7 @@ import { lockFailure } from '../../exec/operators/lock-operators.ts';
 import { codecOf, type TableCodec } from '../../exec/tables/table-codec.ts';
 import { BY_SLOT, SlotExpressions } from '../../programs/slot-expressions.ts';
 import { lockOptionsOf, txnOf, type Frame } from '../frame.ts';
-import { compileAccess, type CompiledAccess } from '../scans/compile-access.ts';
+import { compileAccess, type Access } from '../scans/compile-access.ts';
 import type { RowSource } from './row-source.ts';
 
 /** Replaces the column ids of an expression with their slots. */
@@ -31,7 +31,7 @@ export class RowLookup {
   /** True if the row must meet further conditions. Its lock then lasts only if the program writes or keeps it. */
   readonly isTentative: boolean;
   readonly #preconditions: SlotExpressions;
-  readonly #access: CompiledAccess;
+  readonly #keyIn: (frame: Frame) => Key | undefined;
   readonly #indexOid: number | undefined;
 
   /** `needed` are the columns whose large values the row must have. */
@@ -42,27 +42,25 @@ export class RowLookup {
     this.lock = node.byKey?.lock;
     this.isTentative = conditions.length > 0;
     this.#preconditions = new SlotExpressions(preconditions);
-    this.#access = compileAccess(scan.table, node.path, BY_SLOT);
+    const access = compileAccess(scan.table, node.path, BY_SLOT);
+    this.#keyIn = access.onlyKey ?? ((frame) => firstKeyOf(access(frame)));
     this.#indexOid = node.path.index.oid;
   }
 
   /** Computes the key from the parameters, and counts a scan. Returns undefined if no row can qualify. */
   keyOf(frame: Frame): Key | undefined {
-    if (!this.#preconditions.test(NO_ROW, frame)) return undefined;
+    if (!this.#preconditions.isEmpty && !this.#preconditions.test(NO_ROW, frame)) return undefined;
     if (this.#indexOid !== undefined)
       frame.execution.related.countScans(this.codec.table, this.#indexOid, 1);
-    return this.#keysIn(frame)[0];
-  }
-
-  #keysIn(frame: Frame): readonly Key[] {
-    const access = this.#access(frame);
-    return access.kind === 'points' ? access.keys : [];
+    return this.#keyIn(frame);
   }
 
   /** Returns the lock that `lockRow` would request, or undefined if it would not wait for one. */
   upcomingLock(frame: Frame): UpcomingLock | undefined {
     if (this.lock?.wait !== 'block' || !this.#preconditions.test(NO_ROW, frame)) return undefined;
-    return { keys: this.#keysIn(frame), table: this.fence, strength: this.lock.strength };
+    const key = this.#keyIn(frame);
+    const keys = key === undefined ? [] : [key];
+    return { keys, table: this.fence, strength: this.lock.strength };
   }
 
   /**
@@ -72,24 +70,37 @@ export class RowLookup {
   lockRow(
     key: Key,
     frame: Frame,
-    matches: ((row: KvRow) => boolean) | undefined,
+    matches: RowTest | undefined,
   ): MaybePromise<LockedRow | undefined> {
     const txn = txnOf(frame);
-    const { fence } = this;
-    const { table } = this.codec;
-    const failed = (error: unknown): MaybePromise<undefined> => {
-      const lookup = { txn, fence, keys: [key], matches };
-      return thenMaybe(run(keysToLockAfter(lockFailure(error, table), lookup)), () => undefined);
-    };
     try {
-      const locked = txn.lock(
-        [key],
-        fence,
-        lockOptionsOf(must(this.lock), frame, this.isTentative),
-      );
-      return locked instanceof Promise ? locked.then(([row]) => row, failed) : locked[0];
+      const options = lockOptionsOf(must(this.lock), frame, this.isTentative);
+      const locked = txn.lock([key], this.fence, options);
+      if (!(locked instanceof Promise)) return locked[0];
+      return locked.then(firstOf, this.#failed.bind(this, txn, key, matches));
     } catch (error) {
-      return failed(error);
+      return this.#failed(txn, key, matches, error);
     }
   }
+
+  #failed(
+    txn: KvTxn,
+    key: Key,
+    matches: RowTest | undefined,
+    error: unknown,
+  ): MaybePromise<undefined> {
+    const lookup = { txn, fence: this.fence, keys: [key], matches };
+    const failure = lockFailure(error, this.codec.table);
+    return thenMaybe(run(keysToLockAfter(failure, lookup)), () => undefined);
+  }
+}
+
+type RowTest = (row: KvRow) => boolean;
+
+function firstOf(rows: readonly LockedRow[]): LockedRow | undefined {
+  return rows[0];
+}
+
+function firstKeyOf(access: Access): Key | undefined {
+  return access.kind === 'points' ? access.keys[0] : undefined;
 }

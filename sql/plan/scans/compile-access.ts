@@ -12,7 +12,7 @@ import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
 import type { TableCodec } from '../../exec/tables/table-codec.ts';
 import { codecOf, keyColumnsOf, columnById } from '../../exec/tables/table-codec.ts';
-import { compileKeyDecoder, encodeKeyPiece, pieceEncoderFor } from '../../rowcodec/row-key.ts';
+import { compileKeyDecoder, pieceEncoderFor, presentEncoderFor } from '../../rowcodec/row-key.ts';
 import type { KeyColumn } from '../../rowcodec/row-key.ts';
 import type { ArrayValue, Datum } from '../../types/datum.ts';
 import { elementOf } from '../../types/sql-type.ts';
@@ -53,6 +53,8 @@ export interface CompiledAccess<F = ScalarFrame> {
    * value. Without `probe`, a skip scan reads all its groups in full.
    */
   readonly yielding?: (frame: F, probe?: Probe) => Access | PendingAccess;
+  /** Set if the access has at most one point. Returns its key, or undefined if no row can match. */
+  readonly onlyKey?: (frame: F) => Key | undefined;
 }
 
 /** Maximum number of keys that are encoded, sorted or turned into spans without yielding. */
@@ -263,13 +265,20 @@ function compileRange(range: KeyRange, isPoint: boolean, target: Target): Compil
   if (rowKeysOf === undefined && range.equal.every(isSingle)) {
     // The most common case needs no lists: each column has a single value.
     const pieces = range.equal.map(({ values }, i) => pieceOf(must(columns[i]), values[0], target));
-    return (frame) => {
-      const text = joinedPieces(pieces, frame);
-      if (text === undefined) return NOTHING;
-      return isPoint
-        ? { kind: 'points', keys: [(prefix + text + ROW_END) as Key] }
-        : toAccess([text], frame);
+    if (!isPoint) {
+      return (frame) => {
+        const text = joinedPieces(pieces, '', '', frame);
+        return text === undefined ? NOTHING : toAccess([text], frame);
+      };
+    }
+    const onlyKey = joinedPieces.bind(undefined, pieces, prefix, ROW_END) as (
+      frame: ScalarFrame,
+    ) => Key | undefined;
+    const access = (frame: ScalarFrame): Access => {
+      const key = onlyKey(frame);
+      return key === undefined ? NOTHING : { kind: 'points', keys: [key] };
     };
+    return Object.assign(access, { onlyKey });
   }
   const parts = range.equal.map((part, i) =>
     rowKeysOf === undefined
@@ -309,20 +318,33 @@ function* accessInParts(
   return spans.length === 0 ? { kind: 'points', keys } : { kind: 'spans', spans };
 }
 
-/**
- * Encodes one column of a key. Returns undefined if no row can match, as for NULL or a number outside the column's
- * range.
- */
-type Piece = (frame: ScalarFrame) => string | undefined;
+/** The search for one value of a column. `value` is undefined for IS NULL. */
+interface Piece {
+  readonly value: Compiled | undefined;
+  readonly place: Placer | undefined;
+  readonly encode: (datum: Datum) => string;
+}
 
-/** Evaluates all pieces even if one matches no row, because a later one may raise an error. */
-function joinedPieces(pieces: readonly Piece[], frame: ScalarFrame): string | undefined {
-  let joined: string | undefined = '';
-  for (const piece of pieces) {
-    const text = piece(frame);
-    joined = joined === undefined || text === undefined ? undefined : joined + text;
+/**
+ * Encodes the values of the pieces between `head` and `tail`. Returns undefined if no row can match, as for NULL or a
+ * number outside the column's range. It still evaluates the later pieces, because they may raise an error.
+ */
+function joinedPieces(
+  pieces: readonly Piece[],
+  head: string,
+  tail: string,
+  frame: ScalarFrame,
+): string | undefined {
+  let joined = '';
+  let mayMatch = true;
+  for (let i = 0; i < pieces.length; i++) {
+    const { value, place, encode } = pieces[i] as Piece;
+    let datum: Datum | Between = value === undefined ? null : (value(NO_ROW, frame) ?? NOWHERE);
+    if (place !== undefined && !(datum instanceof Between)) datum = place(datum, frame.ctx);
+    if (datum instanceof Between) mayMatch = false;
+    else joined += encode(datum);
   }
-  return joined;
+  return mayMatch ? head + joined + tail : undefined;
 }
 
 /** The search values for one column. They are already evaluated, so `pieceAt`, which encodes one, never waits. */
@@ -404,24 +426,11 @@ function rowKeyPieces(
   };
 }
 
-function nullPiece(column: KeyColumn): Piece {
-  const text = encodeKeyPiece(column, null);
-  return () => text;
-}
-
-/** `value` is undefined for IS NULL. */
 function pieceOf(column: SearchedColumn, value: Scalar | undefined, { compile }: Target): Piece {
-  if (value === undefined) return nullPiece(column);
+  if (value === undefined) return { value, place: undefined, encode: column.encode };
   const compiled = compile(value);
   const place = placerFor(column.type, value.type);
-  const { encode } = column;
-  return (frame) => {
-    const datum = compiled(NO_ROW, frame);
-    if (datum === null) return undefined;
-    if (place === undefined) return encode(datum);
-    const placed = place(datum, frame.ctx);
-    return placed instanceof Between ? undefined : encode(placed);
-  };
+  return { value: compiled, place, encode: place ? column.encode : presentEncoderFor(column) };
 }
 
 /** Returns every combination of the encoded values of the leading columns, in key order and without duplicates. */
@@ -435,7 +444,8 @@ function combinations(lists: readonly PieceList[]): readonly string[] {
       continue;
     }
     const tails = withoutRepeats(sortStrings(addPieces([], list, 0, list.length)));
-    texts = addCombinations([], texts, tails, 0, texts.length * tails.length);
+    const isFirst = texts.length === 1 && texts[0] === '';
+    texts = isFirst ? tails : addCombinations([], texts, tails, 0, texts.length * tails.length);
   }
   return texts;
 }
@@ -482,12 +492,19 @@ function addCombinations(
   to: number,
 ): string[] {
   for (let at = from; at < to; at++)
-    texts.push(must(heads[Math.floor(at / tails.length)]) + must(tails[at % tails.length]));
+    texts.push(
+      (heads[Math.floor(at / tails.length)] as string) + (tails[at % tails.length] as string),
+    );
   return texts;
 }
 
-function withoutRepeats(sorted: readonly string[]): string[] {
-  return sorted.filter((piece, i) => i === 0 || piece !== sorted[i - 1]);
+/** Removes the duplicates in place. */
+function withoutRepeats(sorted: string[]): string[] {
+  let count = Math.min(1, sorted.length);
+  for (let i = 1; i < sorted.length; i++)
+    if (sorted[i] !== sorted[count - 1]) sorted[count++] = sorted[i] as string;
+  if (count < sorted.length) sorted.length = count;
+  return sorted;
 }
 
 // -- ranges ---------------------------------------------------------------------------------------------------------
@@ -514,7 +531,8 @@ function spansOf(
   const first = column.isNullable && column.isNullsFirst ? nulls.end : OPEN.start;
   const last = column.isNullable && !column.isNullsFirst ? nulls.start : OPEN.end;
   return (texts, frame) => {
-    const [from, to] = [startOf(frame), endOf(frame)];
+    const from = startOf(frame);
+    const to = endOf(frame);
     const start = from > first ? from : first;
     const end = to < last ? to : last;
     if (start >= end) return NOTHING;
