@@ -3,14 +3,14 @@
  * separate transactions, so that it cannot conflict with concurrent writes. Each covers only part of the table, so that
  * no snapshot grows old.
  */
-import { copyOf } from '../../../base/bytes.ts';
-import type { PackedRows } from '../../../base/packed-rows.ts';
+import { ByteWriter, copyBytes } from '../../../base/bytes.ts';
+import { PackedRows, packRows } from '../../../base/packed-rows.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { keyAfter } from '../../../base/span.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { wait } from '../../../base/steps.ts';
 import type { KvClient } from '../../../base/kv/kv-client.ts';
-import type { KvCursor, KvReads, KvRow } from '../../../base/kv/kv-txn.ts';
+import type { KvCursor, KvReads } from '../../../base/kv/kv-txn.ts';
 import type { IndexExpression, TableDescriptor } from '../../catalog/descriptors.ts';
 import { isPlainIndex } from '../../catalog/descriptors.ts';
 import type {
@@ -21,7 +21,7 @@ import type {
 import type { ExecPorts } from '../operator.ts';
 import { nextParts } from './packed-parts.ts';
 import { describeColumn, distinctRows } from './sample-statistics.ts';
-import { codecOf, columnById, ordinalOf } from './table-codec.ts';
+import { type RowReader, codecOf, columnById, ordinalOf } from './table-codec.ts';
 import { scramble } from '../scramble.ts';
 import { keyTypeOf, naturalCollation } from '../../catalog/tables/key-collations.ts';
 import { Yielder } from '../operator.ts';
@@ -29,7 +29,7 @@ import type { Work } from '../../../base/work.ts';
 import { valueOfRow } from '../../compile/row-expressions.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { datumBytes } from '../../types/datum-size.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Datum, Row } from '../../types/datum.ts';
 import type { SqlType } from '../../types/sql-type.ts';
 import { describeDetails } from './sample-details.ts';
 import { referencesOf, wholeSize } from '../../../base/kv/value-references.ts';
@@ -73,14 +73,13 @@ export function* statisticsOf(
       (txn) => own?.scan(span, codec.fence) ?? txn.scan(span, undefined, { largeColumns: [] }),
     );
   }
-  const { count, rows } = sample;
+  const { count } = sample;
   if (count === 0) return undefined;
+  const rows = sample.packed();
   const columns: Record<number, ColumnStatistics> = {};
-  const largeIds = new Set<number>();
-  for (const { key, value } of rows)
-    for (const { columnId } of referencesOf(key, value)) largeIds.add(columnId);
-  const whole = largeIds.size === 0 ? rows : yield* wholeSample(ports, rows);
-  const rowsWith = (ids: readonly number[]): readonly KvRow[] =>
+  const largeIds = largeColumnsIn(rows);
+  const whole = largeIds.size === 0 ? rows : yield* wholeSample(ports, rows, sample.places);
+  const rowsWith = (ids: readonly number[]): PackedRows =>
     ids.some((id) => largeIds.has(id)) ? whole : rows;
   // It yields only by time, because `yieldIfDue` counts the rows.
   const yielder = new Yielder(ports, 0);
@@ -98,18 +97,17 @@ export function* statisticsOf(
     const values = yield* yielder.through(evaluated(table, sql, whole));
     if (values.length > 0)
       (expressions ??= {})[sql] = yield* yielder.through(describe(type, values));
-    yield* yieldIfDue(ports, rows.length);
+    yield* yieldIfDue(ports, rows.count);
   }
   let sincePause = 0;
   for (const [ordinal, column] of table.columns.entries()) {
     if (column.isVirtual) continue;
-    const read = codec.narrowReaderOf([ordinal]);
-    const values = rowsWith([column.id]).map((row) => read(row)[0] ?? null);
+    const values = columnOf(rowsWith([column.id]), codec.narrowReaderOf([ordinal]));
     if (values.length === 0) continue;
-    yield* yieldIfDue(ports, rows.length);
+    yield* yieldIfDue(ports, rows.count);
     columns[column.id] = yield* yielder.through(describe(column.type, values));
     // Count the columns as work too, because compiling the reader takes time for each column of the table.
-    sincePause += rows.length + table.columns.length;
+    sincePause += rows.count + table.columns.length;
     yield* yieldIfDue(ports, sincePause);
     sincePause %= PAUSE_ROWS.value;
   }
@@ -117,21 +115,52 @@ export function* statisticsOf(
   for (const columnIds of keysOf(table)) {
     const read = codec.narrowReaderOf(columnIds.map((id) => ordinalOf(table, id)));
     const types = columnIds.map((id) => columnById(table, id).type);
-    const values = rowsWith(columnIds).map(read);
+    const values = decoded(rowsWith(columnIds), read);
     if (values.length === 0) continue;
     const distinct = yield* yielder.through(distinctRows(types, values, count));
     keys.push({ columnIds, distinct });
-    yield* yieldIfDue(ports, rows.length);
+    yield* yieldIfDue(ports, rows.count);
   }
   return { rows: count, columns, keys, expressions };
 }
 
+function largeColumnsIn(rows: PackedRows): Set<number> {
+  const ids = new Set<number>();
+  for (let at = 0; at < rows.count && rows.hasReferences; at++)
+    for (const { columnId } of referencesOf(rows.key(at), rows.value(at))) ids.add(columnId);
+  return ids;
+}
+
+/** `read` decodes one column. */
+function columnOf(rows: PackedRows, read: RowReader): Datum[] {
+  const values = new Array<Datum>(rows.count);
+  const row: Datum[] = [null];
+  for (let at = 0; at < rows.count; at++) {
+    read.readPacked(rows, at, row);
+    values[at] = row[0] ?? null;
+  }
+  return values;
+}
+
+function decoded(rows: PackedRows, read: RowReader): Row[] {
+  return Array.from({ length: rows.count }, (_, at) => {
+    const row = new Array<Datum>(read.width);
+    read.readPacked(rows, at, row);
+    return row;
+  });
+}
+
 /** Reads as many of the sampled rows again, with their large values, as fit in the memory of a sample. */
-function* wholeSample({ kv, signal }: SamplePorts, rows: Sample['rows']): Steps<readonly KvRow[]> {
+function* wholeSample(
+  { kv, signal }: SamplePorts,
+  rows: PackedRows,
+  places: readonly number[],
+): Steps<PackedRows> {
   const keys: Key[] = [];
   let bytes = 0;
-  for (const { key, value } of rows.toSorted((a, b) => a.place - b.place)) {
-    const size = wholeSize(key, value);
+  for (const at of [...places.keys()].sort((a, b) => (places[a] ?? 0) - (places[b] ?? 0))) {
+    const key = rows.key(at);
+    const size = wholeSize(key, rows.value(at));
     if (size > SAMPLE_BYTES_MAX.value) continue;
     bytes += size;
     if (bytes > SAMPLE_BYTES_MAX.value) break;
@@ -140,7 +169,7 @@ function* wholeSample({ kv, signal }: SamplePorts, rows: Sample['rows']): Steps<
   keys.sort();
   const txn = kv.begin({ txnMaxBytes: 1, signal });
   try {
-    return presentRows(keys, yield* wait(txn.getMany(keys, undefined)));
+    return packRows(presentRows(keys, yield* wait(txn.getMany(keys, undefined))));
   } finally {
     txn.rollback();
   }
@@ -155,16 +184,16 @@ function expressionsOf({ indexes }: TableDescriptor): IndexExpression[] {
 }
 
 /** Returns no values if they are too large, or if the expression fails. */
-function* evaluated(table: TableDescriptor, sql: string, rows: readonly KvRow[]): Work<Datum[]> {
+function* evaluated(table: TableDescriptor, sql: string, rows: PackedRows): Work<Datum[]> {
   const { readRow } = codecOf(table);
-  const step = Math.ceil(rows.length / EVALUATED_ROWS.value);
+  const step = Math.ceil(rows.count / EVALUATED_ROWS.value);
   const values: Datum[] = [];
   let bytes = 0;
   try {
     const valueOf = valueOfRow(table, sql);
-    for (const [i, row] of rows.entries()) {
+    for (let i = 0; i < rows.count; i++) {
       if (scramble(i) % step !== 0) continue;
-      const value = valueOf(readRow(row));
+      const value = valueOf(readRow({ key: rows.key(i), value: rows.value(i) }));
       bytes += datumBytes(value);
       if (bytes > SAMPLE_BYTES_MAX.value) return [];
       values.push(value);
@@ -241,23 +270,56 @@ function keysOf({
  */
 class Sample {
   count = 0;
-  rows: (KvRow & { readonly place: number })[] = [];
-  #bytes = 0;
+  /** The hash that has selected each row of the sample. */
+  places: number[] = [];
   #share = TWO_32;
+  /** The rows are copied, because a slice would keep a much larger buffer alive. */
+  #keys = new ByteWriter();
+  #values = new ByteWriter();
+  #keyStarts = [0];
+  #valueStarts = [0];
 
   add(rows: PackedRows, at: number): void {
     // A hash makes the sample repeatable, without following periodic patterns in the data.
     const place = scramble(this.count++);
     if (place >= this.#share) return;
-    const key = rows.key(at);
-    const value = rows.value(at);
-    // Copy the key and the value. Both may be slices that would keep a much larger buffer alive.
-    const copy = Buffer.from(key, 'latin1').latin1Slice() as Key;
-    this.rows.push({ key: copy, value: copyOf(value), place });
-    this.#bytes += key.length + value.length;
-    if (this.rows.length <= SAMPLE_ROWS_MAX.value && this.#bytes <= SAMPLE_BYTES_MAX.value) return;
+    this.#append(rows, at, place);
+    const bytes = this.#keys.length + this.#values.length;
+    if (this.places.length > SAMPLE_ROWS_MAX.value || bytes > SAMPLE_BYTES_MAX.value) this.#halve();
+  }
+
+  packed(): PackedRows {
+    return new PackedRows({
+      count: this.places.length,
+      keys: this.#keys.buffer.latin1Slice(0, this.#keys.length),
+      values: this.#values.view(),
+      keyStarts: new Uint32Array(this.#keyStarts),
+      valueStarts: new Uint32Array(this.#valueStarts),
+    });
+  }
+
+  #append(rows: PackedRows, at: number, place: number): void {
+    const from = rows.valueStarts[at] ?? 0;
+    const to = rows.valueStarts[at + 1] ?? 0;
+    const values = this.#values;
+    values.reserve(to - from);
+    values.length = copyBytes(rows.values, from, to, values.buffer, values.length);
+    this.#keys.latin1(rows.key(at));
+    this.#valueStarts.push(values.length);
+    this.#keyStarts.push(this.#keys.length);
+    this.places.push(place);
+  }
+
+  #halve(): void {
+    const rows = this.packed();
+    const { places } = this;
     this.#share /= 2;
-    this.rows = this.rows.filter((row) => row.place < this.#share);
-    this.#bytes = this.rows.reduce((sum, row) => sum + row.key.length + row.value.length, 0);
+    this.places = [];
+    this.#keys.reset();
+    this.#values = new ByteWriter();
+    this.#keyStarts = [0];
+    this.#valueStarts = [0];
+    for (const [at, place] of places.entries())
+      if (place < this.#share) this.#append(rows, at, place);
   }
 }
