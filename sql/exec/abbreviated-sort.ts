@@ -1,6 +1,7 @@
 /**
- * A stable in-memory sort of rows by abbreviated keys (`SortOrder`). A radix sort orders the rows by the abbreviations
- * of their first key. Each run of ties is then sorted by a deeper abbreviation, by the next key, or by comparisons.
+ * A stable in-memory sort of rows by abbreviated keys (`SortOrder`). A radix sort, or an insertion sort if they are
+ * few, orders the rows by the abbreviations of their first key. Each run of ties is then sorted by a deeper
+ * abbreviation, by the next key, or by comparisons.
  */
 import { must } from '../../base/assert.ts';
 import { mergeSort, trySortRun } from '../../base/collections/merge-sort.ts';
@@ -29,6 +30,8 @@ interface Run {
 
 /** Shorter runs are sorted faster by comparisons. */
 const RADIX_ITEMS_MIN = threshold('abbreviated-sort.RADIX_ITEMS_MIN', 32, 2);
+/** Up to this length, an insertion sort of the abbreviations costs less than the buffers of a radix sort. */
+const INSERTED_ITEMS_MAX = threshold('abbreviated-sort.INSERTED_ITEMS_MAX', 192, 4);
 /** Bounds the passes over texts with a long common prefix. */
 const DEPTH_MAX = threshold('abbreviated-sort.DEPTH_MAX', 16, 1);
 const FLOAT_BYTES = 8;
@@ -71,7 +74,9 @@ export class AbbreviatedSort {
         this.#buffers.tryAdd((to - from) * RADIX_ITEM_BYTES, 0)
       ) {
         try {
-          yield* this.#radixSort(items, run, left);
+          yield* to - from <= INSERTED_ITEMS_MAX.value
+            ? this.#insertionSort(items, run, left)
+            : this.#radixSort(items, run, left);
         } finally {
           this.#buffers.reset();
         }
@@ -80,7 +85,8 @@ export class AbbreviatedSort {
   }
 
   /** Sorts a run by one abbreviation, and adds the ties that it does not resolve to `left`. */
-  *#radixSort(items: Keyed[], { from, to, column, depth }: Run, left: Run[]): Work {
+  *#radixSort(items: Keyed[], run: Run, left: Run[]): Work {
+    const { from, to, column, depth } = run;
     const key = must(this.#keys[column]);
     const given = items.slice(from, to);
     const { length } = given;
@@ -97,12 +103,48 @@ export class AbbreviatedSort {
       const offset = offsets[i] ?? 0;
       items[from + i] = must(given[offset / PACKED_BYTES]);
       if (i + 1 < length && isTie(packed, offset, offsets[i + 1] ?? 0)) return true;
-      const end = from + i + 1;
-      if (end - start > 1 && !this.trySort(items, start, end))
-        left.push({ from: start, to: end, column, depth: depth + 1 });
-      start = end;
+      this.#resolveTies(items, run, start, from + i + 1, left);
+      start = from + i + 1;
       return true;
     });
+  }
+
+  /** Like `#radixSort`, for a short run. */
+  *#insertionSort(items: Keyed[], run: Run, left: Run[]): Work {
+    const { from, to, column, depth } = run;
+    const key = must(this.#keys[column]);
+    const numbers: number[] = [];
+    yield* pass(0, to - from, (i) => {
+      const item = items[from + i] as Keyed;
+      const number = abbreviationOf(key, item, column, depth);
+      let at = i;
+      for (; at > 0 && (numbers[at - 1] as number) > number; at--) {
+        numbers[at] = numbers[at - 1] as number;
+        items[from + at] = items[from + at - 1] as Keyed;
+      }
+      numbers[at] = number;
+      items[from + at] = item;
+      return true;
+    });
+    let start = from;
+    yield* pass(0, to - from, (i) => {
+      if (numbers[i] === numbers[i + 1]) return true;
+      this.#resolveTies(items, run, start, from + i + 1, left);
+      start = from + i + 1;
+      return true;
+    });
+  }
+
+  /** Sorts the items of `run` in `[from, to)`, which have equal abbreviations, or adds them to `left`. */
+  #resolveTies(
+    items: Keyed[],
+    { column, depth }: Run,
+    from: number,
+    to: number,
+    left: Run[],
+  ): void {
+    if (to - from > 1 && !this.trySort(items, from, to))
+      left.push({ from, to, column, depth: depth + 1 });
   }
 }
 

@@ -60,14 +60,14 @@ const column = fc.constantFrom(...SAMPLES).chain(([type, samples]) =>
   }),
 );
 
-it('gives the order of a stable sort', () => {
+it.each([100, ROWS])('gives the order of a stable sort for %i rows', (length) => {
   fc.assert(
     fc.property(fc.array(column, { minLength: 1, maxLength: 3 }), (columns) => {
       const sorter = new AbbreviatedSort(
         columns.map((each) => ({ ...each, ...each.order, evaluate: () => null })),
         PORTS,
       );
-      const items = Array.from({ length: ROWS }, (_, id) => ({
+      const items = Array.from({ length }, (_, id) => ({
         id,
         keys: columns.map(({ order, values }) => order.keyOf(values[id % values.length] ?? null)),
       }));
