@@ -426,16 +426,6 @@ export function resolveOrSuspend(resolve: EvaluationWait['resolve']): void {
   if (first.done !== true) suspendIn(steps, first.value, undefined);
 }
 
-function recorded<T>(record: EvaluationRecord, evaluate: () => T): T {
-  const around = running;
-  running = record;
-  try {
-    return evaluate();
-  } finally {
-    running = around;
-  }
-}
-
 /** Passes the result of `steps` to `keep`. A generator closure in its place would create a prototype for each wait. */
 export function* keepResult<T>(
   steps: Steps<T>,
