@@ -176,7 +176,7 @@ function* repeating<T>(
   return outcome;
 }
 
-/** Runs an evaluation once, and returns its result or its wait. `recorded` would throw the wait a second time. */
+/** Runs an evaluation once, and returns its result or its wait. Throwing the wait again would be slow. */
 function attempt<A, B, T>(
   record: EvaluationRecord,
   evaluate: (a: A, b: B) => T,

@@ -229,7 +229,7 @@ interface DecodeStep {
 /** The decoder merges the wanted columns with the row's entries. Both are sorted by column id. */
 function decoderOf(steps: readonly DecodeStep[]): RowDecoder {
   return function decode(value, out, start = 0, end = value.length, key = KEY_MIN): void {
-    const bytes = value instanceof Buffer ? value : asBuffer(value);
+    const bytes = Buffer.isBuffer(value) ? value : asBuffer(value);
     if (start >= end || bytes[start] !== FORMAT) {
       decodeWithReferences(bytes, { start, end, key }, steps, decode, out);
       return;
