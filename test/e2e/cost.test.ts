@@ -20,22 +20,7 @@ import { ROOT } from '../support/project-root.ts';
 import { commitOfRelease } from '../support/released-program.ts';
 
 /** The accepted rises over the last release, such as `'order calls': { percent: 5, reason: '…' }`. */
-const ALLOWANCES: Readonly<Record<string, Allowance>> = {
-  'comment calls': {
-    percent: 6,
-    reason:
-      'The measured period includes the decoding of a stored block, which costs about 300 calls per transaction.',
-  },
-  'pgbench-N functions': {
-    percent: 4,
-    reason:
-      'The count was 2.7% above the release before the look-ahead for range reads added four functions.',
-  },
-  'tpcb-split calls': {
-    percent: 5,
-    reason: 'The rise is spread over the commit path, and no function adds more than 12 calls.',
-  },
-};
+const ALLOWANCES: Readonly<Record<string, Allowance>> = {};
 
 const RECORD = path.join(ROOT, 'test/e2e/cost.json');
 /** A gain that is not recorded could be lost again without notice. */
