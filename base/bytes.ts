@@ -331,7 +331,7 @@ export class ByteReader {
   readonly end: number;
 
   constructor(bytes: Uint8Array, offset = 0, end = bytes.length) {
-    this.#buffer = bytes instanceof Buffer ? bytes : asBuffer(bytes);
+    this.#buffer = Buffer.isBuffer(bytes) ? bytes : asBuffer(bytes);
     this.offset = offset;
     this.end = end;
   }

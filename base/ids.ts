@@ -79,7 +79,9 @@ export function attemptCounter(id: AttemptId): number {
 }
 
 /** Returns the gateway of a transaction. A `TxnId` has the same layout as an `AttemptId`. */
-export const txnNode: (id: TxnId) => NodeId = attemptNode;
+export function txnNode(id: TxnId): NodeId {
+  return attemptNode(id);
+}
 
 /** Formats the id as `time.node.counter` for logs and messages. */
 export function formatAttemptId(id: AttemptId): string {

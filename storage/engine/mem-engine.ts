@@ -94,10 +94,12 @@ export class MemEngine implements Engine {
 
 function bytesIn(state: SortedMapState<Buffer>, start: string, end: string): number {
   let bytes = 0;
-  for (const at = positionOf(state, start); ; moveNext(state, at)) {
+  const at = positionOf(state, start);
+  for (;;) {
     const entry = entryAt(state, at);
     if (entry === undefined || entry[0] >= end) return bytes;
     bytes += entry[0].length + entry[1].length;
+    moveNext(state, at);
   }
 }
 
