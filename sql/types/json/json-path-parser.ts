@@ -116,17 +116,18 @@ class Parser {
   /** Parses a condition or an expression. */
   #any(): Parsed {
     if (++this.#depth > MAX_PATH_DEPTH) throw tooLong();
-    const parsed = this.#joined('||', () => this.#joined('&&', () => this.#compared()));
+    const parsed = this.#joined('||');
     this.#depth--;
     return parsed;
   }
 
-  #joined(operator: '||' | '&&', operand: () => Parsed): Parsed {
-    let left = operand();
+  /** The recursion uses no closures, because the stack must hold the frames of `MAX_PATH_DEPTH` levels. */
+  #joined(operator: '||' | '&&'): Parsed {
+    let left = operator === '||' ? this.#joined('&&') : this.#compared();
     while (this.#isSign(operator)) {
       if (!left.isCondition) throw this.#error();
       this.#at++;
-      const right = operand();
+      const right = operator === '||' ? this.#joined('&&') : this.#compared();
       if (!right.isCondition) throw this.#error();
       left = condition({ kind: 'operation', operator, left: left.path, right: right.path });
     }
@@ -152,7 +153,7 @@ class Parser {
       const { path } = isEnclosed ? this.#enclosed(() => this.#condition()) : this.#exists();
       return condition({ kind: 'not', operand: path });
     }
-    const left = this.#sum();
+    const left = this.#calculated(SUMS);
     if (left.isCondition) {
       if (left.isApart !== true || !this.#takeWord('is')) return left;
       this.#expectWord('unknown');
@@ -162,7 +163,7 @@ class Parser {
     const operator = kind === 'sign' ? COMPARISONS.get(text) : undefined;
     if (operator !== undefined) {
       this.#at++;
-      const right = this.#sum();
+      const right = this.#calculated(SUMS);
       if (right.isCondition) throw this.#error();
       return condition({ kind: 'operation', operator, left: left.path, right: right.path });
     }
@@ -190,17 +191,13 @@ class Parser {
     return text;
   }
 
-  #sum(): Parsed {
-    return this.#calculated(SUMS, () => this.#calculated(PRODUCTS, () => this.#signed()));
-  }
-
-  #calculated(operators: readonly JsonPathOperator[], operand: () => Parsed): Parsed {
-    let left = operand();
+  #calculated(operators: typeof SUMS | typeof PRODUCTS): Parsed {
+    let left = operators === SUMS ? this.#calculated(PRODUCTS) : this.#signed();
     for (;;) {
       const operator = operators.find((each) => this.#isSign(each));
       if (operator === undefined || left.isCondition) return left;
       this.#at++;
-      const right = operand();
+      const right = operators === SUMS ? this.#calculated(PRODUCTS) : this.#signed();
       if (right.isCondition) throw this.#error();
       const item = { kind: 'operation', operator, left: left.path, right: right.path } as const;
       left = { path: [item], isCondition: false };

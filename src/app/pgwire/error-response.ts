@@ -3,7 +3,7 @@
  * becomes 08P01. Anything else is a bug, or a failure that a lower layer should have translated. It is logged and
  * reported as XX000.
  */
-import { SqlError } from '../../../sql/errors/sql-error.ts';
+import { SqlError, isStackOverflow, statementTooComplex } from '../../../sql/errors/sql-error.ts';
 import type { Logger } from '../../../base/env/env.ts';
 import type { ErrorFields } from './backend-encoder.ts';
 import { ProtocolError } from './frontend-decoder.ts';
@@ -27,6 +27,8 @@ export function errorFieldsOf(error: unknown, log: Logger): ErrorFields {
       routine: error.routine,
     };
   }
+  // Parameters are decoded outside the session, which translates the overflows of statements.
+  if (isStackOverflow(error)) return errorFieldsOf(statementTooComplex(), log);
   if (error instanceof ProtocolError) {
     return { severity: 'FATAL', sqlState: error.code, message: error.message };
   }
