@@ -128,10 +128,12 @@ export function spanHull(a: Span, b: Span): Span {
 }
 
 /** Returns the smallest span that contains all the keys, of which there must be at least one. */
-export function coveringSpan(keys: Iterable<Key>): Span {
+export function coveringSpan(all: Iterable<Key>): Span {
+  const keys = Array.isArray(all) ? all : [...all];
   let least = KEY_MAX;
   let most = KEY_MIN;
-  for (const key of keys) {
+  for (let i = 0; i < keys.length; i++) {
+    const key = keys[i] as Key;
     // The keys are usually in ascending order, and then each needs one comparison.
     const isHighest = key > most;
     if (isHighest) most = key;

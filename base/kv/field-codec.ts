@@ -48,7 +48,10 @@ export function readSpan(reader: ByteReader): Span {
 
 export function writeNumbers(out: ByteWriter, numbers: readonly number[]): void {
   out.varint(numbers.length);
-  for (const number of numbers) out.varint(number);
+  for (let i = 0; i < numbers.length; i++) {
+    const number = numbers[i] as number;
+    out.varint(number);
+  }
 }
 
 export const readNumbers = (reader: ByteReader): number[] => readList(reader, readNumber);
@@ -56,7 +59,10 @@ export const readNumber = (reader: ByteReader): number => reader.varint();
 
 export function writeFences(out: ByteWriter, fences: readonly TableFence[]): void {
   out.varint(fences.length);
-  for (const fence of fences) writeFence(out, fence);
+  for (let i = 0; i < fences.length; i++) {
+    const fence = fences[i] as TableFence;
+    writeFence(out, fence);
+  }
 }
 
 export function writeFence(out: ByteWriter, { tableId, version }: TableFence): void {

@@ -95,7 +95,10 @@ export function wholeRows<Row extends { readonly key: Key; readonly value: Value
 }
 
 export function mayHaveReferences(rows: readonly { readonly value: Value }[]): boolean {
-  for (const { value } of rows) if (value?.[0] === WITH_REFERENCES) return true;
+  for (let i = 0; i < rows.length; i++) {
+    const { value } = rows[i] as (typeof rows)[number];
+    if (value?.[0] === WITH_REFERENCES) return true;
+  }
   return false;
 }
 

@@ -548,7 +548,9 @@ export class ClusterKvClient implements KvClient {
 
 function distinctFences(gets: readonly LatestGet[]): readonly TableFence[] {
   const fences: TableFence[] = [];
-  for (const { table } of gets) {
+  for (let i = 0; i < gets.length; i++) {
+    const { table } = gets[i] as LatestGet;
+
     if (table === undefined) continue;
     const isSame = (known: TableFence): boolean =>
       known.tableId === table.tableId && known.version === table.version;

@@ -162,23 +162,22 @@ export class Footprint {
 
   /** Returns the rows that are locked for update but not written. A prepare record counts them as writes (TXN-6). */
   unwrittenLocks(
-    locks = this.grants.locks.entries(),
+    locks = this.grants.locks.keys(),
     found: Key[] = [],
   ): MaybePromise<readonly Key[]> {
+    const strengths = this.grants.locks;
     for (let count = 0; count < LOCKS_PER_YIELD.value; count++) {
       const next = locks.next();
       if (next.done === true) return found;
-      const [key, strength] = next.value;
+      const key = next.value;
+      const strength = strengths.get(key) as LockStrength;
       if (!excludes(strength, 'share') || this.writes.get(key) !== undefined) continue;
       if (!isConstraintLockKey(key) && !this.deferred.has(key)) found.push(key);
     }
     return this.#unwrittenLocksLater(locks, found);
   }
 
-  #unwrittenLocksLater(
-    locks: MapIterator<[Key, LockStrength]>,
-    found: Key[],
-  ): Promise<readonly Key[]> {
+  #unwrittenLocksLater(locks: MapIterator<Key>, found: Key[]): Promise<readonly Key[]> {
     return yieldToEventLoop(this.#txn.services.env.scheduler).then(() => {
       this.#txn.checkActive();
       return this.unwrittenLocks(locks, found);

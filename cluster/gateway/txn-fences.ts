@@ -94,7 +94,9 @@ export class TxnFences {
 
   /** Returns whether the transaction has written the table under another version, which it has not set itself. */
   wroteOtherVersion(table: TableFence): boolean {
-    for (const { tableId, version } of this.#planned) {
+    for (let i = 0; i < this.#planned.length; i++) {
+      const { tableId, version } = this.#planned[i] as Numbered;
+
       if (tableId === table.tableId && version !== table.version)
         return this.fencesToCheck(table).length > 0;
     }

@@ -77,7 +77,10 @@ export class FenceCache {
   rowsIn(spans: readonly Span[]): readonly Span[] {
     const { start } = this.#state.descriptor;
     let hasFence = false;
-    for (const span of spans) hasFence ||= span.start === start;
+    for (let i = 0; i < spans.length; i++) {
+      const span = spans[i] as Span;
+      hasFence ||= span.start === start;
+    }
     if (!hasFence) return spans;
     const first = keyAfter(start);
     // Drop a span that becomes empty, because an empty span would be taken for an existence check.

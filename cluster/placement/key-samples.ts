@@ -39,17 +39,27 @@ export class KeySamples {
     let low = keys[0] ?? spans[0]?.start;
     if (low === undefined) return;
     let high = low;
-    for (const key of keys) {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+
       if (key < low) low = key;
       if (key > high) high = key;
     }
-    for (const { start, end } of spans) {
+    for (let i = 0; i < spans.length; i++) {
+      const { start, end } = spans[i] as Span;
+
       if (start < low) low = start;
       if (end > high) high = end;
     }
     let ownLow = high;
-    for (const key of keys) if (key < ownLow) ownLow = key;
-    for (const { start } of spans) if (start < ownLow && groupStartOf(start)) ownLow = start;
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+      if (key < ownLow) ownLow = key;
+    }
+    for (let i = 0; i < spans.length; i++) {
+      const { start } = spans[i] as Span;
+      if (start < ownLow && groupStartOf(start)) ownLow = start;
+    }
     if (this.#samples.push({ low, high, ownLow }) < SAMPLES_MAX.value) return;
     this.#samples = this.#samples.filter((_, i) => i % 2 === 0);
     this.#stride *= 2;

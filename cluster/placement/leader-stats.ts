@@ -88,7 +88,10 @@ export class LeaderStats {
    */
   noteCommit(writes: readonly Write[], reads: readonly Span[]): void {
     this.proposed++;
-    for (const { key, value } of writes) this.writtenBytes += key.length + (value?.length ?? 0);
+    for (let i = 0; i < writes.length; i++) {
+      const { key, value } = writes[i] as Write;
+      this.writtenBytes += key.length + (value?.length ?? 0);
+    }
     const isSmall =
       writes.length <= SAMPLED_ROWS_MAX.value && reads.length <= 10 * SAMPLED_ROWS_MAX.value;
     if (!isSmall || !this.#commitKeys.isDue()) return;

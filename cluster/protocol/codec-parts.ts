@@ -35,7 +35,10 @@ export function readNodeId(reader: ByteReader): NodeId {
 
 export function writeNewFences(out: ByteWriter, fences: readonly NewFence[]): void {
   writeFences(out, fences);
-  for (const { keepsReads } of fences) out.u8(keepsReads ? 1 : 0);
+  for (let i = 0; i < fences.length; i++) {
+    const { keepsReads } = fences[i] as NewFence;
+    out.u8(keepsReads ? 1 : 0);
+  }
 }
 
 export function readNewFences(reader: ByteReader): NewFence[] {

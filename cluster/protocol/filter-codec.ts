@@ -13,7 +13,10 @@ import { threshold } from '../../base/thresholds.ts';
 const FILTER_BYTES_MAX = threshold('filter-codec.FILTER_BYTES_MAX', 768 << 10, 50);
 
 export function hasFilters(reads: readonly FilteredRead[]): boolean {
-  for (const { filter } of reads) if (filter !== undefined) return true;
+  for (let i = 0; i < reads.length; i++) {
+    const { filter } = reads[i] as FilteredRead;
+    if (filter !== undefined) return true;
+  }
   return false;
 }
 

@@ -44,7 +44,9 @@ export function encodeMessage(message: Message): Buffer {
       out.varint(message.commit);
       out.f64(message.sentAt);
       out.varint(message.entries.length);
-      for (const entry of message.entries) {
+      for (let i = 0; i < message.entries.length; i++) {
+        const entry = message.entries[i] as Entry;
+
         out.varint(entry.term);
         out.bytes(entry.data);
       }

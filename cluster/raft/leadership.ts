@@ -416,7 +416,10 @@ export class Leadership {
       sentAt,
     });
     let bytes = 0;
-    for (const { data } of entries) bytes += data.length;
+    for (let i = 0; i < entries.length; i++) {
+      const { data } = entries[i] as Entry;
+      bytes += data.length;
+    }
     progress.onSent(prevIndex + entries.length, sentAt, bytes);
     if (entries.length > 0) this.#countAppend(entries.length, progress);
   }

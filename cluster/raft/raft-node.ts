@@ -699,7 +699,10 @@ export class RaftNode {
       this.#refuseAppend(message.from, { prevIndex, hintIndex, sentAt });
       return;
     }
-    for (const entry of entries) this.#acceptEntry(entry);
+    for (let i = 0; i < entries.length; i++) {
+      const entry = entries[i] as Entry;
+      this.#acceptEntry(entry);
+    }
     const last = Math.max(commitIndex, prevIndex + entries.length);
     this.#advanceCommit(Math.min(message.commit, last));
     this.#afterPersist = appended(this.#afterPersist, {

@@ -401,8 +401,14 @@ export class RaftGroup {
     if (first !== undefined) this.appendTimes?.note(first.index, nowMs, this.raft);
     this.#send(ready.messages);
     this.#limitDelay();
-    for (const peer of ready.snapshotsFor) this.#startSnapshot(peer);
-    for (const read of ready.logReads) this.#readLog(read);
+    for (let i = 0; i < ready.snapshotsFor.length; i++) {
+      const peer = ready.snapshotsFor[i] as NodeId;
+      this.#startSnapshot(peer);
+    }
+    for (let i = 0; i < ready.logReads.length; i++) {
+      const read = ready.logReads[i] as LogRead;
+      this.#readLog(read);
+    }
     // A replica without data applies nothing. The Raft node created after the snapshot install delivers any remaining
     // entries again.
     if (!this.data.needsSnapshot) this.#toApply.add(ready.committed);
@@ -414,7 +420,9 @@ export class RaftGroup {
     }
     if (!hasWrites && afterPersist.length === 0) return undefined;
     let newestTs = TS_ZERO;
-    for (const entry of entries) {
+    for (let i = 0; i < entries.length; i++) {
+      const entry = entries[i] as (typeof entries)[number];
+
       const ts = clockTimestamp(entry.data);
       if (ts > newestTs) newestTs = ts;
     }
@@ -705,7 +713,9 @@ export class RaftGroup {
   #send(messages: readonly Message[]): void {
     if (messages.length === 0) return;
     const abstains = !this.#ports.isVotingMember();
-    for (const message of messages) {
+    for (let i = 0; i < messages.length; i++) {
+      const message = messages[i] as Message;
+
       const bytes = encodeMessage(this.#withStatus(message, abstains));
       if (message.kind === 'append') this.#ports.env.counters.raftAppendBytes += bytes.length;
       this.#ports.sendRaft(message.to, this.rangeId, bytes);

@@ -63,7 +63,9 @@ export class RangeCloser {
     const closed: ClosedRange[] = [];
     const followed: RangeTerm[] = [];
     for (const ranges of [request.needed, request.likely]) {
-      for (const rangeId of ranges) {
+      for (let i = 0; i < ranges.length; i++) {
+        const rangeId = ranges[i] as RangeId;
+
         const group = store.group(rangeId);
         if (group === undefined) continue;
         if (group.raft.leader === from || isBroken('TXN-29'))

@@ -103,14 +103,19 @@ export class ReadyLoop {
   #persist(persisting: readonly Persisting[]): void {
     const { log, ceiling, onFatal } = this.#ports;
     let newest: Timestamp = TS_ZERO;
-    for (const taken of persisting) newest = maxTimestamp(newest, taken.newestTs);
+    for (let i = 0; i < persisting.length; i++) {
+      const taken = persisting[i] as Persisting;
+      newest = maxTimestamp(newest, taken.newestTs);
+    }
     if (!isBroken('CLOCK-2')) this.#hlc.forward(newest);
     const clockCeiling = ceiling.ceilingForBatch(newest);
     const ranges = persisting.map((taken) => taken.log);
     log.append({ ranges, clockCeiling }).then(() => {
       if (this.#isStopped) return;
       if (clockCeiling !== undefined) ceiling.onSynced(clockCeiling);
-      for (const taken of persisting) {
+      for (let i = 0; i < persisting.length; i++) {
+        const taken = persisting[i] as Persisting;
+
         taken.group.onPersisted(taken);
         this.schedule(taken.group);
       }

@@ -33,7 +33,7 @@ export class Deadlines {
     assert(deadline.slot < 0, 'the deadline is already scheduled');
     deadline.deadlineMs = this.#clock.nowMs() + timeoutMs;
     deadline.slot = this.#waiting.push(deadline) - 1;
-    this.#sweepLater();
+    if (!this.#isSweeping) this.#sweepLater();
   }
 
   remove(deadline: Deadline): void {
@@ -47,7 +47,6 @@ export class Deadlines {
   }
 
   #sweepLater(): void {
-    if (this.#isSweeping) return;
     this.#isSweeping = true;
     this.#scheduler.after(SWEEP_MS, () => this.#sweep());
   }
@@ -62,6 +61,6 @@ export class Deadlines {
       this.remove(deadline);
       deadline.onExpired();
     }
-    if (this.#waiting.length > 0) this.#sweepLater();
+    if (this.#waiting.length > 0 && !this.#isSweeping) this.#sweepLater();
   }
 }

@@ -15,6 +15,7 @@ import type { Env } from '../../base/env/env.ts';
 import type { NodeId } from '../../base/ids.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { appended } from '../../base/short-list.ts';
 
 export const KIND_GENERATION = 8;
 
@@ -115,7 +116,7 @@ export class OutgoingFrames {
       urgency === 'late' || (urgency === 'idle' && this.#frames.size > FEW_FRAMES.value);
     if (!mayWait || !this.#ports.mayDelay) {
       frame.urgency = 'prompt';
-      this.#prompt.push(frame);
+      this.#prompt = appended(this.#prompt, frame);
     } else if (urgency === 'idle') {
       frame.urgency = 'idle';
       this.#idle.push(frame);
@@ -192,7 +193,9 @@ export class OutgoingFrames {
     const { clock, counters } = this.#env;
     const hlc = this.#ports.readHlc();
     const wallMs = clock.wallMs();
-    for (const frame of frames) {
+    for (let i = 0; i < frames.length; i++) {
+      const frame = frames[i] as Frame;
+
       const { out } = frame;
       const { length } = out;
       if (length === 0) continue;

@@ -322,7 +322,10 @@ export class Transport {
     frame.out.varint(range);
     frame.out.bytes(bytes);
     this.#frames.end(frame);
-    for (const watch of this.#raftWatchers) watch(to, range, bytes);
+    for (let i = 0; i < this.#raftWatchers.length; i++) {
+      const watch = this.#raftWatchers[i] as RaftWatcher;
+      watch(to, range, bytes);
+    }
   }
 
   #ping(to: NodeId, { isHeard, reach }: Ping): void {

@@ -218,10 +218,11 @@ export class QuorateSession implements Session {
     typeOids: readonly number[],
     sink?: ResultSink,
   ): MaybePromise<void> {
-    this.#ctx.time.received();
     const ctx = this.#ctx;
     const known = name === '' ? knownStatement(ctx, text, typeOids) : undefined;
+    // A known statement gets its time like a named one, from Bind or Execute.
     if (known === undefined) {
+      ctx.time.received();
       return this.#enter(prepareStatement(this.#runner, { name, text, typeOids, sink }));
     }
     this.#begin();

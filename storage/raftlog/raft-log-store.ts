@@ -376,7 +376,10 @@ export class RaftLogStore {
         break;
       }
       if (this.#isFreeDue) this.#freeSegments();
-      for (const { resolve } of taken) resolve();
+      for (let i = 0; i < taken.length; i++) {
+        const { resolve } = taken[i] as Queued;
+        resolve();
+      }
     }
     this.#isFlushing = false;
     if (this.#idleWaiters.length > 0) for (const wake of this.#idleWaiters.splice(0)) wake();
@@ -448,11 +451,15 @@ export class RaftLogStore {
   }
 
   *#buffer(taken: readonly Queued[]): Buffering {
-    for (const { batch, refresh } of taken) {
+    for (let i = 0; i < taken.length; i++) {
+      const { batch, refresh } = taken[i] as Queued;
+
       const { ranges, clockCeiling = TS_ZERO } = batch;
       if (refresh !== NOTHING) yield* this.#bufferCopies(refresh);
       if (clockCeiling > this.#ceiling) yield* this.#bufferCeiling(clockCeiling);
-      for (const { rangeId, hardState, truncateFrom, entries } of ranges) {
+      for (let j = 0; j < ranges.length; j++) {
+        const { rangeId, hardState, truncateFrom, entries } = ranges[j] as LogAppend;
+
         const range = this.#rangeOf(rangeId);
         if (hardState !== undefined) yield* this.#bufferHardState(rangeId, range, hardState);
         if (truncateFrom !== undefined) yield* this.#bufferTruncation(rangeId, range, truncateFrom);

@@ -79,7 +79,10 @@ export function attemptCommit(
   };
   // Recovery looks for the list of participants in the range of this key (TXN-11).
   assert(spanContains(anchor.range, attempt.anchor), 'the anchor key is outside its range');
-  for (const { prepare } of list) prepare.anchor = attempt.anchor;
+  for (let i = 0; i < list.length; i++) {
+    const { prepare } = list[i] as Participant;
+    prepare.anchor = attempt.anchor;
+  }
   if (list.length > 1) anchor.prepare.participants = attempt.spans;
 
   const votesAlone = list.length === 1 && !txn.footprint.writes.isLarge;
@@ -152,7 +155,10 @@ function finish(txn: AttemptingTxn, attempt: Voting, ts: Timestamp): Timestamp {
     void recovery.resolveAndForget(attempt, ts, attempt.first.map(spanOf), urgency);
   }
   // The commit or its decision releases the locks.
-  for (const { range } of attempt.list) txn.noteReleased(range.rangeId);
+  for (let i = 0; i < attempt.list.length; i++) {
+    const { range } = attempt.list[i] as Participant;
+    txn.noteReleased(range.rangeId);
+  }
   count(env.counters, attempt.anchored);
   return ts;
 }
@@ -191,7 +197,9 @@ async function prepareAll(
 /** A range that has committed knows the commit timestamp, and has published it. */
 function highestOf(votes: readonly YesVote[]): YesVote {
   let highest = must(votes[0]);
-  for (const vote of votes) {
+  for (let i = 0; i < votes.length; i++) {
+    const vote = votes[i] as YesVote;
+
     if (vote.kind === 'committed') return vote;
     if (vote.ts > highest.ts) highest = vote;
   }

@@ -34,18 +34,18 @@ export class Backdating {
     const from = reads[count - 1] === last ? count : 0;
     if (from === 0 && !reads.some(isTableScan)) return;
     this.#noted = { count: reads.length, last: reads.at(-1) };
-    for (const read of reads.slice(from)) {
+    for (let i = from; i < reads.length && this.#asked.size < RANGES_MAX.value; i++) {
+      const read = reads[i] as Span;
       if (!spanContains(TABLES_SPAN, read.start)) continue;
-      const ranges = isTableScan(read)
-        ? this.#router.covering(read)
-        : [this.#router.find(read.start)];
-      for (const range of ranges) {
-        if (this.#asked.size >= RANGES_MAX.value) return;
-        if (this.#asked.has(range.rangeId)) continue;
-        const here = reads.filter(isTableScan).flatMap((scan) => intersectSpans(scan, range) ?? []);
-        this.#ask(range, here.slice(-SPANS_MAX.value), readTs);
-      }
+      const first = this.#router.find(read.start);
+      if (read.end <= first.end || !isTableScan(read)) this.#askForScans(first, reads, readTs);
+      else for (const range of this.#router.covering(read)) this.#askForScans(range, reads, readTs);
     }
+  }
+
+  #askForScans(range: RangeDescriptor, reads: readonly Span[], readTs: Timestamp): void {
+    if (this.#asked.has(range.rangeId) || this.#asked.size >= RANGES_MAX.value) return;
+    this.#ask(range, scansIn(range, reads).slice(-SPANS_MAX.value), readTs);
   }
 
   noteWrite(key: Key, readTs: Timestamp): void {
@@ -68,6 +68,10 @@ export class Backdating {
     const txnId = this.#txnId;
     this.#router.cast({ kind: 'recordReads', rangeId, generation: 0, txnId, spans, readTs });
   }
+}
+
+function scansIn(range: Span, reads: readonly Span[]): Span[] {
+  return reads.filter(isTableScan).flatMap((scan) => intersectSpans(scan, range) ?? []);
 }
 
 /** Returns whether a read is a scan of a table or index, and neither a point read nor an existence check. */

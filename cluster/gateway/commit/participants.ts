@@ -67,11 +67,18 @@ export class Participants {
         if (writes.touches(range)) this.#of(range);
     } else this.#addWrites(writes.list());
     this.#addReads(reads.spans());
-    for (const key of plan.lockedKeys) this.at(key).lockedKeys.push(key);
-    for (const fence of fences.bumps())
-      for (const range of router.covering(tableSpan(fence.tableId)))
-        this.#of(range).fenceWrites.push(fence);
-    for (const each of assumptions) each.addTo(this);
+    for (let i = 0; i < plan.lockedKeys.length; i++) {
+      const key = plan.lockedKeys[i] as Key;
+      this.at(key).lockedKeys.push(key);
+    }
+    if (fences.hasBumps)
+      for (const fence of fences.bumps())
+        for (const range of router.covering(tableSpan(fence.tableId)))
+          this.#of(range).fenceWrites.push(fence);
+    for (let i = 0; i < assumptions.length; i++) {
+      const each = assumptions[i] as (typeof assumptions)[number];
+      each.addTo(this);
+    }
     if (this.list.length === 1) return;
     // The writes come in key order, so only reads and locks can have added a range out of order.
     if (this.list.some(isBeforePrevious))
@@ -120,7 +127,9 @@ export class Participants {
 
   /** Makes each participant check the locks in its range. A lock alone adds no participant. */
   addLocks(locks: readonly RowLock[]): void {
-    for (const { range, prepare } of this.list) {
+    for (let i = 0; i < this.list.length; i++) {
+      const { range, prepare } = this.list[i] as Participant;
+
       const here = filtered(locks, ({ key }) => spanContains(range, key));
       prepare.optimisticLocks = prepare.optimisticLocks?.concat(here) ?? here;
     }

@@ -134,8 +134,7 @@ export class Grants {
   }
 
   mayHoldOutside(rangeId: number): boolean {
-    for (const each of this.#ranges) if (each !== rangeId) return true;
-    return false;
+    return this.#ranges.length > (this.#ranges.includes(rangeId) ? 1 : 0);
   }
 
   /** True if no grant covers a lock, so that COMMIT has none to verify. */
@@ -149,8 +148,10 @@ export class Grants {
    */
   of(range: Span): LockGrant[] {
     let found: LockGrant[] = [];
-    for (const kept of this.#grants)
+    for (let i = 0; i < this.#grants.length; i++) {
+      const kept = this.#grants[i] as HeldGrant;
       if (this.#hasLocksIn(kept, range)) found = appended(found, kept.grant);
+    }
     return found.reverse();
   }
 
@@ -335,7 +336,9 @@ export class Grants {
    */
   keep(grant: LockGrant, range: Span, asked?: Omit<RequestedLocks, 'strength'>): void {
     let kept: HeldGrant | undefined;
-    for (const each of this.#grants) {
+    for (let i = 0; i < this.#grants.length; i++) {
+      const each = this.#grants[i] as HeldGrant;
+
       const known = each.grant;
       if (known.rangeId !== grant.rangeId || known.generation !== grant.generation) continue;
       if (known.term === grant.term && known.epoch === grant.epoch) kept = each;
@@ -356,7 +359,9 @@ export class Grants {
     else if (fenceLocks[0] !== undefined && !kept.fences.includes(fenceLocks[0]))
       kept.fences = kept.fences.concat(fenceLocks);
     const given = (this.#grantByKey ??= new Map());
-    for (const key of keys) {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+
       // A key stays with the grant that first locked it, because COMMIT must verify that the lock was held without a
       // break.
       if (given.has(key) || this.#strengths?.has(key) !== true) continue;
@@ -435,7 +440,9 @@ export class Grants {
     if (!this.#isInCensus) return;
     const { txnId } = this;
     const { router, census } = this.#services;
-    for (const rangeId of this.#ranges) {
+    for (let i = 0; i < this.#ranges.length; i++) {
+      const rangeId = this.#ranges[i] as number;
+
       if (isAwaited) this.noteUnlocking(router.endLocks(rangeId, txnId));
       else router.castRelease(rangeId, txnId);
     }

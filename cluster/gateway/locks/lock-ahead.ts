@@ -98,20 +98,21 @@ export async function tryLockAll(
     ? askOne(txn, requests, must(groups[0]), timeoutMs)
     : askSeveral(txn, requests, groups));
   if (replies === undefined) return undefined;
-  for (const [i, reply] of replies.entries())
-    await requests.catchUpWith(must(groups[i]).range, reply);
+  for (let i = 0; i < replies.length; i++)
+    await requests.catchUpWith(must(groups[i]).range, must(replies[i]));
   const { rows } = txn.footprint;
   const ts = must(txn.snapshot.ts);
   const values = new Map<Key, Values[number]>();
   rows.enlarge();
-  for (const [i, reply] of replies.entries()) {
+  replies.forEach((reply, i) => {
     // Another reply may have moved the snapshot beyond this one.
-    if (replies.length > 1 && reply.hlc < ts) continue;
-    for (const [at, { key, table, strength }] of must(groups[i]).locks.entries()) {
-      values.set(key, reply.rows[at]?.value);
-      rows.add([key], [values.get(key)], table, ts, ts, strength);
-    }
-  }
+    if (replies.length > 1 && reply.hlc < ts) return;
+    must(groups[i]).locks.forEach(({ key, table, strength }, at) => {
+      const value = reply.rows[at]?.value;
+      values.set(key, value);
+      rows.add([key], [value], table, ts, ts, strength);
+    });
+  });
   return values;
 }
 

@@ -149,7 +149,9 @@ export class OptimisticLocks implements Assumptions {
     if ((this.#unconfirmed?.size ?? 0) + keys.length > OPTIMISTIC_LOCKS_MAX.value) return false;
     // Releasing an optimistic lock must not release one that the transaction already had.
     const { locks } = grants;
-    for (const key of keys) {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+
       if (locks.has(key) && !includes(this.#unconfirmed?.get(key)?.strength, options.strength))
         return false;
     }
@@ -176,14 +178,26 @@ export class OptimisticLocks implements Assumptions {
     const { router, replicas, self, env } = this.#services;
     const { strength, isClaim = false } = options;
     let fresh: Unconfirmed[] = [];
-    for (const key of keys)
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
       if (!this.has(key)) fresh = appended(fresh, { key, strength, table, isClaim });
+    }
     const groups = this.#byRange(fresh);
-    for (const { range, items: locks } of groups)
-      for (const { key } of locks) if (replicas.hasNewerLocal(range.rangeId, key, ts)) return false;
-    for (const { range, items: locks } of groups) {
+    for (let i = 0; i < groups.length; i++) {
+      const { range, items: locks } = groups[i] as (typeof groups)[number];
+      for (let j = 0; j < locks.length; j++) {
+        const { key } = locks[j] as Unconfirmed;
+        if (replicas.hasNewerLocal(range.rangeId, key, ts)) return false;
+      }
+    }
+    for (let i = 0; i < groups.length; i++) {
+      const { range, items: locks } = groups[i] as (typeof groups)[number];
+
       const request = this.#requestFor(range, locks, false);
-      for (const lock of locks) (this.#unconfirmed ??= new Map()).set(lock.key, lock);
+      for (let j = 0; j < locks.length; j++) {
+        const lock = locks[j] as Unconfirmed;
+        (this.#unconfirmed ??= new Map()).set(lock.key, lock);
+      }
       env.counters.locksOptimistic += locks.length;
       if (router.leaderOf(range.rangeId) !== self) {
         this.#hasCast = true;
@@ -292,15 +306,16 @@ export class OptimisticLocks implements Assumptions {
       }),
     );
     this.#txn.checkActive();
-    const granted = new Map<Key, readonly [RangeDescriptor, LockedReply]>();
-    for (const [i, { range, items: locks }] of groups.entries()) {
-      const reply = must(replies[i]);
-      if (reply.kind === 'locked') for (const { key } of locks) granted.set(key, [range, reply]);
-    }
-    for (const { key } of all) {
-      const [range, reply] = granted.get(key) ?? [];
-      if (range === undefined || reply === undefined) break;
-      grants.keep(reply.grant, range, { keys: [key], fenceLocks: NO_TABLES });
+    const groupOf = new Map<Key, number>();
+    if (groups.length > 1)
+      groups.forEach(({ items }, i) => items.forEach(({ key }) => groupOf.set(key, i)));
+    for (let i = 0; i < all.length; i++) {
+      const { key } = all[i] as Unconfirmed;
+
+      const at = groupOf.get(key) ?? 0;
+      const reply = replies[at];
+      if (reply?.kind !== 'locked') break;
+      grants.keep(reply.grant, must(groups[at]).range, { keys: [key], fenceLocks: NO_TABLES });
       this.#remove(key);
     }
     return replies.filter((reply) => reply.kind === 'locked');
@@ -371,6 +386,10 @@ export class OptimisticLocks implements Assumptions {
   noteEnd(outcome: TxnEnd): void {
     const { contention } = this.#services;
     if (this.#tables.length > 0) contention.openWriters--;
-    if (outcome === 'committed') for (const id of this.#tables) contention.noteLocksFree(id);
+    if (outcome === 'committed')
+      for (let i = 0; i < this.#tables.length; i++) {
+        const id = this.#tables[i] as number;
+        contention.noteLocksFree(id);
+      }
   }
 }

@@ -74,14 +74,19 @@ export class SpareLocks implements KvSpareLocks {
 
   keep(keys: readonly Key[]): void {
     if ((this.#spare ?? this.#ahead) === undefined) return;
-    for (const key of keys) {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+
       this.#spare?.delete(key);
       this.#ahead?.delete(key);
     }
   }
 
   keepMissing(rows: readonly LockedRow[]): void {
-    for (const { key, value } of rows) if (value === undefined) this.keep([key]);
+    for (let i = 0; i < rows.length; i++) {
+      const { key, value } = rows[i] as LockedRow;
+      if (value === undefined) this.keep([key]);
+    }
   }
 
   /** Ends a statement. Returns whether there was a lock to release. */

@@ -65,7 +65,6 @@ import type { AccessPlan, WriteAccess } from '../access/access-plan.ts';
 import type { FirstReply } from '../access/validity.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
-import { appended } from '../../../base/short-list.ts';
 import { threshold } from '../../../base/thresholds.ts';
 
 type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
@@ -266,7 +265,10 @@ export class TxnLocks implements LockRequests, AheadRequests {
     ]);
     const ts = await this.#txn.snapshot.read();
     if (replies === false || replies.some(({ newestTs }) => newestTs > ts)) return undefined;
-    for (const reply of replies) await this.optimistic.noteReply(table.tableId, reply, false);
+    for (let i = 0; i < replies.length; i++) {
+      const reply = replies[i] as LockedReply;
+      await this.optimistic.noteReply(table.tableId, reply, false);
+    }
     this.#keepPeeked(keys, values, table, options.strength);
     return values;
   }
@@ -352,12 +354,14 @@ export class TxnLocks implements LockRequests, AheadRequests {
         // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
         if (alsoRead === undefined && prefetch !== undefined)
           extra = prefetch().filter(({ key }) => spanContains(range, key));
-        const fences = footprint.fences
-          .fencesToCheck(table)
-          .concat(...extra.map((each) => footprint.fences.fencesToCheck(each.table)));
-        const asked =
-          extra.length === 0 ? options : { ...options, alsoRead: extra.map(({ key }) => key) };
-        return this.request(range, { keys, fences, options: asked, opening });
+        const fences = footprint.fences.fencesToCheck(table);
+        if (extra.length === 0) return this.request(range, { keys, fences, options, opening });
+        return this.request(range, {
+          keys,
+          fences: fences.concat(...extra.map((each) => footprint.fences.fencesToCheck(each.table))),
+          options: { ...options, alsoRead: extra.map(({ key }) => key) },
+          opening,
+        });
       },
       validityOf,
       accept: (reply, ts) => {
@@ -380,7 +384,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
 
   #lock(call: LockCall): MaybePromise<LockedRow[]> {
     this.#hasExplicitLock ||= call.options.isImplicit !== true;
-    const [first] = call.keys;
+    const first = call.keys[0];
     if (first === undefined) return this.#lockSlow(call);
     const range = this.#services.router.find(first);
     const later = call.options.upcoming && this.#lockWithLaterRows(call);
@@ -565,14 +569,13 @@ export class TxnLocks implements LockRequests, AheadRequests {
   #rowsOf(keys: readonly Key[], values: Values, { ignoresValues }: LockOptions): LockedRow[] {
     const { reads, writes } = this.#txn.footprint;
     const isAdded = isBroken('TXN-6') || (ignoresValues === true && reads.tryAddList(keys));
-    let rows: LockedRow[] = [];
-    for (const key of keys) {
+    const hasWrites = !writes.isEmpty;
+    const rows = new Array<LockedRow>(keys.length);
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
       if (!isAdded) reads.addPoint(key, undefined, ignoresValues === true ? undefined : 'lock');
-      const own = writes.isEmpty ? undefined : writes.get(key);
-      rows = appended(rows, {
-        key,
-        value: own === undefined ? values[rows.length] : (own ?? undefined),
-      });
+      const own = hasWrites ? writes.get(key) : undefined;
+      rows[i] = { key, value: own === undefined ? values[i] : (own ?? undefined) };
     }
     return rows;
   }

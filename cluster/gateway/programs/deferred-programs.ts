@@ -140,7 +140,10 @@ export class DeferredPrograms implements Assumptions {
   }
 
   addTo(participants: Participants): void {
-    for (const each of this.#list) participants.at(each.key).deferred.push(each);
+    for (let i = 0; i < this.#list.length; i++) {
+      const each = this.#list[i] as Deferred;
+      participants.at(each.key).deferred.push(each);
+    }
   }
 
   /** While the programs wait at their leader, another participant may start recovery, which aborts the attempt. */
@@ -166,7 +169,10 @@ export class DeferredPrograms implements Assumptions {
 
   /** Reports whether the leader has run the programs. If it has not, it may have lacked one of their bodies. */
   noteSent(hasRun: boolean): void {
-    for (const { program } of this.#list) program.noteBodyKnown?.(hasRun);
+    for (let i = 0; i < this.#list.length; i++) {
+      const { program } = this.#list[i] as Deferred;
+      program.noteBodyKnown?.(hasRun);
+    }
   }
 
   /** A program that was deferred before the mark and flushed after it becomes deferred again. */

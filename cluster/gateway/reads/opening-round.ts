@@ -224,7 +224,10 @@ export class OpeningRound {
     const asked = this.#ports.transport.ask(node, MESSAGES.openSnapshot, request);
     if (this.#traces !== undefined) traceOpening(this.#traces, node, asked);
     const answered = asked.then((reply) => {
-      for (const closing of closings) closing.answered = undefined;
+      for (let i = 0; i < closings.length; i++) {
+        const closing = closings[i] as Closing;
+        closing.answered = undefined;
+      }
       this.#onReply(node, reply, needed);
     });
     const closings = ranges.map((range) => {
@@ -243,12 +246,17 @@ export class OpeningRound {
       return;
     }
     if (reply.hasWriters) this.#ports.contention.remoteWriterSightings++;
-    for (const range of closed) {
+    for (let i = 0; i < closed.length; i++) {
+      const range = closed[i] as ClosedRange;
+
       // The router learns from replies, and a commit should not have to find the leader of a range that it has read.
       router.noteLeader(range.rangeId, node);
       this.#closings.set(range.rangeId, { answered: undefined, closed: range, ts: reply.ts });
     }
-    for (const range of needed) if (this.wasRefused(range)) this.#owner.noteRefused(range);
+    for (let i = 0; i < needed.length; i++) {
+      const range = needed[i] as RangeId;
+      if (this.wasRefused(range)) this.#owner.noteRefused(range);
+    }
     this.#times.noteReply(node, env.clock.monotonicMs() - this.#sentMs);
     this.#count(node, reply.highestSeen);
   }

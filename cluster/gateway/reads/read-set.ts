@@ -275,11 +275,16 @@ export class ReadSet {
     const isSmall =
       this.#count < 2 * SPANS_MAX.value || this.#mergedAt === 0 || keys.length <= FEW_SPANS.value;
     if (isSmall || filter?.candidates !== undefined) {
-      for (const key of keys) this.addPoint(key, filter);
+      for (let i = 0; i < keys.length; i++) {
+        const key = keys[i] as Key;
+        this.addPoint(key, filter);
+      }
       return;
     }
     const covers: { readonly prefix: Key; low: Key; high: Key }[] = [];
-    for (const key of keys) {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+
       const cover = covers.find(({ prefix }) => hasPrefix(key, prefix));
       if (cover === undefined) {
         const prefix = indexPrefixOf(key);
@@ -288,7 +293,10 @@ export class ReadSet {
       } else if (key > cover.high) cover.high = key;
       else if (key < cover.low) cover.low = key;
     }
-    for (const { low, high } of covers) this.#addSpan({ start: low, end: keyAfter(high) }, filter);
+    for (let i = 0; i < covers.length; i++) {
+      const { low, high } = covers[i] as (typeof covers)[number];
+      this.#addSpan({ start: low, end: keyAfter(high) }, filter);
+    }
   }
 
   /**

@@ -73,7 +73,9 @@ export class TxnRounds {
   }
 
   closedAt(range: RangeId, ts: Timestamp): ClosedRange | undefined {
-    for (const round of this.#rounds) {
+    for (let i = 0; i < this.#rounds.length; i++) {
+      const round = this.#rounds[i] as OpeningRound;
+
       const closed = round.closedAt(range, ts);
       if (closed !== undefined) return closed;
     }

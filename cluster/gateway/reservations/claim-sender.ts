@@ -108,7 +108,9 @@ export class ClaimSender {
 
 const placeClaim: Place<RowClaim> = (router, claim, add) => {
   const ranges = router.covering(claim.span);
-  for (const range of ranges) {
+  for (let i = 0; i < ranges.length; i++) {
+    const range = ranges[i] as RangeDescriptor;
+
     if (ranges.length === 1) {
       add(range, claim);
       return;

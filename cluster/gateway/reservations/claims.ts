@@ -23,6 +23,7 @@ import { SPANS_MAX } from '../reads/read-set.ts';
 import type { SpillOptions } from '../writes/page-store.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { appended, filtered } from '../../../base/short-list.ts';
 
 /** A run with more reads or locks is large. Its failed reads in one index are then kept as one span. */
 export const EXACT_KEYS_MAX = threshold('claims.EXACT_KEYS_MAX', 1000, 1);
@@ -85,12 +86,11 @@ export class Claims {
     ruleOf: (tableId: number) => ClaimRule | undefined,
     areLocked = false,
   ): RowClaim[] {
-    const claims: RowClaim[] = [];
-    for (const [prefix, here] of groupBy(reads, indexOf)) {
-      const rule = ruleOf(tableIdOf(prefix) ?? 0);
-      if (rule !== undefined) claims.push(...this.#addInIndex(prefix, here, rule, areLocked));
-    }
-    return claims.sort((a, b) => (a.span.start < b.span.start ? -1 : 1));
+    const only = reads.length === 1 ? indexOf(reads[0] as ReservedRead) : undefined;
+    if (only !== undefined) return this.#addInIndex(only, reads, ruleOf, areLocked);
+    return [...groupBy(reads, indexOf)]
+      .flatMap(([prefix, here]) => this.#addInIndex(prefix, here, ruleOf, areLocked))
+      .sort((a, b) => (a.span.start < b.span.start ? -1 : 1));
   }
 
   /** Records that a leader has reserved only a part of a claim's span. */
@@ -109,9 +109,11 @@ export class Claims {
   #addInIndex(
     prefix: Key,
     reads: readonly ReservedRead[],
-    rule: ClaimRule,
+    ruleOf: (tableId: number) => ClaimRule | undefined,
     areLocked: boolean,
   ): RowClaim[] {
+    const rule = ruleOf(tableIdOf(prefix) ?? 0);
+    if (rule === undefined) return [];
     const hull = hullOf(reads);
     const index: IndexClaims = this.#byIndex.get(prefix) ?? {
       keys: new Map(),
@@ -123,17 +125,21 @@ export class Claims {
     if (isCovered(index, hull, undefined, rule.mode)) return [];
     index.hull = spanHull(index.hull, hull);
     let claims = exactClaims(index, reads, rule);
-    const keys = claims.flatMap((claim) => claim.keys);
-    const fits = this.#fits(bytesOfKeys(keys) + bytesOfSpans(claims));
-    const counted = claims.filter((claim) => !rule.isComplete || claim.keys.length === 0).length;
+    const keys = claims.length === 1 ? must(claims[0]).keys : claims.flatMap((claim) => claim.keys);
+    const keyBytes = bytesOfKeys(keys);
+    let spans = filtered(claims, isOfSpan);
+    const counted = rule.isComplete ? spans.length : claims.length;
     const isExact =
-      fits &&
+      this.#fits(keyBytes + bytesOfSpans(spans)) &&
       this.#keyCount + keys.length <= SPANS_MAX.value / 2 &&
       index.count + counted <= EXACT_CLAIMS_MAX.value;
     if (isExact) {
       this.#keyCount += keys.length;
-      for (const key of keys) index.keys.set(key, rule.mode);
-      this.#charge(bytesOfKeys(keys));
+      for (let i = 0; i < keys.length; i++) {
+        const key = keys[i] as Key;
+        index.keys.set(key, rule.mode);
+      }
+      this.#charge(keyBytes);
     }
     if (claims.length === 0 || (isExact && areLocked)) return [];
     if (!isExact) {
@@ -141,11 +147,11 @@ export class Claims {
       if (!rule.isComplete || rule.policyRole !== undefined) return [];
       const span = index.count < CLAIMS_MAX.value ? index.hull : prefixSpan(prefix);
       this.#charge(-bytesOfSpans(index.spans.splice(0)));
-      claims = [{ mode: rule.mode, span, keys: [], filter: undefined }];
+      spans = claims = [{ mode: rule.mode, span, keys: [], filter: undefined }];
     }
     index.count += isExact ? counted : 1;
-    this.#charge(bytesOfSpans(claims));
-    index.spans.push(...claims.filter((claim) => claim.keys.length === 0));
+    this.#charge(bytesOfSpans(spans));
+    index.spans.push(...spans);
     return claims;
   }
 }
@@ -172,8 +178,11 @@ function bytesOfKeys(keys: readonly Key[]): number {
   return keys.reduce((sum, key) => sum + ENTRY_BYTES + key.length, 0);
 }
 
-function bytesOfSpans(claims: readonly RowClaim[]): number {
-  const spans = claims.filter(({ keys }) => keys.length === 0);
+function isOfSpan({ keys }: RowClaim): boolean {
+  return keys.length === 0;
+}
+
+function bytesOfSpans(spans: readonly RowClaim[]): number {
   return spans.reduce((sum, { span, filter }) => sum + bytesOf(span, filter), 0);
 }
 
@@ -236,9 +245,11 @@ function exactClaims(
   reads: readonly ReservedRead[],
   { mode, policyRole, usesFilters, isComplete }: ClaimRule,
 ): RowClaim[] {
-  const claims: RowClaim[] = [];
-  const points = new Map<string | undefined, Pick<RowClaim, 'filter'> & { keys: Set<Key> }>();
-  for (const { start, end, rows } of reads) {
+  let claims: RowClaim[] = [];
+  let points: Map<string | undefined, Pick<RowClaim, 'filter'> & { keys: Set<Key> }> | undefined;
+  for (let i = 0; i < reads.length; i++) {
+    const { start, end, rows } = reads[i] as ReservedRead;
+
     const span = { start, end };
     const isReliable = !isComplete || rows?.mayGrow !== true;
     const isFiltered = policyRole !== undefined || (usesFilters && isReliable && !isPoint(span));
@@ -248,14 +259,17 @@ function exactClaims(
     );
     if (wanted === undefined || isCovered(index, span, wanted.filter?.id, mode)) continue;
     const { filter } = wanted;
-    if (!isPoint(span)) claims.push({ mode, span, keys: [], filter });
-    else if (!includes(index.keys.get(start), mode)) {
+    if (!isPoint(span)) claims = appended(claims, { mode, span, keys: [], filter });
+    else if (includes(index.keys.get(start), mode)) continue;
+    else if (reads.length === 1) return [{ mode, span, keys: [start], filter }];
+    else {
+      points ??= new Map();
       const group = points.get(filter?.id) ?? { filter, keys: new Set() };
       points.set(filter?.id, group);
       group.keys.add(start);
     }
   }
-  for (const { filter, keys } of points.values())
+  for (const { filter, keys } of points?.values() ?? [])
     claims.push({ mode, span: coveringSpan(keys), keys: [...keys].sort(), filter });
   return claims;
 }

@@ -105,7 +105,9 @@ export class ReadTracker {
 
   /** An aborted transaction reports only the reads that it has written, because it may not have reached the others. */
   report(evidence: ReadEvidence, hasWrites: boolean, isAborted: boolean): void {
-    for (const read of this.reads) {
+    for (let i = 0; i < this.reads.length; i++) {
+      const read = this.reads[i] as TrackedRead;
+
       const { site, isWritten, wasWritten, isPlain } = read;
       // A block that has waited for a change may have had nothing left to write.
       const isSpared = read.hasMetConflict && isOftenWritten(read);

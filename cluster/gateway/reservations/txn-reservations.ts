@@ -40,6 +40,7 @@ import { type Choice, type ReadFacts, chooseReservation } from './policy.ts';
 import { ReadTracker, type TrackedRead, siteOfMisses } from './read-tracker.ts';
 import { reservedRowsOf } from './reserved-rows.ts';
 import { TurnTaker } from './turn-taker.ts';
+import { appended } from '../../../base/short-list.ts';
 
 /** From this many failures on, a rerun reserves its locked rows too, because a lock can end before its read. */
 const FAILURES_WITH_LOCKS = 2;
@@ -77,7 +78,7 @@ interface Wanted {
 }
 
 export class TxnReservations implements ConflictAvoidance, KvReservations {
-  readonly reasons: string[] = [];
+  reasons: string[] = [];
   readonly #txn: Txn;
   readonly #tracker = new ReadTracker();
   readonly #turns: TurnTaker;
@@ -265,7 +266,10 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
   excludesWriters(keys: readonly Key[]): boolean {
     const claims = this.#claims;
     if (claims === undefined) return false;
-    for (const key of keys) if (!claims.hasExclusive(key)) return false;
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+      if (!claims.hasExclusive(key)) return false;
+    }
     return true;
   }
 
@@ -324,12 +328,12 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
 
   #claimsFor({ reads, tracked, areLocked }: Wanted): RowClaim[] {
     const run = this.#run;
-    const choices: Choice[] = [];
+    let first: Choice | undefined;
     const ruleOf = (tableId: number): ClaimRule | undefined => {
       const choice = tracked?.choice ?? this.#choose(tableId);
       const right = choice && this.#rightOf(tableId);
       if (choice === undefined || right === undefined) return undefined;
-      choices.push(choice);
+      first ??= choice;
       const isWide =
         run && (run.failed?.isLarge === true || run.failures >= FAILURES_WITHOUT_FILTERS);
       const { policyRole } = right;
@@ -338,13 +342,13 @@ export class TxnReservations implements ConflictAvoidance, KvReservations {
     this.#txn.checkActive();
     this.#claims ??= new Claims(this.#txn.services.writeRoom.shared);
     const claims = this.#claims.add(reads, ruleOf, areLocked);
-    if (tracked !== undefined && choices.length > 0) tracked.isReserved = true;
-    if (claims.length > 0) this.#showReason(must(choices[0]).reason, must(claims[0]));
+    if (tracked !== undefined && first !== undefined) tracked.isReserved = true;
+    if (claims.length > 0) this.#showReason(must(first).reason, must(claims[0]));
     return claims;
   }
 
   #showReason(reason: string, { mode, span }: RowClaim): void {
-    if (!this.reasons.includes(reason)) this.reasons.push(reason);
+    if (!this.reasons.includes(reason)) this.reasons = appended(this.reasons, reason);
     const trace = this.#txn.cancellation.meter?.trace;
     trace?.add({
       name: 'reservation',

@@ -146,7 +146,9 @@ export function groupByKey<Item extends { readonly key: Key }>(
 ): readonly Readonly<{ range: RangeDescriptor; items: readonly Item[] }>[] {
   if (items[0] === undefined) return [];
   const range = router.find(items[0].key);
-  for (const { key } of items)
+  for (let i = 0; i < items.length; i++) {
+    const { key } = items[i] as Item;
     if (key < range.start || key >= range.end) return groupByRange(router, items, placeByKey);
+  }
   return [{ range, items }];
 }

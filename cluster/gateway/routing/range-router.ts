@@ -103,8 +103,10 @@ export class RangeRouter extends RangeDirectory {
   /** Sends a request that needs no reply. If the leader is unknown, every replica gets it, and followers ignore it. */
   cast(request: RangeRequest): void {
     const leader = this.#leaders.get(request.rangeId);
-    const nodes = leader === undefined ? (this.byId(request.rangeId)?.replicas ?? []) : [leader];
-    for (const node of nodes) this.#sender.cast(node, request);
+    if (leader !== undefined) this.#sender.cast(leader, request);
+    else
+      for (const node of this.byId(request.rangeId)?.replicas ?? [])
+        this.#sender.cast(node, request);
   }
 
   /** Releases a transaction's locks in a range. Resolves when the leader has replied, or is unknown or unreachable. */

@@ -95,7 +95,10 @@ export class EarlyReplies {
 /** Filters in place. Unlike a new length, `pop` keeps the array's memory. */
 function keepOnly(replies: EarlyReply[], isKept: (reply: EarlyReply) => boolean): void {
   let count = 0;
-  for (const reply of replies) if (isKept(reply)) replies[count++] = reply;
+  for (let i = 0; i < replies.length; i++) {
+    const reply = replies[i] as EarlyReply;
+    if (isKept(reply)) replies[count++] = reply;
+  }
   while (replies.length > count) replies.pop();
 }
 

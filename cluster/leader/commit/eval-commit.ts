@@ -259,12 +259,16 @@ function checkPreconditions({
     return refused('unknown');
   }
   if (snapshot !== undefined && snapshot < state.threshold) return blocked('tooOld');
-  for (const grant of commit.grants) {
+  for (let i = 0; i < commit.grants.length; i++) {
+    const grant = commit.grants[i] as (typeof commit.grants)[number];
+
     if (isGrantValid(leader, grant, commit.txnId)) continue;
     reached('lock: a grant was lost');
     return refused('lockLost');
   }
-  for (const { tableId, version } of commit.planned) {
+  for (let i = 0; i < commit.planned.length; i++) {
+    const { tableId, version } = commit.planned[i] as (typeof commit.planned)[number];
+
     const foundVersion = replica.fences.newest(tableId);
     if (foundVersion !== version) return { kind: 'schemaMismatch', tableId, foundVersion };
   }

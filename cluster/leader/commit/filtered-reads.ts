@@ -70,7 +70,9 @@ export function unsettledReads(
   );
   const unsettled: Span[] = [];
   let isBehind = false;
-  for (const read of reads) {
+  for (let i = 0; i < reads.length; i++) {
+    const read = reads[i] as FilteredRead;
+
     if (read.filter !== undefined) {
       check.fromTs = catchUp?.validUpTo.get(read) ?? fromTs;
       const isOld = check.fromTs < floor;

@@ -81,9 +81,14 @@ export class PendingWrites {
 
   add(holder: PendingCommit): void {
     this.#all.set(holder.attemptId, holder);
-    for (const key of holder.keys) {
+    // Its keys share this list, so a list with one commit is never modified.
+    const alone = [holder];
+    for (let i = 0; i < holder.keys.length; i++) {
+      const key = holder.keys[i] as Key;
+
       const list = this.#byKey.get(key);
-      if (list === undefined) this.#byKey.set(key, [holder]);
+      if (list === undefined) this.#byKey.set(key, alone);
+      else if (list.length === 1) this.#byKey.set(key, [list[0] as PendingCommit, holder]);
       else list.push(holder);
     }
     if (holder.spans.length > 0) this.#withSpans.add(holder);
@@ -102,7 +107,9 @@ export class PendingWrites {
   /** Removes a pending commit, and wakes the requests that wait for it. */
   remove(holder: PendingCommit): void {
     if (this.#all.get(holder.attemptId) === holder) this.#all.delete(holder.attemptId);
-    for (const key of holder.keys) {
+    for (let i = 0; i < holder.keys.length; i++) {
+      const key = holder.keys[i] as Key;
+
       const list = this.#byKey.get(key);
       const at = list?.indexOf(holder) ?? -1;
       if (list === undefined || at < 0) continue;
@@ -114,7 +121,10 @@ export class PendingWrites {
     const waiters = holder.waiters;
     if (waiters.length === 0) return;
     holder.waiters = [];
-    for (const wake of waiters) wake();
+    for (let i = 0; i < waiters.length; i++) {
+      const wake = waiters[i] as (typeof waiters)[number];
+      wake();
+    }
   }
 
   /** Removes all pending commits when leadership ends, and wakes their waiters. */
@@ -300,7 +310,10 @@ export function deletesOf(writes: readonly Write[]): readonly Key[] {
 }
 
 function overlapsAny(spans: readonly Span[], span: Span): boolean {
-  for (const each of spans) if (spansOverlap(each, span)) return true;
+  for (let i = 0; i < spans.length; i++) {
+    const each = spans[i] as Span;
+    if (spansOverlap(each, span)) return true;
+  }
   return false;
 }
 

@@ -116,10 +116,15 @@ function lockOrWait(
   const { descriptor } = replica.state;
   if (!spanHasAll(descriptor, request.keys) || !spanHasAll(descriptor, request.alsoRead))
     return moved(replica);
-  for (const { start, end } of request.revalidate)
+  for (let i = 0; i < request.revalidate.length; i++) {
+    const { start, end } = request.revalidate[i] as (typeof request.revalidate)[number];
     if (start < descriptor.start || end > descriptor.end) return moved(replica);
+  }
   if (request.isRestoring === true)
-    for (const key of request.keys) leader.locks.restore(key, request.txnId, request.strength);
+    for (let i = 0; i < request.keys.length; i++) {
+      const key = request.keys[i] as Key;
+      leader.locks.restore(key, request.txnId, request.strength);
+    }
   const answered = leader.earlyReplies.awaitedBy(request);
   if (answered !== undefined)
     return lockAfterCommits(replica, leader, request, cancellation, answered);
@@ -462,8 +467,10 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     if (!same) changedKey = changedKeyOf(replica, reads, request.readTs);
   }
   const { txnId } = request;
-  for (const id of request.fenceLocks)
+  for (let i = 0; i < request.fenceLocks.length; i++) {
+    const id = request.fenceLocks[i] as number;
     leader.locks.noteExplicitFenceLock(txnId, replica.fences.keyOf(id));
+  }
   // The clock ceiling must cover `now`, so this check is in the same synchronous step (CLOCK-1).
   const isGather =
     request.isOpening && clock.isMajorityWith(txnNode(txnId)) && clock.reading() !== undefined;
@@ -561,7 +568,9 @@ function findBlockingCommit(job: LockJob): PendingCommit | undefined {
   if (writer !== undefined) return writer;
   // A table lock also waits for prepared transactions that use the table without holding locks, so that the schema
   // change is ordered after them. Those that prepare after the grant only read the table, and might never stop coming.
-  for (const tableId of request.fenceLocks) {
+  for (let i = 0; i < request.fenceLocks.length; i++) {
+    const tableId = request.fenceLocks[i] as number;
+
     if (!excludes(request.strength, 'share')) break;
     job.grantedMs ??= replica.host.env.responsive.nowMs();
     const oldest = pending.readerOfKey(replica.fences.keyOf(tableId));

@@ -38,9 +38,14 @@ export function tryLock(
     reached('lock: an optimistic lock arrived too late');
     return DONE;
   }
-  for (const { key } of locks) if (!replica.owns(key)) return moved(replica);
+  for (let i = 0; i < locks.length; i++) {
+    const { key } = locks[i] as RowLock;
+    if (!replica.owns(key)) return moved(replica);
+  }
   if (!leader.reservations.isEmpty) leader.reservations.noteProgress(txnId);
-  for (const lock of locks) {
+  for (let i = 0; i < locks.length; i++) {
+    const lock = locks[i] as RowLock;
+
     if (!isAvailable(replica, leader, txnId, lock)) {
       // The client may already know that the holder has committed.
       const holder = isAwaited ? leader.pending.writerOfKey(lock.key, TS_MAX) : undefined;
@@ -54,11 +59,16 @@ export function tryLock(
   if (!isAwaited) return DONE;
   let newestTs = TS_ZERO;
   let changedKey: Key | undefined;
-  for (const { key } of locks) {
+  for (let i = 0; i < locks.length; i++) {
+    const { key } = locks[i] as RowLock;
+
     let ts = replica.host.mvcc.newest(key)?.ts ?? TS_ZERO;
-    for (const writer of leader.pending.writersOf(pointSpan(key), TS_MAX))
-      ts = maxTimestamp(ts, writer.ts);
-    if (ts > newestTs) [newestTs, changedKey] = [ts, key];
+    if (leader.pending.writerOfKey(key, TS_MAX) !== undefined)
+      for (const writer of leader.pending.writersOf(pointSpan(key), TS_MAX))
+        ts = maxTimestamp(ts, writer.ts);
+    if (ts <= newestTs) continue;
+    newestTs = ts;
+    changedKey = key;
   }
   return {
     kind: 'locked',

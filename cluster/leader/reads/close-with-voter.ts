@@ -92,14 +92,26 @@ function inFlightWrites({ state }: Replica, { pending }: LeaderState): InFlightW
   if (pending.size === 0) return NOTHING_IN_FLIGHT;
   const keys: Key[] = [];
   const spans: Span[] = [];
+  let bytes = 0;
   for (const holder of pending.values()) {
     if (state.prepared.has(holder.attemptId)) continue;
-    if (holder.keys.length <= LISTED_KEYS_MAX.value) keys.push(...holder.keys);
-    else spans.push({ start: must(holder.keys[0]), end: keyAfter(must(holder.keys.at(-1))) });
-    for (const span of holder.spans) spans.push(span);
+    if (holder.keys.length > LISTED_KEYS_MAX.value)
+      spans.push({ start: must(holder.keys[0]), end: keyAfter(must(holder.keys.at(-1))) });
+    else
+      for (let i = 0; i < holder.keys.length; i++) {
+        const key = holder.keys[i] as Key;
+
+        keys.push(key);
+        bytes += key.length;
+      }
+    for (let i = 0; i < holder.spans.length; i++) {
+      const span = holder.spans[i] as Span;
+      spans.push(span);
+    }
   }
-  let bytes = 0;
-  for (const key of keys) bytes += key.length;
-  for (const { start, end } of spans) bytes += start.length + end.length;
+  for (let i = 0; i < spans.length; i++) {
+    const { start, end } = spans[i] as Span;
+    bytes += start.length + end.length;
+  }
   return bytes > IN_FLIGHT_BYTES_MAX.value ? undefined : { keys, spans };
 }

@@ -345,7 +345,9 @@ export function firstWriter(
   keys: readonly Key[],
   upTo: Timestamp,
 ): PendingCommit | undefined {
-  for (const key of keys) {
+  for (let i = 0; i < keys.length; i++) {
+    const key = keys[i] as Key;
+
     const holder = leader.pending.writerOfKey(key, upTo);
     if (holder !== undefined) return holder;
   }

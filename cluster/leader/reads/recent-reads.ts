@@ -11,8 +11,11 @@ import { TABLES_SPAN } from '../../../base/kv/keyspace.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import { lowerBound } from '../../../base/collections/sorted-map.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
-import { TS_MAX, addMs, maxTimestamp } from '../../../base/timestamp.ts';
+import { TS_MAX, addMs, maxTimestamp, TS_ZERO } from '../../../base/timestamp.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { must } from '../../../base/assert.ts';
+import { KEY_MIN } from '../../../base/span.ts';
+import { filtered } from '../../../base/short-list.ts';
 
 /** At this size, the older half of the record is folded into the floor. */
 const RECORD_BYTES_MAX = threshold('recent-reads.RECORD_BYTES_MAX', 512 << 10, 300);
@@ -27,15 +30,49 @@ const HOLDS_MAX = threshold('recent-reads.HOLDS_MAX', 32, 1);
 const RECURS_MS = 5000;
 const EARLY_HOLD_MS = 200;
 
-/** A read of `start` alone if `end` is not above it. */
-interface Read extends Span {
-  ts: Timestamp;
-  /** For a latest read, its number in the range's `LatestReadGuard`. */
+/** A latest read that has no timestamp yet. It is of `start` alone if `end` is not above it. */
+interface LatestRead extends Span {
+  /** Its number in the range's `LatestReadGuard`. */
   readonly number: number;
+}
+
+/** One half of the record. Its arrays are reused, so that a read needs no object. */
+class ReadLog {
+  bytes = 0;
+  tsMax = TS_ZERO;
+  #count = 0;
+  readonly #starts: Key[] = [];
+  readonly #ends: Key[] = [];
+  readonly #times: Timestamp[] = [];
+
+  add(start: Key, end: Key, ts: Timestamp): void {
+    const at = this.#count++;
+    this.#starts[at] = start;
+    this.#ends[at] = end;
+    this.#times[at] = ts;
+    if (ts > this.tsMax) this.tsMax = ts;
+    this.bytes += bytesOf(start, end);
+  }
+
+  clear(): void {
+    this.#starts.fill(KEY_MIN);
+    this.#ends.fill(KEY_MIN);
+    this.#count = this.bytes = 0;
+    this.tsMax = TS_ZERO;
+  }
+
+  hasReadFrom(keys: readonly Key[], ts: Timestamp): boolean {
+    for (let i = 0; i < this.#count; i++) {
+      if ((this.#times[i] as Timestamp) < ts) continue;
+      if (readsAny(this.#starts[i] as Key, this.#ends[i] as Key, keys)) return true;
+    }
+    return false;
+  }
 }
 
 /** An open transaction that may have to be backdated to just below the first write to `spans`. */
 interface Hold {
+  readonly txnId: TxnId;
   readonly spans: readonly Span[];
   readonly readTs: Timestamp;
   readonly untilMs: number;
@@ -51,11 +88,12 @@ export class RecentReads {
   #floor: Timestamp;
   /** The number of the last latest read that the record lacks, or 0 if the floor covers it. */
   #floorAwaits: number;
-  #reads: Read[] = [];
-  /** The latest reads among `#reads` that have no timestamp yet, in order. */
-  #uncovered: Read[] = [];
-  #bytes = 0;
-  readonly #holds = new Map<TxnId, Hold>();
+  #older = new ReadLog();
+  #newer = new ReadLog();
+  /** In the order of their numbers. */
+  #uncovered: LatestRead[] = [];
+  #uncoveredBytes = 0;
+  #holds: readonly Hold[] = [];
   #recurring: Pick<Hold, 'spans' | 'untilMs'> | undefined;
   #earlyHold = { from: TS_MAX, untilMs: 0 };
 
@@ -65,34 +103,39 @@ export class RecentReads {
   }
 
   /** `latest` is the number of a latest read, whose `ts` is ignored. */
-  noteKeys(keys: Iterable<Key>, ts: Timestamp, latest = 0): void {
-    for (const key of keys) this.#note(key, key, ts, latest);
+  noteKeys(keys: readonly Key[], ts: Timestamp, latest = 0): void {
+    for (let i = 0; i < keys.length; i++) this.#note(keys[i] as Key, keys[i] as Key, ts, latest);
   }
 
   noteSpans(spans: readonly Span[], ts: Timestamp, latest = 0): void {
-    for (const { start, end } of spans) this.#note(start, end, ts, latest);
+    for (let i = 0; i < spans.length; i++) {
+      const { start, end } = spans[i] as Span;
+      this.#note(start, end, ts, latest);
+    }
   }
 
   #note(start: Key, end: Key, ts: Timestamp, number: number): void {
     // Only writes to tables are backdated.
     if (end < TABLES_SPAN.start || (number === 0 && ts <= this.#floor)) return;
-    const read = { start, end, ts: number === 0 ? ts : TS_MAX, number };
-    this.#reads.push(read);
-    if (number > 0) this.#uncovered.push(read);
-    this.#bytes += bytesOf(read);
-    while (this.#bytes > RECORD_BYTES_MAX.value) this.#forgetOlderHalf();
+    if (number === 0) this.#newer.add(start, end, ts);
+    else {
+      this.#uncovered.push({ start, end, number });
+      this.#uncoveredBytes += bytesOf(start, end);
+    }
+    if (this.#newer.bytes + this.#uncoveredBytes > RECORD_BYTES_MAX.value / 2)
+      this.#forgetOlderHalf();
   }
 
   #forgetOlderHalf(): void {
-    let uncovered = 0;
-    for (const read of this.#reads.splice(0, Math.ceil(this.#reads.length / 2))) {
-      this.#bytes -= bytesOf(read);
-      if (read === this.#uncovered[uncovered]) {
-        this.#floorAwaits = read.number;
-        uncovered++;
-      } else this.#floor = maxTimestamp(this.#floor, read.ts);
-    }
-    this.#uncovered.splice(0, uncovered);
+    const older = this.#older;
+    this.#floor = maxTimestamp(this.#floor, older.tsMax);
+    older.clear();
+    this.#older = this.#newer;
+    this.#newer = older;
+    if (this.#uncoveredBytes <= RECORD_BYTES_MAX.value / 4) return;
+    this.#floorAwaits = must(this.#uncovered.at(-1)).number;
+    this.#uncovered = [];
+    this.#uncoveredBytes = 0;
   }
 
   /** Gives the latest reads up to `number` the timestamp `now`, which is at or above a gather that began after them. */
@@ -101,18 +144,20 @@ export class RecentReads {
       this.#floor = maxTimestamp(this.#floor, now);
       this.#floorAwaits = 0;
     }
+    if (this.#uncovered.length === 0) return;
     const next = this.#uncovered.findIndex((read) => read.number > number);
-    for (const read of this.#uncovered.splice(0, next < 0 ? Infinity : next)) read.ts = now;
+    for (const { start, end } of this.#uncovered.splice(0, next < 0 ? Infinity : next)) {
+      this.#uncoveredBytes -= bytesOf(start, end);
+      this.#newer.add(start, end, now);
+    }
   }
 
   /** Returns whether every read of these keys, which must be in ascending order, was below `ts`. */
   areUnreadFrom(keys: readonly Key[], ts: Timestamp): boolean {
     this.wasConsulted = true;
     if (this.#floorAwaits > 0 || this.#floor >= ts) return false;
-    return this.#reads.every((read) => {
-      const key = read.ts < ts ? undefined : keys[lowerBound(keys, read.start)];
-      return key === undefined || (key !== read.start && key >= read.end);
-    });
+    if (this.#uncovered.some(({ start, end }) => readsAny(start, end, keys))) return false;
+    return !this.#older.hasReadFrom(keys, ts) && !this.#newer.hasReadFrom(keys, ts);
   }
 
   /* ---------- closing ---------- */
@@ -124,7 +169,7 @@ export class RecentReads {
   tryClose(ts: Timestamp, nowMs: number): boolean {
     if (nowMs < this.#earlyHold.untilMs && ts >= this.#earlyHold.from) return false;
     this.#dropExpired(nowMs);
-    for (const { writtenAt } of this.#holds.values()) if (writtenAt - 1 <= ts) return false;
+    if (this.#holds.some(({ writtenAt }) => writtenAt - 1 <= ts)) return false;
     this.#floor = maxTimestamp(this.#floor, ts);
     return true;
   }
@@ -132,31 +177,38 @@ export class RecentReads {
   /** Returns whether an open transaction has a snapshot below `ts`. Its reads may be overwritten in another range. */
   isHeldBelow(ts: Timestamp, nowMs: number): boolean {
     this.#dropExpired(nowMs);
-    return [...this.#holds.values()].some(({ readTs }) => readTs < ts);
+    return this.#holds.some(({ readTs }) => readTs < ts);
   }
 
-  hold(txnId: TxnId, { spans, readTs, writtenAt }: Omit<Hold, 'untilMs'>, nowMs: number): void {
+  hold(
+    txnId: TxnId,
+    { spans, readTs, writtenAt }: Omit<Hold, 'txnId' | 'untilMs'>,
+    nowMs: number,
+  ): void {
     this.#dropExpired(nowMs);
-    if (this.#holds.size >= HOLDS_MAX.value) return;
-    this.#holds.set(txnId, { spans, readTs, writtenAt, untilMs: nowMs + HOLD_MS });
+    if (this.#holds.length >= HOLDS_MAX.value) return;
+    this.release(txnId);
+    this.#holds = [...this.#holds, { txnId, spans, readTs, writtenAt, untilMs: nowMs + HOLD_MS }];
   }
 
   /** Expects further transactions to scan what this one has scanned. */
   expectMoreOf(txnId: TxnId, nowMs: number): void {
-    const { spans = [] } = this.#holds.get(txnId) ?? {};
+    const { spans = [] } = this.#holds.find((hold) => hold.txnId === txnId) ?? {};
     if (spans.length > 0) this.#recurring = { spans, untilMs: nowMs + RECURS_MS };
   }
 
   release(txnId: TxnId): void {
-    this.#holds.delete(txnId);
+    this.#holds = filtered(this.#holds, (hold) => hold.txnId !== txnId);
   }
 
   /** `keys` must be in ascending order. */
   noteWrites(writer: TxnId, keys: readonly Key[], ts: Timestamp, nowMs: number): void {
     const isWritten = ({ start, end }: Span): boolean =>
       (keys[lowerBound(keys, start)] ?? end) < end;
-    for (const [txnId, hold] of this.#holds) {
-      if (hold.writtenAt > ts && txnId !== writer && hold.spans.some(isWritten))
+    for (let i = 0; i < this.#holds.length; i++) {
+      const hold = this.#holds[i] as Hold;
+
+      if (hold.writtenAt > ts && hold.txnId !== writer && hold.spans.some(isWritten))
         hold.writtenAt = ts;
     }
     const recurring = this.#recurring;
@@ -167,10 +219,18 @@ export class RecentReads {
   }
 
   #dropExpired(nowMs: number): void {
-    for (const [txnId, { untilMs }] of this.#holds) if (untilMs <= nowMs) this.#holds.delete(txnId);
+    // The holds expire in the order in which they were taken.
+    if ((this.#holds[0]?.untilMs ?? Infinity) <= nowMs)
+      this.#holds = this.#holds.filter(({ untilMs }) => untilMs > nowMs);
   }
 }
 
-function bytesOf({ start, end }: Span): number {
+/** Returns whether a read covers one of the sorted keys. It is of `start` alone if `end` is not above it. */
+function readsAny(start: Key, end: Key, keys: readonly Key[]): boolean {
+  const key = keys[lowerBound(keys, start)];
+  return key !== undefined && (key === start || key < end);
+}
+
+function bytesOf(start: Key, end: Key): number {
   return start.length + end.length + READ_OVERHEAD_BYTES;
 }

@@ -22,6 +22,7 @@ import { claimFilterOf } from './claim-filter.ts';
 import type { Claim } from './reservation-claims.ts';
 import { acquireClaim } from './reservation-waits.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { filtered } from '../../../base/short-list.ts';
 
 /** The search for the end of a scan's batch reads no more than this. */
 const REACH_BYTES_MAX = threshold('eval-reserve.REACH_BYTES_MAX', 512 * 1024, 200);
@@ -62,8 +63,11 @@ function* reserve(
   const reached = reach && (yield* reachOf(replica, must(asked), reach));
   if (reached !== undefined && hasMoved()) return yield* again();
   const claims = reached ? [{ ...must(request.claims[0]), span: reached }] : request.claims;
-  let [hasWaited, followsCommit] = [false, false];
-  for (const wanted of claims) {
+  let hasWaited = false;
+  let followsCommit = false;
+  for (let i = 0; i < claims.length; i++) {
+    const wanted = claims[i] as RowClaim;
+
     const held = { txnId, wanted, timeoutMs };
     const claim = claimOf(replica, held, waitMaxMs > 0 ? waitMaxMs : Infinity, reached && asked);
     claim.ownsTable = wanted.mode === 'write' && ownsTable(replica, leader, held);
@@ -79,10 +83,10 @@ function* reserve(
     if (hasMoved()) return yield* again();
   }
   reservations.noteProgress(txnId);
-  const spans = claims.filter(({ mode }) => mode !== 'write').flatMap(spansOf);
-  const writers = new Set(spans.flatMap((span) => pending.writersOf(span, TS_MAX)));
-  if (writers.size > 0) {
-    yield* wait(Promise.all(Array.from(writers, (each) => replica.waitForHolder(each, request))));
+  const spans = spansToRead(claims);
+  const writing = whenWritten(replica, leader, request, spans);
+  if (writing !== undefined) {
+    yield* wait(writing);
     if (leader.isClosed) return yield* again();
   }
   const { mvcc } = replica.host;
@@ -97,6 +101,23 @@ function* reserve(
     hasWaited: hasWaited && (isChanged || !followsCommit),
     reached,
   };
+}
+
+function spansToRead(claims: readonly RowClaim[]): readonly Span[] {
+  const reading = filtered(claims, ({ mode }) => mode !== 'write');
+  return reading.length === 1 ? spansOf(reading[0] as RowClaim) : reading.flatMap(spansOf);
+}
+
+/** Waits for the pending commits that write to the spans. Returns undefined if there are none. */
+function whenWritten(
+  replica: Replica,
+  { pending }: LeaderState,
+  request: ReserveRequest,
+  spans: readonly Span[],
+): Promise<unknown> | undefined {
+  if (spans.every((span) => pending.writerOfSpan(span, TS_MAX) === undefined)) return undefined;
+  const writers = new Set(spans.flatMap((span) => pending.writersOf(span, TS_MAX)));
+  return Promise.all(Array.from(writers, (each) => replica.waitForHolder(each, request)));
 }
 
 function ownsTable(
@@ -136,6 +157,8 @@ function claimOf(replica: Replica, held: HeldClaim, waitMaxMs: number, scanned?:
     idleMaxMs: held.timeoutMs,
     waitMaxMs,
     held,
+    ownsTable: false,
+    grantedBytes: undefined,
   };
 }
 

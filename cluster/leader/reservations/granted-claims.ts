@@ -1,6 +1,7 @@
 /** The granted claims of a range, and the memory that those of all ranges of a node use. */
 import type { Claim } from './reservation-claims.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { assert } from '../../../base/assert.ts';
 
 /** The part of the node's memory for transactions that claims may use, unless it is less than `BYTES_MIN`. */
 const MEMORY_FRACTION = 1 / 2;
@@ -31,35 +32,38 @@ export class ClaimMemory {
 
 export class GrantedClaims {
   readonly memory: ClaimMemory;
-  readonly #bytes = new Map<Claim, number>();
+  /** In the order of their grants. */
+  readonly list: Claim[] = [];
 
   constructor(memory: ClaimMemory) {
     this.memory = memory;
   }
 
-  get size(): number {
-    return this.#bytes.size;
-  }
-
-  [Symbol.iterator](): IterableIterator<Claim> {
-    return this.#bytes.keys();
-  }
-
-  has(claim: Claim): boolean {
-    return this.#bytes.has(claim);
-  }
-
   add(claim: Claim): void {
+    assert(!isGranted(claim), 'a claim was granted twice');
     const { span, keys, filter } = claim;
     // A filter's id is as long as its encoding, and its decoded values take about as much again.
     let bytes = CLAIM_BYTES + span.start.length + span.end.length + 3 * (filter?.id.length ?? 0);
     for (const key of keys?.keys() ?? []) bytes += KEY_BYTES + key.length;
-    this.#bytes.set(claim, bytes);
+    claim.grantedBytes = bytes;
+    this.list.push(claim);
     this.memory.charge(bytes);
   }
 
-  delete(claim: Claim): void {
-    this.memory.charge(-(this.#bytes.get(claim) ?? 0));
-    this.#bytes.delete(claim);
+  deleteIf(isDeleted: (claim: Claim) => boolean): void {
+    const { list } = this;
+    let kept = 0;
+    for (let i = 0; i < list.length; i++) {
+      const claim = list[i] as Claim;
+      if (isDeleted(claim)) {
+        this.memory.charge(-(claim.grantedBytes ?? 0));
+        claim.grantedBytes = undefined;
+      } else list[kept++] = claim;
+    }
+    while (list.length > kept) list.pop();
   }
+}
+
+export function isGranted(claim: Claim): boolean {
+  return claim.grantedBytes !== undefined;
 }

@@ -52,6 +52,8 @@ export interface Claim extends ClaimedKeys {
   ownsTable?: boolean;
   /** The start of the idle time that its holder has last reported. */
   idleSinceMs?: number;
+  /** The memory that is charged for it, while it is granted (granted-claims.ts). */
+  grantedBytes?: number | undefined;
   /** Set if the wait has ended without a grant. */
   refusal?: 'timeout' | 'cycle';
   /** The transactions whose commits it has refused. */

@@ -19,7 +19,7 @@ import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import { type Key, intersectSpans } from '../../../base/span.ts';
+import { type Key, intersectSpans, type Span, coveringSpan } from '../../../base/span.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import { FILTER_STEPS_MAX } from '../../../base/kv/read-filter.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
@@ -28,7 +28,7 @@ import type { LockTable } from '../locks/lock-table.ts';
 import { type Harm, harmOf, rankOfHarm } from './cycle-rule.ts';
 import type { Claim } from './reservation-claims.ts';
 import { claimsConflict, hasKey, mayConflict, passesFilter } from './reservation-claims.ts';
-import { type ClaimMemory, GrantedClaims } from './granted-claims.ts';
+import { type ClaimMemory, GrantedClaims, isGranted } from './granted-claims.ts';
 import { WaitGraph } from './wait-graph.ts';
 import { appended } from '../../../base/short-list.ts';
 import type { Write } from '../../protocol/requests.ts';
@@ -47,12 +47,14 @@ const CHECK_MS = 25;
 /** A transaction that is idle for this long loses its reservations even if no other one waits for them. */
 const ABANDONED_MS = 60_000;
 
+const NOBODY: readonly TxnId[] = [];
+
 interface Waiter {
   readonly claim: Claim;
   readonly sinceMs: number;
   wake: () => void;
   /** The granted claims that may conflict with the claim. A check deletes those that are gone or unrelated. */
-  readonly rivals: Set<Claim>;
+  rivals: Claim[];
   /** The transactions whose granted claims or row locks blocked the claim at the last check. */
   holders: readonly TxnId[];
   /** The transaction of an earlier waiter that the claim was queued behind at the last check. */
@@ -82,7 +84,7 @@ export class ReservationTable {
   }
 
   get isEmpty(): boolean {
-    return this.#granted.size === 0 && this.#queue.length === 0;
+    return this.#granted.list.length === 0 && this.#queue.length === 0;
   }
 
   /**
@@ -90,9 +92,10 @@ export class ReservationTable {
    * it may. A writer that got a promise must call `remove` later.
    */
   acquire(claim: Claim, cancellation: Cancellation | undefined): Promise<void> | undefined {
-    const { size, memory } = this.#granted;
+    const { list, memory } = this.#granted;
     // A refused commit that did not wait would be refused again at once.
-    if (claim.mode !== 'write' && (memory.isFull || size >= CLAIMS_MAX.value)) return undefined;
+    if (claim.mode !== 'write' && (memory.isFull || list.length >= CLAIMS_MAX.value))
+      return undefined;
     if (cancellation?.isCancelled === true) return undefined;
     const sinceMs = this.#env.clock.monotonicMs();
     this.noteProgress(claim.txnId);
@@ -124,16 +127,25 @@ export class ReservationTable {
     return waiter === undefined ? [] : blockersOf(waiter);
   }
 
-  /** Returns false if no other transaction has reserved the key or waits for it, so that a write needs no claim. */
-  mayBlockWrite(txnId: TxnId, key: Key): boolean {
-    for (const held of this.#granted) if (isRivalAt(held, txnId, key)) return true;
-    for (const { claim } of this.#queue) if (isRivalAt(claim, txnId, key)) return true;
+  /** Returns false if no other transaction has reserved one of the keys or waits for it, so that a write needs no claim. */
+  mayBlockWrite(txnId: TxnId, keys: readonly Key[]): boolean {
+    const written = keys.length === 1 ? (keys[0] as Key) : coveringSpan(keys);
+    const { list } = this.#granted;
+    for (let i = 0; i < list.length; i++)
+      if (isRivalAt(list[i] as Claim, txnId, written)) return true;
+    for (let i = 0; i < this.#queue.length; i++) {
+      const { claim } = this.#queue[i] as Waiter;
+      if (isRivalAt(claim, txnId, written)) return true;
+    }
     return false;
   }
 
   /** Returns false if no other transaction has reserved a key of the writes, which must be in key order. */
   mayBlockCommit(txnId: TxnId, writes: readonly Write[]): boolean {
-    for (const held of this.#granted) {
+    const { list } = this.#granted;
+    for (let j = 0; j < list.length; j++) {
+      const held = list[j] as Claim;
+
       if (held.txnId === txnId || held.mode === 'write') continue;
       for (let i = firstWriteFrom(writes, held.span.start); i < writes.length; i++) {
         const { key } = writes[i] as Write;
@@ -162,28 +174,35 @@ export class ReservationTable {
   }
 
   heldClaims(): HeldClaim[] {
-    return [...this.#granted].flatMap(({ mode, held }) => (mode !== 'write' && held) || []);
+    return this.#granted.list.flatMap(({ mode, held }) => (mode !== 'write' && held) || []);
   }
 
   #waiterOf(claim: Claim, sinceMs: number): Waiter {
     this.#budget.stepsLeft = FILTER_STEPS_MAX.value;
-    const waiter: Waiter = {
+    const { list } = this.#granted;
+    let rivals: Claim[] = [];
+    for (let i = 0; i < list.length; i++) {
+      const held = list[i] as Claim;
+      if (mayConflict(claim, held)) rivals = appended(rivals, held);
+    }
+    return {
       claim,
       sinceMs,
       wake: doNothing,
-      rivals: new Set(),
-      holders: [],
+      rivals,
+      holders: NOBODY,
       behind: undefined,
       passed: [],
     };
-    for (const held of this.#granted) if (mayConflict(claim, held)) waiter.rivals.add(held);
-    return waiter;
   }
 
   /** Returns whether the transaction has waited as a writer, and has not finished that write yet. */
   hasWriteClaim(txnId: TxnId): boolean {
-    for (const claim of this.#granted)
+    const { list } = this.#granted;
+    for (let i = 0; i < list.length; i++) {
+      const claim = list[i] as Claim;
       if (claim.mode === 'write' && claim.txnId === txnId) return true;
+    }
     return false;
   }
 
@@ -208,7 +227,7 @@ export class ReservationTable {
   /** Keeps only the reservations of the left half. The waiters are woken, and find that the range has split. */
   noteSplit(at: Key): void {
     this.#removeAll(
-      (claim) => !this.#granted.has(claim) || claim.mode === 'write' || claim.span.start >= at,
+      (claim) => !isGranted(claim) || claim.mode === 'write' || claim.span.start >= at,
     );
   }
 
@@ -222,7 +241,7 @@ export class ReservationTable {
     if (!this.#activeMs.has(txnId) && this.#locks.heldCount(txnId) === 0) return;
     const sinceMs = this.#env.clock.monotonicMs() - idleMs;
     this.#activeMs.set(txnId, sinceMs);
-    for (const claim of this.#granted) if (claim.txnId === txnId) claim.idleSinceMs = sinceMs;
+    for (const claim of this.#granted.list) if (claim.txnId === txnId) claim.idleSinceMs = sinceMs;
     this.recheck();
   }
 
@@ -265,7 +284,7 @@ export class ReservationTable {
   dropAbandoned(): void {
     if (this.#activeMs.size === 0) return;
     const now = this.#env.clock.monotonicMs();
-    const holders = new Set(Array.from(this.#granted, (claim) => claim.txnId));
+    const holders = new Set(this.#granted.list.map((claim) => claim.txnId));
     for (const [txnId, activeMs] of this.#activeMs) {
       if (holders.has(txnId) && now - activeMs > ABANDONED_MS) this.release(txnId);
       else if (!holders.has(txnId) && this.#locks.heldCount(txnId) === 0)
@@ -314,9 +333,7 @@ export class ReservationTable {
 
   /** Returns the granted claims that the waiter must not pass. */
   #blocking(waiter: Waiter): Claim[] {
-    return [...waiter.rivals].filter(
-      (held) => this.#granted.has(held) && this.#blocks(held, waiter),
-    );
+    return waiter.rivals.filter((held) => isGranted(held) && this.#blocks(held, waiter));
   }
 
   #blocks(held: Claim, { claim, passed }: Waiter): boolean {
@@ -329,19 +346,17 @@ export class ReservationTable {
     return claimsConflict(claim, isMet ? { ...held, filter: undefined } : held, this.#budget);
   }
 
-  #drop(isDropped: (held: Claim) => boolean): void {
-    for (const held of this.#granted) if (isDropped(held)) this.#granted.delete(held);
-  }
-
   #grant(claim: Claim, now: number): void {
     this.#granted.add(claim);
-    for (const waiter of this.#queue)
-      if (mayConflict(waiter.claim, claim)) waiter.rivals.add(claim);
+    for (let i = 0; i < this.#queue.length; i++) {
+      const waiter = this.#queue[i] as Waiter;
+      if (mayConflict(waiter.claim, claim)) waiter.rivals = appended(waiter.rivals, claim);
+    }
     this.#activeMs.set(claim.txnId, now);
   }
 
   #removeAll(isRemoved: (claim: Claim) => boolean): void {
-    this.#drop(isRemoved);
+    this.#granted.deleteIf(isRemoved);
     if (this.#queue.length === 0) return;
     for (const waiter of this.#queue) if (isRemoved(waiter.claim)) waiter.wake();
     this.#queue = this.#queue.filter(({ claim }) => !isRemoved(claim));
@@ -351,7 +366,8 @@ export class ReservationTable {
   /** Updates what the waiter waits for, and returns whether there is anything. */
   #isBlocked(waiter: Waiter, now: number): boolean {
     waiter.holders = this.#claimHolders(waiter, now);
-    if (waiter.holders.length === 0) waiter.holders = this.#lockHolders(waiter, now);
+    if (waiter.holders.length === 0 && waiter.claim.mode !== 'write')
+      waiter.holders = this.#lockHolders(waiter, now);
     waiter.behind = waiter.holders.length === 0 ? this.#earlierWaiter(waiter) : undefined;
     return waiter.holders.length > 0 || waiter.behind !== undefined;
   }
@@ -360,39 +376,39 @@ export class ReservationTable {
   #claimHolders(waiter: Waiter, now: number): TxnId[] {
     const { claim, rivals } = waiter;
     let holders: TxnId[] = [];
-    for (const held of rivals) {
-      if (holders.length === HOLDERS_MAX.value) break;
-      if (!this.#granted.has(held)) {
-        rivals.delete(held);
-        continue;
-      }
-      if (!this.#blocks(held, waiter)) {
-        // A waiting scan would otherwise test the rows of all other readers again whenever one of them ends.
-        if (claim.mode !== 'write' && this.#budget.stepsLeft > 0) rivals.delete(held);
-        continue;
-      }
+    let kept = 0;
+    let next = 0;
+    while (next < rivals.length && holders.length < HOLDERS_MAX.value) {
+      const held = rivals[next++] as Claim;
+      if (!isGranted(held)) continue;
+      const isBlocking = this.#blocks(held, waiter);
+      // A waiting scan would otherwise test the rows of all other readers again whenever one of them ends.
+      if (isBlocking || claim.mode === 'write' || this.#budget.stepsLeft <= 0)
+        rivals[kept++] = held;
+      if (!isBlocking) continue;
       const activeMs = this.#activeMs.get(held.txnId) ?? now;
       const allowedMs = Math.max(claim.idleMaxMs, IDLE_MIN_MS);
       if (now - activeMs < Math.min(allowedMs, held.idleMaxMs) || mayBeStalled(held, activeMs, now))
         holders = appended(holders, held.txnId);
       else this.#dropIdle(held.txnId, activeMs, now);
     }
+    if (kept < next) rivals.splice(kept, next - kept);
     return holders;
   }
 
   #dropIdle(txnId: TxnId, activeMs: number, now: number): void {
     reached('reservation: an idle holder lost it');
     this.#env.counters.reservationTimeouts++;
-    this.#drop((each) => each.txnId === txnId && !mayBeStalled(each, activeMs, now));
+    this.#granted.deleteIf((each) => each.txnId === txnId && !mayBeStalled(each, activeMs, now));
   }
 
   /** Returns the transactions that have locked a reader's rows in order to write them, except for idle ones. */
   #lockHolders({ claim, passed }: Waiter, now: number): TxnId[] {
-    if (claim.mode === 'write') return [];
     const writers = this.#locks.writersOf(
       claim.keys?.keys(),
       (key) => hasKey(claim, key) && passesFilter(claim, key, this.#budget),
     );
+    if (writers.length === 0) return writers;
     return writers.filter((txnId) => {
       if (txnId === claim.txnId || passed.includes(txnId)) return false;
       const activeMs = this.#activeMs.get(txnId) ?? now;
@@ -404,19 +420,22 @@ export class ReservationTable {
   /** A transaction that others are waiting for does not queue behind any waiter. */
   #earlierWaiter(waiter: Waiter): TxnId | undefined {
     const { claim, passed } = waiter;
-    for (const earlier of this.#queue) {
+    for (let i = 0; i < this.#queue.length; i++) {
+      const earlier = this.#queue[i] as Waiter;
+
       if (earlier === waiter) break;
       if (
         !claimsConflict(claim, earlier.claim, this.#budget) ||
         passed.includes(earlier.claim.txnId)
       )
         continue;
-      const isAwaited =
-        this.#activeMs.has(claim.txnId) &&
-        this.#queue.some(({ holders }) => holders.includes(claim.txnId));
-      return isAwaited ? undefined : earlier.claim.txnId;
+      return this.#isAwaited(claim.txnId) ? undefined : earlier.claim.txnId;
     }
     return undefined;
+  }
+
+  #isAwaited(txnId: TxnId): boolean {
+    return this.#activeMs.has(txnId) && this.#queue.some(({ holders }) => holders.includes(txnId));
   }
 
   /** Breaks one cycle of waits where that does the least harm, at the youngest such waiter, and returns whether there was one. */
@@ -457,14 +476,17 @@ export class ReservationTable {
     for (const held of harm === 'older writes' ? this.#blocking(waiter) : []) {
       if (held.txnId !== txnId) continue;
       reached('reservation: a cycle dropped it');
-      this.#granted.delete(held);
+      this.#granted.deleteIf((each) => each === held);
     }
     waiter.passed.push(txnId);
   }
 }
 
-function isRivalAt(claim: Claim, writer: TxnId, key: Key): boolean {
-  return claim.txnId !== writer && claim.mode !== 'write' && hasKey(claim, key);
+function isRivalAt(claim: Claim, writer: TxnId, written: Key | Span): boolean {
+  if (claim.txnId === writer || claim.mode === 'write') return false;
+  const { start, end } = claim.span;
+  if (typeof written !== 'string') return start < written.end && written.start < end;
+  return start <= written && written < end && hasKey(claim, written);
 }
 
 /** Whether the holder may be silent because its gateway is stalled. */

@@ -50,7 +50,7 @@ export function lockAfterReservations(
   reservations.noteProgress(txnId);
   const isWaiting = wait === 'block' || request.isAhead === true;
   if (!isWaiting || !excludes(strength, 'share')) return undefined;
-  if (keys.length === 1 && !reservations.mayBlockWrite(txnId, keys[0] as Key)) return undefined;
+  if (keys.length === 0 || !reservations.mayBlockWrite(txnId, keys)) return undefined;
   if (reservations.hasWriteClaim(txnId)) return undefined;
   return claimAndLock(replica, leader, request, cancellation);
 }
@@ -63,10 +63,9 @@ function claimAndLock(
 ): Promise<RangeReply> | undefined {
   const { reservations, locks } = leader;
   const { txnId, timeoutMs } = request;
-  const keys = request.keys.filter(
-    (key) => !locks.holdsKey(key, txnId) && !isConstraintLockKey(key),
-  );
-  const written = new Map(keys.map((key) => [key, undefined]));
+  const written = new Map<Key, undefined>();
+  for (const key of request.keys)
+    if (!locks.holdsKey(key, txnId) && !isConstraintLockKey(key)) written.set(key, undefined);
   const claim = writeClaim(written, txnId, timeoutMs > 0 ? timeoutMs : Infinity);
   const queued = acquireClaim(leader, request, claim, cancellation);
   return queued
@@ -82,7 +81,7 @@ function claimAndLock(
 export function isReserved({ reservations }: LeaderState, txnId: TxnId, lock: RowLock): boolean {
   if (reservations.isEmpty || !excludes(lock.strength, 'share') || isConstraintLockKey(lock.key))
     return false;
-  if (!reservations.mayBlockWrite(txnId, lock.key)) return false;
+  if (!reservations.mayBlockWrite(txnId, [lock.key])) return false;
   const written = new Map([[lock.key, undefined]]);
   return reservations.wouldWait(writeClaim(written, txnId));
 }
@@ -127,5 +126,14 @@ function writeClaim(
   waitMaxMs = Infinity,
 ): Claim {
   const { span, keys, filter } = claimedKeys(written);
-  return { txnId, mode: 'write', span, keys, filter, idleMaxMs: WRITER_IDLE_MS, waitMaxMs };
+  return {
+    txnId,
+    mode: 'write',
+    span,
+    keys,
+    filter,
+    idleMaxMs: WRITER_IDLE_MS,
+    waitMaxMs,
+    grantedBytes: undefined,
+  };
 }

@@ -75,9 +75,15 @@ export const OPENING_REPLY_CODEC: BodyCodec<OpeningReply | undefined> = {
     out.f64(reply.ts);
     out.f64(reply.highestSeen);
     out.varint(reply.closed.length);
-    for (const range of reply.closed) writeClosed(out, range);
+    for (let i = 0; i < reply.closed.length; i++) {
+      const range = reply.closed[i] as ClosedRange;
+      writeClosed(out, range);
+    }
     out.varint(reply.followed.length);
-    for (const range of reply.followed) writeTerm(out, range);
+    for (let i = 0; i < reply.followed.length; i++) {
+      const range = reply.followed[i] as RangeTerm;
+      writeTerm(out, range);
+    }
     out.u8(reply.hasWriters ? 1 : 0);
   },
   read: (reader) => {

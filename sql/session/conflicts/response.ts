@@ -106,7 +106,9 @@ export class Response {
     const values = this.#values;
     values[this.#count++] = kind;
     values[this.#count++] = datums.length;
-    for (const datum of datums) {
+    for (let i = 0; i < datums.length; i++) {
+      const datum = datums[i] as (typeof datums)[number];
+
       if (typeof datum !== 'object' || datum === null) values[this.#count++] = datum;
       else if ('elements' in datum) {
         this.#addList(`array ${datum.lengths.join()} ${datum.lowerBounds.join()}`, datum.elements);

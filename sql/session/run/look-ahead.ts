@@ -65,7 +65,9 @@ export class LookAhead implements UpcomingStatements {
     const all = this.#entries();
     if (all.length < 2) return undefined;
     const routes: (RowRoute | undefined)[] = [];
-    for (const { plan } of all) {
+    for (let i = 0; i < all.length; i++) {
+      const { plan } = all[i] as Entry;
+
       const route = rowRouteOf(this.#ctx, plan, NOT_ALONE);
       if (!this.#hasKnownLocks(plan, route, routes.length)) break;
       routes.push(route);
@@ -160,7 +162,10 @@ export class LookAhead implements UpcomingStatements {
         if (ctx.shared.kv.admitsWriters(plan.parents) !== true) return;
         void shareParents(ctx, plan);
       }
-      for (const { keys, table, strength } of locks) yield { distance, keys, table, strength };
+      for (let i = 0; i < locks.length; i++) {
+        const { keys, table, strength } = locks[i] as UpcomingLock;
+        yield { distance, keys, table, strength };
+      }
     }
   }
 

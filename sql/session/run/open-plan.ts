@@ -120,7 +120,10 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     effects: ctx.effects.mark(),
   };
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
-  for (const routine of plan.inlined) yield* ctx.routines.checkSchemaFence(routine);
+  for (let i = 0; i < plan.inlined.length; i++) {
+    const routine = plan.inlined[i] as (typeof plan.inlined)[number];
+    yield* ctx.routines.checkSchemaFence(routine);
+  }
   const evalContext = new SessionEvalContext(ctx);
   if (plan.asksForNames) yield* evalContext.findObjects();
   const execution = executionOf(ctx, { parameters, evalContext, isOneOfMany });

@@ -221,9 +221,14 @@ export class EntryBlocks {
     }
     const blocks: Block[] = [];
     let copied = 0;
-    for (const [place, pieces] of cuts) {
+    for (let i = 0; i < cuts.length; i++) {
+      const [place, pieces] = cuts[i] as (typeof cuts)[number];
+
       while (copied < place) blocks.push(this.#blocks[copied++] as Block);
-      for (const piece of pieces) blocks.push(piece);
+      for (let j = 0; j < pieces.length; j++) {
+        const piece = pieces[j] as Block;
+        blocks.push(piece);
+      }
       copied++;
     }
     this.#setBlocks(blocks.concat(this.#blocks.slice(copied)));
@@ -258,7 +263,7 @@ export class EntryBlocks {
   #divideIntoSections(start: number, end: number): void {
     for (let from = start; from < end; from += this.#sectionBlocks) {
       const section = { from, to: Math.min(from + this.#sectionBlocks, end), tsMax: 0 };
-      for (const block of this.#blocks.slice(from, section.to)) join(block, section);
+      for (let i = from; i < section.to; i++) join(this.#blocks[i] as Block, section);
     }
   }
 
@@ -317,7 +322,10 @@ export class EntryBlocks {
 
   /** Assigns the entries to the block and raises its highest timestamp. */
   #settle(block: Block, entries: readonly number[]): void {
-    for (const entry of entries) this.#blockOf[entry] = block;
+    for (let i = 0; i < entries.length; i++) {
+      const entry = entries[i] as number;
+      this.#blockOf[entry] = block;
+    }
     raise(block, this.#entries.highestTs(entries));
   }
 

@@ -80,7 +80,9 @@ export class MemEntries {
     let target = entries.slice();
     for (let width = runLength; width < length; width *= 2) {
       this.#mergeRuns(source, target, width);
-      [source, target] = [target, source];
+      const merged = target;
+      target = source;
+      source = merged;
     }
     return source;
   }

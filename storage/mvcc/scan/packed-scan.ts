@@ -146,16 +146,18 @@ export function rowsOf(
   const { rows, changes } = page;
   if (ts < page.changedFrom) return rows;
   let isAll = true;
-  for (const changedAt of changes.values()) isAll &&= changedAt <= ts;
   const keys = [...changes.keys()].sort();
   const found: KeyChange[] = [];
-  for (const key of keys) {
+  for (let i = 0; i < keys.length; i++) {
+    const key = keys[i] as Key;
+
     const value = versions.get(key, ts);
     if (isPromise(value)) {
       abandon(value);
       return changesOf(versions, keys, ts).then((all) => patched(rows, all));
     }
     found.push({ key, value });
+    isAll &&= (changes.get(key) as Timestamp) <= ts;
   }
   const whole = patched(rows, found);
   if (isAll) pages.renew(page, whole);

@@ -3,6 +3,7 @@ import pg from 'pg';
 import { expect, it, onTestFinished } from 'vitest';
 import { errorFieldsOf } from '../../../src/app/pgwire/error-response.ts';
 import { startLocalServer } from '../../support/local-server.ts';
+import type { Logger } from '../../../base/env/env.ts';
 
 it.each(['$[', '(', '!(', '-', '$ ? (exists (', '$[1 to '])(
   'a JSON path that repeats %s reaches the stated limit before the end of the stack',
@@ -22,9 +23,9 @@ it.each(['$[', '(', '!(', '-', '$ ? (exists (', '$[1 to '])(
 );
 
 it('a stack overflow outside the session is no internal error', () => {
-  const descend = () => [descend()];
-  const logged = [];
-  const log = { error: (fields) => logged.push(fields) };
+  const descend = (): unknown => [descend()];
+  const logged: unknown[] = [];
+  const log = { error: (fields: unknown) => void logged.push(fields) } as Logger;
   expect.assertions(2);
   try {
     descend();
