@@ -71,8 +71,10 @@ const known = new WeakMap<AbortSignal, Cancellation>();
 
 /** Returns a `Cancellation` that follows the signal. It is cached for each signal, because signals are long-lived. */
 export function cancellationOf(signal: AbortSignal): Cancellation {
-  const before = known.get(signal);
-  if (before !== undefined) return before;
+  return known.get(signal) ?? follow(signal);
+}
+
+function follow(signal: AbortSignal): Cancellation {
   const cancellation = new Cancellation();
   known.set(signal, cancellation);
   if (signal.aborted) cancellation.cancel();

@@ -329,7 +329,8 @@ function patchedPart(part: PackedPart, changes: readonly KeyChange[]): PackedRow
   const { rows, to } = part;
   const packer = new Packer(rows.count + changes.length, rows.values.length + bytesOf(changes));
   let { from } = part;
-  for (const { key, value } of changes) {
+  for (let i = 0; i < changes.length; i++) {
+    const { key, value } = changes[i] as KeyChange;
     // A large change replaces one row after another, which needs no search.
     if (from < to && rows.key(from) === key) from++;
     else {
@@ -345,7 +346,10 @@ function patchedPart(part: PackedPart, changes: readonly KeyChange[]): PackedRow
 
 function bytesOf(rows: readonly KeyChange[]): number {
   let bytes = 0;
-  for (const { value } of rows) bytes += value?.length ?? 0;
+  for (let i = 0; i < rows.length; i++) {
+    const { value } = rows[i] as KeyChange;
+    bytes += value?.length ?? 0;
+  }
   return bytes;
 }
 

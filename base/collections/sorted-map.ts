@@ -11,10 +11,10 @@ interface Leaf<V> {
   readonly keys: string[];
   readonly values: V[];
   /**
-   * The map's `#era` token when this leaf was created. Taking a snapshot replaces the token, so a leaf with an older
+   * The map's `#era` when this leaf was created. Taking a snapshot starts a new era, so a leaf with an older
    * one may be shared and must be copied before it is modified.
    */
-  readonly era: object;
+  readonly era: number;
 }
 
 /** An immutable snapshot of a map. */
@@ -28,13 +28,15 @@ export interface SortedMapPosition {
   index: number;
 }
 
+let lastEra = 0;
+
 export class SortedMap<V> {
   /** The leaves, in key order. No leaf is empty. */
   #leaves: Leaf<V>[] = [];
   /** True if a snapshot may refer to `#leaves`, so that the next change must copy the array first. */
   #isShared = false;
-  /** An identity token that is replaced when a snapshot is taken. */
-  #era = {};
+  /** Maps share leaves, so no two have the same era. A new one begins when a snapshot is taken. */
+  #era = ++lastEra;
 
   /** Creates a map that starts from a snapshot, without copying it. */
   static from<V>(state: SortedMapState<V>): SortedMap<V> {
@@ -46,7 +48,7 @@ export class SortedMap<V> {
 
   /** Returns a snapshot of the map, which later changes do not affect. */
   state(): SortedMapState<V> {
-    if (!this.#isShared) this.#era = {};
+    if (!this.#isShared) this.#era = ++lastEra;
     this.#isShared = true;
     return this.#leaves;
   }

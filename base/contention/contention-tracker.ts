@@ -153,14 +153,16 @@ export class ContentionTracker {
       isWithdrawn = wasFree && !has(table, 'overlap', now);
       if (!wasWaiting) this.#renew(table, 'overlap');
     }
-    if (isWithdrawn) {
-      table.freeCommits = 0;
-      const withdrawal: Promise<void> = this.#sending.then(() => {
-        if (table.withdrawal === withdrawal) table.withdrawal = undefined;
-      });
-      table.withdrawal = withdrawal;
-    }
+    if (isWithdrawn) this.#withdraw(table);
     return table.withdrawal;
+  }
+
+  #withdraw(table: Table): void {
+    table.freeCommits = 0;
+    const withdrawal: Promise<void> = this.#sending.then(() => {
+      if (table.withdrawal === withdrawal) table.withdrawal = undefined;
+    });
+    table.withdrawal = withdrawal;
   }
 
   /** Records the commit of a transaction that has locked rows of the table in order to write them. */

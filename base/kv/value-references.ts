@@ -220,7 +220,15 @@ export function isLargeRow(
   rowBytesMax: number,
 ): boolean {
   const bytesMax = bytes[start] === WITH_REFERENCES ? targetBytes(rowBytesMax) : rowBytesMax;
-  if (end - start <= bytesMax) return false;
+  return end - start > bytesMax && hasLargeValue(bytes, start, end, rowBytesMax);
+}
+
+function hasLargeValue(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  rowBytesMax: number,
+): boolean {
   let isLarge = false;
   const isRow = visitEntries(asBuffer(bytes), start, end, (_id, kind, from, to) => {
     isLarge ||= hasLength(kind) && mayBeLargeValue(to - from, rowBytesMax);

@@ -87,7 +87,14 @@ export function wholeRows<Row extends { readonly key: Key; readonly value: Value
   rows: readonly Row[],
   table: WantedValues | undefined,
 ): MaybePromise<Row[]> {
-  if (!mayHaveReferences(rows)) return rows as Row[];
+  return mayHaveReferences(rows) ? withWholeValues(reader, rows, table) : (rows as Row[]);
+}
+
+function withWholeValues<Row extends { readonly key: Key; readonly value: Value }>(
+  reader: LargeValueReader,
+  rows: readonly Row[],
+  table: WantedValues | undefined,
+): MaybePromise<Row[]> {
   const [keys, values] = [rows.map(({ key }) => key), rows.map(({ value }) => value)];
   return thenMaybe(wholeValues(reader, keys, values, table), (whole) =>
     rows.map((row, i) => (whole[i] === row.value ? row : { ...row, value: whole[i] })),
@@ -95,10 +102,7 @@ export function wholeRows<Row extends { readonly key: Key; readonly value: Value
 }
 
 export function mayHaveReferences(rows: readonly { readonly value: Value }[]): boolean {
-  for (let i = 0; i < rows.length; i++) {
-    const { value } = rows[i] as (typeof rows)[number];
-    if (value?.[0] === WITH_REFERENCES) return true;
-  }
+  for (let i = 0; i < rows.length; i++) if (rows[i]?.value?.[0] === WITH_REFERENCES) return true;
   return false;
 }
 

@@ -550,7 +550,6 @@ function distinctFences(gets: readonly LatestGet[]): readonly TableFence[] {
   const fences: TableFence[] = [];
   for (let i = 0; i < gets.length; i++) {
     const { table } = gets[i] as LatestGet;
-
     if (table === undefined) continue;
     const isSame = (known: TableFence): boolean =>
       known.tableId === table.tableId && known.version === table.version;

@@ -105,7 +105,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     const waiting = this.#beforeLock(keys, table, options);
     if (waiting !== undefined) return waiting.then(this.lock.bind(this, keys, table, options));
     const rows = this.#lockRows(keys, table, options);
-    return table?.largeColumns?.length === 0 ? rows : this.#wholeRows(rows, table);
+    if (table?.largeColumns?.length === 0) return rows;
+    return rows instanceof Promise ? this.#wholeRows(rows, table) : wholeRows(this, rows, table);
   }
 
   /** Returns a promise if the request has to wait, and must begin again afterwards. */
@@ -144,11 +145,8 @@ export class ClusterTxn extends ReadingTxn implements SessionTxn {
     );
   }
 
-  #wholeRows(
-    rows: MaybePromise<LockedRow[]>,
-    table: TableFence | undefined,
-  ): MaybePromise<LockedRow[]> {
-    return thenMaybe(rows, (locked) => wholeRows(this, locked, table));
+  #wholeRows(rows: Promise<LockedRow[]>, table: TableFence | undefined): Promise<LockedRow[]> {
+    return rows.then((locked) => wholeRows(this, locked, table));
   }
 
   #lockRows(

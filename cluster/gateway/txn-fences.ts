@@ -96,7 +96,6 @@ export class TxnFences {
   wroteOtherVersion(table: TableFence): boolean {
     for (let i = 0; i < this.#planned.length; i++) {
       const { tableId, version } = this.#planned[i] as Numbered;
-
       if (tableId === table.tableId && version !== table.version)
         return this.fencesToCheck(table).length > 0;
     }
@@ -108,7 +107,10 @@ export class TxnFences {
    * TXN-54: its own change may build on a newer version than its earlier writes, which then lack a new index's entries.
    */
   planned(): readonly TableFence[] {
-    if (this.#bumps.length === 0) return this.#planned.slice();
+    return this.#bumps.length === 0 ? this.#planned.slice() : this.#plannedBeforeBumps();
+  }
+
+  #plannedBeforeBumps(): readonly TableFence[] {
     const firstVersions = new Map(
       this.#bumps.toReversed().map(({ fence }) => [fence.tableId, fence.version]),
     );

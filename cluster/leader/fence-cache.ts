@@ -15,6 +15,7 @@ import type { Command } from '../replica/command.ts';
 import type { RangeState } from '../replica/range-state.ts';
 import type { Write } from '../protocol/requests.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { must } from '../../base/assert.ts';
 
 const CACHED_TABLES_MAX = threshold('fence-cache.CACHED_TABLES_MAX', 4096, 1);
 
@@ -67,8 +68,10 @@ export class FenceCache {
   }
 
   spansOf(tables: readonly number[]): readonly Span[] {
-    return tables.map((id) => this.#newest.get(id)?.span ?? pointSpan(this.keyOf(id)));
+    return tables.map(this.#spanOf);
   }
+
+  readonly #spanOf = (id: number): Span => this.#newest.get(id)?.span ?? pointSpan(this.keyOf(id));
 
   /**
    * Returns the spans without the range's start key. If the range starts inside a table, that key is the table's schema
@@ -81,7 +84,11 @@ export class FenceCache {
       const span = spans[i] as Span;
       hasFence ||= span.start === start;
     }
-    if (!hasFence) return spans;
+    return hasFence ? this.#withoutFence(spans) : spans;
+  }
+
+  #withoutFence(spans: readonly Span[]): readonly Span[] {
+    const { start } = this.#state.descriptor;
     const first = keyAfter(start);
     // Drop a span that becomes empty, because an empty span would be taken for an existence check.
     return spans.flatMap((span) => {
@@ -113,16 +120,22 @@ export class FenceCache {
     for (let i = 0; i < fences.length; i++) {
       const { tableId, version } = fences[i] as TableFence;
       const found = this.versionAt(tableId, ts);
-      if (isPromise(found)) {
-        return found.then((foundVersion) =>
-          foundVersion === version
-            ? this.mismatch(fences.slice(i + 1), ts)
-            : { tableId, foundVersion },
-        );
-      }
+      if (isPromise(found)) return this.#mismatchAfter(found, fences.slice(i), ts);
       if (found !== version) return { tableId, foundVersion: found };
     }
     return undefined;
+  }
+
+  /** `reading` is the version of the first fence. */
+  #mismatchAfter(
+    reading: Promise<number>,
+    [first, ...rest]: readonly TableFence[],
+    ts: Timestamp,
+  ): ReturnType<FenceCache['mismatch']> {
+    const { tableId, version } = must(first);
+    return reading.then((foundVersion) =>
+      foundVersion === version ? this.mismatch(rest, ts) : { tableId, foundVersion },
+    );
   }
 
   clear(): void {

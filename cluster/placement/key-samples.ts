@@ -41,13 +41,11 @@ export class KeySamples {
     let high = low;
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
-
       if (key < low) low = key;
       if (key > high) high = key;
     }
     for (let i = 0; i < spans.length; i++) {
       const { start, end } = spans[i] as Span;
-
       if (start < low) low = start;
       if (end > high) high = end;
     }

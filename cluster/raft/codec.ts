@@ -46,7 +46,6 @@ export function encodeMessage(message: Message): Buffer {
       out.varint(message.entries.length);
       for (let i = 0; i < message.entries.length; i++) {
         const entry = message.entries[i] as Entry;
-
         out.varint(entry.term);
         out.bytes(entry.data);
       }

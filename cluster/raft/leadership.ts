@@ -311,7 +311,7 @@ export class Leadership {
   expedite(peer: NodeId): boolean {
     const progress = this.#partner(peer);
     if (progress === undefined) return false;
-    const [first] = this.#sendOrder;
+    const first = this.#sendOrder[0];
     if (first !== progress) {
       if (first?.state === 'replicate' && first.next <= this.#expeditedIndex) return true;
       this.#sendOrder = [progress].concat(filtered(this.#peers, (other) => other !== progress));

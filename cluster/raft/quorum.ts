@@ -54,7 +54,8 @@ const sorted: number[] = [];
 function majorityValue(set: readonly NodeId[], reached: (node: NodeId) => number): number {
   if (set.length === 0) return Number.POSITIVE_INFINITY;
   let count = 0;
-  for (const node of set) {
+  for (let i = 0; i < set.length; i++) {
+    const node = set[i] as NodeId;
     const value = reached(node);
     let at = count++;
     for (; at > 0 && (sorted[at - 1] ?? 0) < value; at--) sorted[at] = sorted[at - 1] ?? 0;

@@ -50,7 +50,10 @@ export function withPatches(
     const bytes = base && difference(asBuffer(base.value), asBuffer(value));
     if (base && bytes) (patches ??= []).push({ key, baseTs: base.ts, bytes });
   }
-  if (patches === undefined) return command;
+  return patches === undefined ? command : patchedCommand(command, patches);
+}
+
+function patchedCommand(command: Writing, patches: readonly RowPatch[]): Writing {
   const patched = new Set(patches.map(({ key }) => key));
   return { ...command, writes: command.writes.filter(({ key }) => !patched.has(key)), patches };
 }

@@ -422,7 +422,6 @@ export class RaftGroup {
     let newestTs = TS_ZERO;
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i] as (typeof entries)[number];
-
       const ts = clockTimestamp(entry.data);
       if (ts > newestTs) newestTs = ts;
     }
@@ -434,7 +433,10 @@ export class RaftGroup {
   /** Sends an entry to the spare voters if the other voters have not committed it within the delay. */
   #limitDelay(): void {
     const index = this.#hasDelayTimer ? undefined : this.raft.delayedIndex;
-    if (index === undefined) return;
+    if (index !== undefined) this.#endDelayLater(index);
+  }
+
+  #endDelayLater(index: number): void {
     this.#hasDelayTimer = true;
     this.#ports.env.scheduler.after(this.#options.spareDelayMs, () => {
       this.#hasDelayTimer = false;
@@ -715,7 +717,6 @@ export class RaftGroup {
     const abstains = !this.#ports.isVotingMember();
     for (let i = 0; i < messages.length; i++) {
       const message = messages[i] as Message;
-
       const bytes = encodeMessage(this.#withStatus(message, abstains));
       if (message.kind === 'append') this.#ports.env.counters.raftAppendBytes += bytes.length;
       this.#ports.sendRaft(message.to, this.rangeId, bytes);

@@ -65,7 +65,6 @@ export class RangeCloser {
     for (const ranges of [request.needed, request.likely]) {
       for (let i = 0; i < ranges.length; i++) {
         const rangeId = ranges[i] as RangeId;
-
         const group = store.group(rangeId);
         if (group === undefined) continue;
         if (group.raft.leader === from || isBroken('TXN-29'))
@@ -89,7 +88,8 @@ export class RangeCloser {
     if (!accepts(from)) return undefined;
     hlc.forward(ts);
     if (clock.reading() === undefined) return [];
-    for (const { rangeId, term } of followed) {
+    for (let i = 0; i < followed.length; i++) {
+      const { rangeId, term } = followed[i] as RangeTerm;
       const group = store.group(rangeId);
       if (group !== undefined) confirmByVoter(group.replica, from, term, ts);
     }

@@ -115,7 +115,6 @@ export class ReadyLoop {
       if (clockCeiling !== undefined) ceiling.onSynced(clockCeiling);
       for (let i = 0; i < persisting.length; i++) {
         const taken = persisting[i] as Persisting;
-
         taken.group.onPersisted(taken);
         this.schedule(taken.group);
       }

@@ -27,13 +27,7 @@ export class FrameWindow {
 
   /** Records a frame and returns true if it is not a duplicate. `seq` starts at 1. */
   takeNew(epoch: number, seq: number): boolean {
-    let of = this.#last;
-    if (of?.epoch !== epoch) {
-      of = this.#epochs.find((known) => known.epoch === epoch) ?? this.#begin(epoch);
-      if (of !== this.#epochs.at(-1))
-        reached('transport: frames from two incarnations of a peer were interleaved');
-      this.#last = of;
-    }
+    const of = this.#last?.epoch === epoch ? this.#last : this.#switchTo(epoch);
     if (seq <= of.newest - WINDOW.value || of.seen[seq % WINDOW.value] === seq) return false;
     of.seen[seq % WINDOW.value] = seq;
     if (seq > of.newest) of.newest = seq;
@@ -43,6 +37,13 @@ export class FrameWindow {
   /** Returns whether the frame that was recorded last had been overtaken by a later one. */
   isOvertaken(seq: number): boolean {
     return seq < (this.#last?.newest ?? 0);
+  }
+
+  #switchTo(epoch: number): Epoch {
+    const of = this.#epochs.find((known) => known.epoch === epoch) ?? this.#begin(epoch);
+    if (of !== this.#epochs.at(-1))
+      reached('transport: frames from two incarnations of a peer were interleaved');
+    return (this.#last = of);
   }
 
   #begin(epoch: number): Epoch {

@@ -195,7 +195,6 @@ export class OutgoingFrames {
     const wallMs = clock.wallMs();
     for (let i = 0; i < frames.length; i++) {
       const frame = frames[i] as Frame;
-
       const { out } = frame;
       const { length } = out;
       if (length === 0) continue;

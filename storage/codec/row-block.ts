@@ -71,7 +71,7 @@ export function encodeBlock(rows: readonly BlockRow[]): Buffer {
 
 /** Converts the rows of consecutive blocks to `PackedRows`, without an object for each. Leaves out tombstones. */
 export function packBlocks(blocks: readonly Buffer[]): PackedRows {
-  const { count, keyBytes, valueBytes } = measure(blocks);
+  const { places, count, keyBytes, valueBytes } = measure(blocks);
   const keys = Buffer.allocUnsafe(keyBytes);
   const values = Buffer.allocUnsafeSlow(valueBytes);
   const keysView = viewOf(keys);
@@ -79,45 +79,50 @@ export function packBlocks(blocks: readonly Buffer[]): PackedRows {
   const keyStarts = new Uint32Array(count + 1);
   const valueStarts = new Uint32Array(count + 1);
   let row = 0;
-  for (const block of blocks) {
+  blocks.forEach((block, i) => {
     const view = viewOf(block);
-    for (const reader = new ByteReader(block); reader.remaining > 0;) {
-      const keyStart = skipBytes(reader, reader.varint());
-      const keyEnd = reader.offset;
-      const size = reader.varint() - 1;
-      if (size < 0) continue;
-      const at = skipBytes(reader, size);
-      keyStarts[row + 1] = copyWords(view, keyStart, keyEnd, keysView, keyStarts[row] ?? 0);
-      valueStarts[row + 1] = copyWords(view, at, reader.offset, valuesView, valueStarts[row] ?? 0);
-      row++;
+    const ends = places[i] ?? [];
+    for (let at = 0; at < ends.length; at += 4, row++) {
+      const keyTo = keyStarts[row] ?? 0;
+      const valueTo = valueStarts[row] ?? 0;
+      keyStarts[row + 1] = copyWords(view, ends[at] ?? 0, ends[at + 1] ?? 0, keysView, keyTo);
+      valueStarts[row + 1] = copyWords(
+        view,
+        ends[at + 2] ?? 0,
+        ends[at + 3] ?? 0,
+        valuesView,
+        valueTo,
+      );
     }
-  }
+  });
   return new PackedRows({ count, keys: keys.latin1Slice(), values, keyStarts, valueStarts });
 }
 
-/** Skips `bytes` bytes and returns the offset at which they begin. */
-function skipBytes(reader: ByteReader, bytes: number): number {
-  reader.skip(bytes);
-  return reader.offset - bytes;
-}
-
-function measure(blocks: readonly Buffer[]): {
+interface Layout {
+  /** For each block, four offsets for each row: the start and the end of its key, and those of its value. */
+  readonly places: number[][];
   count: number;
   keyBytes: number;
   valueBytes: number;
-} {
-  const sum = { count: 0, keyBytes: 0, valueBytes: 0 };
+}
+
+function measure(blocks: readonly Buffer[]): Layout {
+  const layout: Layout = { places: [], count: 0, keyBytes: 0, valueBytes: 0 };
   for (const block of blocks) {
-    for (const reader = new ByteReader(block); reader.remaining > 0;) {
+    const places: number[] = [];
+    for (const reader = new ByteReader(block); reader.offset < reader.end;) {
       const keySize = reader.varint();
       reader.skip(keySize);
+      const keyEnd = reader.offset;
       const size = reader.varint() - 1;
       if (size < 0) continue;
       reader.skip(size);
-      sum.count++;
-      sum.keyBytes += keySize;
-      sum.valueBytes += size;
+      places.push(keyEnd - keySize, keyEnd, reader.offset - size, reader.offset);
+      layout.count++;
+      layout.keyBytes += keySize;
+      layout.valueBytes += size;
     }
+    layout.places.push(places);
   }
-  return sum;
+  return layout;
 }

@@ -422,7 +422,7 @@ export class RaftLogStore {
   async #flush(taken: readonly Queued[]): Promise<boolean> {
     // Empty appends only wait for earlier ones, which are durable by now. They must not use up a batch number, because
     // recovery expects no gaps.
-    if (!taken.some((each) => this.#hasRecords(each))) return false;
+    if (!taken.some(this.#hasRecords)) return false;
     this.#writer.beginBatch(this.#syncBatch);
     this.#segment = this.#segments.current ?? (await this.#segments.next(this.#writer.position, 0));
     this.#writer.beginSegment(this.#segment.number);
@@ -440,26 +440,25 @@ export class RaftLogStore {
     return true;
   }
 
-  #hasRecords({ batch, refresh }: Queued): boolean {
-    if (refresh.hardStates.some((id) => this.#ranges.get(id)?.hardState !== undefined)) return true;
-    if (refresh.entries.some((copy) => this.#isLive(copy))) return true;
+  readonly #hasRecords = ({ batch, refresh }: Queued): boolean => {
+    if (refresh !== NOTHING && this.#hasLiveRecords(refresh)) return true;
     if ((batch.clockCeiling ?? 0) > this.#ceiling) return true;
-    return batch.ranges.some(
-      ({ entries, hardState, truncateFrom }) =>
-        entries.length > 0 || hardState !== undefined || truncateFrom !== undefined,
-    );
+    return batch.ranges.some(isChange);
+  };
+
+  #hasLiveRecords({ hardStates, entries }: CopyForward): boolean {
+    if (hardStates.some((id) => this.#ranges.get(id)?.hardState !== undefined)) return true;
+    return entries.some((copy) => this.#isLive(copy));
   }
 
   *#buffer(taken: readonly Queued[]): Buffering {
     for (let i = 0; i < taken.length; i++) {
       const { batch, refresh } = taken[i] as Queued;
-
       const { ranges, clockCeiling = TS_ZERO } = batch;
       if (refresh !== NOTHING) yield* this.#bufferCopies(refresh);
       if (clockCeiling > this.#ceiling) yield* this.#bufferCeiling(clockCeiling);
       for (let j = 0; j < ranges.length; j++) {
         const { rangeId, hardState, truncateFrom, entries } = ranges[j] as LogAppend;
-
         const range = this.#rangeOf(rangeId);
         if (hardState !== undefined) yield* this.#bufferHardState(rangeId, range, hardState);
         if (truncateFrom !== undefined) yield* this.#bufferTruncation(rangeId, range, truncateFrom);
@@ -699,6 +698,10 @@ function dropEntriesThrough(range: RangeLog, segment: Segment): void {
     range.first = Math.max(range.first, to);
   }
   range.index.compact(range.first);
+}
+
+function isChange({ entries, hardState, truncateFrom }: LogAppend): boolean {
+  return entries.length > 0 || hardState !== undefined || truncateFrom !== undefined;
 }
 
 function isSeal({ refresh }: Queued): boolean {

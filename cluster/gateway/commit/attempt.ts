@@ -199,7 +199,6 @@ function highestOf(votes: readonly YesVote[]): YesVote {
   let highest = must(votes[0]);
   for (let i = 0; i < votes.length; i++) {
     const vote = votes[i] as YesVote;
-
     if (vote.kind === 'committed') return vote;
     if (vote.ts > highest.ts) highest = vote;
   }

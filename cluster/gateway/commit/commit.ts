@@ -70,16 +70,18 @@ interface History {
   backdated: Refusal | undefined;
 }
 
+/** It is never modified. */
+const NO_HISTORY: History = {
+  refusals: [],
+  mayUseLeases: true,
+  blocked: undefined,
+  backdated: undefined,
+};
+
 /** Resolves to the commit timestamp. Throws `conflict`, `ambiguous`, `unavailable` or `overloaded`. */
 export async function commitWrites(txn: Txn): Promise<Timestamp> {
   const { footprint, services } = txn;
-  const history: History = {
-    refusals: [],
-    mayUseLeases: true,
-    blocked: undefined,
-    backdated: undefined,
-  };
-  for (;;) {
+  for (let history = NO_HISTORY; ;) {
     if (footprint.presumed !== undefined) await footprint.presumed.beforeAttempt();
     const locks = footprint.unwrittenLocks();
     const lockedKeys = isPromise(locks) ? await locks : locks;
@@ -90,6 +92,7 @@ export async function commitWrites(txn: Txn): Promise<Timestamp> {
     const plan = { attemptId, lockedKeys, mayUseLeases, mayBackdate, commitAt };
     const result = await admit(txn, plan);
     if (typeof result === 'number') return result;
+    if (history === NO_HISTORY) history = { ...history, refusals: [] };
     await applyRemedy(txn, history, plan, result);
   }
 }

@@ -129,7 +129,6 @@ export class Participants {
   addLocks(locks: readonly RowLock[]): void {
     for (let i = 0; i < this.list.length; i++) {
       const { range, prepare } = this.list[i] as Participant;
-
       const here = filtered(locks, ({ key }) => spanContains(range, key));
       prepare.optimisticLocks = prepare.optimisticLocks?.concat(here) ?? here;
     }
@@ -194,7 +193,11 @@ function areAllIn(range: Span, reads: readonly Span[]): boolean {
 }
 
 function tablesIn<T>(range: Span, tables: readonly T[], id: (table: T) => number): readonly T[] {
-  if (range.start <= TABLES_SPAN.start && TABLES_SPAN.end <= range.end) return tables;
+  const hasAll = range.start <= TABLES_SPAN.start && TABLES_SPAN.end <= range.end;
+  return hasAll ? tables : overlapping(range, tables, id);
+}
+
+function overlapping<T>(range: Span, tables: readonly T[], id: (table: T) => number): readonly T[] {
   return filtered(tables, (table) => spansOverlap(tableSpan(id(table)), range));
 }
 

@@ -156,7 +156,10 @@ export class Grants {
   }
 
   #hasLocksIn(kept: HeldGrant, range: Span): boolean {
-    if (spanCovers(range, kept.origin)) return holdsAny(kept);
+    return spanCovers(range, kept.origin) ? holdsAny(kept) : this.#hasLocksInPart(kept, range);
+  }
+
+  #hasLocksInPart(kept: HeldGrant, range: Span): boolean {
     const common = intersectSpans(kept.origin, range);
     if (common === undefined) return false;
     if (kept.spanned !== undefined && spansOverlap(kept.spanned, common)) return true;
@@ -312,8 +315,14 @@ export class Grants {
     const weakened = asked.strengthened.filter(({ key }) => back.has(key));
     asked.keys = asked.keys.filter((key) => !back.has(key));
     asked.strengthened = asked.strengthened.filter(({ key }) => !back.has(key));
-    for (const key of keys) this.#forget(key);
-    for (const { key, strength } of weakened) this.#strengths?.set(key, strength);
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+      this.#forget(key);
+    }
+    for (let i = 0; i < weakened.length; i++) {
+      const { key, strength } = weakened[i] as (typeof weakened)[number];
+      this.#strengths?.set(key, strength);
+    }
     return { keys, weakened };
   }
 
@@ -338,7 +347,6 @@ export class Grants {
     let kept: HeldGrant | undefined;
     for (let i = 0; i < this.#grants.length; i++) {
       const each = this.#grants[i] as HeldGrant;
-
       const known = each.grant;
       if (known.rangeId !== grant.rangeId || known.generation !== grant.generation) continue;
       if (known.term === grant.term && known.epoch === grant.epoch) kept = each;
@@ -361,7 +369,6 @@ export class Grants {
     const given = (this.#grantByKey ??= new Map());
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
-
       // A key stays with the grant that first locked it, because COMMIT must verify that the lock was held without a
       // break.
       if (given.has(key) || this.#strengths?.has(key) !== true) continue;
@@ -442,7 +449,6 @@ export class Grants {
     const { router, census } = this.#services;
     for (let i = 0; i < this.#ranges.length; i++) {
       const rangeId = this.#ranges[i] as number;
-
       if (isAwaited) this.noteUnlocking(router.endLocks(rangeId, txnId));
       else router.castRelease(rangeId, txnId);
     }

@@ -78,6 +78,7 @@ export interface LockRequests {
     values: Values,
     table: TableFence | undefined,
     strength: LockStrength,
+    ts?: Timestamp,
   ): void;
 }
 
@@ -108,13 +109,13 @@ export class LockClient {
     revalidate: readonly Span[],
   ): MaybePromise<RangeReply> {
     const { keys, fences, options, opening } = wanted;
-    const request: Unrouted<LockRequest> = {
+    // The fields are in the order of range-codec.ts, so that a leader sees one hidden class for all lock requests.
+    const request: LockRequest = {
       kind: 'lock',
+      rangeId: range.rangeId,
+      generation: range.generation,
       txnId: this.#grants.txnId,
       keys,
-      fences,
-      fenceLocks: wanted.fenceLocks ?? NO_TABLES,
-      alsoRead: wanted.options.alsoRead ?? NO_KEYS,
       strength: options.strength,
       wait: options.wait,
       limitRows: wanted.limitRows ?? 0,
@@ -122,9 +123,13 @@ export class LockClient {
       readTs,
       isOpening: opening !== undefined,
       revalidate,
+      fences,
+      fenceLocks: wanted.fenceLocks ?? NO_TABLES,
+      alsoRead: wanted.options.alsoRead ?? NO_KEYS,
       inSpans: options.inSpans === true || this.#grants.needsSpans(keys),
       isAhead: wanted.isAhead,
       skipsValues: wanted.skipsValues,
+      isRestoring: undefined,
     };
     if (wanted.isBrief === true) return this.#sendBrief(range, request);
     const waitedMs = this.#waitedMs;
@@ -239,7 +244,8 @@ export class LockClient {
         throw new KvError('deadlock', 'deadlock detected');
       }
       if (why === undefined || cancellation.isCancelled) throw error;
-      return this.#send(descriptor, request, giveUp);
+      // A leader may remember a request by its identity.
+      return this.#send(descriptor, { ...request }, giveUp);
     });
   }
 }

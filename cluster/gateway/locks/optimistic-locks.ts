@@ -151,7 +151,6 @@ export class OptimisticLocks implements Assumptions {
     const { locks } = grants;
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
-
       if (locks.has(key) && !includes(this.#unconfirmed?.get(key)?.strength, options.strength))
         return false;
     }
@@ -192,7 +191,6 @@ export class OptimisticLocks implements Assumptions {
     }
     for (let i = 0; i < groups.length; i++) {
       const { range, items: locks } = groups[i] as (typeof groups)[number];
-
       const request = this.#requestFor(range, locks, false);
       for (let j = 0; j < locks.length; j++) {
         const lock = locks[j] as Unconfirmed;
@@ -311,7 +309,6 @@ export class OptimisticLocks implements Assumptions {
       groups.forEach(({ items }, i) => items.forEach(({ key }) => groupOf.set(key, i)));
     for (let i = 0; i < all.length; i++) {
       const { key } = all[i] as Unconfirmed;
-
       const at = groupOf.get(key) ?? 0;
       const reply = replies[at];
       if (reply?.kind !== 'locked') break;

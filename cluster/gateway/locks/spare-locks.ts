@@ -76,7 +76,6 @@ export class SpareLocks implements KvSpareLocks {
     if ((this.#spare ?? this.#ahead) === undefined) return;
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
-
       this.#spare?.delete(key);
       this.#ahead?.delete(key);
     }

@@ -14,14 +14,7 @@ import { allEnded, isPromise, thenMaybe } from '../../../base/maybe-promise.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
 import type { Key } from '../../../base/span.ts';
-import {
-  coveringSpan,
-  spanContains,
-  spanCovers,
-  spanHasAll,
-  KEY_MAX,
-  KEY_MIN,
-} from '../../../base/span.ts';
+import { coveringSpan, spanCovers, spanHasAll, KEY_MAX, KEY_MIN } from '../../../base/span.ts';
 import type { Timestamp } from '../../../base/timestamp.ts';
 import { TS_ZERO } from '../../../base/timestamp.ts';
 import type {
@@ -32,13 +25,12 @@ import type {
   TableFence,
   KvTxn,
   TxnStatement,
-  FencedKey,
   UpcomingLock,
 } from '../../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockGrant } from '../../protocol/requests.ts';
-import type { LockedReply, LockedValue, RangeReply } from '../../protocol/replies.ts';
+import type { LockedReply, RangeReply } from '../../protocol/replies.ts';
 import type { Opener, TxnSnapshot } from '../reads/txn-snapshot.ts';
 import { byRange, placeKey } from '../routing/by-range.ts';
 import {
@@ -62,10 +54,10 @@ import type { FollowerReads } from '../reads/follower-reads.ts';
 import type { OptimisticTxn } from './optimistic-locks.ts';
 import type { AccessExecutor } from '../access/access-executor.ts';
 import type { AccessPlan, WriteAccess } from '../access/access-plan.ts';
-import type { FirstReply } from '../access/validity.ts';
 import { includes } from '../../../base/kv/lock-strength.ts';
 import type { LargeValueReader } from '../../../base/kv/whole-rows.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { FirstLock, type LockCall, valueOf } from './first-lock.ts';
 
 type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
   LockOwner &
@@ -90,21 +82,6 @@ type Txn = TxnContext<'clock' | 'openingRounds' | 'shortcuts'> &
  * only when the snapshot has to advance.
  */
 const SENT_READS_MAX = threshold('txn-locks.SENT_READS_MAX', 16, 0);
-
-/** One call of `lock`. */
-interface LockCall {
-  readonly keys: readonly Key[];
-  /** The keys whose rows are returned: `keys`, followed by `options.alsoRead`. */
-  readonly wanted: readonly Key[];
-  readonly table: TableFence | undefined;
-  readonly options: LockOptions;
-  /** The result, if the request that was sent before the snapshot is valid at it. */
-  rows: LockedRow[] | undefined;
-  /** Whether the last request has asked the leader to leave the values out. */
-  skipsValues: boolean;
-  /** If that request only got the locks: the lowest snapshot at which their rows may be read. */
-  lockedSince?: Timestamp;
-}
 
 export class TxnLocks implements LockRequests, AheadRequests {
   readonly optimistic: OptimisticLocks;
@@ -157,7 +134,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
 
   #rowsOrLock(call: LockCall, values: Values | undefined): MaybePromise<LockedRow[]> {
     if (values === undefined) return this.#confirmAndLock(call);
-    return this.#rowsOf(call.wanted, values, call.options);
+    return this.rowsOf(call.wanted, values, call.options);
   }
 
   #holdsAll(keys: readonly Key[], strength: LockStrength): boolean {
@@ -304,7 +281,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     if (keys.length > 0 && table !== undefined && options.alsoRead === undefined) {
       const { footprint, snapshot } = this.#txn;
       const known = footprint.rows.find(keys, table, snapshot.ts, options.strength);
-      if (known !== undefined) return this.#rowsOf(keys, known, options);
+      if (known !== undefined) return this.rowsOf(keys, known, options);
     }
     const confirming = this.confirmBefore(keys, options.isClaim);
     return confirming?.then(this.#lockFirst.bind(this, call)) ?? this.#lockFirst(call);
@@ -333,7 +310,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
       table === undefined ? txn.getMany(wanted, undefined) : txn.peek(wanted, table);
     const values = await (txn.access.rounds?.withoutTraining(read) ?? read());
     if (table !== undefined) this.#keepPeeked(keys, values, table, options.strength);
-    return this.#rowsOf(wanted, values, options);
+    return this.rowsOf(wanted, values, options);
   }
 
   /**
@@ -341,45 +318,12 @@ export class TxnLocks implements LockRequests, AheadRequests {
    * opening round goes beside it (TXN-31). Returns undefined if the snapshot must be taken first.
    */
   #openByLock(call: LockCall): MaybePromise<Timestamp | undefined> {
-    const { keys, wanted, table, options } = call;
+    const { wanted } = call;
     const { footprint, access } = this.#txn;
-    const { alsoRead, prefetch, strength } = options;
     if (wanted.length === 0 || footprint.reads.count > 0) return undefined;
     const range = this.#services.router.find(must(wanted[0]));
     if (!spanHasAll(range, wanted)) return undefined;
-    let extra: readonly FencedKey[] = [];
-    return access.open<LockedReply | undefined>(range, {
-      kind: 'lock',
-      send: (opening) => {
-        // Only the first request prefetches. Later, a row that is newer than the snapshot would force it to advance.
-        if (alsoRead === undefined && prefetch !== undefined)
-          extra = prefetch().filter(({ key }) => spanContains(range, key));
-        const fences = footprint.fences.fencesToCheck(table);
-        if (extra.length === 0) return this.request(range, { keys, fences, options, opening });
-        return this.request(range, {
-          keys,
-          fences: fences.concat(...extra.map((each) => footprint.fences.fencesToCheck(each.table))),
-          options: { ...options, alsoRead: extra.map(({ key }) => key) },
-          opening,
-        });
-      },
-      validityOf,
-      accept: (reply, ts) => {
-        const { grant, rows } = must(reply);
-        reached('lock: the reply served as the gather');
-        this.keepGrant(grant, range);
-        const values = rows.map(valueOf);
-        extra.forEach((each, i) =>
-          footprint.rows.add([each.key], [values[keys.length + i]], each.table, ts),
-        );
-        this.keepRows(keys, values, table, strength, ts);
-        call.rows = this.#rowsOf(wanted, values, options);
-      },
-      keepLocks: (reply) => {
-        this.keepGrant(must(reply).grant, range);
-        call.lockedSince = must(reply).newestTs;
-      },
-    });
+    return access.open(range, new FirstLock(footprint, this, range, call));
   }
 
   #lock(call: LockCall): MaybePromise<LockedRow[]> {
@@ -472,7 +416,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     if (values === undefined) await this.releaseAhead();
     if (options.alsoRead !== undefined || !keys.every((key) => values?.has(key) === true))
       return this.#lockSlow(call);
-    return this.#rowsOf(
+    return this.rowsOf(
       keys,
       keys.map((key) => values?.get(key)),
       options,
@@ -544,7 +488,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
     assert(reply.rows.length === wanted.length, 'a lock reply has the wrong number of rows');
     const values = reply.rows.map(valueOf);
     this.keepRows(keys, values, table, options.strength, ts);
-    return this.#rowsOf(wanted, values, options);
+    return this.rowsOf(wanted, values, options);
   }
 
   /** A caller that asks for span locks has scanned all rows from the first key to the last. */
@@ -566,7 +510,7 @@ export class TxnLocks implements LockRequests, AheadRequests {
   }
 
   /** Adds the keys to the read set, and overlays their values with the transaction's own writes. */
-  #rowsOf(keys: readonly Key[], values: Values, { ignoresValues }: LockOptions): LockedRow[] {
+  rowsOf(keys: readonly Key[], values: Values, { ignoresValues }: LockOptions): LockedRow[] {
     const { reads, writes } = this.#txn.footprint;
     const isAdded = isBroken('TXN-6') || (ignoresValues === true && reads.tryAddList(keys));
     const hasWrites = !writes.isEmpty;
@@ -668,21 +612,10 @@ export class TxnLocks implements LockRequests, AheadRequests {
   }
 }
 
-function valueOf({ value }: LockedValue): Values[number] {
-  return value;
-}
-
 function skippedKeys(keys: readonly Key[], { rows }: LockedReply): Set<Key> {
   return new Set(keys.filter((_, i) => rows[i]?.isGranted !== true));
 }
 
 function after<T>(promise: Promise<unknown>, value: T): Promise<T> {
   return promise.then(() => value);
-}
-
-/** There is no reply if the range has split or merged, which may have ended a long wait. */
-function validityOf(reply: LockedReply | undefined): FirstReply | 'outdated' {
-  if (reply === undefined) return 'outdated';
-  const { newestTs, hlc, isGather, hasWaited } = reply;
-  return { since: newestTs, until: hlc, isGather, hasWaited };
 }

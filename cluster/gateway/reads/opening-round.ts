@@ -248,7 +248,6 @@ export class OpeningRound {
     if (reply.hasWriters) this.#ports.contention.remoteWriterSightings++;
     for (let i = 0; i < closed.length; i++) {
       const range = closed[i] as ClosedRange;
-
       // The router learns from replies, and a commit should not have to find the leader of a range that it has read.
       router.noteLeader(range.rangeId, node);
       this.#closings.set(range.rangeId, { answered: undefined, closed: range, ts: reply.ts });

@@ -264,7 +264,8 @@ export class ReadSet {
     this.#buffered = [];
     this.#bufferedCount = 0;
     this.#refund();
-    for (const { keys, span, filter } of batches) {
+    for (let i = 0; i < batches.length; i++) {
+      const { keys, span, filter } = batches[i] as BufferedRead;
       if (span === undefined) this.#addPoints(keys, filter);
       else this.#addSpan(span, filter);
     }
@@ -284,7 +285,6 @@ export class ReadSet {
     const covers: { readonly prefix: Key; low: Key; high: Key }[] = [];
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
-
       const cover = covers.find(({ prefix }) => hasPrefix(key, prefix));
       if (cover === undefined) {
         const prefix = indexPrefixOf(key);
@@ -518,7 +518,7 @@ export class ReadSet {
   }
 
   #add(read: Read): void {
-    this.#spans.push(read);
+    this.#spans = appended(this.#spans, read);
     this.#count++;
     if (read.filter?.predicateRead !== undefined) this.hasPredicateReads = true;
     if (this.#spans.length > FEW_SPANS.value && this.#points === undefined) {

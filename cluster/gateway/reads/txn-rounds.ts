@@ -75,7 +75,6 @@ export class TxnRounds {
   closedAt(range: RangeId, ts: Timestamp): ClosedRange | undefined {
     for (let i = 0; i < this.#rounds.length; i++) {
       const round = this.#rounds[i] as OpeningRound;
-
       const closed = round.closedAt(range, ts);
       if (closed !== undefined) return closed;
     }

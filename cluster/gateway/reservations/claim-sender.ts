@@ -110,7 +110,6 @@ const placeClaim: Place<RowClaim> = (router, claim, add) => {
   const ranges = router.covering(claim.span);
   for (let i = 0; i < ranges.length; i++) {
     const range = ranges[i] as RangeDescriptor;
-
     if (ranges.length === 1) {
       add(range, claim);
       return;

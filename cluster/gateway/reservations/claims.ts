@@ -249,7 +249,6 @@ function exactClaims(
   let points: Map<string | undefined, Pick<RowClaim, 'filter'> & { keys: Set<Key> }> | undefined;
   for (let i = 0; i < reads.length; i++) {
     const { start, end, rows } = reads[i] as ReservedRead;
-
     const span = { start, end };
     const isReliable = !isComplete || rows?.mayGrow !== true;
     const isFiltered = policyRole !== undefined || (usesFilters && isReliable && !isPoint(span));

@@ -5,6 +5,7 @@ import type { StatementFacts } from '../../../base/kv/reservations.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { Choice } from './policy.ts';
 import type { ReadEvidence } from './read-evidence.ts';
+import { appended } from '../../../base/short-list.ts';
 
 /** Only the first reads of a transaction are tracked, and only the first keys and spans of each. */
 const READS_MAX = threshold('read-tracker.READS_MAX', 256, 1);
@@ -43,7 +44,7 @@ export function siteOfMisses({ site }: TrackedRead): string {
 }
 
 export class ReadTracker {
-  readonly reads: TrackedRead[] = [];
+  reads: TrackedRead[] = [];
 
   /** Returns undefined if too many reads are tracked. */
   readOf(statement: StatementFacts, tableId: number): TrackedRead | undefined {
@@ -65,7 +66,7 @@ export class ReadTracker {
       hasWaited: false,
       hasMetConflict: false,
     };
-    this.reads.push(read);
+    this.reads = appended(this.reads, read);
     return read;
   }
 
@@ -86,9 +87,11 @@ export class ReadTracker {
   }
 
   noteSpan(read: TrackedRead, span: Span): void {
-    const spans = (read.spans ??= []);
-    const last = spans.at(-1);
-    if (last?.end === span.start) spans[spans.length - 1] = { start: last.start, end: span.end };
+    const { spans } = read;
+    const last = spans?.at(-1);
+    if (spans === undefined) read.spans = [span];
+    else if (last?.end === span.start)
+      spans[spans.length - 1] = { start: last.start, end: span.end };
     else if (last?.start === span.end)
       spans[spans.length - 1] = { start: span.start, end: last.end };
     else if (spans.length < SPANS_MAX.value) spans.push(span);
@@ -96,7 +99,8 @@ export class ReadTracker {
 
   /** Records that `statement` is about to write the key, or to lock it for that purpose. */
   noteWrite(statement: StatementFacts | undefined, tableId: number, key: Key): void {
-    for (const read of this.reads) {
+    for (let i = 0; i < this.reads.length; i++) {
+      const read = this.reads[i] as TrackedRead;
       if (read.tableId !== tableId) continue;
       if (read.statement === statement) read.isPlain = false;
       read.isWritten ||= read.keys.includes(key) || isInAny(read.spans, key);
@@ -107,7 +111,6 @@ export class ReadTracker {
   report(evidence: ReadEvidence, hasWrites: boolean, isAborted: boolean): void {
     for (let i = 0; i < this.reads.length; i++) {
       const read = this.reads[i] as TrackedRead;
-
       const { site, isWritten, wasWritten, isPlain } = read;
       // A block that has waited for a change may have had nothing left to write.
       const isSpared = read.hasMetConflict && isOftenWritten(read);

@@ -5,6 +5,7 @@ import type { Key } from '../../../base/span.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { type HotRows, nameOfScan } from './hot-rows.ts';
 import type { TrackedRead } from './read-tracker.ts';
+import { appended } from '../../../base/short-list.ts';
 
 /** A transaction that locks more rows does not show which of them formed its cycle. Nor does a larger read. */
 const ROWS_MAX = threshold('turn-taker.ROWS_MAX', 16, 2);
@@ -15,7 +16,7 @@ export class TurnTaker {
   readonly #mayUse: (tableId: number) => boolean;
   #used: Set<Key> | undefined;
   #taken: Set<Key> | undefined;
-  readonly #lockedKeys: Key[] = [];
+  #lockedKeys: Key[] = [];
   #hasReported = false;
 
   /** `mayUse` tells whether the transaction may delay all other blocks that use a table's hot rows. */
@@ -39,7 +40,8 @@ export class TurnTaker {
   }
 
   noteLock(key: Key): void {
-    if (this.#lockedKeys.length <= ROWS_MAX.value) this.#lockedKeys.push(key);
+    if (this.#lockedKeys.length <= ROWS_MAX.value)
+      this.#lockedKeys = appended(this.#lockedKeys, key);
   }
 
   /** The rows of the cycle are those that it has locked, and those of `reads`, which have changed or waited. */

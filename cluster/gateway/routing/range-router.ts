@@ -20,7 +20,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { routed } from '../../protocol/range-codec.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import { RangeDirectory } from './range-directory.ts';
-import type { LockRequest, RangeRequest, Unrouted } from '../../protocol/requests.ts';
+import type { LockRequest, RangeRequest, Unrouted, Routed } from '../../protocol/requests.ts';
 import type { RangeReply } from '../../protocol/replies.ts';
 import type { RangeSender, SendOptions, SendResult } from './range-sender.ts';
 import { type SendableRequest, waitsForLocks } from '../../protocol/request-traits.ts';
@@ -181,7 +181,10 @@ export class RangeRouter extends RangeDirectory {
     const beganMs = request.kind === 'lock' ? this.#env.clock.monotonicMs() : 0;
     const node = this.#chooseNode(descriptor, 0);
     const first: FirstTry = { descriptor, request, options, node, askedMs, beganMs };
-    const sent = this.#sender.send(node, routed(request, descriptor), options);
+    const { rangeId, generation } = request as Partial<Routed>;
+    const isRouted = rangeId === descriptor.rangeId && generation === descriptor.generation;
+    const addressed = isRouted ? (request as RangeRequest) : routed(request, descriptor);
+    const sent = this.#sender.send(node, addressed, options);
     if (sent instanceof Promise) return sent.then(this.#afterFirstTry.bind(this, first));
     return this.#afterFirstTry(first, sent);
   }

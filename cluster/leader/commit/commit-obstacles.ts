@@ -41,14 +41,12 @@ export function findObstacle(
   }
   for (let i = 0; i < commit.lockedKeys.length; i++) {
     const key = commit.lockedKeys[i] as (typeof commit.lockedKeys)[number];
-
     const writer = pending.writerOfKey(key, TS_MAX, attemptId);
     const holder = writer ?? pending.readerOfKey(key, attemptId);
     if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);
   }
   for (let i = 0; i < stagedSpans.length; i++) {
     const span = stagedSpans[i] as Span;
-
     const holder =
       pending.writerOfSpan(span, TS_MAX, attemptId) ?? pending.readerOfSpan(span, attemptId);
     // Only the span of a staged part is known, so the two transactions may have no key in common.

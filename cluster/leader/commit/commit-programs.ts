@@ -31,8 +31,11 @@ const NO_WRITES: readonly Write[] = [];
 
 /** Returns the writes of the commit's programs in ascending key order, or else a wait or the commit's refusal. */
 export function runPrograms(job: CommitJob): readonly Write[] | CommitWait | RangeReply {
+  return job.programs.length === 0 ? NO_WRITES : runAll(job);
+}
+
+function runAll(job: CommitJob): readonly Write[] | CommitWait | RangeReply {
   const { replica, leader, commit, programs } = job;
-  if (programs.length === 0) return NO_WRITES;
   const txn = new LeaderTxn(replica, leader, commit.txnId, job.isAutocommit);
   for (const program of programs) {
     const { key } = program;

@@ -77,7 +77,12 @@ export class EarlyReplies {
 
   /** Returns the commits that a `NOWAIT` or `SKIP LOCKED` request must wait for. */
   awaitedBy(request: LockRequest): readonly PendingCommit[] | undefined {
-    if (this.#sent.length === 0 || request.wait === 'block') return undefined;
+    return this.#sent.length === 0 || request.wait === 'block'
+      ? undefined
+      : this.#blocking(request);
+  }
+
+  #blocking(request: LockRequest): readonly PendingCommit[] | undefined {
     if (this.#caughtUp.has(request) || isBroken('TXN-32 nowait')) return undefined;
     const { keys, txnId, strength, fenceLocks } = request;
     const isBlocked = (key: Key): boolean =>

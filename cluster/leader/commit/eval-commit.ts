@@ -224,7 +224,9 @@ function knownAttempt({
         kind: 'unavailable',
         reason: 'the prepare record of the transaction is still being replicated',
       };
-    return replica.waitForHolder(inFlight, asked).then(() => replica.handle(asked, undefined));
+    return replica
+      .waitForHolder(inFlight, asked)
+      .then(replica.handle.bind(replica, asked, undefined));
   }
   return undefined;
 }
@@ -261,14 +263,12 @@ function checkPreconditions({
   if (snapshot !== undefined && snapshot < state.threshold) return blocked('tooOld');
   for (let i = 0; i < commit.grants.length; i++) {
     const grant = commit.grants[i] as (typeof commit.grants)[number];
-
     if (isGrantValid(leader, grant, commit.txnId)) continue;
     reached('lock: a grant was lost');
     return refused('lockLost');
   }
   for (let i = 0; i < commit.planned.length; i++) {
     const { tableId, version } = commit.planned[i] as (typeof commit.planned)[number];
-
     const foundVersion = replica.fences.newest(tableId);
     if (foundVersion !== version) return { kind: 'schemaMismatch', tableId, foundVersion };
   }
@@ -295,17 +295,18 @@ function footprintOf({ replica, commit }: CommitJob): CommitKeys | undefined {
   const stagedSpans = replica.state.staged.get(commit.attemptId)?.spans ?? [];
   if (stagedSpans.length !== commit.stagedParts) return undefined;
   let { writes, reads } = commit;
-  if (commit.fenceWrites.length > 0) {
-    const fences = commit.fenceWrites.map((fence) => ({
-      key: replica.fences.keyOf(fence.tableId),
-      value: replica.fences.valueOf(fence),
-    }));
-    writes = mergeWrites(writes, fences);
-  }
+  if (commit.fenceWrites.length > 0) writes = mergeWrites(writes, writesOfFences(replica, commit));
   if (commit.fences.length > 0) {
     reads = reads.concat(replica.fences.spansOf(commit.fences));
   }
   return { writes, reads, stagedSpans };
+}
+
+function writesOfFences({ fences }: Replica, { fenceWrites }: CommitJob['commit']): Write[] {
+  return fenceWrites.map((fence) => ({
+    key: fences.keyOf(fence.tableId),
+    value: fences.valueOf(fence),
+  }));
 }
 
 /**

@@ -72,7 +72,6 @@ export function unsettledReads(
   let isBehind = false;
   for (let i = 0; i < reads.length; i++) {
     const read = reads[i] as FilteredRead;
-
     if (read.filter !== undefined) {
       check.fromTs = catchUp?.validUpTo.get(read) ?? fromTs;
       const isOld = check.fromTs < floor;

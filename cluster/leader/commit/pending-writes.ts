@@ -85,7 +85,6 @@ export class PendingWrites {
     const alone = [holder];
     for (let i = 0; i < holder.keys.length; i++) {
       const key = holder.keys[i] as Key;
-
       const list = this.#byKey.get(key);
       if (list === undefined) this.#byKey.set(key, alone);
       else if (list.length === 1) this.#byKey.set(key, [list[0] as PendingCommit, holder]);
@@ -109,7 +108,6 @@ export class PendingWrites {
     if (this.#all.get(holder.attemptId) === holder) this.#all.delete(holder.attemptId);
     for (let i = 0; i < holder.keys.length; i++) {
       const key = holder.keys[i] as Key;
-
       const list = this.#byKey.get(key);
       const at = list?.indexOf(holder) ?? -1;
       if (list === undefined || at < 0) continue;

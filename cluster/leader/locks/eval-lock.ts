@@ -224,7 +224,7 @@ interface LockJob {
   skipped: Set<Key> | undefined;
   /** For SKIP LOCKED: keys that were free but were not locked, because they are newer than the snapshot. */
   changed: Set<Key> | undefined;
-  /** The keys that this request has newly locked. */
+  /** The keys that a NOWAIT request has newly locked, which it releases if it is refused. */
   taken: Key[];
   readonly hasWaited: boolean;
   hasCollided: boolean;
@@ -241,13 +241,13 @@ function takeAsOneSpan({ leader, request, keys }: LockJob): boolean {
 }
 
 function takeNow(job: LockJob, key: Key): boolean {
-  const { txnId, strength, inSpans } = job.request;
+  const { txnId, strength, inSpans, wait } = job.request;
   const { locks } = job.leader;
   if (inSpans === true) return locks.tryAcquireInSpan(key, txnId, strength);
   const isHeld = locks.holdsKey(key, txnId);
   if (!locks.tryAcquire(key, txnId, strength)) return false;
   if (isHeld) locks.noteRowKey(txnId, key);
-  else job.taken = appended(job.taken, key);
+  else if (wait === 'nowait') job.taken = appended(job.taken, key);
   return true;
 }
 
@@ -330,7 +330,6 @@ async function lockSlow(job: LockJob, first: number): Promise<RangeReply> {
     if (!isSame || !leader.locks.holdsKey(key, txnId)) return moved(replica);
     if (request.inSpans !== true) leader.locks.noteRowKey(txnId, key);
     else if (!wasHeld) leader.locks.noteSpanKey(txnId, key);
-    job.taken.push(key);
   }
   // Recheck the leader's state. A lock granted after a split, leadership transfer or merge freeze was proposed does not
   // pass to the next leader, so it must not be reported.
@@ -396,22 +395,22 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     if (fence.ts > newestTs) newestTs = fence.ts;
   }
   const { mvcc, hlc, clock } = replica.host;
-  let rows: LockedValue[] = [];
   let bytes = 0;
   // Only a first request needs the timestamps of rows that are not newer than its `readTs` (TXN-31).
   const seenTs = request.isOpening ? undefined : request.readTs;
   const keys = request.skipsValues === true ? keysToRead(job) : job.keys;
+  const rows = new Array<LockedValue>(keys.length + request.alsoRead.length);
   for (let i = 0; i < keys.length; i++) {
     const key = keys[i] as Key;
     if (job.skipped?.has(key) === true) {
-      rows.push({ value: undefined, isGranted: false });
+      rows[i] = { value: undefined, isGranted: false };
       continue;
     }
     const newest = mvcc.newestValue(key, seenTs);
     const value = newest?.value;
     if (newest !== undefined) newestTs = maxTimestamp(newestTs, newest.ts);
-    if (job.changed?.has(key) === true) rows.push({ value, isGranted: false, isChanged: true });
-    else rows = appended(rows, { value, isGranted: true });
+    if (job.changed?.has(key) === true) rows[i] = { value, isGranted: false, isChanged: true };
+    else rows[i] = { value, isGranted: true };
     bytes += key.length + (value?.length ?? 0);
     if (request.isAhead === true && bytes > AHEAD_BYTES_MAX.value) return refuseNowait(job);
   }
@@ -419,7 +418,7 @@ function readLocked(job: LockJob): MaybePromise<RangeReply> {
     const key = request.alsoRead[i] as Key;
     const newest = mvcc.newestValue(key, seenTs);
     if (newest !== undefined && newest.ts > newestTs) newestTs = newest.ts;
-    rows.push({ value: newest?.value, isGranted: true });
+    rows[keys.length + i] = { value: newest?.value, isGranted: true };
   }
   hlc.forward(request.readTs);
   const now = hlc.read();
@@ -528,7 +527,11 @@ function validateReads(
 }
 
 function unskippedKeys({ keys, skipped }: LockJob): readonly Key[] {
-  return skipped === undefined ? keys : keys.filter((key) => !skipped.has(key));
+  return skipped === undefined ? keys : without(keys, skipped);
+}
+
+function without(keys: readonly Key[], skipped: ReadonlySet<Key>): readonly Key[] {
+  return keys.filter((key) => !skipped.has(key));
 }
 
 function readAgainAfter(wait: Promise<unknown>, job: LockJob): Promise<RangeReply> {
@@ -570,7 +573,6 @@ function findBlockingCommit(job: LockJob): PendingCommit | undefined {
   // change is ordered after them. Those that prepare after the grant only read the table, and might never stop coming.
   for (let i = 0; i < request.fenceLocks.length; i++) {
     const tableId = request.fenceLocks[i] as number;
-
     if (!excludes(request.strength, 'share')) break;
     job.grantedMs ??= replica.host.env.responsive.nowMs();
     const oldest = pending.readerOfKey(replica.fences.keyOf(tableId));

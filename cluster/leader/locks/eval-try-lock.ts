@@ -45,7 +45,6 @@ export function tryLock(
   if (!leader.reservations.isEmpty) leader.reservations.noteProgress(txnId);
   for (let i = 0; i < locks.length; i++) {
     const lock = locks[i] as RowLock;
-
     if (!isAvailable(replica, leader, txnId, lock)) {
       // The client may already know that the holder has committed.
       const holder = isAwaited ? leader.pending.writerOfKey(lock.key, TS_MAX) : undefined;
@@ -61,7 +60,6 @@ export function tryLock(
   let changedKey: Key | undefined;
   for (let i = 0; i < locks.length; i++) {
     const { key } = locks[i] as RowLock;
-
     let ts = replica.host.mvcc.newest(key)?.ts ?? TS_ZERO;
     if (leader.pending.writerOfKey(key, TS_MAX) !== undefined)
       for (const writer of leader.pending.writersOf(pointSpan(key), TS_MAX))

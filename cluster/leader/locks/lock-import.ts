@@ -71,7 +71,7 @@ function importLocks(state: LockState, { held, places }: TransferredLocks, table
   for (const { key, txnId, strength } of places) {
     if (state.heldPlaces.has(txnId)) continue;
     state.heldPlaces.set(txnId, key);
-    lockOf(key).queue.push({ txnId, strength, grant: undefined });
+    lockOf(key).enqueue({ txnId, strength, grant: undefined });
   }
 }
 

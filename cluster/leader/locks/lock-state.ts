@@ -7,7 +7,7 @@ import type { TxnId } from '../../../base/ids.ts';
 import type { Key, Span } from '../../../base/span.ts';
 import type { EpochName } from '../../replica/transferred-locks.ts';
 import { newName } from './epoch-names.ts';
-import { Lock, compatible, isPlaceOf } from './row-lock.ts';
+import { Lock, compatible } from './row-lock.ts';
 import { SpanLocks } from './span-locks.ts';
 
 /**
@@ -90,7 +90,7 @@ export class LockState {
     if (key === undefined || among?.includes(key) === false) return;
     this.heldPlaces.delete(txnId);
     const lock = must(this.locks.get(key));
-    lock.queue = lock.queue.filter((each) => !isPlaceOf(each, txnId));
+    lock.dropPlaceOf(txnId);
     this.grantNext(key, lock);
   }
 

@@ -258,8 +258,7 @@ export class LockTable {
       lock.queue[lock.queue.findIndex((each) => isPlaceOf(each, txnId))] = waiting;
     }
     // An upgrade goes to the front of the queue, because the other waiters are waiting for this holder.
-    else if (lock.holders.has(txnId)) lock.queue.unshift(waiting);
-    else lock.queue.push(waiting);
+    else lock.enqueue(waiting, lock.holders.has(txnId));
     this.state.waitingAt.set(txnId, lock);
     return {
       cancel: () => {

@@ -3,9 +3,22 @@ import type { TxnId } from '../../../base/ids.ts';
 import type { LockStrength } from '../../../base/kv/lock-strength.ts';
 import { excludes } from '../../../base/kv/lock-strength.ts';
 
+const NO_WAITERS: Waiting[] = [];
+
 export class Lock {
   readonly holders = new Holders();
-  queue: Waiting[] = [];
+  /** Most locks never get a waiter, and share one empty queue. So only `enqueue` may add to it. */
+  queue = NO_WAITERS;
+
+  enqueue(waiting: Waiting, isFirst = false): void {
+    if (this.queue === NO_WAITERS) this.queue = [waiting];
+    else if (isFirst) this.queue.unshift(waiting);
+    else this.queue.push(waiting);
+  }
+
+  dropPlaceOf(txnId: TxnId): void {
+    this.queue = this.queue.filter((each) => !isPlaceOf(each, txnId));
+  }
 }
 
 /** A map from holders to strengths, in the order of their grants. Most locks have one holder, and need no hash table. */

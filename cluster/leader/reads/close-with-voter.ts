@@ -100,7 +100,6 @@ function inFlightWrites({ state }: Replica, { pending }: LeaderState): InFlightW
     else
       for (let i = 0; i < holder.keys.length; i++) {
         const key = holder.keys[i] as Key;
-
         keys.push(key);
         bytes += key.length;
       }

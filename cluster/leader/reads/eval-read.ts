@@ -96,7 +96,8 @@ export function revalidate(
   cancellation: Cancellation | undefined,
 ): MaybePromise<RangeReply> {
   const { fromTs, toTs } = request;
-  for (const span of request.spans) {
+  for (let i = 0; i < request.spans.length; i++) {
+    const span = request.spans[i] as (typeof request.spans)[number];
     if (!spanCovers(replica.state.descriptor, span)) return moved(replica);
   }
   // Check the schema fences too. After a schema change such as TRUNCATE, the table's rows may be under different keys.
@@ -153,9 +154,18 @@ export function areUnchanged(
   fromTs: Timestamp,
 ): MaybePromise<boolean> {
   if (!replica.fences.areReadsValid(fences, fromTs)) return false;
-  return thenMaybe(isUnchanged(replica, replica.fences.rowsIn(reads), fromTs), (same) => {
-    return same && replica.fences.areReadsValid(fences, fromTs);
-  });
+  const same = isUnchanged(replica, replica.fences.rowsIn(reads), fromTs);
+  return same instanceof Promise ? withValidFences(same, replica, fences, fromTs) : same;
+}
+
+/** A schema change may have been applied during a validation on disk. */
+function withValidFences(
+  validating: Promise<boolean>,
+  replica: Replica,
+  fences: ReadSet['fences'],
+  fromTs: Timestamp,
+): Promise<boolean> {
+  return validating.then((same) => same && replica.fences.areReadsValid(fences, fromTs));
 }
 
 /**
@@ -347,7 +357,6 @@ export function firstWriter(
 ): PendingCommit | undefined {
   for (let i = 0; i < keys.length; i++) {
     const key = keys[i] as Key;
-
     const holder = leader.pending.writerOfKey(key, upTo);
     if (holder !== undefined) return holder;
   }
@@ -359,7 +368,8 @@ export function firstSpanWriter(
   spans: readonly Span[],
   upTo: Timestamp,
 ): PendingCommit | undefined {
-  for (const span of spans) {
+  for (let i = 0; i < spans.length; i++) {
+    const span = spans[i] as Span;
     const holder = leader.pending.invalidatorOf(span, upTo);
     if (holder !== undefined) return holder;
   }

@@ -62,6 +62,10 @@ export class KeyLeases {
   whenFree(writes?: readonly { readonly key: Key }[]): Promise<undefined> | undefined {
     if (this.#granted.size + this.#pausedKeys.size === 0 || isBroken('TXN-37 write'))
       return undefined;
+    return this.#whenEnded(writes);
+  }
+
+  #whenEnded(writes?: readonly { readonly key: Key }[]): Promise<undefined> | undefined {
     const written = writes && new Set(writes.map(({ key }) => key));
     const isWritten = (key: Key): boolean => written?.has(key) ?? true;
     const inTheWay = [...this.#granted].filter(({ keys }) => keys.some(isWritten));

@@ -207,7 +207,6 @@ export class RecentReads {
       (keys[lowerBound(keys, start)] ?? end) < end;
     for (let i = 0; i < this.#holds.length; i++) {
       const hold = this.#holds[i] as Hold;
-
       if (hold.writtenAt > ts && hold.txnId !== writer && hold.spans.some(isWritten))
         hold.writtenAt = ts;
     }

@@ -67,7 +67,6 @@ function* reserve(
   let followsCommit = false;
   for (let i = 0; i < claims.length; i++) {
     const wanted = claims[i] as RowClaim;
-
     const held = { txnId, wanted, timeoutMs };
     const claim = claimOf(replica, held, waitMaxMs > 0 ? waitMaxMs : Infinity, reached && asked);
     claim.ownsTable = wanted.mode === 'write' && ownsTable(replica, leader, held);

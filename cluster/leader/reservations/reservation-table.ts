@@ -145,7 +145,6 @@ export class ReservationTable {
     const { list } = this.#granted;
     for (let j = 0; j < list.length; j++) {
       const held = list[j] as Claim;
-
       if (held.txnId === txnId || held.mode === 'write') continue;
       for (let i = firstWriteFrom(writes, held.span.start); i < writes.length; i++) {
         const { key } = writes[i] as Write;
@@ -422,7 +421,6 @@ export class ReservationTable {
     const { claim, passed } = waiter;
     for (let i = 0; i < this.#queue.length; i++) {
       const earlier = this.#queue[i] as Waiter;
-
       if (earlier === waiter) break;
       if (
         !claimsConflict(claim, earlier.claim, this.#budget) ||

@@ -108,7 +108,6 @@ export class Response {
     values[this.#count++] = datums.length;
     for (let i = 0; i < datums.length; i++) {
       const datum = datums[i] as (typeof datums)[number];
-
       if (typeof datum !== 'object' || datum === null) values[this.#count++] = datum;
       else if ('elements' in datum) {
         this.#addList(`array ${datum.lengths.join()} ${datum.lowerBounds.join()}`, datum.elements);

@@ -43,7 +43,8 @@ export class UsedColumns {
   /** `statement` is given if the plan makes all its reads while that statement of the client runs. */
   add(uses: readonly ColumnUse[], statement?: BlockStatement): void {
     const own = statement && (statement.columnUses ??= uses);
-    for (const use of uses) {
+    for (let i = 0; i < uses.length; i++) {
+      const use = uses[i] as ColumnUse;
       if (use.how !== 'read') (this.#writes ??= new Map()).set(use.key, use);
       else {
         (this.#reads ??= new Map()).set(use.key, use);
@@ -104,7 +105,6 @@ export class UsedColumns {
       if (ofTables === undefined) continue;
       for (let i = 0; i < write.columns.length; i++) {
         const { column, origins } = write.columns[i] as WrittenColumn;
-
         const reads = [...ofTables].filter(({ columns }) => columns.has(column.name));
         if (reads.length > 0) overlaps.push({ write, column, origins, reads });
       }

@@ -67,7 +67,6 @@ export class LookAhead implements UpcomingStatements {
     const routes: (RowRoute | undefined)[] = [];
     for (let i = 0; i < all.length; i++) {
       const { plan } = all[i] as Entry;
-
       const route = rowRouteOf(this.#ctx, plan, NOT_ALONE);
       if (!this.#hasKnownLocks(plan, route, routes.length)) break;
       routes.push(route);

@@ -133,7 +133,8 @@ const LOAD_ROWS = threshold('statement-route.LOAD_ROWS', 10_000, 1);
 export function isPartOfLoad(block: SessionContext['block'], { command, tables }: Plan): boolean {
   if (block === undefined || block.changes.total < LOAD_ROWS.value || command !== 'INSERT')
     return false;
-  return tables.every(({ id }) => block.changes.byTable.has(id));
+  for (const { id } of tables) if (!block.changes.byTable.has(id)) return false;
+  return true;
 }
 
 export function planRouteOf(

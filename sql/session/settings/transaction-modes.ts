@@ -19,7 +19,6 @@ export function isTransactionMode(setting: string): boolean {
 /** Converts transaction modes to settings, omitting those that are not specified. */
 export function modeSettings(modes: TransactionModes): readonly (readonly [string, string])[] {
   const { isolation, readOnly, deferrable } = modes;
-  if ((isolation ?? readOnly ?? deferrable) === undefined) return [];
   const values = [isolation, onOff(readOnly), onOff(deferrable)];
   const settings = MODES.map((name, i) => [name, values[i]] as const);
   return settings.filter((each): each is readonly [string, string] => each[1] !== undefined);
@@ -39,6 +38,7 @@ export function applyModes(
   block: TransactionBlock,
   modes: TransactionModes,
 ): void {
+  if ((modes.isolation ?? modes.readOnly ?? modes.deferrable) === undefined) return;
   for (const [name, value] of modeSettings(modes)) setMode(ctx, block, name, value);
 }
 

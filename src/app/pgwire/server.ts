@@ -167,7 +167,10 @@ export class SqlServer {
   readonly #flush = (): void => {
     const answering = this.#answering ?? [];
     this.#answering = undefined;
-    for (const connection of answering) connection.flush();
+    for (let i = 0; i < answering.length; i++) {
+      const connection = answering[i] as Connection;
+      connection.flush();
+    }
   };
 
   /** Accepts a connection that did not arrive through a listener. The client logs in like any other. */

@@ -223,7 +223,6 @@ export class EntryBlocks {
     let copied = 0;
     for (let i = 0; i < cuts.length; i++) {
       const [place, pieces] = cuts[i] as (typeof cuts)[number];
-
       while (copied < place) blocks.push(this.#blocks[copied++] as Block);
       for (let j = 0; j < pieces.length; j++) {
         const piece = pieces[j] as Block;

@@ -323,8 +323,9 @@ class ScanBatch {
     const far = rows.firstFrom(this.bound);
     const from = this.isReverse ? Math.max(far, near - wanted) : near;
     const to = this.isReverse ? near : Math.min(far, near + wanted);
-    const heads: Head[] = [];
-    for (let at = from; at < to; at++) heads.push({ key: rows.key(at), value: rows.value(at), ts });
+    const heads = new Array<Head>(Math.max(0, to - from));
+    for (let at = from; at < to; at++)
+      heads[at - from] = { key: rows.key(at), value: rows.value(at), ts };
     const run = this.isReverse
       ? { start: from > far ? rows.key(from) : start, end: this.position, heads }
       : { start: this.position, end: to < far ? rows.key(to) : end, heads };

@@ -150,7 +150,6 @@ export function rowsOf(
   const found: KeyChange[] = [];
   for (let i = 0; i < keys.length; i++) {
     const key = keys[i] as Key;
-
     const value = versions.get(key, ts);
     if (isPromise(value)) {
       abandon(value);

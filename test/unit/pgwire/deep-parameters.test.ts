@@ -25,7 +25,7 @@ it.each(['$[', '(', '!(', '-', '$ ? (exists (', '$[1 to '])(
 it('a stack overflow outside the session is no internal error', () => {
   const descend = (): unknown => [descend()];
   const logged: unknown[] = [];
-  const log = { error: (fields: unknown) => void logged.push(fields) } as Logger;
+  const log = { error: (fields: unknown) => void logged.push(fields) } as unknown as Logger;
   expect.assertions(2);
   try {
     descend();
