@@ -20,9 +20,10 @@ import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { LockedReply } from '../../protocol/replies.ts';
 import type { Footprint } from '../footprint.ts';
 import type { Values } from '../reads/known-rows.ts';
-import { groupByRange, placeByKey } from '../routing/by-range.ts';
+import { groupByKey } from '../routing/by-range.ts';
 import type { SnapshotView, TxnContext } from '../txn.ts';
 import { ignoreNotAvailable, type LockRequests } from './lock-client.ts';
+import { filtered } from '../../../base/short-list.ts';
 
 /** A look-ahead takes no further statements once it has this many keys. */
 export const AHEAD_KEYS_MAX = threshold('lock-ahead.AHEAD_KEYS_MAX', 256, 2);
@@ -52,6 +53,7 @@ interface Group {
   readonly range: RangeDescriptor;
   readonly strength: LockStrength;
   readonly locks: readonly AheadLock[];
+  readonly keys: readonly Key[];
 }
 
 /**
@@ -66,11 +68,15 @@ export function withUpcoming(
 ): AheadLock[] | undefined {
   const all = new Map<Key, AheadLock>();
   const tryAdd = ({ keys, table, strength, distance = 0 }: UpcomingLock): boolean => {
-    const strengthOf = (key: Key): LockStrength =>
-      all.get(key)?.strength ?? held.get(key) ?? strength;
-    if (!keys.every((key) => includes(strengthOf(key), strength))) return false;
-    for (const key of keys)
-      if (!all.has(key)) all.set(key, { key, table, strength: strengthOf(key), distance });
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+      if (!includes(all.get(key)?.strength ?? held.get(key) ?? strength, strength)) return false;
+    }
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as Key;
+      if (!all.has(key))
+        all.set(key, { key, table, strength: held.get(key) ?? strength, distance });
+    }
     return true;
   };
   if (!tryAdd(own)) return undefined;
@@ -89,11 +95,7 @@ export async function tryLockAll(
   locks: readonly AheadLock[],
   { timeoutMs }: LockOptions,
 ): Promise<ReadonlyMap<Key, Values[number]> | undefined> {
-  const groups = groupByRange(txn.services.router, locks, placeByKey).flatMap(({ range, items }) =>
-    [...new Set(items.map(({ strength }) => strength))].map((strength): Group => {
-      return { range, strength, locks: items.filter((each) => each.strength === strength) };
-    }),
-  );
+  const groups = groupByKey(txn.services.router, locks).flatMap(byStrength);
   const replies = await (groups.length === 1
     ? askOne(txn, requests, must(groups[0]), timeoutMs)
     : askSeveral(txn, requests, groups));
@@ -116,6 +118,23 @@ export async function tryLockAll(
   return values;
 }
 
+function byStrength({
+  range,
+  items,
+}: {
+  range: RangeDescriptor;
+  items: readonly AheadLock[];
+}): Group[] {
+  const { strength } = must(items[0]);
+  const locks = filtered(items, (each) => each.strength === strength);
+  const group = { range, strength, locks, keys: locks.map(({ key }) => key) };
+  if (locks === items) return [group];
+  return [
+    group,
+    ...byStrength({ range, items: items.filter((each) => each.strength !== strength) }),
+  ];
+}
+
 async function askOne(
   txn: Txn,
   requests: AheadRequests,
@@ -127,7 +146,7 @@ async function askOne(
     reply = await ask(txn, requests, group, timeoutMs, false);
   } catch (error) {
     ignoreNotAvailable(error);
-    txn.footprint.grants.noteSkipped(new Set(keysOf(group)));
+    txn.footprint.grants.noteSkipped(new Set(group.keys));
   }
   if (reply === undefined) return undefined;
   keepGrant(txn, group, reply);
@@ -141,7 +160,7 @@ async function askSeveral(
   groups: readonly Group[],
 ): Promise<readonly LockedReply[] | undefined> {
   const { grants, rows } = txn.footprint;
-  const fresh = groups.flatMap(keysOf).filter((key) => !grants.locks.has(key));
+  const fresh = groups.flatMap(({ keys }) => keys).filter((key) => !grants.locks.has(key));
   const marks = new Map(fresh.map((key) => [key, grants.count]));
   const replies = await allEnded(
     groups.map((group) => ask(txn, requests, group, NO_WAIT_MS, true).catch(ignoreKvError)),
@@ -168,7 +187,7 @@ async function ask(
 ): Promise<LockedReply | undefined> {
   const tables = new Set(group.locks.map(({ table }) => table));
   return requests.request(group.range, {
-    keys: keysOf(group),
+    keys: group.keys,
     fences: [...tables].flatMap((each) => footprint.fences.fencesToCheck(each)),
     options: { strength: group.strength, timeoutMs, wait: 'nowait' },
     isAhead: true,
@@ -178,9 +197,5 @@ async function ask(
 
 function keepGrant(txn: Txn, group: Group, { grant }: LockedReply): void {
   txn.checkActive();
-  txn.footprint.grants.keep(grant, group.range, { keys: keysOf(group), fenceLocks: [] });
-}
-
-function keysOf({ locks }: Group): Key[] {
-  return locks.map(({ key }) => key);
+  txn.footprint.grants.keep(grant, group.range, { keys: group.keys, fenceLocks: [] });
 }

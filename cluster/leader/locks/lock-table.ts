@@ -445,7 +445,7 @@ export class LockTable {
    */
   blockersOf(txnId: TxnId): TxnId[] {
     const lock = this.state.waitingAt.get(txnId);
-    return lock === undefined ? [] : [...lock.holders.keys()].filter((holder) => holder !== txnId);
+    return lock === undefined ? [] : lock.holders.others(txnId);
   }
 
   /**

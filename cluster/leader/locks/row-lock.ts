@@ -60,6 +60,13 @@ class Holders {
     this.#asMap().delete(txnId);
   }
 
+  others(txnId: TxnId): TxnId[] {
+    if (this.#only !== undefined) return this.#only === txnId ? [] : [this.#only];
+    const all = [...this.#asMap().keys()];
+    if (this.has(txnId)) all.splice(all.indexOf(txnId), 1);
+    return all;
+  }
+
   keys(): Iterable<TxnId> {
     return this.#only === undefined ? this.#asMap().keys() : [this.#only];
   }

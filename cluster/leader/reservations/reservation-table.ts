@@ -306,7 +306,9 @@ export class ReservationTable {
   }
 
   #grantUnblocked(now: number): void {
-    for (const waiter of [...this.#queue]) {
+    const queue = this.#queue.slice();
+    for (let i = 0; i < queue.length; i++) {
+      const waiter = queue[i] as Waiter;
       const { claim } = waiter;
       // A transaction that waits here is not idle.
       this.noteProgress(claim.txnId);
@@ -438,25 +440,25 @@ export class ReservationTable {
 
   /** Breaks one cycle of waits where that does the least harm, at the youngest such waiter, and returns whether there was one. */
   #breakCycle(): boolean {
-    const holding = this.#queue.filter(({ claim: { txnId } }) => {
-      return this.#activeMs.has(txnId) || this.#locks.heldCount(txnId) > 0;
-    });
-    if (holding.length === 0) return false;
-    const graph = this.#graph();
-    const edges = holding.flatMap((waiter) => {
-      const next = graph.blockerInCycle(waiter.claim.txnId, blockersOf(waiter));
-      if (next === undefined) return [];
-      return { waiter, next, harm: rankOfHarm(harmOfWait(waiter, [next])) };
-    });
-    const [least] = edges.sort(
-      (a, b) => a.harm - b.harm || (a.waiter.claim.txnId < b.waiter.claim.txnId ? 1 : -1),
-    );
+    let graph: WaitGraph | undefined;
+    let least: { waiter: Waiter; next: TxnId; harm: number } | undefined;
+    for (let i = 0; i < this.#queue.length; i++) {
+      const waiter = this.#queue[i] as Waiter;
+      const { txnId } = waiter.claim;
+      if (!this.#activeMs.has(txnId) && this.#locks.heldCount(txnId) === 0) continue;
+      const next = (graph ??= this.#graph()).blockerInCycle(txnId, blockersOf(waiter));
+      if (next === undefined) continue;
+      const harm = rankOfHarm(harmOfWait(waiter, [next]));
+      const isYounger = harm === least?.harm && txnId > least.waiter.claim.txnId;
+      if (harm < (least?.harm ?? Infinity) || isYounger) least = { waiter, next, harm };
+    }
     if (least !== undefined) this.#pass(least.waiter, least.next);
     return least !== undefined;
   }
 
   #graph(): WaitGraph {
-    const waiters = new Map(this.#queue.map((waiter) => [waiter.claim.txnId, waiter]));
+    const waiters = new Map<TxnId, Waiter>();
+    this.#queue.forEach((waiter) => waiters.set(waiter.claim.txnId, waiter));
     return new WaitGraph((txnId) => {
       const waiter = waiters.get(txnId);
       return waiter === undefined ? this.#locks.blockersOf(txnId) : blockersOf(waiter);

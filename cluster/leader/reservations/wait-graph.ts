@@ -14,6 +14,10 @@ export class WaitGraph {
 
   /** Returns one of `blockers` from which a chain of waits leads back to `txnId`. */
   blockerInCycle(txnId: TxnId, blockers: readonly TxnId[]): TxnId | undefined {
+    return blockers.some(this.#leadsToCycle) ? this.#blockerBackTo(txnId, blockers) : undefined;
+  }
+
+  #blockerBackTo(txnId: TxnId, blockers: readonly TxnId[]): TxnId | undefined {
     const seen = new Set<TxnId>();
     const leadsBack = (from: TxnId): boolean => {
       if (from === txnId) return true;
@@ -31,13 +35,13 @@ export class WaitGraph {
     return found;
   }
 
-  #leadsToCycle(txnId: TxnId): boolean {
+  readonly #leadsToCycle = (txnId: TxnId): boolean => {
     const known = this.#reachesCycle.get(txnId);
     if (known !== undefined) return known;
     // A search that comes back here before this one has finished has found a cycle.
     this.#reachesCycle.set(txnId, true);
-    const isReached = this.#blockersOf(txnId).some((next) => this.#leadsToCycle(next));
+    const isReached = this.#blockersOf(txnId).some(this.#leadsToCycle);
     this.#reachesCycle.set(txnId, isReached);
     return isReached;
-  }
+  };
 }

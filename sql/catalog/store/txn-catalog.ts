@@ -101,6 +101,7 @@ export class TxnCatalog {
   #encoded: Map<number, { descriptor: Descriptor; bytes: Uint8Array }> | undefined;
   #writes: CatalogWrite | undefined;
   #hasChanged = false;
+  #lastMark: CatalogMark | undefined;
   #isAtSnapshot = false;
   #newest: NewestCatalog | undefined;
   /** Created on first use, because most transactions change no schema. */
@@ -588,14 +589,25 @@ export class TxnCatalog {
   }
 
   mark(): CatalogMark {
-    return {
+    const isUntouched = !this.#hasChanged && this.#roleDependencies === undefined;
+    const last = this.#lastMark;
+    // Every statement takes a mark, and few change the catalog.
+    const isSame =
+      last?.changes === this.#changes &&
+      last.ownRoles === this.#ownRoles &&
+      last.dropped === this.#dropped &&
+      last.writes === this.#writes &&
+      last.roles === undefined &&
+      !last.hasChanged;
+    if (isUntouched && isSame) return last;
+    return (this.#lastMark = {
       changes: this.#changes,
       ownRoles: this.#ownRoles,
       dropped: this.#dropped,
       writes: this.#writes,
       hasChanged: this.#hasChanged,
       roles: this.#roleDependencies?.mark(),
-    };
+    });
   }
 
   rollbackTo(mark: CatalogMark): void {

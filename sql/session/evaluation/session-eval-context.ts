@@ -126,6 +126,8 @@ export class SessionEvalContext implements EvalContext {
   /** Cached results of `inSteps`. `COMPUTED_MAX` is meant to be large enough for all calls in one expression. */
   #computed: LruCache<string, string> | undefined;
   #callResults: CallResults | undefined;
+  /** The last result of `forSpeculation`, and what it was made from. */
+  #speculative: { config: object; nowMicros: bigint | undefined; context: EvalContext } | undefined;
   #locks: LockView | undefined;
   #versions: VersionHooks | undefined;
   #objectNames: CatalogObjectNames | undefined;
@@ -169,6 +171,7 @@ export class SessionEvalContext implements EvalContext {
     this.#locks = undefined;
     this.#computed = undefined;
     this.#callResults = undefined;
+    this.#speculative = undefined;
   }
 
   get defaultCollation(): Collation | undefined {
@@ -485,6 +488,14 @@ export class SessionEvalContext implements EvalContext {
   }
 
   forSpeculation(): EvalContext {
+    const { config } = this.#ctx.settings;
+    const known = this.#speculative;
+    if (known?.config === config && known.nowMicros === this.#nowMicros) return known.context;
+    this.#speculative = { config, nowMicros: this.#nowMicros, context: this.#newSpeculative() };
+    return this.#speculative.context;
+  }
+
+  #newSpeculative(): EvalContext {
     const { settings } = this.#ctx;
     // Reading the real clock would fix `now()`, and a close guess finds nearly the same rows.
     const arrival = microsOf(this.#statement.ms);

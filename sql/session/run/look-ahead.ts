@@ -41,6 +41,13 @@ interface Entry extends Executable {
   rehearsed?: Promise<Locks> | undefined;
 }
 
+/** What the rehearsals of one window share. */
+interface Tasks {
+  readonly speculation: Speculation;
+  readonly memory: StatementMemory;
+  readonly evalContext: EvalContext;
+}
+
 export class LookAhead implements UpcomingStatements {
   /** The running statement and the known ones after it. Undefined until the transaction has asked for them. */
   window: Entry[] | undefined;
@@ -48,7 +55,7 @@ export class LookAhead implements UpcomingStatements {
   readonly #upcoming: () => Iterable<Executable>;
   /** The rehearsals that the running statement has started. */
   readonly #started: Promise<Locks>[] = [];
-  #tasks: { readonly speculation: Speculation; readonly memory: StatementMemory } | undefined;
+  #tasks: Tasks | undefined;
 
   /** `upcoming` gives the next statements of the transaction, as far as they have cached plans. */
   constructor(ctx: SessionContext, upcoming: () => Iterable<Executable>) {
@@ -180,9 +187,10 @@ export class LookAhead implements UpcomingStatements {
       this.#tasks = {
         memory,
         speculation: new Speculation(prefetcher, { ...execPorts(ctx), memory }),
+        evalContext: new SessionEvalContext(ctx),
       };
     }
-    const execution = executionOf(ctx, { parameters, evalContext: new SessionEvalContext(ctx) });
+    const execution = executionOf(ctx, { parameters, evalContext: this.#tasks.evalContext });
     entry.rehearsed = rehearse(rehearsal, execution, this.#tasks.speculation);
     this.#started.push(entry.rehearsed);
     return entry.rehearsed;
