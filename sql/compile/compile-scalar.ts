@@ -355,16 +355,11 @@ function compileCall(scalar: CallScalar, env: CompileEnv): Compiled {
 
 function catching({ impl }: ResolvedFunction, arg: Compiled, resultOnError: Datum): Compiled {
   return (row, frame) => {
-    // Many rows may fail, and the stack trace is the most expensive part of an error.
-    const { stackTraceLimit } = Error;
-    Error.stackTraceLimit = 0;
     try {
       return impl([arg(row, frame)], frame.ctx);
     } catch (error) {
       if (!isValueError(error)) throw error;
       return resultOnError;
-    } finally {
-      Error.stackTraceLimit = stackTraceLimit;
     }
   };
 }

@@ -4,7 +4,7 @@
  * its wording, because users and tools search for those words.
  */
 import { QuorateError } from '../../base/errors.ts';
-import type { RetryScope } from '../../base/errors.ts';
+import type { ErrorFlags, RetryScope } from '../../base/errors.ts';
 import { SQLSTATE } from './sqlstate.ts';
 import type { SqlState } from './sqlstate.ts';
 
@@ -40,7 +40,28 @@ export interface SqlErrorFields {
   readonly cause?: unknown;
 }
 
-export class SqlError extends QuorateError<SqlState> {
+/** Cardinality violation, data exception, integrity constraint violation, and the errors of PL/pgSQL. */
+const UNTRACED_CLASSES = /^(2[123]|P0)/;
+
+/**
+ * Gives no stack trace to an error that is caused by a user's data. A statement may catch one for each of its rows,
+ * and the trace is the most expensive part of an error. This is a separate class because TypeScript allows no `try`
+ * around `super` in a class with fields.
+ */
+class SelectivelyTracedError extends QuorateError<SqlState> {
+  constructor(sqlState: SqlState, message: string, flags: ErrorFlags, cause: unknown) {
+    const { stackTraceLimit } = Error;
+    // Unlike an assignment, `Reflect.set` does not throw if `Error` is frozen.
+    if (UNTRACED_CLASSES.test(sqlState)) Reflect.set(Error, 'stackTraceLimit', 0);
+    try {
+      super(sqlState, message, flags, cause);
+    } finally {
+      Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
+    }
+  }
+}
+
+export class SqlError extends SelectivelyTracedError {
   override readonly name = 'SqlError';
   readonly severity: SqlSeverity;
   readonly position: number | undefined;

@@ -3,6 +3,7 @@ import { must } from '../../base/assert.ts';
 import { conditionsNamed, isSqlState } from '../errors/condition-names.ts';
 import { SqlError } from '../errors/sql-error.ts';
 import { SQLSTATE } from '../errors/sqlstate.ts';
+import type { SqlErrorFields } from '../errors/sql-error.ts';
 import type { SqlState } from '../errors/sqlstate.ts';
 import type { Command, Raise } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Notice } from '../errors/notice.ts';
@@ -12,14 +13,26 @@ import type { Compiler } from './compiler.ts';
 import type { Typed } from './statement.ts';
 import { assignAll } from './targets.ts';
 
+const USUAL_STATES: Partial<Record<Raise['level'], string>> = {
+  exception: SQLSTATE.RAISE_EXCEPTION,
+  warning: SQLSTATE.WARNING,
+};
+
+interface Raised {
+  readonly sqlState: string;
+  readonly message: string;
+  readonly fields: SqlErrorFields;
+}
+
 export function compileRaise(compiler: Compiler, statement: Raise): void {
   const { level, condition, format } = statement;
   const values = statement.values.map((value) => compiler.expression(value));
   const options = statement.options.map(({ name, value }) => {
     return { name, value: compiler.expression(value) };
   });
-  compiler.code.emit((activation) => {
-    activation.host.waitForClient?.();
+  const usual = USUAL_STATES[level] ?? '00000';
+  // This is separate from the instruction, because V8 does not optimize a function that always throws.
+  const evaluate = (activation: Activation): Raised => {
     const given = new Map<string, string>();
     if (condition !== undefined) given.set('errcode', condition.name);
     if (format !== undefined) {
@@ -28,10 +41,7 @@ export function compileRaise(compiler: Compiler, statement: Raise): void {
     }
     for (const { name, value } of options) setRaiseOption(given, name, value.text(activation));
     const code = given.get('errcode');
-    const usual = { exception: SQLSTATE.RAISE_EXCEPTION, warning: SQLSTATE.WARNING }[
-      level as string
-    ];
-    const sqlState = code === undefined || code === '00000' ? (usual ?? '00000') : sqlStateOf(code);
+    const sqlState = code === undefined || code === '00000' ? usual : sqlStateOf(code);
     const message = given.get('message') ?? code ?? sqlState;
     const fields = {
       detail: given.get('detail'),
@@ -42,6 +52,11 @@ export function compileRaise(compiler: Compiler, statement: Raise): void {
       table: given.get('table'),
       schema: given.get('schema'),
     };
+    return { sqlState, message, fields };
+  };
+  compiler.code.emit((activation) => {
+    activation.host.waitForClient?.();
+    const { sqlState, message, fields } = evaluate(activation);
     if (level === 'exception') throw new SqlError(sqlState as SqlState, message, fields);
     const severity = level.toUpperCase() as Notice['severity'];
     activation.host.writeBuffered();
