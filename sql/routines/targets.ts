@@ -57,11 +57,16 @@ export function assignRow(
       reportCountMismatch(activation);
   }
   if (isWhole) {
-    const values = new Array<Datum>(columns.length);
-    for (let i = 0; i < values.length; i++) values[i] = row?.[i] ?? null;
+    const values = row?.length === columns.length ? row : resized(row, columns.length);
     assign(activation, only, { type: typeOfRows(columns), value: listArray(values) });
   } else if (only !== undefined) assign(activation, only, columnOf(columns, row, 0));
   else assignAll(activation, targets, columnOf.bind(undefined, columns, row));
+}
+
+function resized(row: Row | undefined, length: number): Row {
+  const values = new Array<Datum>(length);
+  for (let i = 0; i < length; i++) values[i] = row?.[i] ?? null;
+  return values;
 }
 
 /** A missing row gives NULLs of type text, so that the conversion still runs the target's domain checks. */

@@ -161,10 +161,10 @@ export function fieldAt(row: Scalar, at: number): Scalar {
     if (!isSubstituted(row)) return given;
     return writtenAs(given, `call field ${at}`, [row], (_, [other]) => fieldAt(must(other), at));
   }
-  return callOf(`field ${at}`, type, [row], ([value]) => {
-    // The rows of a trigger have only the large values that it mentions (trigger-fields.ts).
-    return fetched((value as ArrayValue).elements[at] ?? null);
-  });
+  // The rows of a trigger have only the large values that it mentions (trigger-fields.ts).
+  const positional = (value: unknown): Datum => fetched((value as ArrayValue).elements[at] ?? null);
+  const impl: ScalarImpl = ([value]) => positional(value);
+  return callOf(`field ${at}`, type, [row], Object.assign(impl, { positional, arity: 1 }));
 }
 
 /**
