@@ -54,8 +54,12 @@ export function namedIfPrinted(args: readonly Scalar[], resultType: SqlType): re
 }
 
 export function isReg(type: SqlType): boolean {
-  const { name, fields = [], variants = [] } = type.element ?? type;
-  return name === 'reg' || fields.some((field) => isReg(field.type)) || variants.some(isReg);
+  const { name, fields, variants } = type.element ?? type;
+  return name === 'reg' || fields?.some(hasRegType) === true || variants?.some(isReg) === true;
+}
+
+function hasRegType({ type }: { readonly type: SqlType }): boolean {
+  return isReg(type);
 }
 
 export function withNames(type: SqlType, value: Datum, names: Pick<ObjectNames, 'nameOf'>): Datum {
@@ -80,9 +84,7 @@ export function withNames(type: SqlType, value: Datum, names: Pick<ObjectNames, 
 export function nameRemover(
   columns: readonly { readonly type: SqlType }[] | undefined,
 ): ((row: Row) => Row) | undefined {
-  return columns?.some(({ type }) => isReg(type)) === true
-    ? (row) => row.map(withoutNames)
-    : undefined;
+  return columns?.some(hasRegType) === true ? (row) => row.map(withoutNames) : undefined;
 }
 
 function withoutNames(value: Datum): Datum {

@@ -103,6 +103,10 @@ export const REWRITES = [
   'ignore unrelated triggers',
   'keep inserts buffered',
 
+  // Cursors of routines
+  'cache cursor plans',
+  'fetch from memory',
+
   // Derived join conditions
   'join through semi joins',
 ] as const;

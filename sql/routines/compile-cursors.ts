@@ -20,8 +20,8 @@ import { declaredType } from './compile-blocks.ts';
 import { compileSource, noRows } from './compile-sql.ts';
 import type { Compiler } from './compiler.ts';
 import { typeOfRows } from './conversions.ts';
-import type { NestedRows } from './host.ts';
-import type { Outcome, Runnable } from './statement.ts';
+import type { NestedRows, Outcome } from './host.ts';
+import type { Runnable } from './statement.ts';
 import { dynamicStatement, outcomeOf } from './statement.ts';
 import { assignRow } from './targets.ts';
 
@@ -45,9 +45,7 @@ function compileOpening(
   scroll: boolean | undefined,
 ): (activation: Activation, isHeld: boolean) => string {
   const statementIn =
-    source.kind === 'cursor'
-      ? compileCursorCall(compiler, source)
-      : compileSource(compiler, source);
+    source.kind === 'cursor' ? compileCursorCall(compiler, source) : compileQuery(compiler, source);
   return (activation, isHeld) => {
     const statement = statementIn(activation);
     const name = valueOf(activation, cursor);
@@ -56,6 +54,11 @@ function compileOpening(
       declare(activation, statement, name ?? host.cursorName(), { scroll, isHeld }),
     );
   };
+}
+
+function compileQuery(compiler: Compiler, source: RowSource): (activation: Activation) => Runnable {
+  const isCursor = source.kind === 'query' && source.query.parsed.statement.kind === 'query';
+  return compileSource(compiler, source, { isCursor });
 }
 
 /**
@@ -117,7 +120,7 @@ function compileCursorCall(
   { cursor, args }: CursorCall,
 ): (activation: Activation) => Runnable {
   const { query, parameters } = must(cursor.cursor);
-  const statementIn = compileSource(compiler, { kind: 'query', query });
+  const statementIn = compileQuery(compiler, { kind: 'query', query });
   const given = parameters.map((parameter, i) => ({
     slot: parameter.variable.slot,
     typeOf: declaredType(parameter),
@@ -141,31 +144,49 @@ export function compileCursorLoop(
   call: CursorCall,
 ): (activation: Activation) => NestedRows {
   const open = compileOpening(compiler, call, call.cursor, must(call.cursor.cursor).scroll);
-  return (activation) => {
-    const name = open(activation, activation.mayCommit);
-    let columns: Outcome['columns'];
-    function* next(): Steps<Row | undefined> {
-      const outcome = yield* fetch(activation, { name, direction: 'forward', count: 1 }, false);
-      ({ columns } = outcome);
-      return outcome.first;
-    }
-    return {
-      get columns() {
-        return columns;
-      },
-      changed: undefined,
-      next,
-      close: () => activation.host.closeCursor(name),
-    };
-  };
+  return (activation) => new CursorLoopRows(activation, open(activation, activation.mayCommit));
+}
+
+class CursorLoopRows implements NestedRows {
+  columns: NestedRows['columns'];
+  readonly changed = undefined;
+  readonly #activation: Activation;
+  readonly #name: string;
+
+  constructor(activation: Activation, name: string) {
+    this.#activation = activation;
+    this.#name = name;
+  }
+
+  *next(): Steps<Row | undefined> {
+    const movement = { name: this.#name, direction: 'forward', count: 1 } as const;
+    return this.#rowOf(yield* fetch(this.#activation, movement, false));
+  }
+
+  tryNext(): Row | undefined {
+    const outcome = this.#activation.host.tryFetch?.(this.#name);
+    return outcome && this.#rowOf(outcome);
+  }
+
+  #rowOf({ columns, first }: Outcome): Row | undefined {
+    this.columns = columns;
+    return first;
+  }
+
+  close(): void {
+    this.#activation.host.closeCursor(this.#name);
+  }
 }
 
 function fetch(
   activation: Activation,
-  movement: Pick<FetchCursor, 'name' | 'direction' | 'count'>,
+  { name, direction, count }: Pick<FetchCursor, 'name' | 'direction' | 'count'>,
   isMove: boolean,
 ): Steps<Outcome> {
-  return run(activation, { kind: 'fetch', isMove, ...movement, position: 0 });
+  const isNext = !isMove && direction === 'forward' && count === 1;
+  const outcome = isNext ? activation.host.tryFetch?.(name) : undefined;
+  if (outcome !== undefined) return wait(outcome);
+  return run(activation, { kind: 'fetch', isMove, name, direction, count, position: 0 });
 }
 
 function run(activation: Activation, statement: Statement): Steps<Outcome> {

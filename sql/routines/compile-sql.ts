@@ -18,7 +18,8 @@ import { anonymousCall } from './anonymous.ts';
 import type { Compiler } from './compiler.ts';
 import { closureOf } from './expression.ts';
 import { Site } from './site.ts';
-import type { Outcome, Runnable } from './statement.ts';
+import type { Outcome, StatementText } from './host.ts';
+import type { Runnable } from './statement.ts';
 import { StaticStatement, dynamicStatement, inStatement } from './statement.ts';
 import { outcomeOf, withStatement } from './statement.ts';
 import { assignAll, assignRow } from './targets.ts';
@@ -30,6 +31,9 @@ import { plannedOf } from '../parser/planned-statement.ts';
 
 const NOTHING: Outcome = { columns: undefined, first: undefined, count: 0 };
 
+/** How the rows of a statement are going to be fetched. */
+type Fetching = Pick<StatementText, 'firstRows' | 'isCursor'>;
+
 /**
  * Compiles a static statement or an EXECUTE. The result is a list because an EXECUTE string may contain any number of
  * statements.
@@ -37,7 +41,7 @@ const NOTHING: Outcome = { columns: undefined, first: undefined, count: 0 };
 function compileAll(
   compiler: Compiler,
   source: RowSource,
-  firstRows?: number,
+  { firstRows, isCursor }: Fetching,
 ): (activation: Activation) => readonly Runnable[] {
   if (source.kind === 'query') {
     if (isTransactionCommand(source.query.parsed)) {
@@ -45,7 +49,10 @@ function compileAll(
         throw notSupported('unsupported transaction command in PL/pgSQL');
       };
     }
-    const statement = new StaticStatement({ ...source.query, firstRows }, compiler.conflict);
+    const statement = new StaticStatement(
+      { ...source.query, firstRows, isCursor },
+      compiler.conflict,
+    );
     return (activation) => [statement.in(activation)];
   }
   const written = compiler.expression(source.text);
@@ -98,8 +105,9 @@ function* parseDynamic(
 export function compileSource(
   compiler: Compiler,
   source: RowSource,
+  fetching: Fetching = {},
 ): (activation: Activation) => Runnable {
-  const statementsIn = compileAll(compiler, source);
+  const statementsIn = compileAll(compiler, source, fetching);
   return (activation) => {
     const [only, other] = statementsIn(activation);
     if (only !== undefined && other === undefined) return only;
@@ -118,7 +126,8 @@ export function compileSql(
   { source, into }: Extract<Command, { kind: 'sql' }>,
 ): void {
   // With STRICT, the query has to run to its end.
-  const statementsIn = compileAll(compiler, source, into?.isStrict === false ? 1 : undefined);
+  const firstRows = into?.isStrict === false ? 1 : undefined;
+  const statementsIn = compileAll(compiler, source, { firstRows });
   const isStatic = source.kind === 'query';
   const planned = isStatic ? plannedOf(source.query.parsed.statement) : undefined;
   const isChange = planned !== undefined && planned.kind !== 'query';

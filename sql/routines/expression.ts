@@ -24,7 +24,8 @@ import type { Activation } from './activation.ts';
 import { convert, textOf } from './conversions.ts';
 import type { Conflict } from './site.ts';
 import { Site } from './site.ts';
-import type { Outcome, Typed } from './statement.ts';
+import type { Outcome } from './host.ts';
+import type { Typed } from './statement.ts';
 import { StaticStatement, outcomeOf } from './statement.ts';
 import { ArrayUses } from './array-uses.ts';
 

@@ -33,6 +33,8 @@ export interface StatementText {
   readonly parsed: ParsedStatement;
   /** The number of rows that the routine is expected to fetch, if not all. */
   readonly firstRows?: number | undefined;
+  /** True for the query of a cursor. */
+  readonly isCursor?: boolean | undefined;
 }
 
 export interface NestedStatement<Plan = HostPlan> extends StatementText {
@@ -53,6 +55,16 @@ export interface NestedStatement<Plan = HostPlan> extends StatementText {
   readonly isStandalone?: boolean;
   /** True if other statements may run before this statement's last row is fetched. */
   readonly isInterleaved: boolean;
+  /** For DECLARE CURSOR, its query, if that caches its plan. */
+  readonly query?: NestedStatement<Plan> | undefined;
+}
+
+export interface Outcome {
+  /** The result columns, or undefined if the statement returns no rows. */
+  readonly columns: readonly RecordField[] | undefined;
+  readonly first: Row | undefined;
+  /** Number of changed rows for a change, and otherwise the number of fetched rows. */
+  readonly count: number;
 }
 
 /** A started statement. Its changes are already complete. The caller must close it. */
@@ -129,6 +141,8 @@ export interface RoutineHost {
   waitForClient?(): void;
   /** Generates an unused cursor name. */
   cursorName(): string;
+  /** Does FETCH NEXT if the row is in memory. Otherwise the caller must execute that statement. */
+  tryFetch?(cursor: string): Outcome | undefined;
   /** Closes the cursor if it is still open. */
   closeCursor(name: string): void;
   newMemoryCharge(): MemoryCharge;

@@ -2,11 +2,11 @@
  * Runs the SQL statements of a routine. Static statements are written in the body and cache their plans. Dynamic
  * statements are built as strings, and only the host can cache their plans.
  */
-import type { HostPlan, NestedRows, NestedStatement, StatementText } from './host.ts';
+import type { HostPlan, NestedRows, NestedStatement, Outcome, StatementText } from './host.ts';
 import type { Steps } from '../../base/steps.ts';
 import type { Variables } from '../binder/variables.ts';
 import { SqlError } from '../errors/sql-error.ts';
-import type { Statement } from '../parser/ast/ast-statement.ts';
+import type { DeclareCursor, Statement } from '../parser/ast/ast-statement.ts';
 import type { Sql } from '../parser/plpgsql/ast-plpgsql.ts';
 import type { Names } from '../parser/plpgsql/names.ts';
 import { findVariable, nameOfSlot, withName } from '../parser/plpgsql/names.ts';
@@ -25,10 +25,8 @@ export interface Typed {
 
 /** A statement together with its parameter values, ready to run. */
 export interface Runnable extends StatementText {
-  /**
-   * Starts the statement. If `instead` is given, it runs that wrapper statement, such as DECLARE CURSOR, in its place.
-   */
-  open(isInterleaved: boolean, instead?: Statement): Steps<NestedRows>;
+  /** Starts the statement. If `declaration` is given, it declares that cursor for the statement instead. */
+  open(isInterleaved: boolean, declaration?: DeclareCursor): Steps<NestedRows>;
   /** Returns the variables that the statement ran with, for error messages. */
   given(): readonly (Typed & { readonly name: string })[];
 }
@@ -57,6 +55,7 @@ class StaticExecution implements Runnable, NestedStatement {
   readonly text: string;
   readonly parsed: StatementText['parsed'];
   readonly firstRows: number | undefined;
+  readonly isCursor: boolean | undefined;
   readonly parameters: Row;
   readonly allowsVariants = true;
   isInterleaved = false;
@@ -68,15 +67,28 @@ class StaticExecution implements Runnable, NestedStatement {
     this.text = sql.text;
     this.parsed = sql.parsed;
     this.firstRows = sql.firstRows;
+    this.isCursor = sql.isCursor;
     this.parameters = activation.values.slice();
     this.#statement = statement;
     this.#activation = activation;
   }
 
-  open(isInterleaved: boolean, instead?: Statement): Steps<NestedRows> {
-    if (instead !== undefined) return this.replacedBy(instead).open(isInterleaved);
-    this.isInterleaved = isInterleaved;
-    return this.#activation.host.execute(this);
+  open(isInterleaved: boolean, declaration?: DeclareCursor): Steps<NestedRows> {
+    this.isInterleaved = isInterleaved || declaration !== undefined;
+    return this.#activation.host.execute(declaration ? this.#declaredAs(declaration) : this);
+  }
+
+  #declaredAs(declaration: DeclareCursor): NestedStatement {
+    const { text, parsed, parameters } = this;
+    return {
+      text,
+      parsed: { ...parsed, statement: declaration },
+      variables: () => this.variables(),
+      parameters,
+      plan: (mustRebind) => this.plan(mustRebind),
+      isInterleaved: false,
+      query: this,
+    };
   }
 
   replacedBy(statement: Statement): Runnable {
@@ -121,7 +133,7 @@ class StaticExecution implements Runnable, NestedStatement {
   }
 }
 
-/** The variables of a statement that is bound on every run, such as a cursor. It may keep any array that it names. */
+/** The variables of a statement that is bound on every run. It may keep any array that it names. */
 class SharingVariables extends TrackedVariables {
   readonly #activation: Activation;
 
@@ -175,9 +187,8 @@ export function dynamicStatement(
     'use_column',
   );
   const parameters = given.map(({ value }) => value);
-  const runnable = plannedOnce(activation, statement, variables, parameters, tables.size === 0);
   const named: Runnable['given'] = () => using.map((each, i) => ({ ...each, name: `$${i + 1}` }));
-  return { ...runnable, given: named };
+  return plannedOnce(activation, statement, variables, parameters, tables.size === 0, named);
 }
 
 function plannedOnce(
@@ -186,6 +197,7 @@ function plannedOnce(
   variables: Variables,
   parameters: Row,
   isStandalone = false,
+  given: Runnable['given'] = () => [],
 ): Runnable {
   function open(isInterleaved: boolean, statement = written.statement): Steps<NestedRows> {
     const own = { text, parsed: { ...written, statement } };
@@ -201,7 +213,7 @@ function plannedOnce(
       isInterleaved,
     });
   }
-  return { text, parsed: written, open, given: () => [] };
+  return { text, parsed: written, open, given };
 }
 
 function* planOf(
@@ -210,14 +222,6 @@ function* planOf(
   variables: Variables,
 ): Steps<HostPlan> {
   return (yield* host.plan(own, variables)).value;
-}
-
-export interface Outcome {
-  /** The result columns, or undefined if the statement returns no rows. */
-  readonly columns: readonly RecordField[] | undefined;
-  readonly first: Row | undefined;
-  /** Number of changed rows for a change, and otherwise the number of fetched rows. */
-  readonly count: number;
 }
 
 /**

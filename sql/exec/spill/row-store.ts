@@ -57,11 +57,11 @@ export class RowStore {
     return this.#open.first + this.#open.count;
   }
 
-  add(row: Row): void {
+  add(row: Row, bytes = rowBytes(row)): void {
     const block = this.#open;
     block.rows = appended(must(block.rows), row);
     block.count = block.rows.length;
-    block.bytes += rowBytes(row);
+    block.bytes += bytes;
     if (block.bytes < BLOCK_BYTES.value) return;
     if (!this.#budget.tryAdd(block.bytes, block.count)) this.#spill(block);
     this.#blocks.push(block);

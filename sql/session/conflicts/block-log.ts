@@ -125,7 +125,8 @@ export class BlockLog {
   }
 
   refuse(reason: string): void {
-    this.refusal ??= reason;
+    if (this.refusal !== undefined) return;
+    this.refusal = reason;
     this.statements.length = 0;
     this.#memory.giveBack(this.#keptBytes);
     this.#keptBytes = 0;

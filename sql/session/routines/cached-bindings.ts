@@ -75,7 +75,7 @@ export function* bindCacheable<T>(
  */
 export function* planCacheable(
   ctx: SessionContext,
-  { text, parsed, firstRows }: StatementText,
+  { text, parsed, firstRows, isCursor }: StatementText,
   variables: Variables,
   isRun = true,
   sample = genericSample(ctx),
@@ -95,6 +95,7 @@ export function* planCacheable(
     variables,
     statisticsOf,
     firstRows,
+    isCursor,
   };
   const { value: plan, names } = yield* withNames(ctx, (catalog) =>
     inStages(

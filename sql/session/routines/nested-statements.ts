@@ -13,11 +13,12 @@ import { MemoryBudget } from '../../exec/memory-budget.ts';
 import { RowStore } from '../../exec/spill/row-store.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import type { Plan } from '../../plan/statement-planner.ts';
-import type { NestedRows, NestedStatement } from '../../routines/host.ts';
+import type { NestedRows, NestedStatement, Outcome } from '../../routines/host.ts';
 import type { Row } from '../../types/datum.ts';
 import { executionOf } from '../run/execution.ts';
 import { checkReadOnly, openPlan, shareParents } from '../run/open-plan.ts';
 import { checkOutdatedDefaults } from '../run/outdated-defaults.ts';
+import type { Job } from '../run/job.ts';
 import type { RowStream } from '../run/row-stream.ts';
 import { type DataStatement, restarting } from '../run/statement-restart.ts';
 import type { ResultColumn } from '../../types/result-column.ts';
@@ -92,6 +93,14 @@ function firstPlanOf(
   )
     return statement.plan(mustRebind);
   return planVariant(ctx, statement, { ...genericSample(ctx), parameters });
+}
+
+function* planOf(
+  ctx: SessionContext,
+  statement: NestedStatement<Plan>,
+  mustRebind: boolean,
+): Steps<Plan> {
+  return yield* variantFor(ctx, statement, yield* firstPlanOf(ctx, statement, mustRebind));
 }
 
 function* variantFor(
@@ -186,8 +195,7 @@ class NestedRun implements DataStatement<NestedRows> {
     const [ctx, statement] = [this.#ctx, this.#statement];
     // The restart has forgotten when the numbers that were fetched ahead were drawn.
     if (this.#ownsDraws) yield* ctx.sequences.end();
-    const generic = yield* firstPlanOf(ctx, statement, true);
-    return yield* this.#attempt(yield* variantFor(ctx, statement, generic));
+    return yield* this.#attempt(yield* planOf(ctx, statement, true));
   }
 
   #attempt(plan: Plan): Steps<NestedRows> {
@@ -399,7 +407,7 @@ class StreamedRows implements NestedRows {
 
 /** Runs a utility statement, that is, one without a query plan. */
 export function* runUtility(
-  ctx: Pick<SessionContext, 'block' | 'sequences' | 'settings' | 'sink'>,
+  ctx: SessionContext,
   runner: Pick<Runner, 'run'>,
   statement: NestedStatement<Plan>,
   { isVolatile, inserts, flushOuter }: Caller,
@@ -433,6 +441,7 @@ export function* runUtility(
     parsed,
     parameters: { values: parameters, types: [] },
     variables: statement.variables(),
+    cursorPlan: cursorPlanOf(ctx, statement),
   };
   const tag = yield* runner.run(job, {
     sink,
@@ -444,6 +453,32 @@ export function* runUtility(
   const removeNames = nameRemover(sink.given);
   const rows = removeNames === undefined ? sink.rows : sink.rows.map(removeNames);
   return new FewRows(sink.given, rows, count === undefined ? undefined : Number(count));
+}
+
+function cursorPlanOf(ctx: SessionContext, { query }: NestedStatement<Plan>): Job['cursorPlan'] {
+  if (query === undefined || !isRewriteOn('cache cursor plans')) return undefined;
+  let attempts = 0;
+  return () => planOf(ctx, query, attempts++ > 0);
+}
+
+/**
+ * Does FETCH NEXT if the row is in memory, with the same effects as `runUtility`. Otherwise it returns undefined, and
+ * leaves the cursor where it is. The caller must rule out buffered rows.
+ */
+export function tryFetch(
+  ctx: Pick<SessionContext, 'block' | 'portals' | 'recorder' | 'settings'>,
+  name: string,
+): Outcome | undefined {
+  const portal = ctx.portals.get(name);
+  if (portal?.cursor === undefined || portal.isRunning) return undefined;
+  if (routineWantsNewerSnapshot(ctx, false) || !isRewriteOn('fetch from memory')) return undefined;
+  // If no row is in memory, the statement repeats these effects, which does no harm.
+  if (ctx.block !== undefined) ctx.block.routineAccessCount++;
+  ctx.recorder.forbidReplay('it ran FETCH');
+  portal.uses++;
+  const { cursor, columns } = portal;
+  const row = cursor.tryNext();
+  return row && { columns, first: nameRemover(columns)?.(row) ?? row, count: 1 };
 }
 
 /** Collects result rows in memory, and forwards notices and parameter changes to the client. */

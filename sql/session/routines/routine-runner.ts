@@ -29,6 +29,7 @@ import type {
   CachedBinding,
   NestedRows,
   NestedStatement,
+  Outcome,
   StatementText,
   Subtransaction,
 } from '../../routines/host.ts';
@@ -47,7 +48,7 @@ import { commitBlock, rollBackAndWait } from '../statements/transaction-statemen
 import type { TransactionBlock } from '../transaction/transaction-block.ts';
 import { bindCacheable, isBindingValid, planCacheable } from './cached-bindings.ts';
 import { withSharedPlan } from './dynamic-plans.ts';
-import { type Caller, runPlanned, runUtility } from './nested-statements.ts';
+import { type Caller, runPlanned, runUtility, tryFetch } from './nested-statements.ts';
 import type { QueryingWork } from '../../functions/eval-context.ts';
 import { NestedQueries } from './nested-queries.ts';
 import { fold } from '../../routines/folding.ts';
@@ -72,6 +73,7 @@ const DEPTH_MAX = 1000;
 const CALLS_PER_STACK = threshold('routine-runner.CALLS_PER_STACK', 12, 1);
 /** Savepoint name for exception blocks. A client cannot write this name. */
 const SAVEPOINT = '\0';
+const CURSOR_STATEMENTS: ReadonlySet<string> = new Set(['declare cursor', 'fetch', 'close']);
 
 interface Running {
   readonly activation: Activation;
@@ -501,9 +503,9 @@ export class RoutineRunner implements SessionRoutines {
     try {
       return yield* runUtility(this.#ctx, this.#statements, statement, caller);
     } finally {
-      // The statement may have changed the schema, so cached catalog lookups are discarded. FETCH can do that only
-      // through a routine's statement, which also ends here.
-      if (statement.parsed.statement.kind !== 'fetch') {
+      // The statement may have changed the schema, so cached catalog lookups are discarded. A cursor can do that
+      // only through a routine's statement, which also ends here.
+      if (!CURSOR_STATEMENTS.has(statement.parsed.statement.kind)) {
         this.#evalContext = undefined;
         this.#ctx.triggers.noteSchemaChange();
       }
@@ -576,6 +578,10 @@ export class RoutineRunner implements SessionRoutines {
 
   cursorName(): string {
     return this.#ctx.portals.generateName();
+  }
+
+  tryFetch(cursor: string): Outcome | undefined {
+    return this.inserts.isEmpty && !this.#hasBufferedRows ? tryFetch(this.#ctx, cursor) : undefined;
   }
 
   closeCursor(name: string): void {

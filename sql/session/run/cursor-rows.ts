@@ -110,6 +110,22 @@ export class CursorRows {
     }
   }
 
+  /** Does FETCH NEXT if the query's current batch has that row. Otherwise it has no effect, and returns undefined. */
+  tryNext(): Row | undefined {
+    if (this.#isRead || this.#skips !== undefined || this.#place < this.#kept.count)
+      return undefined;
+    const row = this.#stream.tryNext();
+    if (row === undefined) return undefined;
+    this.#advanceTo(row);
+    this.#current = row;
+    this.#noteMove(true, 1, false);
+    return this.#visiblePartOf(row);
+  }
+
+  #visiblePartOf(row: Row): Row {
+    return row.length === this.#width ? row : row.slice(0, this.#width);
+  }
+
   *#along(isForward: boolean, count: number, sink: Sink | undefined): Steps<number> {
     if (count === 0) {
       const isOnRow = !this.#isAtStart && !this.#isAtEnd;
@@ -165,8 +181,7 @@ export class CursorRows {
         isOver = row === undefined;
         if (row === undefined) break;
         done++;
-        const isWhole = row.length === this.#width;
-        const values = isWhole ? row : row.slice(0, this.#width);
+        const values = this.#visiblePartOf(row);
         const long = sink?.longRow?.(values);
         const waiting = long === undefined ? sink?.row(values) : yield* this.#yielder.through(long);
         if (waiting instanceof Promise) yield* wait(waiting);
@@ -198,9 +213,14 @@ export class CursorRows {
       return known;
     }
     const row = yield* this.#read();
+    this.#advanceTo(row);
+    return row;
+  }
+
+  /** Moves to a row that has just been read from the query, or past the last row. */
+  #advanceTo(row: Row | undefined): void {
     if (row !== undefined && this.#keeping !== 'no') this.#keep(row);
     this.#place = this.#kept.count + (row === undefined ? 1 : 0);
-    return row;
   }
 
   *#previous(): Steps<Row | undefined> {
@@ -228,7 +248,7 @@ export class CursorRows {
       return;
     }
     this.#keptBytes += bytes;
-    this.#kept.add(row);
+    this.#kept.add(row, bytes);
   }
 
   #forget(): void {

@@ -1,6 +1,8 @@
 /** A statement to run, and the circumstances in which it runs. */
 import type { BoundParameters } from './bound-parameters.ts';
 import type { ParsedStatement } from '../../parser/ast/ast-statement.ts';
+import type { Steps } from '../../../base/steps.ts';
+import type { Plan } from '../../plan/statement-planner.ts';
 import type { Portal } from './portal.ts';
 import type { PreparedStatement } from './prepared-statement.ts';
 import type { ResultSink } from '../session-api.ts';
@@ -14,6 +16,8 @@ export interface Job {
   readonly portal?: Portal;
   /** Variables of the routine that contains the statement. */
   readonly variables?: Variables;
+  /** For DECLARE CURSOR in a routine that caches the plan of the query. It is called once for each attempt. */
+  readonly cursorPlan?: (() => Steps<Plan>) | undefined;
 }
 
 export interface RunMode {

@@ -191,7 +191,11 @@ export class PlannedRunner {
   *openCursor(job: Job, query: Query, mode: RunMode): Steps<Opened> {
     const source = { ...partOf(job), isCursor: true };
     const past = this.historicalReadsOf(job);
-    const plan = (): Steps<Executable> => this.#planCursor(source, query, job.parameters, past);
+    const { cursorPlan, parameters } = job;
+    const plan = (): Steps<Executable> =>
+      cursorPlan === undefined || past !== undefined
+        ? this.#planCursor(source, query, parameters, past)
+        : withValues(source, parameters, cursorPlan);
     return yield* this.start({ plan, past }, { ...mode, maxRows: 1 });
   }
 

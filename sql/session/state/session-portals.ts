@@ -34,6 +34,8 @@ export class SessionPortals {
   readonly #byName = new ChurnMap<string, Portal>();
   #namedCount = 0;
   readonly #numbers = new Map<Portal, number>();
+  /** The memory charged for each named portal. A routine may later append to an array among the parameters. */
+  readonly #chargedBytes = new Map<Portal, number>();
   #last = 0;
   #generatedNames = 0;
   #budget: MemoryBudget | undefined;
@@ -123,7 +125,9 @@ export class SessionPortals {
     else if (this.#namedCount > 0) this.checkNew(name);
     if (name === '') this.unnamed = portal;
     else {
-      this.#memory.takeOrThrow(bytesOf(portal), 'a cursor');
+      const bytes = bytesOf(portal);
+      this.#memory.takeOrThrow(bytes, 'a cursor');
+      this.#chargedBytes.set(portal, bytes);
       this.#byName.set(name, portal);
       this.#namedCount = this.#byName.size;
     }
@@ -150,7 +154,8 @@ export class SessionPortals {
     portal.close();
     if (portal.name === '') this.unnamed = undefined;
     else {
-      this.#memory.giveBack(bytesOf(portal));
+      this.#memory.giveBack(this.#chargedBytes.get(portal) ?? 0);
+      this.#chargedBytes.delete(portal);
       this.#byName.delete(portal.name);
       this.#namedCount = this.#byName.size;
     }
