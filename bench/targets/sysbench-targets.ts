@@ -27,7 +27,7 @@ const SIZE = ['--tables=4', '--table-size=50000'];
  * must not depend on the number of processes.
  */
 function scriptOfProcess(runner: Runner, script: string, first: number, threads: number): string {
-  if (script === READ_WRITE) return script;
+  if (!script.startsWith('select_random_')) return script;
   const file = path.join(runner.directory(), 'threads.lua');
   fs.writeFileSync(
     file,
@@ -98,8 +98,9 @@ export const SYSBENCH_GROUP: Group = [
   targetOf('sysbench-64', READ_WRITE, 64, { bar: 0.2, aim: 0.5 }),
 ];
 
-/** These scripts read the first table through a secondary index. They get fresh tables, because writes move its keys. */
+/** The random reads use a secondary index of the first table. They get fresh tables, because writes move its keys. */
 export const SYSBENCH_READS_GROUP: Group = [
+  targetOf('sysbench-read-only', 'oltp_read_only', 16, { bar: 0.4, aim: 0.7 }),
   targetOf('sysbench-points', 'select_random_points', 16, { bar: 0.4 }),
   targetOf('sysbench-ranges', 'select_random_ranges', 16, { bar: 0.4 }),
 ];
