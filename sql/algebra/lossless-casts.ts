@@ -50,7 +50,8 @@ export function withoutLosslessCasts(scalar: Scalar): Scalar {
 export function columnUnder(scalar: Scalar): ColumnScalar | undefined {
   const column = withoutLosslessCasts(scalar);
   if (column.kind !== 'column') return undefined;
-  const [own, outer] = [ownCollation(column.type), ownCollation(scalar.type)];
+  const own = ownCollation(column.type);
+  const outer = ownCollation(scalar.type);
   return equalityName(own) === equalityName(outer) ? column : undefined;
 }
 

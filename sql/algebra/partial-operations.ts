@@ -39,7 +39,9 @@ export function fallibleColumns(scalar: Scalar, into = new Set<ColumnId>()): Set
   // A scalar subquery fails if it finds a second row.
   if (scalar.kind === 'subquery' && (scalar.mode === 'scalar' || mayFailOnRows(scalar.query)))
     for (const id of freeColumns(scalar.query)) into.add(id);
-  for (const [i, operand] of operandsOf(scalar).entries()) {
+  const operands = operandsOf(scalar);
+  for (let i = 0; i < operands.length; i++) {
+    const operand = operands[i] as Scalar;
     if (acceptsAll(scalar, i)) fallibleColumns(operand, into);
     else columnsIn(operand, into);
   }

@@ -384,9 +384,7 @@ export interface ChangeRel {
 export function outputColumns(rel: Rel): readonly RelColumn[] {
   switch (rel.kind) {
     case 'scan':
-      return rel.revisionColumn === undefined
-        ? [...rel.columns, rel.keyColumn]
-        : [...rel.columns, rel.keyColumn, rel.revisionColumn];
+      return outputsOfScan(rel).columns;
     case 'values':
     case 'set operation':
     case 'shared':
@@ -399,7 +397,7 @@ export function outputColumns(rel: Rel): readonly RelColumn[] {
         ...(rel.ordinality === undefined ? [] : [rel.ordinality]),
       ];
     case 'project':
-      return rel.items.map((item) => item.column);
+      return rel.items.map(columnOf);
     case 'change':
       return (rel.change.returning ?? []).map((item) => item.column);
     case 'project set':
@@ -430,21 +428,58 @@ export function outputColumns(rel: Rel): readonly RelColumn[] {
  */
 function gatherColumns(rel: Rel, into: RelColumn[]): void {
   if (rel.kind !== 'join') {
-    for (const column of outputColumns(rel)) into.push(column);
+    const columns = outputColumns(rel);
+    for (let i = 0; i < columns.length; i++) into.push(columns[i] as RelColumn);
     return;
   }
   gatherColumns(rel.left, into);
   if (rel.joinKind !== 'semi' && rel.joinKind !== 'anti') gatherColumns(rel.right, into);
 }
 
-/** Cache for `outputIds`, which is called on a join or a scan once for each level above it, and for each estimate. */
-const knownIds = new WeakMap<JoinRel | ScanRel, ReadonlySet<ColumnId>>();
+function columnOf({ column }: ProjectItem): RelColumn {
+  return column;
+}
+
+interface ScanOutputs {
+  readonly of: Pick<ScanRel, 'columns' | 'revisionColumn'>;
+  readonly columns: readonly RelColumn[];
+  ids: ReadonlySet<ColumnId> | undefined;
+}
+
+/** The outputs of scans, by their key column. The optimizer's many copies of a scan share one entry. */
+const scanOutputs = new WeakMap<RelColumn, ScanOutputs>();
+
+function outputsOfScan({ columns, keyColumn, revisionColumn }: ScanRel): ScanOutputs {
+  const known = scanOutputs.get(keyColumn);
+  if (known?.of.columns === columns && known.of.revisionColumn === revisionColumn) return known;
+  const all = columns.concat(revisionColumn ? [keyColumn, revisionColumn] : [keyColumn]);
+  const outputs = { of: { columns, revisionColumn }, columns: all, ids: undefined };
+  scanOutputs.set(keyColumn, outputs);
+  return outputs;
+}
+
+/** Cache for `outputIds`, which is called on a relation once for each level above it, and for each estimate. */
+const knownIds = new WeakMap<JoinRel | ProjectRel, ReadonlySet<ColumnId>>();
 
 export function outputIds(rel: Rel): ReadonlySet<ColumnId> {
-  const isCached = rel.kind === 'join' || rel.kind === 'scan';
-  const known = isCached ? knownIds.get(rel) : undefined;
-  if (known !== undefined) return known;
-  const ids = new Set(outputColumns(rel).map((column) => column.id));
-  if (isCached) knownIds.set(rel, ids);
+  if (rel.kind === 'filter' || rel.kind === 'sort' || rel.kind === 'lock')
+    return outputIds(rel.input);
+  if (rel.kind === 'scan') return (outputsOfScan(rel).ids ??= idsOf(rel));
+  if (rel.kind !== 'join' && rel.kind !== 'project') return idsOf(rel);
+  let ids = knownIds.get(rel);
+  if (ids === undefined) knownIds.set(rel, (ids = idsOf(rel)));
   return ids;
+}
+
+function idsOf(rel: Rel): ReadonlySet<ColumnId> {
+  const columns = outputColumns(rel);
+  const ids = new Set<ColumnId>();
+  for (let i = 0; i < columns.length; i++) ids.add((columns[i] as RelColumn).id);
+  return ids;
+}
+
+/** Returns the position of the column with this id, or -1. */
+export function positionOfColumn(columns: readonly { readonly id: number }[], id: number): number {
+  for (let i = 0; i < columns.length; i++) if (columns[i]?.id === id) return i;
+  return -1;
 }

@@ -10,7 +10,7 @@ import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/system/statistics-fun
 import { STORED_SIZE_FUNCTIONS } from '../functions/system/stored-size-functions.ts';
 import { columnsOfChange, columnsOfOutcome, mapChange, scalarsOfChange } from './change-parts.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
-import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel } from './rel.ts';
+import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel, AggregateRel, RelColumn } from './rel.ts';
 import { outputColumns } from './rel.ts';
 import { containsObjectNames } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
@@ -22,7 +22,7 @@ import { TRANSACTION_STATE_FUNCTIONS } from '../functions/system/transaction-fun
 import type { Cast } from '../types/casts/casts.ts';
 import { isLosslessCast } from './lossless-casts.ts';
 
-const NO_OPERANDS: readonly Scalar[] = [];
+const NONE: readonly never[] = [];
 
 /** Returns the direct operands of an expression. The query of a subquery is not an operand. */
 export function operandsOf(scalar: Scalar): readonly Scalar[] {
@@ -31,7 +31,7 @@ export function operandsOf(scalar: Scalar): readonly Scalar[] {
     case 'parameter':
     case 'column':
     case 'tested':
-      return NO_OPERANDS;
+      return NONE;
     case 'cast':
     case 'collate':
     case 'unary':
@@ -77,17 +77,29 @@ export function operandsOf(scalar: Scalar): readonly Scalar[] {
 export function rewriteScalar(
   scalar: Scalar,
   rewrite: (scalar: Scalar) => Scalar | undefined,
-  inQuery: (query: Rel) => Rel = (query) => query,
+  inQuery: (query: Rel) => Rel = sameQuery,
 ): Scalar {
-  const replaced = rewrite(scalar);
-  if (replaced !== undefined) return replaced;
+  return rewrite(scalar) ?? (isLeaf(scalar) ? scalar : rewriteOperands(scalar, rewrite, inQuery));
+}
+
+function sameQuery(query: Rel): Rel {
+  return query;
+}
+
+type Leaf = Extract<Scalar, { kind: 'constant' | 'parameter' | 'column' | 'tested' }>;
+
+function isLeaf(scalar: Scalar): scalar is Leaf {
+  const { kind } = scalar;
+  return kind === 'column' || kind === 'parameter' || kind === 'constant' || kind === 'tested';
+}
+
+function rewriteOperands(
+  scalar: Exclude<Scalar, Leaf>,
+  rewrite: (scalar: Scalar) => Scalar | undefined,
+  inQuery: (query: Rel) => Rel,
+): Scalar {
   const go = (operand: Scalar): Scalar => rewriteScalar(operand, rewrite, inQuery);
   switch (scalar.kind) {
-    case 'constant':
-    case 'parameter':
-    case 'column':
-    case 'tested':
-      return scalar;
     case 'cast':
     case 'collate':
     case 'unary':
@@ -141,8 +153,12 @@ export function rewriteScalar(
 }
 
 function mapSame<T>(items: readonly T[], change: (item: T) => T): readonly T[] {
-  const mapped = items.map(change);
-  return mapped.every((item, i) => item === items[i]) ? items : mapped;
+  let mapped: T[] | undefined;
+  for (let i = 0; i < items.length; i++) {
+    const item = change(items[i] as T);
+    if (item !== items[i]) (mapped ??= items.slice())[i] = item;
+  }
+  return mapped ?? items;
 }
 
 /** Returns true if `test` holds for the expression or any nested operand. It does not look inside subqueries. */
@@ -150,7 +166,8 @@ export function someScalar(scalar: Scalar, test: (scalar: Scalar) => boolean): b
   if (test(scalar)) return true;
   if (scalar.kind === 'binary')
     return someScalar(scalar.left, test) || someScalar(scalar.right, test);
-  if (scalar.kind === 'column' || scalar.kind === 'parameter') return false;
+  if (scalar.kind === 'cast') return someScalar(scalar.operand, test);
+  if (isLeaf(scalar)) return false;
   const operands = operandsOf(scalar);
   for (let i = 0; i < operands.length; i++)
     if (someScalar(operands[i] as Scalar, test)) return true;
@@ -167,7 +184,11 @@ export function termCount(scalar: Scalar, limit = Infinity): number {
 }
 
 export function hasSubquery(scalar: Scalar): boolean {
-  return someScalar(scalar, (s) => s.kind === 'subquery');
+  return someScalar(scalar, isSubquery);
+}
+
+function isSubquery({ kind }: Scalar): boolean {
+  return kind === 'subquery';
 }
 
 /**
@@ -233,14 +254,16 @@ export const WAITING_FUNCTIONS: ReadonlySet<string> = new Set([
 ]);
 /** Returns true if evaluation looks up the names of catalog objects, which the session must then load beforehand. */
 export function looksUpObjectNames(scalar: Scalar): boolean {
-  return someScalar(scalar, (s) => {
-    if (s.kind === 'call') return s.fn.asksForNames === true;
-    return (
-      s.kind === 'cast' &&
-      (containsObjectNames(s.type) || containsObjectNames(s.operand.type)) &&
-      !s.cast.isImmutable
-    );
-  });
+  return someScalar(scalar, looksUpNamesItself);
+}
+
+function looksUpNamesItself(scalar: Scalar): boolean {
+  if (scalar.kind === 'call') return scalar.fn.asksForNames === true;
+  return (
+    scalar.kind === 'cast' &&
+    (containsObjectNames(scalar.type) || containsObjectNames(scalar.operand.type)) &&
+    !scalar.cast.isImmutable
+  );
 }
 
 export function isSettingChange(scalar: Scalar): boolean {
@@ -309,9 +332,11 @@ export function isImmutable(scalar: Scalar): boolean {
 }
 
 export function isVolatile(scalar: Scalar): boolean {
-  return someScalar(scalar, (s) => {
-    return s.kind === 'subquery' ? isVolatileRel(s.query) : isVolatileCall(s);
-  });
+  return someScalar(scalar, isVolatileItself);
+}
+
+function isVolatileItself(scalar: Scalar): boolean {
+  return scalar.kind === 'subquery' ? isVolatileRel(scalar.query) : isVolatileCall(scalar);
 }
 
 function isVolatileCall(scalar: Scalar): boolean {
@@ -366,6 +391,7 @@ export function mayBeObservedRel(rel: Rel): boolean {
 /** Collects the columns that an expression references, including the outer references of its subqueries. */
 export function columnsIn(scalar: Scalar, into: Set<ColumnId> = new Set()): Set<ColumnId> {
   if (scalar.kind === 'column') return into.add(scalar.id);
+  if (scalar.kind === 'binary') return columnsIn(scalar.right, columnsIn(scalar.left, into));
   if (scalar.kind === 'subquery') for (const id of freeColumns(scalar.query)) into.add(id);
   const operands = operandsOf(scalar);
   for (let i = 0; i < operands.length; i++) columnsIn(operands[i] as Scalar, into);
@@ -374,25 +400,27 @@ export function columnsIn(scalar: Scalar, into: Set<ColumnId> = new Set()): Set<
 
 /** Returns true if an expression references any of the columns. */
 export function usesAny(scalar: Scalar, ids: ReadonlySet<ColumnId>): boolean {
-  return someScalar(scalar, (part) =>
-    part.kind === 'column'
-      ? ids.has(part.id)
-      : part.kind === 'subquery' && [...freeColumns(part.query)].some((id) => ids.has(id)),
-  );
+  if (scalar.kind === 'column') return ids.has(scalar.id);
+  if (scalar.kind === 'binary') return usesAny(scalar.left, ids) || usesAny(scalar.right, ids);
+  if (scalar.kind === 'subquery')
+    for (const id of freeColumns(scalar.query)) if (ids.has(id)) return true;
+  const operands = operandsOf(scalar);
+  for (let i = 0; i < operands.length; i++) if (usesAny(operands[i] as Scalar, ids)) return true;
+  return false;
 }
 
 /** Returns a relation's own expressions, excluding those of its inputs. */
 export function scalarsOf(rel: Rel): readonly Scalar[] {
   switch (rel.kind) {
     case 'scan':
-      return rel.guard === undefined ? [] : [rel.guard];
+      return rel.guard === undefined ? NONE : [rel.guard];
     case 'set operation':
     case 'lock':
     case 'with':
     case 'shared':
     case 'recursion':
     case 'working':
-      return [];
+      return NONE;
     case 'values': {
       if (rel.samples !== undefined) return rel.samples;
       // A plain loop is many times faster than `flat`.
@@ -403,21 +431,21 @@ export function scalarsOf(rel: Rel): readonly Scalar[] {
     case 'filter':
       return [rel.condition];
     case 'project':
-      return rel.items.map((item) => item.expr);
+      return rel.items.map(exprOf);
     case 'function':
     case 'project set':
       return rel.calls.flatMap((call) => call.args);
     case 'join':
-      return rel.condition === undefined ? [] : [rel.condition];
+      return rel.condition === undefined ? NONE : [rel.condition];
     case 'aggregate':
-      return [...rel.groupBy.map((item) => item.expr), ...rel.calls.flatMap(scalarsOfCall)];
+      return scalarsOfAggregate(rel);
     case 'window':
       return [
         ...[...rel.partitionBy, ...rel.orderBy].map((key) => key.expr),
         ...rel.calls.flatMap(scalarsOfWindowCall),
       ];
     case 'sort':
-      return rel.keys.map((key) => key.expr);
+      return rel.keys.map(exprOf);
     case 'limit':
       return [rel.limit, rel.offset, ...(rel.ties ?? []).map((key) => key.expr)].filter(
         (s) => s !== undefined,
@@ -429,6 +457,16 @@ export function scalarsOf(rel: Rel): readonly Scalar[] {
     default:
       return unreachable(rel);
   }
+}
+
+function exprOf({ expr }: { readonly expr: Scalar }): Scalar {
+  return expr;
+}
+
+function scalarsOfAggregate({ groupBy, calls }: AggregateRel): readonly Scalar[] {
+  const first = calls[0];
+  const ofCalls = first && calls.length === 1 ? scalarsOfCall(first) : calls.flatMap(scalarsOfCall);
+  return groupBy.length === 0 ? ofCalls : groupBy.map(exprOf).concat(ofCalls);
 }
 
 export function scalarsOfCall(call: Omit<AggregateCallRel, 'column'>): readonly Scalar[] {
@@ -453,7 +491,7 @@ export function inputsOf(rel: Rel): readonly Rel[] {
     case 'function':
     case 'shared':
     case 'working':
-      return [];
+      return NONE;
     case 'recursion':
       return [rel.start, rel.step];
     case 'with':
@@ -590,10 +628,14 @@ export function mapWindowCall<T extends Omit<WindowCallRel, 'column'>>(
 
 /** Returns true if `test` holds for a top-level expression of the relation, of its inputs or of its subqueries. */
 export function someInRel(rel: Rel, test: (scalar: Scalar) => boolean): boolean {
-  return (
-    scalarsOf(rel).some((scalar) => test(scalar) || subqueriesIn(scalar, test)) ||
-    inputsOf(rel).some((input) => someInRel(input, test))
-  );
+  const scalars = scalarsOf(rel);
+  for (let i = 0; i < scalars.length; i++) {
+    const scalar = scalars[i] as Scalar;
+    if (test(scalar) || (hasSubquery(scalar) && subqueriesIn(scalar, test))) return true;
+  }
+  const inputs = inputsOf(rel);
+  for (let i = 0; i < inputs.length; i++) if (someInRel(inputs[i] as Rel, test)) return true;
+  return false;
 }
 
 /** Returns true if running the relation again in the same statement gives the same rows and has no side effects. */
@@ -605,11 +647,20 @@ function subqueriesIn(scalar: Scalar, test: (scalar: Scalar) => boolean): boolea
   return someScalar(scalar, (s) => s.kind === 'subquery' && someInRel(s.query, test));
 }
 
-/** Collects all relations of a tree, including those of subqueries in its expressions. */
-export function relsIn(rel: Rel, into: Rel[] = []): readonly Rel[] {
+/** Cache for `relsIn`, because the planner searches the same tree for many things. */
+const relsByRoot = new WeakMap<Rel, readonly Rel[]>();
+
+/** Returns all relations of a tree, including those of subqueries in its expressions. */
+export function relsIn(rel: Rel): readonly Rel[] {
+  let rels = relsByRoot.get(rel);
+  if (rels === undefined) relsByRoot.set(rel, (rels = collectRels(rel, [])));
+  return rels;
+}
+
+function collectRels(rel: Rel, into: Rel[]): Rel[] {
   into.push(rel);
   const inputs = inputsOf(rel);
-  for (let i = 0; i < inputs.length; i++) relsIn(inputs[i] as Rel, into);
+  for (let i = 0; i < inputs.length; i++) collectRels(inputs[i] as Rel, into);
   relsInScalars(scalarsOf(rel), into);
   return into;
 }
@@ -617,8 +668,7 @@ export function relsIn(rel: Rel, into: Rel[] = []): readonly Rel[] {
 function relsInScalars(scalars: readonly Scalar[], into: Rel[]): void {
   for (let i = 0; i < scalars.length; i++) {
     const scalar = scalars[i] as Scalar;
-    if (scalar.kind === 'column' || scalar.kind === 'parameter') continue;
-    if (scalar.kind === 'subquery') relsIn(scalar.query, into);
+    if (scalar.kind === 'subquery') collectRels(scalar.query, into);
     relsInScalars(operandsOf(scalar), into);
   }
 }
@@ -628,19 +678,25 @@ export function freeColumns(rel: Rel): ReadonlySet<ColumnId> {
   let free = freeByRel.get(rel);
   if (free === undefined) {
     const used = new Set<ColumnId>();
-    for (const input of inputsOf(rel)) for (const id of freeColumns(input)) used.add(id);
+    const inputs = inputsOf(rel);
+    for (const input of inputs) for (const id of freeColumns(input)) used.add(id);
     for (const scalar of scalarsOf(rel)) columnsIn(scalar, used);
     if (rel.kind === 'lock') for (const target of rel.targets) used.add(target.keyColumn.id);
     if (rel.kind === 'change') {
       const own = [...columnsOfChange(rel.change), ...columnsOfOutcome(rel.change.outcome)];
       for (const { id } of own) used.delete(id);
     }
-    for (const input of [rel, ...inputsOf(rel)]) {
-      for (const column of outputColumns(input)) used.delete(column.id);
-    }
+    for (let i = 0; i < inputs.length; i++) deleteOutputs(used, inputs[i] as Rel);
+    deleteOutputs(used, rel);
     freeByRel.set(rel, (free = used));
   }
   return free;
+}
+
+function deleteOutputs(ids: Set<ColumnId>, rel: Rel): void {
+  if (ids.size === 0) return;
+  const columns = outputColumns(rel);
+  for (let i = 0; i < columns.length; i++) ids.delete((columns[i] as RelColumn).id);
 }
 
 const freeByRel = new WeakMap<Rel, ReadonlySet<ColumnId>>();

@@ -8,7 +8,7 @@ import { scalarKey, writtenKey } from '../algebra/scalar-key.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import { mapInputs, mapScalars, rewriteScalar } from '../algebra/walk.ts';
 import type { BindContext } from './bind-context.ts';
-import type { Scope } from './scope.ts';
+import type { Scope, ScopeColumn } from './scope.ts';
 
 /** Maps a column to another column of the same rows that always has the same value. */
 export type Copies = ReadonlyMap<ColumnId, ColumnId>;
@@ -25,11 +25,13 @@ export interface Place {
  */
 export function copiesIn({ ctx, scope }: Place): Copies {
   const copies = new Map<ColumnId, ColumnId>();
+  const noteCopy = ({ column }: ScopeColumn): void => {
+    if (column.copyOf !== undefined) copies.set(column.id, column.copyOf);
+  };
   let level: Scope | undefined = scope;
   for (; level !== undefined; level = ctx.isInGroupingSets ? undefined : level.parent)
     for (const { columns } of level.tables)
-      for (const { column } of columns)
-        if (column.copyOf !== undefined) copies.set(column.id, column.copyOf);
+      columns.forEach(noteCopy);
   return copies;
 }
 

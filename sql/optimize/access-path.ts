@@ -3,13 +3,14 @@
  * lowest estimated cost wins. Without statistics, the estimate uses a fixed selectivity for each kind of condition.
  */
 import { must } from '../../base/assert.ts';
+import { filtered, appended } from '../../base/short-list.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import type { ScanRel, SortKeyRel } from '../algebra/rel.ts';
+import { type ScanRel, type SortKeyRel, positionOfColumn } from '../algebra/rel.ts';
 import { columnsIn, isImmutable, mayWait, usesAny } from '../algebra/walk.ts';
 import type { IndexColumn, IndexDescriptor } from '../catalog/descriptors.ts';
 import { isPlainIndex } from '../catalog/descriptors.ts';
 import { isSystemRelation } from '../catalog/system/system-table.ts';
-import { conjunctsOf } from './conditions.ts';
+import { conjunctsOf, conjunctsWith } from './conditions.ts';
 import { countOf, isFlag } from './default-selectivity.ts';
 import {
   correlationOf,
@@ -19,6 +20,7 @@ import {
   isLarge,
   tableRows,
 } from './estimate.ts';
+import { estimatedOnce } from './expected-values.ts';
 import { predicateOf, virtualIndexFor } from './index-terms.ts';
 import { keyKeepsValue } from '../rowcodec/row-key.ts';
 import { includedColumns } from '../catalog/tables/index-parts.ts';
@@ -96,7 +98,7 @@ export function chooseAccess(
   requested?: RequestedOrder,
   wanted?: ReadonlySet<ColumnId>,
 ): AccessPath {
-  const conjuncts = [...conjunctsOf(scan.guard), ...others];
+  const conjuncts = conjunctsWith(scan.guard, others);
   const path = cheapestAccess(scan, conjuncts, requested, wanted);
   if (!isAnalyzed(scan) || isLarge(scan)) return path;
   const rows = path.isPoint ? path.rows : tableRows(scan) * fractionOf(scan, [...path.served]);
@@ -109,11 +111,11 @@ function cheapestAccess(
   requested: RequestedOrder | undefined,
   wanted: ReadonlySet<ColumnId> | undefined,
 ): AccessPath {
-  const conditions = conditionsByColumn(scan, conjuncts);
+  const searches = searchesFor(scan, conjuncts);
   const paths = orderedIndexes(scan)
-    .flatMap((index) => pathsOf(scan, index, conjuncts, conditions, requested))
+    .flatMap((index) => pathsOf(searches, index, requested))
     .map((path) => (wanted && asIndexOnly(scan, path, conjuncts, wanted)) ?? path);
-  const byRowKey = pathByRowKey(scan, conditions, requested);
+  const byRowKey = pathByRowKey(scan, searches.conditions, requested);
   if (byRowKey !== undefined) return byRowKey;
   let best = must(paths[0]);
   const fewestRows = Math.min(...paths.map(({ rows }) => rows));
@@ -126,7 +128,10 @@ function cheapestAccess(
   let least = Infinity;
   for (const path of paths) {
     const total = cost(path) + probeCost(path) + (path.isOrdered ? 0 : sortCost);
-    if (total < least) [best, least] = [path, total];
+    if (total < least) {
+      best = path;
+      least = total;
+    }
   }
   if (best.skip !== undefined)
     return { ...best, rowCost: best.rowCost + probeCost(best) / best.rows };
@@ -226,19 +231,20 @@ function isCoveringIndex(
   });
 }
 
-function orderedIndexes({ table }: ScanRel): IndexDescriptor[] {
-  return [table.primary, ...table.indexes].filter(
-    (index) => index.isBuilding !== true && !index.isInverted,
-  );
+function orderedIndexes({ table }: ScanRel): readonly IndexDescriptor[] {
+  return filtered([table.primary].concat(table.indexes), isOrderedIndex);
+}
+
+function isOrderedIndex({ isBuilding, isInverted }: IndexDescriptor): boolean {
+  return isBuilding !== true && !isInverted;
 }
 
 /** Returns the paths of each index that the conditions restrict, by its keys or by its predicate. None is a skip scan. */
 export function boundedPaths(scan: ScanRel, conjuncts: readonly Scalar[]): AccessPath[] {
-  const conditions = conditionsByColumn(scan, conjuncts);
+  const searches = searchesFor(scan, conjuncts);
   return orderedIndexes(scan)
-    .flatMap((index) => pathsOf(scan, index, conjuncts, conditions, undefined))
-    .filter(({ skip }) => skip === undefined)
-    .filter((path) => isBounded(path) || path.index.where !== undefined);
+    .flatMap((index) => pathsOf(searches, index, undefined))
+    .filter((path) => path.skip === undefined && (isBounded(path) || path.index.where !== undefined));
 }
 
 /**
@@ -270,7 +276,7 @@ export function pathByIndex(
   index: IndexDescriptor,
   conjuncts: readonly Scalar[],
 ): AccessPath | undefined {
-  return pathsOf(scan, index, conjuncts, conditionsByColumn(scan, conjuncts), undefined)[0];
+  return pathsOf(searchesFor(scan, conjuncts), index, undefined)[0];
 }
 
 /** Returns the conditions that `path.rows` does not account for. */
@@ -284,7 +290,7 @@ export function isBounded({ equal, low, high }: KeyRange): boolean {
 
 /** Returns the path for a full table scan. */
 export function wholeTable(scan: ScanRel, requested?: RequestedOrder): AccessPath {
-  return must(pathsOf(scan, scan.table.primary, [], new Map(), requested)[0]);
+  return must(pathsOf(searchesFor(scan, []), scan.table.primary, requested)[0]);
 }
 
 /**
@@ -340,21 +346,75 @@ export function probeCost({ skip, interval }: AccessPath): number {
 
 // -- paths --------------------------------------------------------------------------------------------------------
 
+/** What is known about searching one scan by one list of conditions, whatever order and columns are wanted. */
+interface ScanSearches {
+  readonly scan: ScanRel;
+  readonly conjuncts: readonly Scalar[];
+  /** The conditions of `conjuncts` on the table's columns. */
+  readonly conditions: ConditionsByColumn;
+  /** The indexes that have been searched so far. */
+  indexes: IndexSearches[];
+}
+
+interface IndexSearches {
+  readonly index: IndexDescriptor;
+  /** The scan and the index, with a virtual column for each indexed expression. */
+  readonly view: { readonly scan: ScanRel; readonly index: IndexDescriptor };
+  /** Substitutes those columns in an expression. */
+  readonly replace: ((scalar: Scalar) => Scalar) | undefined;
+  /** The paths, for a scan that requests no order. */
+  readonly paths: readonly AccessPath[];
+}
+
+/** The search for a plan, the test for a bitmap scan and the builder all ask for the paths of the same scan. */
+function searchesFor(scan: ScanRel, conjuncts: readonly Scalar[]): ScanSearches {
+  return estimatedOnce(scan, conjuncts, newSearches);
+}
+
+function newSearches(scan: ScanRel, given: readonly Scalar[]): ScanSearches {
+  // The caller may extend its list later.
+  const conjuncts = given.slice();
+  return { scan, conjuncts, conditions: conditionsByColumn(scan, conjuncts), indexes: [] };
+}
+
 /**
  * Returns the narrowest ordinary path through an index, then any skip scan and interval searches. Returns no path for a
- * partial index that may lack some of the wanted rows. `conditions` are those of `conjuncts` on the table's columns.
+ * partial index that may lack some of the wanted rows.
  */
 function pathsOf(
-  scan: ScanRel,
+  searches: ScanSearches,
   index: IndexDescriptor,
-  conjuncts: readonly Scalar[],
-  conditions: ConditionsByColumn,
   requested: RequestedOrder | undefined,
-): AccessPath[] {
+): readonly AccessPath[] {
+  let found = searches.indexes.find((each) => each.index === index);
+  if (found === undefined) {
+    found = searchIndex(searches, index);
+    if (found === undefined) return [];
+    searches.indexes = appended(searches.indexes, found);
+  }
+  return requested === undefined ? found.paths : inOrder(found, requested);
+}
+
+/** Marks the paths that yield the requested order. */
+function inOrder({ view, replace, paths }: IndexSearches, requested: RequestedOrder): AccessPath[] {
+  const keys = replace
+    ? requested.keys.map((key) => ({ ...key, expr: replace(key.expr) }))
+    : requested.keys;
+  return paths.map((path) => {
+    const mayBeOrdered = path.interval === undefined || keys.length === 0;
+    const order = mayBeOrdered ? orderOf(view.scan, view.index, path.equal, keys) : undefined;
+    return order === undefined ? path : { ...path, isReverse: order === 'reverse', isOrdered: true };
+  });
+}
+
+function searchIndex(
+  { scan, conjuncts, conditions }: ScanSearches,
+  index: IndexDescriptor,
+): IndexSearches | undefined {
   const view = isPlainIndex(index)
     ? { scan, index, replace: undefined }
     : virtualIndexFor(scan, index, conjuncts);
-  if (view === undefined) return [];
+  if (view === undefined) return undefined;
   const replace = index.columns.some(({ expression }) => expression !== undefined)
     ? view.replace
     : undefined;
@@ -368,18 +428,14 @@ function pathsOf(
     conditionsOf,
     conditions: replace ? conditionsOf(conjuncts) : conditions,
   };
-  const keys = replace
-    ? requested?.keys.map((key) => ({ ...key, expr: replace(key.expr) }))
-    : requested?.keys;
   const isPrimary = index === scan.table.primary;
   const predicate = predicateOf(scan, index);
-  const searches = searchesOf(searched, conjuncts);
-  searches.push(...intervalSearches(searched, conjuncts, replace));
-  return searches.map((search) => {
+  const searches = searchesOf(searched, conjuncts).concat(
+    intervalSearches(searched, conjuncts, replace),
+  );
+  const paths = searches.map((search): AccessPath => {
     const { equal, low, high, isPresent, isPoint, branches, skip, covered, served, rows } = search;
     const { interval } = search;
-    const mayBeOrdered = keys !== undefined && (interval === undefined || keys.length === 0);
-    const order = mayBeOrdered ? orderOf(view.scan, view.index, equal, keys) : undefined;
     return {
       index,
       isPrimary,
@@ -399,18 +455,19 @@ function pathsOf(
       isTentative: false,
       isIndexOnly: false,
       rowCost: isPrimary ? 1 : fetchCost(view.scan, view.index) * (interval ? INTERVAL_READS : 1),
-      isReverse: order === 'reverse',
-      isOrdered: order !== undefined,
+      isReverse: false,
+      isOrdered: false,
     };
   });
+  return { index, view, replace, paths };
 }
 
 function searchesOf(searched: SearchedIndex, conjuncts: readonly Scalar[]): KeySearch[] {
   const plain = rangeSearch(searched);
   if (plain.isPoint && plain.equal.every(isSingle)) return [plain];
   let best = plain;
-  for (const conjunct of conjuncts) {
-    const search = branchSearch(searched, plain, conjunct);
+  for (let i = 0; i < conjuncts.length; i++) {
+    const search = branchSearch(searched, plain, conjuncts[i] as Scalar);
     if (search !== undefined && search.rows <= best.rows) best = search;
   }
   const skipping = skipSearch(searched, plain);
@@ -442,7 +499,7 @@ export function idOf(scan: ScanRel, column: IndexColumn): ColumnId {
 }
 
 function ordinalIn(scan: ScanRel, column: IndexColumn): number {
-  return scan.table.columns.findIndex((candidate) => candidate.id === column.columnId);
+  return positionOfColumn(scan.table.columns, column.columnId);
 }
 
 /** Returns the scan direction in which the index yields rows sorted by `keys`, or undefined if neither does. */

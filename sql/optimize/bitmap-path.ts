@@ -47,6 +47,8 @@ export function chooseBitmap(
     (conjunct) => !nestsSubqueries(conjunct, SUBQUERY_DEPTH_MAX.value),
   );
   const paths = boundedPaths(scan, usable);
+  // Only an OR or a second index gives anything to combine.
+  if (paths.length < 2 && !usable.some(({ kind }) => kind === 'or')) return undefined;
   const candidates = [
     ...paths.map((path) => ({ union: [path], by: [...path.served] })),
     ...usable.map((conjunct) => {
@@ -104,7 +106,8 @@ function unionOf(scan: ScanRel, conjunct: Scalar, all: readonly Scalar[]): Bitma
 
 /** Returns true if subqueries are nested more than `depth` levels deep. */
 function nestsSubqueries(scalar: Scalar, depth: number): boolean {
-  if (depth === 0) return hasSubquery(scalar);
+  if (!hasSubquery(scalar)) return false;
+  if (depth === 0) return true;
   return someScalar(
     scalar,
     (part) =>

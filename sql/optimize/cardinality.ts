@@ -14,7 +14,7 @@ import { chooseAccess } from './access-path.ts';
 import type { Distribution } from './column-selectivity.ts';
 import { evenDistribution } from './column-selectivity.ts';
 import { selectivityOf } from './condition-selectivity.ts';
-import { conjunctsOf, isEquality } from './conditions.ts';
+import { conjunctsOf, isEquality, conjunctsWith } from './conditions.ts';
 import { REFERENCE_DISTINCT, defaultFilterFraction, isReference } from './default-selectivity.ts';
 import {
   analyzedColumn,
@@ -92,7 +92,7 @@ function estimated(rel: Rel): number {
 /** Estimates how many rows of a relation satisfy the conditions. */
 function passing(rel: Rel, conjuncts: readonly Scalar[]): number {
   if (rel.kind === 'filter')
-    return passing(rel.input, [...conjunctsOf(rel.condition), ...conjuncts]);
+    return passing(rel.input, conjunctsWith(rel.condition, conjuncts));
   if (
     rel.kind === 'project' &&
     rel.items.every(({ column, expr }) => columnUnder(expr)?.id === column.id)
@@ -100,7 +100,7 @@ function passing(rel: Rel, conjuncts: readonly Scalar[]): number {
     return passing(rel.input, conjuncts);
   if (rel.kind !== 'scan') return rowsOf(rel) * fractionIn([rel], conjuncts);
   if (isAnalyzed(rel))
-    return tableRows(rel) * fractionOf(rel, [...conjunctsOf(rel.guard), ...conjuncts]);
+    return tableRows(rel) * fractionOf(rel, conjunctsWith(rel.guard, conjuncts));
   const { rows, served } = chooseAccess(rel, conjuncts);
   const filters = conjuncts.filter((condition) => !served.has(condition));
   return rows * filters.reduce((part, each) => part * defaultFilterFraction(rel, each), 1);

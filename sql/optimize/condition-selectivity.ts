@@ -50,8 +50,11 @@ const BOUND_BYTES_MAX = threshold('condition-selectivity.BOUND_BYTES_MAX', 1024,
 /** Estimates the fraction of rows that satisfy all the conditions, which are assumed to be independent. */
 export function selectivityOf(of: Population, conjuncts: readonly Scalar[]): number {
   let fraction = 1;
-  for (const { tested, estimate } of factorsOf(of, conjuncts))
+  const factors = factorsOf(of, conjuncts);
+  for (let i = 0; i < factors.length; i++) {
+    const { tested, estimate } = factors[i] as Factor;
     fraction *= expectedFraction(of, [...columnsIn(tested)], estimate);
+  }
   return fraction;
 }
 
@@ -68,6 +71,8 @@ export function expectedFraction(
 function inputUnder(of: Population, scalar: Scalar): number {
   if (scalar.kind === 'column') return of.inputOf(scalar.id);
   if (scalar.kind === 'parameter' || scalar.kind === 'constant') return -1;
+  if (scalar.kind === 'binary')
+    return Math.max(inputUnder(of, scalar.left), inputUnder(of, scalar.right));
   let input = -1;
   for (const id of columnsIn(scalar)) input = Math.max(input, of.inputOf(id));
   return input;
@@ -80,6 +85,7 @@ interface Factor {
 
 /** Returns a factor for each condition, except that all bounds on one expression form a single range. */
 function factorsOf(of: Population, conjuncts: readonly Scalar[]): Factor[] {
+  if (!conjuncts.some(isInequality)) return conjuncts.map((conjunct) => factorOf(of, conjunct));
   const readings = conjuncts.map((conjunct) => boundsIn(of, conjunct));
   const sides = new Set(readings.flat().map(({ key, isLow }) => `${isLow}${key}`));
   const ranges = new Map<string, { readonly tested: Scalar; readonly bounds: Bound[] }>();
@@ -87,14 +93,17 @@ function factorsOf(of: Population, conjuncts: readonly Scalar[]): Factor[] {
   conjuncts.forEach((conjunct, i) => {
     const found = readings[i] ?? [];
     const bound = found.find(({ key, isLow }) => sides.has(`${!isLow}${key}`)) ?? found[0];
-    if (bound === undefined)
-      factors.push({ tested: conjunct, estimate: estimateOf(of, withoutEscapeClause(conjunct)) });
+    if (bound === undefined) factors.push(factorOf(of, conjunct));
     else if (ranges.has(bound.key)) ranges.get(bound.key)?.bounds.push(bound);
     else ranges.set(bound.key, { tested: bound.tested, bounds: [bound] });
   });
   for (const { tested, bounds } of ranges.values())
     factors.push({ tested, estimate: rangeEstimate(of.distributionOf(tested), bounds) });
   return factors;
+}
+
+function factorOf(of: Population, conjunct: Scalar): Factor {
+  return { tested: conjunct, estimate: estimateOf(of, withoutEscapeClause(conjunct)) };
 }
 
 function allOf(of: Population, conjuncts: readonly Scalar[]): Estimate {
@@ -186,7 +195,9 @@ function comparison(of: Population, condition: BinaryScalar): Estimate {
 // -- equalities -------------------------------------------------------------------------------------------------------
 
 function equality(of: Population, left: Scalar, right: Scalar, isNegated = false): Estimate {
-  const [tested, other] = inputUnder(of, left) < 0 ? [right, left] : [left, right];
+  const isOnLeft = inputUnder(of, left) >= 0;
+  const tested = isOnLeft ? left : right;
+  const other = isOnLeft ? right : left;
   const column = of.distributionOf(tested);
   const { distinct, nullFraction } = column.statistics;
   if (inputUnder(of, other) < 0)
@@ -260,11 +271,16 @@ interface Bound {
 const INEQUALITIES: ReadonlySet<string> = new Set(['<', '<=', '>', '>=']);
 const TIMES: ReadonlySet<string> = new Set(['date', 'timestamp', 'timestamptz']);
 
+function isInequality(conjunct: Scalar): boolean {
+  return conjunct.kind === 'binary' && INEQUALITIES.has(conjunct.operator.symbol);
+}
+
 /** Returns the ways to read a condition as a bound. A comparison between two inputs bounds either side. */
 function boundsIn(of: Population, conjunct: Scalar): Bound[] {
-  if (conjunct.kind !== 'binary' || !INEQUALITIES.has(conjunct.operator.symbol)) return [];
+  if (conjunct.kind !== 'binary' || !isInequality(conjunct)) return [];
   const { left, right, operator } = conjunct;
-  const [onLeft, onRight] = [inputUnder(of, left), inputUnder(of, right)];
+  const onLeft = inputUnder(of, left);
+  const onRight = inputUnder(of, right);
   if (onLeft === onRight) return [];
   const bound = (side: Scalar, value: Scalar, isLow: boolean): Bound => {
     const tested = onSameScale(side);
@@ -300,8 +316,11 @@ function rangeEstimate(column: Distribution, bounds: readonly Bound[]): Estimate
     ? fractionBelow(column, Infinity, true)
     : 1 - column.statistics.nullFraction;
   return (valueOf) => {
-    let [from, to, unknown] = [0, present, 0];
-    for (const bound of bounds) {
+    let from = 0;
+    let to = present;
+    let unknown = 0;
+    for (let i = 0; i < bounds.length; i++) {
+ const bound = bounds[i] as Bound;
       const below = fractionBeforeBound(column, bound, valueOf);
       if (below === undefined) unknown++;
       else if (bound.isLow) from = Math.max(from, below);

@@ -17,8 +17,25 @@ import { isRewriteOn } from './rewrites.ts';
 
 /** Flattens nested ANDs into a list of conjuncts. */
 export function conjunctsOf(condition: Scalar | undefined): readonly Scalar[] {
-  if (condition === undefined) return [];
-  return condition.kind === 'and' ? condition.operands.flatMap(conjunctsOf) : [condition];
+  if (condition === undefined) return NO_CONJUNCTS;
+  if (condition.kind !== 'and') return [condition];
+  const { operands } = condition;
+  return operands.some(isConjunction) ? operands.flatMap(conjunctsOf) : operands;
+}
+
+const NO_CONJUNCTS: readonly Scalar[] = [];
+
+function isConjunction({ kind }: Scalar): boolean {
+  return kind === 'and';
+}
+
+/** Returns the conjuncts of `condition`, followed by `others`. */
+export function conjunctsWith(
+  condition: Scalar | undefined,
+  others: readonly Scalar[],
+): readonly Scalar[] {
+  if (condition === undefined) return others;
+  return others.length === 0 ? conjunctsOf(condition) : conjunctsOf(condition).concat(others);
 }
 
 /**

@@ -4,10 +4,11 @@
  */
 import { columnUnder, withoutLosslessCasts } from '../algebra/lossless-casts.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
-import type { Rel, ScanRel } from '../algebra/rel.ts';
+import { type Rel, type ScanRel, positionOfColumn } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
 import { columnsIn, usesAny } from '../algebra/walk.ts';
 import type { ColumnStatistics } from '../catalog/tables/statistics.ts';
+import type { SqlType } from '../types/sql-type.ts';
 import type { Distribution } from './column-selectivity.ts';
 import { evenDistribution, hasScale } from './column-selectivity.ts';
 import type { Population } from './condition-selectivity.ts';
@@ -70,16 +71,21 @@ function populationOf(scan: ScanRel): Population {
     id: scan.table.id,
     rows: tableRows(scan),
     inputOf: (id) =>
-      id === scan.keyColumn.id || scan.columns.some((each) => each.id === id) ? 0 : -1,
+      id === scan.keyColumn.id || positionOfColumn(scan.columns, id) >= 0 ? 0 : -1,
     distributionOf: (scalar) => distributionIn(scan, scalar),
   };
+}
+
+function typeOfColumn({ columns }: ScanRel, id: ColumnId): SqlType | undefined {
+  const ordinal = positionOfColumn(columns, id);
+  return ordinal < 0 ? undefined : columns[ordinal]?.type;
 }
 
 /** Returns undefined if the column has no statistics. */
 export function analyzedColumn(scan: ScanRel, id: ColumnId): Distribution | undefined {
   if (id === scan.keyColumn.id) return evenDistribution(scan.keyColumn.type, tableRows(scan));
   const statistics = statisticsOf(scan, id);
-  const type = scan.columns.find((column) => column.id === id)?.type;
+  const type = typeOfColumn(scan, id);
   return statistics && type && { statistics, type, isReadable: scan.restriction === undefined };
 }
 
@@ -89,7 +95,7 @@ export function distributionIn(scan: ScanRel, scalar: Scalar): Distribution {
   const known = knownIn(scan, plain);
   if (known !== undefined) return known;
   const ofColumn = (id: ColumnId): Distribution | undefined => {
-    const type = scan.columns.find((column) => column.id === id)?.type;
+    const type = typeOfColumn(scan, id);
     return (
       analyzedColumn(scan, id) ?? (type && evenDistribution(type, DEFAULT_DISTINCT, DEFAULT_NULLS))
     );
@@ -110,7 +116,9 @@ export function distributionIn(scan: ScanRel, scalar: Scalar): Distribution {
 export function dependenceOf(scan: ScanRel, conjuncts: readonly Scalar[]): number {
   if (conjuncts.length < 2 || (scan.statistics?.keys ?? []).length === 0) return 1;
   const equalities = new Map<ColumnId, Scalar>();
-  for (const equality of conjuncts.filter(isEquality)) {
+  for (let i = 0; i < conjuncts.length; i++) {
+    const equality = conjuncts[i] as Scalar;
+    if (!isEquality(equality)) continue;
     const left = analyzedIdUnder(scan, equality.left);
     const right = analyzedIdUnder(scan, equality.right);
     const own = left ?? right;
@@ -144,7 +152,7 @@ function keyAmong(scan: ScanRel, among: readonly ColumnId[]): KnownKey | undefin
   for (const { columnIds, distinct } of statistics?.keys ?? []) {
     if (columnIds.length > among.length || columnIds.length <= (best?.ids.length ?? 0)) continue;
     const ids = columnIds.map(
-      (id) => columns[table.columns.findIndex((c) => c.id === id)]?.id ?? NaN,
+      (id) => columns[positionOfColumn(table.columns, id)]?.id ?? NaN,
     );
     if (!ids.every((id) => among.includes(id))) continue;
     const apart = productOf(ids.map((id) => statisticsOf(scan, id)?.distinct ?? 1));
@@ -199,7 +207,7 @@ function statisticsOf(
   { table, columns, statistics }: ScanRel,
   id: ColumnId,
 ): ColumnStatistics | undefined {
-  const ordinal = columns.findIndex((column) => column.id === id);
+  const ordinal = positionOfColumn(columns, id);
   const column = table.columns[ordinal];
   return column === undefined ? undefined : statistics?.columns[column.id];
 }
@@ -221,7 +229,9 @@ export function hasEstimate(scan: ScanRel, conjunct: Scalar): boolean {
     case 'binary': {
       const { operator, left, right } = conjunct;
       const own = outputIds(scan);
-      const [tested, other] = usesAny(left, own) ? [left, right] : [right, left];
+      const isOnLeft = usesAny(left, own);
+      const tested = isOnLeft ? left : right;
+      const other = isOnLeft ? right : left;
       const column = knownIn(scan, tested);
       if (usesAny(other, own)) return false;
       if (operator.symbol === '=' || operator.symbol === '<>')

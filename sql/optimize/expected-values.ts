@@ -66,8 +66,15 @@ interface Planning {
 
 /** A node in a trie of estimates, whose edges are the objects that they were computed from. */
 interface KnownEstimate {
-  value: number | undefined;
-  next: Map<object, KnownEstimate> | undefined;
+  value: unknown;
+  /** The first edge and its node. Most nodes have no others, and so need no map. */
+  firstEdge: object | undefined;
+  first: KnownEstimate | undefined;
+  others: Map<object, KnownEstimate> | undefined;
+}
+
+function emptyNode(): KnownEstimate {
+  return { value: undefined, firstEdge: undefined, first: undefined, others: undefined };
 }
 
 /** Plans a statement with `work`, and adds the probes of its estimates to `probes`. */
@@ -79,7 +86,7 @@ export function* withSample<T>(
   const own = sample && {
     sample,
     probes,
-    estimates: { value: undefined, next: undefined },
+    estimates: emptyNode(),
     nodes: 0,
   };
   for (;;) {
@@ -98,26 +105,30 @@ export function* withSample<T>(
 
 /**
  * Computes an estimate once for the statement that is being planned. The search for a plan asks for the same ones many
- * times. `estimate` may depend only on its immutable arguments and on the sample, and `of` must identify it. Its probes
- * are recorded by the first call.
+ * times. `estimate` must be a top-level function that depends only on its immutable arguments and on the sample. Its
+ * probes are recorded by the first call.
  */
-export function estimatedOnce<Of extends object>(
+export function estimatedOnce<Of extends object, T>(
   of: Of,
   parts: readonly Scalar[],
-  estimate: (of: Of, parts: readonly Scalar[]) => number,
-): number {
+  estimate: (of: Of, parts: readonly Scalar[]) => T,
+): T {
   if (planning === undefined || !isRewriteOn('reuse estimates')) return estimate(of, parts);
   let known = childOf(planning, planning.estimates, of);
   for (let i = 0; i < parts.length; i++) known &&= childOf(planning, known, parts[i] as Scalar);
-  return known === undefined ? estimate(of, parts) : (known.value ??= estimate(of, parts));
+  known &&= childOf(planning, known, estimate);
+  return known === undefined ? estimate(of, parts) : ((known.value ??= estimate(of, parts)) as T);
 }
 
 /** Returns undefined if the node is missing and the trie is full. */
 function childOf(own: Planning, parent: KnownEstimate, edge: object): KnownEstimate | undefined {
-  const known = parent.next?.get(edge);
+  const known = parent.firstEdge === edge ? parent.first : parent.others?.get(edge);
   if (known !== undefined || own.nodes >= ESTIMATE_NODES_MAX.value) return known;
-  const child = { value: undefined, next: undefined };
-  (parent.next ??= new Map()).set(edge, child);
+  const child = emptyNode();
+  if (parent.first === undefined) {
+    parent.firstEdge = edge;
+    parent.first = child;
+  } else (parent.others ??= new Map()).set(edge, child);
   own.nodes++;
   return child;
 }

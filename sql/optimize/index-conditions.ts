@@ -14,7 +14,7 @@ import type {
 import { scalarKey } from '../algebra/scalar-key.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
-import { columnsIn, isVolatile } from '../algebra/walk.ts';
+import { isVolatile, usesAny } from '../algebra/walk.ts';
 import { constant } from '../binder/expressions/coerce.ts';
 import { commutatorOf } from '../functions/operators/operators.ts';
 import type { PatternMatch } from './prefix-bounds.ts';
@@ -72,12 +72,15 @@ export interface Condition extends KeyPart {
 
 export type ConditionsByColumn = ReadonlyMap<ColumnId, readonly Condition[]>;
 
+const NO_CONDITIONS: ConditionsByColumn = new Map();
+
 /** `replace` substitutes virtual columns for indexed expressions. The conditions keep the conjuncts as given. */
 export function conditionsByColumn(
   scan: ScanRel,
   conjuncts: readonly Scalar[],
   replace?: (conjunct: Scalar) => Scalar,
 ): ConditionsByColumn {
+  if (conjuncts.length === 0) return NO_CONDITIONS;
   const own = outputIds(scan);
   const byColumn = new Map<ColumnId, Condition[]>();
   const add = (column: ColumnScalar, condition: Condition): void => {
@@ -85,9 +88,13 @@ export function conditionsByColumn(
     if (list === undefined) byColumn.set(column.id, [condition]);
     else list.push(condition);
   };
-  for (const conjunct of conjuncts) {
-    for (const { column, condition } of conditionsOf(replace?.(conjunct) ?? conjunct, own))
+  for (let i = 0; i < conjuncts.length; i++) {
+    const conjunct = conjuncts[i] as Scalar;
+    const found = conditionsOf(replace?.(conjunct) ?? conjunct, own);
+    for (let at = 0; at < found.length; at++) {
+      const { column, condition } = found[at] as ColumnCondition;
       add(column, replace === undefined ? condition : { ...condition, conjunct });
+    }
   }
   const impossible = impossibleNullTest(scan, conjuncts);
   if (impossible !== undefined) add(impossible.column, impossible.condition);
@@ -329,27 +336,18 @@ function compared(
   symbol: string,
   value: Scalar,
 ): ColumnCondition[] {
-  const isExact = !isAmbiguous(column.type, value.type);
-  const make = (kind: Condition['kind'], isInclusive: boolean): ColumnCondition[] => [
-    {
-      column,
-      condition: { conjunct, kind, values: [value], isArray: false, isInclusive, isExact },
-    },
-  ];
-  switch (symbol) {
-    case '=':
-      return [equalityOn(column, conjunct, [value])];
-    case '<':
-      return make('high', false);
-    case '<=':
-      return make('high', true);
-    case '>':
-      return make('low', false);
-    case '>=':
-      return make('low', true);
-    default:
-      return [];
-  }
+  if (symbol === '=') return [equalityOn(column, conjunct, [value])];
+  const isHigh = symbol === '<' || symbol === '<=';
+  if (!isHigh && symbol !== '>' && symbol !== '>=') return [];
+  const condition: Condition = {
+    conjunct,
+    kind: isHigh ? 'high' : 'low',
+    values: [value],
+    isArray: false,
+    isInclusive: symbol.endsWith('='),
+    isExact: !isAmbiguous(column.type, value.type),
+  };
+  return [{ column, condition }];
 }
 
 function prefixRange(
@@ -440,8 +438,7 @@ function keyColumn(
 }
 
 function isIndependentOfRow(scalar: Scalar, own: ReadonlySet<ColumnId>): boolean {
-  for (const id of columnsIn(scalar)) if (own.has(id)) return false;
-  return !isVolatile(scalar);
+  return !usesAny(scalar, own) && !isVolatile(scalar);
 }
 
 /** Returns true if an index on the column can be searched for values of type `value`. */

@@ -4,6 +4,7 @@
  * of leading columns that have no equality.
  */
 import { must } from '../../base/assert.ts';
+import { filtered, appended } from '../../base/short-list.ts';
 import { fallibleColumns } from '../algebra/partial-operations.ts';
 import type { ScanRel } from '../algebra/rel.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
@@ -125,9 +126,9 @@ export function rangeSearch(searched: SearchedIndex): KeySearch {
   const match = matchOf(searched, 0);
   const { equal, low, high, isPresent, isPoint } = match;
   const used = usedBy(match);
-  const served = new Set(used.map(({ conjunct }) => conjunct));
-  const covered = new Set<Scalar>();
-  for (const { conjunct, isExact } of used) if (isExact) covered.add(conjunct);
+  const served = conjunctsBehind(used);
+  const exact = filtered(used, isExactCondition);
+  const covered = exact === used ? served : conjunctsBehind(exact);
   const rows = rowsOfMatch(searched, match);
   return {
     equal,
@@ -141,6 +142,19 @@ export function rangeSearch(searched: SearchedIndex): KeySearch {
     served,
     rows,
   };
+}
+
+const NO_CONJUNCTS: ReadonlySet<Scalar> = new Set();
+
+function conjunctsBehind(conditions: readonly Condition[]): ReadonlySet<Scalar> {
+  if (conditions.length === 0) return NO_CONJUNCTS;
+  const conjuncts = new Set<Scalar>();
+  for (let i = 0; i < conditions.length; i++) conjuncts.add((conditions[i] as Condition).conjunct);
+  return conjuncts;
+}
+
+function isExactCondition({ isExact }: Condition): boolean {
+  return isExact;
 }
 
 /**
@@ -265,25 +279,26 @@ interface Branch {
 
 function matchOf(searched: SearchedIndex, from: number, branch?: Branch): Match {
   const { index, ids } = searched;
-  const equal: Condition[] = [];
+  let equal: Condition[] = [];
   let combinations = 1;
   let usable = usableAt(searched, from, branch);
   for (;;) {
     // Use the equality with the fewest values. Other conditions on the column remain as filters.
     let chosen: Condition | undefined;
-    for (const each of usable) {
+    for (let i = 0; i < usable.length; i++) {
+ const each = usable[i] as Condition;
       if (each.kind !== 'equal' || combinationsOf(each) * combinations > COMBINATIONS_MAX.value)
         continue;
       if (chosen === undefined || countOf(each) < countOf(chosen)) chosen = each;
     }
     if (chosen === undefined) break;
-    equal.push(chosen);
+    equal = appended(equal, chosen);
     combinations *= combinationsOf(chosen);
     usable = usableAt(searched, from + equal.length, branch);
   }
-  const ofKind = (wanted: Condition['kind']): Condition[] =>
-    usable.filter(({ kind }) => kind === wanted).slice(0, BOUNDS_MAX.value);
-  const [lows, highs, present] = [ofKind('low'), ofKind('high'), ofKind('present')];
+  const lows = boundsOfKind(usable, 'low');
+  const highs = boundsOfKind(usable, 'high');
+  const present = boundsOfKind(usable, 'present');
   const following = from + equal.length + 1;
   return {
     equal,
@@ -294,10 +309,21 @@ function matchOf(searched: SearchedIndex, from: number, branch?: Branch): Match 
       index.isUnique &&
       equal.length === ids.length &&
       equal.every((part) => !part.values.includes(undefined)),
-    bounds: [...lows, ...highs, ...present],
+    bounds: usable.length === 0 ? NO_CONDITIONS : lows.concat(highs, present),
     from,
     combinations,
   };
+}
+
+const NO_CONDITIONS: readonly Condition[] = [];
+
+function boundsOfKind(usable: readonly Condition[], kind: Condition['kind']): readonly Condition[] {
+  let bounds: Condition[] = [];
+  for (let i = 0; i < usable.length && bounds.length < BOUNDS_MAX.value; i++) {
+    const each = usable[i] as Condition;
+    if (each.kind === kind) bounds = appended(bounds, each);
+  }
+  return bounds;
 }
 
 function usableAt(
@@ -306,14 +332,16 @@ function usableAt(
   branch: Branch | undefined,
 ): readonly Condition[] {
   const id = ids[position];
-  if (id === undefined) return [];
+  if (id === undefined) return NO_CONDITIONS;
   const column = must(index.columns[position]);
-  const all = [...(branch?.conditions.get(id) ?? []), ...(conditions.get(id) ?? [])];
-  return all.filter((each) => each.conjunct !== branch?.of && fitsOrder(each, column));
+  const own = conditions.get(id) ?? NO_CONDITIONS;
+  const all = branch?.conditions.get(id)?.concat(own) ?? own;
+  if (all.length === 0) return all;
+  return filtered(all, (each) => each.conjunct !== branch?.of && fitsOrder(each, column));
 }
 
-function usedBy({ equal, bounds }: Match): Condition[] {
-  return [...equal, ...bounds];
+function usedBy({ equal, bounds }: Match): readonly Condition[] {
+  return bounds.length === 0 ? equal : equal.concat(bounds);
 }
 
 export function combinationsOf({ values, isArray }: KeyPart): number {
@@ -326,12 +354,13 @@ function boundOf(
   searched: SearchedIndex,
   position: number,
 ): Bound | undefined {
-  const [first] = conditions;
+  const first = conditions[0];
   if (first === undefined) return undefined;
   const { values, isInclusive, atBound } = first;
   const expr = must(values[0]);
   const also = boundOf(conditions.slice(1), searched, position);
-  const [following, id] = [searched.index.columns[position], searched.ids[position]];
+  const following = searched.index.columns[position];
+  const id = searched.ids[position];
   if (!isInclusive || atBound === undefined || following === undefined)
     return { expr, isInclusive, within: undefined, also };
   const next = atBound.flatMap(({ column, condition }) =>
@@ -365,19 +394,25 @@ function rowsOfMatch({ scan, ids }: SearchedIndex, match: Match): number {
       : rows * (isOpen ? OPEN_RANGE_FRACTION : RANGE_FRACTION);
   }
   let rows = tableRows(scan);
-  const estimated = new Set<Scalar>();
-  for (const [i, part] of equal.entries()) {
-    if (part.isExact && hasEstimate(scan, part.conjunct)) estimated.add(part.conjunct);
-    else rows *= fractionOfKey(scan, must(ids[from + i]), part);
+  let estimated: Scalar[] = [];
+  for (let i = 0; i < equal.length; i++) {
+    const part = equal[i] as Condition;
+    if (!part.isExact || !hasEstimate(scan, part.conjunct))
+      rows *= fractionOfKey(scan, must(ids[from + i]), part);
+    else if (!estimated.includes(part.conjunct)) estimated = appended(estimated, part.conjunct);
   }
-  // A bound already excludes NULL.
-  const narrowing = bounds.filter(({ kind }) => kind !== 'present' || (low ?? high) === undefined);
-  const range = [...new Set(narrowing.map(({ conjunct }) => conjunct))];
+  let range: Scalar[] = [];
+  for (let i = 0; i < bounds.length; i++) {
+    const { kind, conjunct } = bounds[i] as Condition;
+    // A bound already excludes NULL.
+    const narrows = kind !== 'present' || (low ?? high) === undefined;
+    if (narrows && !range.includes(conjunct)) range = appended(range, conjunct);
+  }
   const fraction = fractionOf(scan, range);
   const isGuess = !isOpen && !range.some((each) => hasEstimate(scan, each));
   return (
     rows *
-    fractionOf(scan, [...estimated]) *
+    fractionOf(scan, estimated) *
     (isGuess ? Math.min(fraction, RANGE_FRACTION) : fraction)
   );
 }

@@ -13,7 +13,7 @@ import {
 } from './access-path.ts';
 import { chooseBitmap, rowsIn } from './bitmap-path.ts';
 import { rowsOf } from './cardinality.ts';
-import { conjunctsOf, isEquality } from './conditions.ts';
+import { isEquality, conjunctsWith } from './conditions.ts';
 import type { Costed, PlanRequest } from './cost.ts';
 import { REQUEST_COST, SEEK_COST } from './cost.ts';
 import { FEW_ROWS, isLarge, tableRows } from './estimate.ts';
@@ -50,11 +50,11 @@ export function costScan(
   keys: readonly SortKeyRel[],
   { columns, goal }: PlanRequest,
 ): ScanCost {
-  const [first] = keys;
+  const first = keys[0];
   const isExact = first !== undefined && first.isApproximate !== true;
   const order = isExact ? { keys, limit: goal < Infinity ? goal : undefined } : undefined;
   const path = chooseAccess(scan, conjuncts, order, columns);
-  const all = [...conjunctsOf(scan.guard), ...conjuncts];
+  const all = conjunctsWith(scan.guard, conjuncts);
   const rows = rowsOf(filtered(scan, conjuncts));
   const method =
     combinedIndexes({ scan, conjuncts: all }, path, rows, goal) ?? oneIndex(scan, path);
