@@ -10,7 +10,15 @@ import { TRACKED_STATISTICS_FUNCTIONS } from '../functions/system/statistics-fun
 import { STORED_SIZE_FUNCTIONS } from '../functions/system/stored-size-functions.ts';
 import { columnsOfChange, columnsOfOutcome, mapChange, scalarsOfChange } from './change-parts.ts';
 import type { ColumnId, Scalar } from './scalar.ts';
-import type { AggregateCallRel, FrameBoundRel, Rel, SortKeyRel, WindowCallRel, AggregateRel, RelColumn } from './rel.ts';
+import type {
+  AggregateCallRel,
+  FrameBoundRel,
+  Rel,
+  SortKeyRel,
+  WindowCallRel,
+  AggregateRel,
+  RelColumn,
+} from './rel.ts';
 import { outputColumns } from './rel.ts';
 import { containsObjectNames } from '../types/sql-type.ts';
 import { PGP_FUNCTIONS } from '../functions/crypto/encryption-functions.ts';
@@ -391,6 +399,7 @@ export function mayBeObservedRel(rel: Rel): boolean {
 /** Collects the columns that an expression references, including the outer references of its subqueries. */
 export function columnsIn(scalar: Scalar, into: Set<ColumnId> = new Set()): Set<ColumnId> {
   if (scalar.kind === 'column') return into.add(scalar.id);
+  if (scalar.kind === 'cast') return columnsIn(scalar.operand, into);
   if (scalar.kind === 'binary') return columnsIn(scalar.right, columnsIn(scalar.left, into));
   if (scalar.kind === 'subquery') for (const id of freeColumns(scalar.query)) into.add(id);
   const operands = operandsOf(scalar);

@@ -30,8 +30,7 @@ export function copiesIn({ ctx, scope }: Place): Copies {
   };
   let level: Scope | undefined = scope;
   for (; level !== undefined; level = ctx.isInGroupingSets ? undefined : level.parent)
-    for (const { columns } of level.tables)
-      columns.forEach(noteCopy);
+    for (const { columns } of level.tables) columns.forEach(noteCopy);
   return copies;
 }
 

@@ -13,7 +13,46 @@ export interface ScalarFrame {
   readonly ctx: EvalContext;
   readonly outer: readonly Datum[];
   /** Cached results of subqueries and invariant expressions. All frames of an execution share it. */
-  readonly memo: Map<object, unknown>;
+  readonly memo: Memo;
+}
+
+/** The part of `Map` that the users of a memo need. */
+export interface Memo extends Iterable<[object, unknown]> {
+  readonly size: number;
+  get(key: object): unknown;
+  has(key: object): boolean;
+  set(key: object, value: unknown): this;
+  delete(key: object): void;
+}
+
+/** A memo that creates its map on the first write, because most executions cache nothing. */
+export class LazyMemo implements Memo {
+  #entries: Map<object, unknown> | undefined;
+
+  get size(): number {
+    return this.#entries?.size ?? 0;
+  }
+
+  get(key: object): unknown {
+    return this.#entries?.get(key);
+  }
+
+  has(key: object): boolean {
+    return this.#entries?.has(key) === true;
+  }
+
+  set(key: object, value: unknown): this {
+    (this.#entries ??= new Map()).set(key, value);
+    return this;
+  }
+
+  delete(key: object): void {
+    this.#entries?.delete(key);
+  }
+
+  [Symbol.iterator](): Iterator<[object, unknown]> {
+    return (this.#entries ??= new Map()).entries();
+  }
 }
 
 /** A compiled expression. The row must have the slot layout of the plan node that it was compiled for. */

@@ -56,7 +56,7 @@ export function* visitRows(
 
 export function* visitBatches(operator: Operator, visit: Visit, yielder: Yielder): Steps<void> {
   for (let batch = yield* operator.next(); batch !== undefined; batch = yield* operator.next()) {
-    yield* yielder.each(batch, visit);
+    yield* yielder.startEach(batch, visit);
   }
 }
 
@@ -168,12 +168,37 @@ export class Yielder {
   }
 
   *each<T>(items: readonly T[], handle: (item: T, index: number) => void): Steps<void> {
+    yield* this.startEach(items, handle);
+  }
+
+  /** Like `each`, but begins at once, and returns the remaining steps. */
+  startEach<T>(items: readonly T[], handle: (item: T, index: number) => void): Steps<void> {
     this.#ports.signal.throwIfAborted();
-    for (let at = 0; at < items.length;) {
+    const at = this.#handleUntilDue(items, 0, handle);
+    return at < 0 ? NO_STEPS : this.#resumeEach(items, at, handle);
+  }
+
+  *#resumeEach<T>(
+    items: readonly T[],
+    from: number,
+    handle: (item: T, index: number) => void,
+  ): Steps<void> {
+    for (let at = from; at >= 0; at = this.#handleUntilDue(items, at, handle))
+      yield* this.yieldNow();
+  }
+
+  /** Returns the position at which to continue after yielding, or -1 if all items are handled and no yield is due. */
+  #handleUntilDue<T>(
+    items: readonly T[],
+    from: number,
+    handle: (item: T, index: number) => void,
+  ): number {
+    for (let at = from; at < items.length;) {
       const count = this.#handleSome(items, at, handle);
       at += count;
-      if (this.isDue(count)) yield* this.yieldNow();
+      if (this.isDue(count)) return at;
     }
+    return -1;
   }
 
   /** Handles one stride of items, stopping early after an expensive one. Returns the number handled. */

@@ -102,7 +102,7 @@ export interface RandomContext {
   randomBits(): bigint;
   /** Seeds the session's `random()` sequence, for `setseed()`. `seed` is between -1 and 1. */
   seedRandom(seed: number): void;
-  /** Returns fresh random bytes on each call, for `gen_random_uuid()`. */
+  /** Returns fresh random bytes on each call, for `gen_random_uuid()`. The caller must not modify them. */
   randomBytes(count: number): Uint8Array;
   /**
    * Returns random bytes that stay the same when the evaluation is repeated after a wait. The awaited work may depend

@@ -7,7 +7,7 @@ import { md5, sha1 } from '@noble/hashes/legacy.js';
 import { sha224, sha256, sha384, sha512 } from '@noble/hashes/sha2.js';
 import type { CHash } from '@noble/hashes/utils.js';
 import { SqlError } from '../errors/sql-error.ts';
-import { formatUuid } from '../types/text/uuid.ts';
+import { uuidOfVersion, formatUuid } from '../types/text/uuid.ts';
 import { BYTEA, INT4, INT8, OID, TEXT, UUID, VOID } from '../types/sql-type.ts';
 import type { ClockContext, RandomContext } from './eval-context.ts';
 import { entry } from './function-entry.ts';
@@ -24,13 +24,6 @@ const VOLATILE = { volatility: 'volatile' } as const;
 const GREGORIAN_TICKS = 131_659_776_000_000_000n;
 const RANDOM_BYTES_MAX = 1024;
 
-function uuidOf(bytes: Uint8Array, version: number): string {
-  const uuid = Buffer.from(bytes.subarray(0, 16));
-  uuid[6] = ((uuid[6] ?? 0) & 0x0f) | (version << 4);
-  uuid[8] = ((uuid[8] ?? 0) & 0x3f) | 0x80;
-  return formatUuid(uuid);
-}
-
 /** Generates a time-based (version 1) UUID. The MAC address field is random, which its multicast bit indicates. */
 function timeUuid(ctx: ClockContext & RandomContext): string {
   const ticks = ctx.clockMicros() * 10n + GREGORIAN_TICKS;
@@ -40,13 +33,13 @@ function timeUuid(ctx: ClockContext & RandomContext): string {
   bytes.writeUInt16BE(Number((ticks >> 48n) & 0x0fffn), 6);
   bytes.set(ctx.randomBytes(8), 8);
   bytes[10] = (bytes[10] ?? 0) | 1;
-  return uuidOf(bytes, 1);
+  return uuidOfVersion(bytes, 1);
 }
 
 function named(hash: (message: Uint8Array) => Uint8Array, version: number) {
   return (space: string, name: string): string => {
     const head = Buffer.from(space.replaceAll('-', ''), 'hex');
-    return uuidOf(hash(Buffer.concat([head, Buffer.from(name, 'utf8')])), version);
+    return uuidOfVersion(hash(Buffer.concat([head, Buffer.from(name, 'utf8')])), version);
   };
 }
 
@@ -55,7 +48,7 @@ const SPACES = { dns: '0', url: '1', oid: '2', x500: '4' } as const;
 const UUIDS: readonly FunctionEntry[] = [
   entry('uuid_generate_v1', [], UUID, (ctx) => timeUuid(ctx), VOLATILE),
   entry('uuid_generate_v1mc', [], UUID, (ctx) => timeUuid(ctx), VOLATILE),
-  entry('uuid_generate_v4', [], UUID, (ctx) => uuidOf(ctx.randomBytes(16), 4), VOLATILE),
+  entry('uuid_generate_v4', [], UUID, (ctx) => uuidOfVersion(ctx.randomBytes(16), 4), VOLATILE),
   entry('uuid_generate_v3', [UUID, TEXT], UUID, named(md5, 3)),
   entry('uuid_generate_v5', [UUID, TEXT], UUID, named(sha1, 5)),
   entry('uuid_nil', [], UUID, () => formatUuid(Buffer.alloc(16))),

@@ -244,7 +244,9 @@ export function boundedPaths(scan: ScanRel, conjuncts: readonly Scalar[]): Acces
   const searches = searchesFor(scan, conjuncts);
   return orderedIndexes(scan)
     .flatMap((index) => pathsOf(searches, index, undefined))
-    .filter((path) => path.skip === undefined && (isBounded(path) || path.index.where !== undefined));
+    .filter(
+      (path) => path.skip === undefined && (isBounded(path) || path.index.where !== undefined),
+    );
 }
 
 /**
@@ -403,7 +405,9 @@ function inOrder({ view, replace, paths }: IndexSearches, requested: RequestedOr
   return paths.map((path) => {
     const mayBeOrdered = path.interval === undefined || keys.length === 0;
     const order = mayBeOrdered ? orderOf(view.scan, view.index, path.equal, keys) : undefined;
-    return order === undefined ? path : { ...path, isReverse: order === 'reverse', isOrdered: true };
+    return order === undefined
+      ? path
+      : { ...path, isReverse: order === 'reverse', isOrdered: true };
   });
 }
 

@@ -91,16 +91,14 @@ function estimated(rel: Rel): number {
 
 /** Estimates how many rows of a relation satisfy the conditions. */
 function passing(rel: Rel, conjuncts: readonly Scalar[]): number {
-  if (rel.kind === 'filter')
-    return passing(rel.input, conjunctsWith(rel.condition, conjuncts));
+  if (rel.kind === 'filter') return passing(rel.input, conjunctsWith(rel.condition, conjuncts));
   if (
     rel.kind === 'project' &&
     rel.items.every(({ column, expr }) => columnUnder(expr)?.id === column.id)
   )
     return passing(rel.input, conjuncts);
   if (rel.kind !== 'scan') return rowsOf(rel) * fractionIn([rel], conjuncts);
-  if (isAnalyzed(rel))
-    return tableRows(rel) * fractionOf(rel, conjunctsWith(rel.guard, conjuncts));
+  if (isAnalyzed(rel)) return tableRows(rel) * fractionOf(rel, conjunctsWith(rel.guard, conjuncts));
   const { rows, served } = chooseAccess(rel, conjuncts);
   const filters = conjuncts.filter((condition) => !served.has(condition));
   return rows * filters.reduce((part, each) => part * defaultFilterFraction(rel, each), 1);

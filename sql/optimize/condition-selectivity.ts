@@ -320,7 +320,7 @@ function rangeEstimate(column: Distribution, bounds: readonly Bound[]): Estimate
     let to = present;
     let unknown = 0;
     for (let i = 0; i < bounds.length; i++) {
- const bound = bounds[i] as Bound;
+      const bound = bounds[i] as Bound;
       const below = fractionBeforeBound(column, bound, valueOf);
       if (below === undefined) unknown++;
       else if (bound.isLow) from = Math.max(from, below);

@@ -70,8 +70,7 @@ function populationOf(scan: ScanRel): Population {
   return {
     id: scan.table.id,
     rows: tableRows(scan),
-    inputOf: (id) =>
-      id === scan.keyColumn.id || positionOfColumn(scan.columns, id) >= 0 ? 0 : -1,
+    inputOf: (id) => (id === scan.keyColumn.id || positionOfColumn(scan.columns, id) >= 0 ? 0 : -1),
     distributionOf: (scalar) => distributionIn(scan, scalar),
   };
 }
@@ -151,9 +150,7 @@ function keyAmong(scan: ScanRel, among: readonly ColumnId[]): KnownKey | undefin
   let best: KnownKey | undefined;
   for (const { columnIds, distinct } of statistics?.keys ?? []) {
     if (columnIds.length > among.length || columnIds.length <= (best?.ids.length ?? 0)) continue;
-    const ids = columnIds.map(
-      (id) => columns[positionOfColumn(table.columns, id)]?.id ?? NaN,
-    );
+    const ids = columnIds.map((id) => columns[positionOfColumn(table.columns, id)]?.id ?? NaN);
     if (!ids.every((id) => among.includes(id))) continue;
     const apart = productOf(ids.map((id) => statisticsOf(scan, id)?.distinct ?? 1));
     best = { ids, dependence: Math.max(1, apart / distinct) };

@@ -286,7 +286,7 @@ function matchOf(searched: SearchedIndex, from: number, branch?: Branch): Match 
     // Use the equality with the fewest values. Other conditions on the column remain as filters.
     let chosen: Condition | undefined;
     for (let i = 0; i < usable.length; i++) {
- const each = usable[i] as Condition;
+      const each = usable[i] as Condition;
       if (each.kind !== 'equal' || combinationsOf(each) * combinations > COMBINATIONS_MAX.value)
         continue;
       if (chosen === undefined || countOf(each) < countOf(chosen)) chosen = each;
@@ -411,9 +411,7 @@ function rowsOfMatch({ scan, ids }: SearchedIndex, match: Match): number {
   const fraction = fractionOf(scan, range);
   const isGuess = !isOpen && !range.some((each) => hasEstimate(scan, each));
   return (
-    rows *
-    fractionOf(scan, estimated) *
-    (isGuess ? Math.min(fraction, RANGE_FRACTION) : fraction)
+    rows * fractionOf(scan, estimated) * (isGuess ? Math.min(fraction, RANGE_FRACTION) : fraction)
   );
 }
 

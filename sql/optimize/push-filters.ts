@@ -3,6 +3,7 @@
  * it, or into the lowest join that has all its columns. Columns of an outer query count as constants. Outer joins are
  * simplified on the way (outer-joins.ts). Running the pass again adds no condition twice.
  */
+import { appended } from '../../base/short-list.ts';
 import type { ColumnId, Scalar } from '../algebra/scalar.ts';
 import type { JoinRel, ProjectItem, ProjectRel, Rel, SetRel } from '../algebra/rel.ts';
 import { outputIds } from '../algebra/rel.ts';
@@ -390,5 +391,12 @@ export function split<T>(
   items: readonly T[],
   test: (item: T) => boolean,
 ): { readonly yes: readonly T[]; readonly no: readonly T[] } {
-  return { yes: items.filter(test), no: items.filter((item) => !test(item)) };
+  let yes: T[] = [];
+  let no: T[] = [];
+  for (let i = 0; i < items.length; i++) {
+    const item = items[i] as T;
+    if (test(item)) yes = appended(yes, item);
+    else no = appended(no, item);
+  }
+  return { yes, no };
 }

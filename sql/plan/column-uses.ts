@@ -99,10 +99,11 @@ export function insertUsesOf(target: Target): ColumnUse[] {
 
 function readsOf(scan: ScanRel, lineage: ColumnLineage): ColumnReads[] {
   const columns = new Map<string, Usage>();
-  for (const [ordinal, { id }] of scan.columns.entries()) {
-    const [usage, column] = [lineage.usageOf(id), scan.table.columns[ordinal]];
+  scan.columns.forEach(({ id }, ordinal) => {
+    const usage = lineage.usageOf(id);
+    const column = scan.table.columns[ordinal];
     if (usage !== undefined && column?.isHidden === false) columns.set(column.name, usage);
-  }
+  });
   if (columns.size === 0) return [];
   const tableIds = new Set(tablesOf(scan).map(storageIdOf));
   const key = `${scan.table.id} ${tableIds.size} ${[...columns].join()}`;

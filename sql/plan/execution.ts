@@ -1,4 +1,5 @@
 /** The environment of one execution of a plan: its transaction, parameters and limits. */
+import type { Memo } from '../compile/frame.ts';
 import type { RowLocker } from '../exec/operators/lock-operators.ts';
 import type { FilteredScan } from './filters/scan-filter.ts';
 import type { Frame } from './frame.ts';
@@ -34,7 +35,7 @@ export type DistributionMode = 'never' | 'where it pays' | 'always';
 
 export interface Execution extends SpeculativePorts {
   /** Set in a runahead task, which may use the finished results in the memo of the real execution. */
-  readonly realMemo?: ReadonlyMap<object, unknown>;
+  readonly realMemo?: Pick<Memo, 'get' | 'has'>;
   readonly kv: Pick<
     KvClient,
     'latestGet' | 'latestScan' | 'largeValues' | 'keepVersions' | 'uniqueInt'

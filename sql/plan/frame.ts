@@ -4,7 +4,7 @@ import type { CandidateReads } from '../../base/kv/candidate-reads.ts';
 import type { KvTxn, LockOptions } from '../../base/kv/kv-txn.ts';
 import type { LockTarget } from '../algebra/rel.ts';
 import type { ColumnId } from '../algebra/scalar.ts';
-import type { ScalarFrame } from '../compile/frame.ts';
+import { type ScalarFrame, LazyMemo } from '../compile/frame.ts';
 import { NO_MEMO, NO_ROW } from '../compile/frame.ts';
 import { internalError } from '../errors/sql-error.ts';
 import type { ChangeReader } from '../exec/operators/change-operator.ts';
@@ -67,7 +67,7 @@ export function programFrame(execution: Execution): Frame {
 }
 
 export function rootFrame(execution: Execution): Frame {
-  return newFrame(execution, execution.parameters, execution.evalContext, NO_ROW, new Map());
+  return newFrame(execution, execution.parameters, execution.evalContext, NO_ROW, new LazyMemo());
 }
 
 /** Returns the frame for a subquery, which the plan nodes above it do not affect. */

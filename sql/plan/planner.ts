@@ -254,6 +254,7 @@ function* planQuery(
   const isWaiting = someInRel(rel, mayWait);
   const needsNames = someInRel(rel, looksUpObjectNames);
   const { views, viewsOfPolicies, unreadTables } = ctx;
+  const unread = { views, viewsOfPolicies, unreadTables };
   const tables = tablesIn(bound);
   const changesSettings = someInRel(rel, isSettingChange);
   const isPlain =
@@ -315,7 +316,7 @@ function* planQuery(
     choosePartition: isCursor ? undefined : partitionChoiceOf(ctx, rel),
     ...counter,
     open: (execution) =>
-      checkingViews({ views, viewsOfPolicies, unreadTables }, execution, () =>
+      checkingViews(unread, execution, () =>
         changes
           ? openWithChanges(node, project, shared.values(), execution)
           : openQuery(opened, project, late, execution),
@@ -572,13 +573,15 @@ function* planChange(
   const rows = returning === undefined ? 0 : node.source.rows;
   const root = { ...node, rows, subplans, children: [node.source] };
   const outline = new PlanOutline(root, partitions !== undefined);
+  const { views, viewsOfPolicies, unreadTables } = ctx;
+  const unread = { views, viewsOfPolicies, unreadTables };
   return {
     columns: returning === undefined ? undefined : returningColumns(returning),
     parameterTypes: ctx.parameters.finish(),
     tables,
     changesOnlyTemporary: changesOnlyTemporaryTables(rel),
     past: historicalRelationsOf(ctx, scansIn(rel)),
-    views: ctx.views,
+    views,
     isReadOnly: false,
     parents: parentsIn(whole),
     hasChangesWithin: changes,
@@ -618,7 +621,7 @@ function* planChange(
       : rehearsalOf(rel, node.source, node.queuesNoEvents !== true || mayClaimKeys(change)),
     choosePartition: partitionChoiceOf(ctx, rel),
     open: (execution) =>
-      checkingViews(ctx, execution, () =>
+      checkingViews(unread, execution, () =>
         openChange(node, change, execution, tracksWrites ? shared.values() : undefined),
       ),
     explain: (how) => explained(root, how, ineligibility && INELIGIBLE[ineligibility]),
@@ -666,14 +669,11 @@ function* openChange(
 ): Steps<Running | undefined> {
   if (execution.txn === undefined) return undefined;
   const frame = rootFrame(execution);
-  const word = commandTagPrefix(change.kind);
   try {
-    const run = (): Steps<Changed> => node.run(frame);
-    const changed = yield* shared === undefined ? run() : runWithModifyingCtes(shared, frame, run);
-    // With RETURNING, the command tag counts the rows that the client has fetched.
-    const isReturning = changed.rows !== undefined;
-    const tag = (fetched: number): string => `${word} ${isReturning ? fetched : changed.count}`;
-    return { rows: returnedRows(changed), tag, changed: changed.count };
+    const changed = yield* shared === undefined
+      ? node.run(frame)
+      : runWithModifyingCtes(shared, frame, node.run.bind(node, frame));
+    return runningChange(change, changed);
   } catch (error) {
     if (change.kind === 'insert')
       yield* checkSchemaOfRejection(error, fenceProbeOf(change.table).fence, execution);
@@ -681,6 +681,13 @@ function* openChange(
   } finally {
     closeCachedRows(frame);
   }
+}
+
+function runningChange({ kind }: Change, changed: Changed): Running {
+  // With RETURNING, the command tag counts the rows that the client has fetched.
+  const tag = (fetched: number): string =>
+    `${commandTagPrefix(kind)} ${changed.rows === undefined ? changed.count : fetched}`;
+  return { rows: returnedRows(changed), tag, changed: changed.count };
 }
 
 function returningColumns({ items, sources }: BoundReturning): ResultColumn[] {

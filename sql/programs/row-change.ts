@@ -10,7 +10,7 @@ import { must } from '../../base/assert.ts';
 import type { FencedKey, KvRow, LockedRow, LockOptions, TableFence } from '../../base/kv/kv-txn.ts';
 import type { LockStrength } from '../../base/kv/lock-strength.ts';
 import type { RowTxn } from '../../base/kv/row-programs.ts';
-import { eachMaybe, thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
+import { thenMaybe, type MaybePromise } from '../../base/maybe-promise.ts';
 import { appended } from '../../base/short-list.ts';
 import type { Key } from '../../base/span.ts';
 import { run, wait, type Steps } from '../../base/steps.ts';
@@ -251,7 +251,9 @@ export class CompiledChange {
     if (used !== undefined) throw duplicateKey(this.codec, used, row, args.frame.ctx);
     const result = this.returning.isEmpty ? NO_ROW : this.returning.valuesOf(row, args.frame);
     if (decision.mayBeValid && decision.present.length === 0) return result;
-    return thenMaybe(result, checkReferences.bind(undefined, txn, args, session, decision));
+    return result instanceof Promise
+      ? result.then(checkReferences.bind(undefined, txn, args, session, decision))
+      : checkReferences(txn, args, session, decision, result);
   }
 
   #presumesUnused(
@@ -273,14 +275,14 @@ export class CompiledChange {
     if (row !== undefined) {
       const unique = uniqueKeysOf(this.codec, row);
       return this.change.kind === 'insert'
-        ? this.inserted(row, unique, args)
+        ? this.inserted(row, unique, args, this.table.hasPrimaryKey ? unique[0] : undefined)
         : run(this.#decideUpsert(txn, row, unique, args));
     }
     const key = must(args.key);
     const locked = session === undefined ? this.#lockRow(txn, key, args) : session.lockRow(key);
     return locked instanceof Promise
-      ? locked.then(this.#decideLocked.bind(this, txn, args, session, key))
-      : this.#decideLocked(txn, args, session, key, locked);
+      ? locked.then(this.#decideLocked.bind(this, txn, args, session))
+      : this.#decideLocked(txn, args, session, locked);
   }
 
   *#decideUpsert(
@@ -316,7 +318,7 @@ export class CompiledChange {
     }
     if (change.set.length === 0) return undefined;
     const stored = conflict.value ? conflict : yield* wait(this.#lockRow(txn, conflict.key, args));
-    return yield* wait(this.#decideLocked(txn, args, undefined, conflict.key, stored));
+    return yield* wait(this.#decideLocked(txn, args, undefined, stored));
   }
 
   #lockRow(txn: RowTxn, key: Key, args: ChangeArguments): MaybePromise<LockedRow | undefined> {
@@ -333,12 +335,11 @@ export class CompiledChange {
     txn: RowTxn,
     args: ChangeArguments,
     session: ChangeSession | undefined,
-    key: Key,
-    locked: Pick<LockedRow, 'value'> | undefined,
+    locked: Pick<LockedRow, 'key' | 'value'> | undefined,
   ): MaybePromise<Decision | undefined> {
     if (locked?.value === undefined) return undefined;
     session?.countRow();
-    const stored = { key, value: locked.value };
+    const stored = locked as KvRow;
     const isInSession = session !== undefined;
     if (this.change.readsRevision) return run(this.#decideReading(txn, stored, args, isInSession));
     let first: MaybePromise<Decision | undefined>;
@@ -409,10 +410,11 @@ export class CompiledChange {
     return row;
   }
 
-  inserted(row: Row, unused: readonly Key[], args: ChangeArguments): Decision {
+  /** `key` is the row's primary key, if the caller has it. */
+  inserted(row: Row, unused: readonly Key[], args: ChangeArguments, key?: Key): Decision {
     const { present, mayBeValid } =
       args.links.length === 0 ? NO_REFERENCES : referencesOf(args.links, undefined, row, args);
-    const writes = insertWrites(this.codec, row);
+    const writes = insertWrites(this.codec, row, key);
     return { row, before: undefined, unused, writes, present, mayBeValid };
   }
 
@@ -510,26 +512,55 @@ function checkReferences(
   decision: Decision,
   result: Row,
 ): MaybePromise<Row | undefined> {
-  const { present, mayBeValid, row, before } = decision;
-  const locking = eachMaybe(present, ({ indexOid, link, key }) => {
+  const locking = lockReferenced(txn, args, session, decision.present, 0);
+  const checking =
+    locking instanceof Promise
+      ? locking.then(areReferencesValid.bind(undefined, txn, args, decision))
+      : areReferencesValid(txn, args, decision);
+  return checking instanceof Promise
+    ? checking.then(afterReferences.bind(undefined, session, decision, result))
+    : afterReferences(session, decision, result, checking);
+}
+
+/** Takes the constraint locks of the references from the index `from` on, one after another. */
+function lockReferenced(
+  txn: RowTxn,
+  args: ChangeArguments,
+  session: ChangeSession | undefined,
+  references: readonly Reference[],
+  from: number,
+): MaybePromise<void> {
+  const { timeoutMs } = args.lock;
+  for (let i = from; i < references.length; i++) {
+    const { indexOid, link, key } = references[i] as Reference;
     args.countScans(link.to, indexOid, 1);
-    const { timeoutMs } = args.lock;
     const isDeferred = link.key.timing !== undefined && session?.isDeferred(link) !== false;
     const locked = link.lockKeys(txn, [key], { strength: 'key share', timeoutMs, isDeferred });
-    return locked instanceof Promise ? locked.then(() => undefined) : undefined;
-  });
-  const checking = thenMaybe(
-    locking,
-    () =>
-      mayBeValid &&
-      ((txn.presumptions !== undefined && presumesPresent(txn.presumptions, decision, args)) ||
-        arePresent(txn, present)),
-  );
-  if (checking === true) return result;
-  return thenMaybe(checking, (isValid) => {
-    if (isValid) return result;
-    return session && thenMaybe(run(session.checkReferences(row, before)), () => result);
-  });
+    if (locked instanceof Promise)
+      return locked.then(lockReferenced.bind(undefined, txn, args, session, references, i + 1));
+  }
+  return undefined;
+}
+
+function areReferencesValid(
+  txn: RowTxn,
+  args: ChangeArguments,
+  decision: Decision,
+): MaybePromise<boolean> {
+  if (!decision.mayBeValid) return false;
+  const { presumptions } = txn;
+  const isPresumed = presumptions !== undefined && presumesPresent(presumptions, decision, args);
+  return isPresumed || arePresent(txn, decision.present);
+}
+
+function afterReferences(
+  session: ChangeSession | undefined,
+  { row, before }: Decision,
+  result: Row,
+  areValid: boolean,
+): MaybePromise<Row | undefined> {
+  if (areValid) return result;
+  return session && thenMaybe(run(session.checkReferences(row, before)), () => result);
 }
 
 function presumesPresent(

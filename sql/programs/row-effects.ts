@@ -46,14 +46,12 @@ export function writeUnlessUsed(
   effects: RowEffects,
   lock: LockOptions | undefined,
 ): MaybePromise<Key | undefined> {
-  const { unused, writes } = effects;
-  const write = (used: Key | undefined): MaybePromise<Key | undefined> => {
-    const writing = used === undefined ? applyWrites(txn, writes, table) : undefined;
-    return writing instanceof Promise ? writing.then(() => undefined) : used;
-  };
+  const { unused } = effects;
   if (lock === undefined)
-    return thenMaybe(txn.getMany(unused, table), (values) => write(firstUsed(unused, values)));
-  if (unused.length === 0) return write(undefined);
+    return thenMaybe(txn.getMany(unused, table), (values) =>
+      writeUnless(txn, table, effects, firstUsed(unused, values)),
+    );
+  if (unused.length === 0) return writeUnless(txn, table, effects, undefined);
   const claim = {
     strength: lock.strength,
     wait: lock.wait,
@@ -65,8 +63,17 @@ export function writeUnlessUsed(
   return thenMaybe(txn.lock(unused, table, claim), (locked) => {
     let at = 0;
     while (at < unused.length && locked[at]?.value === undefined) at++;
-    return write(unused[at]);
+    return writeUnless(txn, table, effects, unused[at]);
   });
+}
+
+function writeUnless(
+  txn: RowTxn,
+  table: TableFence,
+  { writes }: RowEffects,
+  used: Key | undefined,
+): MaybePromise<Key | undefined> {
+  return used ?? (applyWrites(txn, writes, table) as MaybePromise<undefined>);
 }
 
 export function arePresent(txn: RowTxn, keys: readonly FencedKey[]): MaybePromise<boolean> {

@@ -54,7 +54,7 @@ export class SequenceBatches {
       const first = requests[0];
       if (first === undefined) break;
       this.#queues.set(key, []);
-      const count = requests.reduce((sum, request) => sum + request.count, 0);
+      const count = requests.reduce(addCount, 0);
       try {
         distribute(await this.#take(first.sequence, count), requests);
       } catch (error) {
@@ -68,6 +68,10 @@ export class SequenceBatches {
 /** Requests for different descriptor versions are not batched together, because one of the versions is stale. */
 export function versionKey(descriptor: SequenceDescriptor): string {
   return `${descriptor.stateId} ${descriptor.version}`;
+}
+
+function addCount(sum: number, { count }: Request): number {
+  return sum + count;
 }
 
 function distribute({ values, takeId, from }: TakenNumbers, requests: readonly Request[]): void {

@@ -317,10 +317,11 @@ function isUnchanged(
   { rows }: Reserve,
   found: readonly (Uint8Array | undefined)[] | undefined,
 ): boolean {
-  return rows.every(({ value }, i) => {
+  for (let i = 0; i < rows.length; i++) {
     const now = found?.[i];
-    return now !== undefined && Buffer.compare(now, value) === 0;
-  });
+    if (now === undefined || Buffer.compare(now, (rows[i] as KvRow).value) !== 0) return false;
+  }
+  return true;
 }
 
 function hasLeft({ sequence, end, state, isOpen }: Reserve, count: number): boolean {

@@ -8,6 +8,7 @@
  */
 import { asBuffer } from '../../base/bytes.ts';
 import type { Datum, Row } from './datum.ts';
+import type { Decimal } from './numeric/decimal.ts';
 import { UnfetchedValue } from './unfetched-value.ts';
 
 /**
@@ -68,8 +69,11 @@ export type IdentityKey = string | number | bigint | boolean | null;
 
 /** A `Map` key for a list of datums. Two lists with the same types have the same key exactly if they are identical. */
 export function identityKey(values: Row): IdentityKey {
-  if (values.length !== 1) return listKey(values);
-  const value = values[0] ?? null;
+  return values.length === 1 ? identityOf(values[0] ?? null) : listKey(values);
+}
+
+/** The `identityKey` of a list with one datum. */
+export function identityOf(value: Datum): IdentityKey {
   if (value === null) return null;
   // A Map does not distinguish 0 from -0.
   return typeof value === 'object' || Object.is(value, -0) ? valueKey(value) : value;
@@ -85,6 +89,13 @@ function listKey(values: Row): string {
   return key;
 }
 
+/** The heads of finite decimals with the usual scales. Building one would create three strings. */
+const FINITE_HEADS = Array.from({ length: 32 }, (_, scale) => `finite ${scale} `);
+
+function decimalHead({ kind, scale }: Decimal): string {
+  return (kind === 'finite' ? FINITE_HEADS[scale] : undefined) ?? `${kind} ${scale} `;
+}
+
 function valueKey(value: NonNullable<Datum>): string {
   if (typeof value !== 'object') return Object.is(value, -0) ? '-0' : String(value);
   if (value instanceof UnfetchedValue) {
@@ -97,7 +108,7 @@ function valueKey(value: NonNullable<Datum>): string {
   if ('elements' in value) {
     return `${value.lengths.join()} ${value.lowerBounds.join()} ${listKey(value.elements)}`;
   }
-  if ('unscaled' in value) return `${value.kind} ${value.scale} ${value.unscaled.toString(16)}`;
+  if ('unscaled' in value) return decimalHead(value) + value.unscaled.toString(16);
   if ('micros' in value) return `${value.months} ${value.days} ${value.micros}`;
   return String(value.oid);
 }

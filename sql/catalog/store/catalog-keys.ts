@@ -74,6 +74,8 @@ export type CatalogPart = keyof typeof PARTS;
 /** Builds and parses the catalog keys of one database. */
 export class DatabaseKeys {
   readonly #root: string;
+  /** One `nextval` asks for its key several times, and a new string would be flattened and hashed each time. */
+  #lastSequence: { readonly stateId: string; readonly key: Key } | undefined;
 
   constructor(database: number) {
     this.#root = database === FIRST_DATABASE ? ROOT : ROOT + 'D' + encodeId(database);
@@ -135,7 +137,9 @@ export class DatabaseKeys {
   }
 
   sequence(stateId: string): Key {
-    return (this.#root + PARTS.sequences + stateId) as Key;
+    if (this.#lastSequence?.stateId !== stateId)
+      this.#lastSequence = { stateId, key: (this.#root + PARTS.sequences + stateId) as Key };
+    return this.#lastSequence.key;
   }
 
   dependency(objectId: number, descriptorId: number): Key {

@@ -269,7 +269,8 @@ export class TxnCatalog {
     if (own !== undefined && this.#changes.some(({ id }) => id === own.id)) {
       return { descriptor: own, isOwn: true };
     }
-    const descriptor = yield* this.newest.inPath(own === undefined ? schemas : [own.schema], name);
+    const path = own === undefined ? schemas : [own.schema];
+    const descriptor = this.#cache.inPath(path, name) ?? (yield* this.newest.inPath(path, name));
     return descriptor === undefined ? undefined : { descriptor, isOwn: false };
   }
 

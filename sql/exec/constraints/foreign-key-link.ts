@@ -87,6 +87,8 @@ export class ForeignKeyLink implements ScanSite {
   readonly #keyOf: (row: Row) => Key | undefined;
   /** A row of the referenced table, whose key columns `referenceOf` overwrites in each call. */
   readonly #referenced: Datum[];
+  /** The key of `#referenced`, if it is known. A prefetch and its check, or adjacent rows, often ask for the same one. */
+  #reference: Reference | undefined;
   readonly #access: Access | undefined;
   readonly #periods = new Map<IndexCodec, PeriodIndex>();
   #withoutPeriod: ForeignKeyLink | undefined;
@@ -155,10 +157,16 @@ export class ForeignKeyLink implements ScanSite {
     for (let i = 0; i < fromOrdinals.length; i++) {
       const value = this.#toReferenced[i]?.apply(row[fromOrdinals[i] as number] ?? null, ctx);
       if (value === undefined) return 'impossible';
-      referenced[this.toOrdinals[i] as number] = value;
+      const ordinal = this.toOrdinals[i] as number;
+      // An array can change in place, so only a primitive value proves that the key is the same.
+      if (typeof value === 'object' || referenced[ordinal] !== value) this.#reference = undefined;
+      referenced[ordinal] = value;
     }
-    const key = this.#keyOf(referenced);
-    return key === undefined ? 'impossible' : { key };
+    if (this.#reference === undefined) {
+      const key = this.#keyOf(referenced);
+      this.#reference = key === undefined ? 'impossible' : { key };
+    }
+    return this.#reference;
   }
 
   /** Adds the schema version of the referenced table, or of its partition, to a referenced key. */

@@ -227,7 +227,7 @@ export class ReferenceCheck implements EventHandler {
         return ++count < KEYS_AT_ONCE.value;
       });
     }
-    yield* this.#lookUp(keys);
+    yield* this.#lookUp([...keys]);
     return this.#exists.get(referenced) === true;
   }
 
@@ -236,14 +236,15 @@ export class ReferenceCheck implements EventHandler {
     return this.#link.key.hasPeriod ?? this.#context.ports.txn.wrote(key);
   }
 
-  /** Brings the `#exists` cache up to date for `keys`, in one batched read. */
-  #lookUp(keys: ReadonlySet<Key | null>): Steps<void> {
+  /** Brings the `#exists` cache up to date for `keys`, which are distinct, in one batched read. */
+  #lookUp(keys: readonly (Key | null)[]): Steps<void> {
     if (this.#cachedBytes > CACHED_BYTES_MAX.value) {
       this.#exists.clear();
       this.#cachedBytes = 0;
     }
     let unknown: Key[] = [];
-    for (const key of keys) {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] ?? null;
       if (key === null) continue;
       if (!this.#exists.has(key)) this.#cachedBytes += datumBytes(key);
       else if (!this.#mayHaveChanged(key)) continue;
@@ -269,10 +270,15 @@ export class ReferenceCheck implements EventHandler {
   }
 }
 
-function referencedKeysOf(events: readonly Row[]): Set<Key | null> {
-  const keys = new Set<Key | null>();
-  for (let i = 0; i < events.length; i++) keys.add((events[i] as CheckEvent)[1]);
-  return keys;
+/** Returns the distinct keys that the events reference. Often they all reference one, and need no set. */
+function referencedKeysOf(events: readonly Row[]): readonly (Key | null)[] {
+  const first = (events[0] as CheckEvent)[1];
+  let keys: Set<Key | null> | undefined;
+  for (let i = 1; i < events.length; i++) {
+    const key = (events[i] as CheckEvent)[1];
+    if (key !== first) (keys ??= new Set<Key | null>().add(first)).add(key);
+  }
+  return keys === undefined ? [first] : Array.from(keys);
 }
 
 function keyIn(reference: Reference): Key | null {

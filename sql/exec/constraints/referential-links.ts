@@ -190,8 +190,10 @@ function agree(from: TableDescriptor, to: TableDescriptor): boolean {
 
 /** The links are nearly always in order, and `sort` allocates about a kilobyte however few they are. */
 function inCreationOrder(links: ForeignKeyLink[]): ForeignKeyLink[] {
-  const isSorted = links.every((link, i) => i === 0 || byCreation(links[i - 1] ?? link, link) <= 0);
-  return isSorted ? links : links.sort(byCreation);
+  for (let i = 1; i < links.length; i++)
+    if (byCreation(links[i - 1] as ForeignKeyLink, links[i] as ForeignKeyLink) > 0)
+      return links.sort(byCreation);
+  return links;
 }
 
 function byCreation(a: ForeignKeyLink, b: ForeignKeyLink): number {

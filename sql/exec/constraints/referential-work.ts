@@ -50,9 +50,12 @@ export function checksKeys(table: TableDescriptor): boolean {
 /** Whether any foreign key references the table, including one of its own or one to a partitioned ancestor. */
 export function isReferredTo(table: TableDescriptor): boolean {
   const { id, foreignKeys, referencedBy } = table;
-  if (hasReferencedAncestor(table)) return true;
-  return referencedBy !== undefined || foreignKeys.some((key) => key.referencedTableId === id);
+  for (let i = 0; i < foreignKeys.length; i++)
+    if (foreignKeys[i]?.referencedTableId === id) return true;
+  return referencedBy !== undefined || hasReferencedAncestor(table);
 }
+
+const NONE: readonly never[] = [];
 
 const treesWithTriggers = new WeakMap<NonNullable<TableChange['tree']>, boolean>();
 
@@ -63,6 +66,10 @@ function hasAnyTrigger(change: TableChange): boolean {
     treesWithTriggers.get(tree) ?? tablesOf(change).some(({ triggers }) => triggers !== undefined);
   treesWithTriggers.set(tree, hasTrigger);
   return hasTrigger;
+}
+
+function closeAction(action: ReferentialActionHandler): void {
+  action.close();
 }
 
 function isOnExtensionTable({ link }: ReferentialActionHandler): boolean {
@@ -119,20 +126,27 @@ export class ReferentialWork {
   *constraintsOf(table: TableDescriptor): Steps<TableConstraints> {
     const known = this.#constraints.get(table);
     if (known !== undefined) return known;
-    const indexes = isPartitioned(table) ? [] : codecOf(table).indexes;
-    const links = isPartitioned(table) ? [] : yield* this.links.outgoing(table);
+    const links = isPartitioned(table) ? NONE : yield* this.links.outgoing(table);
     const constraints = {
-      incoming: isReferredTo(table) ? yield* this.#incomingKeys(table) : [],
-      outgoing: this.#isEnforced(table) ? links.map((link) => new ReferenceCheck(this, link)) : [],
-      keys: indexes
-        .filter(({ index }) => isCheckedAfterwards(index))
-        .map((codec) => ({
-          isPrimary: codec.index.isPrimaryKey === true,
-          recheck: new KeyRecheck(this, codec),
-        })),
+      incoming: isReferredTo(table) ? yield* this.#incomingKeys(table) : NONE,
+      outgoing: this.#isEnforced(table) ? this.#checksOf(links) : NONE,
+      keys: table.indexes.some(isCheckedAfterwards) ? this.#rechecksOf(table) : NONE,
     };
     this.#constraints.set(table, constraints);
     return constraints;
+  }
+
+  #checksOf(links: readonly ForeignKeyLink[]): ReferenceCheck[] {
+    return links.map((link) => new ReferenceCheck(this, link));
+  }
+
+  #rechecksOf(table: TableDescriptor): TableConstraints['keys'] {
+    return (isPartitioned(table) ? NONE : codecOf(table).indexes)
+      .filter(({ index }) => isCheckedAfterwards(index))
+      .map((codec) => ({
+        isPrimary: codec.index.isPrimaryKey === true,
+        recheck: new KeyRecheck(this, codec),
+      }));
   }
 
   *#incomingKeys(table: TableDescriptor): Steps<IncomingKey[]> {
@@ -216,7 +230,7 @@ export class ReferentialWork {
       if (isStatementError(error)) yield* tables.triggers.settle();
       throw error;
     } finally {
-      for (const action of this.#actions) action.close();
+      this.#actions.forEach(closeAction);
       this.prefetch.close();
       this.groups.close();
     }

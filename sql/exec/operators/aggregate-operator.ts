@@ -89,6 +89,8 @@ export interface GroupBy {
   readonly always?: readonly Row[];
 }
 
+const NO_GROUPS: Iterator<Group> = [].values();
+
 /** Returns the estimated memory of an aggregate call in each group. A sum of wide decimals needs more. */
 function bytesOfCall({ decimalSlot }: AggregateCall): number {
   return decimalSlot === undefined ? 64 : 192;
@@ -160,8 +162,12 @@ export class AggregateOperator implements Operator {
   }
 
   *next(): Steps<Batch | undefined> {
-    this.#result ??= (yield* this.#aggregate())[Symbol.iterator]();
-    const batch: Batch = [];
+    if (this.#result === undefined) {
+      const hasKeys = this.#groupBy.values.length > 0;
+      const groups = yield* hasKeys ? this.#aggregateGroups() : this.#aggregateAll();
+      this.#result = groups[Symbol.iterator]();
+    }
+    let batch: Batch = [];
     this.#meter.reset();
     while (!this.#meter.isFull) {
       const group = this.#result.next();
@@ -176,12 +182,12 @@ export class AggregateOperator implements Operator {
         // The group stays reachable, so the garbage collector would have to copy its lists.
         call.state = call.sorted = undefined;
       }
-      batch.push(this.#meter.add(row));
+      batch = appended(batch, this.#meter.add(row));
       if (this.#yielder.isDue()) yield* this.#yielder.yieldNow();
     }
     if (batch.length > 0) return batch;
     // Drop the finished groups first, because the spilled partitions need their memory.
-    this.#result = [][Symbol.iterator]();
+    this.#result = NO_GROUPS;
     this.#lists.reset();
     return yield* this.#spilled.next();
   }
@@ -191,26 +197,28 @@ export class AggregateOperator implements Operator {
     this.#input.close();
     this.#spilled.close();
     this.#spilledDistinct?.close();
-    for (const order of this.#orders) order?.close();
+    if (this.#hasOrder) for (const order of this.#orders) order?.close();
     this.#budget.reset();
     this.#lists.reset();
-    this.#result = [][Symbol.iterator]();
+    this.#result = NO_GROUPS;
   }
 
-  *#aggregate(): Steps<Iterable<Group>> {
+  /** Aggregates all rows into one group, for a query without GROUP BY. */
+  *#aggregateAll(): Steps<Iterable<Group>> {
+    const only = this.#newGroup([]);
+    let all: readonly Group[] | undefined;
+    const takeAll: Narrow = (selection) => {
+      all ??= new Array<Group>(SELECTION_ROWS.value).fill(only);
+      this.#addLeading(all, selection, selection.count);
+    };
+    yield* visitRows(this.#input, (row) => this.#add(only, row), this.#yielder, takeAll);
+    if (this.#spilledDistinct?.isUsed === true) yield* this.#addSpilledDistinct([only]);
+    if (this.#hasOrder) yield* this.#sortSpilled(() => [only]);
+    return [only];
+  }
+
+  *#aggregateGroups(): Steps<Iterable<Group>> {
     const groupBy = this.#groupBy.values;
-    if (groupBy.length === 0) {
-      const only = this.#newGroup([]);
-      let all: readonly Group[] | undefined;
-      const takeAll: Narrow = (selection) => {
-        all ??= new Array<Group>(SELECTION_ROWS.value).fill(only);
-        this.#addLeading(all, selection, selection.count);
-      };
-      yield* visitRows(this.#input, (row) => this.#add(only, row), this.#yielder, takeAll);
-      if (this.#spilledDistinct?.isUsed === true) yield* this.#addSpilledDistinct([only]);
-      if (this.#hasOrder) yield* this.#sortSpilled(() => [only]);
-      return [only];
-    }
     const groups = new KeyMap<Group>();
     for (const values of this.#groupBy.always ?? []) {
       groups.set(this.#groupBy.keyOf(values), this.#newGroup(values));

@@ -25,7 +25,7 @@ export class JoinTable {
   add(key: RowKey | undefined, row: Row): void {
     const at = this.count++;
     if (at === 0) this.#row = row.slice();
-    for (const value of row) this.#values.push(value);
+    for (let i = 0; i < row.length; i++) this.#values.push(row[i] as Datum);
     this.#next.push(ABSENT);
     if (key === undefined) return;
     let number = this.#keys.find(key);

@@ -88,7 +88,7 @@ export class LockedPointsOperator implements Operator {
     const batch: Batch = [];
     for (let at = 0; at < access.keys.length; at += LOCKS_AT_ONCE.value) {
       if (at > 0) yield* this.#yielder.yieldNow();
-      yield* this.#lockAndRead(access.keys.slice(at, at + LOCKS_AT_ONCE.value), batch);
+      yield* this.#lockAndRead(partOf(access.keys, at, at + LOCKS_AT_ONCE.value), batch);
     }
     this.#pieces = UnfetchedRows.ofDeferred(this.#deferred, this.#spec.fence);
     if (batch.length > 0) return batch;
@@ -167,12 +167,17 @@ export class KeepLocksOperator implements Operator {
     this.#releaseCount = txn.spareLocks.releaseCount;
   }
 
-  *next(): Steps<Batch | undefined> {
-    const rows = yield* this.#input.next();
+  next(): Steps<Batch | undefined> {
+    const steps = this.#input.next();
+    return steps === NO_STEPS ? NO_STEPS : this.#keeping(steps);
+  }
+
+  *#keeping(input: Steps<Batch | undefined>): Steps<Batch | undefined> {
+    const rows = yield* input;
     if (rows === undefined) return rows;
     const { spareLocks } = this.#txn;
     const { slot, codecAt, lock } = this.#target;
-    const keys = rows.map((row) => row[slot] as Key);
+    const keys = keysAt(rows, slot);
     // A cursor can accept a row after the statement that locked it has ended.
     if (spareLocks.releaseCount === this.#releaseCount) spareLocks.keep(keys);
     else yield* lockRowsAt(this.#txn, sortedKeys(keys), codecAt, lock);
@@ -244,7 +249,7 @@ export class LockOperator implements Operator {
         if (batch === undefined) return undefined;
         this.#batch = batch;
       }
-      const rows = this.#unwritten(this.#batch.splice(0, this.#chunk));
+      const rows = this.#unwritten(this.#nextChunk());
       if (rows.length === 0) continue;
       const moved = yield* this.#lock(rows);
       if (moved === undefined) return rows;
@@ -252,6 +257,13 @@ export class LockOperator implements Operator {
       if (this.#targets.every(({ lock }) => lock.isImplicit === true)) yield* this.#lockRest(moved);
       throw moved;
     }
+  }
+
+  #nextChunk(): Batch {
+    const batch = this.#batch;
+    if (batch.length > this.#chunk) return batch.splice(0, this.#chunk);
+    this.#batch = [];
+    return batch;
   }
 
   /** These rows are not returned, so they can fill whole requests even if the input yields them one by one. */
@@ -274,32 +286,36 @@ export class LockOperator implements Operator {
   *#lock(rows: Batch, earlier?: KvError): Steps<KvError | undefined> {
     let moved = earlier;
     const { lockCount } = this.#txn.spareLocks;
-    for (const { slot, codecAt, lock } of this.#targets) {
-      const keys = sortedKeys(rows.map((row) => detachedKey(row[slot] as Key)));
-      const { strength, timeoutMs, isImplicit } = lock;
-      const options = {
-        strength,
-        wait: lock.wait,
-        timeoutMs,
-        isImplicit,
-        ignoresValues: true,
-        inSpans: this.#inSpans,
-      };
+    for (let i = 0; i < this.#targets.length; i++) {
       try {
-        yield* lockRowsAt(this.#txn, keys, codecAt, options);
+        yield* this.#lockTarget(this.#targets[i] as LockSlot, rows);
       } catch (error) {
         if (!isSnapshotMoved(error)) throw error;
         moved ??= error;
       }
     }
-    if (moved === undefined) return undefined;
-    // The restart locks those rows again that still qualify.
-    for (const { slot } of this.#targets)
-      this.#txn.spareLocks.add(
-        rows.map((row) => row[slot] as Key),
-        lockCount,
-      );
+    if (moved !== undefined) this.#markSpare(rows, lockCount);
     return moved;
+  }
+
+  #lockTarget({ slot, codecAt, lock }: LockSlot, rows: Batch): Steps<void> {
+    const keys = keysAt(rows, slot);
+    for (let i = 0; i < keys.length; i++) keys[i] = detachedKey(keys[i] as Key);
+    const { strength, timeoutMs, isImplicit } = lock;
+    const options = {
+      strength,
+      wait: lock.wait,
+      timeoutMs,
+      isImplicit,
+      ignoresValues: true,
+      inSpans: this.#inSpans,
+    };
+    return lockRowsAt(this.#txn, sortedKeys(keys), codecAt, options);
+  }
+
+  /** The restart locks those rows again that still qualify. */
+  #markSpare(rows: Batch, lockCount: number): void {
+    for (const { slot } of this.#targets) this.#txn.spareLocks.add(keysAt(rows, slot), lockCount);
   }
 
   #unwritten(rows: Batch): Batch {
@@ -323,12 +339,23 @@ export function unwrittenRows(
   return rows.filter((row) => !targets.some(({ slot }) => written.has(row[slot] as Key)));
 }
 
+function keysAt(rows: Batch, slot: number): Key[] {
+  const keys = new Array<Key>(rows.length);
+  for (let i = 0; i < rows.length; i++) keys[i] = rows[i]?.[slot] as Key;
+  return keys;
+}
+
+/** Like `slice`, but does not copy the whole list. */
+function partOf(keys: readonly Key[], from: number, to: number): readonly Key[] {
+  return from === 0 && to >= keys.length ? keys : keys.slice(from, to);
+}
+
 /** Returns the distinct keys in ascending order, in which a scan of the primary index already has them. */
 function sortedKeys(keys: Key[]): Key[] {
   return areRising(keys) ? keys : sortStrings([...new Set(keys)]);
 }
 
-export function* lockRows(
+function* lockRows(
   txn: RowLocker,
   keys: readonly Key[],
   { fence, table }: Pick<TableCodec, 'fence' | 'table'>,
@@ -365,21 +392,29 @@ export function* lockRowsAt(
   let moved: KvError | undefined;
   for (let from = 0; from < keys.length;) {
     const to = endOfTable(keys, codecAt, from);
-    // One request can lock the rows of a change in several partitions.
-    const mayLockAhead = to < keys.length && lock.isImplicit === true && isRewriteOn('runahead');
-    const options = mayLockAhead
-      ? { ...lock, upcoming: () => locksOf(keys.slice(to), codecAt, lock) }
-      : lock;
+    const { table, keyFence } = codecAt(must(keys[from]));
+    const options = to < keys.length ? withUpcoming(lock, keys, to, codecAt) : lock;
     try {
-      const { table, keyFence } = codecAt(must(keys[from]));
-      yield* lockRows(txn, keys.slice(from, to), { table, fence: keyFence }, options);
+      const locking = txn.lock(partOf(keys, from, to), keyFence, options);
+      if (locking instanceof Promise) yield* wait(locking);
     } catch (error) {
-      if (!isSnapshotMoved(error)) throw error;
+      if (!isSnapshotMoved(error)) throw lockFailure(error, table);
       moved ??= error;
     }
     from = to;
   }
   if (moved !== undefined) throw moved;
+}
+
+/** One request can lock the rows of a change in several partitions. Those of the later ones begin at `from`. */
+function withUpcoming(
+  lock: LockOptions,
+  keys: readonly Key[],
+  from: number,
+  codecAt: CodecAt,
+): LockOptions {
+  if (lock.isImplicit !== true || !isRewriteOn('runahead')) return lock;
+  return { ...lock, upcoming: () => locksOf(keys.slice(from), codecAt, lock) };
 }
 
 function locksOf(

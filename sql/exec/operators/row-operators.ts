@@ -183,14 +183,19 @@ export class ProjectOperator implements Operator {
     this.#input = input;
     this.#expressions = expressions;
     this.#waits = waits;
-    if (waits === 'never' && input.visit !== undefined) this.visit = (visit) => this.#visit(visit);
+    if (waits === 'never' && input.visit !== undefined) this.visit = this.#visit.bind(this);
   }
 
-  *next(): Steps<Batch | undefined> {
-    const meter = this.#meter;
-    meter?.reset();
-    const batch = this.#rest ?? (yield* this.#input.next());
+  next(): Steps<Batch | undefined> {
+    this.#meter?.reset();
+    const steps = this.#rest === undefined ? this.#input.next() : wait(this.#rest);
     this.#rest = undefined;
+    return steps === NO_STEPS ? NO_STEPS : this.#projected(steps);
+  }
+
+  *#projected(input: Steps<Batch | undefined>): Steps<Batch | undefined> {
+    const meter = this.#meter;
+    const batch = yield* input;
     if (batch === undefined) return undefined;
     for (let i = 0; i < batch.length; i++) {
       if (meter?.isFull === true) {
@@ -305,8 +310,14 @@ export class LimitOperator implements Operator {
     this.#left = limit;
   }
 
-  *next(): Steps<Batch | undefined> {
-    while (this.#left > 0) {
+  next(): Steps<Batch | undefined> {
+    if (this.#left > 0) return this.#nextBatch();
+    this.#input.close();
+    return NO_STEPS;
+  }
+
+  *#nextBatch(): Steps<Batch | undefined> {
+    for (;;) {
       let batch = yield* this.#input.next();
       if (batch === undefined) return undefined;
       if (this.#skip >= batch.length) {
@@ -320,8 +331,6 @@ export class LimitOperator implements Operator {
       if (this.#left === 0) this.#input.close();
       return batch;
     }
-    this.#input.close();
-    return undefined;
   }
 
   close(): void {

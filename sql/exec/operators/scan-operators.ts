@@ -10,7 +10,7 @@ import { NO_STEPS, wait } from '../../../base/steps.ts';
 import type { KvCursor, KvRow, KvTxn, ScanOptions, TableFence } from '../../../base/kv/kv-txn.ts';
 import type { ReadFilter } from '../../../base/kv/read-filter.ts';
 import { internalError } from '../../errors/sql-error.ts';
-import type { Datum } from '../../types/datum.ts';
+import type { Datum, Row } from '../../types/datum.ts';
 import { Suspended, evaluatedNow, OffloadWait, evaluatingWhile } from '../evaluation-wait.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../operator.ts';
 import type { Predicate } from '../../compile/row-env.ts';
@@ -118,6 +118,8 @@ const PACKED_ENTRIES_MIN = threshold('scan-operators.PACKED_ENTRIES_MIN', 64, 1)
 const ENTRIES_AT_ONCE = threshold('scan-operators.ENTRIES_AT_ONCE', 500, 1);
 const GATHERED_BYTES_MAX = threshold('scan-operators.GATHERED_BYTES_MAX', 16 << 10, 16);
 
+const NO_PARTS: readonly PackedPart[] = [];
+
 export class ScanOperator implements Operator {
   readonly #spec: ScanSpec;
   readonly #input: ScanInput;
@@ -136,7 +138,7 @@ export class ScanOperator implements Operator {
   /** Whether to read the rest of the current span of a secondary index in packed form. */
   #hasManyEntries = false;
   /** Packed rows that have been read. Those from `#nextPart` on are still to be processed. */
-  #parts: readonly PackedPart[] = [];
+  #parts: readonly PackedPart[] = NO_PARTS;
   #nextPart = 0;
   #selecting: { readonly selection: Selection; readonly conditions: readonly Narrow[] } | undefined;
   /** The number of rows read so far from the current span. */
@@ -190,19 +192,20 @@ export class ScanOperator implements Operator {
 
   *#nextBatch(): Steps<Batch | undefined> {
     const meter = this.#meter;
+    const batch: Batch = [];
+    const add = (row: Row): unknown => batch.push(meter.add(row));
     for (;;) {
       if (this.#late?.isEmpty === false)
         return (yield* this.#late.take()).map((row) => meter.add(row));
-      const batch: Batch = [];
       const part = this.#mayHavePacked ? yield* this.#nextPacked() : undefined;
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return undefined;
-        yield* this.#visitRows(rows, this.#holding(rows) ?? ((row) => batch.push(meter.add(row))));
+        yield* this.#visitRows(rows, this.#holding(rows) ?? add, decoderOf(this.#spec));
         this.#count(rows.length);
       } else {
         const hold = this.#holding(part.rows);
-        yield* this.#visitInParts(part, hold ?? ((row) => batch.push(meter.add(row.slice()))));
+        yield* this.#visitInParts(part, hold ?? ((row) => add(row.slice())));
         this.#count(part.to - part.from);
       }
       if (batch.length > 0) return batch;
@@ -219,7 +222,8 @@ export class ScanOperator implements Operator {
       if (part === undefined) {
         const rows = yield* this.#nextRows();
         if (rows === undefined) return;
-        yield* this.#visitRows(rows, this.#holding(rows) ?? visit);
+        const decode = rows.length > 2 ? reusingDecoderOf(this.#spec) : decoderOf(this.#spec);
+        yield* this.#visitRows(rows, this.#holding(rows) ?? visit, decode);
         this.#count(rows.length);
       } else {
         const hold = this.#holding(part.rows);
@@ -235,8 +239,7 @@ export class ScanOperator implements Operator {
     if (late === undefined) return undefined;
     if (!(rows instanceof PackedRows ? rows.hasReferences : mayHaveReferences(rows)))
       return undefined;
-    const held = (this.#late ??= new LateRows(largeValuesOf(this.#ports), late.slots));
-    return (row) => held.add(row.slice());
+    return copyingTo((this.#late ??= new LateRows(largeValuesOf(this.#ports), late.slots)));
   }
 
   /** The skipped index entries are read and validated like any others. Their rows cannot affect the result. */
@@ -250,7 +253,7 @@ export class ScanOperator implements Operator {
   close(): void {
     this.#meter.reset();
     this.#isDone = true;
-    this.#parts = [];
+    this.#parts = NO_PARTS;
     this.#unfetched = undefined;
     this.#late = undefined;
     this.#deferred = undefined;
@@ -425,7 +428,7 @@ export class ScanOperator implements Operator {
       : all.slice(from, to);
     const { source, filter } = this.#input;
     const fence = this.#fence;
-    const [only] = keys;
+    const only = keys[0];
     if (only !== undefined && keys.length === 1) {
       const value = yield* wait(source.get(only, fence, filter));
       return value === undefined ? [] : [{ key: only, value }];
@@ -445,51 +448,74 @@ export class ScanOperator implements Operator {
   }
 
   *#nextOfSpans(spans: readonly Span[]): Steps<readonly KvRow[] | undefined> {
-    const { isReverse } = this.#spec;
-    const { source, limit, predicate, length, filter, expectedRows, entryFilter } = this.#input;
-    const isBounded = predicate === undefined && limit < Infinity;
-    const mayPack = this.#spec.isPrimary && !isReverse && !isBounded;
-    const readsAll = limit === Infinity && expectedRows === undefined;
-    const mayPackEntries =
-      !this.#spec.isPrimary &&
-      !isReverse &&
-      readsAll &&
-      (source.noteEntries ?? entryFilter) === undefined;
-    const isShort = expectedRows !== undefined && expectedRows < PACKED_ROWS_MIN.value;
     for (;;) {
       if (this.#cursor === undefined) {
-        const at = isReverse ? spans.length - 1 - this.#nextSpan : this.#nextSpan;
-        const span = spans[at];
-        if (span === undefined) {
-          this.#isDone = true;
-          return undefined;
-        }
-        this.#nextSpan++;
-        const options = isBounded
-          ? { reverse: isReverse, limit, filter }
-          : { reverse: isReverse, expectedRows, filter };
-        if (spans.length > 1 && this.#ahead === undefined) this.#planRunahead(spans, options);
-        this.#cursor = source.scan(span, this.#fence, options);
-        this.#spanRows = 0;
-        this.#isLong = mayPack && !isShort && (length?.rows ?? 0) >= PACKED_ROWS_MIN.value;
-        this.#hasManyEntries = mayPackEntries && (length?.rows ?? 0) >= PACKED_ENTRIES_MIN.value;
+        this.#cursor = this.#openNextSpan(spans);
+        if (this.#cursor === undefined) return undefined;
         if (this.#isLong || this.#hasManyEntries) return [];
       }
-      const reading =
+      let rows =
         this.#ahead === undefined
           ? this.#cursor.next()
           : yield* this.#inSpan(batchOf(this.#cursor));
-      const rows = reading instanceof Promise ? yield* wait(reading) : reading;
-      this.#spanRows += rows?.length ?? 0;
-      const hasMore = rows !== undefined && this.#cursor.isExhausted !== true;
-      this.#isLong = hasMore && mayPack && (!isShort || this.#spanRows >= PACKED_ROWS_MIN.value);
-      if (hasMore) return rows;
-      if (length !== undefined) length.rows = this.#spanRows;
-      this.#cursor.close();
-      this.#cursor = undefined;
-      this.#isDone ||= this.#nextSpan === spans.length;
+      if (rows instanceof Promise) rows = yield* wait(rows);
+      this.#noteSpanRows(this.#cursor, rows, spans);
       if (rows !== undefined) return rows;
     }
+  }
+
+  /** True if the consumer's limit also limits the rows to read. */
+  get #isBounded(): boolean {
+    return this.#input.predicate === undefined && this.#input.limit < Infinity;
+  }
+
+  /** Whether to read the rest of the span in packed form, given that it has at least `rows` rows. */
+  #mayPack(rows: number): boolean {
+    const { isPrimary, isReverse } = this.#spec;
+    const { expectedRows = Infinity } = this.#input;
+    const isShort = expectedRows < PACKED_ROWS_MIN.value && rows < PACKED_ROWS_MIN.value;
+    return isPrimary && !isReverse && !isShort && !this.#isBounded;
+  }
+
+  /** Returns undefined after the last span. */
+  #openNextSpan(spans: readonly Span[]): KvCursor | undefined {
+    const { isPrimary, isReverse } = this.#spec;
+    const { source, limit, length, filter, expectedRows, entryFilter } = this.#input;
+    const span = spans[isReverse ? spans.length - 1 - this.#nextSpan : this.#nextSpan];
+    if (span === undefined) {
+      this.#isDone = true;
+      return undefined;
+    }
+    this.#nextSpan++;
+    const options = this.#isBounded
+      ? { reverse: isReverse, limit, filter }
+      : { reverse: isReverse, expectedRows, filter };
+    if (spans.length > 1 && this.#ahead === undefined) this.#planRunahead(spans, options);
+    const cursor = source.scan(span, this.#fence, options);
+    const readsAll = limit === Infinity && expectedRows === undefined;
+    const mayPackEntries =
+      !isPrimary && !isReverse && readsAll && (source.noteEntries ?? entryFilter) === undefined;
+    this.#spanRows = 0;
+    this.#isLong = (length?.rows ?? 0) >= PACKED_ROWS_MIN.value && this.#mayPack(0);
+    this.#hasManyEntries = mayPackEntries && (length?.rows ?? 0) >= PACKED_ENTRIES_MIN.value;
+    return cursor;
+  }
+
+  /** Counts a batch of the current span, and closes the cursor after the last one. */
+  #noteSpanRows(
+    cursor: KvCursor,
+    rows: readonly KvRow[] | undefined,
+    spans: readonly Span[],
+  ): void {
+    this.#spanRows += rows?.length ?? 0;
+    const hasMore = rows !== undefined && cursor.isExhausted !== true;
+    this.#isLong = hasMore && this.#mayPack(this.#spanRows);
+    if (hasMore) return;
+    const { length } = this.#input;
+    if (length !== undefined) length.rows = this.#spanRows;
+    cursor.close();
+    this.#cursor = undefined;
+    this.#isDone ||= this.#nextSpan === spans.length;
   }
 
   #planRunahead(spans: readonly Span[], options: ScanOptions): void {
@@ -526,15 +552,19 @@ export class ScanOperator implements Operator {
     return deferred === undefined ? rows : yield* this.#nextDeferred(deferred);
   }
 
-  #visitRows(rows: readonly KvRow[], visit: Visit): Steps<void> {
+  /** Begins at once, and returns the remaining steps. */
+  #visitRows(rows: readonly KvRow[], visit: Visit, decode: Decode): Steps<void> {
     const { predicate } = this.#input;
-    if (predicate !== undefined) return this.#visitPassing(rows, predicate, visit);
-    const decode = decoderOf(this.#spec);
-    return this.#yielder.each(rows, (kvRow) => visit(decode(kvRow)));
+    if (predicate !== undefined) return this.#visitPassing(rows, predicate, visit, decode);
+    return this.#yielder.startEach(rows, (kvRow) => visit(decode(kvRow)));
   }
 
-  #visitPassing(rows: readonly KvRow[], predicate: Predicate, visit: Visit): Steps<void> {
-    const decode = decoderOf(this.#spec);
+  #visitPassing(
+    rows: readonly KvRow[],
+    predicate: Predicate,
+    visit: Visit,
+    decode: Decode,
+  ): Steps<void> {
     const readTested = rows.length > 1 ? this.#spec.readTested?.() : undefined;
     const show = (at: number): void => {
       const kvRow = rows[at] as KvRow;
@@ -664,10 +694,24 @@ export function decodeRow(spec: ScanSpec, kvRow: KvRow): Datum[] {
   return decoderOf(spec)(kvRow);
 }
 
+type Decode = (kvRow: KvRow) => Datum[];
+
 /** Returns the function that decodes a stored row into a row of the scan. */
-export function decoderOf({ read, withKey }: ScanSpec): (kvRow: KvRow) => Datum[] {
+export function decoderOf({ read, withKey }: ScanSpec): Decode {
   if (!withKey) return read;
   return read.readWithKey ?? withKeyAppended.bind(undefined, read);
+}
+
+/** Like `decoderOf`, for a `Visit`: it may decode all rows into the same array. */
+function reusingDecoderOf(spec: ScanSpec): Decode {
+  const { readInto, width } = spec.read;
+  if (spec.withKey || readInto === undefined) return decoderOf(spec);
+  const row = new Array<Datum>(width).fill(null);
+  return (kvRow) => readInto(kvRow, row);
+}
+
+function copyingTo(held: LateRows): Visit {
+  return (row) => held.add(row.slice());
 }
 
 function withKeyAppended(read: RowReader, kvRow: KvRow): Datum[] {
@@ -678,10 +722,12 @@ export function presentRows(
   keys: readonly Key[],
   values: readonly (Uint8Array | undefined)[],
 ): readonly KvRow[] {
-  const rows: KvRow[] = [];
+  const rows = new Array<KvRow>(keys.length);
+  let count = 0;
   for (let i = 0; i < keys.length; i++) {
     const value = values[i];
-    if (value !== undefined) rows.push({ key: keys[i] as Key, value });
+    if (value !== undefined) rows[count++] = { key: keys[i] as Key, value };
   }
+  rows.length = count;
   return rows;
 }

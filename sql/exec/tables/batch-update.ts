@@ -10,7 +10,7 @@ import type { SqlError } from '../../errors/sql-error.ts';
 import type { Row } from '../../types/datum.ts';
 import type { Yielder } from '../operator.ts';
 import type { RowWrites } from './lock-guard.ts';
-import type { UpdateWrites } from './row-entries.ts';
+import type { UpdateWrites, CollectedWrites } from './row-entries.ts';
 import { addIndexWrites, applyWrites, updateWrites } from './row-entries.ts';
 import type { TableCodec } from './table-codec.ts';
 import { bulkSizes } from '../../../base/bulk-sizes.ts';
@@ -130,7 +130,7 @@ function mayDiffer({ before, after }: RowUpdate, ordinals: readonly number[]): b
 
 /** Returns the index writes of a row that keeps its primary key, or undefined if no indexed column has changed. */
 function changedEntries(codec: TableCodec, update: RowUpdate): UpdateWrites | undefined {
-  let found: UpdateWrites | undefined;
+  let found: CollectedWrites | undefined;
   for (const index of codec.indexes) {
     if (!mayDiffer(update, index.ordinals)) continue;
     const pieces = codec.piecesOfKey(update.key);

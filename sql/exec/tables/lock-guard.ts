@@ -35,7 +35,15 @@ export function guardedWrites(
   guard: LockGuard | undefined,
 ): GuardedWrites {
   const lock = fencedBy(table);
-  if (lock === undefined) return txn;
+  return lock === undefined ? txn : fencedWrites(table, lock, txn, guard);
+}
+
+function fencedWrites(
+  table: TableDescriptor,
+  lock: NonNullable<ReturnType<typeof fencedBy>>,
+  txn: RowWrites,
+  guard: LockGuard | undefined,
+): GuardedWrites {
   let isRestoring = false;
   const requireRestore = (): MaybePromise<void> =>
     thenMaybe(guard !== undefined && run(guard.isRestoring(table, 'load')), (isAllowed) => {

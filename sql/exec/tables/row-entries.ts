@@ -45,8 +45,13 @@ export interface KeyWrite {
 
 /** The writes of an update, and the keys that must be unused before them. */
 export interface UpdateWrites {
-  readonly unused: Key[];
+  readonly unused: readonly Key[];
   readonly writes: KeyWrite[];
+}
+
+/** `UpdateWrites` that are still being collected. */
+export interface CollectedWrites extends UpdateWrites {
+  readonly unused: Key[];
 }
 
 /** An existing row that conflicts with a new one, for ON CONFLICT. */
@@ -57,26 +62,23 @@ export interface RowConflict {
   readonly value: Uint8Array | undefined;
 }
 
-const NO_CHECKS: readonly CompiledCheck[] = [];
+const NONE: readonly never[] = [];
 
 export function compiledChecks(
   checks: readonly TableCheck[],
   frame: ScalarFrame,
 ): readonly CompiledCheck[] {
-  return checks.length === 0
-    ? NO_CHECKS
-    : checks.map(
-        ({ name, condition, ordinals = [], isSettled, isOfView = false }): CompiledCheck => {
-          const holds = isOfView
-            ? (row: Row): boolean => condition(row, frame) === true
-            : (row: Row, before?: Row): boolean =>
-                (isSettled === true &&
-                  before !== undefined &&
-                  keepsUnfetched(ordinals, before, row)) ||
-                condition(row, frame) !== false;
-          return { name, isOfView, holds };
-        },
-      );
+  return checks.length === 0 ? NONE : checks.map(compiledCheck.bind(undefined, frame));
+}
+
+function compiledCheck(frame: ScalarFrame, check: TableCheck): CompiledCheck {
+  const { name, condition, ordinals = NONE, isSettled, isOfView = false } = check;
+  const holds = isOfView
+    ? (row: Row): boolean => condition(row, frame) === true
+    : (row: Row, before?: Row): boolean =>
+        (isSettled === true && before !== undefined && keepsUnfetched(ordinals, before, row)) ||
+        condition(row, frame) !== false;
+  return { name, isOfView, holds };
 }
 
 export type WriteContext = DetailContext & Pick<EvalContext, 'clusterVersion'>;
@@ -117,12 +119,12 @@ export function checkRow(
  * hidden row id is unique by construction.
  */
 export function uniqueKeysOf(codec: TableCodec, row: Row): Key[] {
-  const keys = codec.table.hasPrimaryKey ? [codec.primaryKey(row)] : [];
+  let keys = codec.table.hasPrimaryKey ? [codec.primaryKey(row)] : [];
   for (let i = 0; i < codec.indexes.length; i++) {
     const index = codec.indexes[i] as IndexCodec;
     const key =
       index.index.isUnique && index.isExclusive(row) ? index.entryKey(row, '') : undefined;
-    if (key !== undefined) keys.push(key);
+    if (key !== undefined) keys = appended(keys, key);
   }
   return keys;
 }
@@ -177,9 +179,14 @@ export function areRising(keys: readonly Key[]): boolean {
 }
 
 /** The first write is that of the row itself. */
-export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
-  const pieces = codec.primaryPieces(row);
-  let writes: KeyWrite[] = [{ key: codec.keyOfPieces(pieces), value: codec.encodeValue(row) }];
+export function insertWrites(
+  codec: TableCodec,
+  row: Row,
+  rowKey = codec.primaryKey(row),
+): KeyWrite[] {
+  let writes: KeyWrite[] = [{ key: rowKey, value: codec.encodeValue(row) }];
+  if (codec.indexes.length === 0) return writes;
+  const pieces = codec.piecesOfKey(rowKey);
   /** The value of every entry that holds only the primary key. */
   let pointer: Uint8Array | undefined;
   for (let i = 0; i < codec.indexes.length; i++) {
@@ -198,6 +205,7 @@ export function insertWrites(codec: TableCodec, row: Row): KeyWrite[] {
 
 export function deleteWrites(codec: TableCodec, key: Key, row: Row): KeyWrite[] {
   let writes: KeyWrite[] = [{ key, value: null }];
+  if (codec.indexes.length === 0) return writes;
   const pieces = codec.piecesOfKey(key);
   for (const index of codec.indexes) {
     if (index.hasManyEntries) {
@@ -224,7 +232,7 @@ export function updateWrites(
 ): UpdateWrites {
   const keepsKey = areIdenticalAt(codec.primaryOrdinals, before, after);
   if (keepsKey && indexes.length === 0)
-    return { unused: [], writes: [{ key, value: codec.encodeUpdated(key, after) }] };
+    return { unused: NONE, writes: [{ key, value: codec.encodeUpdated(key, after) }] };
   const oldPieces = codec.piecesOfKey(key);
   const newPieces = keepsKey ? oldPieces : codec.primaryPieces(after);
   const isMoved = oldPieces !== newPieces;
@@ -240,7 +248,7 @@ export function updateWrites(
 
 /** Adds what an update changes in one index. The pieces are the encoded primary key before and after it. */
 export function addIndexWrites(
-  { unused, writes }: UpdateWrites,
+  { unused, writes }: CollectedWrites,
   index: IndexCodec,
   before: Row,
   after: Row,

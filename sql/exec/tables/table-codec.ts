@@ -69,6 +69,8 @@ export interface RowReader {
   (row: KvRow): Datum[];
   /** Decodes a row and appends its key. A `push` would allocate the array again, with spare room. */
   readonly readWithKey?: (row: KvRow) => Datum[];
+  /** Decodes a row into `out`, and returns it. Only the requested columns of `out` are written. */
+  readonly readInto?: (row: KvRow, out: Datum[]) => Datum[];
   /** The number of columns in a decoded row. */
   readonly width: number;
   /** Decodes row number `row` of `rows` into `out`. Only the requested columns of `out` are written. */
@@ -323,7 +325,7 @@ export class TableCodec {
       const key = values[from] === WITH_REFERENCES ? rows.key(row) : undefined;
       decodeValue(values, out, from, valueStarts[row + 1], key);
     };
-    return Object.assign(read, { readWithKey, readPacked, width });
+    return Object.assign(read, { readWithKey, readInto, readPacked, width });
   }
 
   /** Describes how a column is stored in the row's value. Returns undefined if it is stored only in the key. */

@@ -271,8 +271,9 @@ export class TableWriter {
     areChecked = false,
     upcoming?: LockOptions['upcoming'],
   ): Steps<void> {
-    if (!this.#presumes(rows)) yield* this.checkNew(rows, locks, areChecked, upcoming);
-    yield* this.putNew(rows);
+    const isPresumed = this.#presumes(rows);
+    const keys = isPresumed ? undefined : yield* this.checkNew(rows, locks, areChecked, upcoming);
+    yield* this.putNew(rows, keys);
     const notifying = this.afterWrite();
     if (notifying !== undefined) yield* wait(notifying);
   }
@@ -299,13 +300,14 @@ export class TableWriter {
 
   /**
    * The first step of `insert`: checks constraints and uniqueness. No routine may run between this call and `putNew`.
+   * Returns the primary keys of the rows, if it has no other keys to check.
    */
   *checkNew(
     rows: readonly Row[],
     locks: boolean,
     areChecked = false,
     upcoming?: LockOptions['upcoming'],
-  ): Steps<void> {
+  ): Steps<readonly Key[] | undefined> {
     // A missing fencing token takes precedence over a duplicate key, and must not wait for a lock.
     if (this.#writes.requireToken !== undefined) yield* wait(this.#writes.requireToken());
     const { claims, owners, failure } = yield* this.#checkRows(rows, areChecked);
@@ -322,6 +324,7 @@ export class TableWriter {
       this.failedRow = failure.row;
       throw failure.error;
     }
+    return this.table.hasPrimaryKey && claims.length === rows.length ? claims : undefined;
   }
 
   /**
@@ -350,14 +353,14 @@ export class TableWriter {
   }
 
   /** The second step of `insert`: writes the rows and their index entries. */
-  putNew(rows: readonly Row[]): Steps<void> {
+  putNew(rows: readonly Row[], keys?: readonly Key[]): Steps<void> {
     const { watcher, written } = this.#ports;
     const yielder = this.#yielderFor(rows);
     const packing =
       (watcher ?? written) === undefined
         ? tryPutPacked(this.#writes, this.codec, rows, yielder)
         : undefined;
-    return packing ?? writeEach(rows, this.#putRow.bind(this), yielder);
+    return packing ?? writeEach(rows, (row, i) => this.#putRow(row, keys?.[i]), yielder);
   }
 
   #yielderFor(rows: readonly Row[]): Yielder | undefined {
@@ -545,9 +548,8 @@ export class TableWriter {
     );
   }
 
-  #putRow(row: Row): MaybePromise<void> {
-    const writes = insertWrites(this.codec, row);
-    const { key } = writes[0] as KeyWrite;
+  #putRow(row: Row, key = this.codec.primaryKey(row)): MaybePromise<void> {
+    const writes = insertWrites(this.codec, row, key);
     this.#ports.watcher?.inserted(row, key);
     this.#ports.written?.add(key);
     return applyWrites(this.#writes, writes, this.codec.fence);
@@ -606,7 +608,7 @@ export class TableWriter {
   ): Steps<readonly (Uint8Array | undefined)[]> {
     const { isInBlock } = this.#ports;
     if (this.#locksNewKeys(claims, isInBlock)) return this.#lockInOrder(claims, batch, upcoming);
-    const [row] = batch;
+    const row = batch[0];
     // The automatic rebuild of a vector index is a schema change, which must not abort a long load.
     const locks = isInBlock || this.codec.indexes.some(({ lists }) => lists !== undefined);
     if (!locks || this.#hasLockedRow || row === undefined) return this.#read(claims, undefined);

@@ -64,7 +64,7 @@ const NO_ANSWERS: readonly boolean[] = [];
 export class EventQueue {
   readonly yielder: Yielder;
   readonly #ports: ExecPorts;
-  readonly #handlers: EventHandler[] = [];
+  #handlers: EventHandler[] = [];
   readonly #numbers = new Map<EventHandler, number>();
   /** Events that have not been selected yet. The last value of each event is the number of its handler. */
   #new: Row[] = [];
@@ -93,8 +93,10 @@ export class EventQueue {
   /** Adds an event. The queue keeps a copy, with the handler's number appended. */
   add(handler: EventHandler, values: Row): void {
     let number = this.#numbers.get(handler);
-    if (number === undefined)
-      this.#numbers.set(handler, (number = this.#handlers.push(handler) - 1));
+    if (number === undefined) {
+      this.#numbers.set(handler, (number = this.#handlers.length));
+      this.#handlers = appended(this.#handlers, handler);
+    }
     const event = widened(values, 1);
     event[values.length] = number;
     this.#newBytes += rowBytes(event);

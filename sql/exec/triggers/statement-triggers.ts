@@ -7,7 +7,7 @@
  * - The changes share transition tables until a trigger has read them. The next change then starts a new group.
  */
 import { must } from '../../../base/assert.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { type Steps, NO_STEPS } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import type { Member } from '../../catalog/partitions/inheritance-tree.ts';
 import { tablesOf, membersById } from '../../catalog/partitions/inheritance-tree.ts';
@@ -86,7 +86,7 @@ export class ChangeGroups {
   }
 
   close(): void {
-    for (const group of this.#all) dropTransition(group);
+    this.#all.forEach(dropTransition);
   }
 }
 
@@ -126,9 +126,12 @@ export class ChangeScope {
   }
 
   /** Fires the BEFORE STATEMENT triggers. */
-  *begin(): Steps<void> {
+  begin(): Steps<void> {
+    return this.change.table.triggers === undefined ? NO_STEPS : this.#fireBefore();
+  }
+
+  *#fireBefore(): Steps<void> {
     const { table, events } = this.change;
-    if (table.triggers === undefined) return;
     for (const event of events) {
       const { group, isFirst } = this.groups.join(table, event);
       this.#joined[event] = group;

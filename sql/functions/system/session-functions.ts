@@ -9,7 +9,7 @@ import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { quoteIdentifier } from '../../parser/print/print.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { encodeBinary } from '../../types/binary-format.ts';
-import { formatUuid } from '../../types/text/uuid.ts';
+import { uuidOfVersion } from '../../types/text/uuid.ts';
 import type { Datum, Value } from '../../types/datum.ts';
 import { formatFloat8 } from '../../types/numeric/float-format.ts';
 import {
@@ -77,10 +77,7 @@ function collationName(type: SqlType): string | null {
 }
 
 function randomUuid(ctx: RandomContext): string {
-  const bytes = ctx.randomBytes(16);
-  bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
-  bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
-  return formatUuid(bytes);
+  return uuidOfVersion(ctx.randomBytes(16), 4);
 }
 
 function currentSetting(ctx: SettingsContext, name: string, isMissingOk: boolean): string | null {

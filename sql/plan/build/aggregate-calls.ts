@@ -14,7 +14,6 @@ import type { AggregateCall } from '../../exec/operators/aggregate-operator.ts';
 import { rowKeyFor } from '../../exec/row-keys.ts';
 import type { GroupColumns } from '../../exec/vectors/selected-groups.ts';
 import { mergingOf } from '../../functions/aggregates/partial-aggregates.ts';
-import type { Row } from '../../types/datum.ts';
 import { INT4, isIntegerType } from '../../types/sql-type.ts';
 import { compileSortKeys } from './sort-keys.ts';
 import { withCollationAs } from '../../algebra/collated.ts';
@@ -44,11 +43,11 @@ export function compileCall(
   const keys = compileSortKeys(aggregateOrder(call), env);
   return (frame) => {
     const orderBy = keys.map((key) => key(frame));
-    const compare = (a: Row, b: Row): number => compareKeys(orderBy, a, b);
     return {
       ofSorted: ofSorted && {
         direct: direct.map((each) => each(frame)),
-        start: (count, values) => ofSorted.result({ count, direct: values, compare }),
+        start: (count, values) =>
+          ofSorted.result({ count, direct: values, compare: (a, b) => compareKeys(orderBy, a, b) }),
       },
       aggregate: { ...aggregate, final: (state) => aggregate.final(state, frame.ctx) },
       finish: finish && ((state) => finish(state, frame.ctx)),

@@ -81,7 +81,7 @@ function openStep(
     next: () => rows.next(),
     close: () => {
       rows.close();
-      for (const key of frame.memo.keys()) memo.delete(key);
+      for (const [key] of frame.memo) memo.delete(key);
       closeCachedRows({ ...frame, memo });
     },
   };

@@ -207,7 +207,7 @@ export function withCacheCleanup(node: PlanNode): PlanNode {
 
 export function closeCachedRows({ memo }: Frame): void {
   if (memo.size === 0) return;
-  for (const kept of memo.values()) {
+  for (const [, kept] of memo) {
     if (kept instanceof Shared) kept.rows.close();
     if (kept instanceof KeyedRows) kept.close();
     if (kept instanceof MemoryBudget) kept.reset();

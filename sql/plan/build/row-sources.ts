@@ -1,7 +1,7 @@
 /**
  * Row sources that evaluate expressions (VALUES and set-returning functions), and the evaluation of LIMIT and OFFSET.
  */
-import { evaluating } from '../../exec/evaluation-wait.ts';
+import { evaluatedNow, Suspended } from '../../exec/evaluation-wait.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import type { Steps } from '../../../base/steps.ts';
@@ -143,22 +143,23 @@ interface Counts {
   readonly maySkip?: boolean;
 }
 
+function countOf(value: Compiled | undefined, frame: Frame, missing: number): number {
+  const datum = value?.(NO_ROW, frame) ?? null;
+  return datum === null ? missing : Number(datum);
+}
+
 export function rowCounts(
   compiled: { readonly limit: Compiled | undefined; readonly offset: Compiled | undefined },
   frame: Frame,
   ties: readonly SortKey[] | undefined,
 ): Counts {
-  const count = (value: Compiled | undefined, missing: number): number => {
-    const datum = value?.(NO_ROW, frame) ?? null;
-    return datum === null ? missing : Number(datum);
-  };
   if (ties !== undefined && (compiled.limit?.(NO_ROW, frame) ?? null) === null) {
     const state = SQLSTATE.INVALID_ROW_COUNT_IN_LIMIT_CLAUSE;
     const message = 'row count cannot be null in FETCH FIRST ... WITH TIES clause';
     throw new SqlError(state, message);
   }
-  const limit = count(compiled.limit, Infinity);
-  const offset = count(compiled.offset, 0);
+  const limit = countOf(compiled.limit, frame, Infinity);
+  const offset = countOf(compiled.offset, frame, 0);
   if (limit < 0) {
     const state = SQLSTATE.INVALID_ROW_COUNT_IN_LIMIT_CLAUSE;
     throw new SqlError(state, 'LIMIT must not be negative');
@@ -183,17 +184,22 @@ export class LateLimitOperator implements Operator {
     this.#ties = ties;
   }
 
-  *next(): Steps<Batch | undefined> {
-    if (this.#limit === undefined) {
-      const { limit, offset, isDense, maySkip } = yield* evaluating(this.#counts);
-      const isSkipped = maySkip === true && offset > 0 && this.#input.skip?.(offset) === true;
-      const ties = this.#ties;
-      this.#limit =
-        ties === undefined
-          ? new LimitOperator(this.#input, isSkipped ? 0 : offset, limit)
-          : new TiedLimitOperator(this.#input, { offset, limit, isDense }, ties);
-    }
+  next(): Steps<Batch | undefined> {
+    return this.#limit === undefined ? this.#first() : this.#limit.next();
+  }
+
+  *#first(): Steps<Batch | undefined> {
+    let counts = evaluatedNow(this.#counts, undefined, undefined);
+    if (counts instanceof Suspended) counts = yield* counts.steps;
+    this.#limit = this.#limited(counts);
     return yield* this.#limit.next();
+  }
+
+  #limited({ limit, offset, isDense, maySkip }: Counts): Operator {
+    const isSkipped = maySkip === true && offset > 0 && this.#input.skip?.(offset) === true;
+    return this.#ties === undefined
+      ? new LimitOperator(this.#input, isSkipped ? 0 : offset, limit)
+      : new TiedLimitOperator(this.#input, { offset, limit, isDense }, this.#ties);
   }
 
   close(): void {

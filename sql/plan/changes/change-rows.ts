@@ -8,7 +8,7 @@
  */
 import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { type Steps, NO_STEPS } from '../../../base/steps.ts';
 import type { KvTxn } from '../../../base/kv/kv-txn.ts';
 import { evaluating } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
@@ -126,7 +126,8 @@ export function* targetRows(
         keys?.add(key);
         rows.add(row);
       }
-      yield* yielder.after(batch.length);
+      const yielding = yielder.after(batch.length);
+      if (yielding !== NO_STEPS) yield* yielding;
       isLeftOpen = rows.count >= enough;
       if (isLeftOpen) break;
     }

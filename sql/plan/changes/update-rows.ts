@@ -1,6 +1,6 @@
 /** Executes UPDATE row by row. change-batches.ts has a faster way for large changes. */
 import type { Key } from '../../../base/span.ts';
-import type { Steps } from '../../../base/steps.ts';
+import { type Steps, NO_STEPS } from '../../../base/steps.ts';
 import { Suspended, evaluatedNow, evaluating } from '../../exec/evaluation-wait.ts';
 import { Yielder, ROWS_PER_WRITE } from '../../exec/operator.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
@@ -106,14 +106,16 @@ function* updateEach(
       yield* ahead.during(enforcePolicies(work.policies, after, frame), i);
       yield* changer.confirm({ key, row: before }, 'updated');
     }
-    yield* writer.update(key, before, after, newKeys?.locks);
+    const writing = writer.update(key, before, after, newKeys?.locks);
+    if (writing !== NO_STEPS) yield* writing;
     if (work.returning !== undefined) {
       const seen = replaced(row, target, after);
       if (work.returnsCtid) seen[target.key] = writer.writtenKey(after, 0);
       yield* ahead.during(returned.add(withOutcome(work.oldSlots, 'UPDATE', row, seen)), i);
     }
     if (returned.suspendsPerRow) yield* returned.suspendForReader();
-    yield* yielder.after(1);
+    const yielding = yielder.after(1);
+    if (yielding !== NO_STEPS) yield* yielding;
   }
   ahead.close();
   // Release the buffer now, because cascades and triggers run next and need the memory.

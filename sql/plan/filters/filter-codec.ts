@@ -6,6 +6,7 @@
  *
  * Expressions are encoded as in plan fragments. Increment `FORMAT` on any change to the layout or to `FilterShape`.
  */
+import { must } from '../../../base/assert.ts';
 import { ByteReader, ByteWriter, asBuffer } from '../../../base/bytes.ts';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { Key } from '../../../base/span.ts';
@@ -175,7 +176,8 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
       if (keyColumns.length > 0) decodeKey(key, prefix.length, row);
       if (valueColumns.length > 0) decodeValue(value, row, 0, value.length, key);
       const isWhole = !hasUnfetched(row);
-      for (const { slot, type } of isWhole ? [] : valueColumns) {
+      for (let i = 0; !isWhole && i < valueColumns.length; i++) {
+        const { slot, type } = must(valueColumns[i]);
         const datum: unknown = row[slot];
         if (!(datum instanceof UnfetchedValue) || !compares().has(slot)) continue;
         const { reference } = datum;
@@ -184,10 +186,13 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
         if (content === undefined) return undefined;
         row[slot] = contentReaderFor(type)(asBuffer(content), reference.kind);
       }
-      for (const datum of row)
+      for (let i = 0; i < row.length; i++) {
+        const datum = row[i] ?? null;
         if (isWhole || !(datum instanceof UnfetchedValue))
           spend(checkedBytes(datum) / COPIED_BYTES_PER_STEP);
-      for (const condition of conditions) if (condition(row, frame) !== true) return false;
+      }
+      for (let i = 0; i < conditions.length; i++)
+        if (conditions[i]?.(row, frame) !== true) return false;
       return keys.length === 0 || isWithinCutoff(row);
     };
     return {
@@ -206,7 +211,8 @@ function compileShape(shape: FilterShape, ctx: EvalContext): Instantiate {
         }
       },
       hasSameColumns: (before, after) => {
-        const [some, others] = [usedOf(before), usedOf(after)];
+        const some = usedOf(before);
+        const others = usedOf(after);
         if (isBroken('TXN-20 used column')) some.pop();
         return some.every((entry, i) => entry === others[i]);
       },

@@ -7,7 +7,6 @@
  */
 import { must } from '../../../base/assert.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { attempt } from '../../../base/kv/read-filter.ts';
 import type { Compiled } from '../../compile/frame.ts';
 import type { Batch, ExecPorts, Operator, Visit } from '../../exec/operator.ts';
 import { Yielder, visitRows } from '../../exec/operator.ts';
@@ -15,8 +14,7 @@ import type { Narrow } from '../../exec/vectors/selection.ts';
 import { listArray } from '../../types/arrays/array.ts';
 import { datumBytes } from '../../types/datum-size.ts';
 import type { ArrayValue, Datum, Row } from '../../types/datum.ts';
-import type { IdentityKey } from '../../types/identity.ts';
-import { identityKey } from '../../types/identity.ts';
+import { type IdentityKey, identityOf } from '../../types/identity.ts';
 import type { Frame } from '../frame.ts';
 import type { Narrowing } from './narrowing.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -55,22 +53,33 @@ export class JoinValues {
     for (let i = 0; i < operands.length; i++) {
       const { value, isArray } = operands[i] as Narrowing['operands'][number];
       const list = must(lists[i]);
-      const values = valuesOf(value, isArray, row, frame);
-      if (values === undefined) return this.widen();
-      for (const each of values) {
-        if (each === null) continue;
-        const bytes = datumBytes(each);
-        if (bytes > JOIN_VALUE_BYTES_MAX.value) return this.widen();
-        const key = identityKey([each]);
-        if (list.has(key)) continue;
-        if (this.#isSealed) return this.widen();
-        this.#bytes += bytes;
-        if (++this.#count > JOIN_VALUES_MAX.value || this.#bytes > JOIN_VALUE_BYTES_MAX.value) {
-          return this.widen();
-        }
-        list.set(key, each);
-      }
+      const datum = valueOf(value, row, frame);
+      if (datum === undefined) return this.widen();
+      const isAdded =
+        isArray && datum !== null
+          ? this.#addAll(list, (datum as ArrayValue).elements)
+          : this.#addTo(list, datum);
+      if (!isAdded) return this.widen();
     }
+    return true;
+  }
+
+  #addAll(list: Map<IdentityKey, Datum>, values: Row): boolean {
+    return values.every((value) => this.#addTo(list, value));
+  }
+
+  /** Returns false if the value cannot be added. */
+  #addTo(list: Map<IdentityKey, Datum>, value: Datum): boolean {
+    if (value === null) return true;
+    const bytes = datumBytes(value);
+    if (bytes > JOIN_VALUE_BYTES_MAX.value) return false;
+    const key = identityOf(value);
+    if (list.has(key)) return true;
+    if (this.#isSealed) return false;
+    this.#bytes += bytes;
+    if (++this.#count > JOIN_VALUES_MAX.value || this.#bytes > JOIN_VALUE_BYTES_MAX.value)
+      return false;
+    list.set(key, value);
     return true;
   }
 
@@ -93,10 +102,12 @@ export class JoinValues {
 }
 
 /** Returns undefined if the operand fails. The join itself reports that error, if it needs the value. */
-function valuesOf(value: Compiled, isArray: boolean, row: Row, frame: Frame): Row | undefined {
-  const datum = attempt(() => value(row, frame));
-  if (datum === undefined) return undefined;
-  return isArray && datum !== null ? (datum as ArrayValue).elements : [datum];
+function valueOf(value: Compiled, row: Row, frame: Frame): Datum | undefined {
+  try {
+    return value(row, frame);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Returns undefined if there is nothing to narrow, or if the execution's reads are not validated. */

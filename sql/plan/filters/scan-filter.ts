@@ -102,7 +102,7 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
     const allowsStable = isInterleaved !== true;
     const joins = frame.joinValues ?? NO_JOINS;
     let key = allowsStable ? 'stable' : 'immutable';
-    for (const { narrowing } of joins) key += ` ${narrowing.id}`;
+    if (joins !== NO_JOINS) for (const { narrowing } of joins) key += ` ${narrowing.id}`;
     let template = (templates ??= new Map<string, Template>()).get(key);
     if (template === undefined) {
       templates.set(key, (template = templateOf(scan, allowsStable, joins)));
@@ -110,7 +110,7 @@ export function planScanFilters(scan: FilteredScan): ScanFilters {
     if (exposedTo !== undefined) template = withExposure(template, scan, exposedTo);
     if (template.isEmpty && template.policy === undefined) return withoutConditions();
     // A parameter may fail although no row would have needed its value.
-    const parameters = attempt(() => template.parameters.map((each) => each(NO_ROW, frame)));
+    const parameters = attempt(parametersOf.bind(undefined, template, frame));
     if (parameters === undefined) return withoutConditions();
     const isOwn = frame.cutoff?.sort === scan.cutoff?.sort;
     return new ScanFilter(template, parameters, isOwn ? frame.cutoff : undefined, joins);
@@ -155,10 +155,11 @@ export type ParameterizedFilter = (frame: ScalarFrame) => ReadFilter | undefined
 export function planParameterizedFilter(scan: FilteredScan): ParameterizedFilter {
   const template = templateOf(scan, false, NO_JOINS);
   if (template.isEmpty) return () => undefined;
-  return (frame) => {
-    const parameters = template.parameters.map((each) => each(NO_ROW, frame));
-    return new ScanFilter(template, parameters);
-  };
+  return (frame) => new ScanFilter(template, parametersOf(template, frame));
+}
+
+function parametersOf({ parameters }: Template, frame: ScalarFrame): Row {
+  return parameters.map((each) => each(NO_ROW, frame));
 }
 
 /** A parameter that holds the values of one operand of a join. `join` is a position in `Frame.joinValues`. */

@@ -6,11 +6,13 @@
 import { must } from '../../../base/assert.ts';
 import type { KvRow, TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
 import { lazy } from '../../../base/lazy.ts';
-import { NO_STEPS, wait, type Steps } from '../../../base/steps.ts';
+import type { MaybePromise } from '../../../base/maybe-promise.ts';
+import { type Steps } from '../../../base/steps.ts';
 import type { ColumnId, Scalar } from '../../algebra/scalar.ts';
 import { mayWait } from '../../algebra/walk.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { compileScalar } from '../../compile/compile-scalar.ts';
+import { mayOffload } from '../../compile/costly-calls.ts';
 import { NO_ROW, type Compiled } from '../../compile/frame.ts';
 import { checksOf } from '../../compile/table-checks.ts';
 import type { RowShapes } from '../../exec/constraints/constraint-details.ts';
@@ -75,6 +77,8 @@ export class ChangeProgram {
   readonly #rowOf: (listed: Row, frame: Frame) => Row;
   readonly #shapes: RowShapes | undefined;
   readonly #needsLinks: boolean;
+  /** True if computing a new row may throw an `EvaluationWait`. */
+  readonly #mayWait: boolean;
   readonly #tags: readonly [string, string];
 
   constructor(table: TableDescriptor, change: RowChange, inputs: ChangeInputs) {
@@ -85,6 +89,7 @@ export class ChangeProgram {
     this.table = compiled.codec.fence;
     this.compiled = compiled;
     this.usesSequences = [...source.outputs, ...(values?.of ?? [])].some((v) => v && mayWait(v));
+    this.#mayWait = this.usesSequences || mayOffload(source.outputs);
     this.hasTriggers = hasTriggers;
     this.isQuery = isQuery;
     this.locksOnce = change.kind !== 'upsert' || !table.indexes.some(({ isUnique }) => isUnique);
@@ -116,17 +121,26 @@ export class ChangeProgram {
   }
 
   /**
-   * Computes the arguments of an execution. Returns undefined if it cannot change a row. A program that `usesSequences`
-   * evaluates nothing before the steps are run.
+   * Computes the arguments of an execution. Returns undefined if it cannot change a row. If that may have to wait, as
+   * in a program that `usesSequences`, it evaluates nothing before the steps are run.
    */
   bind(
     frame: Frame,
     links: readonly ForeignKeyLink[],
     triggers?: RowTriggerHost,
-  ): Steps<ChangeArguments | undefined> {
-    if (this.#lookup === undefined) return this.#bindNewRow(frame, links, triggers);
-    const key = this.#lookup.keyOf(frame);
-    return key === undefined ? NO_STEPS : wait(this.#argumentsOf(frame, links, triggers, key));
+  ): ChangeArguments | undefined | Suspended<ChangeArguments | undefined> {
+    if (this.#lookup !== undefined) {
+      const key = this.#lookup.keyOf(frame);
+      return key === undefined ? undefined : this.#argumentsOf(frame, links, triggers, key);
+    }
+    if (this.#mayWait) return new Suspended(this.#bindNewRow(frame, links, triggers));
+    if (!this.#hasRow(frame)) return undefined;
+    const row = this.#rowOf(this.#listed.evaluate(NO_ROW, frame), frame);
+    return this.#argumentsOf(frame, links, triggers, undefined, row);
+  }
+
+  #hasRow(frame: Frame): boolean {
+    return this.#preconditions.isEmpty || this.#preconditions.test(NO_ROW, frame);
   }
 
   *#bindNewRow(
@@ -161,7 +175,7 @@ export class ChangeProgram {
   }
 
   #newRow(frame: Frame, rowsAhead: number | undefined): Row | Suspended<Row> | undefined {
-    if (!this.#preconditions.isEmpty && !this.#preconditions.test(NO_ROW, frame)) return undefined;
+    if (!this.#hasRow(frame)) return undefined;
     const listed = evaluatedNow(this.#listed.evaluate, NO_ROW, frame, rowsAhead);
     if (!(listed instanceof Suspended)) return evaluatedNow(this.#rowOf, listed, frame, rowsAhead);
     return new Suspended(this.#newRowAfter(listed.steps, frame, rowsAhead));
@@ -173,9 +187,9 @@ export class ChangeProgram {
   }
 
   /** Runs the change in the frame's transaction. Returns its RETURNING row, or undefined if it changed no row. */
-  runIn(frame: Frame, args: ChangeArguments): Steps<Row | undefined> {
+  runIn(frame: Frame, args: ChangeArguments): MaybePromise<Row | undefined> {
     const session = new FrameSession(this.compiled, this.#lookup, frame);
-    return wait(this.compiled.run(txnOf(frame), args, session));
+    return this.compiled.run(txnOf(frame), args, session);
   }
 
   /** Computes the row of a plain INSERT, and passes it to `Execution.hold`. Returns the number of rows. */

@@ -1,6 +1,13 @@
 /** The part of a row program that finds a row by its primary key, and locks it. */
 import { must } from '../../../base/assert.ts';
-import type { KvRow, KvTxn, LockedRow, TableFence, UpcomingLock } from '../../../base/kv/kv-txn.ts';
+import type {
+  KvRow,
+  KvTxn,
+  LockedRow,
+  TableFence,
+  UpcomingLock,
+  LockOptions,
+} from '../../../base/kv/kv-txn.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import type { Key } from '../../../base/span.ts';
 import { run } from '../../../base/steps.ts';
@@ -33,6 +40,8 @@ export class RowLookup {
   readonly #preconditions: SlotExpressions;
   readonly #keyIn: (frame: Frame) => Key | undefined;
   readonly #indexOid: number | undefined;
+  /** The options of the last lock. Only their timeout differs between executions. */
+  #options: LockOptions | undefined;
 
   /** `needed` are the columns whose large values the row must have. */
   constructor({ lookup, preconditions, conditions }: RowSource, needed: readonly number[]) {
@@ -74,8 +83,9 @@ export class RowLookup {
   ): MaybePromise<LockedRow | undefined> {
     const txn = txnOf(frame);
     try {
-      const options = lockOptionsOf(must(this.lock), frame, this.isTentative);
-      const locked = txn.lock([key], this.fence, options);
+      if (this.#options?.timeoutMs !== frame.execution.lock.timeoutMs)
+        this.#options = lockOptionsOf(must(this.lock), frame, this.isTentative);
+      const locked = txn.lock([key], this.fence, this.#options);
       if (!(locked instanceof Promise)) return locked[0];
       return locked.then(firstOf, this.#failed.bind(this, txn, key, matches));
     } catch (error) {

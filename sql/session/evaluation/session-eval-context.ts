@@ -271,10 +271,7 @@ export class SessionEvalContext implements EvalContext {
   }
 
   randomBytes(count: number): Uint8Array {
-    const { recorder } = this.#ctx;
-    const bytes = this.#draw(`${count} bytes`, () => this.#env.random.bytes(count), count);
-    // The caller may modify the result, so it must not get the recorded bytes themselves.
-    return recorder.drawCount === 0 ? bytes : Buffer.from(bytes);
+    return this.#draw(`${count} bytes`, () => this.#env.random.bytes(count), count);
   }
 
   sameRandomBytes(count: number): Uint8Array {

@@ -9,6 +9,7 @@ import type { KvReads } from '../../../base/kv/kv-txn.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
 import { SqlError, notSupported } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
+import { Suspended } from '../../exec/evaluation-wait.ts';
 import { MemoryBudget } from '../../exec/memory-budget.ts';
 import { RowStore } from '../../exec/spill/row-store.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
@@ -268,8 +269,10 @@ class NestedRun implements DataStatement<NestedRows> {
       }
       const links = program.linksIn(frame);
       if (links !== undefined && (!program.hasTriggers || (yield* mayFireTriggers(ctx, program)))) {
-        const args = yield* program.bind(frame, links, ctx.triggers);
-        const row = args && (yield* program.runIn(frame, args));
+        let args = program.bind(frame, links, ctx.triggers);
+        if (args instanceof Suspended) args = yield* args.steps;
+        let row = args && program.runIn(frame, args);
+        if (row instanceof Promise) row = yield* wait(row);
         if (row !== undefined || !(program.isQuery || args?.isRefused === true)) {
           const count = row === undefined ? 0 : 1;
           if (args !== undefined)

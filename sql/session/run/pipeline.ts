@@ -12,6 +12,7 @@ import { KvError } from '../../../base/kv/kv-errors.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { SqlError } from '../../errors/sql-error.ts';
+import { Suspended } from '../../exec/evaluation-wait.ts';
 import { programFrame } from '../../plan/frame.ts';
 import type { ChangeProgram } from '../../plan/programs/change-program.ts';
 import type { ReadProgram } from '../../plan/programs/read-program.ts';
@@ -182,7 +183,8 @@ export class Pipeline {
 
 function* leaderWrite(ctx: SessionContext, call: ProgramCall): Steps<LeaderWrite | undefined> {
   const program = call.plan.program as ChangeProgram;
-  const args = yield* bindChange(ctx, program, frameOfCall(ctx, call));
+  let args = bindChange(ctx, program, frameOfCall(ctx, call));
+  if (args instanceof Suspended) args = yield* args.steps;
   return typeof args === 'object' ? writeOf(ctx, program, args) : undefined;
 }
 

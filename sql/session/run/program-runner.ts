@@ -7,6 +7,7 @@ import type { ProgramCommit } from '../../../base/kv/row-programs.ts';
 import { thenMaybe, type MaybePromise } from '../../../base/maybe-promise.ts';
 import { wait, type Steps } from '../../../base/steps.ts';
 import { NO_ROW } from '../../compile/frame.ts';
+import { Suspended } from '../../exec/evaluation-wait.ts';
 import type { RowWrite } from '../../exec/scan-tally.ts';
 import type { EvalContext } from '../../functions/eval-context.ts';
 import { checkOutdatedDefaults } from './outdated-defaults.ts';
@@ -106,7 +107,8 @@ function* runChange(
   if (isSpread) ctx.beginBlock(false, { mayPresume: true });
   let frame = frameOfCall(ctx, call);
   try {
-    const args = yield* bindChange(ctx, program, frame);
+    let args = bindChange(ctx, program, frame);
+    if (args instanceof Suspended) args = yield* args.steps;
     if (args === 'declined') return undefined;
     let isRefused = false;
     if (route === 'row in its own transaction') {
@@ -136,7 +138,8 @@ function* runChange(
       frame = frameOfCall(ctx, call);
     }
     if (isOwn && plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
-    const row = args && (yield* program.runIn(frame, args));
+    let row = args && program.runIn(frame, args);
+    if (row instanceof Promise) row = yield* wait(row);
     if (args !== undefined && row !== undefined)
       ctx.related.countChanges(program.compiled.table.id, args.write, 1);
     else if (program.isQuery) return undefined;
@@ -171,14 +174,16 @@ export function bindChange(
   ctx: SessionContext,
   program: ChangeProgram,
   frame: Frame,
-): Steps<ChangeArguments | undefined | 'declined'> {
+): ChangeArguments | undefined | 'declined' | Suspended<ChangeArguments | undefined> {
   const links = program.linksIn(frame);
-  if (links === undefined) return wait('declined');
+  if (links === undefined) return 'declined';
   const triggers = program.hasTriggers
     ? programTriggers(ctx.shared, ctx.settings.config.searchPath, frame.ctx)
     : undefined;
   const binding = program.bind(frame, links, triggers);
-  return program.usesSequences ? withSequences(ctx, program, binding) : binding;
+  return program.usesSequences && binding instanceof Suspended
+    ? new Suspended(withSequences(ctx, program, binding.steps))
+    : binding;
 }
 
 function* withSequences<T>(ctx: SessionContext, program: ChangeProgram, steps: Steps<T>): Steps<T> {

@@ -95,7 +95,7 @@ export function isoWeekStart(year: number, week: number): number {
 
 export function floorDiv(a: bigint, b: bigint): bigint {
   const quotient = a / b;
-  return a % b !== 0n && a < 0n !== b < 0n ? quotient - 1n : quotient;
+  return a < 0n !== b < 0n && a % b !== 0n ? quotient - 1n : quotient;
 }
 
 export function modulo(a: number, b: number): number {

@@ -38,7 +38,8 @@ export function utcOfLocal(local: bigint, zone: TimeZone): bigint {
 
 export function localMicros(utc: bigint, zone: TimeZone): bigint {
   const seconds = Number(floorDiv(utc, MICROS_PER_SECOND));
-  return utc + BigInt(zone.offsetAt(seconds)) * MICROS_PER_SECOND;
+  const offset = zone.offsetAt(seconds);
+  return offset === 0 ? utc : utc + BigInt(offset) * MICROS_PER_SECOND;
 }
 
 export function checkTimestamp(micros: bigint, text?: string): bigint {

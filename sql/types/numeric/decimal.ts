@@ -6,6 +6,7 @@
  * A value can have 131,072 digits before the point and 16,383 after it. Exceeding a limit throws 22003.
  */
 import { assert } from '../../../base/assert.ts';
+import { latin1Text } from '../../../base/bytes.ts';
 import { spend, noteBytes, noteSteps } from '../../../base/work-budget.ts';
 import { SqlError, divisionByZero, invalidTextRepresentation } from '../../errors/sql-error.ts';
 import { endOfPrefixed, prefixedValue } from '../../parser/lexer/number-syntax.ts';
@@ -169,9 +170,25 @@ export function formatDecimal(value: Decimal): string {
   const scale = value.scale;
   if (scale === 0) return text;
   const isNegative = text.charCodeAt(0) === 45;
+  if (Math.max(text.length, scale) + 3 <= shortText.length)
+    return withPoint(text, scale, isNegative);
   const digits = (isNegative ? text.slice(1) : text).padStart(scale + 1, '0');
   const point = digits.length - scale;
   return `${isNegative ? '-' : ''}${digits.slice(0, point)}.${digits.slice(point)}`;
+}
+
+const shortText = Buffer.alloc(24);
+
+/** Inserts the decimal point into a short integer. Slicing and joining would create five strings. */
+function withPoint(integer: string, scale: number, isNegative: boolean): string {
+  const first = isNegative ? 1 : 0;
+  const length = first + Math.max(integer.length - first, scale + 1) + 1;
+  shortText[0] = 45;
+  for (let at = length - 1, from = integer.length - 1; at >= first; at--) {
+    if (at === length - 1 - scale) shortText[at] = 46;
+    else shortText[at] = from >= first ? integer.charCodeAt(from--) : 48;
+  }
+  return latin1Text(shortText, length);
 }
 
 export function addDecimals(a: Decimal, b: Decimal): Decimal {

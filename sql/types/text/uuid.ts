@@ -21,6 +21,14 @@ export function formatUuid(source: Uint8Array, start = 0): string {
   return text.latin1Slice();
 }
 
+/** Returns the UUID with the first 16 bytes of `source`, apart from the bits of its version and its variant. */
+export function uuidOfVersion(source: Uint8Array, version: number): string {
+  for (let i = 0; i < UUID_BYTES; i++) bytes[i] = source[i] ?? 0;
+  bytes[6] = ((bytes[6] ?? 0) & 0x0f) | (version << 4);
+  bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
+  return formatUuid(bytes);
+}
+
 /** Writes the 16 bytes of a UUID in canonical form from `start` on. */
 export function writeUuid(uuid: string, target: Uint8Array, start: number): void {
   for (let i = 0; i < UUID_BYTES; i++) {
@@ -30,11 +38,14 @@ export function writeUuid(uuid: string, target: Uint8Array, start: number): void
   }
 }
 
+const CANONICAL = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+
 /**
  * Returns the canonical form of a UUID, or undefined if the text is invalid. Like PostgreSQL, it accepts any case,
  * braces, and a dash after any group of four digits.
  */
 export function normalizeUuid(given: string): string | undefined {
+  if (CANONICAL.test(given)) return given;
   const hasBraces = given.startsWith('{') && given.endsWith('}');
   let at = hasBraces ? 1 : 0;
   const end = given.length - at;
