@@ -32,7 +32,6 @@ export class SessionPortals {
   /** Nearly every statement replaces the unnamed portal, so it is kept outside the map. Only this class assigns it. */
   unnamed: Portal | undefined;
   readonly #byName = new ChurnMap<string, Portal>();
-  #namedCount = 0;
   readonly #numbers = new Map<Portal, number>();
   /** The memory charged for each named portal. A routine may later append to an array among the parameters. */
   readonly #chargedBytes = new Map<Portal, number>();
@@ -46,7 +45,7 @@ export class SessionPortals {
   }
 
   get size(): number {
-    return this.#namedCount + (this.unnamed === undefined ? 0 : 1);
+    return this.#byName.size + (this.unnamed === undefined ? 0 : 1);
   }
 
   get(name: string): Portal | undefined {
@@ -75,7 +74,7 @@ export class SessionPortals {
   }
 
   mark(): PortalsMark {
-    const hasNamed = this.#namedCount > 0;
+    const hasNamed = this.#byName.size > 0;
     if (!hasNamed && this.#generatedNames === 0) return NO_CURSORS;
     const uses = hasNamed ? Array.from(this.all(), (each) => [each, each.uses] as const) : [];
     return { uses, generatedNames: this.#generatedNames };
@@ -122,14 +121,13 @@ export class SessionPortals {
   add(portal: Portal): void {
     const { name } = portal;
     if (name === '' && this.unnamed !== undefined) this.#close(this.unnamed);
-    else if (this.#namedCount > 0) this.checkNew(name);
+    else if (this.#byName.size > 0) this.checkNew(name);
     if (name === '') this.unnamed = portal;
     else {
       const bytes = bytesOf(portal);
       this.#memory.takeOrThrow(bytes, 'a cursor');
       this.#chargedBytes.set(portal, bytes);
       this.#byName.set(name, portal);
-      this.#namedCount = this.#byName.size;
     }
     if (portal.declared !== undefined) this.#numbers.set(portal, ++this.#last);
   }
@@ -157,7 +155,6 @@ export class SessionPortals {
       this.#memory.giveBack(this.#chargedBytes.get(portal) ?? 0);
       this.#chargedBytes.delete(portal);
       this.#byName.delete(portal.name);
-      this.#namedCount = this.#byName.size;
     }
     if (portal.declared !== undefined) this.#numbers.delete(portal);
   }
@@ -165,7 +162,7 @@ export class SessionPortals {
   /** Closes the portals that match `isWanted`, except one that is running. */
   closeIdle(isWanted: (portal: Portal) => boolean = () => true): void {
     if (this.unnamed?.isRunning === false && isWanted(this.unnamed)) this.#close(this.unnamed);
-    if (this.#namedCount === 0) return;
+    if (this.#byName.size === 0) return;
     for (const portal of this.#byName.values()) {
       if (!portal.isRunning && isWanted(portal)) this.close(portal.name);
     }
