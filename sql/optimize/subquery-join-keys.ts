@@ -16,7 +16,7 @@ import {
 import { columnScalar } from '../binder/bind-context.ts';
 import { and } from '../binder/expressions/predicates.ts';
 import { rowsOf } from './cardinality.ts';
-import { conjunctsOf, isEquality, isHashable, isRowCall } from './conditions.ts';
+import { conjunctsOf, guardedKey, isEquality, isHashable, isRowCall } from './conditions.ts';
 import { filtered } from './push-filters.ts';
 import { isRewriteOn } from './rewrites.ts';
 
@@ -97,7 +97,9 @@ export function withSubqueryKey(
       continue;
     const calls = (mayWait(a) ? rowsOf(join.left) : 0) + (mayWait(b) ? rowsOf(join.right) : 0);
     if (hasKeys(join) && pairsOf(join) <= calls) continue;
-    const [left, right] = [computed(join.left, a, newId), computed(join.right, b, newId)];
+    const earlier = isCall ? conjuncts.slice(0, conjuncts.indexOf(conjunct)) : [];
+    const left = computed(join.left, a, earlier, newId);
+    const right = computed(join.right, b, earlier, newId);
     const [first, second] = isTurned ? [right, left] : [left, right];
     const key = { ...conjunct, left: first.value, right: second.value };
     // The operator itself may be a user's function.
@@ -112,18 +114,25 @@ export function withSubqueryKey(
   return undefined;
 }
 
+/** The key is NULL for a row that one of the `earlier` conditions rejects, because the call may fail for it. */
 function computed(
   input: Rel,
   expr: Scalar,
+  earlier: readonly Scalar[],
   newId: () => ColumnId,
 ): { readonly rel: Rel; readonly value: Scalar } {
   if (!mayWait(expr)) return { rel: input, value: expr };
+  const own = outputIds(input);
+  const guards = earlier.filter(
+    (each) =>
+      !hasSubquery(each) && !isVolatile(each) && [...columnsIn(each)].every((id) => own.has(id)),
+  );
   const column = { id: newId(), name: 'key', type: expr.type };
   const items = outputColumns(input).map((each): ProjectItem => {
     return { column: each, expr: columnScalar(each) };
   });
   return {
-    rel: { kind: 'project', input, items: [...items, { column, expr }] },
+    rel: { kind: 'project', input, items: [...items, { column, expr: guardedKey(expr, guards) }] },
     value: columnScalar(column),
   };
 }
