@@ -37,6 +37,8 @@ export interface SqlErrorFields {
    */
   readonly routine?: string | undefined;
   readonly facts?: ErrorFacts | undefined;
+  /** True if a write may be half done, so that only a rollback can recover from the error (plan-dependent.ts). */
+  readonly needsRollback?: boolean | undefined;
   readonly cause?: unknown;
 }
 
@@ -76,6 +78,7 @@ export class SqlError extends SelectivelyTracedError {
   readonly internal: SqlErrorFields['internal'];
   readonly routine: string | undefined;
   readonly facts: ErrorFacts | undefined;
+  readonly needsRollback: boolean;
 
   constructor(sqlState: SqlState, message: string, fields: SqlErrorFields = {}) {
     const ambiguous = sqlState === SQLSTATE.STATEMENT_COMPLETION_UNKNOWN;
@@ -93,6 +96,7 @@ export class SqlError extends SelectivelyTracedError {
     this.internal = fields.internal;
     this.routine = fields.routine;
     this.facts = fields.facts;
+    this.needsRollback = fields.needsRollback ?? false;
   }
 
   get sqlState(): SqlState {
@@ -133,6 +137,7 @@ export class SqlError extends SelectivelyTracedError {
       internal: this.internal,
       routine: this.routine,
       facts: this.facts,
+      needsRollback: this.needsRollback,
       cause: this.cause,
       ...fields,
     });

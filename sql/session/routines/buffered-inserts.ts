@@ -7,6 +7,7 @@
 import { must } from '../../../base/assert.ts';
 import { NO_STEPS, type Steps } from '../../../base/steps.ts';
 import type { TableDescriptor } from '../../catalog/descriptors.ts';
+import { needingRollback } from '../../errors/plan-dependent.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { datumBytes } from '../../exec/memory-budget.ts';
 import type { RowWriter } from '../../exec/tables/table-writer.ts';
@@ -89,7 +90,7 @@ export class BufferedInserts {
         if (place < (first?.place ?? Infinity)) first = { place, error };
       }
     }
-    if (first !== undefined) throw first.error;
+    if (first !== undefined) throw needingRollback(first.error);
   }
 
   /** Discards the buffered rows without writing them. */

@@ -14,6 +14,7 @@ import { pathOfUnresolved } from '../../catalog/stored-names.ts';
 import type { RoutineCall } from '../../algebra/routine-call.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { fromKv } from '../../errors/from-kv.ts';
+import { needingRollback } from '../../errors/plan-dependent.ts';
 import { SqlError } from '../../errors/sql-error.ts';
 import { SQLSTATE } from '../../errors/sqlstate.ts';
 import { evaluatingWhile, firstResult, once, waitFor } from '../../exec/evaluation-wait.ts';
@@ -328,6 +329,8 @@ export class RoutineRunner implements SessionRoutines {
     const comeBack = outside && this.#ctx.settings.switchTo(outside);
     try {
       for (const buffer of this.#ctx.triggers.unwritten) yield* buffer.flush();
+    } catch (error) {
+      throw needingRollback(error);
     } finally {
       comeBack?.();
     }
@@ -360,7 +363,7 @@ export class RoutineRunner implements SessionRoutines {
       // A duplicate key among the buffered rows happened earlier, so that error takes precedence.
       if (isStatementError(error)) yield* this.inserts.write();
       this.inserts.forget();
-      throw error;
+      throw isVolatile ? needingRollback(error) : error;
     } finally {
       running.pop();
       this.isRunning = running.length > 0;

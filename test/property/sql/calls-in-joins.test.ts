@@ -115,6 +115,39 @@ it('raises the error of a row that has a match', async () => {
   await expect(ask(query)).rejects.toMatchObject({ message: expect.stringContaining('closed') });
 });
 
+it.each([
+  'shop s LEFT JOIN product p ON s.id < 9 AND p.sku = checked(s.name)',
+  "import i LEFT JOIN shop s ON clean(s.name) < 'shop 9' AND i.id = 2 AND i.sku = checked(s.name)",
+])('computes no key for a row that an earlier condition rejects: %s', async (join) => {
+  // The volatile call rules out a second plan.
+  const run = (): Promise<string> => ask(`SELECT count(*) FROM ${join} AND random() < 2`);
+  expect(await run()).toBe(await withoutRewrites(CALL_REWRITES, run));
+});
+
+const WRITERS = `
+  CREATE TABLE log (id int PRIMARY KEY, product int); INSERT INTO log VALUES (4);
+  CREATE TABLE review (product int REFERENCES product);
+  CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$
+    BEGIN INSERT INTO log VALUES (OLD.id); RETURN NEW; END $$;
+  CREATE TRIGGER audit BEFORE UPDATE ON import FOR EACH ROW EXECUTE FUNCTION audit();
+  CREATE FUNCTION loud(t text) RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'x'; RETURN t; END $$;
+  CREATE FUNCTION add_review(t text) RETURNS void LANGUAGE plpgsql AS $$
+    BEGIN INSERT INTO review VALUES (1), (CASE t WHEN 'Shop 9' THEN -1 END); END $$;
+  CREATE FUNCTION reviewed(t text) RETURNS text STABLE LANGUAGE plpgsql AS $$
+    BEGIN PERFORM add_review(t); RETURN t; END $$`;
+const LOUD_COUNT =
+  "SELECT count(*) FROM shop s JOIN product p ON p.shop = s.id WHERE loud(s.name) > ''";
+
+it.each([
+  [`UPDATE import SET shop = CASE id WHEN 5 THEN (${LOUD_COUNT}) END`, 'log_pkey'],
+  [`INSERT INTO log SELECT id FROM import WHERE random() < 2 UNION ALL ${LOUD_COUNT}`, 'log_pkey'],
+  [LOUD_COUNT.replace('loud', 'reviewed'), 'review_product_fkey'],
+])('tries no second plan after a write has failed: %s', async (statement, constraint) => {
+  await expect(rolledBack(`${WRITERS}; ${statement}`)).rejects.toMatchObject({
+    message: expect.stringContaining(constraint),
+  });
+});
+
 it('shows a function no row that a policy or a barrier hides', async () => {
   await ask(`BEGIN; CREATE ROLE reader;
     CREATE VIEW open_shop WITH (security_barrier) AS SELECT * FROM shop WHERE clean(name) <> 'shop 9';
