@@ -26,6 +26,8 @@ const STATEMENTS = {
   retag: 'UPDATE t SET tag = tag + 1 WHERE g = $1 AND id = $2',
   joined:
     'UPDATE t SET n = t.n + u.n % 3 FROM t u WHERE u.g = $1 AND u.id = $2 AND t.g = 9 - $1 AND t.id = u.id',
+  follow: `SELECT id FROM t WHERE g = 9 - $1 AND id BETWEEN $2 AND $2 + 1
+    AND (SELECT sum(n) FROM t WHERE g = $1) % 2 = $2 % 2 ORDER BY id FOR UPDATE`,
   take: `DELETE FROM t WHERE g = $1 AND id = (SELECT min(id) FROM t WHERE g = $1 AND id >= $2) RETURNING id`,
   put: 'INSERT INTO t VALUES ($1, $2, 0, 0) ON CONFLICT DO NOTHING',
   fail: 'UPDATE t SET n = n / (id - 5) WHERE g = $1 AND id > $2 + 3',
@@ -33,6 +35,8 @@ const STATEMENTS = {
 type Name = keyof typeof STATEMENTS;
 type Step = readonly [name: Name, g: number, id: number];
 const NAMES = Object.keys(STATEMENTS) as Name[];
+/** These often change the rows that a later one locks, so that its prediction is wrong. */
+const DEPENDENT: readonly Name[] = ['add', 'add', 'addAll', 'follow', 'follow', 'share', 'take'];
 const FORMS = ['named', 'unnamed', 'message'] as const;
 type Form = (typeof FORMS)[number];
 
@@ -197,24 +201,27 @@ it.each(scaledSeeds(2))(
       ];
       await session.query("SET lock_timeout = '200ms'; SET reservation_timeout = 0");
       await holder.query('SET reservation_timeout = 0');
+      const freeRows = (): Promise<Result[]> =>
+        observer.query(`SELECT g, id FROM t ORDER BY 1, 2 FOR SHARE SKIP LOCKED;
+          SELECT g, id FROM t ORDER BY 1, 2 FOR UPDATE SKIP LOCKED`);
       const outcomeOf = async (work: () => Promise<Result[]>): Promise<unknown> => {
         await session.query('BEGIN');
-        const results = await work().catch(String);
-        const free =
-          typeof results === 'string' ||
-          (await observer.query(
-            `SELECT g, id FROM t ORDER BY 1, 2 FOR SHARE SKIP LOCKED;
-         SELECT g, id FROM t ORDER BY 1, 2 FOR UPDATE SKIP LOCKED`,
-          ));
+        const working = work().catch(String);
+        await simulated.sleep(100);
+        // The session is now idle, or waits for the holder.
+        const free = (await freeRows()).map(({ rows }) => rows.join(' '));
+        const results = await working;
         await session.query('ROLLBACK');
         await simulated.sleep(50);
         return { results, free };
       };
-      for (let round = 0; round < 40; round++) {
-        const steps = drawSteps(random, NAMES, 3);
+      const rounds = Array.from({ length: 120 }, (_, round) => ({
+        steps: round < 30 ? drawSteps(random, NAMES, 3) : drawSteps(random, DEPENDENT, 2),
+        held: drawSteps(random, ['first', 'add', 'share'], 2).slice(0, round % 2),
+      }));
+      for (const [round, { steps, held }] of rounds.entries()) {
         await holder.query('BEGIN');
-        if (round % 2 === 0)
-          await oneByOne(holder, drawSteps(random, ['first', 'add', 'share'], 3).slice(0, 1));
+        await oneByOne(holder, held);
         const form = must(FORMS[round % FORMS.length]);
         const expected = await outcomeOf(() => oneByOne(session, steps));
         expect(
@@ -227,6 +234,59 @@ it.each(scaledSeeds(2))(
     await simulated.run(run());
   },
 );
+
+// On one of these nodes, the row is local and its request does not look ahead.
+it.each([1, 2])('releases later locks before an unpredicted wait on node %i', async (node) => {
+  const { simulated, connect } = await start(1, 3);
+  const run = async (): Promise<void> => {
+    const [session, holder] = [await connect(node), await connect(3)];
+    await session.query('SET reservation_timeout = 0; BEGIN');
+    await holder.query('SET reservation_timeout = 0; BEGIN');
+    await oneByOne(holder, [['first', 9, 0]]);
+    const steps: Step[] = [
+      ['point', 3, 0],
+      ['add', 3, 0],
+      ['add', 0, 0],
+      ['follow', 0, 0],
+      ['add', 3, 5],
+    ];
+    const sent = send(session, 'named', steps);
+    await simulated.sleep(100);
+    await holder.query('SELECT FROM t WHERE g = 3 AND id = 5 FOR UPDATE NOWAIT; ROLLBACK');
+    expect((await sent)[3]?.rows).toHaveLength(2);
+  };
+  await simulated.run(run());
+});
+
+it.each(scaledSeeds(2))('reads one snapshot beside a later commit (seed %i)', async (seed) => {
+  const nodes = seed % 2 === 0 ? 3 : 6;
+  const { simulated, connect } = await start(seed, nodes);
+  const random = new SeededRandom(seed);
+  const run = async (): Promise<void> => {
+    const [session, writer] = [await connect(nodes), await connect(1)];
+    await session.query('SET reservation_timeout = 0');
+    const rolledBack = async (steps: readonly Step[]): Promise<Result[]> => {
+      await writer.query('BEGIN');
+      return oneByOne(writer, steps).finally(() => writer.query('ROLLBACK'));
+    };
+    for (let round = 0; round < 20; round++) {
+      const steps = drawSteps(random, ['add', 'add', 'first', 'point', 'sum'], 3);
+      const before = await rolledBack(steps);
+      await session.query('BEGIN; SELECT n FROM position');
+      await writer.query('UPDATE t SET n = n + 10');
+      const results = await send(session, must(FORMS[round % FORMS.length]), steps).catch(
+        (error: unknown) => {
+          expect(error).toMatchObject({ sqlState: '40001' });
+          return before;
+        },
+      );
+      // A commit would validate the reads, and so conceal a wrong result.
+      await session.query('ROLLBACK');
+      expect([before, await rolledBack(steps)], steps.join(' ')).toContainEqual(results);
+    }
+  };
+  await simulated.run(run());
+});
 
 it.each(scaledSeeds(3))(
   'is equal to a serial order beside other writers (seed %i)',

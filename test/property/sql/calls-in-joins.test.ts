@@ -88,12 +88,31 @@ it.each([
   expect(await ask(query)).toBe(await withoutRewrites(CALL_REWRITES, () => ask(query)));
 });
 
-it('calls a volatile function for each pair', async () => {
-  const { calls } = await callsOf(
-    'SELECT count(*) FROM import i JOIN shop s ON s.name = noisy(i.sku)',
-  );
-  expect(calls).toBe(60);
-});
+it.each(['s.name = noisy(i.sku)', "noisy(i.sku) > ''"])(
+  'calls a volatile function for each pair: %s',
+  async (on) => {
+    const { calls } = await callsOf(`SELECT count(*) FROM import i JOIN shop s ON ${on}`);
+    expect(calls).toBe(60);
+  },
+);
+
+it.each(['JOIN', 'LEFT JOIN', 'RIGHT JOIN', 'FULL JOIN'])(
+  'keeps the rows of a %s',
+  async (join) => {
+    for (const call of [
+      "coalesce(clean(s.name), 'z') > 'shop 2'",
+      "coalesce(clean(i.sku), 'z') > 'sku-2'",
+      'length(clean(i.sku)) = length(clean(s.name)) + 1',
+    ]) {
+      for (const clause of ['AND', 'WHERE']) {
+        const query = `SELECT i.id, s.id FROM import i ${join} shop s ON s.id <= i.shop ${clause} ${call} ORDER BY 1, 2`;
+        expect(await ask(query), query).toBe(
+          await withoutRewrites(CALL_REWRITES, () => ask(query)),
+        );
+      }
+    }
+  },
+);
 
 it.each([
   "SELECT count(*) FROM shop s JOIN product p ON p.shop = s.id WHERE checked(s.name) > ''",
