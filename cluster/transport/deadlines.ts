@@ -33,7 +33,7 @@ export class Deadlines {
     assert(deadline.slot < 0, 'the deadline is already scheduled');
     deadline.deadlineMs = this.#clock.nowMs() + timeoutMs;
     deadline.slot = this.#waiting.push(deadline) - 1;
-    if (!this.#isSweeping) this.#sweepLater();
+    this.#sweepLater();
   }
 
   remove(deadline: Deadline): void {
@@ -47,11 +47,12 @@ export class Deadlines {
   }
 
   #sweepLater(): void {
+    if (this.#isSweeping) return;
     this.#isSweeping = true;
-    this.#scheduler.after(SWEEP_MS, () => this.#sweep());
+    this.#scheduler.after(SWEEP_MS, this.#sweep);
   }
 
-  #sweep(): void {
+  readonly #sweep = (): void => {
     this.#isSweeping = false;
     const now = this.#clock.nowMs();
     const due = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= now);
@@ -61,6 +62,6 @@ export class Deadlines {
       this.remove(deadline);
       deadline.onExpired();
     }
-    if (this.#waiting.length > 0 && !this.#isSweeping) this.#sweepLater();
-  }
+    if (this.#waiting.length > 0) this.#sweepLater();
+  };
 }
