@@ -27,8 +27,8 @@ export class ChurnMap<K, V> {
   }
 
   set(key: K, value: V): void {
-    // Copying takes time proportional to the size, so wait for as many changes to keep the amortized cost constant.
-    if (++this.#changes > CHANGES_MAX.value + this.#map.size) {
+    // Copying allocates about twice the table, so a multiple of the size keeps its amortized cost below that of `set`.
+    if (++this.#changes > CHANGES_MAX.value + 4 * this.#map.size) {
       this.#changes = 0;
       this.#map = new Map(this.#map);
     }

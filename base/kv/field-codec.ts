@@ -10,11 +10,11 @@ import type { Timestamp } from '../timestamp.ts';
 
 export function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
   const count = reader.count();
-  // Most lists are this short, and the first `push` would reserve room for 17 items.
+  // Most lists are this short, and V8 reads a literal faster than an array that has had holes.
   if (count <= 1) return count === 0 ? [] : [read(reader)];
   if (count === 2) return [read(reader), read(reader)];
-  const items = [read(reader), read(reader), read(reader)];
-  for (let i = 3; i < count; i++) items.push(read(reader));
+  const items = new Array<T>(count);
+  for (let i = 0; i < count; i++) items[i] = read(reader);
   return items;
 }
 

@@ -31,6 +31,7 @@ import type { TxnContext } from './txn.ts';
 import type { DeferringTxn } from './programs/deferred-programs.ts';
 import type { PresumingTxn } from './writes/presumed-checks.ts';
 import { threshold } from '../../base/thresholds.ts';
+import { appended } from '../../base/short-list.ts';
 
 type Txn = TxnContext<'census' | 'shortcuts' | 'writeRoom'> &
   DeferringTxn &
@@ -69,7 +70,7 @@ export class Footprint {
   readonly rows: KnownRows;
   readonly presumed: PresumedChecks | undefined;
   /** The deferred programs come first. Locks add no participant, so they must follow all that add one. */
-  readonly assumptions: Assumptions[];
+  assumptions: Assumptions[];
   /** Created by the first write or lock in a table. */
   parents: TxnParentLocks | undefined;
   /** The first row that was put. Its range's free disk space is checked at commit. */
@@ -90,6 +91,10 @@ export class Footprint {
     this.presumed = mayPresume ? new PresumedChecks(txn) : undefined;
     this.assumptions =
       this.presumed === undefined ? [this.deferred] : [this.deferred, this.presumed];
+  }
+
+  addAssumptions(added: Assumptions): void {
+    this.assumptions = appended(this.assumptions, added);
   }
 
   get hasWrites(): boolean {

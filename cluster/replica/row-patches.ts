@@ -150,16 +150,18 @@ async function olderBases(
 }
 
 function restored(command: Writing, bases: readonly (VersionInfo | undefined)[]): Writing {
-  const writes: Write[] = [...command.writes];
-  for (const [i, { key, bytes }] of (command.patches ?? []).entries()) {
+  const { writes: whole, patches = [] } = command;
+  const writes: Write[] = [];
+  let next = 0;
+  // Both lists are in key order.
+  patches.forEach(({ key, bytes }, i) => {
+    while (next < whole.length && (whole[next] as Write).key < key)
+      writes.push(whole[next++] as Write);
     const base = bases[i]?.value;
     if (base !== undefined) writes.push({ key, value: patchedRow(base, bytes) });
-  }
-  return {
-    ...command,
-    writes: writes.sort((a, b) => (a.key < b.key ? -1 : 1)),
-    patches: undefined,
-  };
+  });
+  while (next < whole.length) writes.push(whole[next++] as Write);
+  return { ...command, writes, patches: undefined };
 }
 
 function patchedRow(base: Uint8Array, patch: Uint8Array): Uint8Array {

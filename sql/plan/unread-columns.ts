@@ -34,10 +34,16 @@ export function unreadColumns(rel: Rel, outputs: readonly ColumnId[]): IsUnread 
   for (const part of relsIn(rel)) {
     for (const scalar of evaluatedBy(part)) addContentUses(scalar, used);
     for (const input of comparedBy(part)) useAll(outputColumns(input));
-    if (part.kind === 'scan') for (const { id } of part.columns) scanned.add(id);
+    if (part.kind === 'scan')
+      for (let i = 0; i < part.columns.length; i++) {
+        const { id } = part.columns[i] as RelColumn;
+        scanned.add(id);
+      }
     if (part.kind === 'project') {
-      for (const { column, expr } of part.items)
+      for (let i = 0; i < part.items.length; i++) {
+        const { column, expr } = part.items[i] as (typeof part.items)[number];
         if (expr.kind === 'column') copy(column.id, expr.id);
+      }
     } else if (part.kind === 'change') {
       for (const { column, of } of part.change.outcome?.old ?? []) copy(column.id, of.id);
       for (const { id } of targetColumns(part.change)) scanned.add(id);

@@ -550,17 +550,20 @@ export class RaftLogStore {
   }
 
   /** Durably writes the buffered records to the current segment. With `'end'`, it also marks the end of the segment. */
-  async #writeDurably(after?: 'end'): Promise<void> {
+  #writeDurably(after?: 'end'): Promise<void> {
     const segment = must(this.#segment);
     const bytes = this.#writer.take();
-    if (bytes.length === 0 && after === undefined) return;
-    const beganMs = this.#clock.monotonicMs();
-    await (after === 'end' ? segment.end(bytes) : segment.append(bytes));
+    if (bytes.length === 0 && after === undefined) return Promise.resolve();
+    const onWritten = this.#onWritten.bind(this, this.#clock.monotonicMs(), bytes.length);
+    return (after === 'end' ? segment.end(bytes) : segment.append(bytes)).then(onWritten);
+  }
+
+  #onWritten(beganMs: number, bytes: number): void {
     const tookMs = this.#clock.monotonicMs() - beganMs;
     this.syncTimes.add(tookMs);
     this.#stats.syncMs += tookMs;
     this.#stats.syncs++;
-    this.#stats.bytes += bytes.length;
+    this.#stats.bytes += bytes;
     if (this.#moves.length > 0) this.#indexCopies();
   }
 

@@ -36,7 +36,7 @@ type Txn = TxnContext<'shortcuts' | 'router' | 'contention'> & {
   readonly snapshot: SnapshotView;
   readonly footprint: Pick<
     Footprint,
-    'reads' | 'writes' | 'grants' | 'assumptions' | 'mark' | 'lastMark'
+    'reads' | 'writes' | 'grants' | 'addAssumptions' | 'mark' | 'lastMark'
   >;
   peek(keys: readonly Key[], table: TableFence): MaybePromise<Values>;
   /** Advances the snapshot to the present, and throws like `lock`. Without `isNeeded`, it may leave the snapshot. */
@@ -68,7 +68,7 @@ export class ConstraintLocks implements Assumptions {
   #granted: Map<Key, LockStrength> | undefined;
 
   constructor(txn: Txn, locks: TxnLocks) {
-    txn.footprint.assumptions.push(this);
+    txn.footprint.addAssumptions(this);
     this.#services = txn.services;
     this.#txn = txn;
     this.#locks = locks;

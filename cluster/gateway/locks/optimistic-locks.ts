@@ -40,7 +40,10 @@ export type OptimisticTxn = TxnContext<
   'self' | 'env' | 'shortcuts' | 'router' | 'replicas' | 'contention'
 > & {
   readonly snapshot: Pick<TxnSnapshot, 'ts' | 'isPinned'>;
-  readonly footprint: Pick<Footprint, 'reads' | 'fences' | 'grants' | 'assumptions' | 'presumed'>;
+  readonly footprint: Pick<
+    Footprint,
+    'reads' | 'fences' | 'grants' | 'addAssumptions' | 'presumed'
+  >;
   /** The monotonic time at which the transaction began, and the contention tracker's `remoteWriterSightings` then. */
   readonly beganMs: number;
   readonly sightingsAtBegin: number;
@@ -79,7 +82,7 @@ export class OptimisticLocks implements Assumptions {
   #isStopped = false;
 
   constructor(txn: OptimisticTxn, locks: LockRequests) {
-    txn.footprint.assumptions.push(this);
+    txn.footprint.addAssumptions(this);
     this.#locks = locks;
     this.#services = txn.services;
     this.#txn = txn;

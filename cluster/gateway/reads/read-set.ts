@@ -508,12 +508,15 @@ export class ReadSet {
   }
 
   within(span: Span): FilteredRead[] {
-    let found: FilteredRead[] = [];
-    for (const each of this.spans()) {
+    const found: FilteredRead[] = this.spans().slice();
+    let count = 0;
+    for (let i = 0; i < found.length; i++) {
+      const each = found[i] as FilteredRead;
       const isInside = span.start <= each.start && each.start < span.end && each.end <= span.end;
       const part = isInside ? each : filteredWithin(each, span);
-      if (part !== undefined) found = appended(found, part);
+      if (part !== undefined) found[count++] = part;
     }
+    if (count < found.length) found.length = count;
     return found;
   }
 

@@ -44,7 +44,8 @@ export class RangeDirectory {
 
   /** Returns the cached descriptor of the range that contains the key. It may be stale. */
   find(key: Key): RangeDescriptor {
-    return this.#descriptors[this.#indexOf(key)] as RangeDescriptor;
+    const descriptors = this.#descriptors;
+    return descriptors[descriptors.length === 1 ? 0 : this.#indexOf(key)] as RangeDescriptor;
   }
 
   /** Returns the range that contains the keys just below `end`. */

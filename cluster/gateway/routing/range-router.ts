@@ -180,13 +180,16 @@ export class RangeRouter extends RangeDirectory {
     // `lock_timeout` is the client's limit, so stalls count toward it.
     const beganMs = request.kind === 'lock' ? this.#env.clock.monotonicMs() : 0;
     const node = this.#chooseNode(descriptor, 0);
-    const first: FirstTry = { descriptor, request, options, node, askedMs, beganMs };
     const { rangeId, generation } = request as Partial<Routed>;
     const isRouted = rangeId === descriptor.rangeId && generation === descriptor.generation;
     const addressed = isRouted ? (request as RangeRequest) : routed(request, descriptor);
     const sent = this.#sender.send(node, addressed, options);
-    if (sent instanceof Promise) return sent.then(this.#afterFirstTry.bind(this, first));
-    return this.#afterFirstTry(first, sent);
+    const result = sent instanceof Promise ? sent : this.#noteSuccess(node, descriptor, sent);
+    if (!(result instanceof Promise) && result.kind === 'reply' && isAnswer(result.reply))
+      return result.reply;
+    const first: FirstTry = { descriptor, request, options, node, askedMs, beganMs };
+    if (result instanceof Promise) return result.then(this.#afterFirstTry.bind(this, first));
+    return this.#sendSlow(first, result);
   }
 
   #afterFirstTry(first: FirstTry, attempted: SendResult): MaybePromise<RangeReply> {

@@ -452,16 +452,24 @@ export class LockTable {
    * Returns the transactions whose row locks allow them to write one of `keys`. Without `keys`, it searches the oldest
    * `MANY_LOCKS` locks for those that `isWanted` accepts. Span locks are ignored.
    */
-  writersOf(keys: Iterable<Key> | undefined, isWanted: (key: Key) => boolean): TxnId[] {
+  writersOf(keys: readonly Key[] | undefined, isWanted: (key: Key) => boolean): TxnId[] {
     const writers: TxnId[] = [];
-    let count = 0;
-    for (const key of keys ?? this.state.locks.keys()) {
-      if (++count > MANY_LOCKS.value) break;
+    const searched = keys ?? this.#oldestKeys();
+    for (let i = 0; i < searched.length && i < MANY_LOCKS.value; i++) {
+      const key = searched[i] as Key;
       const holders = this.state.locks.get(key)?.holders;
       if (holders === undefined || isConstraintLockKey(key) || !isWanted(key)) continue;
       for (const [txnId, held] of holders) if (excludes(held, 'share')) writers.push(txnId);
     }
     return writers;
+  }
+
+  #oldestKeys(): Key[] {
+    const { locks } = this.state;
+    if (locks.size <= MANY_LOCKS.value) return [...locks.keys()];
+    const keys: Key[] = [];
+    for (const key of locks.keys()) if (keys.push(key) === MANY_LOCKS.value) break;
+    return keys;
   }
 
   /** Returns the transaction that holds the key with strength `update`, if any. */

@@ -152,6 +152,7 @@ function claimOf(replica: Replica, held: HeldClaim, waitMaxMs: number, scanned?:
     mode,
     span,
     keys: keys.length === 0 ? undefined : new Map(keys.map((key) => [key, undefined])),
+    list: keys,
     filter: filter && claimFilterOf(replica, filter, scanned),
     idleMaxMs: held.timeoutMs,
     waitMaxMs,

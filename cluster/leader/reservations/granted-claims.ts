@@ -41,10 +41,10 @@ export class GrantedClaims {
 
   add(claim: Claim): void {
     assert(!isGranted(claim), 'a claim was granted twice');
-    const { span, keys, filter } = claim;
+    const { span, list, filter } = claim;
     // A filter's id is as long as its encoding, and its decoded values take about as much again.
     let bytes = CLAIM_BYTES + span.start.length + span.end.length + 3 * (filter?.id.length ?? 0);
-    for (const key of keys?.keys() ?? []) bytes += KEY_BYTES + key.length;
+    for (const key of list) bytes += KEY_BYTES + key.length;
     claim.grantedBytes = bytes;
     this.list.push(claim);
     this.memory.charge(bytes);

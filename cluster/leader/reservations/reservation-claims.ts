@@ -35,6 +35,8 @@ export interface ClaimedKeys {
   span: Span;
   /** The claimed keys, or undefined for a span. A commit adds their new values, with null for a deletion. */
   readonly keys: ReadonlyMap<Key, Uint8Array | null | undefined> | undefined;
+  /** The same keys as a list. It is empty for a span. */
+  readonly list: readonly Key[];
   readonly filter: ClaimFilter | undefined;
 }
 
@@ -61,7 +63,8 @@ export interface Claim extends ClaimedKeys {
 }
 
 export function claimedKeys(keys: ReadonlyMap<Key, Uint8Array | null | undefined>): ClaimedKeys {
-  return { span: coveringSpan(keys.keys()), keys, filter: undefined };
+  const list = [...keys.keys()];
+  return { span: coveringSpan(list), keys, list, filter: undefined };
 }
 
 /**
@@ -79,7 +82,7 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
   if (!mayConflict(one, other)) return false;
   const isSmaller = (one.keys?.size ?? Infinity) <= (other.keys?.size ?? Infinity);
   const smaller = isSmaller ? one : other;
-  const { keys } = smaller;
+  const { keys, list } = smaller;
   const larger = isSmaller ? other : one;
   const isRestricted = one.filter?.isRestricted === true || other.filter?.isRestricted === true;
   if (keys === undefined) {
@@ -88,7 +91,8 @@ export function claimsConflict(one: Claim, other: Claim, budget: FilterBudget): 
   }
   const written = one.mode === 'write' ? one.keys : other.mode === 'write' ? other.keys : undefined;
   let tested = 0;
-  for (const key of keys.keys()) {
+  for (let i = 0; i < list.length; i++) {
+    const key = list[i] as Key;
     if (!hasKey(larger, key)) continue;
     if (++tested > FILTERED_KEYS_MAX.value) return !isRestricted;
     // A scan's filter rejects most rows, while that of a lookup seldom does.

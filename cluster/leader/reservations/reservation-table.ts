@@ -19,7 +19,7 @@ import { must } from '../../../base/assert.ts';
 import type { Cancellation } from '../../../base/cancellation.ts';
 import type { TxnId } from '../../../base/ids.ts';
 import { reached } from '../../../base/sim-hooks/probe.ts';
-import { type Key, intersectSpans, type Span, coveringSpan } from '../../../base/span.ts';
+import { type Key, intersectSpans, coveringSpan } from '../../../base/span.ts';
 import type { Env, Timer } from '../../../base/env/env.ts';
 import { FILTER_STEPS_MAX } from '../../../base/kv/read-filter.ts';
 import type { LockWaits } from '../../protocol/replies.ts';
@@ -129,13 +129,14 @@ export class ReservationTable {
 
   /** Returns false if no other transaction has reserved one of the keys or waits for it, so that a write needs no claim. */
   mayBlockWrite(txnId: TxnId, keys: readonly Key[]): boolean {
-    const written = keys.length === 1 ? (keys[0] as Key) : coveringSpan(keys);
+    const only = keys.length === 1 ? keys[0] : undefined;
+    const { start, end } = coveringSpan(keys);
     const { list } = this.#granted;
-    for (let i = 0; i < list.length; i++)
-      if (isRivalAt(list[i] as Claim, txnId, written)) return true;
-    for (let i = 0; i < this.#queue.length; i++) {
-      const { claim } = this.#queue[i] as Waiter;
-      if (isRivalAt(claim, txnId, written)) return true;
+    for (let i = 0; i < list.length + this.#queue.length; i++) {
+      const claim = list[i] ?? (this.#queue[i - list.length] as Waiter).claim;
+      if (claim.txnId === txnId || claim.mode === 'write') continue;
+      if (claim.span.start >= end || claim.span.end <= start) continue;
+      if (only === undefined || hasKey(claim, only)) return true;
     }
     return false;
   }
@@ -165,7 +166,7 @@ export class ReservationTable {
     const [held] = this.#blocking(this.#waiterOf(claim, 0));
     if (held === undefined) return undefined;
     if ((held.refused ??= new Set()).size < CLAIMS_MAX.value) held.refused.add(claim.txnId);
-    const keys = [...((claim.keys ?? held.keys)?.keys() ?? [])].filter(
+    const keys = (claim.keys ? claim : held).list.filter(
       (key) => hasKey(held, key) && hasKey(claim, key),
     );
     const isMet = (key: Key): boolean => passesFilter(held, key, this.#budget, claim.keys);
@@ -359,7 +360,10 @@ export class ReservationTable {
   #removeAll(isRemoved: (claim: Claim) => boolean): void {
     this.#granted.deleteIf(isRemoved);
     if (this.#queue.length === 0) return;
-    for (const waiter of this.#queue) if (isRemoved(waiter.claim)) waiter.wake();
+    for (let i = 0; i < this.#queue.length; i++) {
+      const waiter = this.#queue[i] as Waiter;
+      if (isRemoved(waiter.claim)) waiter.wake();
+    }
     this.#queue = this.#queue.filter(({ claim }) => !isRemoved(claim));
     this.recheck();
   }
@@ -406,7 +410,7 @@ export class ReservationTable {
   /** Returns the transactions that have locked a reader's rows in order to write them, except for idle ones. */
   #lockHolders({ claim, passed }: Waiter, now: number): TxnId[] {
     const writers = this.#locks.writersOf(
-      claim.keys?.keys(),
+      claim.keys && claim.list,
       (key) => hasKey(claim, key) && passesFilter(claim, key, this.#budget),
     );
     if (writers.length === 0) return writers;
@@ -480,13 +484,6 @@ export class ReservationTable {
     }
     waiter.passed.push(txnId);
   }
-}
-
-function isRivalAt(claim: Claim, writer: TxnId, written: Key | Span): boolean {
-  if (claim.txnId === writer || claim.mode === 'write') return false;
-  const { start, end } = claim.span;
-  if (typeof written !== 'string') return start < written.end && written.start < end;
-  return start <= written && written < end && hasKey(claim, written);
 }
 
 /** Whether the holder may be silent because its gateway is stalled. */

@@ -111,7 +111,7 @@ function refusalFor(
   const unstaged = writeClaim(new Map(rows.map(({ key, value }) => [key, value])), txnId);
   for (const claim of [
     unstaged,
-    ...stagedSpans.map((span) => ({ ...unstaged, span, keys: undefined })),
+    ...stagedSpans.map((span) => ({ ...unstaged, span, keys: undefined, list: [] })),
   ]) {
     const changedKey = reservations.obstacleTo(claim);
     if (changedKey !== undefined)
@@ -125,12 +125,13 @@ function writeClaim(
   txnId: TxnId,
   waitMaxMs = Infinity,
 ): Claim {
-  const { span, keys, filter } = claimedKeys(written);
+  const { span, keys, list, filter } = claimedKeys(written);
   return {
     txnId,
     mode: 'write',
     span,
     keys,
+    list,
     filter,
     idleMaxMs: WRITER_IDLE_MS,
     waitMaxMs,

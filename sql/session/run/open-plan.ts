@@ -120,10 +120,7 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     effects: ctx.effects.mark(),
   };
   if (plan.parents.length > 0) yield* wait(shareParents(ctx, plan));
-  for (let i = 0; i < plan.inlined.length; i++) {
-    const routine = plan.inlined[i] as (typeof plan.inlined)[number];
-    yield* ctx.routines.checkSchemaFence(routine);
-  }
+  if (plan.inlined.length > 0) yield* checkInlined(ctx, plan);
   const evalContext = new SessionEvalContext(ctx);
   if (plan.asksForNames) yield* evalContext.findObjects();
   const execution = executionOf(ctx, { parameters, evalContext, isOneOfMany });
@@ -161,15 +158,30 @@ function* open(ctx: SessionContext, plan: Plan, opening: Opening): Steps<RowStre
     rows = opened;
     return rows;
   } catch (failure) {
-    const horizon = before && ctx.block && timeHorizon(ctx, plan, opening, before);
-    const error = yield* checkFailure(ctx, horizon, failure);
-    if (error instanceof OutdatedDraws && before !== undefined && mayRenew(ctx, opening, before))
-      throw new KvError('snapshot_moved', error.message);
-    if (!plan.isReadOnly) yield* checkOutdatedDefaults(ctx, error, plan.tables);
-    throw error;
+    throw yield* errorOf(ctx, plan, opening, before, failure);
   } finally {
     if (rows === undefined) memory.end();
   }
+}
+
+/** Returns the error of a failed attempt. It is one that restarts the statement if outdated values may have caused it. */
+function* errorOf(
+  ctx: SessionContext,
+  plan: Plan,
+  opening: Opening,
+  before: BeforeRun | undefined,
+  failure: unknown,
+): Steps<unknown> {
+  const horizon = before && ctx.block && timeHorizon(ctx, plan, opening, before);
+  const error = yield* checkFailure(ctx, horizon, failure);
+  if (error instanceof OutdatedDraws && before !== undefined && mayRenew(ctx, opening, before))
+    return new KvError('snapshot_moved', error.message);
+  if (!plan.isReadOnly) yield* checkOutdatedDefaults(ctx, error, plan.tables);
+  return error;
+}
+
+function* checkInlined(ctx: SessionContext, { inlined }: Plan): Steps<void> {
+  for (const routine of inlined) yield* ctx.routines.checkSchemaFence(routine);
 }
 
 /**

@@ -45,7 +45,7 @@ import { NO_PARAMETERS, fit, withValues } from './bound-parameters.ts';
 import { ownsDraws } from '../conflicts/newer-rows.ts';
 import { respond, runProgram, type ProgramResult } from './program-runner.ts';
 import { cachedPartitionPlan, keyOfNewPlan, partitionsOf } from './partition-plans.ts';
-import { genericSample, variantOf } from './variant-plans.ts';
+import { genericSample, variantOf, cachedVariantOf } from './variant-plans.ts';
 
 export interface Source {
   readonly text: string;
@@ -243,26 +243,23 @@ export class PlannedRunner {
     if (generic.plan.choosePartition !== undefined)
       generic = yield* this.#planPartition(prepared, statement, generic);
     if (past !== undefined) return generic;
-    const shared = generic.plan.classify
-      ? yield* this.variant(prepared, statement, generic)
-      : generic;
+    const cached = cachedVariantOf(this.#ctx, generic.plan, generic.parameters);
+    const shared = cached
+      ? withVariant(generic, cached)
+      : yield* this.variant(prepared, statement, generic);
     return needsCustomPlan(statement, shared)
       ? yield* this.#planCustom(prepared, statement, shared)
       : shared;
   }
 
   /** Returns the variant of a generic plan for the execution's values. */
-  *variant(
-    source: Source,
-    statement: PlannedStatement,
-    { plan: generic, parameters }: Executable,
-  ): Steps<Executable> {
-    const { partitions, parameterTypes } = generic;
-    const plan = yield* variantOf(this.#ctx, generic, parameters, {
+  *variant(source: Source, statement: PlannedStatement, generic: Executable): Steps<Executable> {
+    const { partitions } = generic.plan;
+    const plan = yield* variantOf(this.#ctx, generic.plan, generic.parameters, {
       plan: (sample) => this.plan(source, statement, undefined, { sample, partitions }),
       isCached: () => source.variables === undefined && this.#ctx.block?.catalog.isPrivate !== true,
     });
-    return { plan: fit(parameterTypes, plan.parameterTypes) ? plan : generic, parameters };
+    return withVariant(generic, plan);
   }
 
   #planCustom(
@@ -580,6 +577,11 @@ export class PlannedRunner {
       isSuspending: messageContext.isSuspending,
     });
   }
+}
+
+function withVariant(generic: Executable, plan: Plan): Executable {
+  const isUsable = plan !== generic.plan && fit(generic.plan.parameterTypes, plan.parameterTypes);
+  return isUsable ? { plan, parameters: generic.parameters } : generic;
 }
 
 export function cachedPlanOf({ settings, kept }: SessionContext, source: Source): Plan | undefined {

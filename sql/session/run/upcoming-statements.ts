@@ -79,7 +79,7 @@ function* planned<T>(
       if (generic === undefined || generic.plan.changesSettings) return;
       const { parameters } = generic;
       const plan = cachedPartitionPlan(ctx, generic.plan, parameters);
-      found = { plan: cachedVariantOf(ctx, plan, parameters), parameters };
+      found = { plan: cachedVariantOf(ctx, plan, parameters) ?? plan, parameters };
     } catch {
       // A real error is reported when the statement runs.
       return;

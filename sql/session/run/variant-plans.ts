@@ -58,11 +58,11 @@ export function* variantOf(
   const sample = sampleFor(ctx, generic, parameters);
   const name = generic.classify?.(sample);
   if (name === undefined) return generic;
+  const known = plannedVariant(ctx, generic, name, sample);
+  if (known !== undefined) return known;
   const { plans } = ctx.kept;
   const variants = ofPlans.get(generic) ?? new Variants();
   const knownKey = variants.keys.get(name);
-  const known = knownKey === undefined ? undefined : plans.variant(knownKey);
-  if (known !== undefined) return known.admits?.(sample) === false ? generic : known;
   ofPlans.set(generic, variants);
   const { value: plan, bytes } = yield* sizedSteps(maker.plan(sample));
   // If the schema has just changed, the generic plan fails its schema fence, and the statement restarts.
@@ -80,18 +80,27 @@ export function* variantOf(
   return plan;
 }
 
-/** Like `variantOf`, but returns `generic` if the variant has not been planned. */
+/** Like `variantOf`, but returns undefined if the variant has not been planned. */
 export function cachedVariantOf(
   ctx: SessionContext,
   generic: Plan,
   parameters: readonly Datum[],
-): Plan {
-  const variants = ofPlans.get(generic);
-  if (variants === undefined) return generic;
+): Plan | undefined {
+  if (generic.classify === undefined) return generic;
   const sample = sampleFor(ctx, generic, parameters);
-  const key = variants.keys.get(generic.classify?.(sample) ?? '');
+  const name = generic.classify(sample);
+  return name === undefined ? generic : plannedVariant(ctx, generic, name, sample);
+}
+
+function plannedVariant(
+  ctx: SessionContext,
+  generic: Plan,
+  name: string,
+  sample: ValueSample,
+): Plan | undefined {
+  const key = ofPlans.get(generic)?.keys.get(name);
   const known = key === undefined ? undefined : ctx.kept.plans.variant(key);
-  return known === undefined || known.admits?.(sample) === false ? generic : known;
+  return known?.admits?.(sample) === false ? generic : known;
 }
 
 function hasSameSchema(variant: Plan, generic: Plan): boolean {

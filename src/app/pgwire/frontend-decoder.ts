@@ -106,6 +106,7 @@ const COPY_DATA = 0x64;
 const PARSE = 0x50;
 const BIND = 0x42;
 const EXECUTE = 0x45;
+const DESCRIBE = 0x44;
 const SYNC_TYPE = 0x53;
 /** Describe, Flush and Sync. */
 const PASSED_OVER: readonly number[] = [0x44, 0x48, 0x53];
@@ -252,6 +253,12 @@ export class FrontendDecoder {
     if (type === SYNC_TYPE && start === end) return SYNC;
     if (type === EXECUTE && end === start + 5 && this.#buffer.readUIntBE(start, 5) === 0)
       return EXECUTE_UNNAMED;
+    if (
+      type === DESCRIBE &&
+      end === start + 2 &&
+      this.#buffer.readUInt16BE(start) === UNNAMED_PORTAL
+    )
+      return DESCRIBE_UNNAMED;
     const reader = this.#reader;
     reader.moveTo(this.#buffer, start, end, this.encoding);
     const message = decodeMessage(type, reader);
@@ -551,6 +558,10 @@ function decodeStartup(body: Buffer): StartupMessage {
 const SYNC: FrontendMessage = { kind: 'sync' };
 /** Its body is five zero bytes: an empty portal name, and no row limit. */
 const EXECUTE_UNNAMED: FrontendMessage = { kind: 'execute', portal: '', maxRows: 0 };
+
+/** The body of a Describe for the unnamed portal: `P` and an empty name. */
+const UNNAMED_PORTAL = 0x5000;
+const DESCRIBE_UNNAMED: FrontendMessage = { kind: 'describe', what: 'P', name: '' };
 
 function decodeMessage(type: number, reader: MessageReader): FrontendMessage {
   switch (type) {

@@ -22,12 +22,13 @@ it('examines a few claims for each waiter, however many are granted', () => {
   const table = new ReservationTable(env, locks, new ClaimMemory());
   let examined = 0;
   const acquire = (txn: string, mode: Claim['mode'], name: string): boolean => {
-    const { span, keys, filter } = claimedKeys(new Map([[key(name), undefined]]));
+    const { span, keys, list, filter } = claimedKeys(new Map([[key(name), undefined]]));
     const limits = { idleMaxMs: 1000, waitMaxMs: 10_000 };
     const claim: Claim = {
       txnId: txn as TxnId,
       mode,
       keys,
+      list,
       filter,
       ...limits,
       get span() {
@@ -63,6 +64,7 @@ it("tests an unrelated reader only once against a waiting scan's filter", () => 
     ...claimOf('scan'),
     span: { start: key('a'), end: key('z') },
     keys: undefined,
+    list: [],
     filter,
   };
   for (const claim of [...claims, scan]) void table.acquire(claim, undefined);
