@@ -83,13 +83,18 @@ function baseOf(
 
 /** Returns a patch that copies the unchanged columns, or undefined if there are none. */
 function difference(base: Buffer, row: Buffer): Uint8Array | undefined {
-  const inBase = new Map<number, readonly [from: number, to: number]>();
-  visitParts(base, (id, from, to) => inBase.set(id, [from, to]));
+  /** The id, the start and the end of each part. */
+  const inBase: number[] = [];
+  visitParts(base, (id, from, to) => inBase.push(id, from, to));
   const copies: { from: number; to: number; shift: number }[] = [];
+  let next = 0;
   visitParts(row, (id, from, to) => {
-    const old = inBase.get(id);
-    if (old === undefined || base.compare(row, from, to, old[0], old[1]) !== 0) return;
-    const [last, shift] = [copies.at(-1), old[0] - from];
+    // Both rows have their parts in the order of the ids.
+    while ((inBase[next] ?? id) < id) next += 3;
+    const start = inBase[next + 1] ?? 0;
+    if (inBase[next] !== id || base.compare(row, from, to, start, inBase[next + 2]) !== 0) return;
+    const last = copies.at(-1);
+    const shift = start - from;
     if (last?.to === from && last.shift === shift) last.to = to;
     else copies.push({ from, to, shift });
   });

@@ -319,10 +319,7 @@ export class Grants {
       const key = keys[i] as Key;
       this.#forget(key);
     }
-    for (let i = 0; i < weakened.length; i++) {
-      const { key, strength } = weakened[i] as (typeof weakened)[number];
-      this.#strengths?.set(key, strength);
-    }
+    for (const { key, strength } of weakened) this.#strengths?.set(key, strength);
     return { keys, weakened };
   }
 

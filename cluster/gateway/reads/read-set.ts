@@ -293,10 +293,7 @@ export class ReadSet {
       } else if (key > cover.high) cover.high = key;
       else if (key < cover.low) cover.low = key;
     }
-    for (let i = 0; i < covers.length; i++) {
-      const { low, high } = covers[i] as (typeof covers)[number];
-      this.#addSpan({ start: low, end: keyAfter(high) }, filter);
-    }
+    for (const { low, high } of covers) this.#addSpan({ start: low, end: keyAfter(high) }, filter);
   }
 
   /**

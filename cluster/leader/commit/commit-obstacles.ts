@@ -6,7 +6,7 @@
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import { TS_MAX, TS_ZERO } from '../../../base/timestamp.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
-import type { Span } from '../../../base/span.ts';
+import type { Span, Key } from '../../../base/span.ts';
 import type { Write } from '../../protocol/requests.ts';
 import { isOnlyParticipant } from '../../protocol/requests.ts';
 import type { CommitJob, CommitWait, CommitKeys } from './commit-job.ts';
@@ -40,7 +40,7 @@ export function findObstacle(
     if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);
   }
   for (let i = 0; i < commit.lockedKeys.length; i++) {
-    const key = commit.lockedKeys[i] as (typeof commit.lockedKeys)[number];
+    const key = commit.lockedKeys[i] as Key;
     const writer = pending.writerOfKey(key, TS_MAX, attemptId);
     const holder = writer ?? pending.readerOfKey(key, attemptId);
     if (holder !== undefined) return waitOrRefuse(job, holder, writer === undefined);

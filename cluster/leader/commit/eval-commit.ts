@@ -32,7 +32,7 @@ import { TS_ZERO, maxTimestamp } from '../../../base/timestamp.ts';
 import { KvError } from '../../../base/kv/kv-errors.ts';
 import { sortByKey } from '../../../base/short-list.ts';
 import { hasFilters } from '../../protocol/filter-codec.ts';
-import type { PrepareRequest, Write } from '../../protocol/requests.ts';
+import type { PrepareRequest, Write, LockGrant } from '../../protocol/requests.ts';
 import type { RangeReply, RefusedReply } from '../../protocol/replies.ts';
 import { isPublishedByAppends, oncePublished } from '../../replica/publication.ts';
 import { horizonAt } from '../../replica/range-state.ts';
@@ -57,6 +57,7 @@ import type { LeaderState } from '../leader-state.ts';
 import { WAIT_MAX_MS, blocked, moved, readConflict, refused } from '../replies.ts';
 import { refuseIfReserved } from '../reservations/reservation-waits.ts';
 import { leaderWait } from '../leader-waits.ts';
+import type { TableFence } from '../../../base/kv/kv-txn.ts';
 
 /**
  * How long a deferred program waits here for a row lock. Its gateway then requests the lock like any other, without a
@@ -262,13 +263,13 @@ function checkPreconditions({
   }
   if (snapshot !== undefined && snapshot < state.threshold) return blocked('tooOld');
   for (let i = 0; i < commit.grants.length; i++) {
-    const grant = commit.grants[i] as (typeof commit.grants)[number];
+    const grant = commit.grants[i] as LockGrant;
     if (isGrantValid(leader, grant, commit.txnId)) continue;
     reached('lock: a grant was lost');
     return refused('lockLost');
   }
   for (let i = 0; i < commit.planned.length; i++) {
-    const { tableId, version } = commit.planned[i] as (typeof commit.planned)[number];
+    const { tableId, version } = commit.planned[i] as TableFence;
     const foundVersion = replica.fences.newest(tableId);
     if (foundVersion !== version) return { kind: 'schemaMismatch', tableId, foundVersion };
   }

@@ -119,10 +119,7 @@ export class PendingWrites {
     const waiters = holder.waiters;
     if (waiters.length === 0) return;
     holder.waiters = [];
-    for (let i = 0; i < waiters.length; i++) {
-      const wake = waiters[i] as (typeof waiters)[number];
-      wake();
-    }
+    for (const wake of waiters) wake();
   }
 
   /** Removes all pending commits when leadership ends, and wakes their waiters. */

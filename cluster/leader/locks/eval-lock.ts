@@ -117,7 +117,7 @@ function lockOrWait(
   if (!spanHasAll(descriptor, request.keys) || !spanHasAll(descriptor, request.alsoRead))
     return moved(replica);
   for (let i = 0; i < request.revalidate.length; i++) {
-    const { start, end } = request.revalidate[i] as (typeof request.revalidate)[number];
+    const { start, end } = request.revalidate[i] as Span;
     if (start < descriptor.start || end > descriptor.end) return moved(replica);
   }
   if (request.isRestoring === true)

@@ -97,7 +97,7 @@ export function revalidate(
 ): MaybePromise<RangeReply> {
   const { fromTs, toTs } = request;
   for (let i = 0; i < request.spans.length; i++) {
-    const span = request.spans[i] as (typeof request.spans)[number];
+    const span = request.spans[i] as Span;
     if (!spanCovers(replica.state.descriptor, span)) return moved(replica);
   }
   // Check the schema fences too. After a schema change such as TRUNCATE, the table's rows may be under different keys.

@@ -8,7 +8,7 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import { isBroken } from '../../../base/sim-hooks/mutant.ts';
 import type { SqlError } from '../../errors/sql-error.ts';
-import type { Row } from '../../types/datum.ts';
+import type { Row, Datum } from '../../types/datum.ts';
 import { rowBytes } from '../../types/datum-size.ts';
 import type { FormatContext } from '../../types/format-context.ts';
 import type { IdentityKey } from '../../types/identity.ts';
@@ -107,7 +107,7 @@ export class Response {
     values[this.#count++] = kind;
     values[this.#count++] = datums.length;
     for (let i = 0; i < datums.length; i++) {
-      const datum = datums[i] as (typeof datums)[number];
+      const datum = datums[i] as Datum;
       if (typeof datum !== 'object' || datum === null) values[this.#count++] = datum;
       else if ('elements' in datum) {
         this.#addList(`array ${datum.lengths.join()} ${datum.lowerBounds.join()}`, datum.elements);

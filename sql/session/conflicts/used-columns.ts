@@ -97,14 +97,12 @@ export class UsedColumns {
     }
     for (const write of this.#writes.values()) {
       let ofTables: Set<ColumnReads> | undefined;
-      for (let i = 0; i < write.tables.length; i++) {
-        const table = write.tables[i] as (typeof write.tables)[number];
+      for (const table of write.tables) {
         for (const read of byTable.get(storageIdOf(table)) ?? [])
           (ofTables ??= new Set()).add(read);
       }
       if (ofTables === undefined) continue;
-      for (let i = 0; i < write.columns.length; i++) {
-        const { column, origins } = write.columns[i] as WrittenColumn;
+      for (const { column, origins } of write.columns) {
         const reads = [...ofTables].filter(({ columns }) => columns.has(column.name));
         if (reads.length > 0) overlaps.push({ write, column, origins, reads });
       }

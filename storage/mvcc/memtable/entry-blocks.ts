@@ -221,13 +221,9 @@ export class EntryBlocks {
     }
     const blocks: Block[] = [];
     let copied = 0;
-    for (let i = 0; i < cuts.length; i++) {
-      const [place, pieces] = cuts[i] as (typeof cuts)[number];
+    for (const [place, pieces] of cuts) {
       while (copied < place) blocks.push(this.#blocks[copied++] as Block);
-      for (let j = 0; j < pieces.length; j++) {
-        const piece = pieces[j] as Block;
-        blocks.push(piece);
-      }
+      for (const piece of pieces) blocks.push(piece);
       copied++;
     }
     this.#setBlocks(blocks.concat(this.#blocks.slice(copied)));
