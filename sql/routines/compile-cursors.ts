@@ -30,29 +30,24 @@ type Of<Kind> = Extract<Command, { kind: Kind }>;
 export function compileOpen(compiler: Compiler, { cursor, scroll, source }: Of<'open'>): void {
   const open = compileOpening(compiler, source, cursor, scroll);
   compiler.code.emit((activation) => {
-    activation.values[cursor.slot] = open(activation, false);
+    activation.values[cursor.slot] = open(activation);
   });
 }
 
-/**
- * Returns a function that opens the cursor and returns its name. With `isHeld`, the cursor is declared WITH HOLD,
- * unless its query locks rows.
- */
+/** Returns a function that opens the cursor and returns its name. */
 function compileOpening(
   compiler: Compiler,
   source: RowSource | CursorCall,
   cursor: Variable,
   scroll: boolean | undefined,
-): (activation: Activation, isHeld: boolean) => string {
+): (activation: Activation) => string {
   const statementIn =
     source.kind === 'cursor' ? compileCursorCall(compiler, source) : compileQuery(compiler, source);
-  return (activation, isHeld) => {
+  return (activation) => {
     const statement = statementIn(activation);
     const name = valueOf(activation, cursor);
     const { host } = activation;
-    return host.once(() =>
-      declare(activation, statement, name ?? host.cursorName(), { scroll, isHeld }),
-    );
+    return host.once(() => declare(activation, statement, name ?? host.cursorName(), scroll));
   };
 }
 
@@ -90,7 +85,7 @@ function* declare(
   activation: Activation,
   written: Runnable,
   name: string,
-  { scroll, isHeld }: { readonly scroll: boolean | undefined; readonly isHeld: boolean },
+  scroll: boolean | undefined,
 ): Steps<string> {
   const isQuery = written.parsed.statement.kind === 'query';
   const statement = isQuery ? written : yield* asQuery(activation, written);
@@ -101,7 +96,7 @@ function* declare(
     isBinary: false,
     isInsensitive: false,
     scroll,
-    withHold: isHeld && query.locking.length === 0,
+    withHold: false,
     query,
     position: 0,
   };
@@ -144,7 +139,7 @@ export function compileCursorLoop(
   call: CursorCall,
 ): (activation: Activation) => NestedRows {
   const open = compileOpening(compiler, call, call.cursor, must(call.cursor.cursor).scroll);
-  return (activation) => new CursorLoopRows(activation, open(activation, activation.mayCommit));
+  return (activation) => new CursorLoopRows(activation, open(activation));
 }
 
 class CursorLoopRows implements NestedRows {
@@ -171,6 +166,11 @@ class CursorLoopRows implements NestedRows {
   #rowOf({ columns, first }: Outcome): Row | undefined {
     this.columns = columns;
     return first;
+  }
+
+  *materialize(): Steps<void> {
+    const holding = this.#activation.host.holdCursor?.(this.#name);
+    if (holding !== undefined) yield* holding;
   }
 
   close(): void {

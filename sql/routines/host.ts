@@ -143,6 +143,8 @@ export interface RoutineHost {
   cursorName(): string;
   /** Does FETCH NEXT if the row is in memory. Otherwise the caller must execute that statement. */
   tryFetch?(cursor: string): Outcome | undefined;
+  /** Buffers the remaining rows of a cursor, so that it outlasts the transaction. */
+  holdCursor?(name: string): Steps<void>;
   /** Closes the cursor if it is still open. */
   closeCursor(name: string): void;
   newMemoryCharge(): MemoryCharge;

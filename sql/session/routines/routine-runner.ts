@@ -587,6 +587,10 @@ export class RoutineRunner implements SessionRoutines {
     return this.inserts.isEmpty && !this.#hasBufferedRows ? tryFetch(this.#ctx, cursor) : undefined;
   }
 
+  holdCursor(name: string): Steps<void> {
+    return this.#ctx.portals.hold(name);
+  }
+
   closeCursor(name: string): void {
     this.#ctx.portals.close(name);
   }

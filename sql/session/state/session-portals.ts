@@ -196,6 +196,16 @@ export class SessionPortals {
     }
   }
 
+  /** Reads the remaining rows of a cursor, and detaches it from its transaction. */
+  *hold(name: string): Steps<void> {
+    const portal = this.get(name);
+    if (portal?.cursor === undefined) return;
+    yield* portal.cursor.finish();
+    portal.isOfTransaction = false;
+    // No mark is below 0, so `closeSince` skips it.
+    this.#numbers.set(portal, 0);
+  }
+
   onCommitted(): void {
     if (this.#numbers.size > 0) {
       for (const portal of this.#numbers.keys())

@@ -131,6 +131,20 @@ describe('the cursor of a routine', () => {
       'ROLLBACK TO s; FETCH c',
     ]));
 
+  it.each(['', 'FOR UPDATE'])('outlasts ROLLBACK and COMMIT in its loop %s', async (locking) => {
+    const outcomes = await outcomesOf([
+      `DO $$ DECLARE c CURSOR FOR SELECT id FROM item WHERE id < 6 ${locking}; BEGIN
+        DELETE FROM item WHERE id = 2;
+        FOR q IN c LOOP
+          INSERT INTO log VALUES (q.id);
+          IF q.id < 4 THEN ROLLBACK; ELSE COMMIT; END IF;
+        END LOOP;
+      END $$`,
+      `SELECT string_agg(id::text, ' ' ORDER BY id), (SELECT count(*) FROM pg_cursors)::text FROM log`,
+    ]);
+    expect(outcomes.at(-1)).toEqual([[[[['4 5', '0']], 'SELECT 1']], []]);
+  });
+
   it('reads an array as it was at OPEN', () =>
     compare([
       `DO $$ DECLARE a int[] := '{0}'; r record;
