@@ -35,7 +35,7 @@ export interface ClaimedKeys {
   span: Span;
   /** The claimed keys, or undefined for a span. A commit adds their new values, with null for a deletion. */
   readonly keys: ReadonlyMap<Key, Uint8Array | null | undefined> | undefined;
-  /** The same keys as a list. It is empty for a span. */
+  /** The claimed keys as a list, which is empty for a span. */
   readonly list: readonly Key[];
   readonly filter: ClaimFilter | undefined;
 }
