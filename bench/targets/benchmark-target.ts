@@ -160,6 +160,8 @@ export async function toolSample(
   return { value: throughput, failed };
 }
 
-export function driverSample({ throughput, errors, violations }: Measurement): Sample {
-  return { value: throughput, failed: sumBy(Object.values(errors), Number), violations };
+export function driverSample({ throughput, errors, violations, latency }: Measurement): Sample {
+  const failed = sumBy(Object.values(errors), Number);
+  const tails = Object.entries(latency).map(([kind, { p99 }]) => [`p99 of ${kind}`, p99] as const);
+  return { value: throughput, failed, violations, details: Object.fromEntries(tails) };
 }
