@@ -93,6 +93,7 @@ export class Hlc {
   }
 
   setWallCap(offsetMs: number): void {
-    if (!isBroken('CLOCK-4')) this.#wallCapOffsetMs = offsetMs;
+    this.#wallCapOffsetMs = offsetMs;
+    if (isBroken('CLOCK-4')) this.#wallCapOffsetMs = Number.POSITIVE_INFINITY;
   }
 }

@@ -174,6 +174,7 @@ describe('read filters', () => {
         'SELECT noisy(id) FROM t ORDER BY a, 1 LIMIT 1',
         'SELECT id FROM t ORDER BY a, noisy(id) LIMIT 1',
         'SELECT id FROM t JOIN (VALUES (1)) v (a) ON t.a = v.a OR noisy(id) < 0',
+        'SELECT id FROM t JOIN (VALUES (1)) v (a) USING (a) WHERE noisy(id) > 0',
         'DO $$ BEGIN PERFORM FROM t WHERE div(1, a - 2) < 0 AND a = 1; EXCEPTION WHEN division_by_zero THEN END $$',
       ]) {
         expect.soft(await endOf(query), query).toBe('40001');
@@ -182,7 +183,7 @@ describe('read filters', () => {
       for (const query of [
         'SELECT id FROM t WHERE noisy(a) > 0 AND a = 1',
         'SELECT noisy(id) FROM t ORDER BY a LIMIT 1',
-        'SELECT id FROM t JOIN (VALUES (1)) v (a) USING (a) WHERE noisy(id) > 0',
+        'SELECT id FROM t JOIN (VALUES (1), (3)) v (a) USING (a) WHERE noisy(id + v.a) > 0',
       ]) {
         expect.soft(await endOf(query), query).toBe('COMMIT');
       }
