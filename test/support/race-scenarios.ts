@@ -95,6 +95,16 @@ const withdraw =
     const [{ n }] = await sql(STOCK);
     if (n >= 10) await sql(`UPDATE counters SET n = n - 10 WHERE id = 3${condition}`);
   };
+/** Checks the balance, runs `between`, and stores the rest. Each payment adds a booking. */
+const pay =
+  (...between: string[]): Client =>
+  async (sql) => {
+    const [{ n }] = await sql('SELECT id, n FROM counters WHERE id = 3');
+    if (n < 10) return;
+    for (const text of between) await sql(text);
+    await sql('UPDATE counters SET n = $1, version = version + 1 WHERE id = 3', n - 10);
+    await sql('INSERT INTO bookings VALUES (1, 1)');
+  };
 const runJob =
   (lock = '', condition = ''): Client =>
   async (sql) => {
@@ -187,6 +197,16 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       ),
       COUNTED,
     ],
+    ['a payment that reloads its row', pay(STOCK), ONE_BOOKING],
+    ['a reload after an insert', pay('INSERT INTO users DEFAULT VALUES', STOCK), ONE_BOOKING],
+    ['a reload with FOR KEY SHARE', pay(`${STOCK} FOR KEY SHARE`), ONE_BOOKING],
+    [
+      'a locking read of another changed column',
+      pay('SELECT version FROM counters WHERE id = 3 FOR UPDATE'),
+      ONE_BOOKING,
+    ],
+    ['FOR KEY SHARE', addOne(`${READ} FOR KEY SHARE`), COUNTED],
+    ['FOR KEY SHARE with SKIP LOCKED', addOne(`${READ} FOR KEY SHARE SKIP LOCKED`), COUNTED],
     ['write back after a savepoint', after('SAVEPOINT s', addOne()), COUNTED],
     ['a shared advisory lock', after('SELECT pg_advisory_xact_lock_shared(1)', addOne()), COUNTED],
     [
@@ -324,6 +344,27 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'SELECT sum(n) = 2 FROM parts',
     ],
     ['FOR UPDATE after a plain read', after(READ, addOne(`${READ} FOR UPDATE`)), COUNTED],
+    [
+      'a second check under an advisory lock',
+      async (sql, i) => {
+        if ((await sql(STOCK))[0].n >= 10)
+          await after('SELECT pg_advisory_xact_lock(1)', pay())(sql, i);
+      },
+      ONE_BOOKING,
+    ],
+    [
+      'a second check under the lock of a parent row',
+      async (sql, i) => {
+        if ((await sql(STOCK))[0].n >= 10)
+          await after('SELECT FROM rooms WHERE id = 1 FOR UPDATE', pay())(sql, i);
+      },
+      ONE_BOOKING,
+    ],
+    [
+      'FOR KEY SHARE before a conditional decrement',
+      after(`${STOCK} FOR KEY SHARE`, takeStock(10, only('INSERT INTO bookings VALUES (1, 1)'))),
+      ONE_BOOKING,
+    ],
     [
       'FOR UPDATE of a parent row',
       after('SELECT FROM rooms WHERE id = 1 FOR UPDATE', book),

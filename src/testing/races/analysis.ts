@@ -77,8 +77,14 @@ function* splitSchedules(own: History, other: History): Iterable<Finding> {
     const clash = own.writes.find((each) => isLater(each) && clashes(each, missed));
     const write = clash ?? unseen.find(isLater) ?? unseen[0];
     if (write === undefined) continue;
-    const read = decidingRead(own, first, missed, write);
-    if (snapshotOf(own, read.step) > blockedAt || !misses(read, missed, ownKeys)) continue;
+    const isProtected = (read: Read): boolean =>
+      snapshotOf(own, read.step) > blockedAt || !misses(read, missed, ownKeys);
+    const isRechecked = recheckedReads(own, missed, write, isProtected);
+    const read = own.reads.find(
+      (each) =>
+        (each === first || each.step.at < write.at) && !isProtected(each) && !isRechecked(each),
+    );
+    if (read === undefined) continue;
     if (!isInsert(missed) || !isNewRow(write) || !isLater(write))
       yield { kind: clash === undefined ? 'write skew' : 'lost update', read, write, missed };
     else if (clash?.step.facts.isUpsert !== true)
@@ -92,6 +98,7 @@ function* sameCode(own: History, late: History): Iterable<Finding> {
   if (late.isCommitted && (late.snapshotTs ?? 0) < own.commitTs) return;
   const contested = own.writes.filter((write) => late.reads.some((read) => affects(read, write)));
   if (contested.some((write) => stopsCopy(own, write))) return;
+  const blockedAt = firstExclusion(own.locks, repeatableLocks(own));
   for (const [i, step] of own.steps.entries()) {
     const lateStep = late.steps[i];
     if (lateStep?.shape !== step.shape) return;
@@ -106,7 +113,10 @@ function* sameCode(own: History, late: History): Iterable<Finding> {
     );
     for (const read of own.reads.filter((each) => each.step === step)) {
       const write = seen.find((each) => misses(read, each));
-      if (write === undefined || decidingRead(own, read, write, write).step !== step) continue;
+      if (write === undefined) continue;
+      const isProtected = (later: Read): boolean =>
+        snapshotOf(own, later.step) > blockedAt || !misses(later, write);
+      if (recheckedReads(own, write, write, isProtected)(read)) continue;
       const kind = kindOfRepeated(own, read, write);
       if (kind !== undefined) yield { kind, read, write, missed: write };
     }
@@ -125,7 +135,10 @@ function kindOfRepeated(own: History, read: Read, write: Write): Race['kind'] | 
 /** Returns whether `own` would notice on PostgreSQL that `other` has changed a row, by a condition or an error. */
 function isStoppedBy(own: History, other: History): boolean {
   const rivals = new Map<string, Write>(other.writes.map((write) => [write.key, write]));
-  const isUpdated = ({ name }: Lock): boolean => rivals.get(name)?.before !== undefined;
+  const isUpdated = ({ name, strength }: Lock): boolean => {
+    const rival = rivals.get(name);
+    return rival?.before !== undefined && (strength !== 'key share' || changesKey(rival));
+  };
   if (keepsSnapshot(own) && own.locks.some(isUpdated)) return true;
   return own.writes.some((write) => {
     const rival = rivals.get(write.key);
@@ -175,8 +188,8 @@ function writtenKeys({ writes }: History): ReadonlySet<string> {
  * the rows that its transaction has written, which it has then not missed.
  */
 function misses(read: Read, write: Write, ownKeys?: ReadonlySet<string>): boolean {
+  if (isUnlocked(read, write)) return affects(read, write);
   if (read.kind === 'skipping') return false;
-  if (read.kind === 'plain') return affects(read, write);
   const isNew = affects(read, write) && !matches(read, write, write.before);
   return isNew && ownKeys?.has(write.key) !== true;
 }
@@ -191,14 +204,62 @@ function matches({ matcher }: Read, { key }: Write, value: Uint8Array | undefine
   return value !== undefined && attempt(() => matcher()?.matches(key, value)) !== false;
 }
 
-/** Returns the last read of the missed row before `write`. A transaction may check again once it has a lock. */
-function decidingRead({ reads }: History, first: Read, missed: Write, write: Write): Read {
-  const isBetween = ({ kind, step }: Read): boolean =>
-    kind !== 'target' && step.at > first.step.at && step.at < write.at;
+/**
+ * Returns a test for the reads that a transaction repeats under a lock before `write`. A repeated read replaces the
+ * earlier one only for the columns that it selects again. `isProtected` tells whether a read cannot miss `missed`.
+ */
+function recheckedReads(
+  { reads }: History,
+  missed: Write,
+  write: Write,
+  isProtected: (read: Read) => boolean,
+): (read: Read) => boolean {
   // SKIP LOCKED stops before most rows, and is meant to miss the work of others.
   const covers = (read: Read): boolean =>
     read.kind === 'skipping' ? read.table.id === missed.table.id : affects(read, missed);
-  return reads.findLast((read) => isBetween(read) && covers(read)) ?? first;
+  const rechecks = reads.filter(
+    (read) =>
+      read.kind !== 'target' && read.step.at < write.at && covers(read) && isProtected(read),
+  );
+  const lastAt = rechecks.at(-1)?.step.at ?? -Infinity;
+  const columns = new Set(rechecks.flatMap((read) => [...read.columns]));
+  return (read) =>
+    read.step.at < lastAt && staleColumns(read, missed).every((name) => columns.has(name));
+}
+
+/** Returns the columns that a read uses and an update changes. */
+function staleColumns(read: Read, missed: Write): readonly string[] {
+  return changedColumns(missed).filter((name) => read.columns.has(name));
+}
+
+/** Returns whether a read takes no lock that conflicts with the write. */
+function isUnlocked(read: Read, write: Write): boolean {
+  return read.kind === 'plain' || (read.isKeyShare && !changesKey(write));
+}
+
+/** Returns whether a write conflicts with FOR KEY SHARE: it deletes the row, or changes a key that can be referenced. */
+function changesKey(write: Write): boolean {
+  const { table, before, after } = write;
+  if (before !== undefined && after === undefined) return true;
+  const changed = changedColumns(write);
+  const isChanged = ({ columnId }: { columnId: number | undefined }): boolean =>
+    table.columns.some(({ id, name }) => id === columnId && changed.includes(name));
+  return table.indexes.some(
+    ({ isUnique, where, columns }) =>
+      isUnique &&
+      where === undefined &&
+      columns.every(({ expression }) => expression === undefined) &&
+      columns.some(isChanged),
+  );
+}
+
+/** Returns the locks that a second run of a transaction would take too. It would probably insert other keys. */
+function repeatableLocks({ locks, writes }: History): readonly Lock[] {
+  const inserts = new Set(writes.filter(isInsert).map(({ step }) => step));
+  const keys = new Set<string>(
+    [...inserts].flatMap((step) => (step.facts.isUpsert ? [] : [...step.keys])),
+  );
+  return locks.filter(({ name }) => !keys.has(name));
 }
 
 /** Returns whether a read uses all columns of a unique index, so that it probably looks for that key. */
@@ -240,7 +301,7 @@ function isRefused(own: History, write: Write, rival: Write): boolean {
 function isCompareAndSet({ reads }: History, write: Write): boolean {
   return (
     changesAny(write, write.step.facts.rechecked) &&
-    reads.some((read) => read.kind === 'plain' && picksRow(read, write) && affects(read, write))
+    reads.some((read) => isUnlocked(read, write) && picksRow(read, write) && affects(read, write))
   );
 }
 

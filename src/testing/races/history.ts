@@ -24,6 +24,8 @@ export interface Read {
   readonly table: TableDescriptor;
   /** `target` finds the rows of an UPDATE, DELETE or MERGE, and `locking` those of FOR UPDATE and the like. */
   readonly kind: 'plain' | 'locking' | 'skipping' | 'target';
+  /** True if FOR KEY SHARE is its only lock. */
+  readonly isKeyShare: boolean;
   /** The names of the columns that the statement uses. */
   readonly columns: ReadonlySet<string>;
   /** Returns undefined if the read depends on all rows and columns. Call it only after the statement has ended. */

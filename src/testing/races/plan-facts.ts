@@ -11,6 +11,8 @@ import { isIntegerType } from '../../../sql/types/sql-type.ts';
 export interface PlanFacts {
   /** The scans whose rows are locked, by the id of their key column. `skipping` stands for SKIP LOCKED. */
   readonly lockedScans: Map<ColumnId, 'locking' | 'target' | 'skipping'>;
+  /** The scans of `lockedScans` that have only FOR KEY SHARE, which lets most updates pass. */
+  readonly keyShareScans: Set<ColumnId>;
   /** True if it has ON CONFLICT, so that a concurrent insert does not make it fail. */
   isUpsert: boolean;
   /** The columns that get a value which does not depend on their previous one. */
@@ -26,6 +28,7 @@ export interface PlanFacts {
 export function factsOf(rel: Rel | undefined): PlanFacts {
   const facts: PlanFacts = {
     lockedScans: new Map(),
+    keyShareScans: new Set(),
     isUpsert: false,
     overwritten: new Set(),
     tested: new Set(),
@@ -33,9 +36,13 @@ export function factsOf(rel: Rel | undefined): PlanFacts {
     compared: new Set(),
   };
   const parts = rel === undefined ? [] : relsIn(rel);
-  for (const part of parts) {
-    for (const { keyColumn, isSkipping } of part.kind === 'lock' ? part.targets : [])
-      facts.lockedScans.set(keyColumn.id, isSkipping ? 'skipping' : 'locking');
+  const targets = parts.flatMap((part) => (part.kind === 'lock' ? part.targets : []));
+  for (const { keyColumn, isSkipping } of targets) {
+    facts.lockedScans.set(keyColumn.id, isSkipping ? 'skipping' : 'locking');
+    if (
+      targets.every((each) => each.keyColumn.id !== keyColumn.id || each.strength === 'key share')
+    )
+      facts.keyShareScans.add(keyColumn.id);
   }
   for (const part of parts) if (part.kind === 'change') addChange(facts, part.change);
   return facts;

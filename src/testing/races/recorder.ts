@@ -207,6 +207,7 @@ export class RaceRecorder implements TransactionObserver {
       step,
       table: scan.table,
       kind,
+      isKeyShare: step.facts.keyShareScans.has(scan.id),
       columns,
       matcher: () => matcher().found,
     });
