@@ -153,7 +153,8 @@ export class ClusterPool extends EndpointPool {
 
   async findRaces(work: () => unknown): Promise<Race[]> {
     this.#checkOpen();
-    return findRaces(this.#recorder, work);
+    const sqlMs = (): number => this.#wallMs() + (this.#runtime ?? this.#origin).dateOffsetMs;
+    return findRaces(this.#recorder, sqlMs, work);
   }
 
   close(): Promise<void> {

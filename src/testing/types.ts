@@ -149,6 +149,8 @@ export interface Race {
   /** The table and the row that `concurrentWrite` wrote. The values are texts, cut to 60 characters. */
   readonly table: string;
   readonly row: Readonly<Record<string, string | null>>;
+  /** The columns whose change is overwritten or was not seen. Empty if `concurrentWrite` inserts or deletes the row. */
+  readonly columns: readonly string[];
   /** All of the above on several lines, with a remedy. */
   readonly message: string;
 }

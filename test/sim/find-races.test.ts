@@ -67,6 +67,7 @@ it("names both statements and the row, also for a driver's sessions", async () =
       kind: 'lost update',
       table: 'counters',
       row: { id: '1', n: expect.stringMatching(/^[1-5]$/), version: '0', note: '' },
+      columns: ['n'],
       read: 'SELECT n FROM counters WHERE id = 1',
       write: 'UPDATE counters SET n = $1 WHERE id = 1',
       concurrentWrite: 'UPDATE counters SET n = $1 WHERE id = 1',
@@ -170,6 +171,60 @@ it('compares two statements that insert many rows', async () => {
     );
   const races = await db.findRaces(() => play({ ...LOST_UPDATE, first: fill }, [db, db]));
   expect(races).toMatchObject([{ kind: 'check-then-insert' }]);
+});
+
+describe('a column with the time of the last change', () => {
+  /** Runs two transactions that read a row and then assign to it. `$1` is the process's current time. */
+  async function racesOf(type: string, read: string, ...sets: string[]): Promise<string[]> {
+    const db = await base.fork({ now: '2031-05-06T07:08:09Z' });
+    await db.query(`CREATE TABLE cards (id int PRIMARY KEY, a int, b int, at ${type});
+      INSERT INTO cards VALUES (1, 0, 0, '2020-01-01')`);
+    const edit = (set: string) =>
+      db.transaction(async (tx) => {
+        await tx.query("SET LOCAL TimeZone = 'Asia/Tokyo'");
+        await tx.query(read);
+        await tx.query(
+          `UPDATE cards SET ${set} WHERE id = 1`,
+          set.includes('$1') ? [new Date()] : [],
+        );
+      });
+    const races = await db.findRaces(() => Promise.all(sets.map(edit)));
+    await db.close();
+    for (const { columns, message } of races)
+      expect(message).toContain(`columns:       ${columns.join(', ')}\n`);
+    return races.map(({ kind, columns }) => `${kind}: ${columns.join()}`);
+  }
+  const ALL = 'SELECT * FROM cards WHERE id = 1';
+
+  it.each([
+    ['timestamptz', '$1'],
+    ['timestamptz(0)', 'now()'],
+    ['timestamp', '$1'],
+    ['timestamp', 'clock_timestamp()'],
+  ])('is no lost update as a %s that receives %s', async (type, now) => {
+    const [atomic, constant] = [`a = a + 1, at = ${now}`, `a = 5, at = ${now}`];
+    expect(await racesOf(type, ALL, atomic, atomic)).toEqual(['write skew: a']);
+    expect(await racesOf(type, ALL, constant, constant.replace('5', '6'))).toEqual([
+      'lost update: a',
+    ]);
+    expect(await racesOf(type, ALL, constant, `b = 5, at = ${now}`)).toEqual([
+      expect.stringMatching(/^write skew: [ab]$/),
+    ]);
+  });
+
+  it('need not be read again under the lock', async () => {
+    const [read, set] = [
+      `${ALL}; SELECT a FROM cards WHERE id = 1 FOR UPDATE`,
+      'a = a + 1, at = now()',
+    ];
+    expect(await racesOf('timestamptz', read, set, set)).toEqual([]);
+  });
+
+  it('is reported if it receives another time, or is all that was checked', async () => {
+    const [later, now] = ["at = now() + interval '1 hour'", 'at = now()'];
+    expect(await racesOf('timestamptz', ALL, later, later)).toEqual(['lost update: at']);
+    expect(await racesOf('timestamptz', ALL, now, now)).toEqual(['write skew: at']);
+  });
 });
 
 it('omits large values from the row', async () => {

@@ -14,6 +14,7 @@ import { attempt } from '../../../base/kv/read-filter.ts';
 import { storageIdOf } from '../../../sql/catalog/descriptors.ts';
 import { compileRawDecoder } from '../../../sql/rowcodec/row-value.ts';
 import type { Race } from '../types.ts';
+import type { CurrentTimeTest } from './call-period.ts';
 import type { History, Lock, Read, Step, Write } from './history.ts';
 
 export interface Finding {
@@ -23,12 +24,17 @@ export interface Finding {
   readonly write: Write;
   /** The write of the other transaction, which the read can miss. */
   readonly missed: Write;
+  /** The columns of `missed` that cause the race. Empty for an insert or a delete. */
+  readonly columns: readonly string[];
 }
 
 /** The work for a pair is at most the square of its steps, reads and writes. This much takes several seconds. */
 const COMPARISONS_MAX = 20_000_000;
 
-export function* findingsIn(histories: readonly History[]): Iterable<Finding> {
+export function* findingsIn(
+  histories: readonly History[],
+  isNow: CurrentTimeTest,
+): Iterable<Finding> {
   let comparisons = 0;
   for (const [one, other] of overlapping(histories)) {
     if (!one.isCommitted && !other.isCommitted) continue;
@@ -39,8 +45,10 @@ export function* findingsIn(histories: readonly History[]): Iterable<Finding> {
         `findRaces would have to make more than ${COMPARISONS_MAX} comparisons; run fewer or smaller transactions at once`,
       );
     }
-    const seen = [...splitSchedules(one, other), ...splitSchedules(other, one)];
-    yield* seen.length > 0 ? seen : [...sameCode(one, other), ...sameCode(other, one)];
+    const seen = [...splitSchedules(one, other, isNow), ...splitSchedules(other, one, isNow)];
+    yield* seen.length > 0
+      ? seen
+      : [...sameCode(one, other, isNow), ...sameCode(other, one, isNow)];
   }
 }
 
@@ -58,7 +66,7 @@ function* overlapping(histories: readonly History[]): Iterable<readonly [History
 }
 
 /** Returns the races in which `other` runs right after a read of `own`. */
-function* splitSchedules(own: History, other: History): Iterable<Finding> {
+function* splitSchedules(own: History, other: History, isNow: CurrentTimeTest): Iterable<Finding> {
   if (own.reads.length === 0 || own.writes.length === 0 || isStoppedBy(own, other)) return;
   const blockedAt = firstExclusion(own.locks, other.locks);
   const [ownKeys, otherKeys] = [writtenKeys(own), writtenKeys(other)];
@@ -74,26 +82,34 @@ function* splitSchedules(own: History, other: History): Iterable<Finding> {
     const first = own.reads.find((read) => misses(read, missed, ownKeys));
     if (first === undefined) continue;
     const isLater = ({ at }: Write): boolean => at > first.step.at;
-    const clash = own.writes.find((each) => isLater(each) && clashes(each, missed));
+    const clash = own.writes.find((each) => isLater(each) && clashes(each, missed, isNow));
     const write = clash ?? unseen.find(isLater) ?? unseen[0];
     if (write === undefined) continue;
     const isProtected = (read: Read): boolean =>
       snapshotOf(own, read.step) > blockedAt || !misses(read, missed, ownKeys);
-    const isRechecked = recheckedReads(own, missed, write, isProtected);
+    const isRechecked = recheckedReads(own, missed, write, isProtected, isNow);
     const read = own.reads.find(
       (each) =>
         (each === first || each.step.at < write.at) && !isProtected(each) && !isRechecked(each),
     );
     if (read === undefined) continue;
+    const columns =
+      clash === undefined ? staleColumns(read, missed, isNow) : lostColumns(clash, missed, isNow);
     if (!isInsert(missed) || !isNewRow(write) || !isLater(write))
-      yield { kind: clash === undefined ? 'write skew' : 'lost update', read, write, missed };
+      yield {
+        kind: clash === undefined ? 'write skew' : 'lost update',
+        read,
+        write,
+        missed,
+        columns,
+      };
     else if (clash?.step.facts.isUpsert !== true)
-      yield { kind: 'check-then-insert', read, write, missed };
+      yield { kind: 'check-then-insert', read, write, missed, columns };
   }
 }
 
 /** Returns the races in which `late` has seen a write of `own`, and would otherwise have made one like it. */
-function* sameCode(own: History, late: History): Iterable<Finding> {
+function* sameCode(own: History, late: History, isNow: CurrentTimeTest): Iterable<Finding> {
   if (own.commitTs === undefined || own.isBlock !== late.isBlock || isStoppedBy(own, late)) return;
   if (late.isCommitted && (late.snapshotTs ?? 0) < own.commitTs) return;
   const contested = own.writes.filter((write) => late.reads.some((read) => affects(read, write)));
@@ -116,20 +132,32 @@ function* sameCode(own: History, late: History): Iterable<Finding> {
       if (write === undefined) continue;
       const isProtected = (later: Read): boolean =>
         snapshotOf(own, later.step) > blockedAt || !misses(later, write);
-      if (recheckedReads(own, write, write, isProtected)(read)) continue;
-      const kind = kindOfRepeated(own, read, write);
-      if (kind !== undefined) yield { kind, read, write, missed: write };
+      if (recheckedReads(own, write, write, isProtected, isNow)(read)) continue;
+      const kind = kindOfRepeated(own, read, write, isNow);
+      if (kind === undefined) continue;
+      const columns =
+        kind === 'lost update'
+          ? lostColumns(write, write, isNow)
+          : staleColumns(read, write, isNow);
+      yield { kind, read, write, missed: write, columns };
     }
   }
 }
 
 /** Returns what happens if two transactions both make the read before either has made the write. */
-function kindOfRepeated(own: History, read: Read, write: Write): Race['kind'] | undefined {
+function kindOfRepeated(
+  own: History,
+  read: Read,
+  write: Write,
+  isNow: CurrentTimeTest,
+): Race['kind'] | undefined {
   if (isInsert(write))
     return write.step.facts.isUpsert && hasUniqueKey(read) ? undefined : 'check-then-insert';
   if (!picksRow(read, write)) return 'write skew';
   if (isRefused(own, write, write)) return undefined;
-  return clashes(write, write) && matches(read, write, write.after) ? 'lost update' : 'write skew';
+  return clashes(write, write, isNow) && matches(read, write, write.after)
+    ? 'lost update'
+    : 'write skew';
 }
 
 /** Returns whether `own` would notice on PostgreSQL that `other` has changed a row, by a condition or an error. */
@@ -213,6 +241,7 @@ function recheckedReads(
   missed: Write,
   write: Write,
   isProtected: (read: Read) => boolean,
+  isNow: CurrentTimeTest,
 ): (read: Read) => boolean {
   // SKIP LOCKED stops before most rows, and is meant to miss the work of others.
   const covers = (read: Read): boolean =>
@@ -224,12 +253,17 @@ function recheckedReads(
   const lastAt = rechecks.at(-1)?.step.at ?? -Infinity;
   const columns = new Set(rechecks.flatMap((read) => [...read.columns]));
   return (read) =>
-    read.step.at < lastAt && staleColumns(read, missed).every((name) => columns.has(name));
+    read.step.at < lastAt && staleColumns(read, missed, isNow).every((name) => columns.has(name));
 }
 
-/** Returns the columns that a read uses and an update changes. */
-function staleColumns(read: Read, missed: Write): readonly string[] {
-  return changedColumns(missed).filter((name) => read.columns.has(name));
+/**
+ * Returns the columns that a read uses and an update changes. Those that receive the current time count only if there
+ * is no other, because the read may then be a check such as that of `redeemed_at`.
+ */
+function staleColumns(read: Read, missed: Write, isNow: CurrentTimeTest): readonly string[] {
+  const used = changedColumns(missed).filter((name) => read.columns.has(name));
+  const others = used.filter((name) => !isNow(missed, name));
+  return others.length > 0 ? others : used;
 }
 
 /** Returns whether a read takes no lock that conflicts with the write. */
@@ -283,12 +317,22 @@ function shareKey(one: Step, other: Step): boolean {
 }
 
 /** Returns whether `write` overwrites a value of `rival`, or inserts the same unique key. */
-function clashes(write: Write, rival: Write): boolean {
+function clashes(write: Write, rival: Write, isNow: CurrentTimeTest): boolean {
   if (storageIdOf(write.table) !== storageIdOf(rival.table)) return false;
   if (isInsert(rival)) return isNewRow(write) && shareKey(write.step, rival.step);
-  const { keys, facts } = write.step;
+  const { keys } = write.step;
   const isSameRow = isDone(write) ? write.key === rival.key : keys.has(rival.key);
-  return isSameRow && changesAny(rival, facts.overwritten);
+  return isSameRow && lostColumns(write, rival, isNow).length > 0;
+}
+
+/** Returns the changes of `rival` that `write` overwrites. Nothing is lost if both store the current time. */
+function lostColumns(write: Write, rival: Write, isNow: CurrentTimeTest): readonly string[] {
+  // The values of a write that has failed are unknown.
+  const isTimeOfBoth = (name: string): boolean =>
+    isNow(rival, name) && (!isDone(write) || isNow(write, name));
+  return changedColumns(rival).filter(
+    (name) => write.step.facts.overwritten.has(name) && !isTimeOfBoth(name),
+  );
 }
 
 /** Returns whether PostgreSQL would let `write` notice that `rival` has changed its row, by a condition or an error. */

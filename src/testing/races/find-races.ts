@@ -5,6 +5,7 @@ import { encodeText } from '../../../sql/types/text-format.ts';
 import type { Race } from '../types.ts';
 import type { Finding } from './analysis.ts';
 import { findingsIn } from './analysis.ts';
+import { currentTimeTest, readClocks } from './call-period.ts';
 import type { Write } from './history.ts';
 import type { RaceRecorder, Recording } from './recorder.ts';
 import { BYTES_MAX, EVENTS_MAX } from './recorder.ts';
@@ -22,12 +23,18 @@ const ADVICE: Readonly<Record<Race['kind'], string>> = {
     'Use a unique index with INSERT ... ON CONFLICT, or lock a parent row before the read.',
 };
 
-export async function findRaces(recorder: RaceRecorder, work: () => unknown): Promise<Race[]> {
+/** `sqlMs` reads the time that SQL shows, in Unix milliseconds. */
+export async function findRaces(
+  recorder: RaceRecorder,
+  sqlMs: () => number,
+  work: () => unknown,
+): Promise<Race[]> {
   if (typeof work !== 'function')
     throw new TypeError('findRaces needs a function that starts the concurrent transactions');
   if (recorder.isOn)
     throw new Error('findRaces is already running on this cluster; give each test its own fork');
   let recording: Recording;
+  const start = readClocks(sqlMs());
   recorder.start();
   try {
     await work();
@@ -40,7 +47,8 @@ export async function findRaces(recorder: RaceRecorder, work: () => unknown): Pr
     );
   }
   const races = new Map<string, Race>();
-  for (const finding of findingsIn(recording.histories)) {
+  const isNow = currentTimeTest(start, readClocks(sqlMs()));
+  for (const finding of findingsIn(recording.histories, isNow)) {
     const { kind, write, missed } = finding;
     const id = [kind, ...[write.step.shape, missed.step.shape].sort()].join();
     if (!races.has(id)) races.set(id, raceOf(finding));
@@ -48,7 +56,7 @@ export async function findRaces(recorder: RaceRecorder, work: () => unknown): Pr
   return [...races.values()];
 }
 
-function raceOf({ kind, read, write, missed }: Finding): Race {
+function raceOf({ kind, read, write, missed, columns }: Finding): Race {
   const [table, row] = [missed.table.name, rowOf(missed)];
   const shown = ({ step }: Pick<Write, 'step'>): string =>
     shortenStatement(step.text, STATEMENT_SHOWN_MAX);
@@ -58,12 +66,14 @@ function raceOf({ kind, read, write, missed }: Finding): Race {
     `  one transaction reads:  ${shown(read)}`,
     `  another one writes:     ${shown(missed)}`,
     `  the first one writes:   ${shown(write)}`,
+    ...(columns.length > 0 ? [`  affected columns:       ${columns.join(', ')}`] : []),
     `  ${ADVICE[kind]}`,
   ].join('\n');
   return {
     kind,
     table,
     row,
+    columns,
     read: shown(read),
     concurrentWrite: shown(missed),
     write: shown(write),
