@@ -134,7 +134,8 @@ export interface Cluster extends Endpoint, AsyncDisposal {
   setTime(now: DateTime): Promise<void>;
   /**
    * Runs `work`, and returns the races among its concurrent transactions that PostgreSQL would not prevent at READ
-   * COMMITTED. It sees all sessions of this cluster, also those of drivers, but not those of its forks.
+   * COMMITTED. It sees all sessions of this cluster, also those of drivers, but not those of its forks. It throws
+   * if it has seen no transaction.
    */
   findRaces(work: () => unknown): Promise<Race[]>;
   close(): Promise<void>;

@@ -236,6 +236,20 @@ it('omits large values from the row', async () => {
   expect(Object.keys(must(race).row)).toEqual(['id', 'n', 'version']);
 });
 
+it('throws if it has watched nothing', async () => {
+  const parent = await base.fork();
+  const db = await parent.fork();
+  const session = await db.connect();
+  const nothing = 'findRaces saw no transaction';
+  await expect(parent.findRaces(() => play(LOST_UPDATE, [db, db]))).rejects.toThrow(nothing);
+  expect(await db.findRaces(() => db.query('BEGIN READ ONLY; TABLE rooms; COMMIT'))).toEqual([]);
+  await expect(db.findRaces(() => undefined)).rejects.toThrow(nothing);
+  await session.query('BEGIN; TABLE rooms');
+  await expect(db.findRaces(() => session.query('TABLE jobs; COMMIT'))).rejects.toThrow(nothing);
+  await db.close();
+  await parent.close();
+});
+
 it('refuses wrong use, and can be used again after an error', async () => {
   const db = await base.fork();
   await expect(db.findRaces(Promise.resolve() as never)).rejects.toThrow('needs a function');

@@ -41,6 +41,11 @@ export async function findRaces(
   } finally {
     recording = recorder.stop();
   }
+  if (!recording.hasStatements) {
+    throw new Error(
+      'findRaces saw no transaction; call it on the cluster or fork that the application uses, and let the function begin the transactions and await them',
+    );
+  }
   if (!recording.isComplete) {
     throw new RangeError(
       `the concurrent transactions have more than ${EVENTS_MAX} statements, scans and writes, or more than ${BYTES_MAX >> 20} MB of statements, keys and values; load the data before findRaces`,

@@ -60,6 +60,8 @@ interface KnownScan {
 export interface Recording {
   readonly histories: readonly History[];
   readonly isComplete: boolean;
+  /** False if no transaction has begun and run a query or a change. */
+  readonly hasStatements: boolean;
 }
 
 export class RaceRecorder implements TransactionObserver {
@@ -70,12 +72,14 @@ export class RaceRecorder implements TransactionObserver {
   #events = 0;
   #bytes = 0;
   #isComplete = true;
+  #hasStatements = false;
   readonly #facts = new WeakMap<Plan, PlanFacts>();
   readonly #scans = new WeakMap<object, KnownScan>();
   readonly #decode = filterDecoder(NO_SESSION);
 
   start(): void {
     this.isOn = this.#isComplete = true;
+    this.#hasStatements = false;
     this.#events = this.#bytes = 0;
   }
 
@@ -85,7 +89,7 @@ export class RaceRecorder implements TransactionObserver {
     const histories = this.#ended;
     this.#ended = [];
     this.isOn = false;
-    return { histories, isComplete: this.#isComplete };
+    return { histories, isComplete: this.#isComplete, hasStatements: this.#hasStatements };
   }
 
   onBegin(ctx: SessionContext): void {
@@ -146,6 +150,7 @@ export class RaceRecorder implements TransactionObserver {
     const { txn } = execution;
     // A replay repeats statements that are recorded already, with the same results.
     if (open === undefined || txn === undefined || ctx.recorder.isReplaying) return;
+    this.#hasStatements = true;
     if (ctx.block?.isReadOnly !== false || !hasRoom(open)) return;
     const step = this.#addStep(ctx, open, plan, execution, nested);
     if (!this.#charge(open, step.text.length)) return;
