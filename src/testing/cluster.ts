@@ -15,7 +15,15 @@ import type { Image } from './cluster-runtime.ts';
 import { ClusterRuntime } from './cluster-runtime.ts';
 import { findRaces } from './races/find-races.ts';
 import { RaceRecorder } from './races/recorder.ts';
-import type { Cluster, DateTime, Duration, ForkOptions, ImageFile, Race } from './types.ts';
+import type {
+  Cluster,
+  DateTime,
+  Duration,
+  FindRacesOptions,
+  ForkOptions,
+  ImageFile,
+  Race,
+} from './types.ts';
 
 /** The initial state of a cluster, to which `reset` returns. */
 export interface Origin {
@@ -151,10 +159,10 @@ export class ClusterPool extends EndpointPool {
     await this.#withForks((room) => void (room.dateOffsetMs = dateMs - room.timeline.wallMs));
   }
 
-  async findRaces(work: () => unknown): Promise<Race[]> {
+  async findRaces(work: () => unknown, options: FindRacesOptions = {}): Promise<Race[]> {
     this.#checkOpen();
     const sqlMs = (): number => this.#wallMs() + (this.#runtime ?? this.#origin).dateOffsetMs;
-    return findRaces(this.#recorder, sqlMs, work);
+    return findRaces(this.#recorder, sqlMs, work, options);
   }
 
   close(): Promise<void> {

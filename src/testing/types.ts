@@ -137,7 +137,7 @@ export interface Cluster extends Endpoint, AsyncDisposal {
    * COMMITTED. It sees all sessions of this cluster, also those of drivers, but not those of its forks. It throws
    * if it has seen no transaction.
    */
-  findRaces(work: () => unknown): Promise<Race[]>;
+  findRaces(work: () => unknown, options?: FindRacesOptions): Promise<Race[]>;
   close(): Promise<void>;
 }
 
@@ -154,6 +154,14 @@ export interface Race {
   readonly columns: readonly string[];
   /** All of the above on several lines, with a remedy. */
   readonly message: string;
+}
+
+/** Matches the races that have all the given values. The order of `columns` does not matter. */
+export type KnownRace = Partial<Omit<Race, 'row' | 'message'>>;
+
+export interface FindRacesOptions {
+  /** Races that are left out of the result, such as a check-then-insert whose error the application handles. */
+  readonly known?: readonly KnownRace[];
 }
 
 /** A test that `explore` runs many times. Its functions must not keep state from one run to the next. */

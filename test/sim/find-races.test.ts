@@ -2,7 +2,7 @@
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { must } from '../../base/assert.ts';
-import type { Cluster } from '../../src/testing/index.ts';
+import type { Cluster, KnownRace } from '../../src/testing/index.ts';
 import { createCluster } from '../../src/testing/index.ts';
 import type { RaceScenario } from '../support/race-scenarios.ts';
 import { RACE_ROWS, RACE_SCENARIOS, RACE_SCHEMA, playClient } from '../support/race-scenarios.ts';
@@ -234,6 +234,23 @@ it('omits large values from the row', async () => {
   );
   const [race] = await db.findRaces(() => play(LOST_UPDATE, [db, db]));
   expect(Object.keys(must(race).row)).toEqual(['id', 'n', 'version']);
+});
+
+it('leaves out a known race only if all its given fields match', async () => {
+  const db = await base.fork();
+  const count = async (...known: KnownRace[]) =>
+    (await db.findRaces(() => play(LOST_UPDATE, [db, db]), { known })).length;
+  expect(await count({ table: 'jobs' }, { kind: 'lost update', columns: ['n'] })).toBe(0);
+  expect(await count({ write: 'UPDATE counters SET n = $1 WHERE id = 1' })).toBe(0);
+  expect(await count({ kind: 'write skew', table: 'counters' })).toBe(1);
+  expect(await count({ columns: ['note'] }, { columns: ['n', 'note'] }, { columns: [] })).toBe(1);
+  await expect(count({})).rejects.toThrow('would accept every race');
+  await expect(count({ tabel: 'jobs' } as never)).rejects.toThrow('unknown option "tabel"');
+  await expect(count({ columns: 'n' } as never)).rejects.toThrow('columns must be an array');
+  await expect(db.findRaces(count, { known: {} as never })).rejects.toThrow(
+    'known must be an array',
+  );
+  await db.close();
 });
 
 it('throws if it has watched nothing', async () => {

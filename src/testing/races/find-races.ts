@@ -2,11 +2,12 @@
 import { shortenStatement } from '../../../base/shorten-statement.ts';
 import { codecOf } from '../../../sql/exec/tables/table-codec.ts';
 import { encodeText } from '../../../sql/types/text-format.ts';
-import type { Race } from '../types.ts';
+import type { FindRacesOptions, Race } from '../types.ts';
 import type { Finding } from './analysis.ts';
 import { findingsIn } from './analysis.ts';
 import { currentTimeTest, readClocks } from './call-period.ts';
 import type { Write } from './history.ts';
+import { isKnownAs, knownRacesOf } from './known-races.ts';
 import type { RaceRecorder, Recording } from './recorder.ts';
 import { BYTES_MAX, EVENTS_MAX } from './recorder.ts';
 import { hasUnfetched } from '../../../sql/types/unfetched-value.ts';
@@ -28,9 +29,11 @@ export async function findRaces(
   recorder: RaceRecorder,
   sqlMs: () => number,
   work: () => unknown,
+  options: FindRacesOptions,
 ): Promise<Race[]> {
   if (typeof work !== 'function')
     throw new TypeError('findRaces needs a function that starts the concurrent transactions');
+  const known = knownRacesOf(options);
   if (recorder.isOn)
     throw new Error('findRaces is already running on this cluster; give each test its own fork');
   let recording: Recording;
@@ -56,7 +59,10 @@ export async function findRaces(
   for (const finding of findingsIn(recording.histories, isNow)) {
     const { kind, write, missed } = finding;
     const id = [kind, ...[write.step.shape, missed.step.shape].sort()].join();
-    if (!races.has(id)) races.set(id, raceOf(finding));
+    if (races.has(id)) continue;
+    // A known race must not hide another one of the same two writes.
+    const race = raceOf(finding);
+    if (!known.some((entry) => isKnownAs(race, entry))) races.set(id, race);
   }
   return [...races.values()];
 }
