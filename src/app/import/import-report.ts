@@ -1,7 +1,7 @@
 /** Formats the report that shows the user how the file was interpreted. It is printed before anything is written. */
 import path from 'node:path';
 import type { RowSource } from './cell.ts';
-import { signNote } from './columns/column-type.ts';
+import { signNote, timeNote } from './columns/column-type.ts';
 import type { ImportPlan, PlannedColumn, PrecisionLoss } from './import-plan.ts';
 import { printable, quoteForMessage } from '../terminal/printable.ts';
 import type { Survey } from './survey.ts';
@@ -71,7 +71,7 @@ function notesOn({ note, type, source }: PlannedColumn): string {
   const words = [...missingWords].map(quoteForMessage).join(', ');
   const empty =
     missingCount > 0 && type !== 'text' ? `${missingCount} × ${words} read as NULL` : undefined;
-  return [note, signNote(source.profile, type), empty]
+  return [note, signNote(source.profile, type), timeNote(source.profile, type), empty]
     .filter((each) => each !== undefined)
     .join('; ');
 }

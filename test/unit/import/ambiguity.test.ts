@@ -72,6 +72,15 @@ describe('types', () => {
     expect(report).toContain(`values like ${example} read as negative`);
   });
 
+  it('says that it reads 3:45 as a time of day, unless the values show what they mean', async () => {
+    const reportOf = async (values: string[]) => (await read(column(values))).report;
+    expect(await reportOf(['10:00:30', '3:45', '12:07'])).toContain(
+      'values like "3:45" in line 3 read as a time of day, in hours and minutes',
+    );
+    for (const values of [['3:45 pm'], ['03:45:00'], ['2024-01-31 3:45'], ['3:45', '61:10']])
+      expect(await reportOf(values)).not.toContain('hours and minutes');
+  });
+
   it('does not take a decimal mark as evidence of a trailing minus', async () => {
     const { columns, report } = await read(column(['2-', '1']), { decimal: ',' });
     expect(columns[1]).toBe('v text');

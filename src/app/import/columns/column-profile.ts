@@ -33,6 +33,8 @@ const MISSING_NAMED_MAX = 5;
  */
 const SPACED = /^\d{1,3}(?: \d{3})+$/;
 
+const SHORT_TIME = /^\d\d?:\d\d$/;
+
 export class ColumnProfile {
   readonly numbers: Evidence<DecimalMark>;
   readonly moments: Evidence<DateOrder>;
@@ -44,6 +46,8 @@ export class ColumnProfile {
   readonly momentLookAlikes: LookAlikes | undefined;
   readonly signs: AccountingSigns;
   hasShortYears = false;
+  /** The first time of day, such as `3:45`, that could also be minutes and seconds. */
+  firstShortTime: FileLocation | undefined;
   /** The number of values that the file format itself marks as numbers. */
   knownNumberCount = 0;
   booleanCount = 0;
@@ -122,6 +126,7 @@ export class ColumnProfile {
     if (this.moments.missCount === 0) {
       this.momentLookAlikes?.add(text, line);
       this.hasShortYears ||= hasShortYear(text);
+      if (SHORT_TIME.test(text)) this.firstShortTime ??= { line, value: text };
     }
   }
 

@@ -121,6 +121,15 @@ export function signNote({ signs }: ColumnProfile, type: string): string | undef
     : `values like ${examples.join(' and ')} read as negative`;
 }
 
+/** Tells the user that a column of this type reads `3:45` as hours and minutes, although a file can mean minutes. */
+export function timeNote({ firstShortTime }: ColumnProfile, type: string): string | undefined {
+  if (firstShortTime === undefined) return undefined;
+  const example = `values like ${describe(firstShortTime)}`;
+  if (/^time(?:\(\d\))?(?: with(?:out)? time zone)?$/.test(type))
+    return `${example} read as a time of day, in hours and minutes`;
+  return /^interval(?:\(\d\))?$/.test(type) ? `${example} read as hours and minutes` : undefined;
+}
+
 function momentType(profile: ColumnProfile, column: string): FoundType {
   const { moments } = profile;
   const doubt = profile.momentLookAlikes?.doubt;
