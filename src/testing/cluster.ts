@@ -7,7 +7,7 @@ import { EPOCH_UNIX_MS, TICKS_PER_MS, TS_MAX } from '../../base/timestamp.ts';
 import type { Random } from '../../base/env/env.ts';
 import { checkGroups, checkNode, checkOptions, checkPort } from './checks.ts';
 import { unixMsOfDate } from './date.ts';
-import { millisecondsOf } from './duration.ts';
+import { intervalOf, millisecondsFrom } from './duration.ts';
 import { EndpointPool } from './endpoint.ts';
 import { imageNameOf, writeImage } from './image-file.ts';
 import { realMs } from './real-time.ts';
@@ -145,8 +145,9 @@ export class ClusterPool extends EndpointPool {
   }
 
   async advance(duration: Duration): Promise<void> {
-    const ms = millisecondsOf(duration);
-    await this.#withForks(async ({ timeline }) => {
+    const interval = intervalOf(duration);
+    await this.#withForks(async ({ timeline, dateOffsetMs }) => {
+      const ms = millisecondsFrom(timeline.wallMs + dateOffsetMs, interval);
       if (timeline.wallMs + ms > WALL_MAX_MS) {
         throw new RangeError("the cluster's clock cannot advance beyond the year 2093");
       }

@@ -64,9 +64,11 @@ const buildHash = lazy(() => hashOf(fs.readFileSync(fileURLToPath(import.meta.ur
 
 /** Validates the argument that names an image. */
 export function imageNameOf(given: unknown): ImageName {
-  const options = typeof given === 'object' && given !== null ? given : { file: given };
+  const isOptions = typeof given === 'object' && given !== null && !(given instanceof URL);
+  const options = isOptions ? given : { file: given };
   checkOptions(options, ['file', 'key']);
-  const { file, key } = options as Record<string, unknown>;
+  const { file: location, key } = options as Record<string, unknown>;
+  const file = location instanceof URL ? fileURLToPath(location) : location;
   if (typeof file !== 'string' || file === '') {
     throw new TypeError('an image must be a file path, or an object such as { file, key }');
   }

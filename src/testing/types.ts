@@ -24,12 +24,15 @@ export interface ClusterOptions extends ForkOptions {
 }
 
 /**
- * The path of an image, optionally with a key such as a hash of the migrations. If `createCluster` gets a key, it
- * refuses an image that was saved with another one.
+ * The path or `file:` URL of an image, optionally with a key such as a hash of the migrations. If `createCluster` gets
+ * a key, it refuses an image that was saved with another one.
  */
-export type ImageFile = string | { readonly file: string; readonly key?: string | undefined };
+export type ImageFile =
+  | string
+  | URL
+  | { readonly file: string | URL; readonly key?: string | undefined };
 
-/** A number of milliseconds, or a text such as `'250 ms'`, `'10 minutes'` or `'1 day 2 hours'`. */
+/** A number of milliseconds, or a text such as `'250 ms'`, `'1 day 2 hours'` or `'3 months'`. */
 export type Duration = number | string;
 
 /** A `Date`, Unix milliseconds, or an ISO 8601 text such as `'2020-02-29T12:00:00Z'`. The years are 1970 to 9999. */

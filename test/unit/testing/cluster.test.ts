@@ -364,11 +364,11 @@ it('rejects invalid options, and calls on a closed cluster', async () => {
     [() => db.node('1' as never), 'node "1" does not exist'],
     [() => db.partition(1 as never), 'takes non-empty arrays of nodes'],
     [() => db.partition([1, 2], [2, 3]), 'node 2 appears twice'],
-    ...['', '10', '1 month', '-1 s', 'soon', -1, NaN].map((duration): [() => unknown, string] => [
-      () => db.advance(duration),
-      'invalid duration',
-    ]),
+    ...['', '10', '0.5 months', '1:60:00', '-1 s', 'soon', -1, NaN].map(
+      (duration): [() => unknown, string] => [() => db.advance(duration), 'invalid duration'],
+    ),
     [() => db.advance('9999 weeks'), 'cannot advance beyond the year 2093'],
+    [() => db.advance('999999 years'), 'cannot advance beyond the year 2093'],
     [() => db.query({ sql: 'SELECT 1' } as never), 'must be a string'],
     [() => db.query('SELECT $1', 1 as never), 'must be an array'],
     [() => db.query('SELECT $1', [() => 1]), 'a function cannot be a statement parameter'],

@@ -45,6 +45,26 @@ it('starts at a date, advances, and moves in both directions within one session'
   expect(await minutes(db)).toEqual(['2020-02-29 12:00']);
 });
 
+it.each([
+  ['2020-01-31 12:00:00Z', '1 month'],
+  ['2021-01-31 12:00:00Z', '1 mon 1 day'],
+  ['2020-02-29 23:30:00Z', '1 year'],
+  ['2020-11-30 00:10:00Z', '1.5 years 2 weeks'],
+  ['2027-03-01 00:10:00+01', '1 year 2 mons 3 days 04:05:06.5'],
+  ['2027-03-01 10:00:00.123456-03:30', '100:00:00'],
+  ['1971-03-01 10:00:30-00:44:30', '0 s'],
+  ['2027-03-01T10:00+0545', '13 months'],
+])('adds to the date %s the interval %s as SQL does', async (now, interval) => {
+  const db = await base.fork({ now });
+  await db.advance(interval);
+  const { rows } = await db.query(
+    "SELECT to_char($1::timestamptz + $2::interval, 'YYYY-MM-DD HH24:MI') AS minute",
+    [now, interval],
+  );
+  expect(await minutes(db)).toEqual([rows[0]?.minute]);
+  await db.close();
+});
+
 it('passes from a cluster to its forks, and never back', async () => {
   const db = await base.fork({ now: new Date('1999-01-01') });
   const fork = await db.fork();
@@ -108,6 +128,8 @@ it.each([
   '1',
   '2021-02-29',
   '2020-01-01T25:00',
+  '2020-01-01 10:00+1',
+  '2020-01-01 10:00+01:60',
   '1969-12-31',
   -1,
   1e16,

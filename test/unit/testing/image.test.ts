@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import type { Cluster, ClusterOptions } from '../../../src/testing/index.ts';
 import { ImageError, createCluster } from '../../../src/testing/index.ts';
@@ -31,6 +32,11 @@ beforeAll(async () => {
 afterAll(async () => {
   for (const cluster of opened) await cluster.close();
   fs.rmSync(dir, { recursive: true });
+});
+
+it('is named by a URL too', async () => {
+  for (const image of [pathToFileURL(file), { file: pathToFileURL(file), key: 'v1' }])
+    expect((await (await open({ image })).query(READ)).rows).toEqual([{ v: 'a' }]);
 });
 
 it('starts with the saved rows and sequences, survives a crash, and resets to them', async () => {
