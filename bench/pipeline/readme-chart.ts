@@ -40,13 +40,13 @@ export function updateReadme(readme: string, result: RunResult): void {
 function captionOf(title: string, curves: readonly Summary[]): string {
   const findings = curves.map((summary) => {
     const rows = rateTable(summary).slice(1);
-    const [batching, pipelining] = [-2, -1].map((column) => {
+    const [both, batching, pipelining] = [-3, -2, -1].map((column) => {
       const gains = rows.map((row) => parseFloat(row.at(column) ?? '')).filter(Number.isFinite);
       return `${Math.min(...gains).toFixed(2)} to ${Math.max(...gains).toFixed(2)}`;
     });
-    return `- **${summary.sweep.layout}.** Batching multiplies throughput by ${batching}, and pipelining by ${pipelining}.`;
+    return `- **${summary.sweep.layout}.** Both together multiply throughput by ${both}.\n  While the other stays on, batching multiplies it by ${batching}, and pipelining by ${pipelining}.`;
   });
   const image = `![Throughput by clients with batching, pipelining, both and neither](${CHART_FILE})`;
-  const method = `${title}.\nA transaction upserts one row, or two rows across ranges. Each gain below is measured while the other technique stays\non, and depends on the number of clients. The chart also shows the rate with both off, which can be many times lower.`;
+  const method = `${title}.\nA transaction upserts one row, or two rows across ranges. The gains depend on the number of clients.`;
   return `\n${image}\n\n${method}\n\n${findings.join('\n')}\n\n`;
 }

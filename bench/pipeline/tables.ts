@@ -11,10 +11,10 @@ export type Table = readonly (readonly string[])[];
 
 export const CHECK_TITLE = 'Real processes beside the simulation, in transactions per second';
 export const GAIN_NOTE =
-  'A gain is the rate with both techniques on, divided by the rate without that technique.\n' +
+  'A gain is the rate with both techniques on, divided by the rate without the named ones.\n' +
   'A dash marks a setting so saturated that transactions would wait for seconds, or time out.';
 
-/** Returns the rate of each line. A sweep of the four settings also gets the gain of each technique. */
+/** Returns the rate of each line. A sweep of the four settings also gets the gain of both techniques, and of each. */
 export function rateTable({ sweep, series, values }: Summary): Table {
   const hasGains = sweep.layout !== undefined;
   const rows = values.map((value) => {
@@ -22,11 +22,11 @@ export function rateTable({ sweep, series, values }: Summary): Table {
       const point = points.find((each) => each.value === value);
       return point === undefined ? NaN : spreadAt(point, rateIn(sweep)).median;
     });
-    const [both = NaN, batching = NaN, pipelining = NaN] = rates;
-    const gains = hasGains ? [both / pipelining, both / batching] : [];
+    const [both = NaN, batching = NaN, pipelining = NaN, neither = NaN] = rates;
+    const gains = hasGains ? [both / neither, both / pipelining, both / batching] : [];
     return [String(value), ...rates.map(orDash), ...gains.map(formatRatio)];
   });
-  const gains = hasGains ? ['gain of batching', 'gain of pipelining'] : [];
+  const gains = hasGains ? ['gain of both', 'gain of batching', 'gain of pipelining'] : [];
   return [[sweep.axisLabel, ...series.map(({ label }) => label), ...gains], ...rows];
 }
 

@@ -90,18 +90,19 @@ export function renderSummary(run: TargetsResult): string {
   const commits = [...new Set(updates.map(commitOf))].join(' and ');
   const rows = shown.map((row) => {
     const sides = [row.ours, row.theirs];
-    const rates = [row.ours?.cold?.value, ...sides.map((side) => side?.median)];
     return [
       row.title,
       row.peer.replace(' ANY 1', ''),
-      ...rates.map((rate) => rate?.toFixed(0) ?? '-'),
+      row.ours?.cold?.value.toFixed(0) ?? '-',
+      ...sides.map((side) => (side ? withSpread(side.median.toFixed(0), side.samples) : '-')),
       sides.map((side) => failedShareOf(side, row.run.seconds)).join(' / '),
     ];
   });
   const header = ['Workload', 'Compared with', `Quorate, first ${run.coldSeconds} s`];
   return `
 Rates are successful transactions per second. No client retries, and the last column has the share that failed once
-warm. A new node is slower until Node.js has compiled its code. PostgreSQL has two synchronous standbys.
+warm. A warm rate is the median of several windows, with their spread. Transactions of several statements are much
+slower on a new node, until Node.js has compiled its code. PostgreSQL has two synchronous standbys.
 ${problemsOf(run).length > 0 ? '\n**Parts of this run failed.**\n' : ''}
 ${aligned([[...header, 'Quorate, warm', 'Other', 'Failed: Quorate / other'], ...rows])}
 ${commits ? 'Unmarked' : 'All'} figures are from one run of commit ${commitOf(run)},

@@ -86,7 +86,9 @@ it('shows cold and warm rates, failures and ratios, and changes only its part of
   expect(page).toContain('| 99, 1.00 % failed | 200 ± 10 % | 400 ± 0 %, 25.00 % failed | 0.50 |');
   expect(page).toContain('| - | 8.0 ms | 0.16 ms | 0.02 |');
   expect(page).toContain('on Node.js 24.1.0');
-  expect(readme).toContain('| Writes | PostgreSQL, serializable | 99 | 200 | 400 | 0 / 25.00 % |');
+  expect(readme).toContain(
+    '| Writes | PostgreSQL, serializable | 99 | 200 ± 10 % | 400 ± 0 % | 0 / 25.00 % |',
+  );
   expect(readme).not.toContain('| Scan |');
   expect(readme).not.toContain('24.1.0');
   expect(page + readme).not.toContain('Parts of this run failed');
@@ -102,7 +104,9 @@ it('marks the rows of an update, and names its commit', async () => {
   ];
   const update = { ...RUN, build: { ...RUN.build, commit: 'fedcba9876' }, bars };
   const { page, readme } = await render({ ...RUN, updates: [update] });
-  expect(readme).toContain('| Writes † | PostgreSQL, serializable | - | 280 | 400 | 16.00 % /');
+  expect(readme).toContain(
+    '| Writes † | PostgreSQL, serializable | - | 280 | 400 ± 0 % | 16.00 % /',
+  );
   expect(readme).toMatch(/01234567[^]*fedcba98/);
   expect(page).toMatch(/01234567[^]*fedcba98[^]*\| Added † \|[^]*\| Scan \|/);
   expect(page + readme).not.toContain('| Writes |');

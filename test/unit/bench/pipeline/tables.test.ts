@@ -41,10 +41,11 @@ it('a gain compares the defaults with the setting that lacks the technique', () 
     ...line({}, [10, 60]),
     ...line(SETTINGS.batching.cell, [20, 40]),
     ...line(SETTINGS.pipelining.cell, [5]),
+    ...line(SETTINGS.neither.cell, [4]),
   ]);
   expect(rateTable(environmentsOf(result)[0]!.summaries[0]!).slice(1)).toEqual([
-    ['1', '10', '20', '5', '–', '2.00×', '0.50×'],
-    ['4', '60', '40', '–', '–', '–', '1.50×'],
+    ['1', '10', '20', '5', '4', '2.50×', '2.00×', '0.50×'],
+    ['4', '60', '40', '–', '–', '–', '–', '1.50×'],
   ]);
 });
 
@@ -88,7 +89,7 @@ describe('the published chart', () => {
     const text = fs.readFileSync(readme, 'utf8');
     expect(text).toContain('](docs/pipeline.svg)');
     expect(text.replace(/\s+/g, ' ')).toMatch(
-      /60 ms added .* \(three regions\).*\*\*Across ranges\.\*\* Batching .* by 1\.00 to 3\.00, and pipelining by 1\.00 to 2\.00/,
+      /60 ms added .* \(three regions\).*\*\*Across ranges\.\*\* Both .* by 1\.00 to 4\.00\..* by 1\.00 to 3\.00, and pipelining by 1\.00 to 2\.00/,
     );
     const image = fs.readFileSync(path.join(dir, 'docs/pipeline.svg'), 'utf8');
     new SaxesParser().write(image).close();
