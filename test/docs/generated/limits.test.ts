@@ -1,7 +1,7 @@
 /**
- * Generates docs/reference/limits.md from `limits.template`. A placeholder such as `{size copy-lines.ts
- * RECORD_BYTES_MAX}` names a format, a source file, and an expression over that file's constants. A paragraph such as
- * `{memory-shares}` stands for a computed table.
+ * Generates docs/reference/limits.md and docs/internals/bounds.md from their templates. A placeholder such as `{size
+ * copy-lines.ts RECORD_BYTES_MAX}` names a format, a source file, and an expression over that file's constants. A
+ * paragraph such as `{memory-shares}` stands for a computed table.
  */
 import fs from 'node:fs';
 import path from 'node:path';
@@ -155,11 +155,14 @@ function render(block: string): string {
   return /^[#|]|^```/.test(text) ? text : prose(text);
 }
 
-it('docs/reference/limits.md is up to date', async () => {
-  const template = fs.readFileSync(path.join(import.meta.dirname, 'limits.template'), 'utf8');
-  await expectPage('limits.md', {
-    title: 'Limits',
-    source: 'the constants that `test/docs/generated/limits.template` names',
+it.each([
+  { name: 'limits', file: 'limits.md', title: 'Limits' },
+  { name: 'bounds', file: '../internals/bounds.md', title: 'Internal bounds' },
+])('the page $title is up to date', async ({ name, file, title }) => {
+  const template = fs.readFileSync(path.join(import.meta.dirname, `${name}.template`), 'utf8');
+  await expectPage(file, {
+    title,
+    source: `the constants that \`test/docs/generated/${name}.template\` names`,
     blocks: template.trim().split('\n\n').map(render),
   });
 });
