@@ -9,6 +9,7 @@
  * This file has the calls that belong to no transaction, and kv-txn.ts has the transactions. Every transaction and
  * every latest read is strictly serializable.
  */
+import type { LockWaitGroup } from '../open-transactions.ts';
 import type { LearnedReads } from './reservations.ts';
 import type { ContentionTracker } from '../contention/contention-tracker.ts';
 import type { MaybePromise } from '../maybe-promise.ts';
@@ -227,6 +228,11 @@ export interface KvClient {
   /** Lists all advisory locks held in the cluster. */
   listAdvisoryLocks(): Promise<readonly HeldAdvisoryLock[]>;
 
+  /**
+   * Lists the blocked requests of this gateway, with their ids in raw form. Waits for advisory locks are left out,
+   * because an application may wait for one indefinitely, as in a leader election.
+   */
+  lockWaits?(): readonly LockWaitGroup[];
   /** Lists the locks that have waiters, in the ranges that this node leads. */
   lockQueues(): readonly LockQueue[];
   /** Returns the waits of requests in the ranges that this node leads. */

@@ -8,6 +8,7 @@ import type { NodeId, RangeId } from '../../base/ids.ts';
 import { rangeId } from '../../base/ids.ts';
 import type { MaybePromise } from '../../base/maybe-promise.ts';
 import { isPromise, thenMaybe } from '../../base/maybe-promise.ts';
+import type { LockWaitGroup } from '../../base/open-transactions.ts';
 import type { Key, Span } from '../../base/span.ts';
 import { KEY_MAX, KEY_MIN, intersectSpans, spanContains } from '../../base/span.ts';
 import type { Timestamp } from '../../base/timestamp.ts';
@@ -430,6 +431,10 @@ export class ClusterKvClient implements KvClient {
     readonly openRequests: readonly object[] | undefined;
   }): readonly string[] {
     return (openRequests as readonly RangeRequest[]).map(waiterIdOf);
+  }
+
+  lockWaits(): readonly LockWaitGroup[] {
+    return this.#services.deadlocks.blocked();
   }
 
   lockQueues(): readonly LockQueue[] {

@@ -225,6 +225,20 @@ groups:
         annotations:
           summary: |-
             A round trip from {{ $labels.instance }} to node {{ $labels.node }} takes {{ $value | humanizeDuration }}.
+      - alert: QuorateLockWait
+        expr: |
+          quorate_longest_lock_wait_seconds >= 30
+        labels: { condition: lock-wait, severity: warning }
+        annotations:
+          summary: |-
+            A client of {{ $labels.instance }} has waited for a lock for {{ $value | humanizeDuration }}. Run "quorate doctor" to find the blocker.
+      - alert: QuorateOldTransaction
+        expr: |
+          quorate_oldest_transaction_age_seconds >= 300
+        labels: { condition: old-transaction, severity: notice }
+        annotations:
+          summary: |-
+            A transaction on {{ $labels.instance }} has been open for {{ $value | humanizeDuration }}. Run "quorate doctor" to find its session.
       - alert: QuorateMissingIndex
         expr: |
           sum by (job) (rate(quorate_sql_index_misses_total[5m])) * 60 >= 10

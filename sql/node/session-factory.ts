@@ -11,6 +11,8 @@ import type { Publishers } from '../../base/publishers.ts';
 import type { ScratchFiles } from '../../base/scratch.ts';
 import type { Backups } from '../../base/kv/backups.ts';
 import type { KvClient } from '../../base/kv/kv-client.ts';
+import type { OpenTransactions } from '../../base/open-transactions.ts';
+import { openTransactionsOf } from '../activity/open-transactions.ts';
 import { CatalogInvalidator } from '../catalog/store/catalog-invalidator.ts';
 import { terminated } from '../session/evaluation/backend-signals.ts';
 import { CoordService } from '../coord-extension/coord-service.ts';
@@ -265,6 +267,11 @@ export class SqlSessionFactory implements SessionFactory {
 
   subscriptionStatus(): readonly SubscriptionStatus[] {
     return this.subscriptions.status();
+  }
+
+  openTransactions(): OpenTransactions {
+    const { sessions, kv, env } = this.#shared;
+    return openTransactionsOf(sessions, kv, env.clock.wallMs());
   }
 
   drain(): Promise<void> {

@@ -13,6 +13,7 @@ import type { SqlError } from '../errors/sql-error.ts';
 import type { Datum } from '../types/datum.ts';
 import type { FormatContext, ReadContext } from '../types/format-context.ts';
 import type { SqlType } from '../types/sql-type.ts';
+import type { OpenTransactions } from '../../base/open-transactions.ts';
 import type { SubscriptionStatus } from '../../base/subscription-status.ts';
 import type { ReplicationChannel } from './replication-channel.ts';
 import type { ClientWait, SessionEncryption } from '../activity/known-session.ts';
@@ -403,6 +404,7 @@ export interface SessionFactory {
   /** Opens a session. Fails with 3D000 for an unknown database, and with 57P03 while the cluster is not ready. */
   open(options: SessionOptions): Promise<Session>;
   subscriptionStatus?(): readonly SubscriptionStatus[];
+  openTransactions?(): OpenTransactions;
   /** Hands the node's background work over to other nodes. Never rejects. */
   drain?(): Promise<void>;
   /** Called at shutdown, after the clients are disconnected and while the node can still commit. Never rejects. */

@@ -385,3 +385,23 @@ tests:
         exp_samples:
           - labels: '{condition="hung-disk",severity="warning",instance="a"}'
             value: 1
+
+  - name: an old transaction on one node blocks a client of another, and a third node has only short waits
+    interval: 30s
+    input_series:
+      - series: quorate_oldest_transaction_age_seconds{job="q",instance="a"}
+        values: 0+30x40
+      - series: quorate_longest_lock_wait_seconds{job="q",instance="b"}
+        values: 0+0x39 30
+      - series: quorate_oldest_transaction_age_seconds{job="q",instance="c"}
+        values: 299+0x40
+      - series: quorate_longest_lock_wait_seconds{job="q",instance="c"}
+        values: 29+0x40
+    promql_expr_test:
+      - expr: count by (condition, severity, instance) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - labels: '{condition="old-transaction",severity="notice",instance="a"}'
+            value: 1
+          - labels: '{condition="lock-wait",severity="warning",instance="b"}'
+            value: 1

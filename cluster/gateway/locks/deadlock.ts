@@ -22,6 +22,8 @@
  * are therefore frequent at first. They slow down while no further one appears, because their messages take CPU time
  * from all other transactions.
  */
+import type { LockWaitGroup } from '../../../base/open-transactions.ts';
+import type { Key } from '../../../base/span.ts';
 import { must } from '../../../base/assert.ts';
 import type { NodeId } from '../../../base/ids.ts';
 import { txnNode } from '../../../base/ids.ts';
@@ -117,15 +119,20 @@ export class DeadlockDetector {
     descriptor: RangeDescriptor,
     end: Waiter['end'],
     request?: Cancellation,
+    key?: Key,
   ): () => void {
     this.#sweepLater();
     if ((txn.group?.idleness?.listeners.size ?? 0) > 0) this.#checkEarly();
-    const waiter = this.#waiters.add(txn, descriptor, end);
+    const waiter = this.#waiters.add(txn, descriptor, end, key);
     return () => {
       this.#waiters.remove(waiter);
       const trace = request?.meter?.trace;
       if (trace !== undefined && request?.isCancelled === true) traceInterrupted(trace, waiter);
     };
+  }
+
+  blocked(): readonly LockWaitGroup[] {
+    return this.#waiters.blocked();
   }
 
   /** Holders that block on an idle session one after another would otherwise each delay the queue until a round. */

@@ -228,6 +228,7 @@ export class LockClient {
         given.cancel();
       },
       given,
+      request.kind === 'lock' ? request.keys[0] : undefined,
     );
     const end = <T>(result: T): T => {
       this.isWaiting = false;

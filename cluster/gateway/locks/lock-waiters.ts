@@ -9,6 +9,10 @@ import { must } from '../../../base/assert.ts';
 import { ChurnMap } from '../../../base/collections/churn-map.ts';
 import type { TxnId, RangeId } from '../../../base/ids.ts';
 import type { Clock } from '../../../base/env/env.ts';
+import { ADVISORY_LOCKS_SPAN } from '../../../base/kv/keyspace.ts';
+import type { LockWaitGroup } from '../../../base/open-transactions.ts';
+import type { Key } from '../../../base/span.ts';
+import { spanContains } from '../../../base/span.ts';
 import type { RangeDescriptor } from '../../protocol/range-descriptor.ts';
 import type { BlockersRequest } from '../../protocol/requests.ts';
 import type { BlockersReply, LockWaits } from '../../protocol/replies.ts';
@@ -49,6 +53,8 @@ export interface Waiter {
   readonly end: ((why: WaitEnd) => void) | undefined;
   readonly group: LockGroup | undefined;
   readonly isForTurn: boolean;
+  /** The first key of a lock request. */
+  readonly key: Key | undefined;
   readonly sinceMs: number;
   /** The time of the next check that the leader knows about this wait. */
   checkAtMs: number;
@@ -97,7 +103,12 @@ export class LockWaiters {
     return this.#pendingRanges.size > 0;
   }
 
-  add({ txnId, group }: WaitingTxn, descriptor: RangeDescriptor, end: Waiter['end']): Waiter {
+  add(
+    { txnId, group }: WaitingTxn,
+    descriptor: RangeDescriptor,
+    end: Waiter['end'],
+    key?: Key,
+  ): Waiter {
     const sinceMs = this.#clock.monotonicMs();
     const waiter: Waiter = {
       txnId,
@@ -106,6 +117,7 @@ export class LockWaiters {
       end,
       group,
       isForTurn: group?.isWaitingForTurn === true,
+      key,
       sinceMs,
       checkAtMs: sinceMs + FIRST_CHECK_MS,
       unknown: 0,
@@ -238,6 +250,23 @@ export class LockWaiters {
     // The router learns a new leader from its first reply, which a waiting request has not yet had.
     const isHinted = asked.kind === 'reply' && this.#router.noteFailure(descriptor, asked);
     return isHinted ? this.#router.sendOnce(descriptor, request, OPTIONS) : asked;
+  }
+
+  /** Implements `KvClient.lockWaits`, from the latest answers of the leaders. */
+  blocked(): readonly LockWaitGroup[] {
+    const now = this.#clock.monotonicMs();
+    const waiters = [...this.#waiters.values()].filter(
+      ({ key }) => key === undefined || !spanContains(ADVISORY_LOCKS_SPAN, key),
+    );
+    return [...groupBy(waiters, (each) => each.holders)]
+      .filter(([holders]) => holders.length > 0)
+      .map(([holders, queued]) => ({
+        holders,
+        waiters: queued.map(({ txnId, sinceMs }) => ({
+          id: txnId,
+          waitedMs: Math.round(now - sinceMs),
+        })),
+      }));
   }
 
   /** Builds a report from the latest answers of the leaders. */

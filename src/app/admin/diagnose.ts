@@ -12,6 +12,7 @@ import type { Finding, Severity, Verdict } from './findings.ts';
 import { THRESHOLDS, aboutNode, formatDuration, verdictOf } from './findings.ts';
 import type { NodeStatus, QueriedNode } from './status.ts';
 import { subscriptionFindings } from './diagnose-subscriptions.ts';
+import { transactionFindings } from './diagnose-transactions.ts';
 
 export interface Diagnosis {
   readonly verdict: Verdict;
@@ -30,6 +31,7 @@ export function diagnose(asked: readonly QueriedNode[]): Diagnosis {
     ...clockGapFindings(nodes),
     ...incidentFindings(nodes),
     ...lagFindings(nodes),
+    ...transactionFindings(nodes),
     ...backupFindings(nodes),
     ...subscriptionFindings(nodes),
     ...clientFindings(nodes),

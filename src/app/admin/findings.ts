@@ -31,6 +31,8 @@ export const CONDITIONS = [
   'clock-offset',
   'clock-gap',
   'slow-network',
+  'lock-wait',
+  'old-transaction',
   'missing-index',
   'high-latency',
   'server-errors',
@@ -90,6 +92,9 @@ export const THRESHOLDS = {
   /** Stalls and elections are a warning if they occur in this many different minutes. One event spans at most two. */
   repeatedMinutes: 3,
   replicationLagMs: 5000,
+  lockWaitMs: 30_000,
+  /** An old transaction is only a notice, because a dump or a report may need that long. */
+  transactionAgeMs: 5 * 60_000,
   /** The 95th percentile of the last minute that is a notice, and that is a warning. */
   latencyNoticeMs: 250,
   latencyWarningMs: 1000,

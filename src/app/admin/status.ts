@@ -1,5 +1,6 @@
 /** The response types of `GET /status`. They are plain JSON values and contain no user data. */
 import type { ErrorCounts } from '../../../base/error-classes.ts';
+import type { OpenTransactions } from '../../../base/open-transactions.ts';
 import type { SubscriptionStatus } from '../../../base/subscription-status.ts';
 
 export interface RangeStatus {
@@ -74,6 +75,8 @@ export interface NodeStatus {
   readonly backups?: readonly BackupStatus[] | undefined;
   /** The subscriptions that this node runs, and all that are stopped. Absent in version 3 and older. */
   readonly subscriptions?: readonly SubscriptionStatus[] | undefined;
+  /** The transactions and lock waits of this node's clients. Absent in version 7 and older. */
+  readonly transactions?: OpenTransactions | undefined;
   /** Counters since the process started. The manual describes each one. */
   readonly counters: Readonly<Record<string, number>>;
   /** The counts in each bucket of `BUCKET_BOUNDS_MS` since the process started. Absent in version 3 and older. */

@@ -44,6 +44,20 @@ export const STATUS_GAUGES: readonly Gauge[] = [
   ['quorate_uptime_seconds', 'Time since the process started.', (s) => s.uptimeMs / 1000],
   ['quorate_clients', 'SQL clients that are logged in.', (s) => s.clientCount],
   ['quorate_clients_max', 'Maximum number of SQL clients.', (s) => s.clientsMax],
+  [
+    'quorate_longest_lock_wait_seconds',
+    'Longest current wait of a client of this node for a row lock, a table lock, a reservation or a turn.',
+    ({ transactions }) =>
+      longestSeconds(
+        transactions?.lockWaits.flatMap(({ waiters }) => waiters.map(({ waitedMs }) => waitedMs)),
+      ),
+  ],
+  [
+    'quorate_oldest_transaction_age_seconds',
+    'Age of the oldest open transaction of a client of this node.',
+    ({ transactions }) =>
+      longestSeconds(transactions?.sessions.map((each) => each.transactionAgeMs ?? 0)),
+  ],
   ['quorate_ranges', 'Ranges that have a replica on this node.', (s) => s.ranges.length],
   [
     'quorate_ranges_led',
@@ -241,6 +255,11 @@ function perBackup(
       const value = read(job);
       return value === undefined ? [] : [[{ location: job.location }, value] as const];
     });
+}
+
+/** Returns no sample for a node whose release does not report the times. */
+function longestSeconds(timesMs: readonly number[] | undefined): number | Sample[] {
+  return timesMs === undefined ? [] : timesMs.reduce((a, b) => Math.max(a, b), 0) / 1000;
 }
 
 function secondsOf(ms: number | undefined): number | undefined {

@@ -56,6 +56,7 @@ export interface NodeParts {
   readonly protections: ProtectionStatus;
   readonly backups: readonly MonitoredJob[] | undefined;
   readonly subscriptions: NodeStatus['subscriptions'];
+  readonly transactions: NodeStatus['transactions'];
   readonly echo: PeerEcho;
   readonly membership: Membership;
   readonly log: RaftLogStore;
@@ -95,6 +96,7 @@ export function statusOf(node: NodeParts): NodeStatus {
     ranges: [...node.store.groups()].map((group, i) => rangeStatus(group, node.explained[i]?.why)),
     backups: node.backups?.filter(({ kind }) => kind !== 'restore').map(backupStatus),
     subscriptions: node.subscriptions,
+    transactions: node.transactions,
     counters: countersOf(node),
     histograms: {
       responses: [...node.clients.responseTimes.counts],

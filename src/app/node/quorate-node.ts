@@ -288,6 +288,7 @@ export class QuorateNode extends KvNode {
       explained: this.placement.explain(),
       backups: this.backups?.monitor.jobs(),
       subscriptions: this.#sessions.subscriptionStatus?.(),
+      transactions: this.#sessions.openTransactions?.(),
       protections: this.space.monitor.status(),
       echo: this.echo,
       membership: this.ownMembership,

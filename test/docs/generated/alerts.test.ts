@@ -97,6 +97,8 @@ const RULES: readonly Rule[] = [
   ['clock-offset', 'warning', `quorate_peer_clock_ahead_seconds - quorate_peer_round_trip_seconds / 2 > ${T.clockOffsetMs / 1000}`, '2m', `The clock of ${PEER} is ${DURATION} ahead of the clock of ${NODE}.`],
   ['clock-gap', 'warning', `max by (job) (quorate_clock_gap_seconds) > ${T.clockGapMs / 1000}`, '1m', `The cluster's clock is ${DURATION} ahead of the wall clocks. Run "quorate doctor".`],
   ['slow-network', 'warning', `quorate_peer_round_trip_seconds > ${T.roundTripMs / 1000}`, '2m', `A round trip from ${NODE} to ${PEER} takes ${DURATION}.`],
+  ['lock-wait', 'warning', `quorate_longest_lock_wait_seconds >= ${T.lockWaitMs / 1000}`, '0m', `A client of ${NODE} has waited for a lock for ${DURATION}. Run "quorate doctor" to find the blocker.`],
+  ['old-transaction', 'notice', `quorate_oldest_transaction_age_seconds >= ${T.transactionAgeMs / 1000}`, '0m', `A transaction on ${NODE} has been open for ${DURATION}. Run "quorate doctor" to find its session.`],
   ['missing-index', 'notice', `sum by (job) (rate(quorate_sql_index_misses_total[5m])) * 60 >= ${T.indexMissesPerMinute}`, '5m', 'Statements keep reading rows that an index would skip. See pg_stat_index_suggestions.'],
   ['high-latency', 'warning', `${P95} > ${T.latencyWarningMs / 1000}`, '2m', SLOW_RESPONSES],
   ['high-latency', 'notice', `${P95} > ${T.latencyNoticeMs / 1000} <= ${T.latencyWarningMs / 1000}`, '2m', SLOW_RESPONSES],

@@ -41,6 +41,8 @@ const EVIDENCE: Readonly<Record<Condition, Evidence>> = {
   'clock-offset': { tab: 'Live' },
   'clock-gap': {},
   'slow-network': { tab: 'Live' },
+  'lock-wait': { chart: 'lock-waiters', tab: 'Activity' },
+  'old-transaction': { tab: 'Activity' },
   'missing-index': { tab: 'Statements' },
   'high-latency': { chart: 'latency', tab: 'Statements' },
   'server-errors': ERRORS,

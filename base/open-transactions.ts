@@ -1,0 +1,25 @@
+/**
+ * What a node's status says about its open transactions. It contains no statement, key or name. An id is that of a lock
+ * owner, in hexadecimal, and only serves to match a wait on one node with a session on another.
+ */
+
+export interface OpenTransactions {
+  /** The sessions that have a transaction or own locks. */
+  readonly sessions: readonly SessionStatus[];
+  readonly lockWaits: readonly LockWaitGroup[];
+}
+
+export interface SessionStatus {
+  readonly pid: number;
+  /** As in `pg_stat_activity`. */
+  readonly state: string;
+  /** The time since `xact_start`. Absent outside a transaction. */
+  readonly transactionAgeMs?: number | undefined;
+  readonly ids: readonly string[];
+}
+
+/** Requests of one gateway that wait for the same holders of a row lock, a table lock, a reservation or a turn. */
+export interface LockWaitGroup {
+  readonly holders: readonly string[];
+  readonly waiters: readonly { readonly id: string; readonly waitedMs: number }[];
+}

@@ -1,0 +1,114 @@
+/** Diagnoses long lock waits and old transactions. A waiter and its blocker may be in the reports of different nodes. */
+import { groupBy } from '../../../base/collections/group-by.ts';
+import type { SessionStatus } from '../../../base/open-transactions.ts';
+import type { Finding } from './findings.ts';
+import { THRESHOLDS, aboutNode, formatDuration } from './findings.ts';
+import type { NodeStatus } from './status.ts';
+
+const BLOCKERS_NAMED_MAX = 5;
+const BLOCKERS_QUERY =
+  'SELECT pid, pg_blocking_pids(pid) FROM pg_stat_activity WHERE wait_event IS NOT NULL';
+
+interface Session extends SessionStatus {
+  readonly node: number;
+}
+
+/** A session, or the id of a lock owner whose session no node reports. */
+type Party = Session | string;
+
+interface Wait {
+  readonly waiter: Party;
+  readonly waitedMs: number;
+}
+
+export function transactionFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
+  return [...lockWaitFindings(nodes), ...nodes.flatMap(oldTransactionFindings)];
+}
+
+function lockWaitFindings(nodes: readonly NodeStatus[]): readonly Finding[] {
+  const blocked = [...longWaitsByBlocker(nodes)].sort(([, a], [, b]) => longest(b) - longest(a));
+  const named = blocked
+    .flatMap(([blocker, waits]) => (typeof blocker === 'string' ? [] : { blocker, waits }))
+    .slice(0, BLOCKERS_NAMED_MAX);
+  const others = blocked
+    .filter(([party]) => !named.some(({ blocker }) => blocker === party))
+    .flatMap(([, waits]) => waits);
+  const findings = named.map(({ blocker, waits }): Finding => {
+    const { pid, node, state, transactionAgeMs: ageMs } = blocker;
+    const age = ageMs === undefined ? '' : `, transaction open for ${formatDuration(ageMs)}`;
+    const text = `${describeWaits(waits)}, blocked by session ${pid} on node ${node} (${state}${age}): ${howToEnd(pid)}`;
+    return { id: 'lock-wait', severity: 'warning', node, text };
+  });
+  if (others.length === 0) return findings;
+  const whom = named.length === 0 ? 'a session that no queried node reports' : 'further sessions';
+  const text = `${describeWaits(others)}, blocked by ${whom}: find the blockers with "${BLOCKERS_QUERY}", and end one with pg_terminate_backend()`;
+  return [...findings, { id: 'lock-wait', severity: 'warning', text }];
+}
+
+/** Attributes each long wait to the sessions at the head of its chain of waits, because ending others would not help. */
+function longWaitsByBlocker(nodes: readonly NodeStatus[]): ReadonlyMap<Party, readonly Wait[]> {
+  const sessions = new Map<string, Session>();
+  for (const { nodeId, transactions } of nodes) {
+    for (const each of transactions?.sessions ?? []) {
+      const session = { ...each, node: nodeId };
+      for (const id of each.ids) sessions.set(id, session);
+    }
+  }
+  const partyOf = (id: string): Party => sessions.get(id) ?? id;
+  const groups = nodes
+    .flatMap(({ transactions }) => transactions?.lockWaits ?? [])
+    .map(({ holders, waiters }) => ({
+      holders: holders.map(partyOf),
+      waits: waiters.map(({ id, waitedMs }): Wait => ({ waiter: partyOf(id), waitedMs })),
+    }));
+  const edges = groupBy(
+    groups.flatMap(({ holders, waits }) => waits.map(({ waiter }) => ({ waiter, holders }))),
+    ({ waiter }) => waiter,
+  );
+  const byBlocker = new Map<Party, readonly Wait[]>();
+  for (const { holders, waits } of groups) {
+    const long = waits.filter(({ waitedMs }) => waitedMs >= THRESHOLDS.lockWaitMs);
+    if (long.length === 0) continue;
+    // The loop also visits the parties that it adds.
+    const reached = new Set(holders);
+    for (const party of reached) {
+      for (const next of edges.get(party)?.flatMap((edge) => edge.holders) ?? []) reached.add(next);
+    }
+    const heads = [...reached].filter((party) => !edges.has(party));
+    // The nodes report at different times, so their waits can form a cycle.
+    for (const blocker of heads.length > 0 ? heads : new Set(holders))
+      byBlocker.set(blocker, [...(byBlocker.get(blocker) ?? []), ...long]);
+  }
+  return byBlocker;
+}
+
+function longest(waits: readonly Wait[]): number {
+  return waits.reduce((ms, { waitedMs }) => Math.max(ms, waitedMs), 0);
+}
+
+function describeWaits(waits: readonly Wait[]): string {
+  const count = new Set(waits.map(({ waiter }) => waiter)).size;
+  const time = formatDuration(longest(waits));
+  return count === 1
+    ? `1 session has waited for a lock for ${time}`
+    : `${count} sessions have waited for locks for up to ${time}`;
+}
+
+function oldTransactionFindings({ nodeId, transactions }: NodeStatus): readonly Finding[] {
+  const [oldest, ...others] = (transactions?.sessions ?? [])
+    .map(({ pid, state, transactionAgeMs = 0 }) => ({ pid, state, ageMs: transactionAgeMs }))
+    .filter(({ ageMs }) => ageMs >= THRESHOLDS.transactionAgeMs)
+    .sort((a, b) => b.ageMs - a.ageMs);
+  if (oldest === undefined) return [];
+  const { pid, state, ageMs } = oldest;
+  const among =
+    others.length === 0
+      ? ''
+      : `, the oldest of ${others.length + 1} that are older than ${formatDuration(THRESHOLDS.transactionAgeMs)}`;
+  const text = `session ${pid} (${state}) has had a transaction open for ${formatDuration(ageMs)}${among}: ${howToEnd(pid)}`;
+  return [aboutNode(nodeId, 'old-transaction', text, 'notice')];
+}
+
+function howToEnd(pid: number): string {
+  return `to end that session and roll back its transaction, run "SELECT pg_terminate_backend(${pid})" on any node`;
+}
