@@ -69,7 +69,10 @@ export function clusterMetricsOf({ atMs, members, readings }: Readings): Cluster
       const reading = readings.find(({ status }) => status.nodeId === id);
       const lagMs = replicationLagMs(statuses, id);
       if (reading !== undefined) return { ...healthOf(reading), lagMs };
-      return { id, state: isHeard(id) ? 'no metrics' : 'down', lagMs };
+      const host = statuses.flatMap(({ peers }) => peers).find(({ nodeId }) => nodeId === id)?.host;
+      if (isHeard(id)) return { id, state: 'no metrics', host, lagMs };
+      // A leader without new entries reports no lag for a dead node, which does not mean that the node keeps up.
+      return { id, state: 'down', host, lagMs: lagMs === 0 ? undefined : lagMs };
     }),
   };
 }

@@ -23,6 +23,26 @@ export function testStatementsTab(shared: () => SharedConsole): void {
     await client.query('DROP TABLE tallies; SELECT pg_stat_reset_conflicts()');
   });
 
+  it('does not claim that there are no statements or suggestions if their data is missing', async () => {
+    const { tab } = shared();
+    const json = {
+      statements: [],
+      suggestions: [],
+      databases: [],
+      count: 0,
+      hiddenCount: 0,
+      totalMs: 0,
+      isCollecting: true,
+      mayReset: false,
+      problems: ['Statements: the query timed out'],
+    };
+    await tab.go('Statements');
+    await tab.page.route('**/session/report', (route) => route.fulfill({ json }));
+    onTestFinished(() => tab.page.unroute('**/session/report'));
+    for (const title of ['Statements', 'Suggested indexes'])
+      await tab.panel(title).getByText('Unknown, because some data is missing').waitFor();
+  });
+
   it('suggests an index that works, and shows the statement with its plan', async () => {
     const { demo, tab } = shared();
     const client = await demo.connect(2);

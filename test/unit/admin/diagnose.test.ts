@@ -283,3 +283,22 @@ it('gives the console the same findings as the command line', () => {
   expect(textsOf([{ address: 'a', status }])[0]).toContain("the console's Activity tab");
   expect(shown.findings[0]?.text).toContain(": the console's Activity tab");
 });
+
+it.each([
+  [0, undefined],
+  [700, 700],
+])(
+  'keeps the address of a dead node in the console, and shows its lag of %s ms as %s',
+  (ms, lagMs) => {
+    const status = node(1, {
+      peers: [{ nodeId: 2, host: 'b', isUp: false }],
+      replicationLag: [{ nodeId: 2, entries: 0, ms }],
+    });
+    const shown = clusterMetricsOf({
+      atMs: 0,
+      members: [1, 2],
+      readings: [{ status, metrics: {} }],
+    });
+    expect(shown.members[1]).toEqual({ id: 2, state: 'down', host: 'b', lagMs });
+  },
+);

@@ -225,3 +225,21 @@ it('charts compute percentiles from the responses of all nodes, and the lag of a
   expect(linesOf('errors')).toEqual([['23xxx constraint violation', 120, null]]);
   expect(linesOf('lag')?.at(-1)).toEqual(['node 3', 900, null]);
 });
+
+it('charts show a gap in the lag while a node is down or no range has a leader', () => {
+  const following = { ms: 5000, sums: {}, peaks: {} };
+  const leading = { ...following, peaks: { leaders: 1 } };
+  const charts = chartsOf(
+    [
+      { node: 1, points: [leading, leading, following] },
+      { node: 2, points: [following, null, null] },
+      { node: 3, points: undefined },
+    ],
+    3,
+  );
+  expect(charts.find(({ id }) => id === 'lag')?.lines.map(({ values }) => values)).toEqual([
+    [0, 0, null],
+    [0, null, null],
+    [null, null, null],
+  ]);
+});

@@ -74,9 +74,12 @@ export function chartsOf(nodes: readonly NodeHistory[], count: number): readonly
   }));
 }
 
-function valuesOf(points: HistoryPoints, read: Read): (number | null)[] {
-  return points.map((point) => {
-    const value = point === null ? undefined : read(point);
+function valuesOf(
+  points: HistoryPoints,
+  read: (point: Measurements, index: number) => number | undefined,
+): (number | null)[] {
+  return points.map((point, i) => {
+    const value = point === null ? undefined : read(point, i);
     return value === undefined ? null : Number(value.toPrecision(4));
   });
 }
@@ -99,15 +102,19 @@ function percentileLines({ cluster }: Histories): readonly ChartLine[] {
   }));
 }
 
-/** The leaders measure the lag, so a node that is down has a line too. */
+/**
+ * The leaders measure the lag, so a node that is down can have one too. A sample omits both a lag of zero and one that
+ * was not measured. It counts as zero only if the node was running and some range had a leader.
+ */
 function lagLines({ nodes, cluster }: Histories): readonly ChartLine[] {
-  return nodes.map(({ node }) => {
-    return {
-      label: `node ${node}`,
-      node,
-      values: valuesOf(cluster, ({ peaks }) => peaks[`lag${node}`] ?? 0),
-    };
-  });
+  return nodes.map(({ node, points }) => ({
+    label: `node ${node}`,
+    node,
+    values: valuesOf(cluster, ({ peaks }, i) => {
+      const isMeasured = Boolean(points?.[i]) && peaks.leaders !== undefined;
+      return peaks[`lag${node}`] ?? (isMeasured ? 0 : undefined);
+    }),
+  }));
 }
 
 function errorLines({ cluster }: Histories): readonly ChartLine[] {

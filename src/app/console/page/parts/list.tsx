@@ -5,6 +5,7 @@
 import type { ComponentChildren } from 'preact';
 import { Fragment } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
+import { Empty } from './empty.tsx';
 import { formatNumber } from './format.ts';
 import { Panel } from './panel.tsx';
 
@@ -82,8 +83,10 @@ export function List<Item>(props: Props<Item>) {
   return (
     <Panel title={title} name="list" tools={[tools, searchField]}>
       {note && <p class="note">{note}</p>}
-      {found.length === 0 ? (
-        <p class="empty">{items.length === 0 ? none : 'Nothing matches the search.'}</p>
+      {items.length === 0 ? (
+        <Empty>{none}</Empty>
+      ) : found.length === 0 ? (
+        <p class="empty">Nothing matches the search.</p>
       ) : (
         <Rows {...props} items={found} from={from} order={order} onSort={onSort} />
       )}

@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import type { Polled } from '../net/use-report.ts';
 import type { ViewProps } from '../view-props.ts';
 import { Alarm } from './alarm.tsx';
+import { IsIncomplete } from './empty.tsx';
 import { LoginForm } from './login-form.tsx';
 import { Panel } from './panel.tsx';
 
@@ -37,7 +38,11 @@ export function ReportView<Data extends { readonly problems: readonly string[] }
           {problem}
         </p>
       ))}
-      {data !== undefined && children(data)}
+      {data !== undefined && (
+        <IsIncomplete.Provider value={data.problems.length > 0}>
+          {children(data)}
+        </IsIncomplete.Provider>
+      )}
     </div>
   );
 }

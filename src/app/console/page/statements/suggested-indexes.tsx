@@ -1,6 +1,7 @@
 /** The indexes that would save the most time, each with the evidence for it and a statement to copy. */
 import { useRef, useState } from 'preact/hooks';
 import type { IndexSuggestion } from '../../reports/statements-types.ts';
+import { Empty } from '../parts/empty.tsx';
 import { counted, formatMs, formatNumber } from '../parts/format.ts';
 import { Panel } from '../parts/panel.tsx';
 import { Statement } from '../parts/statement.tsx';
@@ -21,7 +22,7 @@ export function SuggestedIndexes({
   return (
     <Panel title="Suggested indexes" name="suggestions" tools={toggle}>
       {suggestions.length === 0 && (
-        <p class="empty">No statement has scanned many rows that an index would have skipped.</p>
+        <Empty>No statement has scanned many rows that an index would have skipped.</Empty>
       )}
       <ul>
         {suggestions.slice(0, showsAll ? undefined : SHOWN_AT_FIRST).map((each) => (
