@@ -17,7 +17,7 @@ const ADDED_SINCE_RELEASE_4 = `
   pg_current_snapshot pg_event_trigger_ddl_commands pg_event_trigger_dropped_objects pg_event_trigger_table_rewrite_oid
   pg_event_trigger_table_rewrite_reason pg_logical_emit_message pg_snapshot_xip pg_snapshot_xmax pg_snapshot_xmin
   pg_visible_in_snapshot pg_xact_status txid_current_snapshot txid_snapshot_xip txid_snapshot_xmax txid_snapshot_xmin
-  txid_status txid_visible_in_snapshot xid`;
+  oidvectortypes txid_status txid_visible_in_snapshot xid`;
 
 const names = lazy(() => new Set(`${NEWER.data.names} ${ADDED_SINCE_RELEASE_4}`.split(/\s+/)));
 /** Release 4 also lacked `age(xid)`. */

@@ -147,7 +147,7 @@ const DECLARATIONS: readonly (readonly [ReplayRule, names: string])[] = [
      pg_column_size pg_collation_for pg_typeof format_type pg_get_expr pg_get_indexdef pg_get_constraintdef
      pg_get_viewdef pg_get_userbyid pg_get_ruledef pg_get_statisticsobjdef pg_get_statisticsobjdef_columns
      pg_get_partkeydef pg_get_partition_constraintdef pg_partition_root pg_relation_is_publishable
-     pg_get_replica_identity_index pg_function_is_visible pg_get_function_arguments
+     oidvectortypes pg_get_replica_identity_index pg_function_is_visible pg_get_function_arguments
      pg_get_function_identity_arguments pg_get_function_arg_default pg_get_function_result
      pg_get_function_sqlbody pg_get_functiondef pg_get_triggerdef pg_describe_object pg_identify_object
      pg_identify_object_as_address pg_get_object_address obj_description shobj_description col_description

@@ -608,8 +608,8 @@ SELECT pg_extension_update_paths('plpgsql');
 -- `pg_import_system_collations`
 SELECT pg_import_system_collations('public') FROM t;
 
--- Many undocumented functions, such as `oidvectortypes` and `textlen`
-SELECT oidvectortypes('23');
+-- Many undocumented functions, such as `textlen`
+SELECT textlen('a');
 
 -- Built-in operators in `regoper` and `regoperator`
 SELECT '+(int,int)'::regoperator;

@@ -26,6 +26,7 @@ import { BYTEA, OID } from '../../types/sql-type.ts';
 import type { RelationAccess } from '../access/access-log.ts';
 import type { BindContext, BoundQuery } from '../bind-context.ts';
 import { columnScalar } from '../bind-context.ts';
+import { catalogXminOf } from '../catalog-xmin.ts';
 import { coerceTo, commonTypeOf } from '../expressions/coerce.ts';
 import { bindOperator } from '../expressions/expr-binder.ts';
 import { ExpressionBinder } from '../expressions/expression-binder.ts';
@@ -280,7 +281,7 @@ function bindRelation(
     }
     case 'table': {
       const scan = scanOf(ctx, relation, { alias, only }, access);
-      const { rel, hidden } = withTableId(ctx, scan);
+      const { rel, hidden } = withComputedColumns(ctx, scan);
       const all = [...hidden, ...ctidColumns(ctx, scan), ...revisionColumns(scan)];
       return { rel, hidden: all, columns: tableColumns(scan) };
     }
@@ -310,18 +311,28 @@ export function namedColumns(
   return renamed(ctx, had, alias, shown).filter(({ column }) => column !== gone.column);
 }
 
-/** Adds the hidden `tableoid` column if the statement text mentions `tableoid`. */
-function withTableId(
+/** Adds the hidden `tableoid` column, and the `xmin` of a system catalog, if the statement text mentions them. */
+function withComputedColumns(
   ctx: BindContext,
   scan: ScanRel,
 ): { readonly rel: Rel; readonly hidden: readonly ScopeColumn[] } {
-  if (!/tableoid/i.test(ctx.text)) return { rel: scan, hidden: [] };
-  const column = ctx.newColumn('tableoid', OID);
+  const added: ProjectItem[] = [];
+  if (/tableoid/i.test(ctx.text))
+    added.push({ column: ctx.newColumn('tableoid', OID), expr: tableOidOf(scan) });
+  const xmin = catalogXminOf(ctx, scan);
+  if (xmin !== undefined) {
+    const column = ctx.newColumn('xmin', xmin.type);
+    ctx.notes?.catalogXmin(column);
+    added.push({ column, expr: xmin });
+  }
+  if (added.length === 0) return { rel: scan, hidden: [] };
   const items = outputColumns(scan).map((each) => ({ column: each, expr: columnScalar(each) }));
-  const id = { column, expr: tableOidOf(scan) };
   return {
-    rel: { kind: 'project', input: scan, items: [...items, id] },
-    hidden: [plainColumn(column)],
+    rel: { kind: 'project', input: scan, items: [...items, ...added] },
+    hidden: added.map(({ column, expr }) => ({
+      ...plainColumn(column),
+      isFallback: expr === xmin,
+    })),
   };
 }
 

@@ -69,6 +69,7 @@ export class QueryNotes {
     readonly columns: readonly RelColumn[];
   }[] = [];
   readonly #needed = new Set<ColumnId>();
+  readonly #catalogXmins: ColumnId[] = [];
   readonly #types = new Map<number, UserTypeName>();
   readonly #routines = new Map<number, RoutineDescriptor>();
   readonly #configurations = new Map<number, ConfigurationDescriptor>();
@@ -324,6 +325,14 @@ export class QueryNotes {
           .filter((_, i) => this.#needed.has(must(columns[i]).id))
           .map(({ name }) => name),
       }));
+  }
+
+  catalogXmin(column: RelColumn): void {
+    this.#catalogXmins.push(column.id);
+  }
+
+  get readsCatalogXmin(): boolean {
+    return this.#catalogXmins.some((id) => this.#needed.has(id));
   }
 
   #namedBy(expr: Expr): RelationDescriptor | undefined {

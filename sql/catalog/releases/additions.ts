@@ -35,9 +35,13 @@ interface Release {
 export type Registry = keyof Release;
 
 const RELEASE_8: Release = {
+  function: 'oidvectortypes',
   column: 'pg_stat_activity.reservation_reason',
   setting: 'historical_copies',
 };
+
+/** No registry lists system columns. */
+export const CATALOG_XMIN: Addition = { what: 'column xmin of a system catalog', since: 8 };
 
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {

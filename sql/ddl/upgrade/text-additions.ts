@@ -14,7 +14,7 @@ import { Scope } from '../../binder/scope.ts';
 import type { CatalogNames } from '../../catalog/catalog-names.ts';
 import type { Descriptor, TableDescriptor, ViewDescriptor } from '../../catalog/descriptors.ts';
 import { isOwnable } from '../../catalog/descriptors.ts';
-import { additionOf } from '../../catalog/releases/additions.ts';
+import { CATALOG_XMIN, additionOf } from '../../catalog/releases/additions.ts';
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { resolvedBodyOf } from '../../catalog/routines/routines.ts';
 import { namesInBody } from '../../catalog/stored-names.ts';
@@ -164,6 +164,7 @@ function* ofBinding(
         additionOf('relation', `${schema}.${name}`),
         ...columns.map((column) => additionOf('column', `${name}.${column}`)),
       ]);
+    if (all.some((notes) => notes.readsCatalogXmin)) ofRelations.push(CATALOG_XMIN);
     return { found: [...observer.found, ...ofRelations], routineCalls: observer.routineCalls };
   });
   return bound;

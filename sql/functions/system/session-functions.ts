@@ -20,6 +20,7 @@ import {
   INTERVAL,
   NAME,
   OID,
+  OIDVECTOR,
   REGCLASS,
   REGTYPE,
   TEXT,
@@ -337,19 +338,31 @@ const OTHERS: readonly FunctionEntry[] = [
     'format_type',
     [OID, INT4],
     TEXT,
-    (oid, modifier, ctx) => {
-      if (oid === null) return null;
-      if (oid === 0) return '-';
-      const type = typeOfOid(oid, modifier ?? -1);
-      if (type === undefined) {
-        const name = ctx.objectNames.nameOf(REGTYPE.oid, oid);
-        if (name === String(oid)) return '???';
-        return name.replace(/(?=(\[\])?$)/, modifierText(enumOidOf(oid), modifier ?? -1));
-      }
-      return modifier === null ? displayName(type) : formatType(type);
-    },
+    (oid, modifier, ctx) => (oid === null ? null : typeNameOf(oid, modifier, ctx)),
     { isStrict: false, volatility: 'stable', asksForNames: true },
   ),
+  entry(
+    'oidvectortypes',
+    [OIDVECTOR],
+    TEXT,
+    (oids, ctx) => oids.elements.map((oid) => typeNameOf(oid, null, ctx)).join(', '),
+    { volatility: 'stable', asksForNames: true },
+  ),
 ];
+
+function typeNameOf(
+  oid: number,
+  modifier: number | null,
+  ctx: Pick<EvalContext, 'objectNames'>,
+): string {
+  if (oid === 0) return '-';
+  const type = typeOfOid(oid, modifier ?? -1);
+  if (type === undefined) {
+    const name = ctx.objectNames.nameOf(REGTYPE.oid, oid);
+    if (name === String(oid)) return '???';
+    return name.replace(/(?=(\[\])?$)/, modifierText(enumOidOf(oid), modifier ?? -1));
+  }
+  return modifier === null ? displayName(type) : formatType(type);
+}
 
 export const SESSION_FUNCTIONS: readonly FunctionEntry[] = [...SEQUENCES, ...SESSION, ...OTHERS];

@@ -376,3 +376,13 @@ it('accepts a view over a system view whose own query calls a new function', asy
   const views = ['database', 'user_tables'].map((name) => `CREATE VIEW v AS TABLE pg_stat_${name}`);
   expect(await exceptions(await openAt(OLD, 'SELECT'), views, 'accepted')).toEqual([]);
 });
+
+it('the xmin of a system catalog is stored only after the upgrade', async () => {
+  await expectGated(TABLE, [
+    'CREATE VIEW w AS SELECT c.xmin::text AS version FROM pg_class c',
+    plpgsql('PERFORM xmin FROM pg_proc'),
+  ]);
+  const run = await openAt(OLD, TABLE);
+  const ofTable = 'CREATE VIEW w AS SELECT t.xmin::text AS version FROM t, pg_class';
+  expect(await exceptions(run, [ofTable], 'accepted')).toEqual([]);
+});
