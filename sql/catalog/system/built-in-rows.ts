@@ -1,4 +1,5 @@
 /** The rows of the built-in tablespaces, access methods and languages. */
+import { functionOid } from './function-oids.ts';
 import { OWNER } from './oids.ts';
 import type { SystemRow } from './system-row.ts';
 import { METHOD_OIDS } from '../tables/operator-classes.ts';
@@ -21,7 +22,12 @@ export const LANGUAGE_OIDS = { internal: 12, sql: 14, plpgsql: 13563 } as const;
 export function* languageRows(): Iterable<SystemRow> {
   for (const [lanname, oid] of Object.entries(LANGUAGE_OIDS)) {
     const [lanispl, lanpltrusted] = [lanname === 'plpgsql', lanname !== 'internal'];
-    yield { oid, lanname, lanowner: OWNER, lanispl, lanpltrusted };
+    const handlers = lanispl && {
+      lanplcallfoid: functionOid('plpgsql_call_handler'),
+      laninline: functionOid('plpgsql_inline_handler'),
+      lanvalidator: functionOid('plpgsql_validator'),
+    };
+    yield { oid, lanname, lanowner: OWNER, lanispl, lanpltrusted, ...handlers };
   }
 }
 

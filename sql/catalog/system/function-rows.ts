@@ -6,7 +6,7 @@ import type { DeclaredType } from '../../functions/polymorphic-types.ts';
 import { functionSignatures } from '../../functions/scalar-functions.ts';
 import { windowSignatures } from '../../functions/windows/window-functions.ts';
 import type { RecordField, SqlType } from '../../types/sql-type.ts';
-import { BYTEA, CITEXT } from '../../types/sql-type.ts';
+import { BYTEA, CITEXT, OID, VOID } from '../../types/sql-type.ts';
 import { EXTENSIONS } from '../../extensions/all-extensions.ts';
 import { isExtensionFunction } from '../../functions/extension-functions.ts';
 import { isNewerFunction } from '../../functions/newer-functions.ts';
@@ -47,7 +47,12 @@ export interface NamedFunction {
 let functions: readonly NamedFunction[] | undefined;
 
 export function allFunctions(): readonly NamedFunction[] {
-  functions ??= distinct([...signatures(), ...typeInputAndOutput(), ...triggerFunctions()]);
+  functions ??= distinct([
+    ...signatures(),
+    ...typeInputAndOutput(),
+    ...triggerFunctions(),
+    ...languageHandlers(),
+  ]);
   return functions;
 }
 
@@ -203,6 +208,13 @@ function* triggerFunctions(): Iterable<NamedFunction> {
     const row = { ...common(oid, name, []), prokind: 'f', provolatile: 'v' };
     yield { oid, name, argTypes: [], row: { ...row, prorettype: pseudoType('trigger') } };
   }
+}
+
+/** The functions that the row of `plpgsql` in `pg_language` refers to. SQL cannot call them. */
+function* languageHandlers(): Iterable<NamedFunction> {
+  yield plain('plpgsql_call_handler', [], pseudoType('language_handler'));
+  yield plain('plpgsql_inline_handler', [pseudoType('internal')], VOID.oid);
+  yield plain('plpgsql_validator', [OID.oid], VOID.oid);
 }
 
 function plain(name: string, argTypes: readonly number[], prorettype: number): NamedFunction {

@@ -21,10 +21,11 @@ import {
   relationWithNames,
   UNNAMED,
 } from '../../pg-catalog/object-naming.ts';
-import { ofRelations } from '../../pg-catalog/row-sources.ts';
+import { ofRelations, ofSchema } from '../../pg-catalog/row-sources.ts';
 import { indexesOf } from '../../pg-catalog/table-parts.ts';
 import { triggerConstraintRows } from '../trigger/introspection.ts';
 import { columnsOfHolder } from './columns/kind.ts';
+import { exclusionOperatorRows } from './constraints/exclusion-operators.ts';
 import { inheritanceRows, partitionedTableRows } from './partitions/inheritance-rows.ts';
 import {
   classRows,
@@ -132,7 +133,10 @@ function missingColumn(names: readonly string[]): string {
 }
 
 export const CONSTRAINT_INTROSPECTION: PartIntrospection = {
-  rows: { pg_constraint: [ofRelations(constraintRows, triggerConstraintRows)] },
+  rows: {
+    pg_constraint: [ofRelations(constraintRows, triggerConstraintRows)],
+    pg_operator: [ofSchema(exclusionOperatorRows)],
+  },
   ...partNaming('table constraint', CLASS.constraint, tableConstraints, 'constraint'),
   comments(holder, add) {
     const ofTable = holder.kind === 'table' ? [...holder.checks, ...holder.foreignKeys] : [];

@@ -34,6 +34,7 @@ import { collationOf, typeLayout } from '../../catalog/system/type-facts.ts';
 import { METHOD_OIDS } from '../../catalog/tables/operator-classes.ts';
 import { classOidOf } from '../../pg-catalog/rows/operator-class-rows.ts';
 import { materializedOf, persistenceOf } from '../../catalog/tables/table-kinds.ts';
+import { exclusionOperators } from './constraints/exclusion-operators.ts';
 import { namedPart } from '../../types/user-types.ts';
 import {
   isExclusion,
@@ -419,6 +420,9 @@ function keyRow(table: TableDescriptor, index: IndexDescriptor): SystemRow {
     conname: index.name,
     contype: isPrimary(table, index) ? 'p' : isWrittenAsExclude(index) ? 'x' : 'u',
     conperiod: index.isTemporal,
+    conexclop: isExclusion(index)
+      ? exclusionOperators(table, index).map(({ oid }) => oid)
+      : undefined,
     ...timingRow(index.timing),
     connoinherit: true,
     conindid: must(index.oid),

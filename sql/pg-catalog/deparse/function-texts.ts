@@ -93,7 +93,7 @@ function rowsWhere(roles: RolesDescriptor, test: (name: string) => boolean): Ite
     return {
       ...fn.row,
       ...(isSql ? { prolang: LANGUAGE_OIDS.sql, prosrc: '' } : { prosrc: source }),
-      provolatile: /^[IS]/.exec(attributes)?.[0].toLowerCase() ?? 'v',
+      provolatile: /^(IMMUTABLE|STABLE)/.exec(attributes)?.[0].charAt(0).toLowerCase() ?? 'v',
       proparallel: parallel.charAt(0).toLowerCase(),
       proisstrict: attributes.includes('STRICT'),
       procost: Number(cost),

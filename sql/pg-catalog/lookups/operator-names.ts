@@ -1,6 +1,6 @@
 /**
  * Converts between OIDs and names for `regoper` and `regoperator`. Only user-defined operators are covered, because
- * built-in operators have no OIDs.
+ * most built-in operators have no OIDs.
  */
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { inputTypes } from '../../catalog/routines/routines.ts';
