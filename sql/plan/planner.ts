@@ -98,6 +98,8 @@ import { withVirtualColumns } from './virtual-columns.ts';
 import { mentionsVersion } from '../algebra/row-version.ts';
 import { checkXminUses } from '../binder/xmin-uses.ts';
 import { rehearsalOf } from './rehearsal.ts';
+import { settingsUpdateOf } from '../binder/changes/settings-update.ts';
+import { asSettingsUpdate } from './changes/settings-plan.ts';
 import { mayClaimKeys } from './changes/change-writing.ts';
 import { goalOfCaller } from './row-goal.ts';
 import { markExposed } from '../algebra/exposure.ts';
@@ -175,6 +177,9 @@ export class Planner extends ConstantPlanner implements StatementPlanner {
       if (statement.kind === 'query') {
         return yield* planQuery(ctx, builder, bindTopQuery(ctx, statement), request);
       }
+      const query = statement.kind === 'update' ? settingsUpdateOf(ctx, statement) : undefined;
+      if (query !== undefined)
+        return asSettingsUpdate(yield* planQuery(ctx, builder, bindTopQuery(ctx, query), request));
       const bound =
         statement.kind === 'insert'
           ? yield* bindInsert(ctx, statement)
