@@ -1,4 +1,4 @@
-/** Generates docs/reference/peer-messages.md. */
+/** Generates docs/internals/peer-messages.md. */
 import { expect, it } from 'vitest';
 import { expectPage, prose, table } from './page.ts';
 import { HOT_ROWS_QUESTION } from '../../../cluster/gateway/reservations/hot-rows.ts';
@@ -40,8 +40,8 @@ it('no two messages have the same name', () => {
   }
 });
 
-it('docs/reference/peer-messages.md is up to date', async () => {
-  await expectPage('peer-messages.md', {
+it('docs/internals/peer-messages.md is up to date', async () => {
+  await expectPage('../internals/peer-messages.md', {
     title: 'Messages between nodes',
     source: 'the declarations in `peer-messages.ts`, `console-messages.ts` and `questions.ts`',
     blocks: [
