@@ -11,7 +11,7 @@ export interface OpenTransactions {
 
 export interface SessionStatus {
   readonly pid: number;
-  /** As in `pg_stat_activity`. */
+  /** The session's state, such as `active` or `idle in transaction`. */
   readonly state: string;
   /** The time since `xact_start`. Absent outside a transaction. */
   readonly transactionAgeMs?: number | undefined;
