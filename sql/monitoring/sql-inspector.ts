@@ -13,6 +13,7 @@ import type { LockParty } from '../../base/kv/lock-queue.ts';
 import type { Descriptor } from '../catalog/descriptors.ts';
 import { databaseWithOid } from '../catalog/roles/databases.ts';
 import { roleWithOid } from '../catalog/roles/role-privileges.ts';
+import { ROLES_ID } from '../catalog/roles/roles-descriptor.ts';
 import { FIRST_DATABASE } from '../functions/system/databases.ts';
 import { knownRoles } from '../login/login.ts';
 import { newestAnywhere } from '../catalog/store/catalog-reads.ts';
@@ -110,6 +111,14 @@ export class SqlInspector {
         query: isShown(role) ? query : undefined,
         startMs: transactionMs ?? queryMs,
       }));
+  }
+
+  /** Returns the name of a local session's role. It asks only the catalog cache, so that it also answers in an outage. */
+  roleName(pid: number): string | undefined {
+    const { catalogCache, sessions } = this.#databases.first;
+    const roles = catalogCache.byId(ROLES_ID);
+    const oid = sessions.get(pid)?.role().oid;
+    return roles?.kind === 'roles' && oid !== undefined ? roleWithOid(roles, oid)?.name : undefined;
   }
 
   /** Returns the lock waits on all nodes that respond in time. */

@@ -50,6 +50,11 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     await input.press('ArrowUp');
     await input.press('ArrowUp');
     expect(await input.inputValue()).toBe('SELECT * FROM pets ORDER BY id');
+
+    expect(await (await tab.ask('\\dt')).innerText()).toContain('Hint: Backslash commands');
+    expect(await tab.page.locator('header .user').innerText()).toBe(
+      'viewing as quorate (role postgres)',
+    );
   });
 
   it("in a partition only the majority commits, and the minority's log turns green after healing", async () => {
@@ -109,6 +114,15 @@ describe.skipIf(!wantsChromium())('the console in a browser', () => {
     await waiter.getByText('ERROR 57014').waitFor();
     await tab.ask('ROLLBACK');
     expect(await tab.page.locator('main img').count()).toBe(0);
+  });
+
+  it('does not say that no locks are held while a node does not answer', async () => {
+    const transactions = tab.panel('Transactions');
+    await transactions.getByText('No transactions hold locks').waitFor();
+    await tab.press('pause', tab.page.getByRole('group', { name: 'Node 3' }));
+    await transactions.getByText('on node 3 are unknown').waitFor();
+    await tab.press('Clear all faults');
+    await waitForText('All 3 nodes are connected');
   });
 
   it('continues a transaction and its history in the SQL tab', async () => {

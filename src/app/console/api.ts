@@ -93,6 +93,8 @@ export type SessionAnswer =
       readonly session: string;
       readonly node: number;
       readonly user: string;
+      /** The role that the session runs as. Under the built-in rules, a user name that is no role acts as `postgres`. */
+      readonly role: string;
       readonly database: string;
     }
   | { readonly error: SqlProblem };

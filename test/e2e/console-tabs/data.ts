@@ -64,6 +64,7 @@ export function testDataTab(shared: () => SharedConsole): void {
     const orders = await find('orders');
     await orders.getByText('1,234').waitFor();
     expect(await cell(orders, 'mode')).toBe('locking');
+    expect(await cell(orders, 'led by')).toMatch(/^node \d$/);
     await tab.press('Details', orders);
     await tables().getByText('too few recent writers').waitFor();
     const used = tab.page.locator('.details tr', { hasText: 'orders_buyer' });
@@ -76,6 +77,23 @@ export function testDataTab(shared: () => SharedConsole): void {
     await unused.getByText(/Node \d started only/).waitFor();
     expect(await cell(await find('salaries'), 'ranges')).toBe('2');
     await tab.panel('Ranges by size').getByText('(777)').waitFor();
+  });
+
+  it('opens a database in the SQL tab, unless that would roll back a transaction', async () => {
+    const { tab } = shared();
+    const openInSql = async (database: string): Promise<Locator> => {
+      await tab.go('Data');
+      await tab.press(database, tab.panel('Databases'));
+      return tab.panel(`Tables in ${database}`).getByRole('button', { name: 'Open in SQL' });
+    };
+    await (await openInSql('shop')).click();
+    const name = await tab.ask('BEGIN; SELECT current_database()');
+    expect(await name.getByRole('cell').innerText()).toBe('shop');
+    expect(await (await openInSql('postgres')).isDisabled()).toBe(true);
+    await tab.go('SQL');
+    await tab.ask('ROLLBACK');
+    await (await openInSql('postgres')).click();
+    await openInSql('shop');
   });
 
   it('shows a role only its databases, the row counts of its tables, and no keys', async () => {

@@ -49,6 +49,7 @@ export function App() {
   const [about, setAbout] = useState<About>();
   const [typed, setTyped] = useState<Login>({});
   const [isLoggingIn, setIsLoggingIn] = useState(false);
+  const [lastOpened, setLastOpened] = useState<{ typed: Login; role: string }>();
   const failure = usePoll(() => get('/console/api/about'), setAbout, about ? undefined : 1000);
   const shown = shownTab(useLocation().tab, about);
   const login = useMemo(
@@ -56,6 +57,7 @@ export function App() {
       ...typed,
       user: about?.user ?? typed.user ?? (about?.isDemo === true ? DEMO_USER : DEFAULT_NAME),
       database: typed.database ?? DEFAULT_NAME,
+      onRole: (role) => setLastOpened({ typed, role }),
     }),
     [typed, about?.user, about?.isDemo],
   );
@@ -66,6 +68,7 @@ export function App() {
     setIsLoggingIn(false);
     setTyped(next);
   };
+  const role = lastOpened?.typed === typed ? lastOpened.role : login.user;
   const who = about && (about.node === undefined ? 'demo' : `connected to node ${about.node}`);
   return (
     <>
@@ -88,6 +91,7 @@ export function App() {
             onClick={() => setIsLoggingIn(!isLoggingIn)}
           >
             viewing as {login.user}
+            {role !== login.user && ` (role ${role})`}
           </button>
         )}
         <ThemeChoice />

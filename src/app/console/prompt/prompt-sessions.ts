@@ -92,7 +92,9 @@ export class PromptSessions {
     }
     const token = `${node}.${Buffer.from(env.random.bytes(TOKEN_BYTES)).toString('hex')}`;
     this.#touch(token, { client, owner, query: undefined, isBusy: false, idle: undefined });
-    return { session: token, node, user: login.user, database: login.database };
+    const { user, database } = login;
+    const role = this.#ports.reports.inspector.roleName(client.processId) ?? user;
+    return { session: token, node, user, role, database };
   }
 
   async answer(call: SessionCall, caller: Caller): Promise<unknown> {

@@ -2,6 +2,7 @@
 import { describeCondition } from '../../../../sql/errors/condition-names.ts';
 import { quoteLiteral } from '../../../../sql/parser/print/print.ts';
 import { shortenStatement } from '../../../../base/shorten-statement.ts';
+import { isCommit } from './is-commit.ts';
 import type { ReportPorts } from './report.ts';
 import type { IndexSuggestion, StatementSummary, StatementsReport } from './statements-types.ts';
 import type { Row, Viewer } from './viewer.ts';
@@ -123,7 +124,7 @@ function summaryOf(
     rowsRead = 0,
     waitMs,
   ] = numbers.map(numberOf);
-  const isFailedCommit = failures > 0 && /^(?:commit|end)\b/i.test(query ?? '');
+  const isFailedCommit = failures > 0 && isCommit(query ?? '');
   return {
     key: key ?? '',
     queryId: queryId ?? '',

@@ -43,9 +43,16 @@ export function ExchangeView({ exchange: { node, sql, answer } }: { exchange: Ex
           <Result key={i} result={result} />
         ),
       )}
-      {done?.error && <Problem problem={done.error} isError />}
+      {done?.error && <Problem problem={withBackslashHint(done.error, sql)} isError />}
     </div>
   );
+}
+
+function withBackslashHint(error: SqlProblem, sql: string): SqlProblem {
+  if (error.code !== '42601' || Array.from(sql)[(error.position ?? 0) - 1] !== '\\') return error;
+  const hint =
+    'Backslash commands work in psql and in "quorate sql". Here, the Data tab lists the databases, tables and indexes.';
+  return { ...error, hint };
 }
 
 /** Shows the SQL with the error position highlighted. The position counts code points, not UTF-16 code units. */

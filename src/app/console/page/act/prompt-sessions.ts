@@ -24,6 +24,10 @@ export class PromptSessions {
     return this.#byNode.get(node);
   }
 
+  get hasTransaction(): boolean {
+    return [...this.#byNode.values()].some(({ transaction }) => transaction !== 'idle');
+  }
+
   /**
    * Runs SQL in the node's session. A statement is never sent twice. An expired session is replaced only if it was
    * idle, so a statement meant for a transaction never runs outside it.

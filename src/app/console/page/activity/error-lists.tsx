@@ -1,6 +1,6 @@
 /** Lists the errors that clients have received, and the statements that have failed. */
 import type { FailuresReport } from '../../reports/activity-types.ts';
-import { formatNumber } from '../parts/format.ts';
+import { formatNumber, nodesInWords } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
 import { DATABASE, Details, LAST, STATEMENT, USER } from './fields.tsx';
 
@@ -19,7 +19,7 @@ export function ErrorLists({ report: { errors, failing } }: { report: FailuresRe
           },
           USER,
           DATABASE,
-          { name: 'nodes', show: ({ nodes }) => nodes.join(', ') },
+          { name: 'on', show: ({ nodes }) => nodesInWords(nodes) },
           { name: 'count', amount: ({ count }) => count, format: formatNumber },
           LAST,
         ]}

@@ -100,7 +100,7 @@ export function SessionList({ activity: { sessions, busyCount }, onSignal }: Pro
         DATABASE,
         { name: 'application', text: ({ activity }) => activity?.application ?? '' },
         { name: 'session', text: ({ pid }) => `${pid}` },
-        { name: 'node', show: ({ node }) => node },
+        { name: 'on', show: ({ node }) => `node ${node}` },
         { name: 'state', text: stateOf },
         { name: 'wait', text: ({ activity }) => activity?.wait ?? '' },
         { name: 'time', amount: ({ activity }) => activity?.ms, format: formatMs },

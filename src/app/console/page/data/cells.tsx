@@ -1,7 +1,7 @@
 /** The columns that the lists of the Data tab share. */
 import type { ComponentChildren } from 'preact';
 import type { Amount, Placement } from '../../reports/data-types.ts';
-import { formatNumber } from '../parts/format.ts';
+import { formatNumber, nodesInWords } from '../parts/format.ts';
 import type { Field } from '../parts/list.tsx';
 
 const DATE = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
@@ -31,7 +31,7 @@ export function amountField<Item>(
 export function placementFields<Item extends Placement>(): Field<Item>[] {
   return [
     { name: 'ranges', amount: ({ rangeCount }) => rangeCount || undefined, format: formatNumber },
-    { name: 'leaders', show: ({ leaders }) => leaders.join(', ') || '–' },
+    { name: 'led by', show: ({ leaders }) => (leaders.length > 0 ? nodesInWords(leaders) : '–') },
   ];
 }
 

@@ -105,7 +105,7 @@ function RangeLoadList({ ranges }: { ranges: readonly RangeSummary[] }) {
         { name: 'holds', text: ({ name }) => name, show: ({ name }) => <Name>{name}</Name> },
         { name: 'range', show: ({ id }) => id },
         { name: 'start key', show: ({ from }) => from && <code>{from}</code> },
-        { name: 'leader', show: ({ leader }) => leader ?? 'none' },
+        { name: 'led by', show: ({ leader }) => (leader === undefined ? '–' : `node ${leader}`) },
         { name: 'stored size', amount: ({ bytes }) => bytes, format: formatBytes },
         { name: 'requests/s', amount: (range) => range.requestsPerSecond, format: formatNumber },
       ]}

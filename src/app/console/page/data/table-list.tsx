@@ -27,6 +27,7 @@ export function TableList({ view, database, tables }: Props) {
             ' Row counts are shown only where you may read all rows.'}
         </>
       }
+      tools={<OpenInSql view={view} database={database} />}
       items={tables}
       keyOf={({ oid }) => oid}
       sortBy="size"
@@ -62,6 +63,26 @@ export function TableList({ view, database, tables }: Props) {
         },
       ]}
     />
+  );
+}
+
+/** Another database needs new sessions, so the button is disabled while that would roll back the prompt's work. */
+function OpenInSql({ view: { login, onLogin, prompt }, database }: Omit<Props, 'tables'>) {
+  const isOther = database !== login.database;
+  const isBusy =
+    prompt.sessions.hasTransaction || prompt.exchanges.some(({ answer }) => answer === undefined);
+  const open = (): void => {
+    if (isOther) onLogin({ ...login, database });
+    location.hash = 'sql';
+  };
+  return (
+    <button
+      disabled={isOther && isBusy}
+      title={isOther && isBusy ? 'First end the transaction in the SQL tab' : undefined}
+      onClick={open}
+    >
+      Open in SQL
+    </button>
   );
 }
 

@@ -15,12 +15,20 @@ interface Column {
   readonly format: (value: number, node: NodeHealth) => string;
   /** A smaller value is never an outlier. */
   readonly outlierFrom?: number;
+  /** True if the value describes work that has ended, which makes it no outlier either. */
+  readonly isPast?: (node: NodeHealth) => boolean;
   readonly conditions?: readonly Condition[];
 }
 
 const COLUMNS: readonly Column[] = [
   { name: 'statements', key: 'statementsPerSecond', format: UNIT_FORMATS.perSecond },
-  { name: 'p99', key: 'p99Ms', format: formatMs, outlierFrom: 100 },
+  {
+    name: 'p99 in 1 min',
+    key: 'p99Ms',
+    format: formatMs,
+    outlierFrom: 100,
+    isPast: (node) => node.statementsPerSecond === 0,
+  },
   { name: 'errors in 15 min', key: 'errors', format: formatNumber, outlierFrom: 10 },
   {
     name: 'disk sync',
@@ -57,7 +65,7 @@ const COLUMNS: readonly Column[] = [
     conditions: ['disk-space', 'disk-filling'],
   },
   { name: 'clients', key: 'clients', format: formatNumber, conditions: ['connections'] },
-  { name: 'leads', key: 'leaders', format: formatNumber },
+  { name: 'ranges led', key: 'leaders', format: formatNumber },
   { name: 'up for', key: 'uptimeMs', format: (ms) => formatMs(Math.round(ms / 1000) * 1000) },
 ];
 
@@ -67,6 +75,7 @@ export function NodeTable({ figures: { members, findings } }: { figures: Cluster
     key,
     format,
     outlierFrom = Infinity,
+    isPast,
     conditions = [],
   }: Column): Field<NodeHealth> => ({
     name,
@@ -75,7 +84,9 @@ export function NodeTable({ figures: { members, findings } }: { figures: Cluster
       const others = medianOf(members.flatMap((each) => (each === node ? [] : (each[key] ?? []))));
       const isMarked =
         findings.some((each) => each.node === node.id && conditions.includes(each.id)) ||
-        (others !== undefined && value >= Math.max(outlierFrom, others * OUTLIER_RATIO));
+        (others !== undefined &&
+          isPast?.(node) !== true &&
+          value >= Math.max(outlierFrom, others * OUTLIER_RATIO));
       return isMarked ? <Marked text={format(value, node)} /> : format(value, node);
     },
   });

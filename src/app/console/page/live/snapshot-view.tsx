@@ -56,7 +56,11 @@ export function SnapshotView(props: Props) {
           ))}
           {shown.length === 0 && <p class="empty">No replica of this range is responding.</p>}
         </Panel>
-        <TransactionsView transactions={snapshot.transactions} owners={props.owners} />
+        <TransactionsView
+          transactions={snapshot.transactions}
+          nodes={snapshot.nodes}
+          owners={props.owners}
+        />
         {props.underLogs}
       </div>
     </div>

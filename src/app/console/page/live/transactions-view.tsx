@@ -2,9 +2,10 @@
  * Lists the transactions that hold locks, wait for locks, or are prepared. Each line shows the transaction's state in
  * each range and which transactions it waits for, and its user and statement if those are known.
  */
-import type { TxnInRange, TxnDetail } from '../../cluster-snapshot.ts';
+import { useRef } from 'preact/hooks';
+import type { NodeDetail, TxnInRange, TxnDetail } from '../../cluster-snapshot.ts';
 import type { TransactionOwner } from '../../reports/data-types.ts';
-import { counted } from '../parts/format.ts';
+import { counted, nodesInWords } from '../parts/format.ts';
 import { Panel } from '../parts/panel.tsx';
 import { Statement } from '../parts/statement.tsx';
 
@@ -17,21 +18,31 @@ export type Owners = readonly TransactionOwner[] | 'log in';
 
 interface Props {
   readonly transactions: readonly TxnDetail[];
+  readonly nodes: readonly NodeDetail[];
   readonly owners?: Owners | undefined;
 }
 
-export function TransactionsView({ transactions, owners = [] }: Props) {
+export function TransactionsView({ transactions, nodes, owners = [] }: Props) {
+  const silent = nodes.filter(({ state }) => state !== 'up').map(({ id }) => id);
+  // The list grows but does not shrink, or the panels below it would move with every snapshot.
+  const rows = useRef(0);
+  rows.current = Math.max(rows.current, transactions.length);
   const byId = new Map(owners === 'log in' ? [] : owners.map((owner) => [owner.id, owner]));
   const remarks = [
     transactions.length > 2 && `${transactions.length} transactions, oldest first`,
+    transactions.length > 0 && silent.length > 0 && `no answer from ${nodesInWords(silent)}`,
     transactions.length > 0 && owners === 'log in' && 'log in to see users and statements',
   ];
   const count = <span class="faint">{remarks.filter(Boolean).join('; ')}</span>;
   return (
     <Panel title="Transactions" name="transactions" tools={count}>
-      <ul aria-label="Transactions" tabIndex={0}>
+      <ul aria-label="Transactions" tabIndex={0} style={{ '--rows': rows.current }}>
         {transactions.length === 0 && (
-          <li class="empty">No transactions hold locks or are in a two-phase commit.</li>
+          <li class="empty">
+            {silent.length === 0
+              ? 'No transactions hold locks or are in a two-phase commit.'
+              : `The locks and two-phase commits on ${nodesInWords(silent)} are unknown. No other node reports any.`}
+          </li>
         )}
         {transactions.map((txn) => (
           <Transaction key={txn.id} txn={txn} owner={byId.get(txn.id)} />

@@ -4,7 +4,10 @@ import { Refusal, post, postAndForget } from './requests.ts';
 
 const GONE = 410;
 
-export type Login = Omit<SessionRequest, 'node'>;
+export interface Login extends Omit<SessionRequest, 'node'> {
+  /** Receives the role of each session that opens. */
+  readonly onRole?: (role: string) => void;
+}
 
 /** The bootstrap superuser and the first database, under the names that all reports use. */
 export const DEFAULT_NAME = 'postgres';
@@ -27,9 +30,10 @@ export class SqlSession {
   readonly id: InSession;
   transaction: QueryDone['transaction'] = 'idle';
 
-  static async open(request: SessionRequest): Promise<SqlSession> {
+  static async open({ onRole, ...request }: Login & SessionRequest): Promise<SqlSession> {
     const answer = await post('/console/api/session', request);
     if ('error' in answer) throw new LoginRefusal(answer.error);
+    onRole?.(answer.role);
     return new SqlSession(answer);
   }
 

@@ -12,7 +12,7 @@ interface Props {
 
 export function LoginForm({ login, fixedUser, onLogin }: Props) {
   const [typed, setTyped] = useState(login);
-  const field = (name: keyof Login) => (
+  const field = (name: 'database' | 'user' | 'password') => (
     <label>
       {name}{' '}
       <input

@@ -33,11 +33,14 @@ export function ReportView<Data extends { readonly problems: readonly string[] }
     <div class={failure === undefined ? 'report' : 'report old'}>
       <Alarm failure={failure} isOld={data !== undefined} />
       {data === undefined && failure === undefined && <p class="remark">Loading…</p>}
-      {data?.problems.map((problem) => (
-        <p key={problem} class="remark">
-          {problem}
-        </p>
-      ))}
+      {data !== undefined && data.problems.length > 0 && (
+        <div class="missing" role="note">
+          <b>Some data is missing.</b>
+          {data.problems.map((problem) => (
+            <p key={problem}>{problem}</p>
+          ))}
+        </div>
+      )}
       {data !== undefined && (
         <IsIncomplete.Provider value={data.problems.length > 0}>
           {children(data)}

@@ -1,5 +1,6 @@
 /** The statements by total time. Each expands to its full text and its plan. */
 import type { StatementSummary, StatementsReport } from '../../reports/statements-types.ts';
+import { isCommit } from '../../reports/is-commit.ts';
 import { counted, formatMs, formatNumber } from '../parts/format.ts';
 import { List } from '../parts/list.tsx';
 import { Statement } from '../parts/statement.tsx';
@@ -9,6 +10,8 @@ interface Props {
   readonly report: StatementsReport;
   readonly isTotal: boolean;
 }
+
+const COMMIT_NOTE = ' – replicates the writes of all transaction blocks of this user';
 
 export function StatementList({ report, isTotal }: Props) {
   const { statements, count, hiddenCount, totalMs: allMs } = report;
@@ -36,6 +39,7 @@ export function StatementList({ report, isTotal }: Props) {
           show: ({ query, commands, failures, lastCondition }) => (
             <>
               <Statement query={query} />
+              {isCommit(query) && <span class="faint">{COMMIT_NOTE}</span>}
               {commands.length > 0 && <span class="lacks-index">index suggested</span>}
               {failures > 0 && lastCondition !== undefined && (
                 <span class="bad"> last failure: {lastCondition}</span>
@@ -101,6 +105,13 @@ function Details({ statement }: { readonly statement: StatementSummary }) {
           ` The last failure was ${lastSqlState} ${statement.lastCondition ?? ''}.`}{' '}
         Query id {queryId}.
       </p>
+      {isCommit(query) && (
+        <p>
+          A block’s writes are replicated when it commits, so their time appears here and not under
+          its statements. The statistics do not tell blocks apart. To see what one commit waits for,
+          press Trace in the <a href="#sql">SQL tab</a> and run the block there.
+        </p>
+      )}
       {statement.conflicts.length > 0 && (
         <h3>Statements of this user that caused serialization failures</h3>
       )}
