@@ -43,6 +43,8 @@ const RELEASE_8: Release = {
 /** No registry lists system columns. */
 export const CATALOG_XMIN: Addition = { what: 'column xmin of a system catalog', since: 8 };
 
+export const SETTINGS_UPDATE: Addition = { what: 'UPDATE of pg_settings', since: 8 };
+
 /** The additions to each registry, by name. */
 export const additions = lazy(() => {
   const all = new Map<Registry, Map<string, Addition>>();

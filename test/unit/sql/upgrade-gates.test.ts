@@ -386,3 +386,13 @@ it('the xmin of a system catalog is stored only after the upgrade', async () => 
   const ofTable = 'CREATE VIEW w AS SELECT t.xmin::text AS version FROM t, pg_class';
   expect(await exceptions(run, [ofTable], 'accepted')).toEqual([]);
 });
+
+it('an UPDATE of pg_settings is stored only after the upgrade', async () => {
+  const update = 'UPDATE pg_settings SET setting = $v$64MB$v$ WHERE name = $v$work_mem$v$';
+  await expectGated(TABLE, [
+    plpgsql(update),
+    `CREATE FUNCTION f() RETURNS void LANGUAGE sql AS $$ ${update} $$`,
+  ]);
+  const merge = plpgsql('MERGE INTO t USING t u ON false WHEN MATCHED THEN UPDATE SET a = 1');
+  expect(await exceptions(await openAt(OLD, TABLE), [update, merge], 'accepted')).toEqual([]);
+});
