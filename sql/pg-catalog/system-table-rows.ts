@@ -2,7 +2,7 @@
  * Builds the rows of one system table incrementally. For a new version of the schema, only the rows of changed objects
  * are rebuilt. Large rebuilds yield to the event loop.
  */
-import { must } from '../../base/assert.ts';
+import { assert, must } from '../../base/assert.ts';
 import type { Counters } from '../../base/counters.ts';
 import type { Key } from '../../base/span.ts';
 import type { Steps } from '../../base/steps.ts';
@@ -140,6 +140,7 @@ export class SystemTableRows {
     const { origin, inputs } = part;
     const known = this.#builtIn.get(origin);
     if (known !== undefined && isSamePart(known, part)) return known.rows;
+    assert(id >= -1 || this.#rowIdAt < 0, 'two shared parts would use the same row ids');
     const rows = this.#encode(Math.max(0, id), part.rows());
     const relation = schema.relation(id);
     if (relation && isSystemRelation(relation)) this.#builtIn.set(origin, { origin, inputs, rows });

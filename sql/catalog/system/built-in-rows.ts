@@ -19,14 +19,19 @@ export function* accessMethodRows(): Iterable<SystemRow> {
 
 export const LANGUAGE_OIDS = { internal: 12, sql: 14, plpgsql: 13563 } as const;
 
+/** Returns the OIDs of the functions, by column of `pg_language`. */
+export function plpgsqlHandlers(): Readonly<Record<string, number>> {
+  return {
+    lanplcallfoid: functionOid('plpgsql_call_handler'),
+    laninline: functionOid('plpgsql_inline_handler'),
+    lanvalidator: functionOid('plpgsql_validator'),
+  };
+}
+
 export function* languageRows(): Iterable<SystemRow> {
   for (const [lanname, oid] of Object.entries(LANGUAGE_OIDS)) {
     const [lanispl, lanpltrusted] = [lanname === 'plpgsql', lanname !== 'internal'];
-    const handlers = lanispl && {
-      lanplcallfoid: functionOid('plpgsql_call_handler'),
-      laninline: functionOid('plpgsql_inline_handler'),
-      lanvalidator: functionOid('plpgsql_validator'),
-    };
+    const handlers = lanispl && plpgsqlHandlers();
     yield { oid, lanname, lanowner: OWNER, lanispl, lanpltrusted, ...handlers };
   }
 }

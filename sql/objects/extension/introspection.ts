@@ -3,6 +3,7 @@ import { must } from '../../../base/assert.ts';
 import type { CatalogAddress } from '../../catalog/dependencies.ts';
 import { ownedObject, ownerOf } from '../../catalog/roles/role-privileges.ts';
 import { BOOTSTRAP } from '../../catalog/roles/roles-descriptor.ts';
+import { LANGUAGE_OIDS, plpgsqlHandlers } from '../../catalog/system/built-in-rows.ts';
 import { CLASS, classOf } from '../../catalog/system/oids.ts';
 import { aclTexts } from '../../catalog/system/owned-columns.ts';
 import type { SystemRow } from '../../catalog/system/system-row.ts';
@@ -23,7 +24,7 @@ import { TEMPLATE_OIDS } from '../text-search/introspection.ts';
 export const EXTENSION_INTROSPECTION: Introspection = {
   rows: {
     pg_extension: [ofSchema(extensionRows)],
-    pg_depend: [ofNonRelations(extensionMemberRows)],
+    pg_depend: [ofNonRelations(extensionMemberRows), ofNonRelations(languageDependencyRows)],
     pg_proc: [ofNonRelations(extensionFunctionRows)],
     pg_init_privs: [ofSchema(initialPrivilegeRows)],
   },
@@ -72,9 +73,11 @@ function* initialPrivilegeRows(schema: SchemaSnapshot): Iterable<SystemRow> {
 
 /** Marks the members of extensions. Dumps then omit them and rely on CREATE EXTENSION. */
 function* extensionMemberRows(schema: SchemaSnapshot): Iterable<SystemRow> {
-  for (const { name, oid } of schema.extensions) {
+  for (const { name, oid, schema: home } of schema.extensions) {
     if (name === COORD)
       yield depends([CLASS.schema, schema.schemaOid(COORD)], [CLASS.extension, oid], 'extension');
+    else if (home !== 'pg_catalog')
+      yield depends([CLASS.extension, oid], [CLASS.schema, schema.schemaOid(home)]);
     for (const other of schema.extensions) {
       if (EXTENSIONS.get(name)?.requires?.includes(other.name) === true)
         yield depends([CLASS.extension, oid], [CLASS.extension, other.oid]);
@@ -82,6 +85,14 @@ function* extensionMemberRows(schema: SchemaSnapshot): Iterable<SystemRow> {
     for (const member of membersOf(name))
       yield depends(member, [CLASS.extension, oid], 'extension');
   }
+}
+
+/** The handlers are not listed as members, because their OIDs are in the range that tools take for user objects. */
+function* languageDependencyRows(): Iterable<SystemRow> {
+  const language: CatalogAddress = [CLASS.language, LANGUAGE_OIDS.plpgsql];
+  yield depends(language, [CLASS.extension, PLPGSQL_OID], 'extension');
+  for (const oid of Object.values(plpgsqlHandlers()))
+    yield depends(language, [CLASS.function, oid]);
 }
 
 function* membersOf(extension: string): Iterable<CatalogAddress> {

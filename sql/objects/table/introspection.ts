@@ -25,7 +25,7 @@ import { ofRelations, ofSchema } from '../../pg-catalog/row-sources.ts';
 import { indexesOf } from '../../pg-catalog/table-parts.ts';
 import { triggerConstraintRows } from '../trigger/introspection.ts';
 import { columnsOfHolder } from './columns/kind.ts';
-import { exclusionOperatorRows } from './constraints/exclusion-operators.ts';
+import { exclusionOperatorRows } from '../../pg-catalog/rows/exclusion-operators.ts';
 import { inheritanceRows, partitionedTableRows } from './partitions/inheritance-rows.ts';
 import {
   classRows,

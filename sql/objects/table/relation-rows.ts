@@ -34,7 +34,7 @@ import { collationOf, typeLayout } from '../../catalog/system/type-facts.ts';
 import { METHOD_OIDS } from '../../catalog/tables/operator-classes.ts';
 import { classOidOf } from '../../pg-catalog/rows/operator-class-rows.ts';
 import { materializedOf, persistenceOf } from '../../catalog/tables/table-kinds.ts';
-import { exclusionOperators } from './constraints/exclusion-operators.ts';
+import { exclusionOperators } from '../../pg-catalog/rows/exclusion-operators.ts';
 import { namedPart } from '../../types/user-types.ts';
 import {
   isExclusion,

@@ -1,6 +1,6 @@
 /**
  * Converts between OIDs and names for `regoper` and `regoperator`. Only user-defined operators are covered, because
- * most built-in operators have no OIDs.
+ * most built-in operators have no OIDs. Those of exclusion constraints have one, and can be printed.
  */
 import type { RoutineDescriptor } from '../../catalog/routines/routines.ts';
 import { inputTypes } from '../../catalog/routines/routines.ts';
@@ -11,6 +11,7 @@ import { relationOfText } from '../../parser/names/relation-names.ts';
 import type { ObjectNames } from '../../types/format-context.ts';
 import { REGTYPE, typeOid } from '../../types/sql-type.ts';
 import type { Naming } from './object-names.ts';
+import { usedExclusionOperators } from '../rows/exclusion-operators.ts';
 import type { SchemaSnapshot } from '../schema-snapshot.ts';
 
 /** Captures an operator's optional schema, its symbol and its optional operand types. */
@@ -20,6 +21,7 @@ export class OperatorNames {
   readonly #schema: SchemaSnapshot;
   readonly #path: readonly string[];
   readonly #names: ObjectNames;
+  #builtIn: ReturnType<typeof usedExclusionOperators> | undefined;
 
   constructor(schema: SchemaSnapshot, path: readonly string[], names: ObjectNames) {
     this.#schema = schema;
@@ -29,14 +31,15 @@ export class OperatorNames {
 
   isVisible(oid: number): boolean | null {
     const found = this.#withOid(oid);
-    return found === undefined ? null : this.#candidates(this.#path, found.name).includes(found);
+    if (found === undefined) return this.#builtInName(oid, false) === undefined ? null : true;
+    return this.#candidates(this.#path, found.name).includes(found);
   }
 
   naming(hasTypes: boolean): Naming {
     return {
       nameOf: (oid) => {
         const found = this.#withOid(oid);
-        if (found === undefined) return undefined;
+        if (found === undefined) return this.#builtInName(oid, hasTypes);
         const near = this.#candidates(this.#path, found.name);
         const isPlain = near.includes(found) && (hasTypes || near.length === 1);
         const name = isPlain ? found.name : `${quoteIdentifier(found.schema)}.${found.name}`;
@@ -49,6 +52,16 @@ export class OperatorNames {
       missing: (text) =>
         new SqlError(SQLSTATE.UNDEFINED_FUNCTION, `operator does not exist: ${text}`),
     };
+  }
+
+  /** PostgreSQL qualifies a symbol without operand types if it is overloaded, as all of these are. */
+  #builtInName(oid: number, hasTypes: boolean): string | undefined {
+    const found = (this.#builtIn ??= usedExclusionOperators(this.#schema)).get(oid);
+    if (found === undefined) return undefined;
+    const types = [found.oprleft, found.oprright].map((type) =>
+      this.#names.nameOf(REGTYPE.oid, type),
+    );
+    return hasTypes ? `${found.oprname}(${types.join()})` : `pg_catalog.${found.oprname}`;
   }
 
   #find(text: string, hasTypes: boolean): number | undefined {

@@ -1,13 +1,13 @@
 /** The operators of exclusion constraints. They are the only built-in operators that have rows in `pg_operator`. */
-import type { IndexDescriptor, TableDescriptor } from '../../../catalog/descriptors.ts';
-import { functionOid } from '../../../catalog/system/function-oids.ts';
-import { OWNER } from '../../../catalog/system/oids.ts';
-import type { SystemRow } from '../../../catalog/system/system-row.ts';
-import { asWritten } from '../../../catalog/tables/exclusion.ts';
-import { indexedType } from '../../../catalog/tables/index-classes.ts';
-import { resolveBinary } from '../../../functions/operators/operators.ts';
-import type { SchemaSnapshot } from '../../../pg-catalog/schema-snapshot.ts';
-import { BOOL, typeOid } from '../../../types/sql-type.ts';
+import type { IndexDescriptor, TableDescriptor } from '../../catalog/descriptors.ts';
+import { functionOid } from '../../catalog/system/function-oids.ts';
+import { OWNER } from '../../catalog/system/oids.ts';
+import type { SystemRow } from '../../catalog/system/system-row.ts';
+import { asWritten } from '../../catalog/tables/exclusion.ts';
+import { indexedType } from '../../catalog/tables/index-classes.ts';
+import { resolveBinary } from '../../functions/operators/operators.ts';
+import type { SchemaSnapshot } from '../schema-snapshot.ts';
+import { BOOL, typeOid } from '../../types/sql-type.ts';
 
 interface ExclusionOperator {
   readonly oid: number;
@@ -31,15 +31,22 @@ export function exclusionOperators(
   });
 }
 
-export function exclusionOperatorRows(schema: SchemaSnapshot): Iterable<SystemRow> {
+/** Returns the operators of all constraints, by OID. */
+export function usedExclusionOperators(
+  schema: SchemaSnapshot,
+): ReadonlyMap<number, ExclusionOperator> {
   const used = schema.descriptors.flatMap((each) =>
     each.kind === 'table' ? each.indexes.flatMap((index) => exclusionOperators(each, index)) : [],
   );
+  return new Map(used.map((each) => [each.oid, each]));
+}
+
+export function exclusionOperatorRows(schema: SchemaSnapshot): Iterable<SystemRow> {
   const common = {
     oprnamespace: schema.schemaOid('pg_catalog'),
     oprowner: OWNER,
     oprkind: 'b',
     oprresult: BOOL.oid,
   };
-  return new Map(used.map((each) => [each.oid, { ...common, ...each }])).values();
+  return [...usedExclusionOperators(schema).values()].map((each) => ({ ...common, ...each }));
 }
