@@ -1,6 +1,8 @@
 /**
  * Computes the `xmin` of a system catalog's row. These rows are derived from descriptors and have no stored version, so
- * `xmin` is a checksum of their contents. It is therefore the same on every node.
+ * `xmin` is a checksum of the schema version and the row. Every schema change therefore changes it in all rows, which
+ * include those that PostgreSQL would change. The row counts too, because statistics, large objects and the state of
+ * subscriptions change without a new schema version.
  */
 import { crc32c } from '../../base/crc32c/crc32c.ts';
 import type { ScanRel } from '../algebra/rel.ts';
@@ -22,9 +24,6 @@ const STATISTICS: ReadonlySet<string> = new Set([
   'relallfrozen',
 ]);
 
-/** The column with the OID of a view, in the catalogs whose rows describe a view but lack its query. */
-const VIEW_COLUMNS: Readonly<Record<string, string>> = { pg_class: 'oid', pg_rewrite: 'ev_class' };
-
 /** Returns the expression for `xmin`, if the scan reads a system catalog and the statement text may name the column. */
 export function catalogXminOf(ctx: BindContext, { table, columns }: ScanRel): Scalar | undefined {
   if (!isSystemRelation(table) || isSystemView(table) || !mentionsVersion(ctx.text))
@@ -32,24 +31,27 @@ export function catalogXminOf(ctx: BindContext, { table, columns }: ScanRel): Sc
   const hashed = columns.filter(
     ({ name }, i) => table.columns[i]?.isHidden !== true && !STATISTICS.has(name),
   );
-  const viewAt = hashed.findIndex(({ name }) => name === VIEW_COLUMNS[table.name]);
-  const impl: ScalarImpl = (values, session) => {
-    const query = viewAt < 0 ? null : session.objectNames.viewDefinition(values[viewAt] as number);
-    const bytes = Buffer.from(JSON.stringify([values, query], withBigInts));
-    return String(xminFrom(crc32c(bytes, 0, bytes.length) >>> 0));
-  };
   const fn = {
     name: 'xmin',
     argTypes: hashed.map(({ type }) => type),
     resultType: XID,
     isStrict: false,
     volatility: 'stable',
-    asksForNames: viewAt >= 0,
-    impl,
+    asksForNames: true,
+    impl: checksum,
   } as const;
   // The privilege check applies to the column `xmin`, and only if the statement uses it.
   return implicit({ kind: 'call', type: XID, fn, args: hashed.map((each) => columnScalar(each)) });
 }
+
+export function isCatalogXmin(scalar: Scalar): boolean {
+  return scalar.kind === 'call' && scalar.fn.impl === checksum;
+}
+
+const checksum: ScalarImpl = (values, { objectNames }) => {
+  const bytes = Buffer.from(JSON.stringify([objectNames.schemaVersion(), values], withBigInts));
+  return String(xminFrom(crc32c(bytes, 0, bytes.length) >>> 0));
+};
 
 function withBigInts(_key: string, value: unknown): unknown {
   return typeof value === 'bigint' ? String(value) : value;

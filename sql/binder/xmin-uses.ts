@@ -3,7 +3,7 @@
  * would silently miss changed rows. The check follows the value through casts, subqueries, views and WITH queries.
  *
  * `xmin` is no transaction id either. Where it is tested for equality with the transaction's own id, the `xmin` of the
- * transaction's own rows replaces that id.
+ * transaction's own rows replaces that id. The rows of system catalogs have no such value, so that test is refused there.
  */
 import {
   outputColumns,
@@ -27,20 +27,27 @@ import {
 } from '../algebra/walk.ts';
 import { notSupported } from '../errors/sql-error.ts';
 import { xid8Of } from '../types/modules/xid8.ts';
-import { BOOL, XID8 } from '../types/sql-type.ts';
+import { BOOL, INT4, XID, XID8 } from '../types/sql-type.ts';
 import { categoryOf } from '../types/type-registry.ts';
 import { FIRST_XMIN } from '../rowcodec/row-stamp.ts';
+import { isCatalogXmin } from './catalog-xmin.ts';
 import { rewriteWithSubqueries } from './revision-column.ts';
 
 const ORDERINGS = /^[<>]=?$/;
 const ID_FUNCTIONS = /^(pg_xact_status|txid_status|(pg|txid)_visible_in_snapshot)$/;
 const OWN_ID_FUNCTIONS = /^(pg_current_xact_id|txid_current)(_if_assigned)?$/;
 
+const CATALOG_AGE = 'age in the catalog';
+
 type Carries = (scalar: Scalar) => boolean;
 
-export function checkXminUses(statement: Rel): Rel {
+export function checkXminUses(given: Rel): Rel {
+  const statement = withCatalogAges(given);
   if (!someInRel(statement, (scalar) => someScalar(scalar, isXmin))) return statement;
-  const carries = traceXmin(relsIn(statement));
+  const carries = trace(relsIn(statement), isXmin);
+  const isOfCatalog = trace(relsIn(statement), isCatalogXmin);
+  const withOwn = (compared: readonly Scalar[], scalar: Scalar): Scalar =>
+    withOwnXmin(scalar, compared.some(isOfCatalog));
   const inScalar = (scalar: Scalar): Scalar =>
     rewriteScalar(
       scalar,
@@ -49,11 +56,12 @@ export function checkXminUses(statement: Rel): Rel {
           return checkedBinary(
             { ...part, left: inScalar(part.left), right: inScalar(part.right) },
             carries,
+            (other) => withOwn(operandsOf(part), other),
           );
         if (orderedOperands(part).some(carries)) refuse();
         if (!equatedOperands(part).some(carries)) return undefined;
         const checked = rewriteScalar(part, (each) => (each === part ? undefined : inScalar(each)));
-        return withOwnXmin(checked);
+        return withOwn(operandsOf(part), checked);
       },
       inRel,
     );
@@ -64,13 +72,60 @@ export function checkXminUses(statement: Rel): Rel {
   return inRel(statement);
 }
 
-/** Returns a test for the expressions whose value is an `xmin`. */
-function traceXmin(rels: readonly Rel[]): Carries {
+/**
+ * Lets a schema browser ask for the catalog rows that have changed since an earlier visit, with a condition such as
+ * `age(xmin) <= age($1)`. The time of a row's last change is unknown, so every row counts as new: its age is 0, and any
+ * other id in the statement has the age 1. The condition then returns too many rows, but never too few.
+ *
+ * The browser takes its `$1` from the oldest id in `pg_locks`. These ids have no order either, and also count as new.
+ */
+function withCatalogAges(statement: Rel): Rel {
+  const someAge = (test: Carries): boolean =>
+    someInRel(statement, (scalar) =>
+      someScalar(scalar, (part) => isAge(part) && operandsOf(part).some(test)),
+    );
+  if (!someAge(() => true)) return statement;
+  const rels = relsIn(statement);
+  const isOfCatalog = trace(rels, isCatalogXmin);
+  const isOfTable = trace(rels, (scalar) => isXmin(scalar) && !isCatalogXmin(scalar));
+  const locks = rels
+    .flatMap((rel) => (rel.kind === 'function' ? rel.calls : []))
+    .filter(({ fn }) => fn.name === 'pg_lock_status' && fn.routine === undefined)
+    .map(({ column }) => column.id);
+  const isOfLock = trace(rels, (scalar) =>
+    operandsOf(scalar).some((row) => row.kind === 'column' && locks.includes(row.id)),
+  );
+  const asksForChanges = someAge(isOfCatalog);
+  const replace = (part: Scalar): Scalar | undefined => {
+    const id = isAge(part) ? operandsOf(part)[0] : undefined;
+    if (id === undefined || isOfTable(id)) return undefined;
+    const isNew = isOfCatalog(id) || isOfLock(id);
+    if (!isNew && !asksForChanges) return undefined;
+    const operand = rewriteWithSubqueries(id, replace);
+    // As in `age` itself, the id 0 of `relfrozenxid` never grows old.
+    return sessionCall(CATALOG_AGE, INT4, operand, ([xid]) => (isNew || xid === '0' ? 0 : 1));
+  };
+  const inRel = (rel: Rel): Rel =>
+    mapScalars(mapInputs(rel, inRel), (scalar) => rewriteWithSubqueries(scalar, replace));
+  return inRel(statement);
+}
+
+function isAge(scalar: Scalar): boolean {
+  return isBuiltIn(scalar, 'age') && operandsOf(scalar)[0]?.type.oid === XID.oid;
+}
+
+function isBuiltIn(scalar: Scalar, name: string): boolean {
+  return scalar.kind === 'call' && scalar.fn.name === name && scalar.fn.routine === undefined;
+}
+
+/** Returns a test for the expressions whose value comes from a call that `isSource` accepts. */
+function trace(rels: readonly Rel[], isSource: Carries): Carries {
   const ids = new Set<ColumnId>();
   const carries: Carries = (scalar) => {
+    if (isBuiltIn(scalar, CATALOG_AGE)) return false;
     if (scalar.kind === 'column') return ids.has(scalar.id);
     if (scalar.kind === 'subquery') return scalar.column !== undefined && carries(scalar.column);
-    if (scalar.kind === 'call' && categoryOf(scalar.type) !== 'N') return isXmin(scalar);
+    if (scalar.kind === 'call' && categoryOf(scalar.type) !== 'N') return isSource(scalar);
     return (
       scalar.kind !== 'binary' && scalar.type.oid !== BOOL.oid && operandsOf(scalar).some(carries)
     );
@@ -130,12 +185,16 @@ function orderedOperands(scalar: Scalar): readonly Scalar[] {
   return isComparison && ORDERINGS.test(scalar.operator.symbol) ? operandsOf(scalar) : [];
 }
 
-function checkedBinary(scalar: BinaryScalar, carries: Carries): Scalar {
+function checkedBinary(
+  scalar: BinaryScalar,
+  carries: Carries,
+  withOwn: (other: Scalar) => Scalar,
+): Scalar {
   const { left, right, operator, type } = scalar;
   if (!carries(left) && !carries(right)) return scalar;
   if (categoryOf(type) === 'N') refuse();
   if (type.oid !== BOOL.oid) return scalar;
-  const other = ORDERINGS.test(operator.symbol) ? belowAllValues : withOwnXmin;
+  const other = ORDERINGS.test(operator.symbol) ? belowAllValues : withOwn;
   return carries(left) ? { ...scalar, right: other(right) } : { ...scalar, left: other(left) };
 }
 
@@ -147,7 +206,7 @@ function belowAllValues(bound: Scalar): Scalar {
   });
 }
 
-function withOwnXmin(scalar: Scalar): Scalar {
+function withOwnXmin(scalar: Scalar, isOfCatalog: boolean): Scalar {
   const replace = (part: Scalar): Scalar | undefined => {
     if (
       part.kind !== 'call' ||
@@ -155,6 +214,8 @@ function withOwnXmin(scalar: Scalar): Scalar {
       !OWN_ID_FUNCTIONS.test(part.fn.name)
     )
       return undefined;
+    if (isOfCatalog)
+      throw notSupported('the "xmin" of a system catalog cannot be compared with a transaction id');
     return sessionCall(`own xmin for ${part.fn.name}`, part.type, [], (_args, { versions }) => {
       const xmin = BigInt(versions.ownXmin([]));
       return part.type.oid === XID8.oid ? xid8Of(xmin) : xmin;

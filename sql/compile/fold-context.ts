@@ -42,6 +42,8 @@ export const FOLD_CONTEXT: EvalContext = {
     spansOf: noSession,
     constraintDefinition: noSession,
     viewDefinition: noSession,
+    ruleDefinition: noSession,
+    schemaVersion: noSession,
     statisticsDefinition: noSession,
     isStatisticsVisible: noSession,
     identify: noSession,

@@ -97,6 +97,9 @@ export interface CatalogLookups extends ObjectNames {
   fileNodeOf(relation: number): number | null;
   spansOf(relation: number): StoredSpans | null;
   viewDefinition(view: number): string | null;
+  ruleDefinition(rule: number, isPretty: boolean): string | null;
+  /** Returns an opaque text that changes with every schema change that the session sees. */
+  schemaVersion(): string;
   isStatisticsVisible(statistics: number): boolean | null;
   /** Returns the CREATE STATISTICS statement, or only its column list if `isWhole` is false. */
   statisticsDefinition(statistics: number, isWhole: boolean): string | null;

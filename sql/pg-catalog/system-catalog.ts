@@ -56,6 +56,8 @@ export type PinnedTables = Map<number, SortedRows>;
 
 export class SystemCatalog {
   readonly schema: SchemaSnapshot;
+  /** The schema version, and that of the session's temporary objects if it has any. Nodes agree on it. */
+  readonly version: string;
   /** The tables of large objects, if the database has them. Their rows are too many to keep in memory. */
   readonly hidden: readonly TableDescriptor[];
   readonly #tables: LatestTables;
@@ -65,6 +67,7 @@ export class SystemCatalog {
 
   constructor(
     schema: SchemaSnapshot,
+    version: string,
     tables: LatestTables,
     hidden: readonly TableDescriptor[] = [],
     columnCount = 0,
@@ -73,6 +76,7 @@ export class SystemCatalog {
       columnCount * ATTRIBUTE_BYTES > tables.pool.bytesMax * ATTRIBUTES_FRACTION;
     this.hidden = hidden;
     this.schema = schema;
+    this.version = version;
     this.#tables = tables;
   }
 

@@ -198,7 +198,7 @@ function secure(ctx: BindContext, rel: Rel): Rel {
   const secured = withAccessControl(ctx, rel);
   checkStoredCalls(ctx, rel);
   ctx.variables?.noteStatement?.(rel);
-  const mayUseXmin = mentionsVersion(ctx.text) || ctx.views.length > 0;
+  const mayUseXmin = mentionsVersion(ctx.text) || /\bage\b/i.test(ctx.text) || ctx.views.length > 0;
   return withVirtualColumns(ctx, mayUseXmin ? checkXminUses(secured) : secured);
 }
 

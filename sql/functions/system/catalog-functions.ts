@@ -119,8 +119,9 @@ const DEFINITIONS: readonly FunctionEntry[] = [
     const name = objectNames.nameOf(REGROLE.oid, role);
     return /^\d+$/.test(name) ? `unknown (OID=${name})` : simpleNameOfText(name);
   }),
-  constantFunction('pg_get_ruledef', [OID], TEXT, null),
-  constantFunction('pg_get_ruledef', [OID, BOOL], TEXT, null),
+  catalogFunction('pg_get_ruledef', [OID, optional(BOOL)], TEXT, (rule, isPretty, ctx) =>
+    ctx.objectNames.ruleDefinition(rule, isPretty === true),
+  ),
   catalogFunction('pg_get_statisticsobjdef', [OID], TEXT, (id, { objectNames }) =>
     objectNames.statisticsDefinition(id, true),
   ),

@@ -38,7 +38,12 @@ import type {
   TableDescriptor,
 } from '../../catalog/descriptors.ts';
 import { storageIdOf } from '../../catalog/descriptors.ts';
-import { plainName, relationOfText, simpleNameOfText } from '../../parser/names/relation-names.ts';
+import {
+  fullName,
+  plainName,
+  relationOfText,
+  simpleNameOfText,
+} from '../../parser/names/relation-names.ts';
 import { NO_TYPES, resolveAnyType, writtenType } from '../../catalog/types/type-names.ts';
 import type { FindType } from '../../catalog/catalog-names.ts';
 import { permissionDenied } from '../../catalog/roles/denials.ts';
@@ -81,6 +86,7 @@ export interface Naming {
 
 export class CatalogObjectNames implements CatalogLookups {
   readonly #schema: SchemaSnapshot;
+  readonly #schemaVersion: string;
   readonly #path: readonly string[];
   readonly #namings: ReadonlyMap<number, Naming>;
   readonly privileges: PrivilegeLookups;
@@ -102,7 +108,9 @@ export class CatalogObjectNames implements CatalogLookups {
     searchPath: readonly string[],
     user: CallingUser,
     today = schema,
+    schemaVersion = '',
   ) {
+    this.#schemaVersion = schemaVersion;
     this.#schema = schema;
     this.#user = user;
     this.partitions = new PartitionLookups(schema, (oid) => this.nameOf(REGCOLLATION.oid, oid));
@@ -368,6 +376,17 @@ export class CatalogObjectNames implements CatalogLookups {
     const view = definitionOf(this.#descriptor(oid));
     if (view === undefined) return null;
     return ` ${deparseView(view, (id) => this.#schema.descriptor(id))};`;
+  }
+
+  ruleDefinition(oid: number, isPretty: boolean): string | null {
+    const view = this.#schema.withoutIndexes.find((each) => definitionOf(each)?.ruleOid === oid);
+    if (view === undefined) return null;
+    const name = isPretty ? this.relationDisplayName(view) : fullName(view);
+    return `CREATE RULE "_RETURN" AS\n    ON SELECT TO ${name} DO INSTEAD ${this.viewDefinition(view.id)}`;
+  }
+
+  schemaVersion(): string {
+    return this.#schemaVersion;
   }
 
   identify(address: ObjectAddress): ObjectIdentity | undefined {

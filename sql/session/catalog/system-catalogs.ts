@@ -24,6 +24,12 @@ import { threshold } from '../../../base/thresholds.ts';
 /** Number of catalog versions cached: the newest, and older ones that transactions with older snapshots still see. */
 const STATES_MAX = threshold('system-catalogs.STATES_MAX', 3, 1);
 
+interface Label {
+  readonly schemaVersion: string;
+  /** The cache key. It also covers the statistics, whose version differs between nodes. */
+  readonly name: string;
+}
+
 interface Version {
   readonly name: string;
   readonly state: CatalogState;
@@ -90,13 +96,17 @@ export class SystemCatalogs {
 
   *#find(catalog: TxnCatalog): Steps<SystemCatalog> {
     const stored = yield* catalog.withoutReadSet(catalog.version());
-    const name = `${stored} ${this.#ports.cache.statistics.version}`;
+    const { hasChanged, temporary } = catalog;
+    const schemaVersion = temporary?.isInUse === true ? `${stored} ${temporary.version}` : stored;
+    const label = {
+      schemaVersion,
+      name: `${schemaVersion} ${this.#ports.cache.statistics.version}`,
+    };
+    const { name } = label;
     // A state with uncommitted changes must not be cached under its version. Other changes may commit before this
     // transaction does, and that version would then include them too.
-    const { hasChanged, temporary } = catalog;
     const owner = hasChanged ? catalog : temporary?.isInUse === true ? temporary : undefined;
-    if (owner !== undefined)
-      return yield* this.#privateTo(owner, catalog, `${name} ${temporary?.version}`);
+    if (owner !== undefined) return yield* this.#privateTo(owner, catalog, label);
     const known = this.#shared.get(name);
     if (known !== undefined) {
       // A state that is known to hold at a later snapshot stays usable after older row versions are collected.
@@ -104,7 +114,7 @@ export class SystemCatalogs {
         this.#latest = { ...known.state, view: catalog.view };
       return known.found;
     }
-    const read = yield* this.#read(catalog, name, this.#latest);
+    const read = yield* this.#read(catalog, label, this.#latest);
     // Another session may have cached the same version during the read.
     const version = this.#shared.get(name) ?? read;
     this.#shared.set(name, version);
@@ -114,23 +124,33 @@ export class SystemCatalogs {
   *#privateTo(
     owner: TxnCatalog | TemporaryStore,
     catalog: TxnCatalog,
-    name: string,
+    label: Label,
   ): Steps<SystemCatalog> {
     const known = this.#private.get(owner);
-    if (known?.name === name) return known.found;
-    const version = yield* this.#read(catalog, name, known?.state ?? this.#latest);
+    if (known?.name === label.name) return known.found;
+    const version = yield* this.#read(catalog, label, known?.state ?? this.#latest);
     this.#private.set(owner, version);
     return version.found;
   }
 
-  *#read(catalog: TxnCatalog, name: string, from: CatalogState | undefined): Steps<Version> {
+  *#read(
+    catalog: TxnCatalog,
+    { name, schemaVersion }: Label,
+    from: CatalogState | undefined,
+  ): Steps<Version> {
     const state = yield* readState(this.#ports, catalog, from);
     this.#latest = state;
     this.#charge.resize(state.bytes);
     return {
       name,
       state,
-      found: new SystemCatalog(state.schema, this.#tables, state.hidden, state.columnCount),
+      found: new SystemCatalog(
+        state.schema,
+        schemaVersion,
+        this.#tables,
+        state.hidden,
+        state.columnCount,
+      ),
     };
   }
 }

@@ -333,12 +333,12 @@ export class SessionEvalContext implements EvalContext {
 
   *findObjects(): Steps<void> {
     const { searchPath, user } = this.#ctx.settings.config;
-    const { schema } = yield* systemCatalog(this.#ctx);
+    const { schema, version } = yield* systemCatalog(this.#ctx);
     const isPast = this.#ctx.block?.asOf !== undefined;
     const today = isPast ? (yield* newestSystemCatalog(this.#ctx)).schema : schema;
     const isConnectedTo = (database: string): boolean => isCurrentDatabase(this.#ctx, database);
     const caller = { oid: user.oid, name: user.name, isConnectedTo };
-    this.#objectNames = new CatalogObjectNames(schema, searchPath, caller, today);
+    this.#objectNames = new CatalogObjectNames(schema, searchPath, caller, today, version);
   }
 
   bytesIn(spans: readonly Span[]): number {
