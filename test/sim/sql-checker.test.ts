@@ -18,6 +18,15 @@ const RARE: readonly (readonly [readonly string[], Partial<SimulatedOptions>])[]
     ['txnsOptimisticFailed'],
     { moves: ['update a row'], settings: { contentionOff: ['lock-history'], shortcutsOff: [] } },
   ],
+  [
+    ['reservation: an idle holder lost it'],
+    {
+      moves: ['read, then write back', 'count, then insert'],
+      pauseMaxMs: 3000,
+      length: 20,
+      settings: { contentionOff: [], shortcutsOff: [] },
+    },
+  ],
 ];
 
 describe('the SQL checker, on 3 and 6 nodes, with and without faults', () => {

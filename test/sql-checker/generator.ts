@@ -67,6 +67,8 @@ export interface Conditions {
   readonly theme?: string | undefined;
   /** The names of the only moves of that theme to use. */
   readonly moves?: readonly string[] | undefined;
+  /** The longest pause before a message, if clients should be idle for longer than usual. */
+  readonly pauseMaxMs?: number | undefined;
 }
 
 export function* drawRounds(random: Random, conditions: Conditions): Generator<Round, never> {
@@ -95,7 +97,7 @@ export function* drawRounds(random: Random, conditions: Conditions): Generator<R
       timeShare: conditions.hasExactClocks ? dice.pick(0, 0.3, 0.8) : 0,
       lockShare: dice.pick(0, 0, 0.7),
       forms: [dice.pick(...FORMS), dice.pick(...FORMS)],
-      pauseMaxMs: dice.pick(0, 5, 20),
+      pauseMaxMs: conditions.pauseMaxMs ?? dice.pick(0, 5, 20),
       chainShare: dice.pick(0, 0.1, 0.6),
       cutShares: [dice.pick(1, 1, 0), dice.pick(1, 0.5, 0)],
       tuning: dice

@@ -30,6 +30,7 @@ export interface SimulatedOptions {
   readonly seed: number;
   readonly theme?: string | undefined;
   readonly moves?: Conditions['moves'];
+  readonly pauseMaxMs?: Conditions['pauseMaxMs'];
   readonly settings?: SimulationOptions['settings'];
   readonly thresholds?: SimulationOptions['thresholds'];
   readonly broken?: Rule | undefined;
@@ -45,11 +46,12 @@ const PLAYERS = 2;
 const MINUTES = { calm: 0.06, faulty: 0.25 };
 
 /** Every four consecutive seeds cover 3 and 6 nodes, with and without faults. */
-function conditionsOf({ seed, theme, moves }: SimulatedOptions): Conditions {
+function conditionsOf({ seed, theme, moves, pauseMaxMs }: SimulatedOptions): Conditions {
   const hasFaults = seed % 2 === 0;
   const needsExactClocks = THEMES.some((each) => each.name === theme && each.needsExactClocks);
   const nodes = seed % 4 < 2 ? 3 : 6;
-  return { nodes, hasFaults, hasExactClocks: needsExactClocks || seed % 3 === 0, theme, moves };
+  const hasExactClocks = needsExactClocks || seed % 3 === 0;
+  return { nodes, hasFaults, hasExactClocks, theme, moves, pauseMaxMs };
 }
 
 /** Returns the report of the first failure, or undefined if every round is strictly serializable. */
