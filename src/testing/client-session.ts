@@ -28,19 +28,23 @@ export class ClientSession extends EventEmitter implements TypeParsers {
     this.#onEnd(undefined);
     return Promise.resolve();
   };
+  /** Sequelize listens here while it connects, and `pg.Pool` destroys the stream when connecting takes too long. */
+  readonly connection = Object.assign(new EventEmitter(), { stream: { destroy: this.close } });
   /** Set by the pool for each checkout. */
   release: (destroy?: unknown) => void = () => undefined;
   /** Tells the pool that the session has ended. `error` is undefined if the application closed it. */
   onEnd: ((error: Error | undefined) => void) | undefined;
   readonly #open: () => Promise<Link>;
+  readonly #types: TypeParsers | undefined;
   readonly #parsers = new Map<number, Parser>();
   /** The text of each named statement. */
   readonly #statements = new Map<string, string>();
   #link: Link | undefined;
   #hasEnded = false;
 
-  constructor(open: () => Promise<Link>) {
+  constructor(open: () => Promise<Link>, types?: TypeParsers) {
     super();
+    this.#types = types;
     this.#open = open;
   }
 
@@ -81,7 +85,7 @@ export class ClientSession extends EventEmitter implements TypeParsers {
   }
 
   getTypeParser(oid: number, format: 'text' | 'binary' = 'text'): Parser {
-    return this.#parsers.get(oid) ?? defaultParsers().getTypeParser(oid, format);
+    return this.#parsers.get(oid) ?? (this.#types ?? defaultParsers()).getTypeParser(oid, format);
   }
 
   setTypeParser(oid: number, format: string | Parser, parser?: Parser): void {

@@ -162,8 +162,7 @@ export class ClusterPool extends EndpointPool {
 
   async findRaces(work: () => unknown, options: FindRacesOptions = {}): Promise<Race[]> {
     this.#checkOpen();
-    const sqlMs = (): number => this.#wallMs() + (this.#runtime ?? this.#origin).dateOffsetMs;
-    return findRaces(this.#recorder, sqlMs, work, options);
+    return findRaces(this.#recorder, work, options);
   }
 
   close(): Promise<void> {

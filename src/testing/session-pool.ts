@@ -11,7 +11,7 @@ import { ClientSession, emitLater } from './client-session.ts';
 import type { Link } from './connection.ts';
 import { DatabaseError } from './database-error.ts';
 import { inheritFromPg, loadedPg } from './pg-package.ts';
-import type { Call } from './query-call.ts';
+import type { Call, TypeParsers } from './query-call.ts';
 import { dispatchQuery, withCallback } from './query-call.ts';
 import type { TransactionBody } from './transaction.ts';
 import { transactionMethod } from './transaction.ts';
@@ -63,8 +63,8 @@ export class SessionPool extends EventEmitter {
       ? transactionMethod((call) => this.#runShared(call))
       : (body) => this.#transactionOnCheckout(body);
     this.Client = class extends ClientSession {
-      constructor() {
-        super(() => source.open(false));
+      constructor(config?: { readonly types?: TypeParsers }) {
+        super(() => source.open(false), config?.types);
       }
     };
   }

@@ -2,7 +2,7 @@
  * The public types of `quorate/testing`. This file imports only the types of `pg`, so that users never compile
  * Quorate's internal types.
  */
-import type { FieldDef, Pool, PoolClient } from 'pg';
+import type { Client, ClientConfig, FieldDef, Pool, PoolClient } from 'pg';
 
 export interface ForkOptions {
   /** The port of `url` on 127.0.0.1, which is then opened immediately. Default: any free port, opened on first use. */
@@ -87,6 +87,11 @@ export interface TestPool extends Pool, Transactional {
   query: Query;
   /** Checks out a separate session. */
   connect: (() => Promise<Session>) & Pool['connect'];
+  /**
+   * A replacement for `pg.Client` that opens its sessions here, for libraries that have their own pool, such as TypeORM
+   * and Sequelize. Only the option `types` has an effect.
+   */
+  readonly Client: new (config?: ClientConfig) => Client;
 }
 
 /** A target for queries: a cluster, or one of its nodes. */
@@ -146,8 +151,9 @@ export interface Cluster extends Endpoint, AsyncDisposal {
 
 /** One transaction runs `read` and `write`. On PostgreSQL, another can commit `concurrentWrite` unseen by that read. */
 export interface Race {
-  readonly kind: 'lost update' | 'write skew' | 'check-then-insert';
+  readonly kind: 'lost update' | 'write skew' | 'check-then-insert' | 'stale read' | 'read skew';
   readonly read: string;
+  /** In a read skew, this is the second read, which does see the other transaction. */
   readonly write: string;
   readonly concurrentWrite: string;
   /** The table and the row that `concurrentWrite` wrote. The values are texts, cut to 60 characters. */

@@ -55,6 +55,8 @@ describe.runIf(wantsProgram('the race scenarios', whyNoPostgres('15')))('on Post
     );
     const { rows } = await observer.query({ text: scenario.invariant, rowMode: 'array' });
     expect(failures.filter((code) => code !== '23505')).toEqual([]);
-    expect(rows[0]?.[0] === true && failures.length === 0).toBe(scenario.race === undefined);
+    expect(rows[0]?.[0] === true && failures.length === 0).toBe(
+      scenario.race === undefined || scenario.isHarmless === true,
+    );
   });
 });

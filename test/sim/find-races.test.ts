@@ -40,11 +40,13 @@ describe.each(RACE_SCENARIOS)('$name', (scenario) => {
       [3, 1],
       [1, 1],
     ]) {
-      const races = await db.findRaces(() =>
-        play(
-          scenario,
-          nodes.map((node) => db.node(node)),
-        ),
+      const races = await db.findRaces(
+        () =>
+          play(
+            scenario,
+            nodes.map((node) => db.node(node)),
+          ),
+        { known: scenario.known ?? [] },
       );
       const shown = `nodes ${nodes.join()}\n${races.map(({ message }) => message).join('\n')}`;
       expect(
@@ -176,12 +178,11 @@ it('compares two statements that insert many rows', async () => {
 describe('a column with the time of the last change', () => {
   /** Runs two transactions that read a row and then assign to it. `$1` is the process's current time. */
   async function racesOf(type: string, read: string, ...sets: string[]): Promise<string[]> {
-    const db = await base.fork({ now: '2031-05-06T07:08:09Z' });
+    const db = await base.fork();
     await db.query(`CREATE TABLE cards (id int PRIMARY KEY, a int, b int, at ${type});
       INSERT INTO cards VALUES (1, 0, 0, '2020-01-01')`);
     const edit = (set: string) =>
       db.transaction(async (tx) => {
-        await tx.query("SET LOCAL TimeZone = 'Asia/Tokyo'");
         await tx.query(read);
         await tx.query(
           `UPDATE cards SET ${set} WHERE id = 1`,
@@ -198,33 +199,70 @@ describe('a column with the time of the last change', () => {
 
   it.each([
     ['timestamptz', '$1'],
-    ['timestamptz(0)', 'now()'],
-    ['timestamp', '$1'],
     ['timestamp', 'clock_timestamp()'],
   ])('is no lost update as a %s that receives %s', async (type, now) => {
     const [atomic, constant] = [`a = a + 1, at = ${now}`, `a = 5, at = ${now}`];
-    expect(await racesOf(type, ALL, atomic, atomic)).toEqual(['write skew: a']);
+    expect(await racesOf(type, ALL, atomic, atomic)).toEqual(['stale read: a,at']);
     expect(await racesOf(type, ALL, constant, constant.replace('5', '6'))).toEqual([
       'lost update: a',
     ]);
     expect(await racesOf(type, ALL, constant, `b = 5, at = ${now}`)).toEqual([
-      expect.stringMatching(/^write skew: [ab]$/),
+      expect.stringMatching(/^stale read: [ab](,at)?$/),
     ]);
+    expect(await racesOf(type, 'SELECT id, b FROM cards', atomic, atomic)).toEqual([]);
   });
 
   it('need not be read again under the lock', async () => {
-    const [read, set] = [
-      `${ALL}; SELECT a FROM cards WHERE id = 1 FOR UPDATE`,
-      'a = a + 1, at = now()',
-    ];
-    expect(await racesOf('timestamptz', read, set, set)).toEqual([]);
+    const read = `${ALL}; SELECT a FROM cards WHERE id = 1 FOR UPDATE`;
+    expect(await racesOf('timestamptz', read, 'a = 5, at = $1', 'a = 6, at = $1')).toEqual([
+      expect.stringMatching(/^stale read: a/),
+    ]);
   });
 
-  it('is reported if it receives another time, or is all that was checked', async () => {
-    const [later, now] = ["at = now() + interval '1 hour'", 'at = now()'];
-    expect(await racesOf('timestamptz', ALL, later, later)).toEqual(['lost update: at']);
-    expect(await racesOf('timestamptz', ALL, now, now)).toEqual(['write skew: at']);
+  it.each(['now()', "now() + interval '1 hour'"])(
+    'is a stale read if nothing else changes, and it receives %s',
+    async (time) => {
+      const set = `at = ${time}`;
+      expect(await racesOf('timestamptz', ALL, set, set)).toEqual(['stale read: at']);
+    },
+  );
+});
+
+it('finds the read skew of a READ ONLY transaction, which is no copy of the writer', async () => {
+  const db = await base.fork();
+  const reader = await db.connect();
+  const [first, second] = [1, 2].map((id) => `SELECT n FROM counters WHERE id = ${id}`);
+  const beside = (last: string) =>
+    db.findRaces(async () => {
+      await reader.query(`BEGIN READ ONLY; ${first}`);
+      await db.query('UPDATE counters SET n = n + 1');
+      await reader.query(`${last}; COMMIT`);
+    });
+  const races = await beside(must(second));
+  expect(races).toMatchObject([{ kind: 'read skew', read: first, write: second, columns: ['n'] }]);
+  expect(races[0]?.message).toContain(`the first one reads:    ${second}`);
+  expect(await beside('SELECT note FROM counters')).toEqual([]);
+  const afterWriter = async () => {
+    await reader.query('BEGIN READ ONLY');
+    await play(LOST_UPDATE, [db]);
+    await reader.query(`${first}; COMMIT`);
+  };
+  expect(await db.findRaces(afterWriter)).toEqual([]);
+  await db.close();
+});
+
+it('calls an edit of another column a stale read, also if that edit has failed', async () => {
+  const db = await base.fork();
+  const [one, other] = await Promise.all([db.connect(), db.connect()]);
+  const races = await db.findRaces(async () => {
+    for (const each of [one, other]) await each.query('BEGIN; SELECT * FROM counters WHERE id = 1');
+    await other.query('UPDATE counters SET n = 1 WHERE id = 1; COMMIT');
+    const edit = one.query("UPDATE counters SET note = 'a' WHERE id = 1");
+    await expect(edit).rejects.toMatchObject({ code: '40001' });
+    await one.query('ROLLBACK');
   });
+  expect(races).toMatchObject([{ kind: 'stale read', columns: ['n'] }]);
+  await db.close();
 });
 
 it('omits large values from the row', async () => {

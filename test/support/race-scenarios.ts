@@ -1,14 +1,20 @@
 /**
  * Pairs of transactions for `findRaces`. Each has an invariant that any serial order keeps. Those with a `race` break it
- * on PostgreSQL at READ COMMITTED, and the others keep it.
+ * on PostgreSQL at READ COMMITTED, unless they are harmless, and the others keep it.
  */
+import type { KnownRace, Race } from '../../src/testing/index.ts';
+
 type Row = Record<'id' | 'n' | 'version', number> & { is_open: boolean };
 type Sql = (text: string, ...values: unknown[]) => Promise<Row[] & { 0: Row }>;
 type Client = (sql: Sql, index: number) => Promise<unknown>;
 
 export interface RaceScenario {
   readonly name: string;
-  readonly race?: 'lost update' | 'write skew' | 'check-then-insert' | undefined;
+  readonly race?: Race['kind'] | undefined;
+  /** True if the application does not use the values that are reported, so that PostgreSQL keeps the invariant. */
+  readonly isHarmless?: boolean;
+  /** Harmless reports that may come beside `race`. */
+  readonly known?: readonly KnownRace[];
   readonly begin?: string;
   /** Both clients run `first`, unless there is a `second`. */
   readonly first: Client;
@@ -60,7 +66,10 @@ const ON_CALL = 'SELECT count(*) = 1 FROM doctors WHERE ward = 1 AND on_call';
 const ONE_USER = 'SELECT count(*) = 1 FROM users';
 const ONE_BOOKING = 'SELECT count(*) = 1 FROM bookings';
 const IN_CREDIT = 'SELECT n = 0 FROM counters WHERE id = 3';
+const DISTINCT_DAYS = 'SELECT count(DISTINCT day) = 2 FROM bookings';
+const SUMMED = 'SELECT day = 10 FROM bookings';
 const RUN_ONCE = 'SELECT max(runs) = 1 FROM jobs';
+const UNUSED_STOCK = { known: [{ kind: 'stale read', read: STOCK }] } as const;
 
 const addOne =
   (read = READ, table = 'counters'): Client =>
@@ -132,6 +141,21 @@ const buyOnce =
     if ((await sql('SELECT FROM bookings WHERE room = 1')).length === 0)
       await takeStock(count, only('INSERT INTO bookings VALUES (1, 1)'))(sql, i);
   };
+/** Books the day with the number that it has read before `update`. */
+const drawNumber =
+  (update: string): Client =>
+  async (sql) => {
+    const [{ n }] = await sql(READ);
+    await sql(update);
+    await sql('INSERT INTO bookings VALUES (1, $1)', n);
+  };
+const transfer: Client = (sql) => sql('UPDATE counters SET n = 5 WHERE id IN (1, 3)');
+const sumUp: Client = async (sql) => {
+  const [one] = await sql(READ);
+  await sql('SELECT 1');
+  const [other] = await sql(STOCK);
+  await sql('INSERT INTO bookings VALUES (1, $1)', one.n + other.n);
+};
 const only =
   (text: string): Client =>
   (sql) =>
@@ -197,6 +221,18 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       ),
       COUNTED,
     ],
+    [
+      'a payment beside one with another check',
+      pay(),
+      ONE_BOOKING,
+      {
+        second: async (sql, i) => {
+          if ((await sql('SELECT FROM counters WHERE id = 3 AND n >= 10')).length === 0) return;
+          await sql('UPDATE counters SET n = 0 WHERE id = 3');
+          await sql('INSERT INTO bookings VALUES (1, $1)', i);
+        },
+      },
+    ],
     ['a payment that reloads its row', pay(STOCK), ONE_BOOKING],
     ['a reload after an insert', pay('INSERT INTO users DEFAULT VALUES', STOCK), ONE_BOOKING],
     ['a reload with FOR KEY SHARE', pay(`${STOCK} FOR KEY SHARE`), ONE_BOOKING],
@@ -223,9 +259,19 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'write back after a checked decrement of the last items',
       after(STOCK, buyAndCount(5)),
       COUNTED,
+      UNUSED_STOCK,
     ],
   ]),
   ...racy('write skew', [
+    [
+      'a copy of a value that another transaction sets in both rows',
+      async (sql) => {
+        const [{ n }] = await sql(READ);
+        await sql('UPDATE counters SET n = $1 WHERE id = 2', n);
+      },
+      'SELECT count(DISTINCT n) = 1 FROM counters WHERE id < 3',
+      { second: only('UPDATE counters SET n = 7 WHERE id < 3') },
+    ],
     [
       'a total that is computed from its lines',
       after(
@@ -266,7 +312,6 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       },
       ONE_BOOKING,
     ],
-    ['an overdraft', withdraw(), IN_CREDIT],
     ['a job that is claimed twice', runJob(), RUN_ONCE],
     [
       'a booking of a room that is being closed',
@@ -309,7 +354,12 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       },
       'SELECT count(*) = 3 FROM jobs',
     ],
-    ['one order per customer, after a read of the stock', after(STOCK, buyOnce(1)), ONE_BOOKING],
+    [
+      'one order per customer, after a read of the stock',
+      after(STOCK, buyOnce(1)),
+      ONE_BOOKING,
+      UNUSED_STOCK,
+    ],
     ['a sign-up', signUp(), ONE_USER],
     ['FOR UPDATE of a missing row', signUp(' FOR UPDATE'), ONE_USER],
     ['a booking without a unique index', book, ONE_BOOKING],
@@ -331,18 +381,36 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'SELECT visits = 2 FROM users',
     ],
   ]),
-  ...racy(undefined, [
-    ['FOR UPDATE', addOne(`${READ} FOR UPDATE`), COUNTED],
+  ...racy('stale read', [
+    ['an overdraft', withdraw(), IN_CREDIT],
     [
-      'FOR UPDATE in a scan',
-      addOne('SELECT n FROM counters WHERE id < 2 FOR NO KEY UPDATE'),
+      'a number from before an increment, beside one from RETURNING',
+      drawNumber(INCREMENT),
+      DISTINCT_DAYS,
+      {
+        second: only(
+          `WITH i AS (${INCREMENT} RETURNING n) INSERT INTO bookings SELECT 1, n - 1 FROM i`,
+        ),
+      },
+    ],
+    ['a number from before an increment', drawNumber(INCREMENT), DISTINCT_DAYS],
+    [
+      'a number from before a conditional increment',
+      drawNumber(`${INCREMENT} AND n < 5`),
+      DISTINCT_DAYS,
+    ],
+    [
+      'a value from before the lock',
+      async (sql) => {
+        const [{ n }] = await sql(READ);
+        await sql(`${READ} FOR UPDATE`);
+        await sql('UPDATE counters SET n = $1 WHERE id = 1', n + 1);
+      },
       COUNTED,
     ],
-    [
-      'FOR UPDATE of a partition',
-      addOne('SELECT n FROM parts WHERE id + 0 = 1 FOR UPDATE', 'parts'),
-      'SELECT sum(n) = 2 FROM parts',
-    ],
+  ]),
+  ...racy('stale read', [
+    ['an increment after a read', after(READ, only(INCREMENT)), COUNTED],
     ['FOR UPDATE after a plain read', after(READ, addOne(`${READ} FOR UPDATE`)), COUNTED],
     [
       'a second check under an advisory lock',
@@ -359,6 +427,63 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
           await after('SELECT FROM rooms WHERE id = 1 FOR UPDATE', pay())(sql, i);
       },
       ONE_BOOKING,
+    ],
+    [
+      'a checkout with enough stock for both',
+      after(STOCK, takeStock(1, only('INSERT INTO bookings VALUES (1, 1)'))),
+      'SELECT n = 8 FROM counters WHERE id = 3',
+    ],
+    [
+      'SKIP LOCKED after a count',
+      after("SELECT count(*) FROM jobs WHERE state = 'new'", runJob(' FOR UPDATE SKIP LOCKED')),
+      RUN_ONCE,
+    ],
+  ]).map((scenario) => ({ ...scenario, isHarmless: true })),
+  ...racy('read skew', [
+    ['a sum of two reads beside a transfer', sumUp, SUMMED, { second: transfer }],
+    [
+      'a sum of two reads, and an accepted stale read',
+      async (sql, i) => {
+        await sql('SELECT version FROM counters WHERE id = 2');
+        await sumUp(sql, i);
+        await sql('UPDATE counters SET version = version + 1 WHERE id = 2');
+      },
+      SUMMED,
+      {
+        second: only('UPDATE counters SET n = 5, version = version + 1'),
+        known: [{ kind: 'stale read' }],
+      },
+    ],
+  ]),
+  ...racy(undefined, [
+    [
+      'a sum of two reads at REPEATABLE READ',
+      sumUp,
+      SUMMED,
+      { second: transfer, begin: 'BEGIN ISOLATION LEVEL REPEATABLE READ' },
+    ],
+    [
+      'a sum of two reads under a lock',
+      after('SELECT pg_advisory_xact_lock(1)', sumUp),
+      SUMMED,
+      { second: after('SELECT pg_advisory_xact_lock(1)', transfer) },
+    ],
+    [
+      'a read of a whole row beside an update of another column',
+      after('SELECT * FROM counters WHERE id = 1', only(INCREMENT)),
+      'SELECT n = 1 AND version = 1 FROM counters WHERE id = 1',
+      { second: only('UPDATE counters SET version = 1 WHERE id = 1') },
+    ],
+    ['FOR UPDATE', addOne(`${READ} FOR UPDATE`), COUNTED],
+    [
+      'FOR UPDATE in a scan',
+      addOne('SELECT n FROM counters WHERE id < 2 FOR NO KEY UPDATE'),
+      COUNTED,
+    ],
+    [
+      'FOR UPDATE of a partition',
+      addOne('SELECT n FROM parts WHERE id + 0 = 1 FOR UPDATE', 'parts'),
+      'SELECT sum(n) = 2 FROM parts',
     ],
     [
       'FOR KEY SHARE before a conditional decrement',
@@ -402,11 +527,6 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
     ],
     ['a read after an increment', after(INCREMENT, only(READ)), COUNTED],
     [
-      'a checkout with enough stock for both',
-      after(STOCK, takeStock(1, only('INSERT INTO bookings VALUES (1, 1)'))),
-      'SELECT n = 8 FROM counters WHERE id = 3',
-    ],
-    [
       'write back after a decrement that only one can make',
       buyAndCount(10),
       'SELECT n = 1 FROM counters WHERE id = 1',
@@ -415,6 +535,7 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'one order per customer, of the last items, after a read of the stock',
       after(STOCK, buyOnce(10)),
       ONE_BOOKING,
+      { known: [{ kind: 'read skew', read: STOCK }] },
     ],
     ['write back after the lock of a decrement', takeStock(1, addOne()), COUNTED],
     [
@@ -450,11 +571,6 @@ export const RACE_SCENARIOS: readonly RaceScenario[] = [
       'SELECT n = (SELECT count(*) FROM bookings) FROM counters WHERE id = 1',
     ],
     ['a job that is claimed on condition', runJob('', " AND state = 'new'"), RUN_ONCE],
-    [
-      'SKIP LOCKED after a count',
-      after("SELECT count(*) FROM jobs WHERE state = 'new'", runJob(' FOR UPDATE SKIP LOCKED')),
-      RUN_ONCE,
-    ],
     ['SKIP LOCKED', runJob(' FOR UPDATE SKIP LOCKED'), RUN_ONCE],
     ['an advisory lock', after('SELECT pg_advisory_xact_lock(1)', goOffCall()), ON_CALL],
     ['a table lock', after('LOCK TABLE bookings IN EXCLUSIVE MODE', book), ONE_BOOKING],

@@ -30,6 +30,8 @@ export interface Transaction {
 
 interface WrappedError {
   readonly cause?: unknown;
+  readonly driverError?: unknown;
+  readonly parent?: unknown;
   readonly meta?: { readonly driverAdapterError?: unknown };
   readonly originalCode?: string;
 }
@@ -51,14 +53,18 @@ export function sessionKeyOf({ client, session }: Exchange): string {
 }
 
 /**
- * Returns true if `error` is a transient error or wraps one. Applications and Drizzle put the original in `cause`.
- * Prisma keeps only its SQLSTATE, as `meta.driverAdapterError.cause.originalCode`.
+ * Returns true if `error` is a transient error or wraps one. Applications and Drizzle put the original in `cause`,
+ * TypeORM in `driverError`, and Sequelize in `parent`. Prisma keeps only its SQLSTATE, as
+ * `meta.driverAdapterError.cause.originalCode`.
  */
 export function isCausedByTransientError(error: unknown, depth = 0): boolean {
   if (typeof error !== 'object' || error === null || depth > CAUSES_MAX) return false;
-  const { cause, meta, originalCode } = error as WrappedError;
+  const { cause, driverError, parent, meta, originalCode } = error as WrappedError;
   if (isTransientError(error) || TRANSIENT_ERRORS.test(originalCode ?? '')) return true;
-  return isCausedByTransientError(cause ?? meta?.driverAdapterError, depth + 1);
+  return isCausedByTransientError(
+    cause ?? driverError ?? parent ?? meta?.driverAdapterError,
+    depth + 1,
+  );
 }
 
 export function transactionsOf(history: readonly HistoryEvent[]): Transaction[] {

@@ -10,7 +10,9 @@ export function scenarioPool(open: LinkSource['open']): TestPool {
     isPinned: false,
     sharesTransactions: true,
     url: () => {
-      throw new Error('the clients of explore() have no URL; use the client itself as the pool');
+      throw new Error(
+        'the clients of explore() have no URL; use the client itself as the pool, or its class Client in place of pg.Client',
+      );
     },
   });
   return pool as unknown as TestPool;

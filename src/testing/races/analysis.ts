@@ -6,22 +6,24 @@
  * was read, and the first continues with a write that conflicts with the other. The locks that the first one holds at
  * its read must let the other run.
  *
- * Quorate often lets the second transaction wait instead. It then sees the first one's write and may skip its own. If
- * both have sent the same statements up to that read, it is assumed that it would have gone on like the first.
+ * Quorate often lets the second transaction wait instead. It then sees the first one's write and may skip its own. If it
+ * has written nothing, or has sent the same statements up to that read, it is assumed that it would have gone on like
+ * the first.
+ *
+ * Every value that is read counts as used, because the statements do not show what the application does with it.
  */
 import { excludes } from '../../../base/kv/lock-strength.ts';
 import { attempt } from '../../../base/kv/read-filter.ts';
 import { storageIdOf } from '../../../sql/catalog/descriptors.ts';
 import { compileRawDecoder } from '../../../sql/rowcodec/row-value.ts';
 import type { Race } from '../types.ts';
-import type { CurrentTimeTest } from './call-period.ts';
 import type { History, Lock, Read, Step, Write } from './history.ts';
 
 export interface Finding {
   readonly kind: Race['kind'];
   readonly read: Read;
-  /** The write of the reading transaction. */
-  readonly write: Write;
+  /** The write of the reading transaction, or its second read in a read skew. */
+  readonly write: Write | Read;
   /** The write of the other transaction, which the read can miss. */
   readonly missed: Write;
   /** The columns of `missed` that cause the race. Empty for an insert or a delete. */
@@ -31,10 +33,7 @@ export interface Finding {
 /** The work for a pair is at most the square of its steps, reads and writes. This much takes several seconds. */
 const COMPARISONS_MAX = 20_000_000;
 
-export function* findingsIn(
-  histories: readonly History[],
-  isNow: CurrentTimeTest,
-): Iterable<Finding> {
+export function* findingsIn(histories: readonly History[]): Iterable<Finding> {
   let comparisons = 0;
   for (const [one, other] of overlapping(histories)) {
     if (!one.isCommitted && !other.isCommitted) continue;
@@ -45,11 +44,23 @@ export function* findingsIn(
         `findRaces would have to make more than ${COMPARISONS_MAX} comparisons; run fewer or smaller transactions at once`,
       );
     }
-    const seen = [...splitSchedules(one, other, isNow), ...splitSchedules(other, one, isNow)];
-    yield* seen.length > 0
-      ? seen
-      : [...sameCode(one, other, isNow), ...sameCode(other, one, isNow)];
+    yield* findingsOfPair(one, other);
   }
+}
+
+/**
+ * A later search has weaker evidence, and would mostly repeat the races of an earlier one. A stale read does not end
+ * the search, because it is often accepted as harmless, and must not hide a race on another row.
+ */
+function findingsOfPair(one: History, other: History): readonly Finding[] {
+  let findings: readonly Finding[] = [];
+  for (const search of [splitSchedules, sameCode, readSkews]) {
+    const keys = new Set(findings.map(({ missed }) => missed.key));
+    const found = [...search(one, other), ...search(other, one)];
+    findings = [...findings, ...found.filter(({ missed }) => !keys.has(missed.key))];
+    if (findings.some(({ kind }) => kind !== 'stale read')) break;
+  }
+  return findings;
 }
 
 function sizeOf({ steps, reads, writes }: History): number {
@@ -66,98 +77,127 @@ function* overlapping(histories: readonly History[]): Iterable<readonly [History
 }
 
 /** Returns the races in which `other` runs right after a read of `own`. */
-function* splitSchedules(own: History, other: History, isNow: CurrentTimeTest): Iterable<Finding> {
+function* splitSchedules(own: History, other: History): Iterable<Finding> {
   if (own.reads.length === 0 || own.writes.length === 0 || isStoppedBy(own, other)) return;
   const blockedAt = firstExclusion(own.locks, other.locks);
   const [ownKeys, otherKeys] = [writtenKeys(own), writtenKeys(other)];
   const unseen = own.writes.filter(
     (write) =>
-      other.reads.some((read) => misses(read, write, otherKeys)) && !isCompareAndSet(own, write),
+      !isCompareAndSet(own, write) &&
+      other.reads.some((read) =>
+        isDone(write) ? misses(read, write, otherKeys) : wouldMiss(read, write, other.writes),
+      ),
   );
-  const checkedKeys = new Set(
-    own.writes.filter((write) => isCompareAndSet(own, write)).map(({ key }) => key),
+  const overwriting = own.writes.filter((write) =>
+    other.writes.some((rival) => !isInsert(rival) && clashes(write, rival)),
   );
   for (const missed of other.writes) {
-    if (checkedKeys.has(missed.key)) continue;
     const first = own.reads.find((read) => misses(read, missed, ownKeys));
     if (first === undefined) continue;
     const isLater = ({ at }: Write): boolean => at > first.step.at;
-    const clash = own.writes.find((each) => isLater(each) && clashes(each, missed, isNow));
-    const write = clash ?? unseen.find(isLater) ?? unseen[0];
+    const clash = own.writes.find((each) => isLater(each) && clashes(each, missed));
+    const write =
+      clash ??
+      own.writes.find((each) => isLater(each) && interferes(each, missed)) ??
+      unseen.find(isLater) ??
+      overwriting.find(isLater) ??
+      unseen[0];
     if (write === undefined) continue;
     const isProtected = (read: Read): boolean =>
       snapshotOf(own, read.step) > blockedAt || !misses(read, missed, ownKeys);
-    const isRechecked = recheckedReads(own, missed, write, isProtected, isNow);
-    const read = own.reads.find(
-      (each) =>
-        (each === first || each.step.at < write.at) && !isProtected(each) && !isRechecked(each),
+    const isRechecked = recheckedReads(own, missed, write, isProtected);
+    const exposed = own.reads.filter(
+      (each) => (each === first || each.step.at < write.at) && !isProtected(each),
     );
+    const read = exposed.find((each) => !isRechecked(each)) ?? exposed[0];
     if (read === undefined) continue;
-    const columns =
-      clash === undefined ? staleColumns(read, missed, isNow) : lostColumns(clash, missed, isNow);
-    if (!isInsert(missed) || !isNewRow(write) || !isLater(write))
-      yield {
-        kind: clash === undefined ? 'write skew' : 'lost update',
-        read,
-        write,
-        missed,
-        columns,
-      };
-    else if (clash?.step.facts.isUpsert !== true)
-      yield { kind: 'check-then-insert', read, write, missed, columns };
+    if (isRechecked(read)) yield findingOf('stale read', read, write, missed);
+    else if (isInsert(missed) && isNewRow(write) && isLater(write)) {
+      if (clash?.step.facts.isUpsert !== true)
+        yield findingOf('check-then-insert', read, write, missed);
+    } else if (clash !== undefined) yield findingOf('lost update', read, write, missed);
+    else yield findingOf(kindOfSkew(read, write, missed), read, write, missed);
+  }
+}
+
+function findingOf(kind: Race['kind'], read: Read, write: Write, missed: Write): Finding {
+  const columns = kind === 'lost update' ? lostColumns(write, missed) : staleColumns(read, missed);
+  return { kind, read, write, missed, columns };
+}
+
+/** Classifies a race in which `write` overwrites nothing. A read that would still return the row only has old values. */
+function kindOfSkew(read: Read, write: Write, missed: Write): Race['kind'] {
+  const isUpdate = write.step.facts.assigned.size > 0 && !isNewRow(write);
+  const keepsRow = matches(read, missed, missed.before) && matches(read, missed, missed.after);
+  return isUpdate && isSameRow(write, missed) && keepsRow && picksRow(read, write)
+    ? 'stale read'
+    : 'write skew';
+}
+
+/** Returns the races in which `other` commits between two reads of `own`, so that only the second one sees it. */
+function* readSkews(own: History, other: History): Iterable<Finding> {
+  if (keepsSnapshot(own) || isStoppedBy(own, other)) return;
+  const blockedAt = firstExclusion(own.locks, other.locks);
+  const ownKeys = writtenKeys(own);
+  const last = own.reads.findLast(
+    (read) => read.kind !== 'target' && other.writes.some((write) => affects(read, write)),
+  );
+  if (last === undefined) return;
+  const earlier = own.reads.filter(({ step }) => step.at < Math.min(last.step.at, blockedAt));
+  for (const missed of other.writes) {
+    const read = earlier.find((each) => misses(each, missed, ownKeys));
+    if (read !== undefined)
+      yield { kind: 'read skew', read, write: last, missed, columns: staleColumns(read, missed) };
   }
 }
 
 /** Returns the races in which `late` has seen a write of `own`, and would otherwise have made one like it. */
-function* sameCode(own: History, late: History, isNow: CurrentTimeTest): Iterable<Finding> {
-  if (own.commitTs === undefined || own.isBlock !== late.isBlock || isStoppedBy(own, late)) return;
+function* sameCode(own: History, late: History): Iterable<Finding> {
+  if (own.commitTs === undefined || own.isBlock !== late.isBlock || late.isReadOnly) return;
+  if (isStoppedBy(own, late)) return;
   if (late.isCommitted && (late.snapshotTs ?? 0) < own.commitTs) return;
   const contested = own.writes.filter((write) => late.reads.some((read) => affects(read, write)));
   if (contested.some((write) => stopsCopy(own, write))) return;
   const blockedAt = firstExclusion(own.locks, repeatableLocks(own));
+  const skippedLocks = contested
+    .filter((write) => !isInsert(write))
+    .map(({ at, key }): Lock => ({ at, name: key, strength: 'no key update' }));
+  const hasStopped = late.isBlock && late.writes.length === 0;
+  let isAlike = true;
   for (const [i, step] of own.steps.entries()) {
-    const lateStep = late.steps[i];
-    if (lateStep?.shape !== step.shape) return;
-    const lateLocks = late.locks.filter(({ at }) => at < lateStep.at);
-    if (firstExclusion(own.locks, lateLocks) < snapshotOf(own, step)) return;
-    const lateReads = late.reads.filter((read) => read.step === lateStep);
+    isAlike &&= late.steps[i]?.shape === step.shape;
+    const twin = isAlike ? late.steps[i] : undefined;
+    // After the statements have diverged, a second run of `own` stands in for a transaction that has written nothing.
+    if (twin === undefined && (!hasStopped || blockedAt < snapshotOf(own, step))) return;
+    const lateLocks = late.locks.filter(({ at }) => at < (twin?.at ?? Infinity));
+    if (firstExclusion(own.locks, [...lateLocks, ...skippedLocks]) < snapshotOf(own, step)) return;
+    const lateReads = late.reads.filter((read) => read.step === twin);
     const seen = contested.filter(
       (write) =>
-        write.at > step.at &&
-        lateReads.some((read) => misses(read, write)) &&
-        !isCompareAndSet(own, write),
+        write.at > step.at && (twin === undefined || lateReads.some((read) => misses(read, write))),
     );
     for (const read of own.reads.filter((each) => each.step === step)) {
       const write = seen.find((each) => misses(read, each));
       if (write === undefined) continue;
       const isProtected = (later: Read): boolean =>
         snapshotOf(own, later.step) > blockedAt || !misses(later, write);
-      if (recheckedReads(own, write, write, isProtected, isNow)(read)) continue;
-      const kind = kindOfRepeated(own, read, write, isNow);
-      if (kind === undefined) continue;
-      const columns =
-        kind === 'lost update'
-          ? lostColumns(write, write, isNow)
-          : staleColumns(read, write, isNow);
-      yield { kind, read, write, missed: write, columns };
+      const kind = recheckedReads(own, write, write, isProtected)(read)
+        ? 'stale read'
+        : kindOfRepeated(own, read, write);
+      if (kind !== undefined) yield findingOf(kind, read, write, write);
     }
   }
 }
 
 /** Returns what happens if two transactions both make the read before either has made the write. */
-function kindOfRepeated(
-  own: History,
-  read: Read,
-  write: Write,
-  isNow: CurrentTimeTest,
-): Race['kind'] | undefined {
+function kindOfRepeated(own: History, read: Read, write: Write): Race['kind'] | undefined {
   if (isInsert(write))
     return write.step.facts.isUpsert && hasUniqueKey(read) ? undefined : 'check-then-insert';
   if (!picksRow(read, write)) return 'write skew';
-  if (isRefused(own, write, write)) return undefined;
-  return clashes(write, write, isNow) && matches(read, write, write.after)
+  if (isRefused(own, write, write) && !staysInBounds(own, write, write)) return undefined;
+  return clashes(write, write) && matches(read, write, write.after)
     ? 'lost update'
-    : 'write skew';
+    : kindOfSkew(read, write, write);
 }
 
 /** Returns whether `own` would notice on PostgreSQL that `other` has changed a row, by a condition or an error. */
@@ -222,6 +262,16 @@ function misses(read: Read, write: Write, ownKeys?: ReadonlySet<string>): boolea
   return isNew && ownKeys?.has(write.key) !== true;
 }
 
+/** Like `misses` for an update that has failed. Its row is known only if one of `rivals` has written it. */
+function wouldMiss(read: Read, failed: Write, rivals: readonly Write[]): boolean {
+  return (
+    isUnlocked(read, failed) &&
+    storageIdOf(read.table) === storageIdOf(failed.table) &&
+    [...failed.step.facts.assigned].some((name) => read.columns.has(name)) &&
+    rivals.some((rival) => isSameRow(failed, rival) && matches(read, rival, rival.before))
+  );
+}
+
 function affects(read: Read, write: Write): boolean {
   if (storageIdOf(read.table) !== storageIdOf(write.table)) return false;
   const [was, is] = [matches(read, write, write.before), matches(read, write, write.after)];
@@ -233,15 +283,14 @@ function matches({ matcher }: Read, { key }: Write, value: Uint8Array | undefine
 }
 
 /**
- * Returns a test for the reads that a transaction repeats under a lock before `write`. A repeated read replaces the
- * earlier one only for the columns that it selects again. `isProtected` tells whether a read cannot miss `missed`.
+ * Returns a test for the reads that a transaction repeats under a lock before `write`. The application may then use
+ * the new values of the columns that it selects again. `isProtected` tells whether a read cannot miss `missed`.
  */
 function recheckedReads(
   { reads }: History,
   missed: Write,
   write: Write,
   isProtected: (read: Read) => boolean,
-  isNow: CurrentTimeTest,
 ): (read: Read) => boolean {
   // SKIP LOCKED stops before most rows, and is meant to miss the work of others.
   const covers = (read: Read): boolean =>
@@ -253,17 +302,13 @@ function recheckedReads(
   const lastAt = rechecks.at(-1)?.step.at ?? -Infinity;
   const columns = new Set(rechecks.flatMap((read) => [...read.columns]));
   return (read) =>
-    read.step.at < lastAt && staleColumns(read, missed, isNow).every((name) => columns.has(name));
+    read.step.at < lastAt &&
+    staleColumns(read, missed).every((name) => columns.has(name) || isTimestamp(missed, name));
 }
 
-/**
- * Returns the columns that a read uses and an update changes. Those that receive the current time count only if there
- * is no other, because the read may then be a check such as that of `redeemed_at`.
- */
-function staleColumns(read: Read, missed: Write, isNow: CurrentTimeTest): readonly string[] {
-  const used = changedColumns(missed).filter((name) => read.columns.has(name));
-  const others = used.filter((name) => !isNow(missed, name));
-  return others.length > 0 ? others : used;
+/** Returns the columns that a read uses and an update changes. */
+function staleColumns(read: Read, missed: Write): readonly string[] {
+  return changedColumns(missed).filter((name) => read.columns.has(name));
 }
 
 /** Returns whether a read takes no lock that conflicts with the write. */
@@ -317,22 +362,43 @@ function shareKey(one: Step, other: Step): boolean {
 }
 
 /** Returns whether `write` overwrites a value of `rival`, or inserts the same unique key. */
-function clashes(write: Write, rival: Write, isNow: CurrentTimeTest): boolean {
+function clashes(write: Write, rival: Write): boolean {
   if (storageIdOf(write.table) !== storageIdOf(rival.table)) return false;
   if (isInsert(rival)) return isNewRow(write) && shareKey(write.step, rival.step);
-  const { keys } = write.step;
-  const isSameRow = isDone(write) ? write.key === rival.key : keys.has(rival.key);
-  return isSameRow && lostColumns(write, rival, isNow).length > 0;
+  return isSameRow(write, rival) && lostColumns(write, rival).length > 0;
 }
 
-/** Returns the changes of `rival` that `write` overwrites. Nothing is lost if both store the current time. */
-function lostColumns(write: Write, rival: Write, isNow: CurrentTimeTest): readonly string[] {
-  // The values of a write that has failed are unknown.
-  const isTimeOfBoth = (name: string): boolean =>
-    isNow(rival, name) && (!isDone(write) || isNow(write, name));
-  return changedColumns(rival).filter(
-    (name) => write.step.facts.overwritten.has(name) && !isTimeOfBoth(name),
+/** Returns whether the order of two changes of a row matters, because one assigns a column that the other uses. */
+function interferes(write: Write, rival: Write): boolean {
+  if (!isSameRow(write, rival) || isInsert(rival)) return false;
+  const { assigned, tested } = write.step.facts;
+  const isDelete = (each: Write): boolean => isDone(each) && each.after === undefined;
+  return (
+    isDelete(write) ||
+    isDelete(rival) ||
+    changesAny(rival, assigned) ||
+    changesAny(rival, tested) ||
+    changesAny(write, rival.step.facts.tested)
   );
+}
+
+function isSameRow(write: Write, rival: Write): boolean {
+  return isDone(write) ? write.key === rival.key : write.step.keys.has(rival.key);
+}
+
+/**
+ * Returns the changes of `rival` that `write` overwrites. Timestamps are left out, because ORMs overwrite `updatedAt`
+ * in every update. That changes only the kind of a race, because `interferes` counts them.
+ */
+function lostColumns(write: Write, rival: Write): readonly string[] {
+  return changedColumns(rival).filter(
+    (name) => write.step.facts.overwritten.has(name) && !isTimestamp(rival, name),
+  );
+}
+
+function isTimestamp({ table }: Write, column: string): boolean {
+  const type = table.columns.find(({ name }) => name === column)?.type.name;
+  return type === 'timestamp' || type === 'timestamptz';
 }
 
 /** Returns whether PostgreSQL would let `write` notice that `rival` has changed its row, by a condition or an error. */

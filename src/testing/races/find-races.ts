@@ -5,7 +5,6 @@ import { encodeText } from '../../../sql/types/text-format.ts';
 import type { FindRacesOptions, Race } from '../types.ts';
 import type { Finding } from './analysis.ts';
 import { findingsIn } from './analysis.ts';
-import { currentTimeTest, readClocks } from './call-period.ts';
 import type { Write } from './history.ts';
 import { isKnownAs, knownRacesOf } from './known-races.ts';
 import type { RaceRecorder, Recording } from './recorder.ts';
@@ -22,12 +21,13 @@ const ADVICE: Readonly<Record<Race['kind'], string>> = {
     'Lock a row that both transactions depend on before the read, or run both at SERIALIZABLE.',
   'check-then-insert':
     'Use a unique index with INSERT ... ON CONFLICT, or lock a parent row before the read.',
+  'stale read':
+    'If the application uses these columns of the read, add FOR UPDATE to it. If not, do not select them, or list the race in the option known.',
+  'read skew': 'Read both in one statement, or run the reading transaction at REPEATABLE READ.',
 };
 
-/** `sqlMs` reads the time that SQL shows, in Unix milliseconds. */
 export async function findRaces(
   recorder: RaceRecorder,
-  sqlMs: () => number,
   work: () => unknown,
   options: FindRacesOptions,
 ): Promise<Race[]> {
@@ -37,7 +37,6 @@ export async function findRaces(
   if (recorder.isOn)
     throw new Error('findRaces is already running on this cluster; give each test its own fork');
   let recording: Recording;
-  const start = readClocks(sqlMs());
   recorder.start();
   try {
     await work();
@@ -55,8 +54,7 @@ export async function findRaces(
     );
   }
   const races = new Map<string, Race>();
-  const isNow = currentTimeTest(start, readClocks(sqlMs()));
-  for (const finding of findingsIn(recording.histories, isNow)) {
+  for (const finding of findingsIn(recording.histories)) {
     const { kind, write, missed } = finding;
     const id = [kind, ...[write.step.shape, missed.step.shape].sort()].join();
     if (races.has(id)) continue;
@@ -76,7 +74,7 @@ function raceOf({ kind, read, write, missed, columns }: Finding): Race {
     `${kind} in table "${table}", at the row (${Object.keys(row).join(', ')})=(${values.join(', ')})`,
     `  one transaction reads:  ${shown(read)}`,
     `  another one writes:     ${shown(missed)}`,
-    `  the first one writes:   ${shown(write)}`,
+    `  the first one ${kind === 'read skew' ? 'reads: ' : 'writes:'}   ${shown(write)}`,
     ...(columns.length > 0 ? [`  affected columns:       ${columns.join(', ')}`] : []),
     `  ${ADVICE[kind]}`,
   ].join('\n');

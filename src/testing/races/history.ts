@@ -58,6 +58,7 @@ export interface History {
   snapshotTs?: Timestamp | undefined;
   commitTs?: Timestamp | undefined;
   isBlock: boolean;
+  isReadOnly: boolean;
   /** The level that the client has asked for, if any. */
   isolation: string | undefined;
   steps: Step[];

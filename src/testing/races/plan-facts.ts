@@ -15,7 +15,9 @@ export interface PlanFacts {
   readonly keyShareScans: Set<ColumnId>;
   /** True if it has ON CONFLICT, so that a concurrent insert does not make it fail. */
   isUpsert: boolean;
-  /** The columns that get a value which does not depend on their previous one. */
+  /** The columns that its updates set. */
+  readonly assigned: Set<string>;
+  /** Those assigned columns that get a value which does not depend on their previous one. */
   readonly overwritten: Set<string>;
   /** The columns of the changed rows that its conditions use. */
   readonly tested: Set<string>;
@@ -30,6 +32,7 @@ export function factsOf(rel: Rel | undefined): PlanFacts {
     lockedScans: new Map(),
     keyShareScans: new Set(),
     isUpsert: false,
+    assigned: new Set(),
     overwritten: new Set(),
     tested: new Set(),
     rechecked: new Set(),
@@ -66,6 +69,7 @@ function addChange(facts: PlanFacts, change: Change): void {
   for (const step of stepsOfChange(change)) {
     for (const { ordinal, expr } of step.kind === 'update' ? step.set : []) {
       const name = table.columns[ordinal]?.name ?? '';
+      facts.assigned.add(name);
       (namesIn(expr).includes(name) ? computed : facts.overwritten).add(name);
     }
   }

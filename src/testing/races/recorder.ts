@@ -100,6 +100,7 @@ export class RaceRecorder implements TransactionObserver {
       endedAt: Infinity,
       isCommitted: false,
       isBlock: false,
+      isReadOnly: false,
       isolation: undefined,
       steps: [],
       reads: [],
@@ -151,7 +152,7 @@ export class RaceRecorder implements TransactionObserver {
     // A replay repeats statements that are recorded already, with the same results.
     if (open === undefined || txn === undefined || ctx.recorder.isReplaying) return;
     this.#hasStatements = true;
-    if (ctx.block?.isReadOnly !== false || !hasRoom(open)) return;
+    if (ctx.block === undefined || !hasRoom(open)) return;
     const step = this.#addStep(ctx, open, plan, execution, nested);
     if (!this.#charge(open, step.text.length)) return;
     execution.onScan = (describe, frame) => this.#addRead(open, step, describe, frame);
@@ -184,6 +185,7 @@ export class RaceRecorder implements TransactionObserver {
     else if (first !== undefined && failed?.shape === shape) forgetFrom(open, failed);
     open.failed = undefined;
     history.isBlock = ctx.block?.isExplicit === true;
+    history.isReadOnly = ctx.block?.isReadOnly === true;
     history.isolation = ctx.settings.config.chosenIsolation;
     const hold = (name: string, strength: LockStrength): void => {
       if (open.held.has(strength + name)) return;
