@@ -251,3 +251,12 @@ describe.each(LIBRARIES)('%s in explore', (library) => {
     expect(await explore(scenario, { nodes: 1, seeds: 5 })).toMatchObject({ seeds: 5 });
   });
 });
+
+it("Sequelize's own type parsers apply to the sessions of `Client`", async () => {
+  const db = await createCluster({ nodes: 1 });
+  const orm = await open('Sequelize', db);
+  const [rows] = (await orm.direct.raw("SELECT date '2020-02-29' AS day")) as unknown[];
+  await orm.close();
+  await db.close();
+  expect(rows).toEqual([{ day: '2020-02-29' }]);
+});
