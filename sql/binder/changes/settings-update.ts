@@ -37,7 +37,8 @@ export function settingsUpdateOf(ctx: BindContext, statement: Update): Query | u
     kind: 'select',
     distinct: undefined,
     items: [{ kind: 'select expr', expr, alias: undefined, position }],
-    from: [table, ...statement.from],
+    // Without the schema, a WITH query of the same name would hide the target.
+    from: [{ ...table, name: { ...table.name, schema: 'pg_catalog' } }, ...statement.from],
     asOf: undefined,
     where: statement.where,
     groupBy: undefined,
