@@ -3,6 +3,8 @@
  * question.
  */
 import { describe, expect, it } from 'vitest';
+import { ColumnProfile } from '../../../src/app/import/columns/column-profile.ts';
+import { timeNote } from '../../../src/app/import/columns/column-type.ts';
 import { findHeaderLine } from '../../../src/app/import/layout/header-line.ts';
 import { sampleFile, analyzeSample } from '../../support/import-samples.ts';
 
@@ -79,6 +81,19 @@ describe('types', () => {
     );
     for (const values of [['3:45 pm'], ['03:45:00'], ['2024-01-31 3:45'], ['3:45', '61:10']])
       expect(await reportOf(values)).not.toContain('hours and minutes');
+  });
+
+  it('says that an interval column reads 30:45 as hours, although it is no time of day', () => {
+    const noteOf = (values: string[], type: string) => {
+      const profile = new ColumnProfile('v', {}, ',');
+      for (const [i, value] of values.entries()) profile.add(value, i + 2);
+      return timeNote(profile, type);
+    };
+    expect(noteOf(['30:45', '3:45'], 'interval')).toBe(
+      'values like "30:45" in line 2 read as hours and minutes',
+    );
+    expect(noteOf(['1 day', '125:10'], 'interval hour to second(3)')).toContain('"125:10"');
+    expect(noteOf(['30:45'], 'interval minute to second')).toBeUndefined();
   });
 
   it('does not take a decimal mark as evidence of a trailing minus', async () => {

@@ -33,7 +33,7 @@ const MISSING_NAMED_MAX = 5;
  */
 const SPACED = /^\d{1,3}(?: \d{3})+$/;
 
-const SHORT_TIME = /^\d\d?:\d\d$/;
+const SHORT_TIME = /^\d+:\d\d$/;
 
 export class ColumnProfile {
   readonly numbers: Evidence<DecimalMark>;
@@ -46,7 +46,7 @@ export class ColumnProfile {
   readonly momentLookAlikes: LookAlikes | undefined;
   readonly signs: AccountingSigns;
   hasShortYears = false;
-  /** The first time of day, such as `3:45`, that could also be minutes and seconds. */
+  /** The first value, such as `3:45`, that could be hours and minutes, or minutes and seconds. */
   firstShortTime: FileLocation | undefined;
   /** The number of values that the file format itself marks as numbers. */
   knownNumberCount = 0;
@@ -113,6 +113,7 @@ export class ColumnProfile {
     if (readBoolean(text) !== undefined) this.booleanCount++;
     if (isCode(text)) this.firstCode ??= { line, value: text };
     if (SPACED.test(text)) this.firstSpaced ??= { line, value: text };
+    if (SHORT_TIME.test(text)) this.firstShortTime ??= { line, value: text };
     const currency = currencyOf(text);
     this.currency ??= currency;
     if (currency !== undefined && currency !== this.currency)
@@ -126,7 +127,6 @@ export class ColumnProfile {
     if (this.moments.missCount === 0) {
       this.momentLookAlikes?.add(text, line);
       this.hasShortYears ||= hasShortYear(text);
-      if (SHORT_TIME.test(text)) this.firstShortTime ??= { line, value: text };
     }
   }
 

@@ -127,7 +127,8 @@ export function timeNote({ firstShortTime }: ColumnProfile, type: string): strin
   const example = `values like ${describe(firstShortTime)}`;
   if (/^time(?:\(\d\))?(?: with(?:out)? time zone)?$/.test(type))
     return `${example} read as a time of day, in hours and minutes`;
-  return /^interval(?:\(\d\))?$/.test(type) ? `${example} read as hours and minutes` : undefined;
+  const hasHours = /^interval(?:\(\d\)| (?:day|hour) to second(?:\(\d\))?)?$/.test(type);
+  return hasHours ? `${example} read as hours and minutes` : undefined;
 }
 
 function momentType(profile: ColumnProfile, column: string): FoundType {
